@@ -1,6 +1,6 @@
 //! Finds the columns that say how a case ended: its answer, the right answer, and the grades and their reasons.
 
-use folklore_store::run::RunStatus;
+mod grades;
 
 use super::{
     Purpose,
@@ -11,16 +11,9 @@ use super::{
     grid::{Column, Grid},
     mapping::flag,
     names::{self, ANSWERS, CHATS, CLASSES, EXPECTED, PREDICTIONS, QUERIES, Search, TASKS, quoted},
-    scores::{self, ScoreKind},
-    verdicts::{self, Meaning},
+    verdicts::Meaning,
 };
 
-const GRADES: &str = "grade outcome verdict passed pass pass_fail success is_success correct is_correct accepted approved \
-                      resolved is_resolved solved";
-/// Grades that are never one of a case's inputs.
-const PLAIN_GRADES: &str = "grade passed pass pass_fail success is_success correct is_correct";
-/// These are the grade only if no column is named as a verdict.
-const MEASURES: &str = "reward score result status";
 /// A right answer that is given only where the answer was wrong.
 const CORRECTED: &str = "corrected_answer corrected_output corrected_response corrected_label";
 const REASONS: &str = "critique grader_comment reviewer_comment review_comment grade_reason failure_reason \
@@ -45,6 +38,8 @@ pub(super) struct Answers {
     pub grade: Option<usize>,
     /// Together, these grade a row that has no `grade`.
     pub scores: Vec<usize>,
+    /// Some scores are on an unknown scale, so an answer does not count as right for want of a grade.
+    has_unread_scores: bool,
     /// Words that say what was wrong with the answer.
     pub correction: Option<usize>,
     pub reason: Option<usize>,
@@ -90,7 +85,7 @@ impl Answers {
 
     /// Whether anything says which of the given answers are right.
     pub fn is_judged(&self) -> bool {
-        self.grade.is_some() || self.expected.is_some() || !self.scores.is_empty()
+        self.grade.is_some() || self.expected.is_some() || !self.scores.is_empty() || self.has_unread_scores
     }
 
     /// The columns that are read.
@@ -126,16 +121,11 @@ impl Answers {
             self.given = Some(chat);
             self.is_class = false;
         }
+        if self.given.is_none() && (self.expected.is_none() || purpose == Purpose::Cases) {
+            self.given = self.find_unusual_answer(search);
+        }
         if self.expected.is_none() {
             self.find_unusual_expected(search);
-        }
-        if self.given.is_none() && (self.expected.is_none() || purpose == Purpose::Cases) {
-            self.given = search.only(names::is_output);
-        }
-        if self.given.is_none() && self.expected.is_some() && purpose == Purpose::Cases {
-            self.given = search.only(|column| {
-                column.starts_with("predicted") || (column.starts_with(AGENTS) && column.ends_with(ANSWERS))
-            });
         }
         // promptfoo records a response with its cost.
         if search.find("grading_result vars").is_some() {
@@ -144,6 +134,22 @@ impl Answers {
         if self.given.is_some() {
             self.corrected = search.find(CORRECTED);
         }
+    }
+
+    /// A column named like `output_desk` or `agent_answer`. A sensor's `output_voltage` is neither.
+    fn find_unusual_answer(&self, search: &Search<'_>) -> Option<usize> {
+        let grid = search.grid;
+        let is_agents = |column: &Column| {
+            column.starts_with("predicted") || (column.starts_with(AGENTS) && column.ends_with(ANSWERS))
+        };
+        let output = search.only(names::is_output);
+        let Some(expected) = self.expected else {
+            let has_expected = grid.columns.iter().any(names::is_like_expected);
+            let has_task = grid.columns.iter().any(|column| column.is(TASKS) || column.starts_with("input inputs"));
+            return search.only(is_agents).filter(|_| has_expected).or(output.filter(|_| has_task));
+        };
+        let is_compared = |at: &usize| names::is_reference(&grid.columns[expected]) || ever_agree(grid, *at, expected);
+        search.only(is_agents).or(output.filter(is_compared))
     }
 
     /// A name such as `reference` or `expected_date` does not prove that its column holds the right answers.
@@ -160,9 +166,9 @@ impl Answers {
             && (!grid.columns[given].is("answer solution")
                 || search.find("user_input contexts retrieved_contexts").is_some());
         let holds_answers = |at: &usize| {
-            let is_reference = grid.columns[*at].is("reference ground_truths") && !grid.is_mostly(*at, is_citation);
-            let agrees = || grid.readable_rows().any(|row| is_same_answer(&row.text(given), &row.text(*at)));
-            grid.values(*at).next().is_some() && ((is_agent && is_reference) || (!self.is_class && agrees()))
+            let is_reference = names::is_reference(&grid.columns[*at]) && !grid.is_mostly(*at, is_citation);
+            let has_values = grid.values(*at).next().is_some();
+            has_values && ((is_agent && is_reference) || (!self.is_class && ever_agree(grid, given, *at)))
         };
         self.expected = candidates.iter().copied().find(holds_answers);
         if let (None, Some(&at)) = (self.expected, candidates.first()) {
@@ -221,96 +227,6 @@ impl Answers {
         }
     }
 
-    fn find_grades(&mut self, search: &Search<'_>, is_wide: bool, purpose: Purpose) {
-        let grid = search.grid;
-        let Some(given) = self.given else { return self.note_stray_grades(search) };
-        let is_readable = |at: usize| grid.is_mostly(at, |text| verdicts::status(text).is_some());
-        // In a wide record, a `status` or a `rating` before the answer is an input.
-        let judges = search.matching(|at, column| {
-            let is_placed = column.is(PLAIN_GRADES) || at > given;
-            !self.used().contains(&at) && (!is_wide || (is_placed && (!self.is_class || is_readable(at))))
-        });
-        let find = |known: &str| known.split(' ').find_map(|name| search.find(name).filter(|at| judges.contains(at)));
-        let verdict = judges.iter().copied().find(|at| Meaning::of(&grid.columns[*at].field) == Meaning::Verdict);
-        self.grade = find(GRADES).or(verdict);
-
-        let unchosen = judges.iter().filter(|at| Some(**at) != self.grade && !grid.columns[**at].is(TASKS));
-        let kinds: Vec<(usize, ScoreKind)> = unchosen.filter_map(|at| Some((*at, ScoreKind::of(grid, *at)?))).collect();
-        let of_kind = |wanted| kinds.iter().filter(|(_, kind)| *kind == wanted).map(|(at, _)| *at).collect::<Vec<_>>();
-        self.scores = of_kind(ScoreKind::Grade);
-        if self.grade.is_none() {
-            // Beside scores, a `status` only says that the call worked.
-            self.grade = find(if self.scores.is_empty() { MEASURES } else { "reward score" });
-        }
-        if !self.is_judged() && !self.is_class {
-            self.scores = of_kind(ScoreKind::Aspect);
-        }
-        self.others.extend(kinds.iter().map(|(at, _)| *at));
-        if purpose == Purpose::Cases && self.expected.is_some() {
-            self.drop_unreadable_grade(grid);
-        }
-        self.note_unreadable_scores(grid);
-
-        let harms = of_kind(ScoreKind::Harm);
-        for at in judges.into_iter().filter(|at| Some(*at) != self.grade) {
-            let column = &grid.columns[at];
-            let meaning = if harms.contains(&at) { Meaning::Objection } else { Meaning::of(&column.field) };
-            let rejects = || !self.is_class && at > given && grid.values(at).any(|text| verdicts::is_rejection(&text));
-            if meaning != Meaning::Unknown || (at > given && column.is(MEASURES)) || rejects() {
-                self.others.push(at);
-            }
-            if search.find("grade").is_none() && !self.scores.contains(&at) {
-                self.doubts.push((at, meaning));
-            }
-        }
-    }
-
-    /// Without the answers that it judges, a grade changes nothing.
-    fn note_stray_grades(&mut self, search: &Search<'_>) {
-        let grid = search.grid;
-        let is_grade = |at| grid.is_mostly(at, |text| verdicts::status(text).is_some());
-        for at in search.matching(|at, column| column.is(PLAIN_GRADES) && is_grade(at)) {
-            self.others.push(at);
-            if grid.values(at).any(|text| verdicts::status(&text) == Some(RunStatus::Failure)) {
-                self.warnings.push(format!(
-                    "The grades in {} were not read, because no column holds the answers that they judge; name that \
-                     column 'answer', and give --expected only a column of right answers.",
-                    grid.name(at)
-                ));
-            }
-        }
-    }
-
-    /// The expected answers can judge a table whose grades are stars or prose.
-    fn drop_unreadable_grade(&mut self, grid: &Grid) {
-        let Some(at) = self.grade else { return };
-        let is_unreadable = |text: &str| verdicts::status(text).is_none();
-        let is_off_scale = grid.values(at).any(|text| is_unreadable(&text) && verdicts::is_number(&text));
-        if is_off_scale || grid.is_mostly(at, is_unreadable) {
-            self.grade = None;
-            self.others.push(at);
-            self.warnings.push(format!(
-                "The column {} was not read as grades, because its cells are not pass, fail or a number from 0 to 1; \
-                 if it is a part of the task, name it with --input.",
-                grid.name(at)
-            ));
-        }
-    }
-
-    fn note_unreadable_scores(&mut self, grid: &Grid) {
-        for &at in &self.scores {
-            let name = grid.columns[at].field.as_str();
-            if let Some(text) = grid.values(at).find(|text| scores::status([(name, &**text)]).is_none()) {
-                self.warnings.push(format!(
-                    "The column {} has scores such as {}, which are not from 0 to 1 and grade nothing; add a column \
-                     'grade' with pass and fail, or name the right answers with --expected.",
-                    grid.name(at),
-                    quoted(&text)
-                ));
-            }
-        }
-    }
-
     fn find_reasons(&mut self, search: &Search<'_>) {
         let used = self.used();
         let is_after_answer = |at: usize| self.is_judged() && self.given.is_some_and(|given| at > given);
@@ -327,7 +243,9 @@ impl Answers {
         let has_label = self.is_class && self.given.is_some_and(|at| search.grid.columns[at].starts_with("label"));
         let has_output = self.given.is_some_and(|at| names::is_output(&search.grid.columns[at]));
         self.others.extend(search.matching(|_, column| {
-            [ANSWERS, PREDICTIONS, EXPECTED, REASONS].iter().any(|known| column.is(known)) && !column.is("target")
+            let is_known = [ANSWERS, PREDICTIONS, EXPECTED, REASONS].iter().any(|known| column.is(known));
+            // Beside other answers, a `target` is more often an input.
+            (is_known && !column.is("target"))
                 || (has_output && names::is_output(column))
                 || (has_label && column.is("label label_id"))
         }));
@@ -345,6 +263,10 @@ fn find_class(search: &Search<'_>, is_wide: bool) -> Option<usize> {
         !is_wide || column.starts_with("label labels") || (is_last(grid, *at) && !column.is("reference"))
     };
     search.find(QUERIES).or_else(|| search.find(CLASSES).filter(is_plain)).or(query)
+}
+
+fn ever_agree(grid: &Grid, one: usize, other: usize) -> bool {
+    grid.readable_rows().any(|row| is_same_answer(&row.text(one), &row.text(other)))
 }
 
 fn is_last(grid: &Grid, at: usize) -> bool {

@@ -18,7 +18,8 @@ use super::{
     exported::unguarded,
     grid::{CellKind, Cells, Grid},
     leaks::LeakSearch,
-    scores, verdicts,
+    scores::{self, Stated},
+    verdicts,
 };
 use crate::{chat::Role, spreadsheet::is_missing, value::brief};
 
@@ -204,7 +205,7 @@ impl<'a> RowReader<'a> {
         let columns = &self.columns.answers;
         let given = self.text(row, columns.given, &Role::Assistant)?;
         let blank_answer = || RowError::Blank(self.grid.names(columns.given.as_slice()));
-        let stated = match self.stated_grade(row) {
+        let Stated { status: stated, is_decisive } = match self.stated_grade(row) {
             // A row of totals has no answer, and says nothing about the scale of the grades.
             Err(RowError::BadGrade { .. }) if given.trim().is_empty() => return Err(blank_answer()),
             stated => stated?,
@@ -223,6 +224,10 @@ impl<'a> RowReader<'a> {
         let status = match (stated, &expected) {
             (RunStatus::Success, Some(expected)) if self.doubt(row).is_some() => compared(&given, expected),
             (RunStatus::Unknown, Some(expected)) => compared(&given, expected),
+            (stated, Some(expected)) if !is_decisive => match compared(&given, expected) {
+                RunStatus::Unknown => stated,
+                proven => proven,
+            },
             (RunStatus::Unknown, None) if is_corrected => RunStatus::Failure,
             (RunStatus::Unknown, None) if !columns.is_judged() => RunStatus::Success,
             (stated, _) => stated,
@@ -250,30 +255,31 @@ impl<'a> RowReader<'a> {
         Ok(if is_missing(expected.trim()) { None } else { Some(expected.into_owned()) })
     }
 
-    fn stated_grade(&self, row: &Cells) -> Result<RunStatus, RowError> {
+    fn stated_grade(&self, row: &Cells) -> Result<Stated, RowError> {
         if let Some(column) = self.columns.answers.grade {
             let value = self.text(row, Some(column), &Role::Assistant)?;
             match verdicts::status(value.trim()) {
                 Some(RunStatus::Unknown) => {}
-                Some(status) => return Ok(status),
+                Some(status) => return Ok(Stated { status, is_decisive: !self.grid.columns[column].is("status") }),
                 None => {
                     return Err(RowError::BadGrade { column: self.grid.name(column), value: value.trim().to_owned() });
                 }
             }
         }
-        Ok(self.score(row, &self.columns.answers.scores))
+        Ok(self.score(row))
     }
 
-    fn score(&self, row: &Cells, columns: &[usize]) -> RunStatus {
+    fn score(&self, row: &Cells) -> Stated {
+        let columns = &self.columns.answers.scores;
         let cells: Vec<_> = columns.iter().map(|at| (self.grid.columns[*at].field.as_str(), row.text(*at))).collect();
-        scores::status(cells.iter().map(|(name, text)| (*name, &**text))).unwrap_or_default()
+        scores::read(cells.iter().map(|(name, text)| (*name, &**text))).unwrap_or_default()
     }
 
     /// A column that speaks against a pass.
     fn doubt(&self, row: &Cells) -> Option<usize> {
         let columns = &self.columns.answers;
         let decides_alone = columns.grade.is_some_and(|at| self.grid.columns[at].is("grade"));
-        if !decides_alone && self.score(row, &columns.scores) == RunStatus::Failure {
+        if !decides_alone && self.score(row).status == RunStatus::Failure {
             return columns.scores.first().copied();
         }
         columns.doubts.iter().find(|(at, meaning)| meaning.doubts(&row.text(*at))).map(|(at, _)| *at)

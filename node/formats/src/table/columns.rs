@@ -9,6 +9,7 @@ use super::{
     inputs::Inputs,
     mapping::resolve,
 };
+use crate::json::same_name;
 
 pub(super) struct Columns {
     pub inputs: Inputs,
@@ -43,16 +44,16 @@ impl Columns {
             _ => dates.find(mapping.date.as_deref(), &answers.used())?,
         };
 
-        let without_flag = (!named.is_empty()).then(|| Answers::find(grid, expected, &[], purpose));
-        let identifying_chat = without_flag.as_ref().unwrap_or(&answers).chat;
-        let outcomes = without_flag.as_ref().unwrap_or(&answers).all();
+        let unflagged = if named.is_empty() { None } else { Some(Answers::find(grid, expected, &[], purpose)) };
+        let unflagged = unflagged.as_ref().unwrap_or(&answers);
+        let identifying_chat = unflagged.chat;
+        let outcomes = unflagged.all();
         let identifies = (0..grid.columns.len()).map(|at| !grid.is_within(at, &outcomes)).collect();
 
         let inputs = Inputs::find(grid, named, &answers, date.as_ref().map(|date| date.column), purpose)?;
-        let parts = inputs.parts();
-        answers
-            .doubts
-            .retain(|(at, _)| !parts.iter().any(|part| grid.is_within(*at, &[*part]) || grid.is_within(*part, &[*at])));
+        let mut facts = inputs.parts();
+        facts.extend(inputs.project);
+        answers.doubts.retain(|(at, _)| !grid.is_within(*at, &facts) && !grid.holds_any(*at, &facts));
         let warnings = [&grid.warnings[..], &answers.warnings, &inputs.warnings, &dates.warnings].concat();
         let columns = Self { inputs, answers, date, identifies, identifying_chat, warnings };
         columns.check_repeats(grid, mapping.input.is_empty(), expected)?;
@@ -81,9 +82,7 @@ impl Columns {
             }
             let is_twin = |other: usize| {
                 let names = [at, other].map(|at| grid.columns[at].name.as_str());
-                other != at
-                    && crate::json::same_name(names[0], names[1])
-                    && !names.iter().any(|name| name.starts_with("__"))
+                other != at && same_name(names[0], names[1]) && !names.iter().any(|name| name.starts_with("__"))
             };
             if grid.children(grid.columns[at].parent).any(is_twin) {
                 return Err(Problem::RepeatedColumn(grid.name(at)));
@@ -133,7 +132,7 @@ impl Columns {
 fn unread(grid: &Grid, parent: Option<usize>, used: &[usize]) -> Vec<usize> {
     let mut columns = Vec::new();
     for at in grid.children(parent).filter(|at| !used.contains(at) && !grid.columns[*at].name.is_empty()) {
-        if used.iter().any(|inner| grid.is_within(*inner, &[at])) {
+        if grid.holds_any(at, used) {
             columns.extend(unread(grid, Some(at), used));
         } else {
             columns.push(at);

@@ -34,6 +34,8 @@ pub(super) enum Problem {
     TooManyRows(usize),
     #[error("none of its items is a JSON object with fields")]
     NoObjects,
+    #[error("it is not valid JSON: {0}")]
+    InvalidJson(serde_json::Error),
     #[error("a table may have at most {0} cells; split it")]
     TooManyCells(usize),
     #[error(

@@ -7,6 +7,7 @@ use super::{
     error::{Problem, RowError},
     names::{self, listed, quoted},
 };
+use crate::spreadsheet::is_missing;
 
 /// The most columns that are read. A table in JSON may have as many nested ones besides.
 pub(super) const MAX_COLUMNS: usize = 1024;
@@ -24,6 +25,7 @@ pub(super) struct Grid {
     pub warnings: Vec<String>,
     /// The rows are only a part of the file: a sheet, or a list inside an object.
     pub is_part: bool,
+    pub is_json: bool,
     /// The text had invalid bytes, which have become U+FFFD.
     pub is_damaged: bool,
     bytes: u64,
@@ -106,7 +108,7 @@ impl Grid {
 
     /// The texts of a column, without the missing ones.
     pub fn values(&self, column: usize) -> impl Iterator<Item = Cow<'_, str>> {
-        self.readable_rows().map(move |row| row.text(column)).filter(|text| !crate::spreadsheet::is_missing(text))
+        self.readable_rows().map(move |row| row.text(column)).filter(|text| !is_missing(text))
     }
 
     /// Whether a column has values, and more than half of its first ones pass the test.
@@ -128,6 +130,11 @@ impl Grid {
     /// Whether a column is one of `outer`, or nested in one.
     pub fn is_within(&self, column: usize, outer: &[usize]) -> bool {
         self.lineage(column).any(|at| outer.contains(&at))
+    }
+
+    /// Whether one of `inner` is this column, or nested in it.
+    pub fn holds_any(&self, column: usize, inner: &[usize]) -> bool {
+        inner.iter().any(|at| self.is_within(*at, &[column]))
     }
 
     pub fn children(&self, parent: Option<usize>) -> impl Iterator<Item = usize> {

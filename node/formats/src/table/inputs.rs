@@ -67,10 +67,11 @@ impl Inputs {
 
         let mut taken = answers.all();
         taken.extend([date, inputs.system_prompt, inputs.project].into_iter().flatten());
-        let rest = remaining(grid, None, &taken);
+        let rest = remaining(grid, None, &taken, usual);
         let prefixed: Vec<usize> =
             rest.iter().copied().filter(|at| grid.columns[*at].starts_with("input inputs")).collect();
-        let has_outputs = grid.columns.iter().any(names::is_output);
+        let is_output = |at: usize| names::is_output(&grid.columns[at]) || names::is_reference(&grid.columns[at]);
+        let has_outputs = answers.given.or(answers.expected).is_some_and(is_output);
         match usual {
             Some(task) if purpose == Purpose::Examples => inputs.choose(&search, task),
             _ if has_outputs && !prefixed.is_empty() && usual.is_none_or(|at| is_prefixed(grid, at)) => {
@@ -106,8 +107,7 @@ impl Inputs {
 
     fn note_unread(&mut self, grid: &Grid, rest: &[usize], answers: &Answers) {
         let mut all = self.parts();
-        let is_unread =
-            |at: &usize| !all.iter().any(|part| grid.is_within(*part, &[*at])) && grid.values(*at).next().is_some();
+        let is_unread = |at: &usize| !all.contains(at) && grid.values(*at).next().is_some();
         let unread: Vec<usize> = rest.iter().copied().filter(is_unread).collect();
         if unread.is_empty() {
             return;
@@ -139,8 +139,9 @@ fn is_one_of_many(grid: &Grid, task: usize, rest: &[usize], answers: &Answers) -
     grid.columns[task].is(VAGUE_TASKS) && rest.contains(&task) && other_inputs >= WIDE_RECORD_FIELDS
 }
 
-/// The columns that may be inputs. An object stays whole, unless it is a container or holds a `taken` column.
-fn remaining(grid: &Grid, parent: Option<usize>, taken: &[usize]) -> Vec<usize> {
+/// The columns that may be inputs. An object stays whole, unless it is a container or holds a `taken` column
+/// or the `task`.
+fn remaining(grid: &Grid, parent: Option<usize>, taken: &[usize], task: Option<usize>) -> Vec<usize> {
     let mut columns = Vec::new();
     for at in grid.children(parent) {
         let column = &grid.columns[at];
@@ -148,8 +149,9 @@ fn remaining(grid: &Grid, parent: Option<usize>, taken: &[usize]) -> Vec<usize> 
             continue;
         }
         let is_container = column.is(CONTAINERS) && grid.children(Some(at)).next().is_some();
-        if is_container || taken.iter().any(|inner| grid.is_within(*inner, &[at])) {
-            columns.extend(remaining(grid, Some(at), taken));
+        let holds_task = task != Some(at) && grid.holds_any(at, task.as_slice());
+        if is_container || holds_task || grid.holds_any(at, taken) {
+            columns.extend(remaining(grid, Some(at), taken, task));
         } else {
             columns.push(at);
         }

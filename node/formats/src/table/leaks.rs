@@ -7,6 +7,7 @@ use super::{
     grid::{Cells, Grid},
     inputs::Inputs,
     mapping::input_flags,
+    names::CHATS,
 };
 
 /// About this many cases are examined, from all over the table.
@@ -53,8 +54,7 @@ impl<'a> LeakSearch<'a> {
             let values = self.sample.iter().map(|(row, answer)| (row.text(at).to_lowercase(), answer.as_str()));
             let pairs: Vec<(String, &str)> = values.collect();
             // A list of choices has the right one among them, and a chat holds its answer beside its task.
-            let may_hold_answer =
-                grid.columns[at].has_word("choices options candidates") || grid.columns[at].is(super::names::CHATS);
+            let may_hold_answer = grid.columns[at].has_word("choices options candidates") || grid.columns[at].is(CHATS);
             if !may_hold_answer && contains_answer(&pairs) {
                 leaks.push((at, "contains the right answer"));
             } else if columns.len() > 1 && determines_answer(&pairs) {

@@ -34,16 +34,20 @@ impl<'a> Search<'a> {
         let is_inside = |at: usize, test: &dyn Fn(&Column) -> bool| {
             grid.lineage(at).skip(1).all(|outer| test(&grid.columns[outer]))
         };
+        let is_near = |at: usize| is_inside(at, &|outer| outer.is(CONTAINERS));
+        let is_answer = |column: &Column| {
+            [ANSWERS, EXPECTED, PREDICTIONS, CLASSES, QUERIES, CHATS].iter().any(|known| column.is(known))
+        };
+        let has_near_answers = grid.columns.iter().enumerate().any(|(at, column)| is_near(at) && is_answer(column));
+        let is_open = |outer: &Column| !outer.is(TASKS) && !outer.is("metadata meta");
+        let is_reached = |at: usize| if has_near_answers { is_near(at) } else { is_inside(at, &is_open) };
         // promptfoo's own columns, such as `__expected`, begin with two underscores.
-        let free =
-            (0..grid.columns.len()).filter(|at| !taken.contains(at) && !grid.columns[*at].field.starts_with("__"));
-        let near = free.clone().filter(|at| is_inside(*at, &|outer| outer.is(CONTAINERS)));
-        let search = Self { grid, columns: near.collect() };
-        if [ANSWERS, EXPECTED, PREDICTIONS, CLASSES, CHATS].iter().any(|known| search.find(known).is_some()) {
-            return search;
-        }
-        let is_open = |outer: &Column| !outer.is(TASKS) && !outer.is("metadata meta") && !outer.is(ANSWERS);
-        Self { grid, columns: free.filter(|at| is_inside(*at, &is_open) && !grid.is_within(*at, taken)).collect() }
+        let is_free = |at: usize| !grid.is_within(at, taken) && !grid.columns[at].field.starts_with("__");
+        Self { grid, columns: (0..grid.columns.len()).filter(|at| is_free(*at) && is_reached(*at)).collect() }
+    }
+
+    pub fn among(grid: &'a Grid, columns: Vec<usize>) -> Self {
+        Self { grid, columns }
     }
 
     /// The column that has the earliest of the `known` names. An outer column is preferred to a nested one.
@@ -83,11 +87,16 @@ pub(super) fn is_output(column: &Column) -> bool {
     column.starts_with("output outputs") && !is_bookkeeping(column)
 }
 
-/// Whether a column is named like `expected_desk`.
+/// Whether a column is named like `expected_desk`, or like a reference.
 pub(super) fn is_like_expected(column: &Column) -> bool {
-    let is_known = column.is("ground_truths references golden_answer reference");
     let has_prefix = column.starts_with("expected correct true gold") && spaced(&column.field).trim().contains(' ');
-    is_known || has_prefix || column.letters.starts_with("groundtruth") || column.letters.starts_with("referenceoutput")
+    has_prefix || is_reference(column)
+}
+
+/// Whether a column is named as Ragas and LangSmith name the right answers.
+pub(super) fn is_reference(column: &Column) -> bool {
+    column.is("reference references golden_answer")
+        || ["groundtruth", "referenceoutput"].iter().any(|start| column.letters.starts_with(start))
 }
 
 /// A name in lower case and without punctuation.

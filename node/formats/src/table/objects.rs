@@ -34,7 +34,10 @@ pub(super) fn read(text: &str, mapping: &Mapping) -> Result<Grid, Problem> {
     } else {
         read_items(text, usize::MAX)?
     };
-    if grid.columns.is_empty() { Err(Problem::NoObjects) } else { Ok(grid) }
+    if !grid.columns.is_empty() {
+        return Ok(grid);
+    }
+    Err(serde_json::from_str::<&RawValue>(text).map_or_else(Problem::InvalidJson, |_| Problem::NoObjects))
 }
 
 pub(super) fn is_json_lines(text: &str) -> bool {
@@ -74,7 +77,9 @@ struct GridBuilder {
 
 impl GridBuilder {
     fn new(unit: &'static str) -> Self {
-        Self { grid: Grid::new(unit), positions: HashMap::new(), outer_fields: 0, nested_fields: 0 }
+        let mut grid = Grid::new(unit);
+        grid.is_json = true;
+        Self { grid, positions: HashMap::new(), outer_fields: 0, nested_fields: 0 }
     }
 
     fn cells(&mut self, bytes: &[u8]) -> Result<Cells, RowError> {

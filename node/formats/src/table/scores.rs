@@ -4,11 +4,14 @@ use folklore_store::run::RunStatus;
 use serde_json::Value;
 
 use super::{
-    grid::{Column, Grid},
+    grid::Grid,
     names::{has, spaced},
     verdicts::{self, Meaning},
 };
-use crate::value::{field, string, text_of, unwrapped};
+use crate::{
+    outcomes::{Clarity, read_verdict},
+    value::{field, string, text_of, unwrapped},
+};
 
 /// The last words of scores that say whether the answer is right.
 const DECISIVE: &str = "accuracy accurate factuality exactmatch";
@@ -39,46 +42,42 @@ impl ScoreKind {
     /// `None` for a column without scores.
     pub fn of(grid: &Grid, at: usize) -> Option<Self> {
         let column = &grid.columns[at];
-        let is_group = column.starts_with("scores") || column.is("feedback_stats");
-        if is_group || is_named_decisive(column) {
-            let has_scores = grid.values(at).any(|text| status([("", &*text)]) != Some(RunStatus::Unknown));
-            return Some(match () {
-                () if !has_scores || column.has_word(FIGURES) => Self::Unrelated,
-                () if column.has_word(HARMS) || Meaning::of(&column.field) == Meaning::Objection => Self::Harm,
-                () => Self::Grade,
-            });
-        }
+        let is_named = column.starts_with("scores")
+            || column.ends_with(DECISIVE)
+            || column.is("feedback_stats exact_match accuracy_score correctness_score");
         if column.starts_with("context") && column.ends_with("precision recall relevancy relevance utilization") {
             return Some(Self::Unrelated);
         }
-        if column.has_word(ASPECTS) && grid.is_mostly(at, is_score) {
+        if column.has_word(ASPECTS) && grid.is_mostly(at, |text| verdicts::status(text).is_some()) {
             return Some(Self::Aspect);
         }
-        // Langfuse writes a list under each score's name.
-        if !grid.is_mostly(at, |text| text == "[]" || is_list_of_scores(text))
-            || !grid.values(at).any(|text| text != "[]")
-        {
+        if !is_named && !has_lists_of_scores(grid, at) {
             return None;
         }
+        let is_empty = grid.values(at).all(|text| verdicts::status(&text) == Some(RunStatus::Unknown));
         Some(match Polarity::of(&column.field) {
             Polarity::Harm => Self::Harm,
-            Polarity::Unrelated => Self::Unrelated,
-            Polarity::Decisive | Polarity::Other => Self::Grade,
+            Polarity::Decisive | Polarity::Other if !is_empty => Self::Grade,
+            _ => Self::Unrelated,
         })
     }
 }
 
-fn is_named_decisive(column: &Column) -> bool {
-    column.ends_with(DECISIVE) || column.is("exact_match accuracy_score correctness_score")
-}
-
-fn is_score(text: &str) -> bool {
-    verdicts::status(text).is_some()
-}
-
-/// A longer list of numbers is data, such as an embedding.
-fn is_list_of_scores(text: &str) -> bool {
-    text.starts_with('[') && !text.contains([',', '{']) && is_score(text)
+/// Langfuse writes a list under each score's name. A longer list of numbers is data, such as an embedding.
+fn has_lists_of_scores(grid: &Grid, at: usize) -> bool {
+    let column = &grid.columns[at];
+    let is_trace_table = grid.columns.iter().any(|column| column.is("timestamp"));
+    let has_any_scale = is_trace_table || column.has_word(ASPECTS) || column.has_word("quality score");
+    let is_score = |text: &str| match text.parse::<f64>() {
+        Ok(number) => has_any_scale || (0.0..=1.0).contains(&number),
+        Err(_) => read_verdict(text.trim_matches(['"', '\''])).is_some_and(|(_, clarity)| clarity != Clarity::Reply),
+    };
+    let is_list = |text: &str| {
+        text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).map(str::trim).is_some_and(is_score)
+    };
+    !column.ends_with("tags labels ids")
+        && grid.is_mostly(at, |text| text == "[]" || is_list(text))
+        && grid.values(at).any(|text| is_list(&text))
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -104,25 +103,33 @@ impl Polarity {
     }
 }
 
+/// A row's grade, as its table states it.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Stated {
+    pub status: RunStatus,
+    /// It is about the answer being right, and not about its style or the call having worked.
+    pub is_decisive: bool,
+}
+
 /// The grade that some named cells give together. Scores of correctness outrank the others, and scores that disagree
 /// are a partial success. `None` if one that counts is on an unknown scale.
-pub(super) fn status<'a>(cells: impl IntoIterator<Item = (&'a str, &'a str)>) -> Option<RunStatus> {
+pub(super) fn read<'a>(cells: impl IntoIterator<Item = (&'a str, &'a str)>) -> Option<Stated> {
     let mut scores = Vec::new();
     for (name, text) in cells {
         collect(&unwrapped(&Value::from(text)), Polarity::of(name), MAX_DEPTH, &mut scores);
     }
-    let is_decided = scores.iter().any(|(polarity, _)| *polarity == Polarity::Decisive);
+    let is_decisive = scores.iter().any(|(polarity, _)| *polarity == Polarity::Decisive);
     let mut combined = RunStatus::Unknown;
     for (polarity, status) in scores {
         let status = match polarity {
             Polarity::Harm if status == Some(RunStatus::Success) => RunStatus::Failure,
             Polarity::Decisive => status?,
-            Polarity::Other if !is_decided => status?,
+            Polarity::Other if !is_decisive => status?,
             _ => continue,
         };
         combined = if combined == RunStatus::Unknown || combined == status { status } else { RunStatus::Partial };
     }
-    Some(combined)
+    Some(Stated { status: combined, is_decisive })
 }
 
 fn collect(value: &Value, polarity: Polarity, depth: usize, scores: &mut Vec<(Polarity, Option<RunStatus>)>) {

@@ -1,9 +1,15 @@
 //! Reads a file into a grid, in the format that its content has.
 
-use std::{io::Read, path::Path};
+use std::{
+    io::{self, Read},
+    path::Path,
+};
 
 use super::{MAX_BYTES, Request, delimited, error::Problem, grid::Grid, objects, text::Text, workbook};
-use crate::input::{Compression, DiskFile, Source};
+use crate::{
+    input::{Compression, DiskFile, Source},
+    json::strip_bom,
+};
 
 /// The columns must be named within this many bytes.
 const START_BYTES: u64 = 1024 * 1024;
@@ -14,7 +20,7 @@ pub(super) fn read(path: &Path, request: Request<'_>) -> Result<Grid, Problem> {
         return workbook::read(path, request.mapping);
     }
     // Counting first keeps a compressed file that is too large out of memory.
-    let size = std::io::copy(&mut file.open()?.take(MAX_BYTES + 1), &mut std::io::sink())?;
+    let size = io::copy(&mut file.open()?.take(MAX_BYTES + 1), &mut io::sink())?;
     if size > MAX_BYTES {
         return Err(Problem::TooLarge(MAX_BYTES));
     }
@@ -33,9 +39,9 @@ pub(super) fn read_start(path: &Path, request: Request<'_>) -> Result<Option<Gri
     if (file.text()?.take(START_BYTES).read_to_end(&mut bytes)? as u64) < START_BYTES {
         return Ok(None);
     }
-    let may_be_wrapper = crate::json::strip_bom(&bytes).trim_ascii_start().starts_with(b"{");
+    let may_be_wrapper = strip_bom(&bytes).trim_ascii_start().starts_with(b"{");
     match parse(bytes, request) {
-        Err(Problem::NoObjects) if may_be_wrapper => Ok(None),
+        Err(Problem::InvalidJson(_)) if may_be_wrapper => Ok(None),
         grid => grid.map(Some),
     }
 }

@@ -70,7 +70,7 @@ pub(super) fn status(grade: &str) -> Option<RunStatus> {
         return Some(RunStatus::Unknown);
     }
     if grade.starts_with(['[', '{']) {
-        return scores::status([("", grade)]);
+        return scores::read([("", grade)]).map(|stated| stated.status);
     }
     // This is no verdict on a run, because the grader may have crashed. It still rules out an example.
     if grade.eq_ignore_ascii_case("error") {

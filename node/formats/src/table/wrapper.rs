@@ -35,7 +35,9 @@ pub(super) fn read(text: &str, mapping: &Mapping) -> Result<Option<Grid>, Proble
     }
     let mut lists = Vec::new();
     find_lists(object, "", MAX_DEPTH, mapping, &mut lists)?;
-    let Some(best) = lists.iter().min_by_key(|list| Reverse((list.fit, list.json.len()))) else { return Ok(None) };
+    // A deeper list is more often another view of the same rows.
+    let merit = |list: &List<'_>| (list.fit, Reverse(list.path.matches('.').count()), list.json.len());
+    let Some(best) = lists.iter().min_by_key(|list| Reverse(merit(list))) else { return Ok(None) };
 
     let mut grid = read_items(best.json, usize::MAX)?;
     grid.is_part = true;

@@ -19,6 +19,8 @@ mod real;
 mod samples;
 mod shapes;
 mod skillbooks;
+mod table_cases;
+mod table_workbooks;
 mod tables;
 mod telemetry;
 mod traps;
