@@ -139,8 +139,16 @@ impl Answers {
     /// A column named like `output_desk` or `agent_answer`. A sensor's `output_voltage` is neither.
     fn find_unusual_answer(&self, search: &Search<'_>) -> Option<usize> {
         let grid = search.grid;
+        let is_right =
+            |at: usize| self.expected.map_or_else(|| names::is_like_expected(&grid.columns[at]), |it| it == at);
+        let is_paired = |column: &Column| {
+            column.starts_with(AGENTS)
+                && (0..grid.columns.len()).any(|at| is_right(at) && is_pair(column, &grid.columns[at]))
+        };
         let is_agents = |column: &Column| {
-            column.starts_with("predicted") || (column.starts_with(AGENTS) && column.ends_with(ANSWERS))
+            column.starts_with("predicted")
+                || (column.starts_with(AGENTS) && column.ends_with(ANSWERS))
+                || is_paired(column)
         };
         let output = search.only(names::is_output);
         let Some(expected) = self.expected else {
@@ -168,7 +176,8 @@ impl Answers {
         let holds_answers = |at: &usize| {
             let is_reference = names::is_reference(&grid.columns[*at]) && !grid.is_mostly(*at, is_citation);
             let has_values = grid.values(*at).next().is_some();
-            has_values && ((is_agent && is_reference) || (!self.is_class && ever_agree(grid, given, *at)))
+            let is_paired = is_pair(&grid.columns[given], &grid.columns[*at]);
+            has_values && ((is_agent && is_reference) || is_paired || (!self.is_class && ever_agree(grid, given, *at)))
         };
         self.expected = candidates.iter().copied().find(holds_answers);
         if let (None, Some(&at)) = (self.expected, candidates.first()) {
@@ -263,6 +272,12 @@ fn find_class(search: &Search<'_>, is_wide: bool) -> Option<usize> {
         !is_wide || column.starts_with("label labels") || (is_last(grid, *at) && !column.is("reference"))
     };
     search.find(QUERIES).or_else(|| search.find(CLASSES).filter(is_plain)).or(query)
+}
+
+/// Whether two columns are named like `agent_desk` and `correct_desk`.
+fn is_pair(given: &Column, expected: &Column) -> bool {
+    let last_word = |column: &Column| names::spaced(&column.field).split_whitespace().next_back().map(str::to_owned);
+    given.starts_with(AGENTS) && !given.is(AGENTS) && last_word(given) == last_word(expected)
 }
 
 fn ever_agree(grid: &Grid, one: usize, other: usize) -> bool {

@@ -246,6 +246,15 @@ impl<'a> RowReader<'a> {
     fn expected(&self, row: &Cells) -> Result<Option<String>, RowError> {
         let columns = &self.columns.answers;
         let mut expected = self.text(row, columns.expected, &Role::Assistant)?;
+        let lists_answers = |at: usize| {
+            let column = &self.grid.columns[at];
+            column.is("ground_truths references") || (self.purpose == Purpose::Cases && column.is("ideal"))
+        };
+        if columns.expected.is_some_and(lists_answers)
+            && let Ok([only]) = serde_json::from_str::<[String; 1]>(&expected)
+        {
+            expected = only.into();
+        }
         if let Some(accepted) = columns.assertions {
             expected = assertions::answer(&expected, accepted).unwrap_or_default().into_owned().into();
         }
@@ -312,6 +321,11 @@ impl<'a> RowReader<'a> {
         if Some(column) == self.columns.answers.chat {
             let (question, answer) = chats::exchange(&chats::messages(cell).unwrap_or_default())?;
             return Ok(if *role == Role::User { question } else { answer }.into());
+        }
+        if self.columns.encoded.contains(&column)
+            && let Ok(text) = serde_json::from_str::<String>(cell.source)
+        {
+            return Ok(text.into());
         }
         let text = cells::text(cell, &self.grid.columns[column], role, self.purpose)?;
         Ok(if self.columns.inputs.project.is_some() { unguarded(&text).to_owned().into() } else { text })

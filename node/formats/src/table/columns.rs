@@ -1,5 +1,7 @@
 //! Gives each column of a table its role, from the flags, its name and its cells.
 
+use serde_json::value::RawValue;
+
 use super::{
     Purpose, Request,
     answers::Answers,
@@ -19,6 +21,8 @@ pub(super) struct Columns {
     pub identifies: Vec<bool>,
     /// The column that identifies a row by its messages before the answer.
     pub identifying_chat: Option<usize>,
+    /// The columns of a CSV file whose texts are JSON strings, as Langfuse exports them.
+    pub encoded: Vec<usize>,
     pub warnings: Vec<String>,
 }
 
@@ -55,7 +59,10 @@ impl Columns {
         facts.extend(inputs.project);
         answers.doubts.retain(|(at, _)| !grid.is_within(*at, &facts) && !grid.holds_any(*at, &facts));
         let warnings = [&grid.warnings[..], &answers.warnings, &inputs.warnings, &dates.warnings].concat();
-        let columns = Self { inputs, answers, date, identifies, identifying_chat, warnings };
+        let mut columns = Self { inputs, answers, date, identifies, identifying_chat, encoded: Vec::new(), warnings };
+        if purpose == Purpose::Cases && !grid.is_json {
+            columns.encoded = columns.essential().into_iter().filter(|at| is_all_json(grid, *at)).collect();
+        }
         columns.check_repeats(grid, mapping.input.is_empty(), expected)?;
         Ok(columns)
     }
@@ -127,6 +134,10 @@ impl Columns {
         clauses.extend_from_slice(&grid.notes);
         clauses.join("; ")
     }
+}
+
+fn is_all_json(grid: &Grid, column: usize) -> bool {
+    grid.values(column).all(|text| serde_json::from_str::<&RawValue>(&text).is_ok())
 }
 
 fn unread(grid: &Grid, parent: Option<usize>, used: &[usize]) -> Vec<usize> {

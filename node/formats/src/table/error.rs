@@ -20,10 +20,14 @@ pub(super) enum Problem {
     Binary,
     #[error("the workbook is damaged ({}); save it again, or as CSV", brief(.0))]
     DamagedWorkbook(String),
-    #[error("the workbook is too large: {part} expands to more than {} MiB; split it, or save the sheet as CSV", .limit >> 20)]
+    #[error(
+        "the workbook is too large: {part} expands to more than {} MiB; split it, or save the sheet as CSV",
+        .limit >> 20
+    )]
     LargeWorkbook { part: String, limit: u64 },
     #[error(
-        "the sheet {sheet} has a value in row {row}, column {column}, but a table may have at most {MAX_COLUMNS} columns; delete it"
+        "the sheet {sheet} has a value in row {row}, column {column}, but a table may have at most \
+         {MAX_COLUMNS} columns; delete it"
     )]
     WideSheet { sheet: String, row: u64, column: usize },
     #[error("it is not in UTF-8, UTF-16 or Windows-1252; save it as CSV in UTF-8")]
@@ -39,7 +43,8 @@ pub(super) enum Problem {
     #[error("a table may have at most {0} cells; split it")]
     TooManyCells(usize),
     #[error(
-        "its columns are {columns}; name the column of the right answers with --expected, and those of the task with --input"
+        "its columns are {columns}; name the column of the right answers with --expected, and those of the task \
+         with --input"
     )]
     NoAnswers { columns: String, is_like_table: bool },
     #[error(
@@ -59,7 +64,8 @@ pub(super) enum Problem {
     #[error("two columns are named {0}; rename one")]
     RepeatedColumn(String),
     #[error(
-        "the column {label} may hold the right answers or the grades of {answer}; name it with --expected, or rename it to 'expected' or 'grade'"
+        "the column {label} may hold the right answers or the grades of {answer}; name it with --expected, or \
+         rename it to 'expected' or 'grade'"
     )]
     AmbiguousLabel { label: String, answer: String },
     #[error(

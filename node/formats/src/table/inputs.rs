@@ -14,8 +14,9 @@ use super::{
 
 const SYSTEM_PROMPTS: &str = "system_prompt system_message system_instruction system_instructions";
 /// Columns that only number the rows. pandas calls its index `Unnamed: 0`.
-const BARE_IDS: &str = "id uuid guid idx index row no nr unnamed0 row_id row_number record_id case_id example_id sample_id \
-                        test_id task_id instance_id question_id trace_id span_id run_id session_id dataset_id";
+const BARE_IDS: &str = "id uuid guid idx index row no nr unnamed0 row_id row_number record_id case_id example_id \
+                        sample_id test_id task_id instance_id question_id trace_id span_id run_id session_id \
+                        dataset_id";
 const ID_WORDS: &str = "id uuid no nr number ref key";
 /// With this many other inputs, a vaguely named task is one field of a wide record.
 const WIDE_RECORD_FIELDS: usize = 2;

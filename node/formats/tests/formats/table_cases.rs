@@ -50,6 +50,8 @@ fn right_answers_are_found_in_every_usual_shape() {
         "text,label,__expected\nCold kiln,heron,contains:her\n",
         "letter,__expected,__description\nCold kiln,equals:heron,first\n",
         r#"{"context":"Cold kiln","target":"heron"}"#,
+        r#"{"input":"Cold kiln","ideal":["heron"]}"#,
+        "input,output\n\"\"\"Cold kiln\"\"\",\"\"\"heron\"\"\"\n",
         r#"[{"fields":{"input":"Cold kiln"},"answer":"heron"}]"#,
         r#"[{"trace_id":"7","inputs":{"letter":"Cold kiln"},"outputs":{"desk":"heron"}}]"#,
         r#"{"item":{"id":"1","letter":"Cold kiln","correct_desk":"heron"}}"#,
@@ -119,6 +121,7 @@ fn an_answer_is_graded_as_stated_or_by_comparison() {
     assert_eq!(statuses(&table), [Success, Failure, Success, Unknown, Partial]);
     assert_eq!(table.cases[2].reason.as_deref(), Some("close enough"));
     assert_eq!(table.ungraded, ["line 7"]);
+    assert_eq!(statuses(&cases("item,price,agent_desk,correct_desk\npot,2,otter,heron\n")), [Failure]);
     assert_eq!(statuses(&cases("input,output,expected,status\na,otter,heron,success\n")), [Failure]);
 }
 

@@ -11,8 +11,8 @@ use crate::table::{
     verdicts::{self, Meaning},
 };
 
-const GRADES: &str = "grade outcome verdict passed pass pass_fail success is_success correct is_correct accepted approved \
-                      resolved is_resolved solved";
+const GRADES: &str = "grade outcome verdict passed pass pass_fail success is_success correct is_correct accepted \
+                      approved resolved is_resolved solved";
 /// Grades that are never one of a case's inputs.
 const PLAIN_GRADES: &str = "grade passed pass pass_fail success is_success correct is_correct";
 /// These are the grade only if no column is named as a verdict.
