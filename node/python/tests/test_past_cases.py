@@ -161,7 +161,7 @@ def test_an_undo_erases_the_rows_and_lets_the_table_teach_again(site: Site) -> N
     path = table(site, ("kettle", "repair"), ("samovar", "refund"))
     load(site, path, *INDUCE)
     undone = site.daemon.cli("import", "--undo")
-    assert (undone["runs"], undone["withdrawn"]) == (2, 1)
+    assert (undone["cases"], undone["withdrawn"]) == (2, 1)
     assert advice(site) == {}
     assert not list((site.daemon.home / "episodes/cases").iterdir())
 
@@ -240,3 +240,15 @@ def test_a_table_of_examples_reaches_the_model_only_on_request(fleet: Fleet, sit
     fleet.write = lambda _: [rule("A samovar is refunded.")]
     assert load(site, path, *INDUCE)["queued"] == 1
     assert failures_in(site.prompts[0]) == {"samovar": "refund"}
+
+
+def test_an_existing_site_gives_imported_runs_rules_to_every_project(site: Site) -> None:
+    site.daemon.stop()
+    settings = site.daemon.home / "folklore.toml"
+    assert "imported_runs = true" in settings.read_text()
+    settings.write_text(settings.read_text().replace("imported_runs = true", ""))
+    site.daemon.start()
+    failed = {"success": False, "expected": "repair"}
+    assert "gateway.imported_runs" in notes_of(load(site, chats(site, ("kettle", failed), ("oven", failed)), *INDUCE))
+    assert SYSTEM not in site.prompts[0]
+    assert advice(site, "desk") == {"kettle": "repair", "oven": "repair"}

@@ -50,6 +50,9 @@ pub(crate) struct UndoneImport {
     pub restored: u64,
     /// Number of runs erased.
     pub runs: u64,
+    /// Number of cases from tables erased. They never left this node.
+    #[serde(default)]
+    pub cases: u64,
     /// Number of model jobs dropped.
     pub jobs: u64,
     /// Whether other nodes may have received the lessons.

@@ -305,6 +305,8 @@ fn note_line(note: &ImportNote) -> String {
         NoteKind::Respelled => ("changed", "item"),
         NoteKind::UnusedTrigger => ("left out", "trigger"),
         NoteKind::Table => ("read examples from", "table"),
+        NoteKind::UnreadGrade => ("could not use the grade of", "run"),
+        NoteKind::UnreadDate => ("could not read the date of", "run"),
         NoteKind::Cases => ("read cases from", "table"),
         NoteKind::ReplacedCase => ("replaced", "case"),
         NoteKind::Doubt => ("warning about", "table"),

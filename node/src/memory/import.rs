@@ -453,9 +453,11 @@ impl Reader<'_> {
         }
     }
 
-    fn add_run(&mut self, mut run: Run, details: RunDetails, bulk: &mut Bulk<'_>) -> Result<(), Rejected> {
-        if let Some(conversations) = &self.conversations {
-            conversations.check_evaluations(&mut run, &mut self.notes);
+    fn add_run(&mut self, mut run: Run, mut details: RunDetails, bulk: &mut Bulk<'_>) -> Result<(), Rejected> {
+        if let Some(conversations) = &self.conversations
+            && conversations.remove_evaluations(&mut run, &mut self.notes)
+        {
+            details.expected = self.read.outcomes.and_then(|table| table.expected(&run)).map(String::from);
         }
         let from_table = self.count_label(&run);
         if self.options.private {

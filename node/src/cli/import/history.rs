@@ -35,6 +35,7 @@ fn undone(done: &UndoneImport) -> String {
     let (lessons, runs) = (count(done.withdrawn, "lesson"), count(done.runs, "run"));
     let first = format!("undid import {id} ({input}) in {}: {lessons} withdrawn, {runs} erased", bank_label(bank));
     let counts = [
+        (done.cases, "case", "from tables erased"),
         (done.restored, "lesson", "of the files' earlier version restored"),
         (done.kept, "lesson", "kept, because other members teach the same"),
         (done.jobs, "model job", "dropped"),

@@ -252,9 +252,14 @@ fn describe_reading(reading: &Reading, has_model: bool) -> String {
              with --induce and its provider, such as --induce openai, which takes up to {MAX_SAMPLE_CALLS} calls"
         );
     }
-    let which = if chosen == unread { "all".to_owned() } else { format!("a sample of {chosen}") };
+    let which = if chosen == unread {
+        "every new case".to_owned()
+    } else {
+        format!("a sample of {chosen} of the {unread} new cases")
+    };
+    let calls = if *calls == 1 { "one call".to_owned() } else { format!("{calls} calls") };
     format!(
-        "the model reads {which} of the {unread} unread cases; calls: {calls}, with about {tokens} tokens of prompts; \
-         an answer that must be mended repeats its call, twice at most"
+        "the model reads {which} in {calls}, with about {tokens} tokens of prompts; a call is repeated, twice at most, \
+         if its answer must be mended"
     )
 }

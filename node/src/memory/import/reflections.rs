@@ -111,14 +111,16 @@ impl<'a> ImportedConversations<'a> {
     }
 
     /// Removes the label that OpenTelemetry evaluations gave a run, unless the node's owner lets the model read those.
-    pub fn check_evaluations(&self, run: &mut Run, notes: &mut api::ImportNotes) {
-        if run.outcome.judged_by.as_deref() != Some(EVALUATION_EVENT) {
-            return;
+    /// Returns whether it has.
+    pub fn remove_evaluations(&self, run: &mut Run, notes: &mut api::ImportNotes) -> bool {
+        if run.outcome.judged_by.as_deref() != Some(EVALUATION_EVENT)
+            || self.jobs.banks.home.config().hooks.as_ref().is_ok_and(|hooks| hooks.evaluations == Some(true))
+        {
+            return false;
         }
-        if !self.jobs.banks.home.config().hooks.as_ref().is_ok_and(|hooks| hooks.evaluations == Some(true)) {
-            run.outcome = RunOutcome::default();
-            notes.add(api::NoteKind::PassedOver, EVALUATIONS_OFF, &brief(&redacted(&run.task_key)));
-        }
+        run.outcome = RunOutcome::default();
+        notes.add(api::NoteKind::PassedOver, EVALUATIONS_OFF, &brief(&redacted(&run.task_key)));
+        true
     }
 
     pub fn add(&mut self, run: &Run) {
