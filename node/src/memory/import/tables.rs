@@ -64,7 +64,9 @@ impl Reader<'_> {
         file: &mut ImportedFile,
     ) -> Answer<Option<FileError>> {
         let mut refusal = None;
-        if !self.tables.is_forced {
+        // The other formats would unpack a workbook as an archive, however large it is.
+        let is_workbook = !entry.walked && self.read.format.is_none() && table::is_spreadsheet(&entry.path);
+        if !self.tables.is_forced && !is_workbook {
             match self.read_file(&entry.path, bulk, file)? {
                 Some(error) if !entry.walked && self.read.format.is_none() => refusal = Some(error),
                 other => return Ok(other),
