@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use crate::{
     chat::{Role, body},
-    table::{is_comparable_answer, is_same_answer},
+    comparison::{is_comparable_answer, is_same_answer},
     value::{list, text_of, unwrapped},
 };
 

@@ -1,14 +1,11 @@
 //! What a file says about a run beyond what [`Run`] can hold.
 
 mod request;
-mod timestamp;
-
-pub(crate) use timestamp::epoch_ms;
 
 use folklore_store::run::Run;
 use serde_json::Value;
 
-use crate::{NoteKind, scores::Score};
+use crate::{NoteKind, scores::Score, timestamp::epoch_ms};
 
 const UNREAD_DATE: &str = "a run's date was not understood, so it keeps its place in the file: write dates like \
                            2026-06-01 or 2026-06-01T10:00:00Z";

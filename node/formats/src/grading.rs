@@ -3,14 +3,13 @@
 //! The first of these decides the outcome: the label table's verdict, the label table's right answer, the format's own
 //! verdict, the run's scores, and the run's own right answer.
 
-use std::collections::BTreeSet;
-
 use folklore_store::run::{Run, RunOutcome, RunStatus};
 
 use crate::{
     ImportNotes, NoteKind, Outcomes, RunDetails,
     answers::compare,
     details::DetailedRun,
+    grade_notes::GradeNotes,
     scores::{Review, Scales},
     value::join,
 };
@@ -19,27 +18,6 @@ use crate::{
 const COMPARISON: &str = "comparison with the expected answer";
 const NOT_COMPARED: &str = "the run has a right answer but no verdict, and only labels, numbers and JSON are compared: \
                             give its verdict with --outcomes, in a table of id,success";
-/// Notes name scores, and a file may have any number of names.
-const MAX_REASONS: usize = 16;
-const MORE_REASONS: &str = "further scores were not understood: give each run's verdict with --outcomes";
-
-/// Reports what was wrong with the grades of one file, in a bounded number of notes.
-#[derive(Default)]
-pub(crate) struct GradeNotes {
-    reasons: BTreeSet<String>,
-}
-
-impl GradeNotes {
-    pub(crate) fn add(&mut self, problems: Vec<String>, example: &str, notes: &mut ImportNotes) {
-        for problem in BTreeSet::from_iter(problems) {
-            if self.reasons.len() < MAX_REASONS {
-                self.reasons.insert(problem.clone());
-            }
-            let reason = if self.reasons.contains(&problem) { &problem } else { MORE_REASONS };
-            notes.add(NoteKind::UnreadGrade, reason, example);
-        }
-    }
-}
 
 /// Grades the runs of one file.
 #[derive(Default)]

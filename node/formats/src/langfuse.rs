@@ -11,13 +11,14 @@ use super::{
     NoteKind,
     answers::returned_answer,
     chat::Role,
-    details::{DetailedRun, epoch_ms},
+    details::DetailedRun,
     prelude::*,
     scores::{
         Score,
         platforms::{langfuse_observation, langfuse_score},
     },
     steps::Status,
+    timestamp::epoch_ms,
 };
 use std::collections::BTreeSet;
 

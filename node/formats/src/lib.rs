@@ -23,6 +23,7 @@ mod claude_code;
 pub mod codex;
 mod codex_exec;
 #[doc(hidden)]
+mod comparison;
 pub mod copilot;
 mod cq;
 mod cursor;
@@ -34,6 +35,7 @@ mod events;
 mod folklore;
 #[doc(hidden)]
 pub mod gemini_cli;
+mod grade_notes;
 mod grading;
 mod gsm8k;
 mod harbor;
@@ -85,6 +87,7 @@ pub mod table;
 pub mod task;
 mod tau2;
 mod tau_bench;
+mod timestamp;
 mod traces;
 #[doc(hidden)]
 pub mod turns;

@@ -3,12 +3,13 @@
 use super::{
     NoteKind,
     chat::Role,
-    details::{DetailedRun, epoch_ms},
+    details::DetailedRun,
     mini_swe_agent,
     outcomes::verdict_in,
     prelude::*,
     scores::{Meaning, Score},
     session::Sessions,
+    timestamp::epoch_ms,
 };
 use serde_json::json;
 

@@ -7,19 +7,18 @@ mod loader;
 mod report;
 mod row;
 mod spreadsheet;
-mod words;
 
-pub(super) use row::{Label, is_verdict_column, verdict_in};
+pub use crate::scores::MAX_CORRECTION_BYTES;
 #[doc(hidden)]
-pub use words::verdict_words;
-pub(super) use words::{Clarity, read_verdict};
+pub use crate::verdict::verdict_words;
+pub(super) use row::{is_verdict_column, verdict_in};
 
 use super::{
     MAX_WALK_DEPTH, MAX_WALK_FILES, input,
     paths::{file_name, has_extension},
     session,
 };
-use crate::{ImportNotes, NoteKind, answers::compare, error::TableError};
+use crate::{ImportNotes, NoteKind, answers::compare, error::TableError, verdict::Label};
 use encoding_rs::{UTF_8, WINDOWS_1252};
 use folklore_store::run::{Run, RunOutcome};
 use loader::Loader;
@@ -35,8 +34,6 @@ use walkdir::WalkDir;
 
 /// Bytes of a label table. A row is about 100 bytes; this is for half a million of them.
 pub const MAX_TABLE_BYTES: u64 = 64 * 1024 * 1024;
-/// Bytes of a correction, which says what would have been right in a run.
-pub const MAX_CORRECTION_BYTES: usize = 16 * 1024;
 
 /// Why a label table cannot be used.
 #[derive(Debug, thiserror::Error)]

@@ -4,7 +4,7 @@
 //! The WebArena script writes all fields, the SWE-bench one no steps, and the scaling one no status either.
 //! `memory_items` is a model's Markdown answer, whole or split at blank lines; each item in it becomes a lesson.
 
-use super::{outcomes::Label, prelude::*};
+use super::{prelude::*, verdict::Label};
 
 pub(super) const FORMAT: Format = Format {
     name: "reasoning-bank",

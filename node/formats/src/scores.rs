@@ -17,10 +17,13 @@ use serde_json::Value;
 use crate::{
     answers::answer_text,
     json::same_name,
-    outcomes::read_verdict,
     spreadsheet::is_missing,
     value::{list, text_of},
+    verdict::read_verdict,
 };
+
+/// Bytes of a correction, which says what would have been right in a run.
+pub const MAX_CORRECTION_BYTES: usize = 16 * 1024;
 
 /// Who gave a score, the most trusted first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

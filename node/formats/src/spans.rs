@@ -19,10 +19,7 @@ pub(super) use span::{Attributes, Span};
 pub use trace::Trace;
 pub(super) use turn::Key;
 
-use super::{
-    details::{DetailedRun, epoch_ms},
-    prelude::*,
-};
+use super::{details::DetailedRun, prelude::*, timestamp::epoch_ms};
 
 const MODELS: [&str; 3] = ["gen_ai.response.model", "gen_ai.request.model", "llm.model_name"];
 

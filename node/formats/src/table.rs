@@ -12,7 +12,6 @@ mod cases;
 mod cells;
 mod chats;
 mod columns;
-mod compare;
 mod date_text;
 mod dates;
 mod delimited;
@@ -22,12 +21,14 @@ mod exported;
 mod grid;
 mod header;
 mod inputs;
+mod json;
 mod leaks;
 mod mapping;
 mod names;
 mod number_format;
 mod objects;
 mod scores;
+mod search;
 mod source;
 mod text;
 mod verdicts;
@@ -40,11 +41,11 @@ use std::path::Path;
 pub use self::exported::{EXPORT_HEADER, export_row};
 pub use self::{
     cases::{BadRow, CaseRow, CaseTable},
-    compare::{is_comparable_answer, is_same_answer},
     examples::{SolvedTask, Table},
     mapping::Mapping,
 };
 use self::{columns::Columns, error::Problem, grid::Grid};
+pub use crate::comparison::{is_comparable_answer, is_same_answer};
 use crate::{FileError, file_name, paths::has_extension, walk::uncompressed};
 
 /// The word for `--format`.
@@ -55,6 +56,8 @@ pub const SHAPE: &str = "CSV or JSON lines with the columns input and answer, an
 const MAX_BYTES: u64 = 256 * 1024 * 1024;
 /// A longer row is skipped unparsed. This also bounds the number of its cells.
 const MAX_ROW_BYTES: usize = 1024 * 1024;
+/// The most columns that are read. A table in JSON may have as many nested ones besides.
+const MAX_COLUMNS: usize = 1024;
 const TABLE_EXTENSIONS: [&str; 7] = ["csv", "tsv", "xlsx", "xlsm", "xlsb", "xls", "ods"];
 
 /// What the rows are read for.

@@ -1,5 +1,12 @@
 //! Converts the verdicts that formats record to run outcomes.
 
+mod label;
+mod words;
+
+pub(crate) use label::Label;
+pub use words::verdict_words;
+pub(crate) use words::{Clarity, read_verdict};
+
 use folklore_store::run::{RunOutcome, RunStatus};
 
 /// The outcome for a Boolean verdict, which is unlabelled without one.

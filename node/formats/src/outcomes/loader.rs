@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 
 use folklore_store::run::RunStatus;
 
-use super::{Label, Outcomes, OutcomesError, row::Row};
+use super::{Outcomes, OutcomesError, row::Row};
 use crate::{
     ImportNotes,
     error::TableError,
-    grading::GradeNotes,
+    grade_notes::GradeNotes,
     scores::{Review, Scales, Score},
     value::join,
+    verdict::Label,
 };
 
 pub(super) struct Loader {

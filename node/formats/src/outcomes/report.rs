@@ -1,11 +1,12 @@
 //! Label tables in JSON: rows, objects keyed by id, and benchmark reports that wrap either.
 
-use super::row::{Label, Row, is_label_column, is_verdict_column, row_id};
+use super::row::{Row, is_label_column, is_verdict_column, row_id};
 use crate::{
     error::TableError,
     json::{repair_surrogates, same_name},
     scores::platforms::exported_row,
     value::{id, list},
+    verdict::Label,
 };
 use folklore_store::run::RunStatus;
 use serde_json::{Deserializer, Map, Value};

@@ -3,12 +3,7 @@
 use folklore_store::run::{RunOutcome, RunStatus};
 use serde_json::Value;
 
-use crate::{
-    error::TableError,
-    json::same_name,
-    outcomes::{Label, verdict_in},
-    value::list,
-};
+use crate::{error::TableError, json::same_name, outcomes::verdict_in, value::list, verdict::Label};
 
 /// Each holds one verdict, or a list with one for each of the row's samples.
 const LABELS: [&str; 8] = [

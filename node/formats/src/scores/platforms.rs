@@ -5,8 +5,8 @@ use serde_json::Value;
 use super::{Judge, Meaning, Score, is_blank};
 use crate::{
     answers::{answer_text, sole_value},
-    details::epoch_ms,
     json::same_name,
+    timestamp::epoch_ms,
     value::{list, text_of, unwrapped},
 };
 

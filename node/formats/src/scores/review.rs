@@ -5,8 +5,7 @@ use std::collections::BTreeSet;
 use folklore_protocol::canonical::shorten;
 use folklore_store::run::{RunOutcome, RunStatus, one_line};
 
-use super::{Judge, Meaning, Scales, Score, is_blank, scales::Unclear};
-use crate::outcomes::MAX_CORRECTION_BYTES;
+use super::{Judge, MAX_CORRECTION_BYTES, Meaning, Scales, Score, is_blank, scales::Unclear};
 
 const REMEDY: &str = "to use it, give each run's verdict with --outcomes, in a table of id,success";
 const MAX_NAME_BYTES: usize = 48;

@@ -9,8 +9,7 @@ use serde_json::Value;
 use super::{Meaning, Score};
 use crate::{
     json::same_name,
-    outcomes::{Clarity, Label, read_verdict},
-    verdict::from_reward,
+    verdict::{Clarity, Label, from_reward, read_verdict},
 };
 
 const MAX_NAMES: usize = 1_024;

@@ -8,10 +8,10 @@ use super::{span::Span, turn::key};
 use crate::{
     NoteKind,
     details::DetailedRun,
-    outcomes::{Clarity, read_verdict},
     prelude::judged,
     scores::Score,
     value::{brief, text_of},
+    verdict::{Clarity, read_verdict},
 };
 
 const EVENT: &str = "gen_ai.evaluation.result";

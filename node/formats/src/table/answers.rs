@@ -6,13 +6,14 @@ use super::{
     Purpose,
     assertions::{self, Accepted},
     chats,
-    compare::is_same_answer,
     error::Problem,
     grid::{Column, Grid},
     mapping::flag,
-    names::{self, ANSWERS, CHATS, CLASSES, EXPECTED, PREDICTIONS, QUERIES, Search, TASKS, quoted},
+    names::{self, ANSWERS, CHATS, CLASSES, EXPECTED, PREDICTIONS, QUERIES, TASKS, quoted},
+    search::{self, Search},
     verdicts::Meaning,
 };
+use crate::comparison::is_same_answer;
 
 /// A right answer that is given only where the answer was wrong.
 const CORRECTED: &str = "corrected_answer corrected_output corrected_response corrected_label";
@@ -140,7 +141,7 @@ impl Answers {
     fn find_unusual_answer(&self, search: &Search<'_>) -> Option<usize> {
         let grid = search.grid;
         let is_right =
-            |at: usize| self.expected.map_or_else(|| names::is_like_expected(&grid.columns[at]), |it| it == at);
+            |at: usize| self.expected.map_or_else(|| search::is_like_expected(&grid.columns[at]), |it| it == at);
         let is_paired = |column: &Column| {
             column.starts_with(AGENTS)
                 && (0..grid.columns.len()).any(|at| is_right(at) && is_pair(column, &grid.columns[at]))
@@ -150,22 +151,22 @@ impl Answers {
                 || (column.starts_with(AGENTS) && column.ends_with(ANSWERS))
                 || is_paired(column)
         };
-        let output = search.only(names::is_output);
+        let output = search.only(search::is_output);
         let Some(expected) = self.expected else {
-            let has_expected = grid.columns.iter().any(names::is_like_expected);
+            let has_expected = grid.columns.iter().any(search::is_like_expected);
             let has_task = grid.columns.iter().any(|column| column.is(TASKS) || column.starts_with("input inputs"));
             return search.only(is_agents).filter(|_| has_expected).or(output.filter(|_| has_task));
         };
-        let is_compared = |at: &usize| names::is_reference(&grid.columns[expected]) || ever_agree(grid, *at, expected);
+        let is_compared = |at: &usize| search::is_reference(&grid.columns[expected]) || ever_agree(grid, *at, expected);
         search.only(is_agents).or(output.filter(is_compared))
     }
 
     /// A name such as `reference` or `expected_date` does not prove that its column holds the right answers.
     fn find_unusual_expected(&mut self, search: &Search<'_>) {
         let grid = search.grid;
-        let candidates = search.matching(|at, column| names::is_like_expected(column) && Some(at) != self.given);
+        let candidates = search.matching(|at, column| search::is_like_expected(column) && Some(at) != self.given);
         let Some(given) = self.given else {
-            self.expected = search.only(|column| names::is_like_expected(column) && !column.is("reference"));
+            self.expected = search.only(|column| search::is_like_expected(column) && !column.is("reference"));
             // In a wide record, the expected delivery date is an input.
             self.expected = self.expected.filter(|at| search.find(TASKS).is_some() || is_last(grid, *at));
             return;
@@ -174,7 +175,7 @@ impl Answers {
             && (!grid.columns[given].is("answer solution")
                 || search.find("user_input contexts retrieved_contexts").is_some());
         let holds_answers = |at: &usize| {
-            let is_reference = names::is_reference(&grid.columns[*at]) && !grid.is_mostly(*at, is_citation);
+            let is_reference = search::is_reference(&grid.columns[*at]) && !grid.is_mostly(*at, is_citation);
             let has_values = grid.values(*at).next().is_some();
             let is_paired = is_pair(&grid.columns[given], &grid.columns[*at]);
             has_values && ((is_agent && is_reference) || is_paired || (!self.is_class && ever_agree(grid, given, *at)))
@@ -250,12 +251,12 @@ impl Answers {
 
     fn find_others(&mut self, search: &Search<'_>) {
         let has_label = self.is_class && self.given.is_some_and(|at| search.grid.columns[at].starts_with("label"));
-        let has_output = self.given.is_some_and(|at| names::is_output(&search.grid.columns[at]));
+        let has_output = self.given.is_some_and(|at| search::is_output(&search.grid.columns[at]));
         self.others.extend(search.matching(|_, column| {
             let is_known = [ANSWERS, PREDICTIONS, EXPECTED, REASONS].iter().any(|known| column.is(known));
             // Beside other answers, a `target` is more often an input.
             (is_known && !column.is("target"))
-                || (has_output && names::is_output(column))
+                || (has_output && search::is_output(column))
                 || (has_label && column.is("label label_id"))
         }));
     }
@@ -285,7 +286,7 @@ fn ever_agree(grid: &Grid, one: usize, other: usize) -> bool {
 }
 
 fn is_last(grid: &Grid, at: usize) -> bool {
-    let is_aside = |column: &Column| column.name.is_empty() || names::is_bookkeeping(column);
+    let is_aside = |column: &Column| column.name.is_empty() || search::is_bookkeeping(column);
     grid.children(grid.columns[at].parent).all(|other| other <= at || is_aside(&grid.columns[other]))
 }
 

@@ -13,15 +13,19 @@ use super::{
     cells::{self, RecordWriter},
     chats,
     columns::Columns,
-    compare::{is_comparable_answer, is_same_answer},
     error::{Problem, RowError},
     exported::unguarded,
     grid::{CellKind, Cells, Grid},
     leaks::LeakSearch,
     scores::{self, Stated},
-    verdicts,
+    verdicts::{self, Meaning},
 };
-use crate::{chat::Role, spreadsheet::is_missing, value::brief};
+use crate::{
+    chat::Role,
+    comparison::{is_comparable_answer, is_same_answer},
+    spreadsheet::is_missing,
+    value::brief,
+};
 
 /// The cases that a table holds.
 #[derive(Debug, Clone, Default)]
@@ -91,7 +95,9 @@ pub(super) fn read(mut grid: Grid, columns: &Columns, purpose: Purpose) -> Resul
         match case {
             Ok((case, _)) if case.expected.is_none() && case.status == RunStatus::Unknown => table.ungraded.push(place),
             Ok((case, cells)) => {
-                leaks.add(&case, cells);
+                if let Some(answer) = case.right_answer() {
+                    leaks.add(&case.task, answer, cells);
+                }
                 table.cases.push(case);
             }
             // On a scale from 1 to 5, the worst rows would be taken for passes.
@@ -267,7 +273,7 @@ impl<'a> RowReader<'a> {
     fn stated_grade(&self, row: &Cells) -> Result<Stated, RowError> {
         if let Some(column) = self.columns.answers.grade {
             let value = self.text(row, Some(column), &Role::Assistant)?;
-            match verdicts::status(value.trim()) {
+            match scores::status(value.trim()) {
                 Some(RunStatus::Unknown) => {}
                 Some(status) => return Ok(Stated { status, is_decisive: !self.grid.columns[column].is("status") }),
                 None => {
@@ -291,7 +297,7 @@ impl<'a> RowReader<'a> {
         if !decides_alone && self.score(row).status == RunStatus::Failure {
             return columns.scores.first().copied();
         }
-        columns.doubts.iter().find(|(at, meaning)| meaning.doubts(&row.text(*at))).map(|(at, _)| *at)
+        columns.doubts.iter().find(|(at, meaning)| casts_doubt(*meaning, &row.text(*at))).map(|(at, _)| *at)
     }
 
     fn reason(&self, row: &Cells) -> Option<String> {
@@ -329,6 +335,18 @@ impl<'a> RowReader<'a> {
         }
         let text = cells::text(cell, &self.grid.columns[column], role, self.purpose)?;
         Ok(if self.columns.inputs.project.is_some() { unguarded(&text).to_owned().into() } else { text })
+    }
+}
+
+/// Whether a cell speaks against a row that would otherwise pass.
+fn casts_doubt(meaning: Meaning, cell: &str) -> bool {
+    match meaning {
+        Meaning::Verdict => !matches!(scores::status(cell), Some(RunStatus::Success | RunStatus::Unknown)),
+        Meaning::Objection => {
+            verdicts::is_rejection(cell)
+                || !matches!(scores::status(cell), Some(RunStatus::Failure | RunStatus::Unknown))
+        }
+        Meaning::Unknown => verdicts::is_rejection(cell),
     }
 }
 

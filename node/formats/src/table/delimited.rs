@@ -5,9 +5,9 @@ use std::io::Cursor;
 use csv::{Reader, ReaderBuilder, StringRecord};
 
 use super::{
-    MAX_ROW_BYTES, Mapping, Purpose, Request,
+    MAX_COLUMNS, MAX_ROW_BYTES, Mapping, Purpose, Request,
     error::{Problem, RowError},
-    grid::{Cells, Grid, MAX_COLUMNS},
+    grid::{Cells, Grid},
     header::{Fit, Header, SAMPLE_ROWS},
 };
 use crate::spreadsheet::SEPARATORS;

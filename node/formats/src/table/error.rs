@@ -2,7 +2,7 @@
 
 use std::io;
 
-use super::grid::MAX_COLUMNS;
+use super::MAX_COLUMNS;
 use crate::{error::ItemError, value::brief};
 
 /// Why nothing is imported from a table.

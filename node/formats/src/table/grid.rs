@@ -3,14 +3,12 @@
 use std::{borrow::Cow, iter, ops::Range};
 
 use super::{
-    MAX_BYTES,
+    MAX_BYTES, MAX_COLUMNS,
     error::{Problem, RowError},
     names::{self, listed, quoted},
 };
 use crate::spreadsheet::is_missing;
 
-/// The most columns that are read. A table in JSON may have as many nested ones besides.
-pub(super) const MAX_COLUMNS: usize = 1024;
 const MAX_ROWS: usize = 1_000_000;
 const MAX_CELLS: usize = 50_000_000;
 

@@ -6,7 +6,8 @@ use super::{
     Mapping,
     grid::Column,
     mapping::matching,
-    names::{self, ANSWERS, CHATS, CLASSES, EXPECTED, PREDICTIONS, QUERIES, TASKS},
+    names::{ANSWERS, CHATS, CLASSES, EXPECTED, PREDICTIONS, QUERIES, TASKS},
+    search,
 };
 use crate::spreadsheet::MAX_TITLE_ROWS;
 
@@ -42,7 +43,10 @@ impl Fit {
         };
         if has_tasks && has_answers {
             Self::Whole
-        } else if has_tasks || has_answers || inputs.into_iter().any(is_present) || columns.iter().any(names::is_output)
+        } else if has_tasks
+            || has_answers
+            || inputs.into_iter().any(is_present)
+            || columns.iter().any(search::is_output)
         {
             Self::Half
         } else {

@@ -9,7 +9,8 @@ use super::{
     exported::PROJECT_COLUMN,
     grid::Grid,
     mapping::input_flags,
-    names::{self, CONTAINERS, Search, TASKS, VAGUE_TASKS},
+    names::{CONTAINERS, TASKS, VAGUE_TASKS},
+    search::{self, Search},
 };
 
 const SYSTEM_PROMPTS: &str = "system_prompt system_message system_instruction system_instructions";
@@ -71,7 +72,7 @@ impl Inputs {
         let rest = remaining(grid, None, &taken, usual);
         let prefixed: Vec<usize> =
             rest.iter().copied().filter(|at| grid.columns[*at].starts_with("input inputs")).collect();
-        let is_output = |at: usize| names::is_output(&grid.columns[at]) || names::is_reference(&grid.columns[at]);
+        let is_output = |at: usize| search::is_output(&grid.columns[at]) || search::is_reference(&grid.columns[at]);
         let has_outputs = answers.given.or(answers.expected).is_some_and(is_output);
         match usual {
             Some(task) if purpose == Purpose::Examples => inputs.choose(&search, task),
@@ -146,7 +147,7 @@ fn remaining(grid: &Grid, parent: Option<usize>, taken: &[usize], task: Option<u
     let mut columns = Vec::new();
     for at in grid.children(parent) {
         let column = &grid.columns[at];
-        if taken.contains(&at) || column.letters.is_empty() || names::is_bookkeeping(column) || is_bare_id(grid, at) {
+        if taken.contains(&at) || column.letters.is_empty() || search::is_bookkeeping(column) || is_bare_id(grid, at) {
             continue;
         }
         let is_container = column.is(CONTAINERS) && grid.children(Some(at)).next().is_some();

@@ -3,7 +3,6 @@
 use std::collections::{HashMap, HashSet};
 
 use super::{
-    cases::CaseRow,
     grid::{Cells, Grid},
     inputs::Inputs,
     mapping::input_flags,
@@ -34,12 +33,11 @@ impl<'a> LeakSearch<'a> {
         Self { grid, inputs, stride, seen: 0, sample: Vec::new(), tasks: HashSet::new() }
     }
 
-    pub fn add(&mut self, case: &CaseRow, row: Cells) {
-        let Some(answer) = case.right_answer() else { return };
+    pub fn add(&mut self, task: &str, answer: &str, row: Cells) {
         self.seen += 1;
         // A fixed step could fall in with a table whose answers take turns.
         let draw = (self.seen as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
-        if (draw as usize).is_multiple_of(self.stride) && self.tasks.insert(blake3::hash(case.task.as_bytes())) {
+        if (draw as usize).is_multiple_of(self.stride) && self.tasks.insert(blake3::hash(task.as_bytes())) {
             self.sample.push((row, answer.trim().to_lowercase()));
         }
     }

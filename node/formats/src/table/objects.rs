@@ -9,44 +9,20 @@ use serde::{
 use serde_json::value::RawValue;
 
 use super::{
-    MAX_ROW_BYTES, Mapping,
+    MAX_COLUMNS, MAX_ROW_BYTES,
     error::{Problem, RowError},
-    grid::{CellKind, Cells, Column, Grid, MAX_COLUMNS, Span},
+    grid::{CellKind, Cells, Column, Grid, Span},
     names::letters,
-    wrapper,
 };
 use crate::{
     json::{repair_surrogates, strip_bom},
     split::Splitter,
 };
 
-/// Lines that are searched for a whole object, because the first ones may be broken.
-const SNIFF_LINES: usize = 16;
 /// The most parts of a dotted path.
 const MAX_DEPTH: usize = 4;
 
-/// The columns are the fields of all rows, because a field such as `expected` may occur in only a few.
-pub(super) fn read(text: &str, mapping: &Mapping) -> Result<Grid, Problem> {
-    let grid = if let Some(grid) = wrapper::read(text, mapping)? {
-        grid
-    } else if is_json_lines(text) {
-        read_lines(text)?
-    } else {
-        read_items(text, usize::MAX)?
-    };
-    if !grid.columns.is_empty() {
-        return Ok(grid);
-    }
-    Err(serde_json::from_str::<&RawValue>(text).map_or_else(Problem::InvalidJson, |_| Problem::NoObjects))
-}
-
-pub(super) fn is_json_lines(text: &str) -> bool {
-    let text = text.trim_start();
-    let is_object = |line: &str| line.starts_with('{') && line.len() <= MAX_ROW_BYTES && Object::parse(line).is_some();
-    !text.starts_with('[') && text.lines().take(SNIFF_LINES).any(is_object)
-}
-
-fn read_lines(text: &str) -> Result<Grid, Problem> {
+pub(super) fn read_lines(text: &str) -> Result<Grid, Problem> {
     let mut builder = GridBuilder::new("line");
     for (number, line) in (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty()) {
         let cells = builder.cells(strip_bom(line.as_bytes()));

@@ -9,8 +9,8 @@ use super::{
     verdicts::{self, Meaning},
 };
 use crate::{
-    outcomes::{Clarity, read_verdict},
     value::{field, string, text_of, unwrapped},
+    verdict::{Clarity, read_verdict},
 };
 
 /// The last words of scores that say whether the answer is right.
@@ -48,13 +48,13 @@ impl ScoreKind {
         if column.starts_with("context") && column.ends_with("precision recall relevancy relevance utilization") {
             return Some(Self::Unrelated);
         }
-        if column.has_word(ASPECTS) && grid.is_mostly(at, |text| verdicts::status(text).is_some()) {
+        if column.has_word(ASPECTS) && grid.is_mostly(at, |text| status(text).is_some()) {
             return Some(Self::Aspect);
         }
         if !is_named && !has_lists_of_scores(grid, at) {
             return None;
         }
-        let is_empty = grid.values(at).all(|text| verdicts::status(&text) == Some(RunStatus::Unknown));
+        let is_empty = grid.values(at).all(|text| status(&text) == Some(RunStatus::Unknown));
         Some(match Polarity::of(&column.field) {
             Polarity::Harm => Self::Harm,
             Polarity::Decisive | Polarity::Other if !is_empty => Self::Grade,
@@ -111,6 +111,14 @@ pub(super) struct Stated {
     pub is_decisive: bool,
 }
 
+/// The grade in a cell, which may hold several scores. `None` for a text that is no grade.
+pub(super) fn status(cell: &str) -> Option<RunStatus> {
+    if cell.starts_with(['[', '{']) {
+        return read([("", cell)]).map(|stated| stated.status);
+    }
+    verdicts::plain_status(cell)
+}
+
 /// The grade that some named cells give together. Scores of correctness outrank the others, and scores that disagree
 /// are a partial success. `None` if one that counts is on an unknown scale.
 pub(super) fn read<'a>(cells: impl IntoIterator<Item = (&'a str, &'a str)>) -> Option<Stated> {
@@ -148,7 +156,7 @@ fn collect(value: &Value, polarity: Polarity, depth: usize, scores: &mut Vec<(Po
         },
         scalar => {
             let text = text_of(scalar);
-            let status = if text.starts_with(['[', '{']) { None } else { verdicts::status(&text) };
+            let status = if text.starts_with(['[', '{']) { None } else { verdicts::plain_status(&text) };
             if status != Some(RunStatus::Unknown) {
                 scores.push((polarity, status));
             }

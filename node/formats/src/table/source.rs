@@ -5,7 +5,7 @@ use std::{
     path::Path,
 };
 
-use super::{MAX_BYTES, Request, delimited, error::Problem, grid::Grid, objects, text::Text, workbook};
+use super::{MAX_BYTES, Request, delimited, error::Problem, grid::Grid, json, text::Text, workbook};
 use crate::{
     input::{Compression, DiskFile, Source},
     json::strip_bom,
@@ -63,10 +63,10 @@ fn parse(bytes: Vec<u8>, request: Request<'_>) -> Result<Grid, Problem> {
     let content = text.content.as_str();
     let mut grid = match content.trim_start().chars().next() {
         None => return Err(Problem::Empty),
-        Some('[' | '{') => objects::read(content, request.mapping)?,
+        Some('[' | '{') => json::read(content, request.mapping)?,
         // A comment or a broken line may precede JSON lines.
-        Some(_) if objects::is_json_lines(content) && !delimited::has_known_header(content, request.mapping)? => {
-            objects::read(content, request.mapping)?
+        Some(_) if json::is_json_lines(content) && !delimited::has_known_header(content, request.mapping)? => {
+            json::read(content, request.mapping)?
         }
         Some(_) => delimited::read(content, request)?,
     };

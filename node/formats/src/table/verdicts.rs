@@ -3,13 +3,10 @@
 use folklore_store::run::RunStatus;
 use serde_json::Value;
 
-use super::{
-    names::{has, spaced},
-    scores,
-};
+use super::names::{has, spaced};
 use crate::{
-    outcomes::{Clarity, Label, read_verdict},
     spreadsheet::is_missing,
+    verdict::{Clarity, Label, read_verdict},
 };
 
 const VERDICTS: &str = "grade verdict passed pass correct correctness accepted approved approval feedback rating thumbs \
@@ -45,17 +42,6 @@ impl Meaning {
             Self::Unknown
         }
     }
-
-    /// Whether such a cell casts doubt on a row that would otherwise pass.
-    pub fn doubts(self, cell: &str) -> bool {
-        match self {
-            Self::Verdict => !matches!(status(cell), Some(RunStatus::Success | RunStatus::Unknown)),
-            Self::Objection => {
-                is_rejection(cell) || !matches!(status(cell), Some(RunStatus::Failure | RunStatus::Unknown))
-            }
-            Self::Unknown => is_rejection(cell),
-        }
-    }
 }
 
 /// Whether a cell rejects an answer under any column name.
@@ -64,13 +50,10 @@ pub(super) fn is_rejection(cell: &str) -> bool {
         && !cell.eq_ignore_ascii_case("false")
 }
 
-/// `None` for a text that is no grade.
-pub(super) fn status(grade: &str) -> Option<RunStatus> {
+/// The grade in one word or number. `None` for any other text.
+pub(super) fn plain_status(grade: &str) -> Option<RunStatus> {
     if is_missing(grade) {
         return Some(RunStatus::Unknown);
-    }
-    if grade.starts_with(['[', '{']) {
-        return scores::read([("", grade)]).map(|stated| stated.status);
     }
     // This is no verdict on a run, because the grader may have crashed. It still rules out an example.
     if grade.eq_ignore_ascii_case("error") {

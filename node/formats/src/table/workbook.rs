@@ -13,9 +13,9 @@ use calamine::{DataRef, ExcelDateTime, Reader, SheetType, SheetVisible, Xlsx};
 use zip::ZipArchive;
 
 use super::{
-    MAX_BYTES, MAX_ROW_BYTES, Mapping,
+    MAX_BYTES, MAX_COLUMNS, MAX_ROW_BYTES, Mapping,
     error::{Problem, RowError},
-    grid::{Cells, Column, Grid, MAX_COLUMNS},
+    grid::{Cells, Column, Grid},
     header::{Header, SAMPLE_ROWS},
     names::{listed, quoted},
     number_format,

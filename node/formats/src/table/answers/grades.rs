@@ -6,8 +6,9 @@ use super::Answers;
 use crate::table::{
     Purpose,
     grid::{Column, Grid},
-    names::{Search, TASKS, quoted},
+    names::{TASKS, quoted},
     scores::{self, ScoreKind},
+    search::Search,
     verdicts::{self, Meaning},
 };
 
@@ -82,7 +83,7 @@ impl Answers {
         let grid = search.grid;
         for at in search.matching(|at, column| column.is(PLAIN_GRADES) && has_grades(grid, at)) {
             self.others.push(at);
-            if grid.values(at).any(|text| verdicts::status(&text) == Some(RunStatus::Failure)) {
+            if grid.values(at).any(|text| scores::status(&text) == Some(RunStatus::Failure)) {
                 self.warnings.push(format!(
                     "The grades in {} were not read, because no column holds the answers that they judge; name that \
                      column 'answer', and give --expected only a column of right answers.",
@@ -95,7 +96,7 @@ impl Answers {
     /// The expected answers can judge a table whose grades are stars or prose.
     fn drop_unreadable_grade(&mut self, grid: &Grid) {
         let Some(at) = self.grade else { return };
-        let is_unreadable = |text: &str| verdicts::status(text).is_none();
+        let is_unreadable = |text: &str| scores::status(text).is_none();
         let is_off_scale = grid.values(at).any(|text| is_unreadable(&text) && verdicts::is_number(&text));
         if is_off_scale || grid.is_mostly(at, is_unreadable) {
             self.grade = None;
@@ -128,5 +129,5 @@ impl Answers {
 }
 
 fn has_grades(grid: &Grid, at: usize) -> bool {
-    grid.is_mostly(at, |text| verdicts::status(text).is_some())
+    grid.is_mostly(at, |text| scores::status(text).is_some())
 }

@@ -3,8 +3,6 @@
 use folklore_protocol::canonical::{Lines, normalise};
 use serde_json::Value;
 
-use super::names::has;
-
 const ENCLOSURES: [(char, char); 12] = [
     ('"', '"'),
     ('\'', '\''),
@@ -29,7 +27,8 @@ const MAX_LABEL_WORDS: usize = 8;
 const MAX_LABEL_CHARS: usize = 200;
 /// From this many words on, a text with the marks of a sentence is prose.
 const SENTENCE_WORDS: usize = 4;
-const PROSE_WORDS: &str = "i you we he she they your is are was were will has have please";
+const PROSE_WORDS: [&str; 15] =
+    ["i", "you", "we", "he", "she", "they", "your", "is", "are", "was", "were", "will", "has", "have", "please"];
 
 /// Whether two answers have the same value.
 ///
@@ -76,7 +75,7 @@ fn is_label(text: &str, written: &str) -> bool {
     let length = words.len().max(ideographs / 2).max(thai_letters / 5);
     let is_sentence = written.ends_with(FULL_STOPS)
         || text.contains(['!', '?', '！', '？', '。', '，'])
-        || words.iter().any(|word| has(PROSE_WORDS, word));
+        || words.iter().any(|word| PROSE_WORDS.contains(word));
     length < SENTENCE_WORDS || (length <= MAX_LABEL_WORDS && !is_sentence)
 }
 
