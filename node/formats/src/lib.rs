@@ -39,6 +39,7 @@ mod grade_notes;
 mod grading;
 mod gsm8k;
 mod harbor;
+mod identifier;
 mod input;
 mod inspect_ai;
 #[doc(hidden)]

@@ -1,4 +1,7 @@
 //! Reads the timestamps that logs and tracing platforms write.
+//!
+//! Each value is read alone, so only unambiguous spellings count. A table's dates have a more lenient reader, which
+//! sees the whole column and takes `45306` or `01/02/2024` for a day.
 
 use serde_json::Value;
 use time::{OffsetDateTime, format_description::well_known::Rfc3339};

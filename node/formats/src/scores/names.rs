@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::json::same_name;
+use crate::{identifier::spaced_words, json::same_name};
 
 /// Names of the right answer, the preferred one first.
 pub(super) const EXPECTED: [&str; 18] = [
@@ -165,12 +165,5 @@ fn is_about_a_part(name: &str) -> bool {
 
 /// `userFeedback` or `User-Feedback` as `user` and `feedback`.
 fn words(name: &str) -> Vec<String> {
-    let mut spaced = String::new();
-    for letter in name.chars() {
-        if letter.is_uppercase() && spaced.ends_with(char::is_lowercase) {
-            spaced.push(' ');
-        }
-        spaced.push(if letter.is_alphanumeric() { letter } else { ' ' });
-    }
-    spaced.split_whitespace().map(str::to_lowercase).collect()
+    spaced_words(name, char::is_alphanumeric).split_whitespace().map(str::to_owned).collect()
 }

@@ -60,9 +60,11 @@ impl Scales {
                 let (status, milli) = from_reward(number).ok_or(Unclear::Scale)?;
                 Ok(Label { reward_milli: Some(milli), ..Label::new(status) })
             }
-            (Meaning::Objection, Scale::ZeroToOne) if is_one || number == 0.0 => Ok(label(!is_one)),
-            (Meaning::Opinion, Scale::ZeroToOne) if is_one || number == 0.0 => Ok(label(is_one)),
-            (Meaning::Opinion | Meaning::Rating, Scale::Signed) if is_one || number == -1.0 => Ok(label(is_one)),
+            (Meaning::Objection, Scale::ZeroToOne) if is_one || number == 0.0 => Ok(Label::pass_or_fail(!is_one)),
+            (Meaning::Opinion, Scale::ZeroToOne) if is_one || number == 0.0 => Ok(Label::pass_or_fail(is_one)),
+            (Meaning::Opinion | Meaning::Rating, Scale::Signed) if is_one || number == -1.0 => {
+                Ok(Label::pass_or_fail(is_one))
+            }
             (Meaning::Verdict | Meaning::Opinion, Scale::Unknown) => Err(Unclear::WideScale),
             _ => Err(Unclear::Scale),
         }
@@ -87,14 +89,10 @@ fn read_word(score: &Score) -> Result<Label, Unclear> {
     let (is_pass, clarity) = read_verdict(&text).ok_or(Unclear::Word)?;
     let is_reply = clarity == Clarity::Reply || same_name(&text, "true") || same_name(&text, "false");
     match score.meaning {
-        Meaning::Objection if is_reply => Ok(label(!is_pass)),
+        Meaning::Objection if is_reply => Ok(Label::pass_or_fail(!is_pass)),
         Meaning::Objection => Err(Unclear::Word),
-        _ => Ok(label(is_pass)),
+        _ => Ok(Label::pass_or_fail(is_pass)),
     }
-}
-
-fn label(is_pass: bool) -> Label {
-    Label::new(if is_pass { RunStatus::Success } else { RunStatus::Failure })
 }
 
 fn number(value: &Value) -> Option<f64> {

@@ -1,6 +1,6 @@
 //! The usual names of columns. Spaces separate the names of a list, and an earlier one is preferred to a later one.
 
-use crate::value::brief;
+use crate::{identifier::spaced_words, value::brief};
 
 pub(super) const TASKS: &str = "input inputs question prompt query instruction user_input user_message user_query \
                                 input_text text utterance sentence request problem message task user";
@@ -34,16 +34,9 @@ pub(super) fn has(words: &str, word: &str) -> bool {
     words.split(' ').any(|known| known == word)
 }
 
-/// `humanRating` or `Human-Rating` as `human rating`.
+/// The words of a column's name. Digits only number columns, so `rating2` is a `rating`.
 pub(super) fn spaced(name: &str) -> String {
-    let mut text = String::new();
-    for letter in name.chars() {
-        if letter.is_uppercase() && text.ends_with(char::is_lowercase) {
-            text.push(' ');
-        }
-        text.push(if letter.is_alphabetic() { letter } else { ' ' });
-    }
-    text.to_lowercase()
+    spaced_words(name, char::is_alphabetic)
 }
 
 pub(super) fn quoted(name: &str) -> String {

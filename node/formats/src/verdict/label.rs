@@ -20,11 +20,15 @@ impl Label {
         Self { status, reward_milli: None, reason: None }
     }
 
+    pub(crate) fn pass_or_fail(is_pass: bool) -> Self {
+        Self::new(if is_pass { RunStatus::Success } else { RunStatus::Failure })
+    }
+
     /// Parses a Boolean, a reward or a word. `None` for a missing value.
     pub(crate) fn parse(value: &Value) -> Result<Option<Self>, TableError> {
         let text = value.as_str().map_or_else(|| value.to_string(), |text| text.trim().to_lowercase());
         if let Some((is_pass, _)) = read_verdict(&text) {
-            return Ok(Some(Self::new(if is_pass { RunStatus::Success } else { RunStatus::Failure })));
+            return Ok(Some(Self::pass_or_fail(is_pass)));
         }
         if text == "partial" {
             return Ok(Some(Self::new(RunStatus::Partial)));
