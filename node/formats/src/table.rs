@@ -11,6 +11,7 @@ mod assertions;
 mod cases;
 mod cells;
 mod chats;
+mod columnar;
 mod columns;
 mod date_text;
 mod dates;
@@ -134,7 +135,7 @@ fn read_unknown(path: &Path, refusal: FileError, purpose: Purpose) -> Result<Cas
         match (problem, refusal) {
             (Problem::Empty, refusal) => refusal,
             (problem, _) if is_spreadsheet(path) || problem.follows_header() => FileError::broken(&file, problem),
-            (problem, FileError::UnknownFormat { .. }) if problem.may_need_flag() => {
+            (problem, FileError::UnknownFormat { .. }) if problem.may_be_table() => {
                 FileError::unknown(&file, format!("not a known format: {problem}"))
             }
             (_, refusal) => refusal,

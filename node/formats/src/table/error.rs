@@ -38,6 +38,11 @@ pub(super) enum Problem {
     TooManyRows(usize),
     #[error("none of its items is a JSON object with fields")]
     NoObjects,
+    #[error(
+        "it is one object whose fields have the same keys, so it may be one row or several; save one object for each \
+         row, as pandas does with orient='records', or enclose a single row in [ and ]"
+    )]
+    AmbiguousLayout,
     #[error("it is not valid JSON: {0}")]
     InvalidJson(serde_json::Error),
     #[error("a table may have at most {0} cells; split it")]
@@ -98,9 +103,9 @@ impl Problem {
         )
     }
 
-    /// Whether the file may be a table whose columns have other names.
-    pub fn may_need_flag(&self) -> bool {
-        matches!(self, Self::NoAnswers { is_like_table: true, .. } | Self::NoTask(_))
+    /// Whether the file may be a table whose columns have other names, or are laid out in another way.
+    pub fn may_be_table(&self) -> bool {
+        matches!(self, Self::NoAnswers { is_like_table: true, .. } | Self::NoTask(_) | Self::AmbiguousLayout)
     }
 }
 
@@ -113,6 +118,8 @@ pub(super) enum RowError {
     NotAnObject,
     #[error("it has more cells than the header; quote values that contain the separator")]
     ExtraCells,
+    #[error("it has {cells} values for {columns} columns")]
+    CellCount { cells: usize, columns: usize },
     #[error("a quotation mark is not closed, so the row reaches to line {0}")]
     OpenQuote(u64),
     #[error("it has bytes that are not UTF-8")]

@@ -25,8 +25,7 @@ const MAX_DEPTH: usize = 4;
 pub(super) fn read_lines(text: &str) -> Result<Grid, Problem> {
     let mut builder = GridBuilder::new("line");
     for (number, line) in (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty()) {
-        let cells = builder.cells(strip_bom(line.as_bytes()));
-        builder.grid.add(number, cells)?;
+        builder.add(number, Ok(strip_bom(line.as_bytes())))?;
     }
     Ok(builder.grid)
 }
@@ -43,7 +42,7 @@ pub(super) fn read_items(text: &str, limit: usize) -> Result<Grid, Problem> {
     Ok(builder.grid)
 }
 
-struct GridBuilder {
+pub(super) struct GridBuilder {
     grid: Grid,
     /// The column of each spelling of a field, by the column of its object.
     positions: HashMap<(Option<usize>, String), usize>,
@@ -52,10 +51,20 @@ struct GridBuilder {
 }
 
 impl GridBuilder {
-    fn new(unit: &'static str) -> Self {
+    pub fn new(unit: &'static str) -> Self {
         let mut grid = Grid::new(unit);
         grid.is_json = true;
         Self { grid, positions: HashMap::new(), outer_fields: 0, nested_fields: 0 }
+    }
+
+    /// Adds a row from its JSON object, or the reason why it has none.
+    pub fn add(&mut self, number: u64, object: Result<&[u8], RowError>) -> Result<(), Problem> {
+        let cells = object.and_then(|bytes| self.cells(bytes));
+        self.grid.add(number, cells)
+    }
+
+    pub fn finish(self) -> Grid {
+        self.grid
     }
 
     fn cells(&mut self, bytes: &[u8]) -> Result<Cells, RowError> {

@@ -25,9 +25,8 @@ struct List<'a> {
     fit: Fit,
 }
 
-/// `None` unless the text is one object that holds rows, and is no row itself.
-pub(super) fn read(text: &str, mapping: &Mapping) -> Result<Option<Grid>, Problem> {
-    let Some(object) = Object::parse(text) else { return Ok(None) };
+/// `None` unless the object holds rows, and is no row itself.
+pub(super) fn read(object: &Object<'_>, mapping: &Mapping) -> Result<Option<Grid>, Problem> {
     let fields: Vec<Column> = object.0.iter().map(|(name, _)| Column::of_header(name)).collect();
     let own_fit = Fit::of(&fields, mapping);
     if own_fit == Fit::Whole || fields.iter().any(|field| field.is(CHATS)) {
@@ -54,14 +53,14 @@ pub(super) fn read(text: &str, mapping: &Mapping) -> Result<Option<Grid>, Proble
 }
 
 fn find_lists<'a>(
-    object: Object<'a>,
+    object: &Object<'a>,
     outer: &str,
     depth: usize,
     mapping: &Mapping,
     lists: &mut Vec<List<'a>>,
 ) -> Result<(), Problem> {
-    for (name, json) in object.0 {
-        let path = if outer.is_empty() { name } else { format!("{outer}.{name}") };
+    for (name, json) in &object.0 {
+        let path = if outer.is_empty() { name.clone() } else { format!("{outer}.{name}") };
         let has_objects = json.strip_prefix('[').is_some_and(|rest| rest.trim_start().starts_with('{'));
         if has_objects && lists.len() < MAX_LISTS {
             let fit = Fit::of(&read_items(json, SAMPLE_ROWS)?.columns, mapping);
@@ -69,7 +68,7 @@ fn find_lists<'a>(
         } else if depth > 1
             && let Some(inner) = Object::parse(json)
         {
-            find_lists(inner, &path, depth - 1, mapping, lists)?;
+            find_lists(&inner, &path, depth - 1, mapping, lists)?;
         }
     }
     Ok(())

@@ -20,6 +20,7 @@ mod samples;
 mod shapes;
 mod skillbooks;
 mod table_cases;
+mod table_frames;
 mod table_workbooks;
 mod tables;
 mod telemetry;

@@ -15,11 +15,11 @@ pub(super) fn try_cases(bytes: impl AsRef<[u8]>, mapping: &Mapping) -> Result<Ca
     table::read_cases(&path, mapping).map_err(|error| error.to_string())
 }
 
-fn cases(text: &str) -> CaseTable {
+pub(super) fn cases(text: &str) -> CaseTable {
     try_cases(text, &Mapping::default()).unwrap()
 }
 
-fn flags(input: &[&str], expected: &str) -> Mapping {
+pub(super) fn flags(input: &[&str], expected: &str) -> Mapping {
     Mapping::new(input.iter().map(ToString::to_string).collect(), Some(expected.to_owned()), None)
 }
 
@@ -36,7 +36,7 @@ fn examples(table: &CaseTable) -> Vec<String> {
 }
 
 #[track_caller]
-fn assert_warns(table: &CaseTable, words: &str) {
+pub(super) fn assert_warns(table: &CaseTable, words: &str) {
     assert!(table.warnings.iter().any(|warning| warning.contains(words)), "{:?}", table.warnings);
 }
 
