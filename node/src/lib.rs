@@ -4,7 +4,7 @@
 //!
 //! | part | job |
 //! | --- | --- |
-//! | [`cli`], [`demo`] | the subcommands |
+//! | [`cli`], [`demo`], `backtest` | the subcommands |
 //! | [`daemon`] | starts and stops everything below |
 //! | `interfaces` | HTTP, MCP, hooks and the gateway |
 //! | [`memory`] | answers requests about lessons and runs, by combining the parts below |
@@ -21,6 +21,7 @@
 mod activity;
 mod advisor;
 pub mod api;
+mod backtest;
 mod banks;
 pub mod cli;
 mod config;

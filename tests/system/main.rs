@@ -3,6 +3,7 @@
 mod access;
 mod attempts;
 mod background;
+mod backtest;
 mod bad_input;
 mod banks;
 mod compat;

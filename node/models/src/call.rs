@@ -154,6 +154,8 @@ pub struct Service {
     auth: Auth,
     /// A header that the interface wants with every request.
     header: Option<(&'static str, &'static str)>,
+    /// The `Folklore-Run` header, if the service is a gateway.
+    run_name: Option<String>,
     /// Longest answer that is read, bytes.
     max_answer: usize,
 }
@@ -171,6 +173,7 @@ impl Service {
             retry_at: Arc::default(),
             auth,
             header: None,
+            run_name: None,
             max_answer: MAX_ANSWER_BYTES,
         };
         // A system without root certificates is reported when the service is configured.
@@ -211,6 +214,12 @@ impl Service {
     #[must_use]
     pub fn reading_at_most(self, bytes: usize) -> Self {
         Self { max_answer: bytes.min(MAX_ANSWER_BYTES), ..self }
+    }
+
+    /// A gateway to this service, which gets the same key and headers, and the name of a run.
+    pub(super) fn gateway(&self, url: &str, run_name: &str) -> Result<Self, String> {
+        let gateway = Self::new(url, self.auth.clone())?;
+        Ok(Self { header: self.header, run_name: Some(run_name.to_owned()), max_answer: self.max_answer, ..gateway })
     }
 
     /// Where it is.
@@ -289,6 +298,10 @@ impl Service {
     fn authorised(&self, request: RequestBuilder) -> Result<RequestBuilder, ConfigError> {
         let request = match self.header {
             Some((name, value)) => request.header(name, value),
+            None => request,
+        };
+        let request = match &self.run_name {
+            Some(name) => request.header("Folklore-Run", name),
             None => request,
         };
         Ok(match &self.auth {

@@ -13,6 +13,7 @@
 //! one. A service's output limit, schema support and context window are learned from its responses ([`Manner`]).
 //!
 //! Personal data and credentials are redacted here, immediately before sending, so that no caller can skip redaction.
+//! Only a model that stands in for the user's agent gets personal data, as that agent's model does.
 
 mod check;
 mod dialect;
@@ -71,6 +72,11 @@ impl Prompt {
     #[must_use]
     pub fn outgoing(&self) -> Self {
         Self { system: outgoing(&self.system), user: outgoing(&self.user) }
+    }
+
+    fn without_credentials(&self) -> Self {
+        let masked = |text: &str| redact(&run::clean(text), Classes::CREDENTIAL).text.into_owned();
+        Self { system: masked(&self.system), user: masked(&self.user) }
     }
 
     /// An estimate of its tokens.
@@ -136,6 +142,9 @@ pub struct ChatModel {
     config: ChatConfig,
     manner: Arc<Manner>,
     sampling: Sampling,
+    /// What requests are sent to in place of `service`, which still decides their form.
+    gateway: Option<Service>,
+    keeps_personal_data: bool,
 }
 
 impl ChatModel {
@@ -151,7 +160,14 @@ impl ChatModel {
             ChatProvider::Anthropic => service.with_header("anthropic-version", ANTHROPIC_VERSION),
             ChatProvider::OpenAi | ChatProvider::Gemini => service,
         };
-        Ok(Self { service, config, manner: Arc::default(), sampling: Sampling::default() })
+        Ok(Self {
+            service,
+            config,
+            manner: Arc::default(),
+            sampling: Sampling::default(),
+            gateway: None,
+            keeps_personal_data: false,
+        })
     }
 
     /// The same model, with what others learned of its service.
@@ -163,6 +179,30 @@ impl ChatModel {
     #[doc(hidden)]
     pub fn with_sampling(self, sampling: Sampling) -> Self {
         Self { sampling, ..self }
+    }
+
+    /// The same model in the role of the user's agent. Its prompts lose only credentials, because an address or a path
+    /// may decide a task.
+    #[doc(hidden)]
+    pub fn for_agent(self) -> Self {
+        Self { keeps_personal_data: true, ..self }
+    }
+
+    /// A model that sends the same requests through the Folklore gateway at `url`, as the run `run_name`.
+    #[doc(hidden)]
+    pub fn through_gateway(&self, url: &str, run_name: &str) -> Result<Self, String> {
+        Ok(Self {
+            service: self.service.clone(),
+            config: self.config.clone(),
+            manner: self.manner.clone(),
+            sampling: self.sampling.clone(),
+            gateway: Some(self.service.gateway(url, run_name)?),
+            keeps_personal_data: self.keeps_personal_data,
+        })
+    }
+
+    fn recipient(&self) -> &Service {
+        self.gateway.as_ref().unwrap_or(&self.service)
     }
 
     /// The context window in tokens, once the service has revealed it.
@@ -223,7 +263,7 @@ impl ChatModel {
         patience: Patience,
         again: &(dyn Fn(&CallError) -> bool + Sync),
     ) -> Asked {
-        let prompt = prompt.outgoing();
+        let prompt = if self.keeps_personal_data { prompt.without_credentials() } else { prompt.outgoing() };
         let mut turns: Vec<(bool, String)> = vec![(true, prompt.user)];
         for reply in then {
             turns.push((false, outgoing(reply.answered)));
@@ -236,7 +276,7 @@ impl ChatModel {
         loop {
             let schema = schemas.get(dialect.schema).copied();
             let (path, body) = self.request(&prompt.system, &turns, schema, dialect);
-            let error = match self.service.post_while::<Value>(&path, &Ordered(&body), patience, again).await {
+            let error = match self.recipient().post_while::<Value>(&path, &Ordered(&body), patience, again).await {
                 Ok(response) => {
                     self.manner.accept(dialect);
                     return match self.continued(response, (&path, body), patience).await {

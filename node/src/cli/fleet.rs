@@ -12,7 +12,7 @@ use std::{
 
 use clap::{Args, Subcommand, builder::BoolishValueParser};
 
-pub(super) use self::options::SiteArgs;
+pub(super) use self::options::{SiteArgs, api_at, apis, checked_key_file, checked_url, model_name};
 use self::report::Report;
 use super::{
     Context,

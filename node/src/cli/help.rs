@@ -11,7 +11,7 @@ use super::words::{indent, table};
 
 /// Headings and their subcommands. One that is missing here is listed under the last heading.
 const GROUPS: [(&str, &str); 8] = [
-    ("Run a fleet", "fleet gateway"),
+    ("Run a fleet", "backtest fleet gateway"),
     ("Everyday commands", "install scan teach list edit remove why team ui status"),
     ("Tend lessons", "show recall tidy cure pin project review approve rate endorse dispute withdraw forget stats"),
     ("Import and export", "import formats induce jobs export backup restore"),
@@ -22,6 +22,9 @@ const GROUPS: [(&str, &str); 8] = [
 ];
 
 const INTRODUCTION: &str = "\
+Find out what memory gains on your past cases:
+  folklore backtest cases.csv --model NAME
+
 Start here, with your own agents at one or more sites:
   folklore fleet init           # at the first site; prints a ticket
   folklore fleet join TICKET    # at another site

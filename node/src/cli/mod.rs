@@ -6,6 +6,7 @@
 
 mod attempts;
 mod background;
+mod backtest;
 mod backup;
 mod bank;
 mod begin;
@@ -96,7 +97,7 @@ use serde_json::value::RawValue;
 use crate::{
     api::{Answer, ApiError, ErrorBody, ErrorCode, version},
     config::home::Home,
-    interfaces::client::{self, Client, outdated, remote::Remote},
+    interfaces::client::{self, Client, lifeline, outdated, remote::Remote},
 };
 use output::Output;
 use remote::RemoteArgs;
@@ -172,6 +173,14 @@ enum Command {
     /// Start or join a fleet: sites whose agents learn from each other through a gateway
     #[command(subcommand)]
     Fleet(fleet::FleetCommand),
+    /// Measure what memory gains on a table of your past cases
+    ///
+    /// Learns rules from the older cases. Your model then answers the newest ones, with and without memory. It needs
+    /// no set-up, and works in a private folder. It states its calls before it makes them, and the same command
+    /// resumes it.
+    ///
+    /// Each case is one model call. For an agent with many steps, see docs/guides/own-agent.md.
+    Backtest(Box<backtest::BacktestArgs>),
     /// Show the node's identity, banks and peers
     Status,
     /// Open the dashboard with a one-time login link
@@ -287,6 +296,8 @@ impl Command {
             Self::Backup(_) | Self::Restore(_) | Self::Key(_) | Self::Uninstall(_) | Self::Config(_) => false,
             // It restarts the daemon only once the user has agreed to learn.
             Self::Scan(_) => false,
+            // It has a home of its own.
+            Self::Backtest(_) => false,
             Self::Eval(_) | Self::Demo | Self::Formats | Self::Completions(_) | Self::Man(_) => false,
             _ => true,
         }
@@ -429,6 +440,10 @@ fn run(args: impl IntoIterator<Item = OsString>, launch: up::BoxedLaunch, contex
         Command::Gateway(_) => gateway::init_log(cli.global.verbose, context),
         _ => logging::init(cli.global.verbose, false),
     }
+    // A daemon shuts down in order instead.
+    if !matches!(cli.command, Command::Up(_)) {
+        lifeline::on_cut(|| std::process::exit(1));
+    }
     let result = cli.global.remote.select(&cli.command, &matches).and_then(|remote| {
         context.remote = remote;
         if cli.command.needs_current_daemon()
@@ -486,6 +501,7 @@ fn dispatch(command: Command, verbose: u8, launch: up::BoxedLaunch, context: &mu
         Command::Completions(args) => manual::completions(&args, context),
         Command::Man(args) => manual::man(&args, context),
         Command::Eval(args) => eval::run(args, context),
+        Command::Backtest(args) => wait(backtest::run(*args, context)),
         Command::Demo => wait(demo::run(context)),
         Command::Init(args) => wait(init::run(args, context)),
         Command::Install(args) => wait(install::install(args, context)),

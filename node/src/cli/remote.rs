@@ -28,8 +28,10 @@ impl RemoteArgs {
     /// `--data` overrides `FOLKLORE_URL`, so the environment cannot redirect hooks that were installed for a home.
     pub(super) fn select(mut self, command: &Command, matches: &ArgMatches) -> Answer<Self> {
         let is_flag = |id| matches.value_source(id) == Some(ValueSource::CommandLine);
-        let creates_node =
-            matches!(command, Command::Init(_) | Command::Up(_) | Command::Config(_) | Command::Service(_));
+        let creates_node = matches!(
+            command,
+            Command::Init(_) | Command::Up(_) | Command::Config(_) | Command::Service(_) | Command::Backtest(_)
+        );
         self.url = self.url.filter(|url| is_flag("url") || !(url.is_empty() || is_flag("data") || creates_node));
         if self.url.is_some()
             && (creates_node

@@ -30,7 +30,10 @@ use crate::{
     },
     daemon::Provision,
     embedding::{EmbedderSettings, reranker::download_notice},
-    interfaces::client::detach::{self, RestartLock},
+    interfaces::client::{
+        detach::{self, RestartLock},
+        lifeline,
+    },
 };
 
 /// Runs a daemon on a locked home. It signals readiness, stops on cancellation, and returns once the store is flushed
@@ -206,6 +209,8 @@ async fn serve(home: Home, lock: HomeLock, launch: BoxedLaunch<'_>, context: &mu
     let stop = CancellationToken::new();
     // Install the handlers first, so that shutdown is graceful even while the store is opening.
     stop_on_signals(stop.clone())?;
+    let stop_with_owner = stop.clone();
+    lifeline::on_cut(move || stop_with_owner.cancel());
     let (ready, is_ready) = oneshot::channel();
     let options = home.config().up_options();
     let mut daemon = launch(home, lock, options, stop, ready);

@@ -31,7 +31,15 @@ pub(crate) struct TomlEdit {
 impl TomlEdit {
     /// Reads the file of the home in `dir`, which need not exist. Writes nothing.
     pub fn prepare(dir: &Path, changes: &[Change]) -> Answer<Self> {
-        let path = toml_file::path(dir);
+        Self::prepare_file(toml_file::path(dir), changes)
+    }
+
+    /// Like [`Self::prepare`], for a home that is not the user's, so that `FOLKLORE_CONFIG` does not apply.
+    pub fn prepare_in(dir: &Path, changes: &[Change]) -> Answer<Self> {
+        Self::prepare_file(dir.join(toml_file::FILE), changes)
+    }
+
+    fn prepare_file(path: PathBuf, changes: &[Change]) -> Answer<Self> {
         let old = private_files::optional(layer::read_text(&path))
             .map_err(|error| ApiError::failed(format!("cannot read {}: {error}", path.display())))?;
         let mut new = old.clone().unwrap_or_default();

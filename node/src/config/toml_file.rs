@@ -11,7 +11,7 @@ use super::{
 };
 use crate::api::{Answer, ApiError};
 
-const FILE: &str = "folklore.toml";
+pub(super) const FILE: &str = "folklore.toml";
 
 /// Checks the TOML file alone, for a caller that does not know the daemon's flags and variables.
 pub(crate) fn check_file(dir: &Path) -> Answer<()> {

@@ -44,7 +44,7 @@ impl ChatModel {
                 break;
             }
             body["continuationToken"] = paused["continuationToken"].clone();
-            let next: Value = self.service.post(path, &Ordered(&body), Patience { tries: 1, ..patience }).await?;
+            let next: Value = self.recipient().post(path, &Ordered(&body), Patience { tries: 1, ..patience }).await?;
             let rest = &next["candidates"][0];
             let text = [paused, rest].map(|candidate| content(candidate.pointer("/content/parts"))).concat();
             let tokens: u64 = [&response, &next].into_iter().filter_map(|part| self.used(part)).sum();

@@ -73,11 +73,11 @@ impl SiteAddress {
     }
 }
 
-fn apis() -> impl TypedValueParser<Value = ChatProvider> {
+pub(in crate::cli) fn apis() -> impl TypedValueParser<Value = ChatProvider> {
     one_of(ChatProvider::ALL.map(|api| (api.as_str(), api)))
 }
 
-fn model_name(text: &str) -> Result<String, String> {
+pub(in crate::cli) fn model_name(text: &str) -> Result<String, String> {
     check_model_name(text).map(|()| text.to_owned()).map_err(|error| error.to_string())
 }
 
@@ -219,19 +219,19 @@ pub(super) fn join_options(config: &Config) -> String {
 }
 
 /// Returns the absolute path of a file that holds a key.
-fn checked_key_file(file: &Path) -> Answer<PathBuf> {
+pub(in crate::cli) fn checked_key_file(file: &Path) -> Answer<PathBuf> {
     let invalid = |error: &dyn std::error::Error| ApiError::bad_request(format!("--key-file: {error}"));
     Secret::from_file(file).map_err(|error| invalid(&error))?;
     std::path::absolute(file).map_err(|error| invalid(&error))
 }
 
 /// Not a parser for clap, whose error would quote a URL that holds a key.
-fn checked_url(flag: &str, url: &str) -> Answer<String> {
+pub(in crate::cli) fn checked_url(flag: &str, url: &str) -> Answer<String> {
     server_url(url).map_err(|error| ApiError::bad_request(format!("{flag}: {error}")))
 }
 
 /// The API that a server most likely speaks. Gemini also offers OpenAI's, under a path of that name.
-fn api_at(url: &str) -> ChatProvider {
+pub(in crate::cli) fn api_at(url: &str) -> ChatProvider {
     let origin = |url: &str| Url::parse(url).ok().map(|url| url.origin());
     let vendor = ChatProvider::ALL.into_iter().find(|api| origin(api.default_url()) == origin(url));
     vendor.filter(|_| !url.contains("/openai")).unwrap_or(ChatProvider::OpenAi)

@@ -5,6 +5,14 @@ use clap::Command;
 /// By command. A line is a command line, or a comment on the next one. None may be so long that the help wraps it.
 const EXAMPLES: &[(&str, &str)] = &[
     (
+        "backtest",
+        "folklore backtest tickets.csv --model gpt-5-mini
+        # Name the columns, and use a model on this machine
+        folklore backtest q3.xlsx --expected Account --model NAME --upstream http://127.0.0.1:11434
+        # Have a program judge answers in prose
+        folklore backtest replies.jsonl --model gpt-5-mini --grader 'python3 grade.py'",
+    ),
+    (
         "fleet",
         "# At the first site. It prints a ticket for another.
         folklore fleet init

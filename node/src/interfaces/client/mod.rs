@@ -2,6 +2,7 @@
 
 pub(crate) mod detach;
 mod http;
+pub(crate) mod lifeline;
 pub(crate) mod outdated;
 mod proxy;
 pub(crate) mod remote;

@@ -1,0 +1,168 @@
+//! Asks the user's model about one task, directly or through the site's gateway.
+
+use std::{cell::Cell, env, time::Duration};
+
+use serde::{Deserialize, Serialize};
+
+use super::{
+    learning::Rule,
+    site::{Gateway, Models, Site},
+};
+use crate::{
+    api::{Answer, ApiError, GivenState, TimeMs, WhyRequest, WhyResponse},
+    config::induction::{DEFAULT_TIMEOUT_S, InductionOptions},
+    interfaces::client::{Client, typed},
+    service::{
+        ChatModel, Endpoint, Patience,
+        chat::{Prompt, estimate_tokens},
+    },
+    timing,
+};
+
+const TRIES: u32 = 4;
+const FIRST_PAUSE: Duration = Duration::from_secs(2);
+const LONGEST_PAUSE: Duration = Duration::from_secs(20);
+
+/// What the model gets besides a task.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Arm {
+    None,
+    /// The rules that the site selects for the task.
+    Rules,
+}
+
+impl Arm {
+    pub const ALL: [Self; 2] = [Self::None, Self::Rules];
+    /// What every other arm is compared with.
+    pub const BASELINE: Self = Self::None;
+    /// What a default site does, and the verdict is about.
+    pub const DEFAULT_SITE: Self = Self::Rules;
+
+    pub fn label(self) -> &'static str {
+        match self {
+            Self::None => "without memory",
+            Self::Rules => "with memory",
+        }
+    }
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct Reply {
+    pub text: String,
+    /// Of the prompt and the answer, as the server counts them, or else estimated.
+    pub tokens: u64,
+    /// The ids of the rules that the gateway added to the task.
+    pub rules: Vec<String>,
+}
+
+pub(super) struct Agent {
+    model: ChatModel,
+}
+
+/// A site that serves its rules.
+pub(super) struct Memory {
+    gateway: Gateway,
+    daemon: Client,
+    rules: Vec<Rule>,
+    /// With `runs`, it makes each call a run that the site has never seen.
+    started: TimeMs,
+    runs: Cell<usize>,
+}
+
+impl Agent {
+    /// Finds the key as a site's writer does.
+    pub fn new(models: &Models) -> Answer<Self> {
+        let options = InductionOptions {
+            provider: Some(models.api),
+            url: Some(models.url.clone()),
+            model: Some(models.agent.clone()),
+            key_file: models.key_file.clone(),
+            ..InductionOptions::default()
+        };
+        let target = options.target().map_err(ApiError::bad_request)?;
+        let variable = |name: &str| env::var(name).ok().filter(|key| !key.trim().is_empty());
+        let variables = target.key_variables();
+        let has_key = models.key_file.is_some() || variables.iter().any(|name| variable(name).is_some());
+        if !has_key && Endpoint::parse(&models.url).is_ok_and(|endpoint| endpoint.is_vendors()) {
+            let names = variables[1..].join(" or ");
+            return Err(ApiError::bad_request(format!("{} needs a key: set {names}, or add --key-file", models.url)));
+        }
+        Ok(Self { model: target.open(&options, variable).map_err(ApiError::bad_request)?.for_agent() })
+    }
+
+    /// The API, the model's name and its server.
+    pub fn identity(&self) -> String {
+        self.model.describe()
+    }
+
+    /// The error says why the call failed, after its retries.
+    pub async fn ask(&self, prompt: &Prompt, memory: Option<&Memory>) -> Result<Reply, String> {
+        let Some(memory) = memory else {
+            let (text, counted) = call(&self.model, prompt).await?;
+            return Ok(Reply::new(prompt, &text, counted, &[]));
+        };
+        let run_name = memory.next_run_name();
+        let (text, counted) = call(&self.model.through_gateway(&memory.gateway.url, &run_name)?, prompt).await?;
+        let given = memory.rules_given(run_name).await?;
+        let rules: Vec<&Rule> = memory.rules.iter().filter(|rule| given.contains(&rule.id)).collect();
+        Ok(Reply { rules: given, ..Reply::new(prompt, &text, counted, &rules) })
+    }
+}
+
+impl Reply {
+    fn new(prompt: &Prompt, text: &str, counted_tokens: Option<u64>, rules: &[&Rule]) -> Self {
+        let added: u64 = rules.iter().map(|rule| estimate_tokens(&rule.text)).sum();
+        let tokens = counted_tokens.unwrap_or_else(|| prompt.tokens() + added + estimate_tokens(text));
+        Self { text: without_thinking(text).to_owned(), tokens, rules: Vec::new() }
+    }
+}
+
+/// Self-hosted servers may leave a model's reasoning at the start of its answer.
+fn without_thinking(reply: &str) -> &str {
+    let after_thinking = reply.trim_start().strip_prefix("<think>").and_then(|rest| rest.split_once("</think>"));
+    after_thinking.map_or(reply, |(_, answer)| answer).trim()
+}
+
+/// Returns the answer, and its tokens if the server counts them.
+async fn call(model: &ChatModel, prompt: &Prompt) -> Result<(String, Option<u64>), String> {
+    let patience = Patience {
+        timeout: Duration::from_secs(DEFAULT_TIMEOUT_S),
+        tries: TRIES,
+        pause: timing::interval(FIRST_PAUSE),
+        most_pause: LONGEST_PAUSE,
+    };
+    // A call that has timed out may be billed, and would most likely time out again.
+    let asked = model.ask_while(prompt, &[], patience, &|error| !error.timed_out()).await;
+    match asked.answer {
+        Ok(text) => Ok((text, asked.tokens)),
+        Err(error) => Err(error.to_string().replace("; the request will be retried", "")),
+    }
+}
+
+impl Memory {
+    pub async fn start(site: &Site, rules: Vec<Rule>) -> Answer<Self> {
+        let gateway = site.serve().await?;
+        Ok(Self { gateway, daemon: site.client()?, rules, started: TimeMs::now(), runs: Cell::new(0) })
+    }
+
+    fn next_run_name(&self) -> String {
+        self.runs.set(self.runs.get() + 1);
+        format!("backtest-{}-{:06}", self.started.0, self.runs.get())
+    }
+
+    /// A gateway forwards a task as it is if its daemon is slow or away. Such a call must not count as one with memory.
+    async fn rules_given(&self, run_name: String) -> Result<Vec<String>, String> {
+        let request = WhyRequest { conversation: Some(run_name), project: None };
+        let answer = self.daemon.post("hook/why", &request).await.and_then(|answer| typed::<WhyResponse>(&answer));
+        match answer.map(|why| why.conversation) {
+            Ok(Some(conversation)) if conversation.late_replies == 0 => {
+                let given = conversation.given.into_iter();
+                let injected = given.filter(|given| !matches!(given.state, GivenState::Held | GivenState::Disputed));
+                Ok(injected.map(|given| given.lesson.id).collect())
+            }
+            Ok(_) => Err("the private site was too slow to give the task its rules".to_owned()),
+            Err(error) => Err(format!("the private site did not see the task: {error}")),
+        }
+    }
+}
