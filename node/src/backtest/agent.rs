@@ -162,7 +162,11 @@ impl Memory {
                 Ok(injected.map(|given| given.lesson.id).collect())
             }
             Ok(_) => Err("the private site was too slow to give the task its rules".to_owned()),
-            Err(error) => Err(format!("the private site did not see the task: {error}")),
+            Err(error) => {
+                // Its remedy is meant for a daemon of the user's own.
+                tracing::debug!(%error, "cannot ask the private site about a run");
+                Err("the private site's daemon was away, so the task may have gone without its rules".to_owned())
+            }
         }
     }
 }
