@@ -50,6 +50,9 @@ pub enum NoteKind {
     /// Cases that took the place of their earlier versions. It is sent only as `exact_kind`.
     #[schemars(skip)]
     ReplacedCase,
+    /// Cases whose right answer was masked. It is sent only as `exact_kind`.
+    #[schemars(skip)]
+    MaskedAnswer,
     /// Tables that may not mean what they were read as. It is sent only as `exact_kind`.
     #[schemars(skip)]
     Doubt,

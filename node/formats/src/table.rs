@@ -102,6 +102,11 @@ pub fn is_spreadsheet(path: &Path) -> bool {
     has_extension(&uncompressed(path), &TABLE_EXTENSIONS)
 }
 
+/// Whether it names a spreadsheet that is no text.
+pub fn is_workbook(path: &Path) -> bool {
+    is_spreadsheet(path) && !has_extension(&uncompressed(path), &["csv", "tsv"])
+}
+
 fn examples_with_warnings(cases: CaseTable) -> Table {
     let mut table = cases.to_examples();
     for warning in &cases.warnings {

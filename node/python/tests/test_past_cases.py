@@ -97,7 +97,9 @@ def test_repeated_rows_are_separate_and_a_repeated_import_adds_and_costs_nothing
     assert (second["runs"], second["duplicates"], second["queued"]) == (0, 3, 1)
     assert parts_by_number(site.prompts[0]) == ["kettle", "kettle", "oven"]
     site.restart()
-    assert load(site, table(site, *reversed(rows)), *INDUCE)["queued"] == 0
+    repeated = load(site, table(site, *reversed(rows)), *INDUCE)
+    assert repeated["queued"] == 0
+    assert "not asked again" in notes_of(repeated)
 
     mended = load(site, table(site, *rows[:2], ("oven", "voucher"), ("grill", "repair")), *INDUCE)
     assert (mended["runs"], mended["duplicates"], len(site.prompts)) == (2, 2, 2)
@@ -138,14 +140,49 @@ def test_a_large_table_is_sampled_within_its_estimate(fleet: Fleet, site: Site) 
     assert unread in site.prompts[-1].split("\nCONVERSATION\n")[0], "a live failure is read beside its like"
 
 
-def test_cases_that_a_small_context_leaves_out_get_further_calls(fleet: Fleet) -> None:
+def test_a_folders_tables_with_equal_rows_keep_each_decision(site: Site, tmp_path: Path) -> None:
+    (tmp_path / "months").mkdir()
+    (tmp_path / "months/README.md").write_text("Our claims.")
+    table(site, ("kettle", "repair"), name="months/jan.csv")
+    table(site, ("kettle", "refund"), name="months/feb.csv")
+    assert load(site, tmp_path / "months", "--expected", "expected", *INDUCE)["runs"] == 2
+    assert parts_by_number(site.prompts[0]) == ["kettle", "kettle"]
+    again = load(site, tmp_path / "months", "--expected", "expected", *INDUCE)
+    assert (again["runs"], again["duplicates"], again["queued"]) == (0, 2, 0)
+
+
+def test_a_slice_of_a_kept_table_is_read_alone_and_leaves_the_rest_unread(site: Site, tmp_path: Path) -> None:
+    prompt = tmp_path / "prompt.txt"
+    prompt.write_text(SYSTEM)
+    rows = [("kettle", "repair"), ("oven", "refund")]
+    load(site, table(site, *rows), "--system", str(prompt))
+    for calls in (1, 0):
+        report = load(site, table(site, rows[0], name="slice.csv"), *INDUCE)
+        assert (report["runs"], report["queued"]) == (0, calls)
+    assert failures_in(site.prompts[0].split("\nCONVERSATION\n")[1]) == {"kettle": "repair"}
+    assert load(site, table(site, *rows), *INDUCE)["queued"] == 1
+    assert SYSTEM in site.prompts[1]
+
+
+def test_a_masked_right_answer_is_reported(site: Site) -> None:
+    assert "looks private" in notes_of(load(site, table(site, ("kettle", "Voucher2024"))))
+
+
+def test_a_small_context_keeps_the_calls_few_and_reads_what_a_call_leaves_out(fleet: Fleet) -> None:
     fleet.write = lambda _: []
     site = fleet.add_site(context_tokens=12_000)
-    parts = [name_of(number) for number in range(300)]
-    assert load(site, table(site, *((part, "repair") for part in parts)), *INDUCE)["queued"] == 1
-    assert len(site.prompts) > 1
+    parts = [name_of(number) for number in range(1_000)]
+    assert load(site, table(site, *((part, "repair") for part in parts)), *INDUCE)["queued"] == 6
+    assert len(site.prompts) == 6
+
+    # Digits take more tokens than the plan allows for.
+    site.prompts.clear()
+    digits = table(
+        site, *((f"{part} {' '.join(['1+2+3+4+5'] * 90)}", "refund") for part in parts[:40]), name="digits.csv"
+    )
+    assert load(site, digits, *INDUCE)["queued"] < len(site.prompts)
     new = "".join(prompt.split("\nCONVERSATION\n")[1] for prompt in site.prompts)
-    assert sorted(re.findall(r"Part: (\w+)", new)) == sorted(parts)
+    assert sorted(re.findall(r"Part: (\w+)", new)) == sorted(parts[:40])
 
 
 def test_words_erase_a_row_and_its_rule_which_the_other_rows_teach_again(site: Site) -> None:

@@ -138,7 +138,7 @@ pub(crate) struct ShardedImportRequest {
     /// Otherwise they go to the node's local bank.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub personal: bool,
-    /// The project that gets the files' cases and examples. Without `format` or `outcomes`, they are read as tables.
+    /// The project that gets the files' cases and examples. In a bank with examples, they are then read as tables.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub project: Option<String>,
     /// The columns of tables of past cases, and their agent's system prompt.

@@ -37,7 +37,7 @@ pub(crate) struct UploadManifest {
     /// Import personal notes too. Otherwise they are left out.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub personal: bool,
-    /// The project that gets the files' cases and examples. Without `format` or `outcomes`, they are read as tables.
+    /// The project that gets the files' cases and examples. In a bank with examples, they are then read as tables.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub project: Option<String>,
     /// The columns of tables of past cases, and their agent's system prompt.

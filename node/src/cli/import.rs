@@ -20,7 +20,7 @@ use super::{
     induce::{ModelArgs, prompt as prompt_text},
     output::clean,
     prompt,
-    table_args::TableArgs,
+    table_args::{TableArgs, tables_in},
     upload,
     words::{bank_label, count, in_bank, len, replaced, whole_bank},
 };
@@ -71,7 +71,7 @@ pub(super) struct ImportArgs {
     bank: Option<String>,
     #[command(flatten)]
     table: TableArgs,
-    /// The project that gets the cases and examples. Without --format or --outcomes, the files are read as tables
+    /// The project that gets the cases and examples. In a bank with examples, the files are then read as tables
     /// [default: cases join the gateway's default project, and examples are for every project]
     #[arg(long, value_name = "NAME", conflicts_with_all = ["undo", "list"])]
     project: Option<String>,
@@ -133,6 +133,9 @@ pub(super) async fn run(mut args: ImportArgs, context: &mut Context) -> Answer<u
     let mut notes = ImportNotes::default();
     let project = args.project.take();
     let cases = args.table.options()?;
+    if !cases.mapping().is_empty() {
+        args.paths = tables_in(&args.paths)?;
+    }
     let (request, mut unsent) = request(args)?;
     if request.paths.is_empty() {
         return Err(ApiError::bad_request("none of the paths is UTF-8 text: rename the files"));
@@ -309,6 +312,7 @@ fn note_line(note: &ImportNote) -> String {
         NoteKind::UnreadDate => ("could not read the date of", "run"),
         NoteKind::Cases => ("read cases from", "table"),
         NoteKind::ReplacedCase => ("replaced", "case"),
+        NoteKind::MaskedAnswer => ("masked the right answer of", "case"),
         NoteKind::Doubt => ("warning about", "table"),
         NoteKind::Remark => return note.reason.clone(),
         NoteKind::UnusedRow => ("left out", "row"),

@@ -10,7 +10,7 @@ use clap::Args;
 
 use crate::{
     api::{Answer, ApiError, CaseOptions},
-    formats::table::Mapping,
+    formats::table::{Mapping, is_spreadsheet},
 };
 
 const MAX_PROMPT_BYTES: u64 = 256 * 1024;
@@ -71,4 +71,29 @@ fn read_prompt(path: &Path) -> Result<String, String> {
         return Err("it is empty".into());
     }
     Ok(text.trim().replace("\r\n", "\n"))
+}
+
+/// `paths`, with the tables that each folder among them has at its top level in its place.
+pub(super) fn tables_in(paths: &[PathBuf]) -> Answer<Vec<PathBuf>> {
+    let is_table = |path: &PathBuf| {
+        let is_json = path.extension().is_some_and(|extension| extension == "json" || extension == "jsonl");
+        path.is_file() && (is_json || is_spreadsheet(path))
+    };
+    let mut tables = Vec::new();
+    for path in paths {
+        if !path.is_dir() {
+            tables.push(path.clone());
+            continue;
+        }
+        let refuse = |problem| ApiError::bad_request(format!("cannot read tables from {}: {problem}", path.display()));
+        let entries = path.read_dir().and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
+        let mut files: Vec<PathBuf> = entries.map_err(|error| refuse(error.to_string()))?;
+        files.retain(is_table);
+        if files.is_empty() {
+            return Err(refuse("it has no CSV, XLSX or JSON file".to_owned()));
+        }
+        files.sort();
+        tables.extend(files);
+    }
+    Ok(tables)
 }

@@ -123,7 +123,8 @@ impl Importer {
         check_client(&backend, &self.induction, self.jobs.banks.view, request.dry_run)?;
         check_paths(request)?;
         self.ingest.check_may_write(&bank)?;
-        let only_tables = is_only_tables(request, options, self.jobs.reflections.writes_rules())?;
+        let has_examples = self.ingest.library().has_examples(&bank);
+        let only_tables = is_only_tables(request, options, self.jobs.reflections.writes_rules(), has_examples)?;
         let format = if only_tables { None } else { request.format.as_deref() };
         let format = format.map(formats::by_name).transpose();
         let format = format.map_err(|error| ApiError::bad_request(error.to_string()))?;
@@ -261,7 +262,12 @@ fn input_names(request: &api::ImportRequest, options: &ImportOptions) -> String 
 }
 
 /// Whether every file is to be read as a table.
-fn is_only_tables(request: &api::ImportRequest, options: &ImportOptions, keeps_cases: bool) -> Answer<bool> {
+fn is_only_tables(
+    request: &api::ImportRequest,
+    options: &ImportOptions,
+    keeps_cases: bool,
+    has_examples: bool,
+) -> Answer<bool> {
     let names_columns = !options.cases.mapping().is_empty();
     let format = request.format.as_deref();
     let has_runs = format.map_or(request.outcomes.is_some(), |name| name != formats::table::NAME);
@@ -279,7 +285,9 @@ fn is_only_tables(request: &api::ImportRequest, options: &ImportOptions, keeps_c
             None => Ok(true),
         };
     }
-    Ok(!has_runs && (names_columns || format.is_some() || options.project.is_some()))
+    // A project can take runs only as cases, and a bank with examples reads its files of chats as tables.
+    let project_wants_tables = options.project.is_some() && (has_examples || !keeps_cases);
+    Ok(!has_runs && (names_columns || format.is_some() || project_wants_tables))
 }
 
 fn check_paths(request: &api::ImportRequest) -> Answer<()> {

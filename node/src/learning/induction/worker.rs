@@ -244,6 +244,11 @@ impl Induction {
         self.tuning.has_wide_window()
     }
 
+    /// The tokens that `induction.context_tokens` leaves for a prompt to a model.
+    pub(crate) fn prompt_room(&self, target: &Target) -> Option<u64> {
+        self.tuning.context_tokens(target).map(calls::room_in_window)
+    }
+
     /// The value of `induction.window`.
     pub(crate) fn window_setting(&self) -> Option<usize> {
         self.tuning.window

@@ -18,7 +18,6 @@ use std::{
     cmp::Reverse,
     collections::{BTreeMap, BTreeSet},
     path::{Path, PathBuf},
-    sync::Arc,
     time::{Duration, Instant},
 };
 
@@ -203,16 +202,16 @@ impl Evidence {
         Ok(state)
     }
 
-    /// Durably keeps imported cases in place of their earlier versions, and returns their files.
-    pub fn add_imported(&mut self, cases: Vec<NewCase>, replaced: &BTreeSet<SourceId>) -> Answer<Vec<Arc<Path>>> {
+    /// Durably keeps imported cases in place of their earlier versions.
+    pub fn add_imported(&mut self, cases: Vec<NewCase>, replaced: &BTreeSet<SourceId>) -> Answer<()> {
         let first_ms = self.next_graded_ms();
         self.last_graded_ms = first_ms + cases.len() as u64;
-        let files = self.imported.add(cases, first_ms)?;
+        self.imported.add(cases, first_ms)?;
         if !replaced.is_empty() {
             let removed = self.imported.remove(|it| it.graded_ms < first_ms && replaced.contains(&it.id))?;
             self.revoke(removed);
         }
-        Ok(files)
+        Ok(())
     }
 
     /// The time of the next grade. No two have the same.

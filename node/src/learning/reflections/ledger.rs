@@ -84,6 +84,12 @@ pub(super) fn offered(file: &Path) -> Key {
     key(&format!("offered {}", file.file_name().unwrap_or_default().display()))
 }
 
+/// Set once these cases, which are only some of their file's, have been offered to the writer.
+pub(super) fn offered_part(file: &Path, cases: impl Iterator<Item = SourceId>) -> Key {
+    let ids = Vec::from_iter(cases.map(|id| id.to_string()));
+    key(&format!("offered {} {}", file.file_name().unwrap_or_default().display(), ids.join(" ")))
+}
+
 /// Set once a lesson is queued for its revision.
 pub(super) fn revised(bank: &BankId, lesson: &LessonId) -> Key {
     key(&format!("revised {bank} {lesson}"))

@@ -33,6 +33,9 @@ pub(crate) struct Source {
     /// When an imported case took place, if its file says so.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub dated_ms: Option<u64>,
+    /// For a table's row, a hash of the name of its file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub table: Option<u32>,
     /// The project's instruction files, or the fixed text of the agent's system prompt.
     pub instructions: String,
     /// The timestamp of the import that it belongs to.
@@ -76,6 +79,7 @@ impl Source {
             began_ms: at_ms,
             ended_ms: at_ms,
             dated_ms: None,
+            table: None,
             instructions: String::new(),
             import_stamp_ms: None,
             unreported: Vec::new(),

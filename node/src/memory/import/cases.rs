@@ -19,7 +19,7 @@ use crate::{
         reflections::{Added, CaseImport, GradedCase, ImportedCase, MAX_IMPORTED_CASES, MAX_SAMPLE_CALLS, Reading},
     },
     memory::jobs::Jobs,
-    privacy::sanitize::{OperatorText, Redactions, Strictness, brief},
+    privacy::sanitize::{OperatorText, Redactions, Strictness, brief, placeholder},
     recall::kind_of_work::work_tag,
     workspace::project,
 };
@@ -28,9 +28,15 @@ use crate::{
 /// are read together, as the project's.
 const MAX_AGENTS: usize = 16;
 const RUNS_APART: &str = "these runs' rules are for every project, and a gateway's grades cannot change them: to make \
-                          them the gateway's, set gateway.imported_runs = true and restart the daemon before you import";
+                          them the gateway's, undo this import, set gateway.imported_runs = true, restart the daemon \
+                          and import again";
 const REPLACED: &str =
-    "they were imported before with another task, answer or agent, and now have those of this import";
+    "they were imported before with another task, answer, agent or model, and now have this import's";
+const MASKED: &str =
+    "a word of it looks private, so the model sees it only if the agent's system prompt lists it as a label";
+const OFFERED_BEFORE: &str = "the model is not asked again about cases that were imported with --induce before, and \
+                              runs keep their project and agent: 'folklore jobs' shows the calls that are left, and \
+                              after 'folklore import --undo' you can start over";
 
 /// The cases of one import.
 pub(super) struct ImportedCases<'a> {
@@ -104,8 +110,9 @@ impl<'a> ImportedCases<'a> {
         self.with_agent(case, system_prompt.map(Arc::from), tools)
     }
 
-    /// The cases of some rows, without their secrets.
-    pub fn of_rows(&mut self, rows: &[CaseRow], redactions: &mut Redactions) -> Vec<ImportedCase> {
+    /// The cases of some rows of the table with this `name`, without their secrets.
+    pub fn of_rows(&mut self, rows: &[CaseRow], name: &str, redactions: &mut Redactions) -> Vec<ImportedCase> {
+        let [a, b, c, d, ..] = *blake3::hash(name.as_bytes()).as_bytes();
         let strictness = self.ingest.library().strictness(&self.bank);
         let convert = |row: &CaseRow| {
             let projects = project::tags(self.project_of(row.project.as_deref()), &[]);
@@ -114,7 +121,8 @@ impl<'a> ImportedCases<'a> {
         // Redaction is most of an import's work.
         let converted: Vec<_> = rows.par_iter().map(convert).collect();
         let mut cases = Vec::new();
-        for (row, (case, found)) in rows.iter().zip(converted) {
+        for (row, (mut case, found)) in rows.iter().zip(converted) {
+            case.digest.source.table = Some(u32::from_le_bytes([a, b, c, d]));
             redactions.merge(found);
             cases.push(self.with_agent(case, row.system_prompt.clone(), &[]));
         }
@@ -171,6 +179,11 @@ impl<'a> ImportedCases<'a> {
             notes.add(NoteKind::Remark, &format!("one case, as it was understood: {}", describe(&first.case)), file);
             self.has_shown_case = true;
         }
+        for ImportedCase { case, .. } in &cases {
+            if case.digest.grade.expected.as_deref().is_some_and(placeholder::occurs_in) {
+                notes.add(NoteKind::MaskedAnswer, MASKED, file);
+            }
+        }
         let added = self.import.add(cases, || Ok(self.log.prepare(self.bank, Vec::new())?))?;
         (0..added.replaced).for_each(|_| notes.add(NoteKind::ReplacedCase, REPLACED, file));
         Ok(added)
@@ -189,6 +202,9 @@ impl<'a> ImportedCases<'a> {
         }
         if self.has_runs_apart {
             notes.add(NoteKind::Remark, RUNS_APART, "");
+        }
+        if has_model && reading.offered_before > 0 {
+            notes.add(NoteKind::Remark, OFFERED_BEFORE, "");
         }
         if reading.unread > 0 {
             notes.add(NoteKind::Remark, &describe_reading(&reading, has_model), "");
@@ -260,6 +276,6 @@ fn describe_reading(reading: &Reading, has_model: bool) -> String {
     let calls = if *calls == 1 { "one call".to_owned() } else { format!("{calls} calls") };
     format!(
         "the model reads {which} in {calls}, with about {tokens} tokens of prompts; a call is repeated, twice at most, \
-         if its answer must be mended"
+         if its answer must be mended, and split if the model's context is too small"
     )
 }

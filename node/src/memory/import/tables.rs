@@ -30,6 +30,7 @@ const BATCH_ROWS: usize = 1024;
 const BATCH_CASES: usize = 4096;
 const NO_RULES: &str =
     "only a site with induction.window above 1 works out rules from a table; 'folklore fleet init' sets that";
+const NO_CASES: &str = "no row has a right answer or a grade: name the right answers' column with --expected";
 const UNGRADED: &str = "they have neither a right answer nor a grade";
 const TOO_OLD: &str = "a site keeps only so many imported cases, and the table has later ones";
 const SHORTENED: &str = "a text of more than 16 KiB is kept without its middle";
@@ -65,7 +66,7 @@ impl Reader<'_> {
     ) -> Answer<Option<FileError>> {
         let mut refusal = None;
         // The other formats would unpack a workbook as an archive, however large it is.
-        let is_workbook = !entry.walked && self.read.format.is_none() && table::is_spreadsheet(&entry.path);
+        let is_workbook = !entry.walked && self.read.format.is_none() && table::is_workbook(&entry.path);
         if !self.tables.is_forced && !is_workbook {
             match self.read_file(&entry.path, bulk, file)? {
                 Some(error) if !entry.walked && self.read.format.is_none() => refusal = Some(error),
@@ -75,6 +76,10 @@ impl Reader<'_> {
         match self.read_table(&entry.path, refusal) {
             Ok(Rows { examples: None, cases: None }) => {
                 let reason = format!("it is a table of tasks and answers, but {}; {NO_RULES}", api::EXAMPLES_OFF);
+                Ok(Some(FileError::Broken { file: file_name(&entry.path), reason }))
+            }
+            Ok(Rows { examples: None, cases: Some(table) }) if table.cases.is_empty() => {
+                let reason = format!("{NO_CASES}; it was read with {}", redacted(&table.reading));
                 Ok(Some(FileError::Broken { file: file_name(&entry.path), reason }))
             }
             Ok(Rows { examples, cases }) => {
@@ -146,7 +151,7 @@ impl Reader<'_> {
         for rows in table.cases.chunks(BATCH_CASES) {
             let Some(cases) = &mut self.cases else { break };
             let mut redactions = Redactions::default();
-            let batch = cases.of_rows(rows, &mut redactions);
+            let batch = cases.of_rows(rows, &name, &mut redactions);
             let added = cases.add(batch, &name, &mut self.notes)?;
             file.runs += added.new + added.replaced;
             if !have_examples {

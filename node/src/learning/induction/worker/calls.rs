@@ -157,11 +157,11 @@ impl ModelCalls<'_> {
         }
     }
 
-    /// The tokens available to a prompt. A quarter of the window is left for the answer.
+    /// The tokens available to a prompt.
     fn prompt_room(&self) -> u64 {
         let learned = self.model.api().and_then(ChatModel::context_window);
         let windows = [self.induction.tuning.context_tokens(&self.work.target), learned];
-        windows.into_iter().flatten().min().map_or(u64::MAX, |window| window / 4 * 3)
+        windows.into_iter().flatten().min().map_or(u64::MAX, room_in_window)
     }
 
     /// One call within the budget. `tokens` is the estimated size of the prompt and the replies.
@@ -266,6 +266,11 @@ pub(crate) fn or_none<T>(damaged: Answer<Vec<T>>) -> Vec<T> {
     damaged
         .inspect_err(|error| tracing::warn!(%error, "cannot check what redaction takes from a lesson"))
         .unwrap_or_default()
+}
+
+/// A quarter of a context window is left for the answer.
+pub(super) fn room_in_window(tokens: u64) -> u64 {
+    tokens / 4 * 3
 }
 
 /// The tokens of a call whose prompt has `tokens` and whose answer reaches the usual limit.

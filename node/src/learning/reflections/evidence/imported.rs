@@ -34,8 +34,10 @@ const MAX_IMPORTED_BYTES: u64 = 1024 * 1024 * 1024;
 /// What is known of an imported case without reading it.
 pub(in crate::learning::reflections) struct ImportedEntry {
     pub entry: Entry,
-    /// A hash of all that a further import of the same case may change.
-    pub fingerprint: u64,
+    /// A hash of its texts, its grade and its date.
+    fingerprint: u64,
+    /// See [`Source::table`].
+    table: Option<u32>,
     pub candidate: Candidate,
 }
 
@@ -53,8 +55,8 @@ impl ImportedEntry {
             is_required: entry.is_failure && source.run.is_some(),
             is_dated: source.dated_ms.is_some(),
         };
-        let contents = format!("{shown} {:?} {:?} {:?}", source.dated_ms, source.work, source.model);
-        Self { entry, fingerprint: ledger::fingerprint(&contents), candidate }
+        let fingerprint = ledger::fingerprint(&format!("{shown} {:?}", source.dated_ms));
+        Self { entry, fingerprint, table: source.table, candidate }
     }
 }
 
@@ -75,6 +77,29 @@ impl NewCase {
             instructions,
         };
         cases.into_par_iter().map(prepare).collect()
+    }
+
+    /// Whether it says nothing new about a case that is kept in `file`. An import without a system prompt or a model
+    /// leaves those as they are.
+    pub fn repeats(&self, file: &CaseFile, earlier: &ImportedEntry, has_model: bool) -> bool {
+        let source = &self.case.digest.source;
+        earlier.fingerprint == self.kept.fingerprint
+            && (source.work.is_empty() || source.work.first() == file.agent.work.first())
+            && (!has_model || source.model == file.agent.model)
+    }
+
+    /// Whether it only looks like a kept row. Without a date, another table's equal row with another answer is more
+    /// likely a further decision than a mended one.
+    pub fn is_lookalike_of(&self, earlier: &ImportedEntry) -> bool {
+        let new = &self.kept;
+        !new.candidate.is_dated && new.table != earlier.table && new.candidate.answer != earlier.candidate.answer
+    }
+
+    /// Gives a row an id that only its own table has.
+    pub fn set_apart(&mut self) {
+        let source = &mut self.case.digest.source;
+        source.conversation = format!("{}-{:x}", source.conversation, source.table.unwrap_or(0));
+        self.kept.entry.id = source.id();
     }
 }
 
@@ -186,21 +211,19 @@ impl Imported {
         files.flat_map(CaseFile::entries).collect()
     }
 
-    /// The fingerprint and the file of each of `cases` that is kept.
-    pub fn among(&self, cases: &[NewCase]) -> BTreeMap<SourceId, (u64, Arc<Path>)> {
+    /// Those of `cases` that are kept, as they are kept.
+    pub fn among(&self, cases: &[NewCase]) -> BTreeMap<SourceId, (&CaseFile, &ImportedEntry)> {
         let ids = BTreeSet::from_iter(cases.iter().map(|case| case.kept.entry.id));
-        let kept = self.files.iter().flat_map(|file| &file.cases).filter(|case| ids.contains(&case.entry.id));
-        kept.map(|case| (case.entry.id, (case.fingerprint, case.entry.path.clone()))).collect()
+        let all = self.files.iter().flat_map(|file| file.cases.iter().map(move |case| (case.entry.id, (file, case))));
+        all.filter(|(id, _)| ids.contains(id)).collect()
     }
 
-    /// Durably adds cases, and returns their files.
-    pub(super) fn add(&mut self, cases: Vec<NewCase>, first_ms: u64) -> Answer<Vec<Arc<Path>>> {
-        let mut paths = Vec::new();
+    /// Durably adds cases.
+    pub(super) fn add(&mut self, cases: Vec<NewCase>, first_ms: u64) -> Answer<()> {
         for (draft, cases) in CaseFile::drafts(&self.dir, cases, first_ms) {
-            paths.push(draft.path.clone());
             self.files.push(draft.write(cases)?);
         }
-        Ok(paths)
+        Ok(())
     }
 
     /// Durably deletes some cases, and returns their ids.

@@ -2,7 +2,6 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    path::Path,
     sync::Arc,
 };
 
@@ -31,6 +30,10 @@ use crate::{
 
 /// What an estimate adds to each call but the first, for the rules that the earlier ones have written.
 const RULES_TOKENS: u64 = 2_000;
+/// About what the instructions, the system prompt and the rules take of a context.
+const TOKENS_BESIDE_CASES: u64 = 4_000;
+/// For rows with many digits and marks.
+const BYTES_PER_TOKEN: u64 = 2;
 /// The prompts of an agent that an estimate renders. Further ones count as their mean.
 const MAX_MEASURED_CALLS: usize = 8;
 
@@ -60,7 +63,9 @@ pub(crate) struct Added {
 pub(crate) struct Reading {
     /// The cases that no earlier import has offered to the writer.
     pub unread: usize,
-    /// Those of them that it reads.
+    /// The import's other cases.
+    pub offered_before: usize,
+    /// The unread cases that it reads.
     pub chosen: usize,
     pub calls: u64,
     /// An estimate for the prompts of all calls.
@@ -78,14 +83,14 @@ pub(crate) struct CaseImport<'a> {
     stamp_ms: u64,
     /// In a dry run, the files that would have been written.
     previewed: Option<Vec<CaseFile>>,
-    /// The files of the evidence that have any of the import's cases.
-    files: BTreeSet<Arc<Path>>,
+    /// The import's cases that the evidence has.
+    ids: BTreeSet<SourceId>,
 }
 
 impl<'a> CaseImport<'a> {
     /// Without a `plan`, the cases are only kept.
     pub fn new(reflections: &'a Reflections, plan: Option<Plan>, stamp_ms: u64, dry_run: bool) -> Self {
-        Self { reflections, plan, stamp_ms, previewed: dry_run.then(Vec::new), files: BTreeSet::new() }
+        Self { reflections, plan, stamp_ms, previewed: dry_run.then(Vec::new), ids: BTreeSet::new() }
     }
 
     pub fn has_model(&self) -> bool {
@@ -95,9 +100,19 @@ impl<'a> CaseImport<'a> {
     /// Durably keeps the cases that are new or changed. `before_writing` must list the import for an undo.
     pub fn add(&mut self, cases: Vec<ImportedCase>, before_writing: impl FnOnce() -> Answer<()>) -> Answer<Added> {
         let intake = &*self.reflections.intake;
-        let cases = self.prepare(cases);
+        let mut cases = self.prepare(cases);
         let mut evidence = intake.evidence.lock();
-        let kept = evidence.imported.among(&cases);
+        let mut kept = evidence.imported.among(&cases);
+        let mut has_lookalikes = false;
+        for case in &mut cases {
+            if kept.get(&case.kept.entry.id).is_some_and(|(_, earlier)| case.is_lookalike_of(earlier)) {
+                case.set_apart();
+                has_lookalikes = true;
+            }
+        }
+        if has_lookalikes {
+            kept = evidence.imported.among(&cases);
+        }
         let mut added = Added::default();
         let mut new = Vec::new();
         let mut replaced = BTreeSet::new();
@@ -106,9 +121,10 @@ impl<'a> CaseImport<'a> {
             let earlier = kept.get(&case.kept.entry.id);
             let is_run = case.case.digest.source.run.is_some();
             let is_seen = is_run && intake.has_seen(&case.case);
-            let is_known = earlier.is_some_and(|(fingerprint, _)| *fingerprint == case.kept.fingerprint);
-            if let Some((_, file)) = earlier.filter(|_| is_known || is_seen) {
-                self.files.insert(file.clone());
+            let is_known = earlier.is_some_and(|(file, earlier)| case.repeats(file, earlier, self.plan.is_some()));
+            // A dry run has its own copy of a changed case.
+            if is_known || is_seen || self.previewed.is_none() {
+                self.ids.insert(case.kept.entry.id);
             }
             if is_seen {
                 added.seen_runs.push(case.case);
@@ -135,7 +151,7 @@ impl<'a> CaseImport<'a> {
             previewed.extend(drafts.into_iter().map(|(file, cases)| file.hold(cases)));
         } else if !new.is_empty() || !first_graded.is_empty() {
             before_writing()?;
-            self.files.extend(evidence.add_imported(new, &replaced)?);
+            evidence.add_imported(new, &replaced)?;
             intake.note_first_grades(&first_graded, self.stamp_ms)?;
         }
         Ok(added)
@@ -165,29 +181,38 @@ impl<'a> CaseImport<'a> {
         let intake = &*self.reflections.intake;
         let mut evidence = intake.evidence.lock();
         let mut reading = Reading::default();
-        if self.previewed.is_none() && !self.files.is_empty() {
+        if self.previewed.is_none() && !self.ids.is_empty() {
             reading.dropped = evidence.imported.limit()?;
         }
         let ledger = Ledger::new(intake.ingest.store());
-        let is_unread =
-            |file: &&CaseFile| self.files.contains(&file.path) && ledger.get(&ledger::offered(&file.path)) == 0;
-        let files =
-            Vec::from_iter(evidence.imported.files.iter().filter(is_unread).chain(self.previewed.iter().flatten()));
-        reading.unread = files.iter().map(|file| file.cases.len()).sum();
+        let mut by_agent = BTreeMap::new();
+        let mut marks = Vec::new();
+        for file in &evidence.imported.files {
+            let cases = Vec::from_iter(file.cases.iter().filter(|case| self.ids.contains(&case.entry.id)));
+            let whole = ledger::offered(&file.path);
+            let is_whole = cases.len() == file.cases.len();
+            let mark =
+                if is_whole { whole } else { ledger::offered_part(&file.path, cases.iter().map(|it| it.entry.id)) };
+            if ledger.get(&whole) != 0 || ledger.get(&mark) != 0 {
+                reading.offered_before += cases.len();
+            } else if !cases.is_empty() {
+                by_agent.entry(agent_key(&file.agent)).or_insert((&file.agent, Vec::new())).1.extend(cases);
+                marks.push(mark);
+            }
+        }
+        for file in self.previewed.iter().flatten() {
+            by_agent.entry(agent_key(&file.agent)).or_insert((&file.agent, Vec::new())).1.extend(&file.cases);
+        }
+        reading.unread = by_agent.values().map(|(_, cases)| cases.len()).sum();
         let Some(plan) = &self.plan else { return Ok(reading) };
 
-        let mut by_agent = BTreeMap::new();
-        for file in &files {
-            let (_, cases) = by_agent.entry(agent_key(&file.agent)).or_insert((&file.agent, Vec::new()));
-            cases.extend(&file.cases);
-        }
         let mut digests = Vec::new();
         for (agent, cases) in by_agent.into_values() {
             digests.extend(self.plan_calls(plan, &evidence, agent, cases, &mut reading)?);
         }
         if self.previewed.is_none() && !digests.is_empty() {
             before_writing()?;
-            self.queue(plan, &digests, &files)?;
+            self.queue(plan, &digests, &marks)?;
         }
         Ok(reading)
     }
@@ -206,7 +231,7 @@ impl<'a> CaseImport<'a> {
         let is_dated = candidates.iter().any(|it| it.is_dated);
         let mut digests = Vec::new();
         let mut measured = Vec::new();
-        for call in reading_plan::plan(&candidates, plan.prompt_bytes) {
+        for call in reading_plan::plan(&candidates, self.room(plan)) {
             let entries = Vec::from_iter(call.iter().map(|at| &cases[*at].entry));
             let runs = entries.iter().map(|it| it.id).collect();
             let digest =
@@ -231,6 +256,15 @@ impl<'a> CaseImport<'a> {
         Ok(digests)
     }
 
+    /// The bytes of cases in one call. A small context gets a smaller sample, and not more calls.
+    fn room(&self, plan: &Plan) -> usize {
+        let Some(tokens) = self.reflections.intake.queue.induction.prompt_room(&plan.target) else {
+            return plan.prompt_bytes;
+        };
+        let for_cases = tokens.saturating_sub(TOKENS_BESIDE_CASES).max(tokens / 4);
+        plan.prompt_bytes.min(usize::try_from(for_cases.saturating_mul(BYTES_PER_TOKEN)).unwrap_or(usize::MAX))
+    }
+
     /// The job names its cases and has no copy of them, so an erasure has nothing to find there.
     fn digest_of_call(&self, agent: &Source, inquiry: Inquiry, first_case: SourceId) -> Digest {
         let name = format!("history of import {} from {first_case}", self.stamp_ms);
@@ -245,8 +279,8 @@ impl<'a> CaseImport<'a> {
         digest
     }
 
-    /// Queues the jobs, atomically with the marks that keep a further import from paying for `files` again.
-    fn queue(&self, plan: &Plan, digests: &[Digest], files: &[&CaseFile]) -> Answer<()> {
+    /// Queues the jobs, atomically with the `marks` that keep a further import from paying for their cases again.
+    fn queue(&self, plan: &Plan, digests: &[Digest], marks: &[ledger::Key]) -> Answer<()> {
         let Intake { queue, ingest, .. } = &*self.reflections.intake;
         let _updating = queue.updating.lock();
         let mut jobs = Vec::new();
@@ -254,7 +288,7 @@ impl<'a> CaseImport<'a> {
             jobs.push(queue.save_digest(plan, digest_id(plan, &digest.source.conversation, digest), digest)?);
         }
         let mut ledger = Ledger::new(ingest.store());
-        files.iter().for_each(|file| ledger.set(&ledger::offered(&file.path), 1));
+        marks.iter().for_each(|mark| ledger.set(mark, 1));
         queue.queue_jobs(digests[0].source.bank, jobs, queue.undoable(Some(self.stamp_ms), ledger)?)
     }
 }
