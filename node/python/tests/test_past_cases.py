@@ -165,7 +165,7 @@ def test_a_slice_of_a_kept_table_is_read_alone_and_leaves_the_rest_unread(site: 
 
 
 def test_a_masked_right_answer_is_reported(site: Site) -> None:
-    assert "looks private" in notes_of(load(site, table(site, ("kettle", "Voucher2024"))))
+    assert "looks like a secret" in notes_of(load(site, table(site, ("kettle", "Voucher2024"))))
 
 
 def test_a_small_context_keeps_the_calls_few_and_reads_what_a_call_leaves_out(fleet: Fleet) -> None:
@@ -175,14 +175,14 @@ def test_a_small_context_keeps_the_calls_few_and_reads_what_a_call_leaves_out(fl
     assert load(site, table(site, *((part, "repair") for part in parts)), *INDUCE)["queued"] == 6
     assert len(site.prompts) == 6
 
-    # Digits take more tokens than the plan allows for.
+    # The plan does not allow for a system prompt of so many tokens.
     site.prompts.clear()
-    digits = table(
-        site, *((f"{part} {' '.join(['1+2+3+4+5'] * 90)}", "refund") for part in parts[:40]), name="digits.csv"
-    )
-    assert load(site, digits, *INDUCE)["queued"] < len(site.prompts)
+    long = site.daemon.home.parent / "prompt.txt"
+    long.write_text("1+2+3+4+5 " * 590)
+    later = table(site, *((part, "refund") for part in parts[:70]), name="later.csv")
+    assert load(site, later, "--system", str(long), *INDUCE)["queued"] < len(site.prompts)
     new = "".join(prompt.split("\nCONVERSATION\n")[1] for prompt in site.prompts)
-    assert sorted(re.findall(r"Part: (\w+)", new)) == sorted(parts[:40])
+    assert sorted(re.findall(r"Part: (\w+)", new)) == sorted(parts[:70])
 
 
 def test_words_erase_a_row_and_its_rule_which_the_other_rows_teach_again(site: Site) -> None:

@@ -14,8 +14,8 @@ use super::{
 };
 use crate::{
     api::{
-        Answer, ApiError, JobRequest, JobState, JobsReport, LessonPage, LessonQuery, LessonState, MAX_LIST_LIMIT,
-        MAX_STATS_DAYS, ReviewQueue, ShowRequest, ShowResponse, Stats, StatsRequest,
+        Answer, ApiError, ImportReport, JobRequest, JobState, JobsReport, LessonPage, LessonQuery, LessonState,
+        MAX_LIST_LIMIT, MAX_STATS_DAYS, NoteKind, ReviewQueue, ShowRequest, ShowResponse, Stats, StatsRequest,
     },
     config::private_files as files,
     integrity,
@@ -102,7 +102,10 @@ pub(super) async fn set_up(site: &Site, observer: &mut dyn Observer) -> Answer<S
     }
     observer.note("Setting up a private site, and checking the model.");
     site.create().await?;
-    let estimate = site.import(true).await?;
+    let ImportReport { totals: estimate, notes, .. } = site.import(true).await?;
+    for note in notes.iter().filter(|note| note.kind == NoteKind::MaskedAnswer) {
+        observer.warn(&format!("the right answer is masked in {} of the older cases: {}", note.count, note.reason));
+    }
     let tokens = estimate.dry_run.map_or(0, |dry_run| dry_run.estimated_tokens);
     let stage = Stage::Planned(Calls { calls: estimate.queued, tokens });
     files::replace_json(&path, &stage)?;
@@ -115,7 +118,7 @@ pub(super) async fn learn(site: &Site, planned: Calls, observer: &mut dyn Observ
     site.ensure_writer().await?;
     let client = site.client()?;
     client.post("jobs/retry", &JobRequest { id: "all".into() }).await?;
-    if let Some(skipped) = site.import(false).await?.skipped.first() {
+    if let Some(skipped) = site.import(false).await?.totals.skipped.first() {
         observer.warn(&format!("the site did not import all of the older cases: {}", skipped.reason));
     }
     let failures = await_jobs(&client, planned.calls as usize, observer).await?;

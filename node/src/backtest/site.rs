@@ -25,7 +25,7 @@ use super::{
     system_prompt::SystemPrompt,
 };
 use crate::{
-    api::{Answer, ApiError, ErrorBody, ImportResponse, TimeMs, version},
+    api::{Answer, ApiError, ErrorBody, ImportReport, TimeMs, version},
     config::{Change, TomlEdit, private_files as files},
     formats::table::CaseRow,
     interfaces::client::{Client, detach, lifeline::Lifeline},
@@ -139,7 +139,7 @@ impl Site {
     }
 
     /// Imports the training cases for the writer. A repeated import adds nothing.
-    pub async fn import(&self, is_dry_run: bool) -> Answer<ImportResponse> {
+    pub async fn import(&self, is_dry_run: bool) -> Answer<ImportReport> {
         let mut args = vec!["import", TRAINING_FILE, "--induce", self.models.api.as_str()];
         if !self.rows_have_prompts {
             args.extend(["--system", SYSTEM_FILE]);

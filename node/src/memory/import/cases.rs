@@ -19,7 +19,7 @@ use crate::{
         reflections::{Added, CaseImport, GradedCase, ImportedCase, MAX_IMPORTED_CASES, MAX_SAMPLE_CALLS, Reading},
     },
     memory::jobs::Jobs,
-    privacy::sanitize::{OperatorText, Redactions, Strictness, brief, placeholder},
+    privacy::sanitize::{OperatorText, Redactions, Strictness, brief, find_markers, placeholder},
     recall::kind_of_work::work_tag,
     workspace::project,
 };
@@ -32,8 +32,7 @@ const RUNS_APART: &str = "these runs' rules are for every project, and a gateway
                           and import again";
 const REPLACED: &str =
     "they were imported before with another task, answer, agent or model, and now have this import's";
-const MASKED: &str =
-    "a word of it looks private, so the model sees it only if the agent's system prompt lists it as a label";
+const MASKED: &str = "a word of it looks like a secret or an id, so the model may not see it and no rule may name it";
 const OFFERED_BEFORE: &str = "the model is not asked again about cases that were imported with --induce before, and \
                               runs keep their project and agent: 'folklore jobs' shows the calls that are left, and \
                               after 'folklore import --undo' you can start over";
@@ -180,7 +179,7 @@ impl<'a> ImportedCases<'a> {
             self.has_shown_case = true;
         }
         for ImportedCase { case, .. } in &cases {
-            if case.digest.grade.expected.as_deref().is_some_and(placeholder::occurs_in) {
+            if case.digest.grade.expected.as_deref().is_some_and(is_masked) {
                 notes.add(NoteKind::MaskedAnswer, MASKED, file);
             }
         }
@@ -244,6 +243,10 @@ fn case_of_row(
 pub(super) fn grade_of(run: &Run, correction: Option<String>, expected: Option<String>) -> Grade {
     let expected = expected.map(|text| elide(&text, MAX_TASK_BYTES));
     Grade { reason: run.outcome.reason.clone(), correction, expected, ..Outcome::from(run.outcome.status).into() }
+}
+
+fn is_masked(text: &str) -> bool {
+    placeholder::occurs_in(text) || find_markers(text).next().is_some()
 }
 
 /// The parts of a case, so that the user notices a wrong column.
