@@ -22,7 +22,7 @@ const GROUPS: [(&str, &str); 8] = [
 ];
 
 const INTRODUCTION: &str = "\
-Find out what memory gains on your past cases:
+Start here, to find out what memory gains on your past cases:
   folklore backtest cases.csv --model NAME
 
 Start here, with your own agents at one or more sites:
