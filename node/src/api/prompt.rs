@@ -13,8 +13,8 @@ use super::{BeginRequest, supersede::take_field};
 pub(crate) struct PromptedBeginRequest {
     #[serde(flatten)]
     pub begin: BeginRequest,
-    /// The agent's system prompt, so that lessons keep the labels and codes in it. The daemon reads 256 KiB, and keeps
-    /// them only in memory.
+    /// The agent's system prompt, so that lessons keep the labels and codes in it. The daemon reads 256 KiB. A site
+    /// that works out rules stores the prompt's fixed text with each graded run, and the rest stays only in memory.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub system_prompt: String,
     /// The definitions of the agent's tools, in the form of any model API. They are kept like `system_prompt`.

@@ -90,7 +90,8 @@ fn default_path(options: &Options) -> Answer<PathBuf> {
     for file in &options.files {
         parts.push(files::at(file, || dirs::canonicalize(file))?.to_string_lossy().into_owned());
     }
-    Ok(cache.join("folklore").join(format!("backtest-{}", &digest(&parts)[..NAME_CHARS])))
+    // On Windows, the folder `folklore` beside it is the user's own home.
+    Ok(cache.join("folklore-backtests").join(&digest(&parts)[..NAME_CHARS]))
 }
 
 /// A hash in hexadecimal, which differs for different lists.

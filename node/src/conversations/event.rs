@@ -89,7 +89,8 @@ pub(crate) struct Event {
     /// The text of the project's instruction files. It is recorded only if reflection is on.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(crate) instructions: String,
-    /// The system prompt and the tools of a gateway's conversation. Lessons keep their words. It is never recorded.
+    /// The system prompt and the tools of a gateway's conversation. Lessons keep their words. A site that works out
+    /// rules stores the prompt's fixed text with each graded run, and sends it to its model. The rest is not recorded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) operator: Option<OperatorText>,
     /// A hash of the images, recordings and files that came with a prompt. It is recorded only for examples.

@@ -53,7 +53,7 @@ pub(in crate::cli) struct BacktestArgs {
     /// How many calls are made at once
     #[arg(long, value_name = "N", default_value_t = 4, value_parser = number(1..=MAX_CONCURRENCY))]
     concurrency: usize,
-    /// The private folder for the site, the answers and the report [default: one in ~/.cache/folklore]
+    /// The private folder for the site, the answers and the report [default: one in ~/.cache/folklore-backtests]
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
     /// Do not ask before the model is called
