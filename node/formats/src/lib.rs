@@ -296,6 +296,7 @@ pub fn read_path(
     read_with_notes(path, options, &mut ImportNotes::default(), sink)
 }
 
+type ItemSink<'a> = dyn FnMut(Item) -> ControlFlow<()> + 'a;
 type Sink<'a> = dyn FnMut(Item, RunDetails) -> ControlFlow<()> + 'a;
 
 /// Like [`read_path`], and reports input that was passed over or only partly understood.
@@ -304,7 +305,7 @@ pub fn read_with_notes(
     path: &Path,
     options: &ReadOptions<'_>,
     notes: &mut ImportNotes,
-    sink: &mut dyn FnMut(Item) -> ControlFlow<()>,
+    sink: &mut ItemSink<'_>,
 ) -> Result<FileSummary, FileError> {
     read_with_details(path, options, notes, &mut |item, _| sink(item))
 }
