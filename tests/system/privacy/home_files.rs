@@ -34,7 +34,8 @@ pub(super) fn well_used() -> UsedHome {
     let embedder = Model::new(false);
     let writer = Model::scripted(copy_the_correction);
     let service = |model: &Model| format!("provider = 'openai'\nurl = 'http://{}/v1'\nmodel = 'mock'\n", model.address);
-    let models = format!("[embedder]\n{}[induction]\n{}sample = true\n", service(&embedder), service(&writer));
+    let induction = format!("[induction]\n{}sample = true\nwindow = 8\n", service(&writer));
+    let models = format!("[embedder]\n{}{induction}", service(&embedder));
     let mut machine = Machine::new(&format!("{models}[hooks]\ncontrol_share = 0.000001\nevaluations = true\n"));
     let shop = machine.shop.clone();
     leave_a_lesson_in_review(&machine);
@@ -63,6 +64,7 @@ pub(super) fn well_used() -> UsedHome {
     machine.end("first", &shop);
     machine.transcript(&shop, &fix("", "pendulum"));
     machine.ok(&["scan", "--learn", "openai"]);
+    import_past_cases(&machine);
     machine.ok(&["import", hotel_file(&machine.home(), "runs.json", 0..3).to_str().unwrap()]);
     let peer = join_a_peer(&machine.node);
     for name in ["answering.json", "members"] {
@@ -92,6 +94,12 @@ fn leave_a_lesson_in_review(machine: &Machine) {
     post(node, "end", json!({"run": "patient@1", "outcome": "failure", "correction": PRIVATE_CORRECTION}));
     until("a lesson in review", PATIENCE, || (node.http().post("review", &json!({})).1["total"] == 1).then_some(()));
     machine.settle();
+}
+
+fn import_past_cases(machine: &Machine) {
+    let table = machine.home().join("tickets.csv");
+    write(&table, "input,expected\nMy card was charged twice,billing\nThe parcel never came,shipping\n");
+    machine.ok(&["import", table.to_str().unwrap()]);
 }
 
 /// The bank that both nodes hold stays empty, so the peer cannot make up for what the node's database loses.

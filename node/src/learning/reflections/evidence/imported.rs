@@ -159,7 +159,8 @@ impl CaseFile {
         let path = Arc::<Path>::from(path);
         let mut agent = None;
         let mut cases = Vec::new();
-        for (line, text) in case_log::lines(&content).skip(1) {
+        // A cut-off end shows by the file's length. Noting it here would report it again after each repair.
+        for (line, text) in case_log::lines(&content).skip(1).filter(|(_, text)| text.ends_with(b"\n")) {
             if let Some(case) = integrity::decode_line(&path, text).map(KeptRun::into_case) {
                 agent.get_or_insert_with(|| agent::source_of(&case.digest.source));
                 cases.push(ImportedEntry::new(path.clone(), Location::Line(line), &case));
