@@ -201,17 +201,29 @@ class Cache:
 
     def run(self, command: list[str]) -> int:
         paths = {name: str(CHECKOUT / os.environ[name]) for name in PATH_VARIABLES if os.environ.get(name)}
-        # The command inherits the lock, so a build that outlives this process still keeps other runs out.
-        child = subprocess.Popen(command, cwd=self.copy, env=os.environ | paths, pass_fds=[self.lock])
+        child: subprocess.Popen[bytes] | None = None
+        early_signals: list[int] = []
+
+        def forward(received: int, _frame: object) -> None:
+            if child is None:
+                early_signals.append(received)
+            else:
+                child.send_signal(received)
+
+        # The handlers come first, or a signal just after the start would leave the command running.
         signals = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
         handlers = {
-            number: signal.signal(number, lambda received, _: child.send_signal(received))
-            for number in signals
-            if signal.getsignal(number) != signal.SIG_IGN
+            number: signal.signal(number, forward) for number in signals if signal.getsignal(number) != signal.SIG_IGN
         }
-        status = child.wait()
-        for number, handler in handlers.items():
-            signal.signal(number, handler)
+        try:
+            # The command inherits the lock, so a build that outlives this process still keeps other runs out.
+            child = subprocess.Popen(command, cwd=self.copy, env=os.environ | paths, pass_fds=[self.lock])
+            for received in early_signals:
+                child.send_signal(received)
+            status = child.wait()
+        finally:
+            for number, handler in handlers.items():
+                signal.signal(number, handler)
         return status if status >= 0 else 128 - status
 
     def record(self) -> None:
