@@ -143,6 +143,13 @@ mod tests {
     }
 
     #[test]
+    fn a_home_that_appears_after_the_search_for_its_key_has_not_lost_it() {
+        let (_dir, home) = fresh();
+        fs::create_dir(home.store_dir()).unwrap();
+        assert!(matches!(home.without_key(), HomeError::NotMade(_)));
+    }
+
+    #[test]
     fn damaged_files_are_named_with_what_to_do() {
         let (_dir, home) = fresh();
         fs::write(home.dir().join(DAEMON), "{").unwrap();

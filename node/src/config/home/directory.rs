@@ -62,7 +62,9 @@ impl Home {
     /// Tells a home that was never created from one whose key was lost.
     pub(super) fn without_key(&self) -> HomeError {
         let dir = self.dir.clone();
-        if self.store_dir().exists() { HomeError::KeyLost(dir) } else { HomeError::NotMade(dir) }
+        // Another process may have created the key, and then the store, since the caller looked for the key.
+        let is_lost = self.store_dir().exists() && !self.is_made();
+        if is_lost { HomeError::KeyLost(dir) } else { HomeError::NotMade(dir) }
     }
 
     /// The directory, as it was named.

@@ -90,7 +90,7 @@ impl Home {
         Ok((home, true))
     }
 
-    fn is_made(&self) -> bool {
+    pub(super) fn is_made(&self) -> bool {
         self.dir.join(IDENTITY).exists()
     }
 
