@@ -136,9 +136,12 @@ impl<'a> Advisor<'a> {
         advice
     }
 
-    /// Whether the run's bank has examples on. A query-only member learns that from its search for lessons.
+    /// Whether the run gets examples or precedents. A query-only member learns that its bank has examples on from its
+    /// search for lessons.
     pub fn gives_examples(&self) -> bool {
-        self.audience.bank.is_some_and(|bank| self.ingest.library().has_examples(&bank))
+        let library = self.ingest.library();
+        let gets_precedents = |bank| self.audience.is_fleet && library.keeps_cases(bank);
+        self.audience.bank.as_ref().is_some_and(|bank| library.has_examples(bank) || gets_precedents(bank))
     }
 
     /// The examples for a situation, if the run [gets any](Self::gives_examples). They have no trials and no results.

@@ -13,6 +13,7 @@
 //! | `sharing` | invitations, teams, git mailboxes and files |
 //! | `learning` | turns runs and conversations into lessons |
 //! | `recall` | chooses the lessons that an agent gets |
+//! | `precedents` | keeps graded cases, and counts their answers for a task |
 //! | `banks` | this node's banks, and their replication |
 //!
 //! All of them build on `stats`, `config`, [`embedding`], `scope`, `privacy`, `workspace`, `packages`, [`api`],
@@ -34,6 +35,7 @@ mod interfaces;
 mod learning;
 pub mod memory;
 mod packages;
+mod precedents;
 mod privacy;
 mod prompts;
 mod recall;

@@ -79,7 +79,7 @@ pub(super) async fn run(args: RetentionArgs, context: &mut Context) -> Answer<u8
             keep_seconds: args.max_age.or(old.keep_seconds),
             max_bytes: args.max_size.or(old.max_bytes),
         };
-        let request = RetentionRequest { set: Some(new), dry_run: args.dry_run };
+        let request = RetentionRequest { set: Some(new), dry_run: args.dry_run, keeps_cases: false };
         answer = client.post_long("runs/retention", &request, ERASE_TIMEOUT).await?;
     }
     context.show(&answer, |report: &RetentionReport| {

@@ -3,6 +3,7 @@
 use std::{
     fs,
     io::{self, Write},
+    ops::Range,
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -101,6 +102,29 @@ pub(crate) fn append_lines(path: &Path, items: &[impl Serialize]) -> io::Result<
     let mut file = fs::File::options().append(true).open(path)?;
     file.write_all(&lines)?;
     Ok(file)
+}
+
+/// Each line of a file's `content` with its line break, and the range of its bytes.
+pub(crate) fn lines_at(content: &[u8]) -> impl Iterator<Item = (Range<u64>, &[u8])> {
+    let mut end = 0;
+    integrity::lines(content).map(move |text| {
+        let start = end;
+        end += text.len() as u64;
+        (start..end, text)
+    })
+}
+
+/// Durably overwrites some [lines](lines_at) with spaces. That needs no disk space, and moves no other line.
+pub(crate) fn blank_lines(path: &Path, lines: &[Range<u64>]) -> Result<(), FileError> {
+    at(path, || {
+        let Some(file) = optional(fs::File::options().write(true).open(path))? else { return Ok(()) };
+        for line in lines {
+            let mut blank = vec![b' '; (line.end - line.start - 1) as usize];
+            blank.push(b'\n');
+            file.write_all_at(&blank, line.start)?;
+        }
+        file.sync_data()
+    })
 }
 
 /// Syncs the directories of `HOME/hooks/DIR/FILE`, two of which may be new.

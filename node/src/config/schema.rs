@@ -7,7 +7,7 @@ use super::{
     induction::Tuning,
     settings::{
         BankSettings, EmbedderKeys, GatewaySettings, HookSettings, LogSettings, MailboxSettings, McpSettings,
-        NetworkSettings, NodeSettings, RecallSettings, ServeSettings, ThreadSettings, TokenSettings,
+        NetworkSettings, NodeSettings, PrecedentSettings, RecallSettings, ServeSettings, ThreadSettings, TokenSettings,
     },
 };
 
@@ -22,6 +22,7 @@ pub(super) static TABLES: LazyLock<Vec<Table>> = LazyLock::new(|| {
         Table::of::<TokenSettings>("tokens.*"),
         Table::of::<EmbedderKeys>("embedder"),
         Table::of::<RecallSettings>("recall"),
+        Table::of::<PrecedentSettings>("precedents"),
         Table::of::<Tuning>("induction"),
         Table::of::<HookSettings>("hooks"),
         Table::of::<GatewaySettings>("gateway"),

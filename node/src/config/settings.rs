@@ -31,7 +31,8 @@ pub(crate) use self::{
     embedder::{EMBEDDERS, EmbedderKeys},
     sections::{
         BankSettings, DEFAULT_BANK_NAME, GatewaySettings, HookSettings, LOG_FORMATS, LogFormat, LogSettings,
-        MailboxSettings, McpSettings, NodeSettings, RecallSettings, ServeSettings, ThreadSettings, TokenSettings,
+        MailboxSettings, McpSettings, NodeSettings, PrecedentSettings, RecallSettings, ServeSettings, ThreadSettings,
+        TokenSettings,
     },
 };
 use super::{

@@ -13,7 +13,7 @@ use super::{
     induction::{InductionError, InductionSettings},
     settings::{
         BankSettings, GatewaySettings, HookSettings, LogSettings, MailboxSettings, McpSettings, NetworkSettings,
-        NodeSettings, RecallSettings, ServeSettings, ThreadSettings, TokenSettings, UpOptions,
+        NodeSettings, PrecedentSettings, RecallSettings, ServeSettings, ThreadSettings, TokenSettings, UpOptions,
     },
     sources::{Section, ShownSetting, Sources},
 };
@@ -29,6 +29,7 @@ pub(crate) struct Config {
     pub mailbox: MailboxSettings,
     pub mcp: McpSettings,
     pub node: NodeSettings,
+    pub precedents: PrecedentSettings,
     pub recall: RecallSettings,
     pub threads: ThreadSettings,
     pub tokens: BTreeMap<String, TokenSettings>,
@@ -89,6 +90,7 @@ impl Config {
             mailbox: sources.plain("mailbox")?,
             mcp: sources.plain("mcp")?,
             node: sources.plain("node")?,
+            precedents: sources.plain("precedents")?,
             recall: sources.plain("recall")?,
             threads: sources.plain("threads")?,
             tokens: sources.plain("tokens")?,

@@ -209,6 +209,7 @@ impl Conversations {
         }
         if let Some(operator) = event.operator.take() {
             self.reflections.note_system_prompt(&event.origin.run_id(), operator.prompt());
+            self.ingest.library().note_listing(&event.origin.run_id(), &operator);
             event.has_tools = operator.has_tools();
             self.ingest.note_operator(self.routing.bank_of(&event.origin), &operator);
             if self.routing.is_fleet(&event.origin) || self.routing.keeps_examples(&event.origin) {

@@ -184,7 +184,7 @@ impl Node {
     }
 
     /// Starts the background tasks. Each comes with the warning to log if it fails.
-    fn spawn_tasks(&self, conversations: &Arc<Conversations>, stop: &CancellationToken) -> [Task; 20] {
+    fn spawn_tasks(&self, conversations: &Arc<Conversations>, stop: &CancellationToken) -> [Task; 21] {
         let (memory, catalogue, until) = (&self.memory, self.catalogue.clone(), stop.clone());
         let retention = Retention {
             ingest: memory.ingest().clone(),
@@ -212,6 +212,7 @@ impl Node {
             (spawn(results::recover(memory.ingest().clone(), stop.clone())), "recovering results failed"),
             (spawn(old_examples::watch(memory.ingest().clone(), stop.clone())), "checking older examples failed"),
             (spawn(grades.maintain(stop.clone())), "delivering grades failed"),
+            (spawn(retention.clone().maintain_cases(stop.clone())), "the upkeep of precedents failed"),
             (spawn(retention.maintain(stop.clone())), "run retention failed"),
             (spawn(memory.services().states.clone().maintain(stop.clone())), "erasing replaced state failed"),
             (spawn(memory.services().threads.clone().maintain(stop.clone())), "thread retention failed"),
@@ -279,7 +280,7 @@ type Task = (JoinHandle<()>, &'static str);
 struct Daemon {
     node: Node,
     server: JoinHandle<std::io::Result<()>>,
-    tasks: [Task; 20],
+    tasks: [Task; 21],
     stop: CancellationToken,
 }
 

@@ -6,6 +6,8 @@ use data_encoding::HEXLOWER;
 use folklore_protocol::RunDigest;
 use serde::{Deserialize, Serialize};
 
+use crate::precedents::CaseId;
+
 /// A run or conversation on this node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum SourceId {
@@ -18,6 +20,13 @@ pub(crate) enum SourceId {
 impl SourceId {
     pub fn conversation(id: &str) -> Self {
         Self::Conversation(*blake3::hash(id.as_bytes()).as_bytes())
+    }
+}
+
+impl From<SourceId> for CaseId {
+    fn from(source: SourceId) -> Self {
+        let (SourceId::Run(bytes) | SourceId::Conversation(bytes)) = source;
+        Self(bytes)
     }
 }
 

@@ -71,6 +71,7 @@ pub(crate) fn erase(
         }
         services.lessons.erase_all(&Vec::from_iter(found.lessons), &mut report)?;
         report.left.extend(services.history.erase_selection(conversations, &found.runs)?);
+        services.reflections.erase_sources(&Vec::from_iter(found.cases.iter().map(|(id, _)| *id)))?;
         if let Some(phrase) = &phrase {
             conversations.receipts.erase_matching(|text| phrase.is_in(text))?;
             report.left.extend(files::erase(services, phrase)?);
@@ -118,7 +119,9 @@ fn select(
     for given in &request.runs {
         let name = given.parse::<Lease>().map_or_else(|_| given.clone(), |lease| lease.name);
         let was_erased = || is_repeat && banks.view.run(&banks.store, &name).is_err();
-        if services.history.select_named(conversations, &name, &mut found.runs)?.is_empty() && !was_erased() {
+        let runs = services.history.select_named(conversations, &name, &mut found.runs)?.len();
+        let cases = search::add_precedents(services, &services.ingest.library().precedents.named(&name), &mut found)?;
+        if runs + cases == 0 && !was_erased() {
             return Err(ApiError::not_found(format!(
                 "nothing was erased, because '{name}' is no finished run or conversation of this node: \
                  see 'folklore runs --all'"

@@ -205,7 +205,8 @@ impl Recall {
         let standings: Vec<Standing> = recalled.hits.iter().map(|hit| hit.standing.clone()).collect();
         let lessons: Vec<Lesson> = recalled.hits.iter().map(|hit| hit.lesson.clone()).collect();
         let mut response = self.to_response(recalled, &gathered, options.explain);
-        response.gives_examples = run.is_some_and(|run| self.library.has_examples(&run.bank));
+        response.gives_examples =
+            run.is_some_and(|run| self.library.has_examples(&run.bank) || self.library.keeps_cases(&run.bank));
         let rerank_note = query.rerank_error().map(|error| format!("not re-ranked: {error}"));
         response.note =
             [response.note, rerank_note, stop_note].into_iter().flatten().reduce(|a, b| format!("{a}; {b}"));

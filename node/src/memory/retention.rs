@@ -1,5 +1,7 @@
 //! Erases finished runs, ended hook conversations and imported rows by age and total size. Off until a limit is set.
 
+mod cases;
+
 use std::{
     path::Path,
     sync::Arc,
@@ -18,10 +20,12 @@ use crate::{
     banks::archive,
     conversations::Conversations,
     learning::{ingest::Ingest, reflections::Reflections},
+    precedents::CaseId,
 };
 
 /// Names of store settings.
 const POLICY: &str = "run-retention";
+const KEEPS_CASES: &str = "run-retention-keeps-cases";
 const TIMELINE: &str = "run-timeline";
 
 /// How soon a changed policy affects the time of the next sweep.
@@ -82,7 +86,12 @@ impl Retention {
         match request.set {
             Some(policy) if !request.dry_run => {
                 let store = self.ingest.store();
-                store.with_reserve(|| save(store, POLICY, &policy).and_then(|()| self.sweep()))
+                store.with_reserve(|| {
+                    save(store, KEEPS_CASES, &request.keeps_cases.then_some(policy))?;
+                    save(store, POLICY, &policy)?;
+                    let report = self.sweep()?;
+                    self.expire_cases().map(|()| report)
+                })
             }
             policy => Ok(self.select(policy.unwrap_or_else(|| self.policy()))?.0),
         }
@@ -115,6 +124,11 @@ impl Retention {
         load(self.ingest.store(), POLICY)
     }
 
+    /// Whether the policy is the operator's own, and not that of a new site. An earlier release may have replaced it.
+    fn binds_cases(&self) -> bool {
+        load::<Option<RetentionPolicy>>(self.ingest.store(), KEEPS_CASES) != Some(self.policy())
+    }
+
     fn interval(&self, is_first: bool) -> Duration {
         let policy = self.policy();
         let keeps_long = policy.keep_seconds.is_some_and(|keep| keep.get() >= LONG_KEEP_SECONDS);
@@ -143,12 +157,17 @@ impl Retention {
             save(store, TIMELINE, &timeline)?;
         }
         let ((mut report, expired), mut digests) = (self.select(self.policy())?, Vec::new());
+        let mut rows = Vec::new();
         for location in expired {
             match location {
                 Location::Store(digest) => digests.push(digest),
                 Location::Journal(id) => self.conversations.learner.delete_run(&id)?,
-                Location::Rows(path, _) => self.reflections.expire_rows(&path)?,
+                Location::Rows(path, _) => rows.extend(self.reflections.expire_rows(&path)?),
             }
+        }
+        if self.binds_cases() {
+            let cases = rows.into_iter().map(CaseId::from).chain(digests.iter().copied().map(CaseId));
+            self.ingest.library().precedents.erase(&Vec::from_iter(cases))?;
         }
         if !digests.is_empty() {
             self.ingest.expire_example_grades(&digests)?;

@@ -74,6 +74,7 @@ impl Runs {
         let begun = self.begin_tagged(begin, key, work)?;
         if let Some(text) = operator {
             self.ingest.note_operator(bank.id, &text);
+            self.ingest.library().note_listing(&begun.name, &text);
             self.reflections.note_system_prompt(&begun.name, text.prompt());
         }
         Ok(begun)

@@ -3,6 +3,7 @@
 mod block;
 mod circumstances;
 pub(crate) mod corrected;
+pub(crate) mod precedents;
 mod remote;
 #[cfg(test)]
 mod tests;
@@ -24,6 +25,7 @@ pub(super) use self::remote::serve;
 use super::{Danger, Eligibility, Library, kind_of_work::Fit};
 use crate::{
     banks::shards::all_shards,
+    precedents::Precedent,
     privacy::sanitize::{placeholder, redacted, without_markers},
 };
 
@@ -50,12 +52,17 @@ pub(crate) struct GivenExamples {
     /// The event whose reply carried it.
     pub event: String,
     pub ids: Vec<LessonId>,
+    /// A block has these in place of examples.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub precedents: Vec<Precedent>,
     pub chars: usize,
 }
 
 /// A point in a run at which its agent is about to act.
 pub(crate) struct ExampleRequest<'a> {
     pub event: String,
+    /// The name under which the run's system prompt was noted.
+    pub run: &'a str,
     pub situation: Situation,
     pub earlier: &'a [GivenExamples],
     /// The caller's own limit in characters.
@@ -95,12 +102,19 @@ impl Library {
 }
 
 impl Eligibility<'_> {
-    /// The nearest examples that are new to the run. It `has_waited` if a holder may have been silent about lessons.
+    /// The nearest examples that are new to the run, or its precedents in a bank that shares no examples.
+    /// It `has_waited` if a holder may have been silent about lessons.
     pub fn examples(&self, request: ExampleRequest<'_>, has_waited: bool) -> ExampleAdvice {
         let left = RUN_CHARS.saturating_sub(request.earlier.iter().map(|it| it.chars).sum());
         let situation = shared_form(&request.situation, |text| redacted(&without_markers(text)));
         if left < MIN_STEP_CHARS || situation.prompt.is_empty() {
             return ExampleAdvice::default();
+        }
+        if !self.audience.bank.is_some_and(|bank| self.library.has_examples(&bank)) {
+            return ExampleAdvice {
+                block: self.precedents(&request, &situation, left.min(request.budget)),
+                note: None,
+            };
         }
         let mut remote = RemoteHits::default();
         let mut note = None;
@@ -134,7 +148,8 @@ impl Eligibility<'_> {
         let examples = Vec::from_iter(chosen.iter().map(|it| &it.example));
         let block = layout.fit(&examples, share(&situation, left), limit).map(|(text, count)| {
             let ids = chosen[..count].iter().map(|it| it.lesson.id()).collect();
-            let given = GivenExamples { event: request.event, ids, chars: text.chars().count() };
+            let given =
+                GivenExamples { event: request.event, ids, precedents: Vec::new(), chars: text.chars().count() };
             (text, given)
         });
         ExampleAdvice { block, note }

@@ -25,6 +25,7 @@ use crate::{
     banks::engine::local_bank,
     banks::{engine::EngineHandle, handovers::Lineage},
     config::home::Home,
+    precedents::Precedents,
     privacy::{run_policy::BankUse, sanitize::Strictness},
     prompts::Templates,
     scope::PATHS_TAG,
@@ -56,6 +57,7 @@ pub(crate) struct Library {
     pub(super) pins: Pins,
     pub ledger: Arc<RunLedger>,
     pub templates: Arc<Templates>,
+    pub precedents: Arc<Precedents>,
     /// The setting `bank.share_results`.
     pub(super) shares_public_results: bool,
     /// The characters that a fleet's task has for lessons beyond a briefing's, so that it gets several rules whole.
@@ -84,6 +86,7 @@ impl Library {
             pins: Pins::of_home(home.dir()),
             ledger: Arc::new(RunLedger::open(home.dir())),
             templates: Arc::new(Templates::open(home.dir().join("episodes").join("sentences.json"))),
+            precedents: Arc::new(Precedents::open(home.dir(), &home.config())),
             shares_public_results: home.config().bank.share_results,
             extra_room: if has_wide_window { RULES_EXTRA_CHARS } else { 0 },
             warnings: Arc::new(Memo::new(MAX_KNOWN_WARNINGS)),

@@ -38,6 +38,9 @@ pub(super) async fn apply(args: &mut SiteArgs, is_new: bool, context: &mut Conte
     if is_new && !config.sources.is_set("gateway.imported_runs") {
         changes.push(Change::Set("gateway.imported_runs", true.into()));
     }
+    if is_new && !config.sources.is_set("precedents.enabled") {
+        changes.push(Change::Set("precedents.enabled", true.into()));
+    }
     let names_model = args.model_options(&config)?.is_some();
     if widens_window(&config, is_new, names_model) {
         changes.push(Change::Set("induction.window", FLEET_WINDOW.into()));
@@ -94,7 +97,10 @@ async fn limit_runs(context: &Context) -> Answer<()> {
         return Ok(());
     }
     let policy = RetentionPolicy { keep_seconds: NonZeroU64::new(KEEP_DAYS * 24 * 3600), max_bytes: None };
-    client.post("runs/retention", &RetentionRequest { set: Some(policy), dry_run: false }).await.map(drop)
+    client
+        .post("runs/retention", &RetentionRequest { set: Some(policy), dry_run: false, keeps_cases: true })
+        .await
+        .map(drop)
 }
 
 /// Whether a fleet's runs are about to get a model for the first time. A site that has had one keeps its behaviour.

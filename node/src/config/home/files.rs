@@ -339,6 +339,16 @@ pub(crate) const FILES: &[HomeFile] = &[
     .erased_by("`runs drop`, `import --undo`")
     .expires("30 days after their import, by `runs retention`, or the oldest, when full"),
     copied(
+        &["episodes/precedents"],
+        Log,
+        ErasedBy(Eraser::Reflections),
+        "the tasks and short answers of graded runs and imported cases, for precedents",
+    )
+    .erased_by("`runs drop`, `import --undo`")
+    .expires("after a year, by a `runs retention` that you set, or when full"),
+    copied(&["episodes/prose.json"], Document, Absent, "which agents' latest messages were prose")
+        .expires("the oldest agents, when full"),
+    copied(
         &["episodes/waiting"],
         Document,
         ErasedBy(Eraser::WaitingLessons),

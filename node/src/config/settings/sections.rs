@@ -194,6 +194,26 @@ section! {
 }
 
 section! {
+    /// Whether a fleet's agents are told [how similar cases were decided](../concepts/precedents.md).
+    #[derive(Clone, Deserialize)]
+    #[serde(default)]
+    pub(crate) struct PrecedentSettings {
+        /// Keep each graded run's task and short answers for a year, and give each task its precedents. The `fleet`
+        /// commands set it for a new site.
+        #[setting(shown_default = false)]
+        pub enabled: Option<bool>,
+        /// Do so also for agents that write prose, whose users could make them repeat a count.
+        pub prose: bool,
+    }
+}
+
+impl PrecedentSettings {
+    pub fn is_enabled(&self) -> bool {
+        self.enabled == Some(true)
+    }
+}
+
+section! {
     /// How long the [threads](threads.md) of checkpointers are kept.
     #[derive(Deserialize)]
     #[serde(default)]

@@ -12,10 +12,12 @@ use crate::{
         retention::Expiry,
         session::Session,
     },
+    learning::ingest::LiveRun,
     learning::{
         job_plan::{JobPlan, Models, ReflectionKind, RunFacts, plan_jobs},
         reflections::GradedCase,
     },
+    precedents,
     privacy::readers::PRIVATE_TAG,
     stats::run_ledger::RunKey,
 };
@@ -26,6 +28,7 @@ pub(crate) struct Finished {
     pub bank: BankId,
     /// Its name among the results of runs.
     pub key: RunKey,
+    pub live: LiveRun,
     /// Its recent steps and its outcome.
     pub run: Run,
     /// The same with the agent's messages, from which its examples are made.
@@ -88,7 +91,9 @@ impl Conversations {
             let run = to_run(&conversation, session);
             let dialogue = self.dialogue(session)?;
             let key = self.routing.run_key(session);
-            Ok(Finished { bank, key, run, dialogue, corrected, facts, plan, had_outcome })
+            let name = given_name(&session.origin).unwrap_or(&conversation).to_owned();
+            let live = LiveRun { origin: precedents::Origin::Conversation { name }, key: conversation.clone() };
+            Ok(Finished { bank, key, live, run, dialogue, corrected, facts, plan, had_outcome })
         });
         finished?.transpose()
     }

@@ -326,6 +326,7 @@ impl Draft<'_> {
         let dialogue = session.dialogue();
         let advice = advisor.examples(ExampleRequest {
             event: event.id.clone(),
+            run: &event.origin.run_id(),
             situation: Situation::at_end(&session.task, &dialogue.steps),
             earlier: &session.context(event.subagent.as_deref()).examples,
             budget: usize::MAX,

@@ -129,6 +129,10 @@ impl Receipts {
             let is_graded = journal.is_ended() && journal.session().outcome.is_some();
             let Some(text) = event.said.pop().filter(|_| !is_graded) else { return Ok(()) };
             let is_call = matches!(reply, ModelReply::Calls { .. });
+            if !is_call {
+                let audience = self.routing.audience(journal.session());
+                self.ingest.library().note_message(&audience, &text);
+            }
             let mut entries = Vec::from_iter(event.said.pop().map(|text| Entry::Said { text }));
             if overtaken != Some(Overtaken::ByOtherAnswer) {
                 entries.push(Entry::Answer { text, is_call });

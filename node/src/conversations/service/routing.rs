@@ -82,9 +82,11 @@ impl Routing {
         self.chosen_bank(origin).ok().flatten().map_or_else(|| self.local_bank(), |bank| bank.id)
     }
 
-    /// Whether the conversation's replies may become examples, and so must be recorded.
+    /// Whether the conversation's replies may become examples or precedents, and so must be recorded.
     pub(super) fn keeps_examples(&self, origin: &Origin) -> bool {
-        origin.bank.is_some() && self.ingest.library().has_examples(&self.bank_of(origin))
+        let library = self.ingest.library();
+        let keeps_any = |bank: BankId| library.has_examples(&bank) || (origin.unattended && library.keeps_cases(&bank));
+        origin.bank.is_some() && keeps_any(self.bank_of(origin))
     }
 
     /// Marks what would make a false example of the agent's words. Only an event that is not yet redacted shows it.

@@ -375,8 +375,15 @@ impl<'a> Bulk<'a> {
         for (digest, run, Feedback { expected, is_corrected }) in take(&mut self.graded) {
             // The store may have kept another label.
             let Some(outcome) = self.ingest.store.run_outcome(&digest) else { continue };
-            let graded =
-                GradedRun { digest, earlier: &[], run: &run, outcome, expected: expected.as_deref(), is_corrected };
+            let graded = GradedRun {
+                digest,
+                earlier: &[],
+                run: &run,
+                outcome,
+                expected: expected.as_deref(),
+                is_corrected,
+                live: None,
+            };
             let problem = self.ingest.grade_examples(&self.bank, &graded, self.pipeline.log)?;
             let is_read = |reason: &api::NoExample| *reason == api::NoExample::Off && self.reflected.contains(&digest);
             if let Some(reason) = problem.filter(|reason| !is_read(reason)) {

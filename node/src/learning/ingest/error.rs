@@ -35,6 +35,8 @@ pub(crate) enum IngestError {
     Ledger(FileError),
     #[error("cannot use the lessons that wait for review: {0}")]
     Waiting(FileError),
+    #[error("cannot keep the case for precedents: {0}")]
+    Case(FileError),
     #[error("{0} lessons wait for review already: decide on them with 'folklore review', then retry the job")]
     TooManyWaiting(usize),
     #[error(
@@ -54,7 +56,7 @@ impl From<IngestError> for ApiError {
             IngestError::Write(error) => error.into(),
             IngestError::Run(error) => error.into(),
             IngestError::Stopped(error) => error.into(),
-            IngestError::ImportHistory(_) | IngestError::Ledger(_) | IngestError::Waiting(_) => {
+            IngestError::ImportHistory(_) | IngestError::Ledger(_) | IngestError::Waiting(_) | IngestError::Case(_) => {
                 Self::failed(error.to_string())
             }
         }

@@ -9,6 +9,7 @@ mod attempts;
 mod change;
 mod erasure;
 mod ledger;
+mod precedents;
 mod scrubber;
 mod steps;
 mod upgrade;
@@ -24,13 +25,16 @@ use folklore_store::{
 };
 use rayon::prelude::*;
 
-pub(crate) use self::upgrade::OldExamples;
 use self::{
     account::Source,
     change::{Affirmed, Change},
     ledger::RunExamples,
     scrubber::Scrubber,
     steps::{GradedStep, corrected_steps, graded_steps},
+};
+pub(crate) use self::{
+    precedents::{LiveRun, Verdict},
+    upgrade::OldExamples,
 };
 use super::{error::Result, import_history::ImportLog, writer::Ingest};
 use crate::{
@@ -52,13 +56,23 @@ pub(crate) struct GradedRun<'a> {
     pub expected: Option<&'a str>,
     /// Whether the grade has a correction in words. An earlier one stays until the outcome changes to a pass.
     pub is_corrected: bool,
+    /// `None` for an imported run, whose import keeps its case for precedents.
+    pub live: Option<LiveRun>,
 }
 
 impl<'a> GradedRun<'a> {
     /// `outcome` is the one that the run has now, which it keeps if `grade` has none.
-    pub fn new(digest: RunDigest, run: &'a Run, outcome: Outcome, grade: &'a Grade) -> Self {
+    pub fn new(digest: RunDigest, run: &'a Run, outcome: Outcome, grade: &'a Grade, live: LiveRun) -> Self {
         let expected = grade.expected.as_deref();
-        Self { digest, earlier: &[], run, outcome, expected, is_corrected: grade.correction.is_some() }
+        Self {
+            digest,
+            earlier: &[],
+            run,
+            outcome,
+            expected,
+            is_corrected: grade.correction.is_some(),
+            live: Some(live),
+        }
     }
 }
 
@@ -102,7 +116,7 @@ impl Ingest {
         has_expected || self.library.has_examples(bank) || self.run_examples(run).outcome.is_some()
     }
 
-    /// Replaces a run's examples by those of its new grade. Returns why an example was left out, if one was.
+    /// Replaces a run's examples and precedents by those of its new grade. Returns why an example was left out, if one was.
     pub fn grade_examples(
         &self,
         bank: &BankId,
@@ -117,14 +131,15 @@ impl Ingest {
         let is_corrected = graded.is_corrected
             || (keeps_correction && self.run_examples(&graded.digest).counts_as(Source::Correction));
         let is_usable = is_on && (is_corrected || matches!(graded.outcome, Outcome::Success | Outcome::Failure));
+        let kept = if is_same_outcome { before.expected } else { None };
+        let expected = graded.expected.or(kept.as_deref());
+        let is_precedent = self.grade_precedents(bank, graded, expected)?;
         if graded.expected.is_none() && !is_regraded && !is_usable {
             return Ok(None);
         }
         let mut scrubber = Scrubber::new(&graded.run.task, &graded.run.steps);
-        let kept = if is_same_outcome { before.expected } else { None };
-        let expected = graded.expected.or(kept.as_deref());
         let policy = self.policy(bank, graded.run);
-        let mut problem = if is_on || graded.expected.is_none() { None } else { Some(NoExample::Off) };
+        let mut problem = if is_on || is_precedent || graded.expected.is_none() { None } else { Some(NoExample::Off) };
         let mut examples: Vec<(Example, Source)> = Vec::new();
         if is_on && !policy.is_private {
             let steps_of = if is_corrected { corrected_steps } else { graded_steps };

@@ -52,7 +52,7 @@ pub(crate) use self::{
     damage::Damage,
     dry_run::prompt_view,
     error::IngestError,
-    examples::{ExampleRow, GradedRun, OldExamples},
+    examples::{ExampleRow, GradedRun, LiveRun, OldExamples, Verdict},
     extract::{Backend, is_label_free},
     import_history::{DIR as IMPORTS_DIR, Entry, ImportHistory, ImportLog, Reflected},
     left_out::{LeftOut, OmissionReason},

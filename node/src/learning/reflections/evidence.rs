@@ -305,7 +305,7 @@ impl Evidence {
         let found = self.imported.lines_with(path, has_words)?;
         let ids = Vec::from_iter(found.iter().filter_map(|(_, entry)| Some(entry.as_ref()?.id)));
         let others = Vec::from_iter(found.into_iter().filter(|(_, entry)| entry.is_none()).map(|(line, _)| line));
-        case_log::erase(path, &others)?;
+        files::blank_lines(path, &others)?;
         self.erase(&ids).map(|()| ids)
     }
 

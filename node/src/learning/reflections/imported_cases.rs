@@ -32,7 +32,7 @@ impl Reflections {
     /// Erases those cases, and any other line of the file for which `has_words` holds.
     pub fn erase_imported_with(&self, path: &Path, has_words: impl Fn(&str) -> bool) -> Answer<()> {
         let ids = self.intake.evidence.lock().erase_lines(path, has_words)?;
-        Ok(self.ingest.waiting().erase(&ids)?)
+        self.erase_sources(&ids)
     }
 
     /// The number of rows that the import with this timestamp has brought, and that are still kept.
@@ -55,9 +55,12 @@ impl Reflections {
         files
     }
 
-    /// Deletes the rows in a file. Their rules stay.
-    pub fn expire_rows(&self, path: &Arc<Path>) -> Answer<()> {
-        self.intake.evidence.lock().expire(|it| Arc::ptr_eq(&it.path, path) && is_row(it))
+    /// Deletes the rows in a file, and returns their ids. Their rules stay.
+    pub fn expire_rows(&self, path: &Arc<Path>) -> Answer<Vec<SourceId>> {
+        let is_expired = |it: &Entry| Arc::ptr_eq(&it.path, path) && is_row(it);
+        let mut evidence = self.intake.evidence.lock();
+        let ids = evidence.entries().filter(|it| is_expired(it)).map(|it| it.id).collect();
+        evidence.expire(is_expired).map(|()| ids)
     }
 }
 

@@ -4,6 +4,7 @@ mod corrections;
 mod grades;
 mod imports;
 mod inquiries;
+mod precedents;
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 

@@ -79,7 +79,12 @@ use super::{
     job_plan::Models,
     teaching::Teacher,
 };
-use crate::{api::Answer, recall::review::Lineage, stats::ended_runs::EndedKind};
+use crate::{
+    api::Answer,
+    precedents::{CaseId, Origin},
+    recall::review::Lineage,
+    stats::ended_runs::EndedKind,
+};
 
 /// Holds the parts together, and erases from all of them. Cheap to clone.
 #[derive(Clone)]
@@ -165,6 +170,8 @@ impl Reflections {
             |id: &str| self.queue.read(id).is_ok_and(|digest| digest.source.import_stamp_ms == Some(stamp_ms));
         let dropped = self.queue.drop_digests(is_of_import)?;
         self.erase_evidence(|run| run.import_stamp_ms == Some(stamp_ms))?;
+        let precedents = &self.ingest.library().precedents;
+        precedents.erase(&precedents.select(|case| case.origin == Origin::Import { stamp_ms }))?;
         self.intake.evidence.lock().imported.remove_damaged(|of_file| of_file == stamp_ms)?;
         let updating = self.queue.updating.lock();
         self.intake.corrections.forget_import(stamp_ms)?;
@@ -210,10 +217,16 @@ impl Reflections {
         self.erase_sources(&ids)
     }
 
-    fn erase_sources(&self, ids: &[SourceId]) -> Answer<()> {
+    /// Erases runs and imported rows from the evidence, and their cases for precedents.
+    pub fn erase_sources(&self, ids: &[SourceId]) -> Answer<()> {
+        self.erase_precedents(ids)?;
         self.intake.evidence.lock().erase(ids)?;
         self.ingest.waiting().erase(ids)?;
         self.queue.erase_from_comparisons(ids)
+    }
+
+    fn erase_precedents(&self, ids: &[SourceId]) -> Answer<()> {
+        Ok(self.ingest.library().precedents.erase(&Vec::from_iter(ids.iter().copied().map(CaseId::from)))?)
     }
 
     /// Deletes the evidence of a conversation that expires. If it is held, the writer gets it first.

@@ -3,7 +3,7 @@
 use folklore_protocol::{BankId, LessonId, RunDigest};
 use serde::{Deserialize, Serialize};
 
-use crate::{learning::source_id::SourceId, privacy::run_policy::RunPolicy};
+use crate::{learning::source_id::SourceId, precedents::Agent, privacy::run_policy::RunPolicy};
 
 /// Where a case comes from.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -94,6 +94,10 @@ impl Source {
 
     pub fn id(&self) -> SourceId {
         self.run.map_or_else(|| SourceId::conversation(&self.conversation), SourceId::Run)
+    }
+
+    pub fn precedents_agent(&self) -> Agent {
+        Agent { bank: self.bank, project: self.projects.first().cloned(), work: self.work.first().cloned() }
     }
 
     /// Whether it is one of many runs of a program, which may be read together.

@@ -1,5 +1,6 @@
 //! Describes a request of an SDK, MCP or the command line to the advisor as a situation, which may get examples.
 
+use folklore_fixes::step::message_words;
 use folklore_store::{example::Situation, run::Step, runs::log::RunInfo};
 
 use super::Contexts;
@@ -23,6 +24,9 @@ impl Contexts {
         if request.candidates.is_some() || request.error || !advisor.gives_examples() {
             return Ok(());
         }
+        if let Some(message) = request.action.as_deref().and_then(message_words) {
+            self.ingest.library().note_message(&advisor.audience, message);
+        }
         let Some(situation) = self.situation(request, run, progress)? else { return Ok(()) };
         let mut event = String::new();
         if let Some(run) = run {
@@ -34,7 +38,9 @@ impl Contexts {
         let used = response.text.chars().count() + 1;
         let budget = request.budget.map_or(usize::MAX, |budget| budget.saturating_sub(used));
         let earlier = &progress.examples;
-        let advice = advisor.examples(ExampleRequest { event, situation, earlier, budget, may_repeat_task: false });
+        let run = run.map_or("", |run| &run.name);
+        let advice =
+            advisor.examples(ExampleRequest { event, run, situation, earlier, budget, may_repeat_task: false });
         response.note = response.note.take().or(advice.note);
         if let Some((text, given)) = advice.block {
             response.text = if response.text.is_empty() { text } else { format!("{}\n{text}", response.text) };

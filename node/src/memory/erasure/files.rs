@@ -13,6 +13,7 @@ use crate::{
         reflections::{ATTEMPTS_DIR, CASES_DIR, CORRECTIONS_DIR, DIGESTS_DIR},
     },
     memory::{Services, grades::EVALUATIONS_DIR},
+    precedents,
     stats::usage,
 };
 
@@ -62,6 +63,8 @@ pub(super) fn erase(services: &Services, phrase: &Phrase) -> Answer<Vec<String>>
     for path in holding(home, phrase)? {
         if path.starts_with(CASES_DIR) {
             services.reflections.erase_imported_with(&home.join(path), |line| phrase.is_in_line(line))?;
+        } else if path.starts_with(precedents::DIR) {
+            services.ingest.library().precedents.erase_words(&home.join(path), |line| phrase.is_in_line(line))?;
         } else if DELETED.iter().any(|(dir, _)| path.starts_with(dir)) {
             doomed.push(home.join(path));
         } else {

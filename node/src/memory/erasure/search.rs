@@ -19,6 +19,7 @@ use crate::{
     conversations::Conversations,
     learning::{ingest::SourceId, reflections::CASES_DIR},
     memory::{Services, history::Selection},
+    precedents::{self, CaseId, Origin},
 };
 
 #[derive(Default)]
@@ -26,7 +27,7 @@ pub(super) struct Found {
     pub runs: Selection,
     /// Lessons and examples, whether current or not.
     pub lessons: BTreeSet<LessonId>,
-    /// Imported cases, each with its task.
+    /// Imported cases, and those whose runs have expired, each with its task.
     pub cases: Vec<(SourceId, String)>,
     /// Paths within the home.
     pub files: Vec<PathBuf>,
@@ -54,6 +55,14 @@ pub(super) fn find(services: &Services, conversations: &Conversations, phrase: &
     }
     add_finished_runs(services, phrase, &mut found)?;
     add_imported_cases(services, phrase, &mut found)?;
+    for path in Vec::from_iter(found.files.extract_if(.., |path| path.starts_with(precedents::DIR))) {
+        let file = banks.home.dir().join(&path);
+        let cases = services.ingest.library().precedents.with_words(&file, |line| phrase.is_in_line(line))?;
+        if cases.is_empty() {
+            found.files.push(path);
+        }
+        add_precedents(services, &cases, &mut found)?;
+    }
     for run in banks.store.runs_here().iter().filter(|run| run.ended.is_none() && !run.is_state()) {
         if is_in_open_run(banks, run, phrase)? {
             let place = if run.copy_of.is_some() { "at another node" } else { "here" };
@@ -121,6 +130,30 @@ fn add_imported_cases(services: &Services, phrase: &Phrase, found: &mut Found) -
         found.cases.extend(cases);
     }
     Ok(())
+}
+
+/// Adds the cases for precedents that the caller sees, and returns their number. Such a case outlasts its run.
+pub(super) fn add_precedents(services: &Services, ids: &[CaseId], found: &mut Found) -> Answer<usize> {
+    let banks = &services.banks;
+    let listed = BTreeSet::from_iter(found.cases.iter().map(|(id, _)| CaseId::from(*id)));
+    let mut count = 0;
+    for id in ids {
+        let case = services.ingest.library().precedents.read(id)?;
+        let Some(case) = case.filter(|case| banks.view.shows(&banks.store, &case.agent.bank)) else { continue };
+        count += 1;
+        if listed.contains(id) || found.runs.finished.contains_key(&id.0) {
+            continue;
+        }
+        match archive::load(&banks.store, &id.0) {
+            Ok((run, _)) => found.runs.finished.extend([(id.0, (case.agent.bank, run))]),
+            Err(_) => {
+                let is_row = matches!(case.origin, Origin::Import { .. });
+                let source = if is_row { SourceId::Conversation(id.0) } else { SourceId::Run(id.0) };
+                found.cases.push((source, case.decisions.into_iter().next().map(|it| it.prompt).unwrap_or_default()));
+            }
+        }
+    }
+    Ok(count)
 }
 
 fn is_in_open_run(banks: &Banks, run: &RunInfo, phrase: &Phrase) -> Answer<bool> {

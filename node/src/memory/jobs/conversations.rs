@@ -49,8 +49,9 @@ impl Jobs {
             let has_grade = is_new_grade || is_corrected;
             return if has_grade { Err(self.refuse_grade(is_sender_waiting)) } else { Ok(ended) };
         };
-        let Finished { bank, key, mut run, dialogue, corrected, facts, plan, had_outcome } = finished;
-        let corrects_examples = is_corrected && self.ingest.library().has_examples(&bank);
+        let Finished { bank, key, live, mut run, dialogue, corrected, facts, plan, had_outcome } = finished;
+        let library = self.ingest.library();
+        let corrects_examples = is_corrected && (library.has_examples(&bank) || library.keeps_cases(&bank));
         let is_stored = facts.is_graded()
             || corrects_examples
             || grade.expected.is_some()
@@ -78,7 +79,8 @@ impl Jobs {
             if is_new_grade || corrects_examples {
                 let earlier = if had_outcome { self.ends_with_examples(&bank, &run, previous) } else { Vec::new() };
                 let outcome = run.outcome.status.into();
-                let graded = GradedRun { earlier: &earlier, ..GradedRun::new(digest, &dialogue, outcome, &grade) };
+                let graded =
+                    GradedRun { earlier: &earlier, ..GradedRun::new(digest, &dialogue, outcome, &grade, live) };
                 example_warning =
                     self.ingest.grade_examples(&bank, &graded, None)?.and_then(|it| it.warning(has_model));
             }

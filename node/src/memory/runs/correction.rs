@@ -11,7 +11,12 @@ use super::{Runs, convert::to_outcome};
 use crate::{
     api::{self, Answer, ApiError, NO_AUTHOR},
     banks::archive,
-    learning::{ingest::GradedRun, job_plan::RunFacts, reflections::GradedCase},
+    learning::{
+        ingest::{GradedRun, LiveRun},
+        job_plan::RunFacts,
+        reflections::GradedCase,
+    },
+    precedents::Origin,
     privacy::{run_policy::recorded_name, sanitize::Redactions},
 };
 
@@ -31,12 +36,14 @@ impl Runs {
         if is_graded
             && let Some(bank) = ended.bank.as_ref().and_then(|label| label.bank.parse::<BankId>().ok())
             && let Some(digest) = archive::parse_digest(&response.digest)
-            && self.ingest.concerns_examples(&bank, &digest, expected.is_some())
+            && (self.ingest.concerns_examples(&bank, &digest, expected.is_some())
+                || self.ingest.library().precedents.is_in_use())
             && let Some(row) = self.banks.store.run(&digest)?
         {
             let run = archive::decode(&row)?;
             response.known &= expected.is_none() || *expected == self.ingest.run_examples(&digest).expected;
-            let graded = GradedRun::new(digest, &run, response.outcome, &grade);
+            let live = LiveRun { origin: Origin::Recorded { name: response.name.clone() }, key: response.name.clone() };
+            let graded = GradedRun::new(digest, &run, response.outcome, &grade, live);
             let warning = self.ingest.grade_examples(&bank, &graded, None)?.and_then(|it| it.warning(has_model));
             response.no_lesson.extend(warning.map(|reason| api::NoLesson { run: run.source, reason }));
         }

@@ -67,6 +67,11 @@ impl OperatorText {
         &self.prompt
     }
 
+    /// The JSON that says what the model may answer.
+    pub fn schemas(&self) -> impl Iterator<Item = &str> {
+        self.tools.iter().map(String::as_str)
+    }
+
     pub fn tool_names(&self) -> Vec<String> {
         let definitions = within_limit(self.tools.iter().map(String::as_str));
         let parsed = definitions.filter_map(|definition| serde_json::from_str::<Json>(definition).ok());

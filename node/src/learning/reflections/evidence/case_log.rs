@@ -10,7 +10,6 @@ use std::{
     path::Path,
 };
 
-use folklore_os::file::FileExt;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use crate::{
@@ -42,16 +41,6 @@ pub(super) fn create(path: &Path, instructions: &str, cases: &[&[u8]]) -> Result
     files::replace(path, &content).map(|()| lines)
 }
 
-/// Each line of a file's `content`, with its place. The header is the one at offset zero.
-pub(super) fn lines(content: &[u8]) -> impl Iterator<Item = (Line, &[u8])> {
-    let mut end = 0;
-    integrity::lines(content).map(move |text| {
-        let start = end;
-        end += text.len() as u64;
-        (start..end, text)
-    })
-}
-
 /// A case and its system prompt. `None` if it is gone or damaged.
 pub(super) fn read<T: DeserializeOwned>(path: &Path, line: &Line) -> Result<Option<(T, String)>, FileError> {
     let Some(file) = files::at(path, || files::optional(File::open(path)))? else { return Ok(None) };
@@ -67,19 +56,6 @@ pub(super) fn read<T: DeserializeOwned>(path: &Path, line: &Line) -> Result<Opti
     Ok(integrity::decode_line(path, &case).map(|case| (case, header.instructions)))
 }
 
-/// Durably erases some lines.
-pub(super) fn erase(path: &Path, lines: &[Line]) -> Result<(), FileError> {
-    files::at(path, || {
-        let Some(file) = files::optional(File::options().write(true).open(path))? else { return Ok(()) };
-        for line in lines {
-            let mut blank = vec![b' '; (line.end - line.start - 1) as usize];
-            blank.push(b'\n');
-            file.write_all_at(&blank, line.start)?;
-        }
-        file.sync_data()
-    })
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -90,12 +66,12 @@ mod tests {
         let path = dir.path().join(DIR).join("1.jsonl");
         let cases = ["kettle", "toaster"].map(|text| integrity::encode(&text).unwrap());
         let placed = create(&path, "Decide.", &[&cases[0], &cases[1]]).unwrap();
-        erase(&path, &placed[..1]).unwrap();
+        files::blank_lines(&path, &placed[..1]).unwrap();
 
         assert_eq!(read::<String>(&path, &placed[0]).unwrap(), None);
         assert_eq!(read(&path, &placed[1]).unwrap(), Some(("toaster".to_owned(), "Decide.".to_owned())));
         let content = std::fs::read_to_string(&path).unwrap();
         assert!(!content.contains("kettle"));
-        assert_eq!(Vec::from_iter(lines(content.as_bytes()).skip(1).map(|(line, _)| line)), placed);
+        assert_eq!(Vec::from_iter(files::lines_at(content.as_bytes()).skip(1).map(|(line, _)| line)), placed);
     }
 }

@@ -160,7 +160,7 @@ impl CaseFile {
         let mut agent = None;
         let mut cases = Vec::new();
         // A cut-off end shows by the file's length. Noting it here would report it again after each repair.
-        for (line, text) in case_log::lines(&content).skip(1).filter(|(_, text)| text.ends_with(b"\n")) {
+        for (line, text) in files::lines_at(&content).skip(1).filter(|(_, text)| text.ends_with(b"\n")) {
             if let Some(case) = integrity::decode_line(&path, text).map(KeptRun::into_case) {
                 agent.get_or_insert_with(|| agent::source_of(&case.digest.source));
                 cases.push(ImportedEntry::new(path.clone(), Location::Line(line), &case));
@@ -238,7 +238,7 @@ impl Imported {
             if lines.len() == file.cases.len() {
                 files::remove(&file.path)?;
             } else {
-                case_log::erase(&file.path, &lines)?;
+                files::blank_lines(&file.path, &lines)?;
             }
             removed.extend(file.cases.extract_if(.., |it| is_unwanted(&it.entry)).map(|it| it.entry.id));
         }
@@ -285,7 +285,7 @@ impl Imported {
         let entries = self.files.iter().filter(|file| *file.path == *path).flat_map(CaseFile::entries);
         let by_start = BTreeMap::from_iter(entries.filter_map(|entry| Some((entry.line()?.start, entry))));
         let content = files::read(path)?.unwrap_or_default();
-        let found = case_log::lines(&content).filter(|(_, text)| has_words(&String::from_utf8_lossy(text)));
+        let found = files::lines_at(&content).filter(|(_, text)| has_words(&String::from_utf8_lossy(text)));
         Ok(found.map(|(line, _)| (line.clone(), by_start.get(&line.start).copied())).collect())
     }
 }

@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use super::{Intake, corrections, grades::grade_of};
+use super::{Intake, corrections, grades::grade_of, precedents::Listings};
 use crate::{
     api::{Answer, PromptView},
     learning::{
@@ -85,12 +85,14 @@ pub(crate) struct CaseImport<'a> {
     previewed: Option<Vec<CaseFile>>,
     /// The import's cases that the evidence has.
     ids: BTreeSet<SourceId>,
+    /// The number of its cases so far.
+    position: u64,
 }
 
 impl<'a> CaseImport<'a> {
     /// Without a `plan`, the cases are only kept.
     pub fn new(reflections: &'a Reflections, plan: Option<Plan>, stamp_ms: u64, dry_run: bool) -> Self {
-        Self { reflections, plan, stamp_ms, previewed: dry_run.then(Vec::new), ids: BTreeSet::new() }
+        Self { reflections, plan, stamp_ms, previewed: dry_run.then(Vec::new), ids: BTreeSet::new(), position: 0 }
     }
 
     pub fn has_model(&self) -> bool {
@@ -100,6 +102,7 @@ impl<'a> CaseImport<'a> {
     /// Durably keeps the cases that are new or changed. `before_writing` must list the import for an undo.
     pub fn add(&mut self, cases: Vec<ImportedCase>, before_writing: impl FnOnce() -> Answer<()>) -> Answer<Added> {
         let intake = &*self.reflections.intake;
+        let listings = Listings::of(&cases);
         let mut cases = self.prepare(cases);
         let mut evidence = intake.evidence.lock();
         let mut kept = evidence.imported.among(&cases);
@@ -112,6 +115,11 @@ impl<'a> CaseImport<'a> {
         }
         if has_lookalikes {
             kept = evidence.imported.among(&cases);
+        }
+        let mut for_precedents = Vec::new();
+        if self.previewed.is_none() {
+            for_precedents = intake.imported_precedents(&cases, &listings, self.stamp_ms, self.position);
+            self.position += cases.len() as u64;
         }
         let mut added = Added::default();
         let mut new = Vec::new();
@@ -149,10 +157,12 @@ impl<'a> CaseImport<'a> {
             let first_ms = evidence.next_graded_ms() + previewed.iter().map(|it| it.cases.len() as u64).sum::<u64>();
             let drafts = CaseFile::drafts(&evidence.imported.dir, new, first_ms);
             previewed.extend(drafts.into_iter().map(|(file, cases)| file.hold(cases)));
-        } else if !new.is_empty() || !first_graded.is_empty() {
+        } else if !new.is_empty() || !first_graded.is_empty() || !for_precedents.is_empty() {
             before_writing()?;
             evidence.add_imported(new, &replaced)?;
             intake.note_first_grades(&first_graded, self.stamp_ms)?;
+            drop(evidence);
+            intake.ingest.library().precedents.keep(for_precedents)?;
         }
         Ok(added)
     }
@@ -179,6 +189,7 @@ impl<'a> CaseImport<'a> {
     /// Durably queues the calls about the import's unread cases. Those of an interrupted import are among them.
     pub fn finish(self, before_writing: impl FnOnce() -> Answer<()>) -> Answer<Reading> {
         let intake = &*self.reflections.intake;
+        intake.ingest.library().precedents.refresh();
         let mut evidence = intake.evidence.lock();
         let mut reading = Reading::default();
         if self.previewed.is_none() && !self.ids.is_empty() {

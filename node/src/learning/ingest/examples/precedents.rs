@@ -1,0 +1,164 @@
+//! Makes the case that a graded run leaves for [precedents](crate::precedents), from the steps that examples are made of.
+
+use folklore_protocol::{BankId, Outcome};
+use folklore_store::{
+    example::{Situation, action_text},
+    run::{Run, Step},
+};
+
+use super::{
+    GradedRun,
+    account::Source,
+    scrubber::{Scrubber, has_unseen_media},
+    steps::{corrected_steps, graded_steps},
+};
+use crate::{
+    learning::ingest::{
+        error::{IngestError, Result},
+        writer::Ingest,
+    },
+    precedents::{
+        Agent, Basis, Case, CaseId, Context, Decision, Listing, Origin, Provenance, RightAnswer, WrongAnswer,
+        answer_key, has_phrase, labels_of,
+    },
+    privacy::sanitize::{altered, find_markers, mask_message, placeholder},
+    recall::{examples::shared_form, kind_of_work::work_tags},
+};
+
+/// A longer run keeps its last decisions.
+const MAX_DECISIONS: usize = 8;
+
+/// A run that was not imported.
+pub(crate) struct LiveRun {
+    pub origin: Origin,
+    /// The name under which its system prompt was noted.
+    pub key: String,
+}
+
+/// A run with all that its grades say about it.
+pub(crate) struct Verdict<'a> {
+    pub run: &'a Run,
+    pub outcome: Outcome,
+    pub expected: Option<&'a str>,
+    pub is_corrected: bool,
+    /// Its expected answer is a table's, and not a reviewer's.
+    pub is_imported: bool,
+    /// What its system prompt and schemas list.
+    pub listing: &'a Listing,
+    /// The operator has given that prompt, so nothing in it is about one caller.
+    pub is_listing_fixed: bool,
+}
+
+impl Verdict<'_> {
+    /// The decisions that have a label. `scrub` removes the secrets from a text.
+    pub fn decisions(&self, mut scrub: impl FnMut(&str) -> String) -> Vec<Decision> {
+        let steps_of = if self.is_corrected { corrected_steps } else { graded_steps };
+        let inputs = self.run.steps.iter().map(|step| step.observation.as_str()).chain([self.run.task.as_str()]);
+        let inputs = Vec::from_iter(inputs).join("\n").to_lowercase();
+        let mut decisions: Vec<Decision> = Vec::new();
+        for step in steps_of(self.run, self.outcome, self.expected) {
+            if has_unseen_media(&step.situation.prompt) || altered::is_marked(action_text(&step.action)) {
+                continue;
+            }
+            let mut labels = labels_of(&step.action);
+            labels.retain(|it| [&it.field, &it.value].iter().all(|text| !is_masked(text) && scrub(text) == **text));
+            for label in &mut labels {
+                label.provenance = self.provenance(&label.value, &inputs);
+            }
+            let mut decision = new_decision(&shared_form(&step.situation, &mut scrub));
+            if let Some(at) = decisions.iter().position(|earlier| earlier.context == decision.context) {
+                decision = decisions.remove(at);
+            }
+            if !step.source.is_against() {
+                decision.right = Some(RightAnswer { basis: self.basis(step.source), labels });
+            } else if !labels.is_empty() {
+                let is_corrected = step.source == Source::Correction;
+                decision.wrong = Some(WrongAnswer { key: answer_key(&labels), is_corrected });
+            }
+            decisions.push(decision);
+        }
+        decisions.retain(|it| it.wrong.is_some() || it.right.as_ref().is_some_and(|right| !right.labels.is_empty()));
+        decisions.split_off(decisions.len().saturating_sub(MAX_DECISIONS))
+    }
+
+    fn basis(&self, source: Source) -> Basis {
+        match source {
+            Source::Expected if self.is_imported => Basis::Table,
+            Source::Expected => Basis::Expected,
+            _ => Basis::Pass,
+        }
+    }
+
+    /// A value counts as copied if most of its words are in the run's `inputs`, since an agent may rearrange them.
+    fn provenance(&self, value: &str, inputs: &str) -> Provenance {
+        if self.listing.has(value) {
+            return if self.is_listing_fixed { Provenance::Listed } else { Provenance::Copied };
+        }
+        let words = Vec::from_iter(value.split([' ', ',']).filter(|word| !word.is_empty()));
+        let copied = words.iter().filter(|word| has_phrase(inputs, word)).count();
+        if 2 * copied > words.len() { Provenance::Copied } else { Provenance::Chosen }
+    }
+}
+
+fn new_decision(situation: &Situation) -> Decision {
+    Decision { prompt: situation.prompt.clone(), context: Context::of(situation), right: None, wrong: None }
+}
+
+fn is_masked(text: &str) -> bool {
+    placeholder::occurs_in(text) || find_markers(text).next().is_some()
+}
+
+impl Ingest {
+    /// Replaces a live run's case by that of its new grade. Returns whether the run now counts for any precedent.
+    pub(super) fn grade_precedents(
+        &self,
+        bank: &BankId,
+        graded: &GradedRun<'_>,
+        expected: Option<&str>,
+    ) -> Result<bool> {
+        let precedents = &self.library.precedents;
+        let Some(live) = &graded.live else { return Ok(false) };
+        let id = CaseId(graded.digest);
+        let earlier = Vec::from_iter(graded.earlier.iter().map(|digest| CaseId(*digest)).filter(|other| *other != id));
+        precedents.erase(&earlier).map_err(IngestError::Case)?;
+
+        let policy = self.policy(bank, graded.run);
+        let work = work_tags(&graded.run.tags).next().cloned();
+        let agent = Agent { bank: *bank, project: policy.projects.first().cloned(), work };
+        let is_kept = self.library.keeps_cases(bank) && policy.is_comparable();
+        if is_kept {
+            for message in graded.run.steps.iter().filter_map(Step::words) {
+                precedents.note_message(&agent, message);
+            }
+        }
+        let mut decisions = Vec::new();
+        if is_kept && precedents.serves(&agent) {
+            let was_corrected = |case: Case| case.decisions.iter().filter_map(|it| it.wrong).any(|it| it.is_corrected);
+            let keeps_correction = graded.outcome != Outcome::Success
+                && precedents.read(&id).map_err(IngestError::Case)?.is_some_and(was_corrected);
+            let verdict = Verdict {
+                run: graded.run,
+                outcome: graded.outcome,
+                expected,
+                is_corrected: graded.is_corrected || keeps_correction,
+                is_imported: false,
+                listing: &precedents.listings.of(&live.key),
+                is_listing_fixed: false,
+            };
+            let mut scrubber = Scrubber::new(&graded.run.task, &graded.run.steps);
+            let strictness = self.library.strictness(bank);
+            decisions = verdict.decisions(|text| {
+                // A conversation is masked when it is recorded, but a checkpointed run and an expected answer are not.
+                let mut text = text.to_owned();
+                self.mask_operator_secrets(bank, &mut text);
+                mask_message(&mut text, strictness);
+                scrubber.scrub(&text)
+            });
+        }
+        let counts = decisions.iter().any(|decision| decision.right.is_some());
+        let origin = live.origin.clone();
+        let case = Case { id, agent, origin, graded_ms: self.now_ms(), dated_ms: None, position: 0, decisions };
+        precedents.keep(vec![case]).map_err(IngestError::Case)?;
+        Ok(counts)
+    }
+}

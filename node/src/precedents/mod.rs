@@ -1,0 +1,225 @@
+//! Precedents: how often each answer was right in the earlier cases that share a task's words.
+//!
+//! They are the second form of [examples](folklore_store::example), made from the same situations and given by the same
+//! advisor. An agent reads only its own task's words, and labels:
+//!
+//! ```text
+//! | Larkspur Holdings: Tipping 4
+//! | Parks Capital: changed to Fees 3 (before that: Main Contractor 15)
+//! ```
+//!
+//! | step | module | what it does |
+//! | --- | --- | --- |
+//! | keep | `store`, `log`, `limits` | has a [`Case`] for each graded run, in private files |
+//! | find | `words`, `shelf`, `search` | groups the cases by the words that they share with a task |
+//! | count | `tally`, `accuracy` | counts their answers, and stops where that predicts nothing |
+//! | show | `disclosure`, `line`, `replies` | leaves out what may be another customer's text |
+
+mod accuracy;
+mod case;
+mod disclosure;
+mod index;
+mod labels;
+mod limits;
+mod line;
+mod listing;
+mod log;
+mod replies;
+mod search;
+mod shelf;
+mod store;
+mod tally;
+#[cfg(test)]
+mod tests;
+mod words;
+
+use std::{collections::BTreeSet, path::Path, time::Duration};
+
+use parking_lot::{Mutex, RwLock};
+use rayon::prelude::*;
+
+pub(crate) use self::{
+    case::{Agent, Basis, Case, CaseId, Context, Decision, Origin, RightAnswer, WrongAnswer},
+    index::{CaseIndex, Query, Reader},
+    labels::{Provenance, answer_key, labels_of},
+    limits::MAX_AGE,
+    line::Precedent,
+    listing::{Listing, has_phrase},
+    log::DIR,
+    store::KeptCase,
+};
+use self::{
+    listing::Listings,
+    replies::Replies,
+    store::{CaseStore, NewCase},
+};
+use crate::config::{Config, private_files::FileError, settings::PrecedentSettings};
+
+type Result<T> = std::result::Result<T, FileError>;
+
+/// A site's cases. All calls may block.
+pub(crate) struct Precedents {
+    pub settings: PrecedentSettings,
+    /// The setting `hooks.keep_seconds` if the operator has set it, which then limits the cases of conversations too.
+    pub conversation_age: Option<Duration>,
+    pub listings: Listings,
+    replies: Replies,
+    /// Held during a whole change, and taken before `index`. No search waits for the disk.
+    store: Mutex<CaseStore>,
+    index: RwLock<CaseIndex>,
+}
+
+impl Precedents {
+    /// Opens the cases even if precedents are off, because they must still expire and be erased.
+    pub fn open(home: &Path, config: &Config) -> Self {
+        let store = CaseStore::open(home);
+        let mut index = CaseIndex::default();
+        for kept in store.cases.values() {
+            index.insert(kept.indexed.clone());
+        }
+        index.refresh();
+        let hooks = config.hooks.as_ref().ok().filter(|_| config.sources.is_set("hooks.keep_seconds"));
+        Self {
+            settings: config.precedents.clone(),
+            conversation_age: hooks.map(|hooks| Duration::from_secs(hooks.keep_seconds)),
+            listings: Listings::default(),
+            replies: Replies::open(home.join("episodes").join("prose.json")),
+            store: Mutex::new(store),
+            index: RwLock::new(index),
+        }
+    }
+
+    /// Whether a grade may add a case or change one.
+    pub fn is_in_use(&self) -> bool {
+        self.settings.is_enabled() || !self.store.lock().cases.is_empty()
+    }
+
+    /// The nearest first.
+    pub fn find(&self, query: &Query<'_>) -> Vec<Precedent> {
+        if self.is_withheld_from(query.reader) {
+            return Vec::new();
+        }
+        // A change that waits for a measurement must not hold up the searches behind it.
+        self.index.read_recursive().precedents(query)
+    }
+
+    /// Notes a message that an agent has written.
+    pub fn note_message(&self, agent: &Agent, message: &str) {
+        self.replies.note(agent, message);
+    }
+
+    /// Whether an agent would get precedents. No case is kept for any other.
+    pub fn serves(&self, agent: &Agent) -> bool {
+        !self.is_withheld_from(Reader::like(agent))
+    }
+
+    fn is_withheld_from(&self, reader: Reader<'_>) -> bool {
+        !self.settings.prose && self.replies.writes_prose(reader)
+    }
+
+    /// Whether [`Self::keep`] would change anything for a case.
+    pub fn is_news(&self, case: &Case) -> bool {
+        let kept = self.store.lock().cases.get(&case.id).map(|kept| kept.fingerprint);
+        kept.map_or(!case.decisions.is_empty(), |kept| kept != case.fingerprint())
+    }
+
+    /// Durably keeps some cases in place of their earlier versions. One that says nothing new keeps its time, and one
+    /// without decisions is erased. Returns how many are new or changed.
+    pub fn keep(&self, cases: Vec<Case>) -> Result<usize> {
+        let (cases, void): (Vec<_>, Vec<_>) = cases.into_iter().partition(|case| !case.decisions.is_empty());
+        let mut new: Vec<NewCase> = if cases.len() > 1 {
+            cases.into_par_iter().map(NewCase::of).collect()
+        } else {
+            cases.into_iter().map(NewCase::of).collect()
+        };
+        let mut store = self.store.lock();
+        new.retain(|it| store.cases.get(&it.case.id).is_none_or(|kept| kept.fingerprint != it.fingerprint));
+        let indexed = Vec::from_iter(new.iter().map(|it| it.indexed.clone()));
+        store.add(new)?;
+        for case in &indexed {
+            self.index.write().insert(case.clone());
+        }
+        self.erase_from(&mut store, &Vec::from_iter(void.iter().map(|case| case.id)))?;
+        Ok(indexed.len())
+    }
+
+    pub fn read(&self, id: &CaseId) -> Result<Option<Case>> {
+        self.store.lock().read(id)
+    }
+
+    /// The kept cases for which `is_wanted` holds.
+    pub fn select(&self, mut is_wanted: impl FnMut(&KeptCase) -> bool) -> Vec<CaseId> {
+        self.store.lock().cases.iter().filter(|(_, kept)| is_wanted(kept)).map(|(id, _)| *id).collect()
+    }
+
+    /// The kept cases whose runs had this name, or else the one whose id begins so.
+    pub fn named(&self, name: &str) -> Vec<CaseId> {
+        let named = self.select(|kept| kept.origin.name() == Some(name));
+        if named.is_empty() { Vec::from_iter(self.with_prefix(name)) } else { named }
+    }
+
+    pub fn with_prefix(&self, prefix: &str) -> Option<CaseId> {
+        let (lowest, highest) = CaseId::range_of(prefix)?;
+        self.store.lock().cases.range(lowest..=highest).next().map(|(id, _)| *id)
+    }
+
+    /// The cases in the file at `path` for which `has_words` holds.
+    pub fn with_words(&self, path: &Path, has_words: impl Fn(&str) -> bool) -> Result<Vec<CaseId>> {
+        Ok(self.store.lock().find(path, has_words)?.0)
+    }
+
+    /// Durably erases those cases, and any other such line of the file.
+    pub fn erase_words(&self, path: &Path, has_words: impl Fn(&str) -> bool) -> Result<()> {
+        let mut store = self.store.lock();
+        store.erase_replaced()?;
+        let (ids, damaged) = store.find(path, has_words)?;
+        store.erase_damaged(&damaged)?;
+        self.erase_from(&mut store, &ids)
+    }
+
+    /// Durably erases those of the cases that are kept.
+    pub fn erase(&self, ids: &[CaseId]) -> Result<()> {
+        self.erase_from(&mut self.store.lock(), ids)
+    }
+
+    fn erase_from(&self, store: &mut CaseStore, ids: &[CaseId]) -> Result<()> {
+        for id in ids.iter().filter(|id| store.cases.contains_key(id)) {
+            self.index.write().remove(id);
+        }
+        store.erase(ids)
+    }
+
+    /// Erases the cases beyond the limits of size, and frees disk space. Returns the number of those cases.
+    pub fn limit(&self) -> Result<usize> {
+        let mut store = self.store.lock();
+        let surplus = store.surplus();
+        self.erase_from(&mut store, &surplus)?;
+        store.compact()?;
+        Ok(surplus.len())
+    }
+
+    /// Stops or resumes the precedents of the agents whose cases have changed enough.
+    pub fn refresh(&self) {
+        let measured = self.index.read_recursive().measure();
+        if !measured.is_empty() {
+            self.index.write().apply(measured);
+        }
+    }
+
+    /// The agents whose precedents predict no better than the commonest answer, with the fields concerned.
+    #[expect(dead_code)]
+    pub fn stopped(&self) -> Vec<(Agent, BTreeSet<String>)> {
+        self.index.read_recursive().stopped()
+    }
+
+    /// The agents that get none because they write prose.
+    #[expect(dead_code)]
+    pub fn prose_writers(&self) -> Vec<Agent> {
+        if self.settings.prose { Vec::new() } else { self.replies.prose_writers() }
+    }
+
+    /// Writes what is known of the agents' messages.
+    pub fn save(&self) -> Result<()> {
+        self.replies.save()
+    }
+}
