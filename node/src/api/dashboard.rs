@@ -6,7 +6,7 @@ use folklore_protocol::Outcome;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{RunSummary, Span, TimeMs, TokenScope, schema};
+use super::{GivenPrecedent, RunSummary, Span, TimeMs, TokenScope, schema};
 
 /// Runs or steps per page.
 pub(crate) const RUN_PAGE: usize = 25;
@@ -132,6 +132,9 @@ pub(crate) struct RunDetail {
     /// The examples that the agent was given, as far as this node still knows them.
     #[serde(default)]
     pub given_examples: Vec<RunExample>,
+    /// The precedents that the agent was given.
+    #[serde(default)]
+    pub given_precedents: Vec<GivenPrecedent>,
     /// The examples that were made from the run.
     #[serde(default)]
     pub examples: Vec<RunExample>,

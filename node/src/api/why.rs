@@ -4,21 +4,21 @@ use folklore_protocol::Outcome;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{BankLabel, JobView, RunSummary, TimeMs, schema};
+use super::{BankLabel, GivenPrecedent, JobView, PrecedentCase, RunSummary, TimeMs, schema};
 
 /// Request body of `hook/why`.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct WhyRequest {
-    /// A conversation's name, the start of its id or of its client's session id, or a run's name or id. Without it,
-    /// the latest conversation.
+    /// A conversation's name, the start of its id or of its client's session id, a run's name or id, or a case's id.
+    /// Without it, the latest conversation.
     pub conversation: Option<String>,
     /// Consider only the conversations of this project, given by its name or git remote.
     pub project: Option<String>,
 }
 
 /// Response of `hook/why`. All text is redacted and untrusted.
-#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct WhyResponse {
     /// Null if hooks recorded no conversation of the project, or if the request names a run of `begin` and `end`.
     pub conversation: Option<ConversationReport>,
@@ -28,6 +28,9 @@ pub(crate) struct WhyResponse {
     /// If nothing was found: the id of the latest run of the gateway, or of `begin` and `end`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub latest_run: Option<String>,
+    /// The case for precedents that the request names, by its id or by the name of a run that has expired.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub case: Option<PrecedentCase>,
 }
 
 /// A run's outcome, its model jobs and its lessons.
@@ -64,6 +67,12 @@ pub(crate) struct RunReport {
     /// The examples that it was given.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub given_examples: Vec<LessonName>,
+    /// The precedents that it was given.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub given_precedents: Vec<GivenPrecedent>,
+    /// Why a fleet's run has no precedents, as far as the present state of its site tells.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub no_precedents: Option<String>,
     /// The examples that its grade has made.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub examples: Vec<LessonName>,

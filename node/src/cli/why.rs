@@ -1,5 +1,6 @@
 //! `folklore why`: explain what a run or conversation was given and asked, and what it taught.
 
+mod precedents;
 mod run;
 mod versions;
 
@@ -16,8 +17,8 @@ use super::{
 use crate::{
     api::{
         Answer, ApiError, Check, ConversationReport, ErrorReport, GivenLesson, GivenState, LessonInBank, LessonName,
-        LessonState, LessonTrail, Reason, RequestReport, RunReport, SetAsideLesson, SetAsideReason, WhyRequest,
-        WhyResponse,
+        LessonState, LessonTrail, PrecedentCase, Reason, RequestReport, RunReport, SetAsideLesson, SetAsideReason,
+        WhyRequest, WhyResponse,
     },
     interfaces::client::typed,
     learning::episodes::MAX_REQUESTS,
@@ -31,8 +32,8 @@ const HIDDEN_EXCEPTION: &str = "Without a message, all errors of a tool look ali
 
 #[derive(Debug, Args)]
 pub(super) struct WhyArgs {
-    /// A run's name, as in the header Folklore-Run or in 'runs --all', or the start of a conversation's id or session
-    /// id [default: this project's latest conversation, or without hooks the latest run]
+    /// A run's name, as in the header Folklore-Run or in 'runs --all', the start of a conversation's id or session
+    /// id, or a case's id [default: this project's latest conversation, or without hooks the latest run]
     #[arg(value_name = "RUN")]
     conversation: Option<String>,
     /// Explain the latest conversation of any project
@@ -54,6 +55,9 @@ struct Report {
     /// The id of the latest run, if it was not shown because the user works with hooks.
     #[serde(skip_serializing_if = "Option::is_none")]
     latest_run: Option<String>,
+    /// The case for precedents that was asked about.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    case: Option<PrecedentCase>,
     /// Whether the home has settings for a gateway.
     #[serde(skip)]
     has_gateway: bool,
@@ -88,7 +92,7 @@ pub(super) async fn run(WhyArgs { conversation, any_project }: WhyArgs, context:
         let latest = WhyRequest { conversation: response.latest_run, project: None };
         response = typed(&client.post("hook/why", &latest).await?)?;
     }
-    let WhyResponse { conversation, run, latest_run } = response;
+    let WhyResponse { conversation, run, latest_run, case } = response;
     let given = conversation.iter().flat_map(|it| &it.given).map(|it| (it.lesson.id.clone(), it.bank.clone()));
     let mut lessons = show::fetch(given.collect(), context).await?;
     let outdated = show::warnings(&lessons, context);
@@ -108,6 +112,7 @@ pub(super) async fn run(WhyArgs { conversation, any_project }: WhyArgs, context:
         conversation,
         run,
         latest_run,
+        case,
         has_gateway,
         withdrawn,
         outdated,
@@ -118,6 +123,9 @@ pub(super) async fn run(WhyArgs { conversation, any_project }: WhyArgs, context:
 }
 
 fn text(report: &Report) -> String {
+    if let Some(case) = &report.case {
+        return precedents::case(case);
+    }
     let mut parts = match (&report.conversation, &report.run) {
         (Some(found), _) => conversation(found, report),
         (None, Some(run)) => recorded_run(run, report),
@@ -200,7 +208,7 @@ fn examples(run: &RunReport) -> Vec<String> {
         let title = if example.title.is_empty() { "(not stored on this node)" } else { &example.title };
         format!("{} {title}", short_id(&example.id))
     };
-    let mut sections = Vec::new();
+    let mut sections = Vec::from_iter(precedents::given(run));
     for (title, examples) in [("Examples given", &run.given_examples), ("Examples from its grade", &run.examples)] {
         if !examples.is_empty() {
             sections.push(section(title, &examples.iter().map(line).collect::<Vec<_>>().join("\n")));

@@ -4,6 +4,7 @@ mod comparison;
 mod detail;
 mod dropping;
 mod explain;
+mod precedents;
 mod recent;
 mod search;
 mod sources;

@@ -268,7 +268,7 @@ impl Runs {
         };
         // Also on a repeated request: the node may have stopped between these commits.
         if let Ok(ended) = self.banks.store.run_info(&lease.name) {
-            self.index_ended(&ended, self.given_examples(&ended))?;
+            self.index_ended(&ended, self.given_examples(&ended), &self.given_precedents(&ended))?;
             self.failover.publish_end(&ended)?;
         }
         let facts = RunFacts { outcome: Some(request.outcome), is_corrected: grade.corrects(), ..RunFacts::default() };

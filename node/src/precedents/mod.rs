@@ -41,9 +41,9 @@ use rayon::prelude::*;
 pub(crate) use self::{
     case::{Agent, Basis, Case, CaseId, Context, Decision, Origin, RightAnswer, WrongAnswer},
     index::{CaseIndex, Query, Reader},
-    labels::{Provenance, answer_key, labels_of},
+    labels::{Label, Provenance, answer_key, labels_of},
     limits::MAX_AGE,
-    line::Precedent,
+    line::{CountedAnswer, Precedent},
     listing::{Listing, has_phrase},
     log::DIR,
     store::KeptCase,
@@ -113,7 +113,8 @@ impl Precedents {
         !self.is_withheld_from(Reader::like(agent))
     }
 
-    fn is_withheld_from(&self, reader: Reader<'_>) -> bool {
+    /// Whether the reader gets none because it writes prose.
+    pub fn is_withheld_from(&self, reader: Reader<'_>) -> bool {
         !self.settings.prose && self.replies.writes_prose(reader)
     }
 
@@ -207,9 +208,13 @@ impl Precedents {
     }
 
     /// The agents whose precedents predict no better than the commonest answer, with the fields concerned.
-    #[expect(dead_code)]
     pub fn stopped(&self) -> Vec<(Agent, BTreeSet<String>)> {
         self.index.read_recursive().stopped()
+    }
+
+    /// Whether that holds for any cases that the reader would get.
+    pub fn is_stopped_for(&self, reader: Reader<'_>) -> bool {
+        self.stopped().iter().any(|(agent, _)| reader.gets_cases_of(agent))
     }
 
     /// The agents that get none because they write prose.

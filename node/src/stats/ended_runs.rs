@@ -19,6 +19,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     days::{DAY_MS, first_ms},
+    given_counts::GivenCount,
     line_log::LineLog,
     run_ledger::{RunKey, encoding},
 };
@@ -67,6 +68,9 @@ pub(crate) struct EndedRun {
     /// The first examples that a recorded run was given. A conversation has them in its journal.
     #[serde(default, skip_serializing_if = "Vec::is_empty", with = "encoding::lessons")]
     pub given_examples: Vec<LessonId>,
+    /// Likewise, the counts of each of its first precedents.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub given_precedents: Vec<Vec<GivenCount>>,
 }
 
 impl EndedRun {
@@ -135,6 +139,7 @@ impl EndedRuns {
         if let Some(known) = table.row(key) {
             run.digest = run.digest.or(known.digest);
             run.given_examples.clone_from(&known.given_examples);
+            run.given_precedents.clone_from(&known.given_precedents);
             if run.outcome == Outcome::Unknown {
                 run.outcome = known.outcome;
             }

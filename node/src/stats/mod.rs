@@ -5,6 +5,7 @@ pub(crate) mod counts_file;
 mod days;
 pub(crate) mod ended_runs;
 pub(crate) mod errors;
+pub(crate) mod given_counts;
 pub(crate) mod line_log;
 pub mod metrics;
 pub(crate) mod run_ledger;

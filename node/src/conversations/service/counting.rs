@@ -40,6 +40,7 @@ impl Counters {
             score: None,
             digest: None,
             given_examples: Vec::new(),
+            given_precedents: Vec::new(),
         };
         self.ingest.usage().ended.note(&self.routing.run_key(session), run);
     }

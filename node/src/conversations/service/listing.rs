@@ -17,6 +17,7 @@ use crate::{
         session::Session,
     },
     learning::ingest::Ingest,
+    precedents::Precedent,
     privacy::run_policy::RunKind,
     recall::Audience,
     recall::Library,
@@ -37,6 +38,8 @@ pub(crate) struct ShownConversation {
     pub run: Run,
     pub answer: Option<String>,
     pub given_examples: Vec<LessonId>,
+    pub given_precedents: Vec<Precedent>,
+    pub is_control: bool,
 }
 
 /// The conversation that a lesson about a project most likely comes from.
@@ -216,7 +219,13 @@ fn shown(session: &Session) -> ShownConversation {
             run.injected.push(id);
         }
     }
-    ShownConversation { run, answer: session.answer.clone().or(said.next()), given_examples: session.given_examples() }
+    ShownConversation {
+        run,
+        answer: session.answer.clone().or(said.next()),
+        given_examples: session.given_examples(),
+        given_precedents: session.given_precedents(),
+        is_control: session.is_control(),
+    }
 }
 
 /// The name in a conversation's `Folklore-Run` header.

@@ -4,6 +4,7 @@ use folklore_protocol::LessonId;
 use folklore_store::run::{Run, Step};
 
 use super::{PROMPT_ACTION, Session};
+use crate::precedents::Precedent;
 
 impl Session {
     /// The recent steps and the last reply. The conversations of an unattended run are equals, so all of them count.
@@ -48,5 +49,9 @@ impl Session {
     /// The examples that any of its agents was shown.
     pub fn given_examples(&self) -> Vec<LessonId> {
         self.contexts().flat_map(|(_, context)| &context.examples).flat_map(|given| given.ids.clone()).collect()
+    }
+
+    pub fn given_precedents(&self) -> Vec<Precedent> {
+        self.contexts().flat_map(|(_, context)| &context.examples).flat_map(|given| given.precedents.clone()).collect()
     }
 }

@@ -32,7 +32,8 @@ impl History {
             return self.show_stored(key, request.offset, may_read_conversations);
         }
         if let Some(info) = self.banks.view.runs(store).into_iter().find(|run| run.id.to_string() == request.id) {
-            return self.show_recorded(info, request.offset);
+            let given_precedents = self.precedents_of_recorded(&info, may_read_conversations.is_ok())?;
+            return Ok(RunDetail { given_precedents, ..self.show_recorded(info, request.offset)? });
         }
         let missing = || ApiError::not_found("no run has this id: it may have expired or been erased");
         let (summary, shown) = conversations.listing.get(&request.id, self.banks.view.bank)?.ok_or_else(missing)?;
@@ -45,6 +46,7 @@ impl History {
         let is_visible_recording = row.as_ref().is_some_and(|row| {
             row.kind != EndedKind::Conversation && self.banks.view.shows(&self.banks.store, &row.bank)
         });
+        let may_read_cases = may_read_conversations.is_ok();
         if !is_visible_recording {
             // It may be an imported transcript.
             may_read_conversations?;
@@ -54,6 +56,7 @@ impl History {
         if let Some(row) = row {
             detail.run.touched = TimeMs(row.at_ms);
             detail.given_examples = self.shown_examples(&row.given_examples)?;
+            detail.given_precedents = self.restored_precedents(&row, may_read_cases)?;
             // Lessons may name the conversation that it was made from.
             detail.lessons = self.lessons_of(&RunSummary { id: row.id.clone(), ..detail.run.clone() }, None)?;
         }
@@ -87,6 +90,7 @@ impl History {
         let mut detail = page(summary, &shown.run, offset);
         detail.answer = shown.answer.as_deref().map(shown_text);
         detail.given_examples = self.shown_examples(&shown.given_examples)?;
+        detail.given_precedents = self.given_precedents(&shown.given_precedents, true)?;
         detail.lessons = self.lessons_of(&detail.run, None)?;
         detail.grade.corrections = self.reflections.intake.corrections.of_conversation(&detail.run.id)?;
         let Some(row) = row else { return Ok(detail) };
@@ -152,6 +156,7 @@ fn page(summary: RunSummary, run: &Run, offset: usize) -> RunDetail {
         grade: api::GradeDetail::default(),
         gradable: true,
         given_examples: Vec::new(),
+        given_precedents: Vec::new(),
         examples: Vec::new(),
         comparison: None,
     }

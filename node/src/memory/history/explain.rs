@@ -38,7 +38,7 @@ enum FleetRun {
 
 impl History {
     pub fn why(&self, conversations: &Conversations, request: &api::WhyRequest) -> Answer<api::WhyResponse> {
-        let mut response = api::WhyResponse { conversation: None, run: None, latest_run: None };
+        let mut response = api::WhyResponse::default();
         let mut id = None;
         if let Some(name) = &request.conversation {
             let named = self.resolve(conversations, name)?;
@@ -54,8 +54,10 @@ impl History {
         if let Some(conversation) = found {
             response.run = self.report_conversation(conversations, &conversation.id)?;
             response.conversation = Some(conversation);
-        } else if request.conversation.is_some() {
-            return Err(ApiError::not_found("no run or conversation has this name: 'folklore runs --all' lists them"));
+        } else if let Some(name) = &request.conversation {
+            let missing =
+                || ApiError::not_found("no run or conversation has this name: 'folklore runs --all' lists them");
+            response.case = Some(self.find_case(name)?.ok_or_else(missing)?);
         } else {
             response.latest_run = self.latest_fleet_run(conversations)?.map(|run| match run {
                 FleetRun::Gateway(summary) => summary.id,
@@ -122,6 +124,11 @@ impl History {
         let Some((origin, run)) = conversations.as_run(id)? else { return Ok(None) };
         let bank = self.shareable_bank(&summary);
         let bank_id = summary.bank.parse().map_err(|_| ApiError::failed("the conversation's bank has no valid id"))?;
+        let given_precedents = self.given_precedents(&shown.given_precedents, true)?;
+        let mut no_precedents = None;
+        if given_precedents.is_empty() && origin.unattended {
+            no_precedents = self.why_no_precedents(bank_id, &run.tags, shown.is_control);
+        }
         let stored = self.jobs.stored_runs_of_conversation(&bank_id, run);
         let mut lessons = self.lesson_ids(&summary, None)?;
         lessons.extend(self.fixes_seen_in(&origin));
@@ -129,7 +136,7 @@ impl History {
         let teach = origin.unattended.then(|| self.teach_command(bank.as_ref(), &origin.project));
         let report = self.report(conversations, summary, &[id.to_owned(), origin.session.clone()], &stored, lessons)?;
         let given_examples = shown.given_examples.iter().map(|id| conversations.explainer.lesson_name(id)).collect();
-        Ok(Some(RunReport { name, teach, given_examples, ..report }))
+        Ok(Some(RunReport { name, teach, given_examples, given_precedents, no_precedents, ..report }))
     }
 
     fn report_recorded(&self, conversations: &Conversations, info: RunInfo) -> Answer<RunReport> {
@@ -168,6 +175,9 @@ impl History {
             Some((_, run)) => (&run.task, &run.tags, run.steps.as_slice()),
             None => (&info.task, &info.tags, &[][..]),
         };
+        let given_precedents = self.precedents_of_recorded(&info, true)?;
+        let no_precedents =
+            if given_precedents.is_empty() { self.why_no_precedents(info.bank, tags, false) } else { None };
         let projects = tags.projects().cloned().collect();
         let audience = Audience { projects, ..Audience::new(Some(info.bank), api::OtherBanks::None) };
         let listed = given.iter().chain(&withheld).copied().collect();
@@ -175,7 +185,7 @@ impl History {
         let given = self.in_banks(conversations, given, &summary.bank);
         let withheld = self.in_banks(conversations, withheld, &summary.bank);
         let report = self.report(conversations, summary, &names, &stored, BTreeSet::new())?;
-        Ok(RunReport { given, withheld, set_aside, given_examples, ..report })
+        Ok(RunReport { given, withheld, set_aside, given_examples, given_precedents, no_precedents, ..report })
     }
 
     /// Reflection and the rules know the run under `names`, and induction as the `stored` runs. `lessons` are known to come from it.
@@ -215,6 +225,8 @@ impl History {
             set_aside: Vec::new(),
             learned: self.in_banks(conversations, lessons, &summary.bank),
             given_examples: Vec::new(),
+            given_precedents: Vec::new(),
+            no_precedents: None,
             examples: examples.map(|id| conversations.explainer.lesson_name(&id)).collect(),
             waiting_lessons: waiting.count(),
             left_out: left_out.into_iter().map(|reason| reason.explanation().to_owned()).collect(),

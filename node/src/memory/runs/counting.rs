@@ -8,8 +8,12 @@ use folklore_store::{run::Step, runs::log::RunInfo};
 use super::Runs;
 use crate::{
     api::Answer,
+    precedents::Precedent,
     recall::results::TrialRun,
-    stats::ended_runs::{EndedKind, EndedRun},
+    stats::{
+        ended_runs::{EndedKind, EndedRun},
+        given_counts::GivenCount,
+    },
     workspace::project,
 };
 
@@ -24,8 +28,20 @@ impl Runs {
         progress.examples.iter().flat_map(|given| &given.ids).take(MAX_GIVEN_EXAMPLES).copied().collect()
     }
 
+    /// Likewise, its precedents.
+    pub(in crate::memory) fn given_precedents(&self, info: &RunInfo) -> Vec<Precedent> {
+        let progress = self.deliveries.progress(&TrialRun::of(info).key);
+        let progress = progress.lock();
+        progress.examples.iter().flat_map(|given| given.precedents.clone()).collect()
+    }
+
     /// Ignores a run that is open, a copy or a state log.
-    pub(super) fn index_ended(&self, info: &RunInfo, given_examples: Vec<LessonId>) -> Answer<()> {
+    pub(super) fn index_ended(
+        &self,
+        info: &RunInfo,
+        given_examples: Vec<LessonId>,
+        precedents: &[Precedent],
+    ) -> Answer<()> {
         let Some(ended) = info.ended else { return Ok(()) };
         if info.copy_of.is_some() || info.is_state() {
             return Ok(());
@@ -40,6 +56,7 @@ impl Runs {
             score: None,
             digest: Some(ended.digest),
             given_examples,
+            given_precedents: GivenCount::of_all(precedents),
         };
         self.ingest.usage().ended.note(&TrialRun::of(info).key, run);
         Ok(())
@@ -49,7 +66,7 @@ impl Runs {
     pub(in crate::memory) fn backfill_index(&self, known: &HashSet<&str>) -> Answer<()> {
         let mut runs = self.banks.store.runs_here();
         runs.retain(|info| !known.contains(info.id.to_string().as_str()));
-        runs.iter().try_for_each(|info| self.index_ended(info, Vec::new()))
+        runs.iter().try_for_each(|info| self.index_ended(info, Vec::new(), &[]))
     }
 
     /// Counts the model request that follows a step, unless the step is the agent's answer.

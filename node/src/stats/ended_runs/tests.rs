@@ -20,6 +20,7 @@ fn run(age_ms: u64, outcome: Outcome) -> EndedRun {
         score: None,
         digest: None,
         given_examples: vec![LessonId([3; 32])],
+        given_precedents: Vec::new(),
     }
 }
 
