@@ -1,6 +1,6 @@
 """A stand-in for a model server, for docs/guides/backtest.md. Usage: expenses_model.py PORT.
 
-As the agent's model, it books every invoice as general expenses, unless a rule names another account for its goods.
+As the agent's model, it books every invoice as general expenses, unless a rule or a precedent names another account.
 As the model that writes rules, it always answers with the policy behind expenses.csv.
 """
 
@@ -17,7 +17,9 @@ POLICY = {"diesel": "Vehicle running costs", "scaffolding": "Building repairs", 
 def book(prompt: str) -> str:
     invoice, _, rules = prompt.partition("BEGIN FOLKLORE")
     known = re.findall(r"invoice for (\w+) to ([\w ]+)\.", rules)
-    return next((account for goods, account in known if goods in invoice), "General expenses")
+    by_rule = [account for goods, account in known if goods in invoice]
+    by_precedent = re.findall(r": (?:changed to )?([A-Z][a-z ]+) \d", rules.partition("(precedents")[2])
+    return str([*by_rule, *by_precedent, "General expenses"][0])
 
 
 def write_rules() -> str:

@@ -42,6 +42,7 @@ mod recall;
 mod scope;
 mod sharing;
 mod stats;
+mod tables;
 mod timing;
 mod workspace;
 

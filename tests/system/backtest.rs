@@ -2,32 +2,43 @@
 
 mod bench;
 mod interruptions;
+mod without_model;
 
 use std::fs;
 
 use folklore_tests::{command::finish, folklore};
 use serde_json::json;
 
-use self::bench::{ACCOUNTS, Bench, GOODS, TEST_CASES, TEST_WORD, by_policy, follows_rules, is_task, rule};
+use self::bench::{
+    ACCOUNTS, ARMS, Bench, GOODS, PRECEDENTS, TEST_CASES, TEST_WORD, by_policy, follows_rules, is_task, of_arms, rule,
+};
 
 #[test]
-fn rules_from_the_older_cases_bring_a_gain_on_the_newest() {
+fn rules_and_precedents_from_the_older_cases_bring_a_gain_on_the_newest() {
     let bench = Bench::new(by_policy);
     let ran = bench.run(&["--json"]).ok();
     let report = ran.json();
     assert_eq!(report["verdict"], "gain", "{report}");
     assert_eq!(report["cases"], json!({"training": 96, "test": 24, "paired": 24}));
-    let [none, rules] = [&report["arms"][0], &report["arms"][1]];
-    assert_eq!([&none["arm"], &none["passed"], &none["cases_with_rules"]], [&json!("none"), &json!(6), &json!(0)]);
-    assert_eq!(
-        [&rules["arm"], &rules["passed"], &rules["cases_with_rules"]],
-        [&json!("rules"), &json!(24), &json!(24)]
-    );
-    assert!(rules["tokens"].as_u64() > none["tokens"].as_u64() && report["writer"]["tokens"].as_u64() > Some(0));
+    assert_eq!(of_arms(&report, "arm"), json!(["none", "rules", "precedents", "both", "commonest", "first_precedent"]));
+    assert_eq!(of_arms(&report, "passed"), json!([6, 24, 24, 24, 6, 24]));
+    assert_eq!(of_arms(&report, "cases_with_rules"), json!([0, 24, 0, 24, 0, 0]));
+    assert_eq!(of_arms(&report, "cases_with_precedents"), json!([0, 0, 24, 24, 0, 24]));
+    assert_eq!(bench.tasks().iter().filter(|task| task.contains(PRECEDENTS)).count(), 2 * TEST_CASES);
+    // The sites give what is found without one, so no test case has become a precedent.
+    for case in report["results"].as_array().unwrap() {
+        for arm in ["precedents", "both"] {
+            assert_eq!(case["arms"][arm]["precedents"], case["arms"]["first_precedent"]["precedents"], "{case}");
+        }
+    }
+    let tokens = |arm: usize| report["arms"][arm]["tokens"].as_u64().unwrap();
+    assert!(tokens(0) < tokens(1).min(tokens(2)) && tokens(1).max(tokens(2)) < tokens(3));
+    assert!(report["writer"]["tokens"].as_u64() > Some(0));
+    let against_rules = &report["comparisons"][3];
+    assert_eq!(["arm", "baseline", "verdict"].map(|key| &against_rules[key]), ["both", "rules", "no_clear_gain"]);
     assert_eq!(report["comparisons"][0]["fixed"].as_array().unwrap().len(), 18);
-    assert_eq!(report["commonest_answer"]["pass_rate"], 0.25);
     assert!(report["rules"][0]["text"].as_str().unwrap().contains(ACCOUNTS[1]));
-    assert!(ran.stderr.contains("48 calls to scripted to answer"), "{}", ran.stderr);
+    assert!(ran.stderr.contains("96 calls to scripted to answer"), "{}", ran.stderr);
     bench.assert_no_process();
 
     let writer_requests = bench.writer_requests();
@@ -46,7 +57,7 @@ fn rules_from_the_older_cases_bring_a_gain_on_the_newest() {
     fs::write(bench.table(), table.replace("monthly", "weekly")).unwrap();
     bench.run(&[]).ok();
     assert!(bench.writer_requests().len() > writer_requests.len());
-    assert_eq!(bench.tasks().len(), 3 * TEST_CASES);
+    assert_eq!(bench.tasks().len(), (2 * ARMS - 1) * TEST_CASES);
 }
 
 #[test]
@@ -55,8 +66,36 @@ fn shuffled_answers_bring_no_gain() {
     let bench = Bench::new(|row| ACCOUNTS[row / GOODS.len() % ACCOUNTS.len()].to_owned());
     let report = bench.run(&["--json", "--test", "32"]).ok().json();
     assert_eq!(report["arms"][1]["cases_with_rules"], 32);
+    for comparison in report["comparisons"].as_array().unwrap() {
+        assert_ne!(comparison["verdict"], "gain", "{comparison}");
+    }
     assert_eq!(report["verdict"], "no_clear_gain", "{report}");
     assert!(report["summary"].as_str().unwrap().starts_with("No clear gain"));
+}
+
+#[test]
+fn a_site_without_rules_is_tested_and_equal_prompts_are_paid_once() {
+    let bench = Bench::new(by_policy);
+    bench.model.follow(|prompt| if is_task(prompt) { follows_rules(prompt) } else { r#"{"operations": []}"#.into() });
+    let report = bench.run(&["--json", "--test", "12"]).ok().json();
+    assert_eq!(of_arms(&report, "passed"), json!([3, 3, 12, 12, 3, 12]));
+    assert_eq!(report["verdict"], "gain");
+    assert!(report["summary"].as_str().unwrap().contains("found no rule"), "{report}");
+    assert_eq!(bench.tasks().len(), 2 * 12);
+}
+
+#[test]
+fn prose_costs_only_its_own_arm_the_precedents_and_is_warned_of() {
+    let bench = Bench::new(by_policy);
+    bench.model.follow(|prompt| match (is_task(prompt), prompt.contains("Book an invoice")) {
+        (true, true) => "I would book this one as the rule says.".to_owned(),
+        (true, false) => follows_rules(prompt),
+        (false, _) => rule(),
+    });
+    let report = bench.run(&["--json", "--test", "12", "--concurrency", "1"]).ok().json();
+    assert_eq!(report["arms"][2]["cases_with_precedents"], 12);
+    assert!(report["arms"][3]["cases_with_precedents"].as_u64() < Some(12), "{report}");
+    assert!(report["warnings"].to_string().contains("The model wrote prose in 12 answers"), "{report}");
 }
 
 #[test]
@@ -137,6 +176,7 @@ fn prose_needs_a_grader_whose_failure_is_no_wrong_answer() {
     fs::write(bench.path("grade.sh"), "exit 1").unwrap();
     let report = bench.run(&args).ok().json();
     assert_eq!([&report["cases"]["paired"], &report["arms"][1]["passed"]], [12, 0]);
+    // Prose has no precedents, so two arms stand for all four.
     assert_eq!(bench.tasks().len(), 24);
 }
 

@@ -1,10 +1,11 @@
-//! Asks the user's model about one task, directly or through the site's gateway.
+//! Asks the user's model about one task, directly or through a site's gateway.
 
 use std::{cell::Cell, env, time::Duration};
 
 use serde::{Deserialize, Serialize};
 
 use super::{
+    arm::Arm,
     learning::Rule,
     site::{Gateway, Models, Site},
 };
@@ -12,6 +13,8 @@ use crate::{
     api::{Answer, ApiError, GivenState, TimeMs, WhyRequest, WhyResponse},
     config::induction::{DEFAULT_TIMEOUT_S, InductionOptions},
     interfaces::client::{Client, typed},
+    precedents::Precedent,
+    recall::examples::precedents::block,
     service::{
         ChatModel, Endpoint, Patience,
         chat::{Prompt, estimate_tokens},
@@ -23,30 +26,6 @@ const TRIES: u32 = 4;
 const FIRST_PAUSE: Duration = Duration::from_secs(2);
 const LONGEST_PAUSE: Duration = Duration::from_secs(20);
 
-/// What the model gets besides a task.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum Arm {
-    None,
-    /// The rules that the site selects for the task.
-    Rules,
-}
-
-impl Arm {
-    pub const ALL: [Self; 2] = [Self::None, Self::Rules];
-    /// What every other arm is compared with.
-    pub const BASELINE: Self = Self::None;
-    /// What a default site does, and the verdict is about.
-    pub const DEFAULT_SITE: Self = Self::Rules;
-
-    pub fn label(self) -> &'static str {
-        match self {
-            Self::None => "without memory",
-            Self::Rules => "with memory",
-        }
-    }
-}
-
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Reply {
     pub text: String,
@@ -54,13 +33,16 @@ pub(super) struct Reply {
     pub tokens: u64,
     /// The ids of the rules that the gateway added to the task.
     pub rules: Vec<String>,
+    /// The lines of the precedents that it added.
+    #[serde(default)]
+    pub precedents: Vec<String>,
 }
 
 pub(super) struct Agent {
     model: ChatModel,
 }
 
-/// A site that serves its rules.
+/// A site that serves one arm.
 pub(super) struct Memory {
     gateway: Gateway,
     daemon: Client,
@@ -68,6 +50,13 @@ pub(super) struct Memory {
     /// With `runs`, it makes each call a run that the site has never seen.
     started: TimeMs,
     runs: Cell<usize>,
+}
+
+/// What a gateway has added to a task.
+struct Given {
+    /// Their ids.
+    rules: Vec<String>,
+    precedents: Vec<Precedent>,
 }
 
 impl Agent {
@@ -100,21 +89,23 @@ impl Agent {
     pub async fn ask(&self, prompt: &Prompt, memory: Option<&Memory>) -> Result<Reply, String> {
         let Some(memory) = memory else {
             let (text, counted) = call(&self.model, prompt).await?;
-            return Ok(Reply::new(prompt, &text, counted, &[]));
+            return Ok(Reply::new(prompt, &text, counted, 0));
         };
         let run_name = memory.next_run_name();
         let (text, counted) = call(&self.model.through_gateway(&memory.gateway.url, &run_name)?, prompt).await?;
-        let given = memory.rules_given(run_name).await?;
-        let rules: Vec<&Rule> = memory.rules.iter().filter(|rule| given.contains(&rule.id)).collect();
-        Ok(Reply { rules: given, ..Reply::new(prompt, &text, counted, &rules) })
+        let Given { rules, precedents } = memory.given(run_name).await?;
+        let texts = memory.rules.iter().filter(|rule| rules.contains(&rule.id)).map(|rule| rule.text.as_str());
+        let block = block(&precedents, usize::MAX).map(|(text, _)| text);
+        let added = texts.chain(block.as_deref()).map(estimate_tokens).sum();
+        let precedents = precedents.into_iter().map(|precedent| precedent.text).collect();
+        Ok(Reply { rules, precedents, ..Reply::new(prompt, &text, counted, added) })
     }
 }
 
 impl Reply {
-    fn new(prompt: &Prompt, text: &str, counted_tokens: Option<u64>, rules: &[&Rule]) -> Self {
-        let added: u64 = rules.iter().map(|rule| estimate_tokens(&rule.text)).sum();
-        let tokens = counted_tokens.unwrap_or_else(|| prompt.tokens() + added + estimate_tokens(text));
-        Self { text: without_thinking(text).to_owned(), tokens, rules: Vec::new() }
+    fn new(prompt: &Prompt, text: &str, counted_tokens: Option<u64>, added_tokens: u64) -> Self {
+        let tokens = counted_tokens.unwrap_or_else(|| prompt.tokens() + added_tokens + estimate_tokens(text));
+        Self { text: without_thinking(text).to_owned(), tokens, rules: Vec::new(), precedents: Vec::new() }
     }
 }
 
@@ -141,8 +132,8 @@ async fn call(model: &ChatModel, prompt: &Prompt) -> Result<(String, Option<u64>
 }
 
 impl Memory {
-    pub async fn start(site: &Site, rules: Vec<Rule>) -> Answer<Self> {
-        let gateway = site.serve().await?;
+    pub async fn start(site: &Site, arm: Arm, rules: Vec<Rule>) -> Answer<Self> {
+        let gateway = site.serve(arm.has_precedents()).await?;
         Ok(Self { gateway, daemon: site.client()?, rules, started: TimeMs::now(), runs: Cell::new(0) })
     }
 
@@ -152,20 +143,22 @@ impl Memory {
     }
 
     /// A gateway forwards a task as it is if its daemon is slow or away. Such a call must not count as one with memory.
-    async fn rules_given(&self, run_name: String) -> Result<Vec<String>, String> {
+    async fn given(&self, run_name: String) -> Result<Given, String> {
         let request = WhyRequest { conversation: Some(run_name), project: None };
         let answer = self.daemon.post("hook/why", &request).await.and_then(|answer| typed::<WhyResponse>(&answer));
-        match answer.map(|why| why.conversation) {
-            Ok(Some(conversation)) if conversation.late_replies == 0 => {
+        match answer {
+            Ok(WhyResponse { conversation: Some(conversation), run, .. }) if conversation.late_replies == 0 => {
                 let given = conversation.given.into_iter();
                 let injected = given.filter(|given| !matches!(given.state, GivenState::Held | GivenState::Disputed));
-                Ok(injected.map(|given| given.lesson.id).collect())
+                let lines = run.into_iter().flat_map(|run| run.given_precedents);
+                let precedents = lines.map(|given| Precedent { text: given.text, answers: Vec::new() }).collect();
+                Ok(Given { rules: injected.map(|given| given.lesson.id).collect(), precedents })
             }
-            Ok(_) => Err("the private site was too slow to give the task its rules".to_owned()),
+            Ok(_) => Err("the private site was too slow to give the task its memory".to_owned()),
             Err(error) => {
                 // Its remedy is meant for a daemon of the user's own.
                 tracing::debug!(%error, "cannot ask the private site about a run");
-                Err("the private site's daemon was away, so the task may have gone without its rules".to_owned())
+                Err("the private site's daemon was away, so the task may have gone without its memory".to_owned())
             }
         }
     }

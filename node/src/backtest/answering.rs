@@ -1,18 +1,22 @@
 //! Gets a graded answer for each test case in each arm, and asks only for what the journal lacks.
 
-use std::cell::Cell;
+use std::{
+    cell::Cell,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use futures::{StreamExt, future::ready, stream};
 
 use super::{
     Observer,
-    agent::{Agent, Arm, Memory, Reply},
+    agent::{Agent, Memory, Reply},
+    arm::Arm,
     cases::TestCase,
     folder::digest,
     grader::Grader,
     journal::{Entry, Journal},
     learning::Calls,
-    report::{Attempt, CaseResult},
+    report::Attempt,
     system_prompt::SystemPrompt,
 };
 use crate::{
@@ -32,9 +36,18 @@ pub(super) struct Answering<'a> {
     pub agent: &'a Agent,
     pub grader: &'a Grader,
     pub journal: &'a Journal,
-    /// The fingerprint of the site's rules. `None` until they are written.
-    pub memory: Option<String>,
+    pub rules: Rules,
+    /// The hash of what the precedents are made from. `None` if no test case has any.
+    pub precedents: Option<&'a str>,
     pub concurrency: usize,
+}
+
+#[derive(PartialEq)]
+pub(super) enum Rules {
+    Unwritten,
+    None,
+    /// With their fingerprint.
+    Given(String),
 }
 
 /// One case in one arm.
@@ -50,15 +63,20 @@ impl<'a> Answering<'a> {
         Calls { calls: tokens.len() as u64, tokens: tokens.iter().sum() }
     }
 
-    pub fn needs_gateway(&self) -> bool {
-        self.unanswered().any(|call| call.arm != Arm::BASELINE)
+    /// The arms that are asked. Any other has the very same prompts as one of them.
+    pub fn arms(&self) -> BTreeSet<Arm> {
+        Arm::WITH_MODEL.map(|arm| self.asked_for(arm)).into()
+    }
+
+    pub fn lacks_answers(&self, arm: Arm) -> bool {
+        self.unanswered().any(|call| call.arm == arm)
     }
 
     /// Gets one of the baseline's answers graded, so that a bad key or grader shows before the writer is paid.
     pub async fn probe(&self) -> Answer<()> {
         let mut last_error = String::new();
         for case in self.cases.iter().take(PROBES) {
-            match self.attempt(Call { case, arm: Arm::BASELINE }, None).await? {
+            match self.attempt(Call { case, arm: Arm::None }, None).await? {
                 Some(error) => last_error = error,
                 None => return Ok(()),
             }
@@ -66,20 +84,26 @@ impl<'a> Answering<'a> {
         Err(ApiError::failed(format!("the first test cases all failed: {last_error}")))
     }
 
-    /// Tries each call that has no grade. Fails if it gives up before all have been tried in some run.
-    pub async fn complete(&self, memory: Option<&Memory>, observer: &mut dyn Observer) -> Answer<()> {
+    /// Tries each call of `arms` that has no grade. Fails if it gives up before all have been tried in some run.
+    pub async fn complete(
+        &self,
+        arms: &BTreeSet<Arm>,
+        memories: &BTreeMap<Arm, Memory>,
+        observer: &mut dyn Observer,
+    ) -> Answer<()> {
         let mut open: Vec<Call<'_>> = self.calls().filter(|call| self.result(*call).passed.is_none()).collect();
-        // Calls that keep failing must not stand in the way of the others.
-        open.sort_by_cached_key(|call| self.result(*call).error.is_some());
         let total = self.calls().count();
         let mut done = total - open.len();
-        let mut failures_in_a_row = [0; Arm::ALL.len()];
+        open.retain(|call| arms.contains(&call.arm));
+        // Calls that keep failing must not stand in the way of the others.
+        open.sort_by_cached_key(|call| self.result(*call).error.is_some());
+        let mut failures_in_a_row = [0; Arm::WITH_MODEL.len()];
         let mut fatal_error = None;
         let has_given_up = Cell::new(false);
         // Calls that are under way are paid for, so they are awaited even after giving up.
         let mut attempts = stream::iter(open)
             .take_while(|_| ready(!has_given_up.get()))
-            .map(|call| async move { (call.arm, self.attempt(call, memory).await) })
+            .map(|call| async move { (call.arm, self.attempt(call, memories.get(&call.arm)).await) })
             .buffer_unordered(self.concurrency);
         observer.progress("Answering", done, total);
         while let Some((arm, attempt)) = attempts.next().await {
@@ -104,19 +128,20 @@ impl<'a> Answering<'a> {
         }
     }
 
-    pub fn results(&self) -> Vec<CaseResult> {
-        let result = |case: &'a TestCase| CaseResult {
-            place: case.place.clone(),
-            task: case.task.clone(),
-            expected: case.expected.clone(),
-            arms: Arm::ALL.into_iter().map(|arm| (arm, self.result(Call { case, arm }))).collect(),
-        };
-        self.cases.iter().map(result).collect()
+    /// For each case.
+    pub fn results(&self) -> Vec<BTreeMap<Arm, Attempt>> {
+        let result = |case: &'a TestCase, arm: Arm| (arm, self.result(Call { case, arm: self.asked_for(arm) }));
+        self.cases.iter().map(|case| Arm::WITH_MODEL.map(|arm| result(case, arm)).into()).collect()
+    }
+
+    fn asked_for(&self, arm: Arm) -> Arm {
+        Arm::of_model(arm.has_rules() && self.rules != Rules::None, arm.has_precedents() && self.precedents.is_some())
     }
 
     /// The arms take turns, so that a change at the model's server affects all alike.
     fn calls(&self) -> impl Iterator<Item = Call<'a>> + use<'a> {
-        self.cases.iter().flat_map(|case| Arm::ALL.map(|arm| Call { case, arm }))
+        let arms = self.arms();
+        self.cases.iter().flat_map(move |case| arms.clone().into_iter().map(move |arm| Call { case, arm }))
     }
 
     fn unanswered(&self) -> impl Iterator<Item = Call<'a>> {
@@ -128,10 +153,16 @@ impl<'a> Answering<'a> {
     }
 
     fn key(&self, Call { case, arm }: Call<'_>) -> String {
-        let memory = match arm {
-            Arm::None => String::new(),
-            Arm::Rules => format!("rules {}", self.memory.as_deref().unwrap_or_default()),
-        };
+        let mut memory = String::new();
+        if arm.has_rules() {
+            memory += "rules ";
+            if let Rules::Given(fingerprint) = &self.rules {
+                memory += fingerprint;
+            }
+        }
+        if arm.has_precedents() {
+            memory += &format!("precedents {}", self.precedents.unwrap_or_default());
+        }
         let repetition = case.repetition.to_string();
         digest(&["answer", &self.agent.identity(), self.system.of(case), &case.task, &repetition, &memory])
     }
@@ -140,7 +171,6 @@ impl<'a> Answering<'a> {
     async fn attempt(&self, call: Call<'_>, memory: Option<&Memory>) -> Answer<Option<String>> {
         let key = self.key(call);
         if !matches!(self.journal.get(&key), Some(Entry::Reply(_))) {
-            let memory = if call.arm == Arm::BASELINE { None } else { memory };
             let reply = self.agent.ask(&self.prompt(call.case), memory).await;
             self.journal.put(key, reply.map_or_else(Entry::Error, Entry::Reply))?;
         }
@@ -171,6 +201,7 @@ impl<'a> Answering<'a> {
                 _ => (None, None),
             },
         };
-        Attempt { answer: Some(reply.text), passed, error, tokens: reply.tokens, rules: reply.rules }
+        let Reply { text, tokens, rules, precedents } = reply;
+        Attempt { answer: Some(text), passed, error, tokens, rules, precedents }
     }
 }

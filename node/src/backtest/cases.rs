@@ -11,7 +11,8 @@ use folklore_store::run::RunStatus;
 use super::wording::count;
 use crate::{
     api::{Answer, ApiError, TimeMs},
-    formats::table::{CaseRow, Mapping, read_cases},
+    formats::table::{CaseRow, Mapping},
+    tables::{lacks_column, read_cases},
 };
 
 /// By default, one case in this many is a test case.
@@ -26,13 +27,22 @@ pub(super) struct Table {
     pub warnings: Vec<String>,
 }
 
-/// Like an import, this takes a row once even if several files have it.
+/// Like an import, this takes a row once even if several files have it, and goes on after a file that lacks a column.
 pub(super) fn read(files: &[PathBuf], mapping: &Mapping) -> Answer<Table> {
     let mut table = Table { rows: Vec::new(), readings: Vec::new(), warnings: Vec::new() };
     let mut keys = HashSet::new();
+    let mut refusal = None;
     for file in files {
         let name = file.file_name().unwrap_or(file.as_os_str()).to_string_lossy();
-        let read = read_cases(file, mapping).map_err(|error| ApiError::bad_request(error.to_string()))?;
+        let read = match read_cases(file, mapping) {
+            Ok(read) => read,
+            Err(error) if lacks_column(&error) => {
+                table.warnings.push(format!("left out a file, for which a flag may need 'NAME|OTHER NAME': {error}"));
+                refusal.get_or_insert(error);
+                continue;
+            }
+            Err(error) => return Err(ApiError::bad_request(error.to_string())),
+        };
         table.readings.push(format!("{name}: {}, {}", count(read.cases.len(), "case"), read.reading));
         let mut warnings = read.warnings;
         if let Some(first) = read.ungraded.first() {
@@ -57,7 +67,10 @@ pub(super) fn read(files: &[PathBuf], mapping: &Mapping) -> Answer<Table> {
         }
         table.warnings.extend(warnings.iter().map(|warning| format!("{name}: {warning}")));
     }
-    Ok(table)
+    match refusal {
+        Some(error) if table.readings.is_empty() => Err(ApiError::bad_request(error.to_string())),
+        _ => Ok(table),
+    }
 }
 
 /// `None` for a failure that does not say what would have been right.

@@ -86,7 +86,7 @@ impl Folder {
 fn default_path(options: &Options) -> Answer<PathBuf> {
     let cache = dirs::cache().filter(|dir| dir.is_absolute());
     let cache = cache.ok_or_else(|| ApiError::bad_request("HOME is not set: name a folder with --dir"))?;
-    let mut parts = vec![options.models.url.clone(), options.models.agent.clone()];
+    let mut parts = Vec::from_iter(options.models.iter().flat_map(|models| [models.url.clone(), models.agent.clone()]));
     for file in &options.files {
         parts.push(files::at(file, || dirs::canonicalize(file))?.to_string_lossy().into_owned());
     }

@@ -52,8 +52,8 @@ impl Grader {
             return Ok(Self::ByValue);
         }
         Err(ApiError::bad_request(format!(
-            "the right answers are prose, as in {}, and only labels, numbers and JSON can be compared: add --grader \
-             COMMAND, or name another column with --expected",
+            "the right answers are prose, as in {}, and only labels, numbers and JSON can be compared: add --model \
+             NAME with --grader COMMAND, or name another column with --expected",
             prose[0].place
         )))
     }

@@ -24,6 +24,8 @@ use crate::{
 };
 
 const STAGE_FILE: &str = "stage.json";
+/// It marks a site without a writer whose import is complete.
+const IMPORTED_FILE: &str = "imported";
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// How long the writer's server may keep failing. The daemon retries with growing pauses meanwhile.
 const MAX_OUTAGE: Duration = Duration::from_secs(180);
@@ -72,6 +74,10 @@ pub(crate) struct Rule {
 }
 
 impl Learned {
+    pub(super) fn gives_rules(&self) -> bool {
+        self.rules.iter().any(|rule| rule.withheld.is_none())
+    }
+
     /// Differs whenever a task could be given other rules.
     pub(super) fn fingerprint(&self, site: &Site) -> String {
         let mut parts = vec![site.id.as_str()];
@@ -118,9 +124,7 @@ pub(super) async fn learn(site: &Site, planned: Calls, observer: &mut dyn Observ
     site.ensure_writer().await?;
     let client = site.client()?;
     client.post("jobs/retry", &JobRequest { id: "all".into() }).await?;
-    if let Some(skipped) = site.import(false).await?.totals.skipped.first() {
-        observer.warn(&format!("the site did not import all of the older cases: {}", skipped.reason));
-    }
+    import(site, observer).await?;
     let failures = await_jobs(&client, planned.calls as usize, observer).await?;
     let rules = rules(&client).await?;
     let period = StatsRequest { bank: None, days: Some(MAX_STATS_DAYS) };
@@ -128,11 +132,30 @@ pub(super) async fn learn(site: &Site, planned: Calls, observer: &mut dyn Observ
     let model = site.writer().to_owned();
     let writer = Writer { model, calls: usage.writer_calls, tokens: usage.writer_tokens, failures };
     let learned = Learned { writer, rules };
-    if learned.rules.iter().all(|rule| rule.withheld.is_some()) {
+    if !learned.gives_rules() {
         check_nothing_went_wrong(&learned, site)?;
     }
     files::replace_json(&site.file(STAGE_FILE), &json!({ "learned": learned }))?;
     Ok(learned)
+}
+
+/// Creates a site without a writer and gives it the training cases, unless an earlier run has.
+pub(super) async fn import_only(site: &Site, observer: &mut dyn Observer) -> Answer<()> {
+    let marker = site.file(IMPORTED_FILE);
+    if files::read(&marker)?.is_none() {
+        observer.note("Setting up a second private site, which has only precedents.");
+        site.create().await?;
+        import(site, observer).await?;
+        files::replace(&marker, &[])?;
+    }
+    Ok(())
+}
+
+async fn import(site: &Site, observer: &mut dyn Observer) -> Answer<()> {
+    if let Some(skipped) = site.import(false).await?.totals.skipped.first() {
+        observer.warn(&format!("the site did not import all of the older cases: {}", skipped.reason));
+    }
+    Ok(())
 }
 
 fn check_nothing_went_wrong(learned: &Learned, site: &Site) -> Answer<()> {
@@ -142,8 +165,6 @@ fn check_nothing_went_wrong(learned: &Learned, site: &Site) -> Answer<()> {
         format!("{cause}. To decide, run `{folklore} up --detach` and `{folklore} review`, and repeat this command")
     } else if !learned.writer.failures.is_empty() {
         format!("{cause}. Repeat this command to try again, or name another model with --writer")
-    } else if learned.writer.calls == 0 {
-        "the import of the older cases gave the writer nothing to read".to_owned()
     } else {
         return Ok(());
     };

@@ -1,45 +1,54 @@
 //! `folklore backtest`: measures what memory gains on a table of past cases.
 //!
 //! ```text
-//! cases ─┬─ the older ones ─→ site: import, writer ─→ rules ─┐
-//!        └─ the newest ─────→ agent, once for each arm ←─────┘ ─→ grader ─→ report ─→ page
+//! cases ─┬─ the older ones ─┬─→ history: precedents in this process, pooling ──────────────┐
+//!        │                  └─→ trial: sites with rules and precedents ─┐                  ├─→ report ─→ page
+//!        └─ the newest ───────→ agent, once for each arm ←──────────────┘ ─→ grader ───────┘
 //! ```
 //!
-//! The site is a real one, which this program's own `fleet init`, `import` and `gateway` run as child processes. It
-//! loses its writer before it sees the first test case.
+//! The [`trial`] needs a model. Its sites are real ones, which this program's own `fleet init`, `import` and `gateway`
+//! run as child processes. They have no writer when they see the first test case, and never get its grade.
 //!
 //! All that costs money is saved in the [`folder`], under a hash of what it depends on. A repeated command therefore
 //! pays only for what is missing, and a changed one reuses nothing that is stale.
 
 mod agent;
 mod answering;
+mod arm;
 mod cases;
 mod folder;
 mod grader;
+mod guess;
+mod history;
 mod interval;
 mod journal;
 mod learning;
 mod page;
 mod plot;
+mod pooling;
 mod report;
 mod site;
 mod system_prompt;
+mod trial;
 mod warnings;
 pub(crate) mod wording;
 
 use std::path::{Path, PathBuf};
 
-pub(crate) use self::{agent::Arm, learning::Calls, report::Report, site::Models};
+pub(crate) use self::{
+    arm::Arm,
+    learning::{Calls, Writer},
+    pooling::Pooling,
+    report::Report,
+    site::Models,
+};
 use self::{
-    agent::{Agent, Memory},
-    answering::Answering,
     cases::Split,
     folder::Folder,
     grader::Grader,
-    journal::Journal,
-    learning::{Learned, Stage},
-    site::Site,
+    history::{Forecast, History},
     system_prompt::SystemPrompt,
+    trial::Trial,
 };
 use crate::{api::Answer, config::private_files as files, formats::table::Mapping};
 
@@ -49,7 +58,10 @@ pub(crate) struct Options {
     pub mapping: Mapping,
     /// The file with the agent's system prompt.
     pub system: Option<PathBuf>,
-    pub models: Models,
+    /// Without any, only the first precedent is tested.
+    pub models: Option<Models>,
+    /// The number of sites that the older cases are dealt out to.
+    pub sites: Option<usize>,
     /// The number of test cases.
     pub test: Option<usize>,
     pub concurrency: usize,
@@ -71,115 +83,103 @@ pub(crate) trait Observer {
 /// The calls that are still to be paid for.
 pub(crate) struct Plan {
     pub writer: Calls,
-    /// The tokens leave out the rules, which may not be written yet.
+    /// The tokens leave out what memory adds. Until the rules are written, the calls are an upper bound.
     pub agent: Calls,
     /// The answers that an earlier run has saved.
     pub saved_answers: usize,
 }
 
+/// All that is known without a model.
+struct Study {
+    split: Split,
+    system: SystemPrompt,
+    forecast: Forecast,
+    pooling: Option<Pooling>,
+    warnings: Vec<String>,
+}
+
 /// A backtest that holds its folder.
 pub(crate) struct Backtest {
     options: Options,
-    split: Split,
-    system: SystemPrompt,
-    warnings: Vec<String>,
-    agent: Agent,
-    grader: Grader,
-    journal: Journal,
-    site: Site,
+    study: Study,
+    trial: Option<Trial>,
     folder: Folder,
 }
 
 impl Backtest {
-    /// Reads and checks the cases, and locks the folder. Starts no process, and calls no model.
+    /// Reads and checks the cases, locks the folder, and finds the precedents. Starts no process, and calls no model.
     pub fn open(options: Options, observer: &mut dyn Observer) -> Answer<Self> {
         let table = cases::read(&options.files, &options.mapping)?;
         for reading in &table.readings {
             observer.note(reading);
         }
         let split = Split::new(table.rows, options.test)?;
+        if let Some(sites) = options.sites {
+            Pooling::check(sites, split.training.len())?;
+        }
         let grader = Grader::new(options.grader.as_deref(), &split)?;
         let system = SystemPrompt::choose(options.system.as_deref(), &split)?;
-        let agent = Agent::new(&options.models)?;
         let mut warnings = table.warnings;
         warnings.extend(warnings::about(&split));
 
         let folder = Folder::open(&options)?;
         files::replace(&folder.system_prompt(), system.shared.as_bytes())?;
-        let site = Site::new(&folder, &options.models, &split.training, &system)?;
-        let journal = Journal::open(folder.journal())?;
         observer.note(&split.describe());
         observer.note(&system.describe(&folder.system_prompt()));
         observer.note(&folder.describe());
         for warning in &warnings {
             observer.warn(warning);
         }
-        Ok(Self { options, split, system, warnings, agent, grader, journal, site, folder })
+        let history = History::new(&split, &system);
+        let pooling = options.sites.map(|sites| Pooling::measure(&history, sites));
+        let study = Study { split, system, forecast: history.forecast(), pooling, warnings };
+        let open_trial = |models: &Models| Trial::open(&options, models, grader, &study, &folder);
+        let trial = options.models.as_ref().map(open_trial).transpose()?;
+        Ok(Self { options, study, trial, folder })
     }
 
-    /// Sets the site up if it is new, which may cost one short prompt to check the model.
-    pub async fn plan(&self, observer: &mut dyn Observer) -> Answer<Plan> {
-        let (writer, memory) = match learning::set_up(&self.site, observer).await? {
-            Stage::Planned(calls) => (calls, None),
-            Stage::Learned(learned) => (Calls::default(), Some(learned.fingerprint(&self.site))),
-        };
-        let agent = self.answering(memory).missing_calls();
-        Ok(Plan { writer, agent, saved_answers: Arm::ALL.len() * self.split.test.len() - agent.calls as usize })
+    /// `None` without a model. Sets a site up if it is new, which may cost one short prompt to check the model.
+    pub async fn plan(&self, observer: &mut dyn Observer) -> Answer<Option<Plan>> {
+        match &self.trial {
+            Some(trial) => trial.plan(&self.study, observer).await.map(Some),
+            None => Ok(None),
+        }
     }
 
     /// Makes the planned calls, and writes the report into the folder.
     pub async fn run(&self, observer: &mut dyn Observer) -> Answer<Report> {
-        let learned = match learning::set_up(&self.site, observer).await? {
-            Stage::Learned(learned) => learned,
-            Stage::Planned(calls) => {
-                self.answering(None).probe().await?;
-                learning::learn(&self.site, calls, observer).await?
-            }
-        };
-        let answering = self.answering(Some(learned.fingerprint(&self.site)));
-        let mut memory = None;
-        if answering.needs_gateway() {
-            memory = Some(Memory::start(&self.site, learned.rules.clone()).await?);
+        let mut outcome = None;
+        if let Some(trial) = &self.trial {
+            outcome = Some(trial.run(&self.study, observer).await?);
         }
-        answering.complete(memory.as_ref(), observer).await?;
-        let report = self.report(&answering, learned)?;
+        let mut report = Report::new(self.setup(), &self.study, outcome)?;
+        report.plot_svg = plot::render(&report);
+        report.sites_svg = report.pooling.as_ref().map(plot::render_pooling);
         files::replace(&self.folder.page(), page::render(&report).as_bytes())?;
         Ok(report)
     }
 
-    /// Returns once the site's processes have ended.
+    /// Returns once the sites' processes have ended.
     pub async fn close(self) -> Answer<()> {
-        self.site.stop().await
+        match self.trial {
+            Some(trial) => trial.close().await,
+            None => Ok(()),
+        }
     }
 
     pub fn dir(&self) -> &Path {
         self.folder.path()
     }
 
-    fn answering(&self, memory: Option<String>) -> Answering<'_> {
-        Answering {
-            cases: &self.split.test,
-            system: &self.system,
-            agent: &self.agent,
-            grader: &self.grader,
-            journal: &self.journal,
-            memory,
-            concurrency: self.options.concurrency,
-        }
-    }
-
-    fn report(&self, answering: &Answering<'_>, learned: Learned) -> Answer<Report> {
-        let setup = report::Setup {
+    fn setup(&self) -> report::Setup {
+        report::Setup {
             files: self.options.files.iter().map(|file| file.display().to_string()).collect(),
-            model: self.options.models.agent.clone(),
-            system_prompt: self.system.shared.clone(),
+            model: self.options.models.as_ref().map(|models| models.agent.clone()),
+            system_prompt: self.study.system.shared.clone(),
             grader: self.options.grader.clone(),
             folder: self.folder.path().display().to_string(),
             page: self.folder.page().display().to_string(),
             import_command: self.options.import_command.clone(),
-        };
-        let mut report = Report::new(setup, &self.split, answering.results(), learned, self.warnings.clone())?;
-        report.plot_svg = plot::render(&report);
-        Ok(report)
+        }
     }
 }

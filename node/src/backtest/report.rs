@@ -2,39 +2,48 @@
 //!
 //! Rates and differences are shares from 0 to 1. They count only the *paired* cases, which have a grade in every arm.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
 use super::{
-    agent::Arm,
-    cases::Split,
+    Study,
+    arm::Arm,
+    cases::TestCase,
+    history::{Graded, Prediction},
     interval::{Interval, Pairs},
     learning::{Learned, Rule, Writer},
+    pooling::Pooling,
+    trial::Outcome,
+    warnings,
     wording::{count, points},
 };
-use crate::{
-    api::{Answer, ApiError},
-    formats::table::is_same_answer,
-};
+use crate::api::{Answer, ApiError};
 
 #[derive(Serialize)]
 pub(crate) struct Report {
-    /// That of the comparison for a default site.
+    /// That of the first comparison: of a default site with no memory, or of the first precedent if there is no model.
     pub verdict: Verdict,
     /// The verdict in words.
     pub summary: String,
     pub cases: CaseCounts,
+    /// The model's come first.
     pub arms: Vec<ArmResult>,
-    /// One for each arm but the baseline.
     pub comparisons: Vec<Comparison>,
-    pub commonest_answer: CommonestAnswer,
-    pub writer: Writer,
+    /// What the arms without a model mean, and what precedents cost, in words.
+    pub precedents_summary: String,
+    /// The fields whose precedents predict no better than their commonest value. A whole answer's name is empty.
+    pub stopped_fields: BTreeSet<String>,
+    /// Null without `--sites`, like `sites_svg`.
+    pub pooling: Option<Pooling>,
+    /// Null without a model.
+    pub writer: Option<Writer>,
     pub rules: Vec<Rule>,
     pub warnings: Vec<String>,
     /// Every test case, oldest first.
     pub results: Vec<CaseResult>,
     pub plot_svg: String,
+    pub sites_svg: Option<String>,
     #[serde(flatten)]
     pub setup: Setup,
 }
@@ -42,7 +51,7 @@ pub(crate) struct Report {
 #[derive(Serialize)]
 pub(crate) struct Setup {
     pub files: Vec<String>,
-    pub model: String,
+    pub model: Option<String>,
     pub system_prompt: String,
     pub grader: Option<String>,
     pub folder: String,
@@ -74,7 +83,8 @@ pub(crate) struct ArmResult {
     pub pass_rate: f64,
     /// The paired cases that got at least one rule.
     pub cases_with_rules: usize,
-    /// Of all its answers, whether or not they are paired.
+    pub cases_with_precedents: usize,
+    /// Of all its answers, whether or not they are paired. Without a model, those that precedents would add.
     pub tokens: u64,
     /// The test cases without a grade, because the call or the grader failed.
     pub failures: usize,
@@ -94,20 +104,12 @@ pub(crate) struct Comparison {
     pub broken: Vec<usize>,
 }
 
-/// What it would score to always give the commonest answer of the training cases, compared by value.
-#[derive(Serialize)]
-pub(crate) struct CommonestAnswer {
-    pub answer: String,
-    pub passed: usize,
-    pub pass_rate: f64,
-}
-
 #[derive(Serialize)]
 pub(crate) struct CaseResult {
     pub place: String,
     pub task: String,
     pub expected: String,
-    /// Has every arm.
+    /// Has every arm of the report.
     pub arms: BTreeMap<Arm, Attempt>,
 }
 
@@ -120,9 +122,29 @@ pub(crate) struct Attempt {
     pub tokens: u64,
     /// The ids of the rules that it got.
     pub rules: Vec<String>,
+    /// The lines of the precedents that it got.
+    pub precedents: Vec<String>,
+}
+
+impl Attempt {
+    fn without_model(Graded { answer, passed }: &Graded) -> Self {
+        Self { answer: Some(answer.clone()), passed: Some(*passed), ..Self::default() }
+    }
 }
 
 impl CaseResult {
+    /// Adds the arms without a model to those of the model.
+    fn new(case: &TestCase, prediction: &Prediction, mut arms: BTreeMap<Arm, Attempt>) -> Self {
+        let Prediction { precedents, tokens, commonest, first_precedent } = prediction;
+        let precedents = precedents.iter().map(|precedent| precedent.text.clone()).collect();
+        arms.insert(Arm::Commonest, Attempt::without_model(commonest));
+        arms.insert(
+            Arm::FirstPrecedent,
+            Attempt { tokens: *tokens, precedents, ..Attempt::without_model(first_precedent) },
+        );
+        Self { place: case.place.clone(), task: case.task.clone(), expected: case.expected.clone(), arms }
+    }
+
     fn is_paired(&self) -> bool {
         self.arms.values().all(|attempt| attempt.passed.is_some())
     }
@@ -133,14 +155,19 @@ impl CaseResult {
 }
 
 impl Report {
-    /// Fails if no case is paired. The plot is left empty.
-    pub(super) fn new(
-        setup: Setup,
-        split: &Split,
-        results: Vec<CaseResult>,
-        learned: Learned,
-        mut warnings: Vec<String>,
-    ) -> Answer<Self> {
+    /// Fails if no case is paired. The plots are left empty.
+    pub(super) fn new(setup: Setup, study: &Study, outcome: Option<Outcome>) -> Answer<Self> {
+        let Study { split, forecast, .. } = study;
+        let (learned, attempts) = outcome.map(|outcome| (outcome.learned, outcome.attempts)).unzip();
+        let mut attempts = attempts.into_iter().flatten();
+        let results = Vec::from_iter(
+            split
+                .test
+                .iter()
+                .zip(&forecast.cases)
+                .map(|(case, prediction)| CaseResult::new(case, prediction, attempts.next().unwrap_or_default())),
+        );
+        let mut warnings = study.warnings.clone();
         let paired: Vec<&CaseResult> = results.iter().filter(|case| case.is_paired()).collect();
         let first_error = results.iter().flat_map(|case| case.arms.values()).find_map(|attempt| attempt.error.as_ref());
         if let Some(error) = first_error {
@@ -153,31 +180,31 @@ impl Report {
                  first error: {error}"
             ));
         }
-        let shortcomings = learned.shortcomings();
-        let arms = Arm::ALL.map(|arm| ArmResult::new(arm, &results, &paired));
-        let is_complete = shortcomings.is_empty();
-        let headline = Comparison::new(Arm::DEFAULT_SITE, &results, is_complete);
-        let mut summary = headline.describe();
-        if !is_complete {
-            summary += &format!(" Memory was incomplete: {}.", shortcomings.join(", and "));
-        } else if learned.rules.is_empty() {
-            summary += " The writer found no rule in the older cases.";
-        } else if arms.iter().all(|arm| arm.cases_with_rules == 0) {
-            summary += " The site gave its rules to none of the test cases.";
-        }
-        let tested = Arm::ALL.into_iter().filter(|arm| *arm != Arm::BASELINE);
+        warnings.extend(warnings::about_answers(&results));
+        let arms = Vec::from_iter(paired[0].arms.keys().map(|arm| ArmResult::new(*arm, &results, &paired)));
+        let has_all_rules = learned.as_ref().is_none_or(|learned| learned.shortcomings().is_empty());
+        let compared = Arm::COMPARED.into_iter().filter(|(arm, _)| paired[0].arms.contains_key(arm));
+        let comparisons = Vec::from_iter(compared.map(|(arm, baseline)| {
+            Comparison::new(arm, baseline, &results, has_all_rules || arm.has_rules() == baseline.has_rules())
+        }));
+        let remarks = [learned.as_ref().and_then(|it| about_rules(it, &arms)), about_precedents(study)];
+        let sentences = Vec::from_iter([comparisons[0].describe()].into_iter().chain(remarks.into_iter().flatten()));
+        let (writer, rules) = learned.map(|learned| (learned.writer, learned.rules)).unzip();
         Ok(Self {
-            verdict: headline.verdict,
-            summary,
+            verdict: comparisons[0].verdict,
+            summary: sentences.join(" "),
             cases: CaseCounts { training: split.training.len(), test: results.len(), paired: paired.len() },
-            arms: arms.into(),
-            comparisons: tested.map(|arm| Comparison::new(arm, &results, is_complete)).collect(),
-            commonest_answer: CommonestAnswer::new(split, &paired),
-            writer: learned.writer,
-            rules: learned.rules,
+            arms,
+            comparisons,
+            precedents_summary: describe_precedents(&forecast.cases),
+            stopped_fields: forecast.stopped.clone(),
+            pooling: study.pooling.clone(),
+            writer,
+            rules: rules.unwrap_or_default(),
             warnings,
             results,
             plot_svg: String::new(),
+            sites_svg: None,
             setup,
         })
     }
@@ -197,6 +224,47 @@ impl Report {
     }
 }
 
+/// Why rules may have gained nothing.
+fn about_rules(learned: &Learned, arms: &[ArmResult]) -> Option<String> {
+    let shortcomings = learned.shortcomings();
+    if !shortcomings.is_empty() {
+        Some(format!("Memory was incomplete: {}.", shortcomings.join(", and ")))
+    } else if learned.rules.is_empty() {
+        Some("The writer found no rule in the older cases.".to_owned())
+    } else if arms.iter().all(|arm| arm.cases_with_rules == 0) {
+        Some("The site gave its rules to none of the test cases.".to_owned())
+    } else {
+        None
+    }
+}
+
+/// Why precedents may have gained nothing.
+fn about_precedents(Study { forecast, .. }: &Study) -> Option<String> {
+    const REASON: &str = "because among the older cases they predict no better than the commonest answer";
+    let fields = Vec::from_iter(forecast.stopped.iter().map(String::as_str).filter(|field| !field.is_empty()));
+    if !fields.is_empty() {
+        Some(format!("Precedents have stopped for {}, {REASON}.", fields.join(", ")))
+    } else if !forecast.stopped.is_empty() {
+        Some(format!("Precedents have stopped, {REASON}."))
+    } else if !forecast.has_precedents() {
+        Some(
+            "No test case has a precedent: none shares telling words with an older case whose answer is a label."
+                .to_owned(),
+        )
+    } else {
+        None
+    }
+}
+
+fn describe_precedents(cases: &[Prediction]) -> String {
+    let served = cases.iter().filter(|case| !case.precedents.is_empty()).count();
+    let mut text = format!("Precedents were found for {served} of {}", count(cases.len(), "test case"));
+    if let Some(mean) = cases.iter().map(|case| case.tokens).sum::<u64>().checked_div(served as u64) {
+        text += &format!(", and add about {mean} tokens to each of those");
+    }
+    text + ". A case without a precedent counts as answered by the commonest answer."
+}
+
 impl ArmResult {
     fn new(arm: Arm, results: &[CaseResult], paired: &[&CaseResult]) -> Self {
         let passed = paired.iter().filter(|case| case.has_passed(arm)).count();
@@ -205,6 +273,7 @@ impl ArmResult {
             passed,
             pass_rate: passed as f64 / paired.len() as f64,
             cases_with_rules: paired.iter().filter(|case| !case.arms[&arm].rules.is_empty()).count(),
+            cases_with_precedents: paired.iter().filter(|case| !case.arms[&arm].precedents.is_empty()).count(),
             tokens: results.iter().map(|case| case.arms[&arm].tokens).sum(),
             failures: results.iter().filter(|case| case.arms[&arm].passed.is_none()).count(),
         }
@@ -212,13 +281,13 @@ impl ArmResult {
 }
 
 impl Comparison {
-    fn new(arm: Arm, results: &[CaseResult], is_memory_complete: bool) -> Self {
+    fn new(arm: Arm, baseline: Arm, results: &[CaseResult], is_memory_complete: bool) -> Self {
         let paired = || results.iter().enumerate().filter(|(_, case)| case.is_paired());
         let passed_only = |winner: Arm, loser: Arm| -> Vec<usize> {
             paired().filter(|(_, case)| case.has_passed(winner) && !case.has_passed(loser)).map(|(at, _)| at).collect()
         };
-        let fixed = passed_only(arm, Arm::BASELINE);
-        let broken = passed_only(Arm::BASELINE, arm);
+        let fixed = passed_only(arm, baseline);
+        let broken = passed_only(baseline, arm);
         let pairs = Pairs { total: paired().count(), fixed: fixed.len(), broken: broken.len() };
         let interval = pairs.interval();
         let verdict = if interval.low > 0.0 {
@@ -230,7 +299,17 @@ impl Comparison {
         } else {
             Verdict::Inconclusive
         };
-        Self { arm, baseline: Arm::BASELINE, verdict, difference: pairs.difference(), interval, fixed, broken }
+        Self { arm, baseline, verdict, difference: pairs.difference(), interval, fixed, broken }
+    }
+
+    /// `both against no memory`.
+    pub fn label(&self) -> String {
+        format!("{} against {}", self.arm.label(), self.baseline.label())
+    }
+
+    /// The difference in points with its interval, as `+21.0 (+15.2 to +26.6)`.
+    pub fn figures(&self) -> String {
+        format!("{} ({} to {})", points(self.difference), points(self.interval.low), points(self.interval.high))
     }
 
     fn describe(&self) -> String {
@@ -240,21 +319,17 @@ impl Comparison {
             Verdict::NoClearGain => "No clear gain",
             Verdict::Inconclusive => "Inconclusive",
         };
+        let subject = match self.arm {
+            Arm::FirstPrecedent => "for the first precedent against the commonest answer",
+            _ => "with memory",
+        };
         format!(
-            "{finding}: {} points with memory (95 % interval: {} to {}). It fixed {} and broke {}.",
+            "{finding}: {} points {subject} (95 % interval: {} to {}). It fixed {} and broke {}.",
             points(self.difference),
             points(self.interval.low),
             points(self.interval.high),
             count(self.fixed.len(), "case"),
             self.broken.len(),
         )
-    }
-}
-
-impl CommonestAnswer {
-    fn new(split: &Split, paired: &[&CaseResult]) -> Self {
-        let answer = split.training_answers().first().map(|(answer, _)| (*answer).to_owned()).unwrap_or_default();
-        let passed = paired.iter().filter(|case| is_same_answer(&answer, &case.expected)).count();
-        Self { answer, passed, pass_rate: passed as f64 / paired.len() as f64 }
     }
 }

@@ -1,4 +1,4 @@
-//! The private site: a fleet's home with the training cases, which child processes of this program serve.
+//! A private site: a fleet's home with the training cases, which child processes of this program serve.
 
 use std::{
     cell::Cell,
@@ -54,10 +54,11 @@ pub(crate) struct Models {
 }
 
 pub(super) struct Site {
-    /// The hash of all that its rules depend on.
+    /// The hash of all that its rules and precedents depend on.
     pub id: String,
     dir: PathBuf,
     models: Models,
+    has_writer: bool,
     rows_have_prompts: bool,
     /// Whether this process has created the home.
     is_new: Cell<bool>,
@@ -90,16 +91,23 @@ struct TrainingLine<'a> {
 
 impl Site {
     /// Writes the files that the site learns from. Starts no process.
-    pub fn new(folder: &Folder, models: &Models, training: &[CaseRow], system: &SystemPrompt) -> Answer<Self> {
+    pub fn new(
+        folder: &Folder,
+        models: &Models,
+        has_writer: bool,
+        training: &[CaseRow],
+        system: &SystemPrompt,
+    ) -> Answer<Self> {
         let rows_have_prompts = system.is_from_rows();
         let cases = training_file(training, rows_have_prompts).map_err(|error| ApiError::failed(error.to_string()))?;
-        let writer = format!("{} {} {} {}", *version::TEXT, models.api.as_str(), models.url, models.writer);
-        let id = digest(&[writer.as_bytes(), system.shared.as_bytes(), &cases]);
+        let server = format!("{} {} {}", *version::TEXT, models.api.as_str(), models.url);
+        let writer = if has_writer { models.writer.as_str() } else { "" };
+        let id = digest(&[server.as_bytes(), writer.as_bytes(), system.shared.as_bytes(), &cases]);
         let dir = folder.site(&id);
         files::replace(&dir.join(TRAINING_FILE), &cases)?;
         files::replace(&dir.join(SYSTEM_FILE), system.shared.as_bytes())?;
         let lifeline = files::at(&dir, || Lifeline::new(&dir))?;
-        Ok(Self { id, dir, models: models.clone(), rows_have_prompts, is_new: Cell::new(false), lifeline })
+        Ok(Self { id, dir, models: models.clone(), has_writer, rows_have_prompts, is_new: Cell::new(false), lifeline })
     }
 
     pub fn home(&self) -> PathBuf {
@@ -124,7 +132,10 @@ impl Site {
         let home = self.home();
         files::at(&home, || files::optional(fs::remove_dir_all(&home)))?;
         self.is_new.set(true);
-        self.run_with_writer(&["fleet", "init"]).await
+        if self.has_writer {
+            return self.run_with_writer(&["fleet", "init"]).await;
+        }
+        self.run::<IgnoredAny>(&["fleet", "init", &format!("--upstream={}", self.models.url)]).await.map(drop)
     }
 
     /// Starts the daemon with the writer and its present key, unless [`Self::create`] just has. The daemon goes on with
@@ -138,9 +149,12 @@ impl Site {
         self.run_with_writer(&["fleet", "set"]).await
     }
 
-    /// Imports the training cases for the writer. A repeated import adds nothing.
+    /// Imports the training cases, also for any writer. A repeated import adds nothing.
     pub async fn import(&self, is_dry_run: bool) -> Answer<ImportReport> {
-        let mut args = vec!["import", TRAINING_FILE, "--induce", self.models.api.as_str()];
+        let mut args = vec!["import", TRAINING_FILE];
+        if self.has_writer {
+            args.extend(["--induce", self.models.api.as_str()]);
+        }
         if !self.rows_have_prompts {
             args.extend(["--system", SYSTEM_FILE]);
         }
@@ -151,14 +165,16 @@ impl Site {
     }
 
     /// Starts the daemon without a writer, and a gateway. No model can then read a run that passes through it.
-    pub async fn serve(&self) -> Answer<Gateway> {
+    pub async fn serve(&self, gives_precedents: bool) -> Answer<Gateway> {
         #[derive(Deserialize)]
         struct Ready {
             url: String,
         }
 
         self.stop().await?;
-        TomlEdit::prepare_in(&self.home(), &WRITER_SETTINGS.map(Change::Unset))?.write()?;
+        let mut changes = Vec::from(WRITER_SETTINGS.map(Change::Unset));
+        changes.push(Change::Set("precedents.enabled", gives_precedents.into()));
+        TomlEdit::prepare_in(&self.home(), &changes)?.write()?;
         self.run::<IgnoredAny>(&["up", "--detach"]).await?;
         let log = self.file(GATEWAY_LOG);
         let mut command = self.command(&["gateway", "--listen", "127.0.0.1:0", "--wait-ms", LESSON_WAIT_MS])?;

@@ -12,7 +12,10 @@ use super::{
     cases::{Split, TestCase},
     wording::count,
 };
-use crate::api::{Answer, ApiError};
+use crate::{
+    api::{Answer, ApiError},
+    formats::table::CaseRow,
+};
 
 /// The commonest labels that the default prompt lists.
 const MAX_LABELS: usize = 500;
@@ -77,6 +80,11 @@ impl SystemPrompt {
             (Source::File, _) | (_, None) => &self.shared,
             (_, Some(own)) => own,
         }
+    }
+
+    /// The prompt with which a site imports a training case.
+    pub fn of_older<'a>(&'a self, row: &'a CaseRow) -> &'a str {
+        if self.is_from_rows() { row.system_prompt.as_deref().unwrap_or_default() } else { &self.shared }
     }
 
     pub fn describe(&self, copy: &Path) -> String {

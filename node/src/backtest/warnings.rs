@@ -3,9 +3,12 @@
 use std::collections::HashSet;
 
 use super::{
+    arm::Arm,
     cases::{Split, right_answer},
+    report::CaseResult,
     wording::count,
 };
+use crate::precedents::is_prose;
 
 /// With fewer test cases, the interval is wider than most real gains.
 const FEW_TEST_CASES: usize = 50;
@@ -15,6 +18,32 @@ const SORTED_FACTOR: f64 = 4.0;
 pub(super) fn about(split: &Split) -> Vec<String> {
     let checks = [undated, sorted_by_answer, repeats, untestable, several_projects, few_cases];
     checks.iter().filter_map(|check| check(split)).collect()
+}
+
+/// Whether a site has kept precedents from the model, which the older cases have for a test case.
+pub(super) fn about_answers(results: &[CaseResult]) -> Option<String> {
+    let mut calls = 0;
+    let mut prose = 0;
+    for case in results {
+        for attempt in [Arm::Precedents, Arm::Both].iter().filter_map(|arm| case.arms.get(arm)) {
+            let Some(answer) = &attempt.answer else { continue };
+            calls +=
+                usize::from(attempt.precedents.is_empty() && !case.arms[&Arm::FirstPrecedent].precedents.is_empty());
+            prose += usize::from(is_prose(answer));
+        }
+    }
+    if calls == 0 {
+        return None;
+    }
+    let cause = if prose > 0 {
+        format!("The model wrote prose in {}: have the system prompt ask for the answer alone", count(prose, "answer"))
+    } else {
+        "The older cases may have such answers".to_owned()
+    };
+    Some(format!(
+        "{} went without their precedents. A site gives none to an agent that writes prose. {cause}",
+        count(calls, "call")
+    ))
 }
 
 fn undated(split: &Split) -> Option<String> {

@@ -19,17 +19,25 @@ pub(super) async fn run(args: BacktestArgs, context: &mut Context) -> Answer<u8>
     let options = args.options()?;
     let models = options.models.clone();
     let backtest = Backtest::open(options, &mut Progress::new(context))?;
-    let result = confirm_and_run(&backtest, &models, args.yes, context).await;
+    let result = confirm_and_run(&backtest, models.as_ref(), args.yes, context).await;
     if let Err(error) = backtest.close().await {
         context.out.note(&format!("folklore: warning: the private site is still stopping: {error}"));
     }
     let report = result?;
-    context.show_own(&report, |report| text::report(report, &args.site_command(&models)))?;
+    context.show_own(&report, |report| text::report(report, &args.site_command(models.as_ref())))?;
     Ok(if report.cases.paired < report.cases.test { EXIT_SKIPPED } else { 0 })
 }
 
-async fn confirm_and_run(backtest: &Backtest, models: &Models, yes: bool, context: &mut Context) -> Answer<Report> {
+async fn confirm_and_run(
+    backtest: &Backtest,
+    models: Option<&Models>,
+    yes: bool,
+    context: &mut Context,
+) -> Answer<Report> {
     let plan = backtest.plan(&mut Progress::new(context)).await?;
+    let Some((plan, models)) = plan.zip(models) else {
+        return backtest.run(&mut Progress::new(context)).await;
+    };
     context.out.note(&text::plan(&plan, models));
     let asks = !yes && prompt::is_interactive(context) && plan.writer.calls + plan.agent.calls > 0;
     if asks && !prompt::confirm(context, "Make these calls?")? {

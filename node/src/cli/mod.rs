@@ -175,9 +175,9 @@ enum Command {
     Fleet(fleet::FleetCommand),
     /// Measure what memory gains on a table of your past cases
     ///
-    /// Learns rules from the older cases. Your model then answers the newest ones, with and without memory. It needs
-    /// no set-up, and works in a private folder. It states its calls before it makes them, and the same command
-    /// resumes it.
+    /// Learns from the older cases, and tests on the newest. Without --model, it shows how often the first precedent is
+    /// right. With one, that model answers with no memory, rules, precedents and both. It needs no set-up, and works
+    /// in a private folder. It states its calls before it makes them, and the same command resumes it.
     ///
     /// Each case is one model call. For an agent with many steps, see docs/guides/own-agent.md.
     Backtest(Box<backtest::BacktestArgs>),

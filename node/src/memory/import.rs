@@ -22,6 +22,7 @@ use folklore_protocol::{LessonDraft, canonical::shorten};
 use folklore_store::run::{Run, one_line};
 use tokio::sync::mpsc;
 
+pub(crate) use self::cases::case_of_row;
 use self::{
     cases::ImportedCases,
     notes::{NoteFile, Notes},

@@ -45,7 +45,7 @@ pub(crate) use self::{
     admin::{advice, check_closed_stores, check_losses},
     grades::Grades,
     history::Readable,
-    import::ImportOptions,
+    import::{ImportOptions, case_of_row},
     services::Services,
 };
 use crate::{

@@ -40,8 +40,8 @@ use rayon::prelude::*;
 
 pub(crate) use self::{
     case::{Agent, Basis, Case, CaseId, Context, Decision, Origin, RightAnswer, WrongAnswer},
-    index::{CaseIndex, Query, Reader},
-    labels::{Label, Provenance, answer_key, labels_of},
+    index::{CaseIndex, IndexedCase, Query, Reader},
+    labels::{Label, Provenance, answer_key, is_prose, labels_of},
     limits::MAX_AGE,
     line::{CountedAnswer, Precedent},
     listing::{Listing, has_phrase},

@@ -1,7 +1,7 @@
 use folklore_protocol::BankId;
 use folklore_store::example::Situation;
 
-use super::{index::IndexedCase, words::hash, *};
+use super::{words::hash, *};
 
 const BANK: BankId = BankId([7; 32]);
 const ACCOUNTS: &str = "Reply with one of: Materials; Security; Tipping; Printing.";

@@ -19,6 +19,9 @@ const ROWS: usize = 120;
 pub const TEST_CASES: usize = ROWS / 5;
 /// Only the test cases have it.
 pub const TEST_WORD: &str = "urgent";
+/// The start of a block of precedents.
+pub const PRECEDENTS: &str = "BEGIN FOLKLORE (precedents";
+pub const ARMS: usize = 4;
 const TABLE: &str = "past cases.csv";
 
 pub fn by_policy(row: usize) -> String {
@@ -29,11 +32,15 @@ pub fn is_task(prompt: &str) -> bool {
     prompt.starts_with("Invoice ")
 }
 
-/// The agent's answer.
+/// The agent's answer. It follows a rule, or else the first precedent.
 pub fn follows_rules(prompt: &str) -> String {
     let (task, rules) = prompt.split_once("BEGIN FOLKLORE").unwrap_or((prompt, ""));
-    let known = GOODS.iter().zip(ACCOUNTS).find(|(goods, account)| task.contains(**goods) && rules.contains(account));
-    known.map_or(ACCOUNTS[0], |(_, account)| account).to_owned()
+    let has_rule =
+        |(goods, account): &(&&str, &str)| task.contains(**goods) && rules.contains(&format!("to {account}"));
+    let by_rule = GOODS.iter().zip(ACCOUNTS).find(has_rule).map(|(_, account)| account);
+    let precedents = rules.split_once(PRECEDENTS).map_or("", |(_, block)| block);
+    let named = ACCOUNTS.into_iter().filter_map(|account| Some((precedents.find(account)?, account)));
+    by_rule.or(named.min().map(|(_, account)| account)).unwrap_or(ACCOUNTS[0]).to_owned()
 }
 
 /// The writer's answer, which is the policy whatever the cases say.
@@ -52,6 +59,11 @@ pub fn rule() -> String {
         "when": GOODS,
     });
     json!({ "operations": [operation], "names": [], "terms": ACCOUNTS }).to_string()
+}
+
+/// One figure of each arm of a report.
+pub fn of_arms(report: &Value, figure: &str) -> Value {
+    report["arms"].as_array().unwrap().iter().map(|arm| arm[figure].clone()).collect()
 }
 
 pub struct Bench {
@@ -101,6 +113,12 @@ impl Bench {
 
     pub fn run(&self, args: &[&str]) -> Ran {
         finish(self.command(args), None)
+    }
+
+    pub fn run_without_model(&self, args: &[&str]) -> Ran {
+        let mut command = folklore(["backtest", TABLE, "--dir", "folder"]);
+        command.args(args).current_dir(self.dir.path());
+        finish(command, None)
     }
 
     /// The agent's prompts so far.

@@ -4,7 +4,7 @@ use std::{fs, process::Stdio};
 
 use folklore_tests::{PATIENCE, command::KilledOnDrop, until};
 
-use super::bench::{Bench, TEST_CASES, TEST_WORD, by_policy, follows_rules, is_task, rule};
+use super::bench::{ARMS, Bench, TEST_CASES, TEST_WORD, by_policy, follows_rules, is_task, rule};
 
 fn start(bench: &Bench, args: &[&str]) -> KilledOnDrop {
     KilledOnDrop(bench.command(args).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap())
@@ -26,7 +26,7 @@ fn a_killed_backtest_leaves_no_process_and_resumes_without_paying_twice() {
     assert!(ran.stderr.contains("An earlier run has saved"), "{}", ran.stderr);
     assert_eq!(ran.json()["arms"][1]["passed"], TEST_CASES);
     // One call was under way.
-    assert!(bench.tasks().len() <= 2 * TEST_CASES + 1, "{} calls", bench.tasks().len());
+    assert!(bench.tasks().len() <= ARMS * TEST_CASES + 1, "{} calls", bench.tasks().len());
     assert_eq!(bench.writer_requests(), writer_requests);
     assert!(writer_requests.iter().all(|request| !request.contains(TEST_WORD)));
 }
@@ -56,7 +56,7 @@ fn a_failed_call_is_no_wrong_answer_and_is_asked_again() {
 
     bench.answer_all();
     assert_eq!(bench.run(&["--json", "--test", "8"]).ok().json()["arms"][1]["passed"], 8);
-    assert_eq!(bench.tasks().len(), 17);
+    assert_eq!(bench.tasks().len(), ARMS * 8 + 3);
 }
 
 #[test]
@@ -68,7 +68,7 @@ fn a_server_that_keeps_failing_stops_the_backtest_early() {
         false => rule(),
     });
     assert!(bench.run(&[]).code(1).stderr.contains("failures in a row"));
-    assert!(bench.tasks().len() < TEST_CASES, "{} calls", bench.tasks().len());
+    assert!(bench.tasks().len() < ARMS * TEST_CASES / 2, "{} calls", bench.tasks().len());
     bench.assert_no_process();
 }
 

@@ -19,6 +19,7 @@ use crate::{
 };
 
 const MAX_TEST_CASES: usize = 100_000;
+const MAX_SITES: usize = 100;
 const MAX_CONCURRENCY: usize = 64;
 
 #[derive(Debug, Args)]
@@ -28,27 +29,30 @@ pub(in crate::cli) struct BacktestArgs {
     files: Vec<PathBuf>,
     #[command(flatten)]
     table: TableArgs,
-    /// The model that your agent uses
+    /// The model that your agent uses [default: none, so that only the first precedent is tested]
     #[arg(long, value_name = "NAME", value_parser = model_name)]
-    model: String,
+    model: Option<String>,
     /// Base URL of its server [default: the vendor's, for a model of OpenAI, Anthropic or Google]
-    #[arg(long, value_name = "URL")]
+    #[arg(long, requires = "model", value_name = "URL")]
     upstream: Option<String>,
     /// That server's API [default: the vendor's for a vendor's URL, else openai]
-    #[arg(long, value_name = "API", value_parser = apis())]
+    #[arg(long, requires = "model", value_name = "API", value_parser = apis())]
     model_api: Option<ChatProvider>,
     /// File with that server's key [default: its provider's variable, such as $OPENAI_API_KEY]
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, requires = "model", value_name = "FILE")]
     key_file: Option<PathBuf>,
     /// The model of the same server that writes the rules [default: --model]
-    #[arg(long, value_name = "NAME", value_parser = model_name)]
+    #[arg(long, requires = "model", value_name = "NAME", value_parser = model_name)]
     writer: Option<String>,
     /// How many of the newest cases are the test [default: a fifth, and at most 300]
     #[arg(long, value_name = "N", value_parser = number(1..=MAX_TEST_CASES))]
     test: Option<usize>,
+    /// Deal the older cases out to this many sites, and compare isolated sites with their pool. It needs no model
+    #[arg(long, value_name = "N", value_parser = number(2..=MAX_SITES))]
+    sites: Option<usize>,
     /// A shell command that judges an answer. It reads JSON with 'task', 'answer' and 'expected' from stdin, and exits
     /// with 0 for a pass or 1 for a failure [default: labels, numbers and JSON are compared by value]
-    #[arg(long, value_name = "COMMAND")]
+    #[arg(long, requires = "model", value_name = "COMMAND")]
     grader: Option<String>,
     /// How many calls are made at once
     #[arg(long, value_name = "N", default_value_t = 4, value_parser = number(1..=MAX_CONCURRENCY))]
@@ -63,13 +67,14 @@ pub(in crate::cli) struct BacktestArgs {
 
 impl BacktestArgs {
     pub(super) fn options(&self) -> Answer<Options> {
-        let models = self.models()?;
+        let models = self.model.as_deref().map(|model| self.models(model)).transpose()?;
         Ok(Options {
             files: self.files.clone(),
             mapping: self.table.mapping(),
             system: self.table.system.clone(),
-            import_command: self.import_command(&models),
+            import_command: self.import_command(models.as_ref()),
             models,
+            sites: self.sites,
             test: self.test,
             concurrency: self.concurrency,
             grader: self.grader.clone(),
@@ -77,23 +82,24 @@ impl BacktestArgs {
         })
     }
 
-    fn models(&self) -> Answer<Models> {
+    fn models(&self, model: &str) -> Answer<Models> {
         let url = match (&self.upstream, self.model_api) {
             (Some(url), _) => checked_url("--upstream", url)?,
             (None, Some(api)) => api.default_url().to_owned(),
-            (None, None) => vendor_url(&self.model)?.to_owned(),
+            (None, None) => vendor_url(model)?.to_owned(),
         };
         Ok(Models {
             api: self.model_api.unwrap_or_else(|| api_at(&url)),
             url,
             key_file: self.key_file.as_deref().map(checked_key_file).transpose()?,
-            agent: self.model.clone(),
-            writer: self.writer.as_ref().unwrap_or(&self.model).clone(),
+            agent: model.to_owned(),
+            writer: self.writer.as_deref().unwrap_or(model).to_owned(),
         })
     }
 
-    pub(super) fn site_command(&self, models: &Models) -> String {
+    pub(super) fn site_command(&self, models: Option<&Models>) -> String {
         let mut command = "folklore fleet init".to_owned();
+        let Some(models) = models else { return command };
         command += &flag("--upstream", &models.url);
         command += &flag("--model", &models.writer);
         if models.api != api_at(&models.url) {
@@ -106,7 +112,7 @@ impl BacktestArgs {
     }
 
     /// A default system prompt is left out. Rules that were learned with it would count as another agent's.
-    fn import_command(&self, models: &Models) -> String {
+    fn import_command(&self, models: Option<&Models>) -> String {
         let mut command = "folklore import".to_owned();
         for file in &self.files {
             let is_like_flag = file.as_os_str().as_encoded_bytes().starts_with(b"-");
@@ -125,7 +131,10 @@ impl BacktestArgs {
         if let Some(file) = &self.table.system {
             command += &flag("--system", &file.to_string_lossy());
         }
-        command + &flag("--induce", models.api.as_str())
+        if let Some(models) = models {
+            command += &flag("--induce", models.api.as_str());
+        }
+        command
     }
 }
 

@@ -2,14 +2,13 @@
 
 use crate::{
     backtest::{
-        Models, Plan, Report,
+        Arm, Models, Plan, Pooling, Report, Writer,
         wording::{count, grouped, percent, quoted},
     },
     cli::words::{indent, one_line, table},
 };
 
-/// A longer answer is cut where it is quoted.
-const MAX_ANSWER_CHARS: usize = 60;
+const WITH_MODEL: &str = "No model was called. To test rules, and how your model uses precedents, add --model NAME.";
 
 pub(super) fn plan(plan: &Plan, models: &Models) -> String {
     let mut lines = Vec::new();
@@ -23,7 +22,8 @@ pub(super) fn plan(plan: &Plan, models: &Models) -> String {
     }
     if plan.agent.calls > 0 {
         lines.push(format!(
-            "  {} to {} to answer the test cases, with about {} tokens of prompts, plus the rules that memory adds",
+            "  {}{} to {} to answer the test cases, with about {} tokens of prompts, plus what memory adds",
+            if plan.writer.calls > 0 { "up to " } else { "" },
             count(plan.agent.calls as usize, "call"),
             models.agent,
             grouped(plan.agent.tokens),
@@ -41,10 +41,16 @@ pub(super) fn plan(plan: &Plan, models: &Models) -> String {
 
 /// The verdict comes late, where a long list of rules cannot push it off the screen. The last line is the import.
 pub(super) fn report(report: &Report, site_command: &str) -> String {
-    let mut parts = vec![rules(report), figures(report), one_line(&report.summary)];
+    let mut parts = Vec::from_iter(report.writer.as_ref().map(|writer| rules(report, writer)));
+    parts.extend(report.pooling.as_ref().map(pooling));
+    parts.extend([figures(report), differences(report), one_line(&report.summary)]);
+    parts.retain(|part| !part.is_empty());
     if !report.warnings.is_empty() {
         let lines: Vec<_> = report.warnings.iter().map(|warning| format!("Warning: {}", one_line(warning))).collect();
         parts.push(lines.join("\n"));
+    }
+    if report.setup.model.is_none() {
+        parts.push(WITH_MODEL.to_owned());
     }
     parts.push(format!(
         "The plot, and the cases that memory fixed and broke: {}\n\
@@ -56,13 +62,13 @@ pub(super) fn report(report: &Report, site_command: &str) -> String {
     format!("\n{}", parts.join("\n\n"))
 }
 
-fn rules(report: &Report) -> String {
+fn rules(report: &Report, writer: &Writer) -> String {
     let mut text = format!(
         "The writer made {} from {}, with {} tokens in {}.",
         count(report.rules.len(), "rule"),
         count(report.cases.training, "case"),
-        grouped(report.writer.tokens),
-        count(report.writer.calls as usize, "call"),
+        grouped(writer.tokens),
+        count(writer.calls as usize, "call"),
     );
     for rule in &report.rules {
         let heading = one_line(&format!("{} ({})", rule.title, report.describe_use(rule)));
@@ -72,23 +78,45 @@ fn rules(report: &Report) -> String {
 }
 
 fn figures(report: &Report) -> String {
-    let of_paired = |cases: usize| format!("{cases} of {}", report.cases.paired);
-    let mut rows = vec![["", "passed", "rate", "got a rule", "tokens"].map(str::to_owned).to_vec()];
+    const RULES_COLUMN: usize = 3;
+    let mut rows = vec![["", "passed", "rate", "got a rule", "got a precedent", "tokens"].map(str::to_owned).to_vec()];
     for result in &report.arms {
         rows.push(vec![
             result.arm.label().to_owned(),
-            of_paired(result.passed),
+            format!("{} of {}", result.passed, report.cases.paired),
             percent(result.pass_rate),
             result.cases_with_rules.to_string(),
+            result.cases_with_precedents.to_string(),
             grouped(result.tokens),
         ]);
     }
-    let commonest = &report.commonest_answer;
-    let answer = one_line(&commonest.answer);
-    let mut shown: String = answer.chars().take(MAX_ANSWER_CHARS).collect();
-    if shown.len() < answer.len() {
-        shown.push('…');
+    if report.setup.model.is_none() {
+        for row in &mut rows {
+            row.remove(RULES_COLUMN);
+        }
+    } else {
+        rows.insert(1 + Arm::WITH_MODEL.len(), vec!["without a model:".to_owned()]);
     }
-    let rate = percent(commonest.pass_rate);
-    format!("{}\nThe commonest answer of the older cases, \"{shown}\", is right for {rate}.", table(rows))
+    format!("{}\n{}", table(rows), report.precedents_summary)
+}
+
+/// Empty if the verdict has the only one.
+fn differences(report: &Report) -> String {
+    if report.comparisons.len() == 1 {
+        return String::new();
+    }
+    let mut rows = vec![vec![String::new(), "points (95 % interval)".to_owned()]];
+    rows.extend(report.comparisons.iter().map(|comparison| vec![comparison.label(), comparison.figures()]));
+    table(rows)
+}
+
+fn pooling(pooling: &Pooling) -> String {
+    let header = ["older cases", "isolated, mean", "worst site", "best site", "pooled", "commonest answer"];
+    let mut rows = vec![header.map(str::to_owned).to_vec()];
+    for point in &pooling.points {
+        let mut row = vec![grouped(point.cases as u64)];
+        row.extend([point.isolated, point.worst_site, point.best_site, point.pooled, point.commonest].map(percent));
+        rows.push(row);
+    }
+    format!("{}\n{}", table(rows), pooling.summary)
 }

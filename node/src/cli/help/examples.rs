@@ -6,7 +6,10 @@ use clap::Command;
 const EXAMPLES: &[(&str, &str)] = &[
     (
         "backtest",
-        "folklore backtest tickets.csv --model gpt-5-mini
+        "# Without a model or a key, also for ten sites that pool their cases
+        folklore backtest tickets.csv --sites 10
+        # Test rules and precedents with your model
+        folklore backtest tickets.csv --model gpt-5-mini
         # Name the columns, and use a model on this machine
         folklore backtest q3.xlsx --expected Account --model NAME --upstream http://127.0.0.1:11434
         # Have a program judge answers in prose

@@ -217,7 +217,7 @@ impl<'a> ImportedCases<'a> {
     }
 }
 
-fn case_of_row(
+pub(crate) fn case_of_row(
     row: &CaseRow,
     bank: BankId,
     projects: Vec<String>,

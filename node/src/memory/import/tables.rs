@@ -21,6 +21,7 @@ use crate::{
         reflections::MAX_IMPORTED_CASES,
     },
     privacy::sanitize::{Redactions, brief, redacted},
+    tables,
     workspace::project,
 };
 
@@ -116,7 +117,7 @@ impl Reader<'_> {
         }
         let cases = match refusal {
             Some(refusal) => table::read_refused_cases(path, refusal)?,
-            None => table::read_cases(path, &mapping)?,
+            None => tables::read_cases(path, &mapping)?,
         };
         let examples = keeps_examples.then(|| cases.to_examples());
         Ok(Rows { examples, cases: self.cases.is_some().then_some(cases) })

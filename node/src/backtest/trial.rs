@@ -1,0 +1,118 @@
+//! The part of a backtest that calls a model.
+//!
+//! One site learns rules, and serves them with or without its precedents. A second one has only the precedents. No
+//! site serves two arms at once, because what an agent answers may change what it is given.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{
+    Observer, Options, Plan, Study,
+    agent::{Agent, Memory},
+    answering::{Answering, Rules},
+    arm::Arm,
+    folder::Folder,
+    grader::Grader,
+    journal::Journal,
+    learning::{self, Calls, Learned, Stage},
+    report::Attempt,
+    site::{Models, Site},
+};
+use crate::api::Answer;
+
+pub(super) struct Trial {
+    agent: Agent,
+    grader: Grader,
+    journal: Journal,
+    with_rules: Site,
+    without_rules: Site,
+    concurrency: usize,
+}
+
+/// What the model's arms have come to.
+pub(super) struct Outcome {
+    pub learned: Learned,
+    /// For each test case.
+    pub attempts: Vec<BTreeMap<Arm, Attempt>>,
+}
+
+impl Trial {
+    /// Starts no process, and calls no model.
+    pub fn open(options: &Options, models: &Models, grader: Grader, study: &Study, folder: &Folder) -> Answer<Self> {
+        let Study { split, system, .. } = study;
+        Ok(Self {
+            agent: Agent::new(models)?,
+            grader,
+            journal: Journal::open(folder.journal())?,
+            with_rules: Site::new(folder, models, true, &split.training, system)?,
+            without_rules: Site::new(folder, models, false, &split.training, system)?,
+            concurrency: options.concurrency,
+        })
+    }
+
+    pub async fn plan(&self, study: &Study, observer: &mut dyn Observer) -> Answer<Plan> {
+        let (writer, learned) = match learning::set_up(&self.with_rules, observer).await? {
+            Stage::Planned(calls) => (calls, None),
+            Stage::Learned(learned) => (Calls::default(), Some(learned)),
+        };
+        let answering = self.answering(study, learned.as_ref());
+        let agent = answering.missing_calls();
+        let saved_answers = answering.arms().len() * study.split.test.len() - agent.calls as usize;
+        Ok(Plan { writer, agent, saved_answers })
+    }
+
+    pub async fn run(&self, study: &Study, observer: &mut dyn Observer) -> Answer<Outcome> {
+        let learned = match learning::set_up(&self.with_rules, observer).await? {
+            Stage::Learned(learned) => learned,
+            Stage::Planned(calls) => {
+                self.answering(study, None).probe().await?;
+                learning::learn(&self.with_rules, calls, observer).await?
+            }
+        };
+        let answering = self.answering(study, Some(&learned));
+        let mut first_round = answering.arms();
+        let mut second_round = BTreeSet::new();
+        if first_round.contains(&Arm::Both) {
+            second_round.extend(first_round.take(&Arm::Rules));
+        }
+        for arms in [first_round, second_round].iter().filter(|arms| !arms.is_empty()) {
+            let mut memories = BTreeMap::new();
+            for arm in arms.iter().filter(|arm| **arm != Arm::None && answering.lacks_answers(**arm)) {
+                memories.insert(*arm, self.serve(*arm, &learned, observer).await?);
+            }
+            answering.complete(arms, &memories, observer).await?;
+        }
+        Ok(Outcome { attempts: answering.results(), learned })
+    }
+
+    /// Returns once the sites' processes have ended.
+    pub async fn close(self) -> Answer<()> {
+        let (first, second) = tokio::join!(self.with_rules.stop(), self.without_rules.stop());
+        first.and(second)
+    }
+
+    async fn serve(&self, arm: Arm, learned: &Learned, observer: &mut dyn Observer) -> Answer<Memory> {
+        if arm.has_rules() {
+            return Memory::start(&self.with_rules, arm, learned.rules.clone()).await;
+        }
+        learning::import_only(&self.without_rules, observer).await?;
+        Memory::start(&self.without_rules, arm, Vec::new()).await
+    }
+
+    fn answering<'a>(&'a self, study: &'a Study, learned: Option<&Learned>) -> Answering<'a> {
+        let rules = match learned {
+            None => Rules::Unwritten,
+            Some(learned) if learned.gives_rules() => Rules::Given(learned.fingerprint(&self.with_rules)),
+            Some(_) => Rules::None,
+        };
+        Answering {
+            cases: &study.split.test,
+            system: &study.system,
+            agent: &self.agent,
+            grader: &self.grader,
+            journal: &self.journal,
+            rules,
+            precedents: study.forecast.has_precedents().then_some(self.without_rules.id.as_str()),
+            concurrency: self.concurrency,
+        }
+    }
+}
