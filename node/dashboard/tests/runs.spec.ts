@@ -82,3 +82,26 @@ test("a lesson links to the conversation, recorded run or imported run that taug
     await expect(card(ui, "Steps")).toContainText(`cc area.c -l${library}`);
   }
 });
+
+test("a run's precedents lead to the runs behind a count", async ({ page, daemon }) => {
+  await daemon.configure("[precedents]\nenabled = true");
+  daemon.cli("fleet", "init");
+  const begin = (task: string, steps: Step[]) =>
+    daemon.record(task, steps, { bank: "fleet", system_prompt: "Reply with the account: Tipping or Printing." });
+  for (const [task, account] of [
+    ["Invoice from Tern Press", "Printing"],
+    ["Invoice from Larkspur Holdings for <b>skips</b>", "Tipping"],
+  ] as const) {
+    await daemon.post("end", { run: await begin(task, [[`respond: ${account}`, ""]]), outcome: "success" });
+  }
+  const query = "Invoice from Larkspur Holdings";
+  await daemon.post("context", { run: await begin(query, []), query });
+  await page.goto(daemon.cli("ui"));
+  await open(page, "Agents");
+  await card(page, "Active runs").getByRole("link", { name: query }).click();
+  const precedents = card(page, "Precedents");
+  await expect(precedents).toContainText("Larkspur Holdings: Tipping 1");
+  await precedents.getByText("Tipping was right in 1 case").click();
+  await precedents.getByRole("link", { name: "for <b>skips</b>" }).click();
+  await expect(card(page, "Answer")).toContainText("Tipping");
+});

@@ -34,6 +34,7 @@ export type ControlComparison = Schemas["ControlComparison"];
 export type Counts = Schemas["UsageCounts"];
 export type Day = Schemas["DailyUsage"];
 export type Episode = Schemas["EpisodeView"];
+export type GivenPrecedent = Schemas["GivenPrecedent"];
 export type GradeStats = Schemas["GradeStats"];
 export type GradedRuns = Schemas["GradedRuns"];
 export type Handbook = Schemas["Handbook"];

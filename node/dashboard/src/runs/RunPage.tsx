@@ -16,6 +16,7 @@ import { GradeForm } from "./GradeForm";
 import { gatewayName, OutcomeBadge, RunFacts } from "./RunFacts";
 import { RunLessons } from "./RunLessons";
 import { RunNavigation } from "./RunNavigation";
+import { RunPrecedents } from "./RunPrecedents";
 import { StepItem } from "./StepItem";
 
 const MAX_TITLE_CHARS = 160;
@@ -40,8 +41,9 @@ export function RunPage({ id, filters }: { id: string; filters: RunFilters }) {
               <Answer detail={detail} />
               <Steps detail={detail} offset={offset} onPage={setOffset} />
               <RunLessons title="What it was given" ids={detail.given} examples={detail.given_examples}>
-                Nothing.
+                {detail.given_precedents.length > 0 ? "No lesson." : "Nothing."}
               </RunLessons>
+              <RunPrecedents precedents={detail.given_precedents} />
             </div>
             <div class="stack">
               <Grade detail={detail} />
