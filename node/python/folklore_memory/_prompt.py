@@ -14,14 +14,18 @@ REFERENCE = "[REDACTED:prompt-"
 
 def begin(transport: Transport, request: Json, system_prompt: str, tools: Sequence[Json], key: str | None) -> Json:
     """Begin a run. A daemon that is too old to read the prompt and the tools gets the request without them."""
-    fields: Json = {"system_prompt": clip(system_prompt, MAX_PROMPT_BYTES), "tools": _within_limit(tools)}
-    fields = {name: value for name, value in fields.items() if value}
+    fields = {name: value for name, value in prompt_fields(system_prompt, tools).items() if value}
     try:
         return transport.call("begin", request | fields, key=key)
     except BadRequestError as error:
         if not any(f"unknown field `{name}`" in str(error) for name in fields):
             raise
     return transport.call("begin", request, key=key)
+
+
+def prompt_fields(system_prompt: str, tools: Sequence[Json]) -> Json:
+    """As much of both as the daemon reads."""
+    return {"system_prompt": clip(system_prompt, MAX_PROMPT_BYTES), "tools": _within_limit(tools)}
 
 
 def fill(transport: Transport, text: str, system_prompt: str) -> str:

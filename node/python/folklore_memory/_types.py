@@ -164,6 +164,8 @@ class Context:
     """What the answer lacks: the banks or shards that were silent, or whose holder is behind."""
     examples: list[str] = field(default_factory=list)
     """Ids of the examples that follow the lessons in `text`."""
+    wants_prompt: bool = field(default=False, repr=False)
+    """For adapters: a run that is not recorded yet gets precedents once it names its system prompt."""
 
     def __bool__(self) -> bool:
         return bool(self.text)

@@ -7,6 +7,7 @@ from typing import Any
 from ._errors import ConflictError, NotFoundError
 from ._fail_open import fail_open
 from ._memory import Memory, begin_request
+from ._prompt import prompt_fields
 from ._recorder import Recorder
 from ._text import MAX_TASK_BYTES, clip
 from ._types import Context, Json
@@ -24,8 +25,12 @@ class UpcomingRun:
 
     def select(self, request: Json, exclude: Sequence[str] = ()) -> Context:
         """The lessons for a request of the `context` route."""
-        begin = begin_request(self._memory, self._task, self.name, self._agent)
-        return self._guard.select(request | {"upcoming_run": {"key": self.name, "begin": begin}}, exclude)
+        return self._guard.select(request | {"upcoming_run": self._description()}, exclude)
+
+    def precedents(self, query: str, system_prompt: str, tools: Sequence[Json]) -> str:
+        """The block that a context which `wants_prompt` has left out."""
+        upcoming = self._description() | prompt_fields(system_prompt, tools)
+        return self._guard.select({"query": query, "examples_only": True, "upcoming_run": upcoming}).text
 
     def record(self, given: Sequence[str], **options: Any) -> Recorder:
         """Begin the run with the lessons that it was given. Work that goes on after its end is another run."""
@@ -34,6 +39,9 @@ class UpcomingRun:
         recorder = Recorder(self._memory, self._task, resume=False, recall=False, agent=self._agent, **options)
         recorder.use(given)
         return recorder
+
+    def _description(self) -> Json:
+        return {"key": self.name, "begin": begin_request(self._memory, self._task, self.name, self._agent)}
 
     def _is_recorded(self) -> bool:
         try:

@@ -1,6 +1,7 @@
 """Agent middleware and a retriever for LangChain and LangGraph. Needs the `langchain` extra."""
 
 import asyncio
+import threading
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import Annotated, Any, TypeVar
@@ -37,6 +38,8 @@ ToolResult = ToolMessage | Command[Any]
 LESSONS_KEY = "folklore_lessons"
 # Beside it, whether the result was a failure before they were appended.
 FAILED_KEY = "folklore_failed"
+# The invocations whose precedents the middleware remembers.
+MAX_REMEMBERED_BLOCKS = 1024
 AGENT = "langchain"
 
 
@@ -76,6 +79,8 @@ class Invocation(TypedDict):
     """Id of the last message before this invocation's own."""
     context: str
     lessons: list[str]
+    precedents_query: NotRequired[str]
+    """The prompt whose precedents are fetched at the first model call, which knows the system prompt."""
 
 
 class FolkloreState(AgentState[Any]):
@@ -125,6 +130,8 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
         self._learn_corrections = learn_corrections
         self._latest_prompt = ""
         self._latest_tools: Sequence[BaseTool | Json] = ()
+        self._precedents: dict[str, str] = {}
+        self._precedents_lock = threading.Lock()
 
     def before_agent(self, state: FolkloreState, runtime: Runtime[Any]) -> dict[str, Any] | None:
         messages = state["messages"]
@@ -148,6 +155,8 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
             context=context.text,
             lessons=context.lessons,
         )
+        if context.wants_prompt:
+            invocation["precedents_query"] = clip(latest.text if latest.text.strip() else first.text)
         return {"folklore": invocation}
 
     async def abefore_agent(self, state: FolkloreState, runtime: Runtime[Any]) -> dict[str, Any] | None:
@@ -207,11 +216,25 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
         self._latest_prompt = prompt
         self._latest_tools = request.tools
         state: Mapping[str, Any] = request.state
-        if not (text := state.get("folklore", {}).get("context")):
-            return request
+        text = state.get("folklore", {}).get("context", "")
         if REFERENCE in text:
             text = self._guard.call(self._guard.memory.fill, text, prompt) or text
+        if "precedents_query" in state.get("folklore", {}):
+            text = f"{text}\n{self._precedents_for(state['folklore'], prompt, request.tools)}".strip()
+        if not text:
+            return request
         return request.override(system_message=_append(system, text) if system else SystemMessage(text))
+
+    def _precedents_for(self, invocation: Invocation, prompt: str, tools: Sequence[BaseTool | Json]) -> str:
+        """Every model call of an invocation gets the same block. This hook cannot keep it in the state."""
+        run = self._run_of(invocation)
+        if (block := self._precedents.get(run.name)) is None:
+            block = run.precedents(invocation["precedents_query"], prompt, _definitions(tools))
+            with self._precedents_lock:
+                if len(self._precedents) >= MAX_REMEMBERED_BLOCKS:
+                    del self._precedents[next(iter(self._precedents))]
+                self._precedents[run.name] = block
+        return block
 
     def _with_lessons(self, request: ToolCallRequest, result: ToolResult) -> ToolResult:
         if not isinstance(result, ToolMessage):

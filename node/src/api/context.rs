@@ -56,7 +56,7 @@ pub struct ContextRequest {
     /// Whether to leave out the project's briefing.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub matches_only: bool,
-    /// Whether to give only examples, and no lessons.
+    /// Whether to give only examples or precedents, and no lessons.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub examples_only: bool,
     /// Whether the agent itself asked. It then gets what `recall` would give; otherwise the threshold is stricter.
@@ -98,12 +98,21 @@ pub(crate) struct UpcomingRun {
     /// Its body, without `system_prompt` and `tools`.
     #[schemars(with = "serde_json::Map<String, serde_json::Value>")]
     pub begin: BeginRequest,
+    /// The agent's system prompt, which may be empty. The run gets precedents only once a request has had it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub system_prompt: Option<String>,
+    /// The definitions of its tools, which are read with `system_prompt`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub tools: Vec<serde_json::Map<String, serde_json::Value>>,
 }
 
 /// Response of `context`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub struct ContextResponse {
+    /// Whether `upcoming_run` would get precedents with its `system_prompt`. Ask again with that and `examples_only`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) wants_prompt: bool,
     /// The quoted block for the prompt. Empty if no lesson applies.
     pub text: String,
     /// Ids of the lessons in the block.

@@ -53,6 +53,9 @@ pub(crate) struct UndoneImport {
     /// Number of cases from tables erased. They never left this node.
     #[serde(default)]
     pub cases: u64,
+    /// Number of cases that no longer count for precedents, whether from tables or from runs.
+    #[serde(default)]
+    pub precedents: u64,
     /// Number of model jobs dropped.
     pub jobs: u64,
     /// Whether other nodes may have received the lessons.

@@ -65,6 +65,7 @@ pub(crate) use banks::*;
 pub(crate) use briefing::*;
 #[allow(deprecated, reason = "keeps the released path")]
 pub use compat::{ForgetRequest, MemoryApi, RecallResponse};
+pub(crate) use context::UpcomingRun;
 pub use context::{ContextRequest, ContextResponse, OtherBanks};
 pub(crate) use correction::*;
 pub(crate) use cure::*;

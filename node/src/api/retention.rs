@@ -98,4 +98,25 @@ pub(crate) struct RetentionReport {
     pub expired: u64,
     /// Warnings about places on disk that may still hold their text.
     pub left: Vec<String>,
+    /// Absent if the site has no cases for precedents, and keeps none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cases: Option<CaseRetention>,
+}
+
+/// What a site keeps of graded runs for precedents: their tasks and short answers.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct CaseRetention {
+    /// Whether the running daemon keeps new cases, and gives precedents.
+    pub enabled: bool,
+    /// Whether the limits on runs apply to the cases too.
+    pub bound: bool,
+    /// A case is erased this long after its grade or import.
+    pub keep_seconds: u64,
+    /// The setting `hooks.keep_seconds`, if it erases the cases of conversations sooner.
+    pub conversation_seconds: Option<u64>,
+    pub max_per_agent: u64,
+    /// Cases within the limits.
+    pub kept: u64,
+    /// Cases beyond the limits. They were erased if the request set the policy.
+    pub expired: u64,
 }

@@ -9,13 +9,14 @@ use super::{
     words::{bytes, count, fields},
 };
 use crate::{
-    api::{Answer, RetentionPolicy, RetentionReport, RetentionRequest},
+    api::{Answer, CaseRetention, RetentionPolicy, RetentionReport, RetentionRequest},
     interfaces::client::typed,
 };
 
 /// Erasing compacts the database, which takes minutes for a large one.
 pub(super) const ERASE_TIMEOUT: Duration = Duration::from_secs(3600);
 
+const YEAR_SECONDS: u64 = 365 * 86_400;
 const TIME_UNITS: &[(&str, u64)] = &[("d", 86_400), ("w", 604_800), ("h", 3600), ("min", 60), ("s", 1)];
 const SIZE_UNITS: &[(&str, u64)] = &[
     ("B", 1),
@@ -35,6 +36,9 @@ pub(super) struct RetentionArgs {
     /// Erase the oldest finished runs beyond this total size, such as 500MB or 2GiB
     #[arg(long, value_name = "SIZE", value_parser = |text: &str| quantity(text, SIZE_UNITS))]
     max_size: Option<NonZeroU64>,
+    /// Keep the cases for precedents for a year all the same. Without this flag, new limits bind them too
+    #[arg(long)]
+    keep_cases: bool,
     /// Remove the current limits
     #[arg(long)]
     clear: bool,
@@ -69,25 +73,58 @@ pub(super) fn summary(policy: RetentionPolicy) -> String {
     format!("kept {limits}: change that with 'folklore runs retention'")
 }
 
+/// How long the cases for precedents are kept, as in "for a year, up to 200000 an agent".
+pub(super) fn case_limits(cases: &CaseRetention, policy: RetentionPolicy) -> String {
+    let period = |seconds: u64| match seconds {
+        YEAR_SECONDS => "a year".to_owned(),
+        _ => NonZeroU64::new(seconds).and_then(age).unwrap_or("0s".into()),
+    };
+    let mut text = format!("for {}", period(cases.keep_seconds));
+    if let Some(seconds) = cases.conversation_seconds {
+        text += &format!(" (a conversation's for {}, by hooks.keep_seconds)", period(seconds));
+    }
+    if cases.bound && policy.max_bytes.is_some() {
+        text += " or until the size limit erases its run";
+    }
+    format!("{text}, up to {} an agent", cases.max_per_agent)
+}
+
+fn cases_text(cases: &CaseRetention, policy: RetentionPolicy, fate: &str) -> String {
+    let mut text = format!("{} for precedents, each {}", count(cases.kept, "case"), case_limits(cases, policy));
+    if cases.expired > 0 {
+        text += &format!("\n{} {fate}", count(cases.expired, "case"));
+    }
+    if policy != RetentionPolicy::default() {
+        text += if cases.bound {
+            "\nthe limits bind them: --keep-cases keeps them for a year"
+        } else {
+            "\nthey outlast their runs: a new limit binds them too, unless it comes with --keep-cases"
+        };
+    }
+    text
+}
+
 pub(super) async fn run(args: RetentionArgs, context: &mut Context) -> Answer<u8> {
     let client = context.client()?;
     let mut answer = client.post("runs/retention", &RetentionRequest::default()).await?;
-    let is_change = args.clear || args.max_age.or(args.max_size).is_some();
+    let is_change = args.clear || args.keep_cases || args.max_age.or(args.max_size).is_some();
     if is_change {
         let old = if args.clear { RetentionPolicy::default() } else { typed::<RetentionReport>(&answer)?.policy };
         let new = RetentionPolicy {
             keep_seconds: args.max_age.or(old.keep_seconds),
             max_bytes: args.max_size.or(old.max_bytes),
         };
-        let request = RetentionRequest { set: Some(new), dry_run: args.dry_run, keeps_cases: false };
+        let request = RetentionRequest { set: Some(new), dry_run: args.dry_run, keeps_cases: args.keep_cases };
         answer = client.post_long("runs/retention", &request, ERASE_TIMEOUT).await?;
     }
     context.show(&answer, |report: &RetentionReport| {
+        let fate = if is_change && !args.dry_run { "erased" } else { "over limit" };
         fields(&[
             ("max age", &report.policy.keep_seconds.and_then(age).unwrap_or("none".into())),
             ("max size", &report.policy.max_bytes.map_or("none".into(), |max| bytes(max.get()))),
             ("kept", &format!("{}, {}", count(report.kept, "finished run"), bytes(report.kept_bytes))),
-            (if is_change && !args.dry_run { "erased" } else { "over limit" }, &count(report.expired, "run")),
+            (fate, &count(report.expired, "run")),
+            ("cases", &report.cases.map(|cases| cases_text(&cases, report.policy, fate)).unwrap_or_default()),
             ("warning", &report.left.join("\n")),
         ])
     })

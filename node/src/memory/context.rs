@@ -96,7 +96,7 @@ impl Contexts {
             self.deliveries.record_ids(lease, &given.iter().map(|it| it.lesson.id()).collect::<Vec<_>>())?;
         }
         let mut response = to_response(advice);
-        self.add_examples(&advisor, request, info.as_ref(), &mut progress, &mut response)?;
+        self.add_examples(&mut advisor, request, info.as_ref(), &mut progress, &mut response)?;
         self.metrics.recalled(false, began.elapsed());
         let usage = self.ingest.usage();
         if advisor.counts_usage

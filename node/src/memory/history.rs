@@ -5,6 +5,7 @@ mod detail;
 mod dropping;
 mod explain;
 mod precedents;
+mod precedents_check;
 mod recent;
 mod search;
 mod sources;

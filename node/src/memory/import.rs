@@ -3,6 +3,7 @@
 mod cases;
 mod decided;
 mod notes;
+mod precedents;
 mod reflections;
 mod screen;
 mod tables;
@@ -494,7 +495,12 @@ impl Reader<'_> {
             }
             (None, _) => {}
         }
-        self.has_unread_grades |= is_case && self.conversations.is_none();
+        if is_case && self.conversations.is_none() {
+            self.has_unread_grades = true;
+            if let Some(digest) = self.cases.as_mut().and_then(|cases| cases.add_unread_run(&run, &details)) {
+                bulk.note_precedent(&digest);
+            }
+        }
         self.has_ungraded_answers |= self.cases.is_some() && !is_case && is_one_answer(&run);
         if is_corrected {
             bulk.note_correction();
@@ -575,6 +581,9 @@ impl Reader<'_> {
                 let remedy = format!("The import stopped in {}: import the same again later to continue", file.path);
                 ApiError::new(error.code, format!("{error}. {remedy}"))
             })?;
+        }
+        if let Some(cases) = &mut self.cases {
+            cases.flush_unread_runs()?;
         }
         if !report.lessons.is_empty() {
             self.publish_if_long(file);

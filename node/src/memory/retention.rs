@@ -1,5 +1,6 @@
 //! Erases finished runs, ended hook conversations and imported rows by age and total size. Off until a limit is set.
 
+mod case_report;
 mod cases;
 
 use std::{
@@ -83,6 +84,11 @@ pub(crate) struct Retention {
 
 impl Retention {
     pub fn configure(&self, request: &RetentionRequest) -> Answer<RetentionReport> {
+        let cases = self.case_report(request)?;
+        Ok(RetentionReport { cases, ..self.apply(request)? })
+    }
+
+    fn apply(&self, request: &RetentionRequest) -> Answer<RetentionReport> {
         match request.set {
             Some(policy) if !request.dry_run => {
                 let store = self.ingest.store();

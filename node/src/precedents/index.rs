@@ -49,7 +49,7 @@ pub(crate) struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    pub(super) fn like(agent: &'a Agent) -> Self {
+    pub fn like(agent: &'a Agent) -> Self {
         Self { bank: agent.bank, projects: agent.project.as_slice(), work: agent.work.as_slice() }
     }
 

@@ -42,7 +42,7 @@ pub(crate) use self::{
     case::{Agent, Basis, Case, CaseId, Context, Decision, Origin, RightAnswer, WrongAnswer},
     index::{CaseIndex, IndexedCase, Query, Reader},
     labels::{Label, Provenance, answer_key, is_prose, labels_of},
-    limits::MAX_AGE,
+    limits::{MAX_AGE, MAX_CASES_OF_AGENT},
     line::{CountedAnswer, Precedent},
     listing::{Listing, has_phrase},
     log::DIR,
@@ -218,7 +218,6 @@ impl Precedents {
     }
 
     /// The agents that get none because they write prose.
-    #[expect(dead_code)]
     pub fn prose_writers(&self) -> Vec<Agent> {
         if self.settings.prose { Vec::new() } else { self.replies.prose_writers() }
     }

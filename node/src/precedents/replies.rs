@@ -53,7 +53,7 @@ impl Replies {
     /// A reader that does not say which agent it is may be any of its project's.
     pub fn writes_prose(&self, reader: Reader<'_>) -> bool {
         self.0.read(|agents| {
-            let is_own = |it: &&Messages| it.agent.work.is_some() == !reader.work.is_empty();
+            let is_own = |it: &&Messages| it.agent.work.is_some() != reader.work.is_empty();
             let alike = Vec::from_iter(agents.iter().filter(|it| reader.gets_cases_of(&it.agent)));
             let own = Vec::from_iter(alike.iter().copied().filter(is_own));
             if own.is_empty() { alike } else { own }.into_iter().any(Messages::are_prose)

@@ -253,6 +253,6 @@ pub(super) fn newest_first(mut rows: Vec<&Row>, limit: usize) -> Vec<&Row> {
         rows.select_nth_unstable_by(limit, |a, b| b.order.cmp(&a.order));
         rows.truncate(limit);
     }
-    rows.sort_by(|a, b| b.order.cmp(&a.order));
+    rows.sort_by_key(|row| std::cmp::Reverse(row.order));
     rows
 }

@@ -33,6 +33,8 @@ pub(crate) struct Progress {
     pub examples: Vec<GivenExamples>,
     /// Its current situation. Only a run that is not recorded yet needs this.
     pub situation: Situation,
+    /// The work tags of such a run, once its system prompt is known.
+    pub work: Option<Vec<String>>,
 }
 
 pub(crate) struct Deliveries {

@@ -5,8 +5,8 @@ use serde::Serialize;
 use super::{TICKET_DAYS, options::join_options};
 use crate::{
     api::{
-        Answer, BankInfo, BankLabel, BankPolicy, BankRequest, RetentionPolicy, RetentionReport, RetentionRequest,
-        Status,
+        Answer, BankInfo, BankLabel, BankPolicy, BankRequest, CaseRetention, RetentionPolicy, RetentionReport,
+        RetentionRequest, Status,
     },
     cli::{
         Context, bank, gateway, retention,
@@ -43,6 +43,11 @@ pub(super) struct Report {
     #[serde(skip)]
     corrections: &'static str,
     retention: RetentionPolicy,
+    /// What the running daemon keeps for precedents. Null if it keeps nothing.
+    cases: Option<CaseRetention>,
+    /// The setting `precedents.enabled`, which a daemon reads when it starts.
+    #[serde(skip)]
+    wants_precedents: bool,
     base_url: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     ticket: Option<String>,
@@ -81,6 +86,8 @@ impl Report {
             examples_text: policy.as_ref().map_or("", bank::examples_text),
             corrections: policy.as_ref().map_or("", bank::corrections_text),
             retention: runs.policy,
+            cases: runs.cases.filter(|cases| cases.enabled),
+            wants_precedents: config.precedents.is_enabled(),
             base_url,
             ticket: None,
             join_options,
@@ -122,9 +129,22 @@ impl Report {
             ("customer data", self.customer_data_text),
             ("corrections", self.corrections),
             ("examples", self.examples_text),
+            ("precedents", &self.precedents_text()),
             ("runs", &retention::summary(self.retention)),
             ("base URL", &self.base_url),
         ])
+    }
+
+    fn precedents_text(&self) -> String {
+        match &self.cases {
+            Some(cases) => {
+                let state = if self.examples == Some(true) { "replaced by examples" } else { "on" };
+                let limits = retention::case_limits(cases, self.retention);
+                format!("{state}: each graded run's task and short answers are kept {limits}")
+            }
+            None if self.wants_precedents => "off until the daemon is restarted".into(),
+            None => "off".into(),
+        }
     }
 
     pub fn after_init(&self, head: &str) -> String {

@@ -38,7 +38,8 @@ pub(super) async fn apply(args: &mut SiteArgs, is_new: bool, context: &mut Conte
     if is_new && !config.sources.is_set("gateway.imported_runs") {
         changes.push(Change::Set("gateway.imported_runs", true.into()));
     }
-    if is_new && !config.sources.is_set("precedents.enabled") {
+    let starts_precedents = is_new && !config.sources.is_set("precedents.enabled");
+    if starts_precedents {
         changes.push(Change::Set("precedents.enabled", true.into()));
     }
     let names_model = args.model_options(&config)?.is_some();
@@ -78,6 +79,12 @@ pub(super) async fn apply(args: &mut SiteArgs, is_new: bool, context: &mut Conte
                 daemon.pid
             )));
         }
+        // A restart would change the addresses that its clients and peers may rely on.
+        Some(daemon) if starts_precedents => context.out.note(&format!(
+            "folklore: warning: precedents stay off until the daemon (pid {}) is restarted, as with 'folklore down' \
+             and 'folklore up --detach'",
+            daemon.pid
+        )),
         Some(_) => {}
     }
     if is_new && lacks_home {

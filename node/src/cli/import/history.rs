@@ -36,6 +36,7 @@ fn undone(done: &UndoneImport) -> String {
     let first = format!("undid import {id} ({input}) in {}: {lessons} withdrawn, {runs} erased", bank_label(bank));
     let counts = [
         (done.cases, "case", "from tables erased"),
+        (done.precedents, "case", "taken out of the precedents"),
         (done.restored, "lesson", "of the files' earlier version restored"),
         (done.kept, "lesson", "kept, because other members teach the same"),
         (done.jobs, "model job", "dropped"),

@@ -148,7 +148,8 @@ pub(super) fn send(
     {
         // A task is a caller's data, wherever it stands.
         let instructions = reader.system_task.map_or_else(|| call.request.system_text(), |it| it.instructions.clone());
-        event.operator = OperatorText::new(&instructions, call.request.tools.definitions());
+        let operator = OperatorText::new(&instructions, call.request.tools.definitions());
+        event.operator = OperatorText::with_answer_schema(operator, call.request.answer_schema());
     }
     tracker.recorder.deliver(batch);
     (awaited, reader.browser)

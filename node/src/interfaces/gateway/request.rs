@@ -16,6 +16,18 @@ use super::{
 };
 use crate::formats::turns::Place;
 
+/// Where the APIs have the schema of a structured answer: a request's field, and the names that it may have within it.
+const SCHEMA_PLACES: [(&str, &[&str]); 7] = [
+    ("response_format", &[]),
+    ("text", &["format"]),
+    ("output_format", &[]),
+    ("output_config", &["format"]),
+    ("outputConfig", &["textFormat"]),
+    ("generationConfig", GEMINI_SCHEMAS),
+    ("generation_config", GEMINI_SCHEMAS),
+];
+const GEMINI_SCHEMAS: &[&str] = &["responseSchema", "responseJsonSchema", "response_schema", "response_json_schema"];
+
 /// The parts of a request that identify its conversation.
 pub(super) struct ModelRequest<'a> {
     pub api: Api,
@@ -36,6 +48,8 @@ pub(super) struct ModelRequest<'a> {
     pub tools: Tools<'a>,
     body: &'a [u8],
     raw_system: Option<&'a RawValue>,
+    /// Its fields other than the messages.
+    other_fields: Vec<(String, &'a RawValue)>,
     /// Whether the messages are in a list, to which another can be added.
     is_list: bool,
     /// The spot in each part of each message after the first. A message is read once, however many parts get text.
@@ -176,6 +190,7 @@ impl<'a> ModelRequest<'a> {
             tools,
             body,
             raw_system: envelope.system,
+            other_fields: fields.others,
             is_list: fields.is_list,
             part_spots: vec![OnceLock::new(); messages.sources.len()],
             messages,
@@ -185,6 +200,16 @@ impl<'a> ModelRequest<'a> {
     /// The JSON of a message, counted from the one after the system prompt's.
     fn raw(&self, at: usize) -> Option<&'a RawValue> {
         self.messages.raw(self.body, self.messages.sources.get(at)?)
+    }
+
+    /// The schema of a structured answer, as JSON.
+    pub fn answer_schema(&self) -> Option<&'a str> {
+        let schema = SCHEMA_PLACES.iter().find_map(|(name, inner)| {
+            let (_, value) = self.other_fields.iter().find(|(own, _)| own == name)?;
+            let schema = if inner.is_empty() { *value } else { inner.iter().find_map(|name| field(value, name))? };
+            Some(schema).filter(|schema| schema.get() != "null")
+        });
+        schema.map(RawValue::get)
     }
 
     /// The system prompt, as JSON.

@@ -121,14 +121,7 @@ fn runs() -> Vec<Route> {
         deletion("/v1/runs/erase", EraseRuns, "Find and erase runs, or all that has some words", |s, q| {
             crate::memory::erasure::erase(s, &s.conversations, &q, s.require(ManageNode))
         }),
-        post("/v1/runs/retention", ManageNode, "Show or set the limits on runs", |s, q| {
-            Retention {
-                ingest: s.ingest.clone(),
-                conversations: s.conversations.clone(),
-                reflections: s.reflections.clone(),
-            }
-            .configure(&q)
-        }),
+        post("/v1/runs/retention", ManageNode, "Show or set the limits on runs", |s, q| retention(s).configure(&q)),
         post("/v1/state/read", ReadSteps, "Read an agent's saved state", |s, q| s.states.read(&q)).large_response(),
         post("/v1/state/write", RecordRuns, "Add to an agent's saved state", |s, q| s.states.write(q))
             .body_limit(MAX_STATE_BODY_BYTES),
@@ -360,12 +353,17 @@ fn administration() -> Vec<Route> {
         get("/v1/status", ReadBank, "Show the node's status", |s| s.admin.status_response()).watch_reads(false),
         post("/v1/doctor", ManageNode, "Run health checks", |s, q| {
             let last_run = Vec::from_iter(s.history.check_last_run(&s.conversations));
-            s.admin.doctor(q, [last_run, s.waiting.checks()?, s.tokens.problems()].concat())
+            let precedents = Vec::from_iter(s.history.check_precedents(retention(s).limits_cases()));
+            s.admin.doctor(q, [last_run, precedents, s.waiting.checks()?, s.tokens.problems()].concat())
         }),
         get("/v1/tokens", ManageNode, "List tokens", |s| Ok(api::TokenList { tokens: s.tokens.list() })),
         post("/v1/token/create", ManageNode, "Create a token", |s, q| s.tokens.create(s, q)),
         post("/v1/token/revoke", ManageNode, "Revoke a token", revoke_token),
     ]
+}
+
+fn retention(s: &Authorized) -> Retention {
+    Retention { ingest: s.ingest.clone(), conversations: s.conversations.clone(), reflections: s.reflections.clone() }
 }
 
 /// A query that names a run records its results in that run.

@@ -85,6 +85,8 @@ pub(crate) struct Bulk<'a> {
     repeats_labels: bool,
     /// The storage keys of the runs that only a reflection reads.
     reflected: BTreeSet<RunDigest>,
+    /// The storage keys of the runs whose grades are offered for precedents.
+    precedents: BTreeSet<RunDigest>,
     /// The feedback on the next run.
     feedback: Feedback,
     /// The runs that may give examples after the next flush, each with its storage key.
@@ -124,6 +126,7 @@ impl<'a> Bulk<'a> {
             overruled: Vec::new(),
             repeats_labels: false,
             reflected: BTreeSet::new(),
+            precedents: BTreeSet::new(),
             feedback: Feedback::default(),
             graded: Vec::new(),
             queued_runs: None,
@@ -199,6 +202,11 @@ impl<'a> Bulk<'a> {
     /// Says that a reflection reads the run with this digest together with its grade, and no other job does.
     pub fn note_reflected(&mut self, run: &RunDigest) {
         self.reflected.insert(run_in_bank(&self.bank, run));
+    }
+
+    /// Says that the grade of the run with this digest has a use even where examples are off.
+    pub fn note_precedent(&mut self, run: &RunDigest) {
+        self.precedents.insert(run_in_bank(&self.bank, run));
     }
 
     /// Gives the next run its expected answer.
@@ -385,7 +393,8 @@ impl<'a> Bulk<'a> {
                 live: None,
             };
             let problem = self.ingest.grade_examples(&self.bank, &graded, self.pipeline.log)?;
-            let is_read = |reason: &api::NoExample| *reason == api::NoExample::Off && self.reflected.contains(&digest);
+            let is_used = self.reflected.contains(&digest) || self.precedents.contains(&digest);
+            let is_read = |reason: &api::NoExample| *reason == api::NoExample::Off && is_used;
             if let Some(reason) = problem.filter(|reason| !is_read(reason)) {
                 report.explain(&run.source, reason.as_str());
             }

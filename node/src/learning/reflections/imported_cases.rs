@@ -55,12 +55,15 @@ impl Reflections {
         files
     }
 
+    pub fn rows_in(&self, path: &Arc<Path>) -> Vec<SourceId> {
+        let evidence = self.intake.evidence.lock();
+        evidence.entries().filter(|it| Arc::ptr_eq(&it.path, path) && is_row(it)).map(|it| it.id).collect()
+    }
+
     /// Deletes the rows in a file, and returns their ids. Their rules stay.
     pub fn expire_rows(&self, path: &Arc<Path>) -> Answer<Vec<SourceId>> {
-        let is_expired = |it: &Entry| Arc::ptr_eq(&it.path, path) && is_row(it);
-        let mut evidence = self.intake.evidence.lock();
-        let ids = evidence.entries().filter(|it| is_expired(it)).map(|it| it.id).collect();
-        evidence.expire(is_expired).map(|()| ids)
+        let ids = self.rows_in(path);
+        self.intake.evidence.lock().expire(|it| Arc::ptr_eq(&it.path, path) && is_row(it)).map(|()| ids)
     }
 }
 

@@ -6,16 +6,17 @@ use folklore_store::{example::Situation, run::Step, runs::log::RunInfo};
 use super::Contexts;
 use crate::{
     advisor::Advisor,
-    api::{Answer, ContextRequest, ContextResponse},
+    api::{Answer, ContextRequest, ContextResponse, UpcomingRun},
     memory::runs::to_run,
-    recall::{deliveries::Progress, examples::ExampleRequest},
+    privacy::sanitize::OperatorText,
+    recall::{deliveries::Progress, examples::ExampleRequest, kind_of_work::work_tag},
 };
 
 impl Contexts {
     /// Adds the examples to a response that has its lessons.
     pub(super) fn add_examples(
         &self,
-        advisor: &Advisor<'_>,
+        advisor: &mut Advisor<'_>,
         request: &ContextRequest,
         run: Option<&RunInfo>,
         progress: &mut Progress,
@@ -23,6 +24,19 @@ impl Contexts {
     ) -> Answer<()> {
         if request.candidates.is_some() || request.error || !advisor.gives_examples() {
             return Ok(());
+        }
+        let mut name = run.map_or_else(String::new, |run| run.name.clone());
+        if let (None, Some(upcoming), Some(trial)) = (run, &request.upcoming_run, &advisor.run)
+            && advisor.audience.bank.is_some_and(|bank| !self.ingest.library().has_examples(&bank))
+        {
+            name = format!("upcoming {}", trial.key.id);
+            self.note_prompt(&name, upcoming, progress);
+            // Without the prompt, the counts would be those of all agents, and would lack the labels that it lists.
+            let Some(work) = &progress.work else {
+                response.wants_prompt = true;
+                return Ok(());
+            };
+            advisor.audience.work.clone_from(work);
         }
         if let Some(message) = request.action.as_deref().and_then(message_words) {
             self.ingest.library().note_message(&advisor.audience, message);
@@ -38,7 +52,7 @@ impl Contexts {
         let used = response.text.chars().count() + 1;
         let budget = request.budget.map_or(usize::MAX, |budget| budget.saturating_sub(used));
         let earlier = &progress.examples;
-        let run = run.map_or("", |run| &run.name);
+        let run = &name;
         let advice =
             advisor.examples(ExampleRequest { event, run, situation, earlier, budget, may_repeat_task: false });
         response.note = response.note.take().or(advice.note);
@@ -48,6 +62,16 @@ impl Contexts {
             progress.examples.push(given);
         }
         Ok(())
+    }
+
+    /// An agent that names its system prompt again has lost the precedents that it had.
+    fn note_prompt(&self, name: &str, upcoming: &UpcomingRun, progress: &mut Progress) {
+        let Some(prompt) = &upcoming.system_prompt else { return };
+        let tools = Vec::from_iter(upcoming.tools.iter().map(|tool| serde_json::json!(tool).to_string()));
+        let operator = OperatorText::new(prompt, tools.iter().map(String::as_str)).unwrap_or_default();
+        self.ingest.library().note_listing(name, &operator);
+        progress.work = Some(Vec::from_iter(work_tag(&operator)));
+        progress.examples.clear();
     }
 
     /// `None` after a failed call, which leaves the situation as it was, and after the agent's final answer.

@@ -1,18 +1,19 @@
 //! Makes graded cases of an import's runs and table rows, and says what became of them.
 
-use std::{slice, sync::Arc};
+use std::{mem::take, slice, sync::Arc};
 
 use data_encoding::HEXLOWER;
-use folklore_protocol::{BankId, Outcome};
+use folklore_protocol::{BankId, Outcome, RunDigest};
 use folklore_store::{
     example::agent::may_be_same,
     run::{MAX_STEP_TEXT_BYTES, MAX_TASK_BYTES, Run, Step, elide, one_line, shorten},
 };
 use rayon::prelude::*;
 
+use super::precedents::Offered;
 use crate::{
     api::{self, Answer, DEFAULT_PROJECT, Grade, ImportNotes, NoteKind, TimeMs},
-    formats::table::CaseRow,
+    formats::{RunDetails, table::CaseRow},
     learning::{
         induction::Plan,
         ingest::{ImportLog, Ingest},
@@ -57,6 +58,9 @@ pub(super) struct ImportedCases<'a> {
     /// Without that setting, some of a fleet's runs have got no project.
     has_runs_apart: bool,
     has_shown_case: bool,
+    offered: Offered,
+    /// The graded runs that no model reads, which the next flush keeps for precedents.
+    unread_runs: Vec<ImportedCase>,
 }
 
 impl<'a> ImportedCases<'a> {
@@ -83,6 +87,8 @@ impl<'a> ImportedCases<'a> {
             runs_join_gateway: jobs.banks.home.config().gateway.imported_runs == Some(true),
             has_runs_apart: false,
             has_shown_case: false,
+            offered: Offered::default(),
+            unread_runs: Vec::new(),
         }
     }
 
@@ -97,12 +103,42 @@ impl<'a> ImportedCases<'a> {
     }
 
     /// Gives a run's case the project and the agent that a gateway would have given it.
-    pub fn of_run(&mut self, mut case: GradedCase, system_prompt: Option<&str>, tools: &[String]) -> ImportedCase {
+    pub fn of_run(&mut self, case: GradedCase, system_prompt: Option<&str>, tools: &[String]) -> ImportedCase {
         let is_fleet = self.ingest.library().is_fleet_bank(&self.bank);
         if !self.runs_join_gateway && self.project.is_none() && self.system_prompt.is_none() {
             self.has_runs_apart |= is_fleet && case.digest.source.projects.is_empty();
             return self.with_agent(case, None, &[]);
         }
+        self.like_gateway(case, system_prompt, tools)
+    }
+
+    /// Takes a graded run that no model reads. If it may become a precedent, returns its digest as it is stored.
+    pub fn add_unread_run(&mut self, run: &Run, details: &RunDetails) -> Option<RunDigest> {
+        let library = self.ingest.library();
+        if !library.keeps_cases(&self.bank) {
+            self.offered.has_other_runs = true;
+            return None;
+        }
+        let strictness = library.strictness(&self.bank);
+        let (digest, mut case) = case_of_run(run, details, self.bank, self.log.stamp_ms, strictness);
+        case.mask(strictness);
+        let case = self.like_gateway(case, details.system_prompt.as_deref(), &details.tools);
+        self.unread_runs.push(case);
+        Some(digest)
+    }
+
+    /// Durably keeps the cases of those runs, once the runs are stored.
+    pub fn flush_unread_runs(&mut self) -> Answer<()> {
+        let cases = take(&mut self.unread_runs);
+        self.offered.note(&cases);
+        if self.dry_run || cases.is_empty() {
+            return Ok(());
+        }
+        self.import.add_precedents(cases, || Ok(self.log.prepare(self.bank, Vec::new())?))
+    }
+
+    fn like_gateway(&mut self, mut case: GradedCase, system_prompt: Option<&str>, tools: &[String]) -> ImportedCase {
+        let is_fleet = self.ingest.library().is_fleet_bank(&self.bank);
         if self.project.is_some() || (is_fleet && case.digest.source.projects.is_empty()) {
             case.digest.source.projects = project::tags(self.project_of(None), &[]);
         }
@@ -183,6 +219,7 @@ impl<'a> ImportedCases<'a> {
                 notes.add(NoteKind::MaskedAnswer, MASKED, file);
             }
         }
+        self.offered.note(&cases);
         let added = self.import.add(cases, || Ok(self.log.prepare(self.bank, Vec::new())?))?;
         (0..added.replaced).for_each(|_| notes.add(NoteKind::ReplacedCase, REPLACED, file));
         Ok(added)
@@ -192,6 +229,9 @@ impl<'a> ImportedCases<'a> {
     pub fn finish(self, response: &mut api::ImportResponse, notes: &mut ImportNotes) -> Answer<()> {
         let has_model = self.import.has_model();
         let reading = self.import.finish(|| Ok(self.log.prepare(self.bank, Vec::new())?))?;
+        if let Some(remark) = self.offered.remark(self.ingest.library(), &self.bank, self.dry_run) {
+            notes.add(NoteKind::Remark, &remark, "");
+        }
         if reading.dropped > 0 {
             let reason = format!(
                 "a site keeps {MAX_IMPORTED_CASES} imported cases at most, so the {} oldest were deleted",
@@ -239,8 +279,28 @@ pub(crate) fn case_of_row(
     (case, redactions)
 }
 
+/// A graded run's digest as it is stored, and its case, which is not masked yet.
+pub(super) fn case_of_run(
+    run: &Run,
+    details: &RunDetails,
+    bank: BankId,
+    ended_ms: u64,
+    strictness: Strictness,
+) -> (RunDigest, GradedCase) {
+    let mut run = run.clone();
+    Redactions::default().sanitize_run(&mut run, MAX_STEP_TEXT_BYTES);
+    let digest = run.digest();
+    let mut case = GradedCase::of_any_run(bank, &run, ended_ms);
+    let grade = grade_of(&run, details.corrections.last().cloned(), details.expected.clone());
+    case.attach_grade(&grade, vec![digest], strictness);
+    let earlier = &details.corrections[..details.corrections.len().saturating_sub(1)];
+    case.attach_earlier_corrections(earlier, strictness);
+    case.digest.source.dated_ms = details.at_ms;
+    (digest, case)
+}
+
 /// The grade that a file gives a sanitized run.
-pub(super) fn grade_of(run: &Run, correction: Option<String>, expected: Option<String>) -> Grade {
+fn grade_of(run: &Run, correction: Option<String>, expected: Option<String>) -> Grade {
     let expected = expected.map(|text| elide(&text, MAX_TASK_BYTES));
     Grade { reason: run.outcome.reason.clone(), correction, expected, ..Outcome::from(run.outcome.status).into() }
 }

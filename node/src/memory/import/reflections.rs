@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, mem::take, path::Path};
 use folklore_protocol::{BankId, RunDigest};
 use folklore_store::run::{MAX_STEP_TEXT_BYTES, Run, RunOutcome, RunStatus};
 
-use super::cases::{ImportedCases, grade_of};
+use super::cases::{ImportedCases, case_of_run};
 use crate::{
     api::{self, Answer},
     config::private_files,
@@ -158,16 +158,7 @@ impl<'a> ImportedConversations<'a> {
     }
 
     fn graded(&self, run: &Run, details: &RunDetails) -> (RunDigest, GradedCase) {
-        let mut run = run.clone();
-        Redactions::default().sanitize_run(&mut run, MAX_STEP_TEXT_BYTES);
-        let digest = run.digest();
-        let mut case = GradedCase::of_any_run(self.bank, &run, self.file.modified_ms);
-        let grade = grade_of(&run, details.corrections.last().cloned(), details.expected.clone());
-        case.attach_grade(&grade, vec![digest], self.strictness());
-        let earlier = &details.corrections[..details.corrections.len().saturating_sub(1)];
-        case.attach_earlier_corrections(earlier, self.strictness());
-        case.digest.source.dated_ms = details.at_ms;
-        (digest, case)
+        case_of_run(run, details, self.bank, self.file.modified_ms, self.strictness())
     }
 
     fn push(&mut self, mut conversation: GradedCase) {

@@ -24,6 +24,7 @@ use crate::{
         lost_rules,
         run_erasure::{Cause, RunErasure},
     },
+    precedents::Origin,
     recall::rules::Loss,
 };
 
@@ -87,6 +88,8 @@ impl Importer {
             runs = &runs - &history.runs(later)?;
         }
         runs.retain(|run| banks.store.run_outcome(run).is_some());
+        let origin = Origin::Import { stamp_ms: entry.stamp_ms };
+        let precedents = self.ingest.library().precedents.select(|case| case.origin == origin);
         let mut done = api::UndoneImport {
             import: api::PastImport { undone: true, ..describe(&entry, &bank) },
             withdrawn: 0,
@@ -94,6 +97,7 @@ impl Importer {
             restored: 0,
             runs: runs.len() as u64,
             cases: self.jobs.reflections.rows_of_import(entry.stamp_ms),
+            precedents: precedents.len() as u64,
             jobs: 0,
             shared: false,
             warnings: Vec::new(),

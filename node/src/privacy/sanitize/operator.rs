@@ -42,6 +42,9 @@ pub(crate) struct OperatorText {
     prompt: String,
     /// The definition of each tool, as JSON.
     tools: Vec<String>,
+    /// The schema of the model's answer, as JSON.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    answer_schema: Option<String>,
 }
 
 impl OperatorText {
@@ -49,12 +52,21 @@ impl OperatorText {
     pub fn new<'t>(prompt: &str, tools: impl Iterator<Item = &'t str>) -> Option<Self> {
         let tools: Vec<String> = within_limit(tools).map(str::to_owned).collect();
         let is_empty = prompt.is_empty() && tools.is_empty();
-        if is_empty { None } else { Some(Self { prompt: head(prompt, MAX_TEXT_BYTES).to_owned(), tools }) }
+        let prompt = head(prompt, MAX_TEXT_BYTES).to_owned();
+        if is_empty { None } else { Some(Self { prompt, tools, answer_schema: None }) }
+    }
+
+    /// Adds the schema of the model's answer to what [`Self::new`] has returned.
+    pub fn with_answer_schema(text: Option<Self>, schema: Option<&str>) -> Option<Self> {
+        match schema.filter(|schema| schema.len() <= MAX_TEXT_BYTES) {
+            Some(schema) => Some(Self { answer_schema: Some(schema.to_owned()), ..text.unwrap_or_default() }),
+            None => text,
+        }
     }
 
     /// Removes what the patterns match, before the text goes to another machine.
     pub fn redact(&mut self) {
-        for text in self.tools.iter_mut().chain([&mut self.prompt]) {
+        for text in self.tools.iter_mut().chain(&mut self.answer_schema).chain([&mut self.prompt]) {
             *text = redact(text, Classes::ALL).text.into_owned();
         }
     }
@@ -69,7 +81,7 @@ impl OperatorText {
 
     /// The JSON that says what the model may answer.
     pub fn schemas(&self) -> impl Iterator<Item = &str> {
-        self.tools.iter().map(String::as_str)
+        self.answer_schema.iter().chain(&self.tools).map(String::as_str)
     }
 
     pub fn tool_names(&self) -> Vec<String> {
@@ -79,7 +91,7 @@ impl OperatorText {
     }
 
     pub fn bytes(&self) -> usize {
-        self.prompt.len() + self.tools.iter().map(String::len).sum::<usize>()
+        self.prompt.len() + self.schemas().map(str::len).sum::<usize>()
     }
 }
 

@@ -167,6 +167,24 @@ impl<'a> CaseImport<'a> {
         Ok(added)
     }
 
+    /// Durably keeps some runs' cases only for precedents. A later import with a model can still read them all.
+    pub fn add_precedents(
+        &mut self,
+        cases: Vec<ImportedCase>,
+        before_writing: impl FnOnce() -> Answer<()>,
+    ) -> Answer<()> {
+        let intake = &*self.reflections.intake;
+        let listings = Listings::of(&cases);
+        let cases = self.prepare(cases);
+        let new = intake.imported_precedents(&cases, &listings, self.stamp_ms, self.position);
+        self.position += cases.len() as u64;
+        if !new.is_empty() {
+            before_writing()?;
+            intake.ingest.library().precedents.keep(new)?;
+        }
+        Ok(())
+    }
+
     /// A file may have a run twice, and the later grade counts.
     fn prepare(&self, cases: Vec<ImportedCase>) -> Vec<NewCase> {
         let intake = &*self.reflections.intake;
