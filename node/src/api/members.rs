@@ -154,6 +154,9 @@ pub(crate) struct BankPolicy {
     /// Whether graded runs become examples, which come with similar tasks.
     #[serde(default)]
     pub examples: bool,
+    /// Whether the sites that agree pool their cases for precedents. Every member can read those tasks and answers.
+    #[serde(default)]
+    pub pool_cases: bool,
     /// Whether the members' models share their verdicts on danger, and may clear a hold that only prose caused.
     #[serde(default)]
     pub verdicts: bool,
@@ -194,6 +197,8 @@ pub(crate) struct PolicyUpdate {
     pub correction_words: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub examples: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pool_cases: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub verdicts: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]

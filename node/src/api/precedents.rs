@@ -34,8 +34,10 @@ pub(crate) struct PrecedentCase {
     pub id: String,
     /// Its date in its file, or else the time of its grade or import.
     pub at: TimeMs,
-    /// The name of its run. Null for an imported case.
+    /// The name of its run. Null for an imported case, and for another site's.
     pub name: Option<String>,
+    /// The node id of the site that has pooled it. Null for this site's own.
+    pub site: Option<String>,
     /// When it was imported, if it was.
     pub imported: Option<TimeMs>,
     /// The id for `runs/show`, while its run is stored.

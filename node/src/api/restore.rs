@@ -32,10 +32,27 @@ pub(crate) struct RestoreResponse {
     pub bank: BankLabel,
     /// Empty if the lessons already are as requested.
     pub changes: Vec<RestoreChange>,
+    /// Present if the project's grades since that time are set aside too, at every site.
+    #[serde(default)]
+    pub grades: Option<RestoredGrades>,
+    /// Whether the bank has examples or precedents, which going back to one version leaves as they are.
+    #[serde(default)]
+    pub grades_stay: bool,
     /// What cannot go back, and why.
     pub warnings: Vec<String>,
     /// Once applied: restoring the project to this time undoes it.
     pub undo_at: Option<TimeMs>,
+}
+
+/// What going back does to precedents and examples, as far as this site knows them.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct RestoredGrades {
+    /// The cases that stop counting.
+    pub cases_set_aside: u64,
+    /// The cases of an earlier rollback that count again.
+    pub cases_back: u64,
+    /// The examples for which this site's grades are taken back, or count again.
+    pub examples: u64,
 }
 
 /// What going back does to one lesson.

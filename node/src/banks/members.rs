@@ -165,6 +165,7 @@ impl Members {
             identifiers_only: false,
             correction_words: false,
             examples: false,
+            pool_cases: false,
             verdicts: false,
             approval: false,
             closed: self.roster.is_closed(),

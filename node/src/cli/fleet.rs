@@ -206,6 +206,7 @@ async fn close(client: &Client, bank: &str, args: &InitArgs, is_new_bank: bool, 
         closed: Some(true),
         trials: args.trials,
         examples: args.examples,
+        pool_cases: args.site.pool_cases,
         author_quota: is_new_bank.then_some(AUTHOR_QUOTA),
         verdicts: is_new_bank.then_some(true),
         ..CustomerDataRule::update(args.customer_data)

@@ -2,13 +2,19 @@
 
 use clap::Args;
 
-use super::{Context, prompt, words::short_id};
+use super::{
+    Context, prompt,
+    words::{count, short_id},
+};
 use crate::{
-    api::{Answer, RestoreChange, RestoreRequest, RestoreResponse, Span},
+    api::{Answer, RestoreChange, RestoreRequest, RestoreResponse, RestoredGrades, Span},
     interfaces::client::typed,
 };
 
 const ROUTE: &str = "lessons/restore";
+const TABLES_STAY: &str = "the examples of imported tables stay: see 'folklore import --undo'";
+const GRADES_STAY: &str =
+    "examples and precedents stay: 'folklore project --restore WHEN --name PROJECT' takes grades back too";
 
 #[derive(Debug, Args)]
 pub(super) struct Confirmation {
@@ -24,7 +30,7 @@ pub(super) async fn run(mut request: RestoreRequest, confirmation: Confirmation,
     let client = context.client()?;
     let answer = client.post(ROUTE, &request).await?;
     let preview: RestoreResponse = typed(&answer)?;
-    if confirmation.dry_run || preview.changes.is_empty() {
+    if confirmation.dry_run || is_empty(&preview) {
         return context.show_with_warnings(&answer, changes);
     }
     if !context.out.is_json() {
@@ -37,8 +43,12 @@ pub(super) async fn run(mut request: RestoreRequest, confirmation: Confirmation,
     context.post(ROUTE, &request, |done| outcome(&request, done)).await
 }
 
+fn is_empty(preview: &RestoreResponse) -> bool {
+    preview.changes.is_empty() && preview.grades.is_none()
+}
+
 fn changes(preview: &RestoreResponse) -> String {
-    if preview.changes.is_empty() {
+    if is_empty(preview) {
         return "nothing to restore".into();
     }
     let describe = |change: &RestoreChange| {
@@ -50,15 +60,29 @@ fn changes(preview: &RestoreResponse) -> String {
         };
         format!("{action}: {}\n  {}", change.title, Span::marked(&change.words).replace('\n', "\n  "))
     };
-    let described = Vec::from_iter(preview.changes.iter().map(describe));
+    let mut described = Vec::from_iter(preview.changes.iter().map(describe));
+    if let Some(grades) = &preview.grades {
+        described
+            .push(format!("set aside: the grades since then, at every site\n  {}\n  {TABLES_STAY}", effect(grades)));
+    }
+    if preview.grades_stay {
+        described.push(GRADES_STAY.into());
+    }
     format!("in bank '{}'\n{}", preview.bank.bank_name, described.join("\n"))
 }
 
+fn effect(RestoredGrades { cases_set_aside, cases_back, examples }: &RestoredGrades) -> String {
+    let back = if *cases_back > 0 { format!(", {} back", count(*cases_back, "case")) } else { String::new() };
+    let (cases, examples) = (count(*cases_set_aside, "case"), count(*examples, "example"));
+    format!("known at this site: {cases} set aside{back}, {examples} regraded")
+}
+
 fn outcome(request: &RestoreRequest, done: &RestoreResponse) -> String {
-    let Some((first, undo_at)) = done.changes.first().zip(done.undo_at) else { return changes(done) };
-    if request.project.is_some() {
-        return format!("restored. To undo it, repeat the command with --restore {undo_at}");
+    if let Some(undo_at) = done.undo_at.filter(|_| request.project.is_some()) {
+        let grades = done.grades.as_ref().map(|grades| format!("{}\n", effect(grades))).unwrap_or_default();
+        return format!("{grades}restored. To undo it, repeat the command with --restore {undo_at}");
     }
+    let Some(first) = done.changes.first().filter(|_| done.applied) else { return changes(done) };
     let copies = Vec::from_iter(first.restored.iter().map(|version| short_id(&version.copy))).join(" ");
     let undo = match first.ended.first() {
         Some(ended) => format!("edit {} --restore", short_id(ended)),

@@ -184,7 +184,7 @@ impl Node {
     }
 
     /// Starts the background tasks. Each comes with the warning to log if it fails.
-    fn spawn_tasks(&self, conversations: &Arc<Conversations>, stop: &CancellationToken) -> [Task; 21] {
+    fn spawn_tasks(&self, conversations: &Arc<Conversations>, stop: &CancellationToken) -> [Task; 22] {
         let (memory, catalogue, until) = (&self.memory, self.catalogue.clone(), stop.clone());
         let retention = Retention {
             ingest: memory.ingest().clone(),
@@ -213,6 +213,7 @@ impl Node {
             (spawn(old_examples::watch(memory.ingest().clone(), stop.clone())), "checking older examples failed"),
             (spawn(grades.maintain(stop.clone())), "delivering grades failed"),
             (spawn(retention.clone().maintain_cases(stop.clone())), "the upkeep of precedents failed"),
+            (spawn(memory.ingest().clone().maintain_pools(stop.clone())), "pooling cases failed"),
             (spawn(retention.maintain(stop.clone())), "run retention failed"),
             (spawn(memory.services().states.clone().maintain(stop.clone())), "erasing replaced state failed"),
             (spawn(memory.services().threads.clone().maintain(stop.clone())), "thread retention failed"),
@@ -280,7 +281,7 @@ type Task = (JoinHandle<()>, &'static str);
 struct Daemon {
     node: Node,
     server: JoinHandle<std::io::Result<()>>,
-    tasks: [Task; 21],
+    tasks: [Task; 22],
     stop: CancellationToken,
 }
 

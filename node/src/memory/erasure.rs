@@ -20,6 +20,7 @@ use crate::{
     banks::archive,
     conversations::Conversations,
     learning::ingest::Relation,
+    precedents::pooled,
     privacy::sanitize::{brief, redacted},
     recall::rules::Loss,
 };
@@ -61,6 +62,8 @@ pub(crate) fn erase(
         elsewhere: elsewhere::warnings(&services.banks)?,
     };
     if !request.dry_run {
+        // A case must not be sent again between the erasure of its lesson and its own.
+        let mut pooling = services.ingest.pause_pooling();
         repeats::remember(&services.banks, request);
         if let Some(phrase) = &phrase {
             // First, because a waiting trace may become a conversation at any moment.
@@ -76,6 +79,7 @@ pub(crate) fn erase(
             conversations.receipts.erase_matching(|text| phrase.is_in(text))?;
             report.left.extend(files::erase(services, phrase)?);
         }
+        report.left.extend(pooling.erase_now());
         if found.runs.finished.is_empty() && report.left.is_empty() {
             // An interrupted erasure may have left the database uncompacted.
             report.left = archive::erase(&services.banks.store, &[])?;
@@ -146,7 +150,10 @@ fn describe(services: &Services, found: &Found) -> Answer<Vec<TextHolder>> {
     let lessons: BTreeSet<LessonId> = &found.lessons | &services.history.examples_from(&found.runs);
     for id in lessons {
         if let Some(lesson) = services.banks.catalogue.lesson(&id)? {
-            holders.push(holder(if is_example(&lesson) { "example" } else { "lesson" }, id.to_string(), &lesson.title));
+            holders.push(match pooled::texts(&lesson) {
+                Some(texts) => holder("pooled case", id.to_string(), texts.first().unwrap_or(&lesson.title)),
+                None => holder(if is_example(&lesson) { "example" } else { "lesson" }, id.to_string(), &lesson.title),
+            });
         }
     }
     for path in found.files.iter().filter(|path| files::conversation_id(path).is_none()) {

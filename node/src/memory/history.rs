@@ -86,7 +86,9 @@ impl History {
         let others = named.map(|other| other.id).collect();
         may_erase?;
         let lessons = self.lessons_from(&selection)?.iter().map(ToString::to_string).collect();
-        Ok(DroppedRun { run, others, lessons, left: self.erase_selection(conversations, &selection)? })
+        let mut left = self.erase_selection(conversations, &selection)?;
+        left.extend(self.finder.ingest.pause_pooling().erase_now());
+        Ok(DroppedRun { run, others, lessons, left })
     }
 
     fn resolve(&self, conversations: &Conversations, name: &str) -> Answer<NamedRuns> {

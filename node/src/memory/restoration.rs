@@ -1,8 +1,10 @@
 //! `lessons/restore`: goes back to a lesson's earlier version, or to a project as it was. See `docs/concepts/rules.md`.
 //!
 //! [`plan`] chooses the versions, and [`records`] turns them into ordinary lessons and claims, which members of any
-//! release follow. Rewrites that arrive later are [overruled](overrule_rewrites) with the same means.
+//! release follow. Rewrites that arrive later are [overruled](overrule_rewrites) with the same means. A project's
+//! [`grades`] go back too.
 
+mod grades;
 mod plan;
 mod records;
 
@@ -12,7 +14,7 @@ use folklore_fixes::tags::Tags;
 use folklore_protocol::{Disclosure, Lesson, LessonId};
 use folklore_store::{bank::BankInfo, example::is_example};
 
-use self::{plan::Planner, records::Change};
+use self::{grades::Rollback, plan::Planner, records::Change};
 use super::Services;
 use crate::{
     api::{self, Answer, ApiError, ErrorCode, TimeMs},
@@ -42,22 +44,33 @@ pub(crate) fn restore(services: &Services, request: &api::RestoreRequest) -> Ans
     }
     changes.iter().try_for_each(|change| change.check_allowed(services))?;
     let described = changes.iter().map(|change| describe(services, change)).collect::<Answer<Vec<_>>>()?;
+    let now_ms = ingest.now_ms();
+    let rollback = match request.project.as_deref().zip(request.at) {
+        Some((name, at)) => Rollback::plan(services, &bank, &project_tags(services, name), at.0, now_ms)?,
+        None => None,
+    };
+    let (decisions, grades) = rollback.map(|it| (it.claims, it.effect)).unzip();
     let plan = plan_id(&described);
     let mut undo_at = None;
     match &request.confirm {
-        Some(confirmed) if !changes.is_empty() => {
+        Some(confirmed) if !changes.is_empty() || grades.is_some() => {
             if *confirmed != plan {
                 let message = "the lessons have changed since that preview, so nothing was restored: preview it again";
                 return Err(ApiError::new(ErrorCode::Conflict, message));
             }
-            undo_at = Some(TimeMs(ingest.now_ms().saturating_sub(1)));
-            records::commit(services, &changes)?;
+            undo_at = Some(TimeMs(now_ms.saturating_sub(1)));
+            records::commit(services, &changes, decisions.unwrap_or_default())?;
+            let failure = ingest.pause_pooling().follow_rollbacks().err();
+            warnings.extend(failure.map(|error| format!("examples go back once the daemon can write: {error}")));
             warnings.extend(lessons.update_lesson_files().err().map(|error| error.message));
         }
         _ => {}
     }
     let applied = undo_at.is_some();
-    Ok(api::RestoreResponse { plan, applied, bank: (&bank).into(), changes: described, warnings, undo_at })
+    let library = ingest.library();
+    let grades_stay = request.id.is_some() && (library.has_examples(&bank.id) || library.keeps_cases(&bank.id));
+    let bank = (&bank).into();
+    Ok(api::RestoreResponse { plan, applied, bank, changes: described, grades, grades_stay, warnings, undo_at })
 }
 
 fn steps_for(services: &Services, request: &api::RestoreRequest) -> Answer<(BankInfo, Vec<plan::Step>)> {
@@ -77,11 +90,19 @@ fn steps_for(services: &Services, request: &api::RestoreRequest) -> Answer<(Bank
                 return Err(ApiError::bad_request(format!("{at} is in the future: give the time in UTC")));
             }
             let ids = lessons_of_project(services, name)?;
-            let mut holding = banks.preferred(request.bank.as_deref())?;
-            holding.retain(|bank| ids.iter().any(|id| banks.catalogue.standing(id, Some(&bank.id)).is_some()));
+            let tags = project_tags(services, name);
+            let mut holding = Vec::new();
+            for bank in banks.preferred(request.bank.as_deref())? {
+                let has_lessons = ids.iter().any(|id| banks.catalogue.standing(id, Some(&bank.id)).is_some());
+                if has_lessons || grades::has_grades(services, &bank, &tags)? {
+                    holding.push(bank);
+                }
+            }
             let bank = holding.iter().min_by_key(|bank| (bank.is_public(), local_bank::is_local(bank)));
             let bank = bank.ok_or_else(|| {
-                ApiError::not_found(format!("project '{name}' has no lessons: 'folklore list' shows the names"))
+                ApiError::not_found(format!(
+                    "project '{name}' has no lessons, examples or cases at this site: 'folklore list' shows the names"
+                ))
             })?;
             let mut steps = Vec::new();
             for shard in holding.iter().filter(|it| ingest.is_same_bank(&bank.id, &it.id)) {
@@ -93,14 +114,22 @@ fn steps_for(services: &Services, request: &api::RestoreRequest) -> Answer<(Bank
     }
 }
 
+fn project_tags(services: &Services, name: &str) -> Vec<Option<String>> {
+    if name.is_empty() {
+        return vec![None];
+    }
+    let history = services.lessons.mailboxes.history();
+    let tags = BTreeSet::from_iter(project::tags(name, &[]).iter().flat_map(|tag| history.synonyms(tag)));
+    tags.into_iter().map(Some).collect()
+}
+
 /// All stored versions, in any bank. Examples follow their grades, and are left out.
-fn lessons_of_project(Services { banks, lessons, .. }: &Services, name: &str) -> Answer<Vec<LessonId>> {
-    let catalogue = &banks.catalogue;
+fn lessons_of_project(services: &Services, name: &str) -> Answer<Vec<LessonId>> {
+    let catalogue = &services.banks.catalogue;
     let candidates = if name.is_empty() {
         catalogue.tagged_ids(&[RULE_TAG])
     } else {
-        let tags = project::tags(name, &[]).into_iter().flat_map(|tag| lessons.mailboxes.history().synonyms(&tag));
-        tags.flat_map(|tag| catalogue.tagged_ids(&[&tag])).collect()
+        project_tags(services, name).into_iter().flatten().flat_map(|tag| catalogue.tagged_ids(&[&tag])).collect()
     };
     let mut ids = Vec::new();
     for id in BTreeSet::from_iter(candidates) {
@@ -154,7 +183,7 @@ pub(super) fn overrule_rewrites(services: &Services) -> Answer<()> {
             if let Some(change) = Change::of(services, step, &mut Vec::new())?
                 && change.check_allowed(services).is_ok()
             {
-                records::commit(services, &[change])?;
+                records::commit(services, &[change], Vec::new())?;
             }
         }
         erase_with_original(services, &restoration)?;

@@ -72,13 +72,17 @@ pub(crate) enum Origin {
     Import {
         stamp_ms: u64,
     },
+    /// From the site with this node id. Such a case is stored only as its lesson.
+    Pooled {
+        site: String,
+    },
 }
 
 impl Origin {
     pub fn name(&self) -> Option<&str> {
         match self {
             Self::Conversation { name } | Self::Recorded { name } => Some(name),
-            Self::Import { .. } => None,
+            Self::Import { .. } | Self::Pooled { .. } => None,
         }
     }
 }

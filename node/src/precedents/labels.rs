@@ -72,6 +72,16 @@ pub(crate) fn labels_of(action: &str) -> Vec<Label> {
     labels
 }
 
+/// Whether [`labels_of`] could have found these in one answer.
+pub(super) fn are_well_formed(labels: &[Label]) -> bool {
+    let is_label = |Label { field, value, .. }: &Label| {
+        let mut found = Vec::new();
+        add(field, value, &mut found);
+        found.first().is_some_and(|it| it.value == *value)
+    };
+    labels.len() <= MAX_LABELS && labels.iter().all(is_label)
+}
+
 /// Whether a message is written for a person, unlike a label, a record or a closing remark.
 pub(crate) fn is_prose(message: &str) -> bool {
     let text = unfenced(without_thinking(message));

@@ -11,6 +11,7 @@
 //! | step | module | what it does |
 //! | --- | --- | --- |
 //! | keep | `store`, `log`, `limits` | has a [`Case`] for each graded run, in private files |
+//! | pool | `pool`, `pooled`, `set_aside` | adds the other sites' cases, and leaves out those that a rollback has undone |
 //! | find | `words`, `shelf`, `search` | groups the cases by the words that they share with a task |
 //! | count | `tally`, `accuracy` | counts their answers, and stops where that predicts nothing |
 //! | show | `disclosure`, `line`, `replies` | leaves out what may be another customer's text |
@@ -24,8 +25,11 @@ mod limits;
 mod line;
 mod listing;
 mod log;
+mod pool;
+pub(crate) mod pooled;
 mod replies;
 mod search;
+mod set_aside;
 mod shelf;
 mod store;
 mod tally;
@@ -35,6 +39,7 @@ mod words;
 
 use std::{collections::BTreeSet, path::Path, time::Duration};
 
+use folklore_store::bank::Store;
 use parking_lot::{Mutex, RwLock};
 use rayon::prelude::*;
 
@@ -46,14 +51,20 @@ pub(crate) use self::{
     line::{CountedAnswer, Precedent},
     listing::{Listing, has_phrase},
     log::DIR,
+    pool::PeerCase,
+    set_aside::{Period, SetAside},
     store::KeptCase,
 };
 use self::{
     listing::Listings,
+    pool::Pool,
     replies::Replies,
     store::{CaseStore, NewCase},
 };
-use crate::config::{Config, private_files::FileError, settings::PrecedentSettings};
+use crate::{
+    api::Answer,
+    config::{Config, private_files::FileError, settings::PrecedentSettings},
+};
 
 type Result<T> = std::result::Result<T, FileError>;
 
@@ -64,9 +75,12 @@ pub(crate) struct Precedents {
     pub conversation_age: Option<Duration>,
     pub listings: Listings,
     replies: Replies,
-    /// Held during a whole change, and taken before `index`. No search waits for the disk.
+    /// Held during a whole change, and taken before `pool` and `index`. No search waits for the disk.
     store: Mutex<CaseStore>,
+    pool: Mutex<Pool>,
     index: RwLock<CaseIndex>,
+    /// Has the texts of the other sites' cases.
+    lessons: Option<Store>,
 }
 
 impl Precedents {
@@ -85,8 +99,15 @@ impl Precedents {
             listings: Listings::default(),
             replies: Replies::open(home.join("episodes").join("prose.json")),
             store: Mutex::new(store),
+            pool: Mutex::default(),
             index: RwLock::new(index),
+            lessons: None,
         }
+    }
+
+    /// Lets it read pooled cases.
+    pub fn with_lessons(self, store: Store) -> Self {
+        Self { lessons: Some(store), ..self }
     }
 
     /// Whether a grade may add a case or change one.
@@ -120,12 +141,14 @@ impl Precedents {
 
     /// Whether [`Self::keep`] would change anything for a case.
     pub fn is_news(&self, case: &Case) -> bool {
-        let kept = self.store.lock().cases.get(&case.id).map(|kept| kept.fingerprint);
-        kept.map_or(!case.decisions.is_empty(), |kept| kept != case.fingerprint())
+        let kept = self.store.lock().cases.get(&case.id).map(|kept| (kept.fingerprint, kept.indexed.clone()));
+        kept.map_or(!case.decisions.is_empty(), |(fingerprint, indexed)| {
+            fingerprint != case.fingerprint() || self.pool.lock().set_aside.has(&indexed)
+        })
     }
 
-    /// Durably keeps some cases in place of their earlier versions. One that says nothing new keeps its time, and one
-    /// without decisions is erased. Returns how many are new or changed.
+    /// Durably keeps some cases in place of their earlier versions. One that says nothing new keeps its time unless it
+    /// is set aside, and one without decisions is erased. Returns how many are new or changed.
     pub fn keep(&self, cases: Vec<Case>) -> Result<usize> {
         let (cases, void): (Vec<_>, Vec<_>) = cases.into_iter().partition(|case| !case.decisions.is_empty());
         let mut new: Vec<NewCase> = if cases.len() > 1 {
@@ -134,17 +157,32 @@ impl Precedents {
             cases.into_iter().map(NewCase::of).collect()
         };
         let mut store = self.store.lock();
-        new.retain(|it| store.cases.get(&it.case.id).is_none_or(|kept| kept.fingerprint != it.fingerprint));
-        let indexed = Vec::from_iter(new.iter().map(|it| it.indexed.clone()));
+        let pool = self.pool.lock();
+        new.retain(|it| {
+            let kept = store.cases.get(&it.case.id);
+            kept.is_none_or(|kept| kept.fingerprint != it.fingerprint || pool.set_aside.has(&kept.indexed))
+        });
+        let count = new.len();
+        let mut changed = Vec::from_iter(new.iter().map(|it| (it.case.id, it.pool_id)));
+        changed.extend(new.iter().filter_map(|it| Some((it.case.id, store.cases.get(&it.case.id)?.pool_id))));
         store.add(new)?;
-        for case in &indexed {
-            self.index.write().insert(case.clone());
+        for (id, pool_id) in changed {
+            self.recount(&store, &pool, &id, pool_id);
         }
+        drop(pool);
         self.erase_from(&mut store, &Vec::from_iter(void.iter().map(|case| case.id)))?;
-        Ok(indexed.len())
+        Ok(count)
     }
 
-    pub fn read(&self, id: &CaseId) -> Result<Option<Case>> {
+    /// A case of this site, or a pooled one of another.
+    pub fn read(&self, id: &CaseId) -> Answer<Option<Case>> {
+        match self.read_own(id)? {
+            Some(case) => Ok(Some(case)),
+            None => Ok(self.read_pooled(id)?),
+        }
+    }
+
+    pub fn read_own(&self, id: &CaseId) -> Result<Option<Case>> {
         self.store.lock().read(id)
     }
 
@@ -161,7 +199,8 @@ impl Precedents {
 
     pub fn with_prefix(&self, prefix: &str) -> Option<CaseId> {
         let (lowest, highest) = CaseId::range_of(prefix)?;
-        self.store.lock().cases.range(lowest..=highest).next().map(|(id, _)| *id)
+        let own = self.store.lock().cases.range(lowest..=highest).next().map(|(id, _)| *id);
+        own.or_else(|| self.pool.lock().between(lowest, highest).next().map(|((id, _), _)| *id))
     }
 
     /// The cases in the file at `path` for which `has_words` holds.
@@ -184,10 +223,14 @@ impl Precedents {
     }
 
     fn erase_from(&self, store: &mut CaseStore, ids: &[CaseId]) -> Result<()> {
-        for id in ids.iter().filter(|id| store.cases.contains_key(id)) {
+        let gone = Vec::from_iter(ids.iter().filter_map(|id| Some((id, store.cases.get(id)?.pool_id))));
+        let erased = store.erase(ids);
+        let pool = self.pool.lock();
+        for (id, pool_id) in gone {
             self.index.write().remove(id);
+            self.recount(store, &pool, id, pool_id);
         }
-        store.erase(ids)
+        erased
     }
 
     /// Erases the cases beyond the limits of size, and frees disk space. Returns the number of those cases.

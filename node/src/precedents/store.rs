@@ -11,6 +11,7 @@ use super::{
     index::IndexedCase,
     limits,
     log::{CaseLog, Place},
+    pooled::{Version, pool_id},
 };
 use crate::config::private_files::FileError;
 
@@ -20,10 +21,16 @@ pub(crate) struct KeptCase {
     pub origin: Origin,
     /// See [`Case::fingerprint`].
     pub fingerprint: u64,
+    /// See [`pool_id`].
+    pub pool_id: CaseId,
     place: Place,
 }
 
 impl KeptCase {
+    pub fn version(&self) -> Version {
+        Version::new(&self.pool_id, self.indexed.graded_ms)
+    }
+
     pub fn bytes(&self) -> u64 {
         self.place.bytes()
     }
@@ -34,11 +41,12 @@ pub(super) struct NewCase {
     pub case: Case,
     pub indexed: Arc<IndexedCase>,
     pub fingerprint: u64,
+    pub pool_id: CaseId,
 }
 
 impl NewCase {
     pub fn of(case: Case) -> Self {
-        Self { indexed: IndexedCase::of(&case), fingerprint: case.fingerprint(), case }
+        Self { indexed: IndexedCase::of(&case), fingerprint: case.fingerprint(), pool_id: pool_id(&case), case }
     }
 }
 
@@ -47,6 +55,8 @@ pub(super) struct CaseStore {
     pub cases: BTreeMap<CaseId, KeptCase>,
     /// The earlier versions of cases. A new version is written first, so a crash or an error may leave both.
     replaced: Vec<Place>,
+    /// Grows with every change of `cases`.
+    pub revision: u64,
 }
 
 impl CaseStore {
@@ -55,14 +65,16 @@ impl CaseStore {
             indexed: IndexedCase::of(case),
             origin: case.origin.clone(),
             fingerprint: case.fingerprint(),
+            pool_id: pool_id(case),
             place,
         });
-        let mut store = Self { log, cases: BTreeMap::new(), replaced: Vec::new() };
+        let mut store = Self { log, cases: BTreeMap::new(), replaced: Vec::new(), revision: 0 };
         found.into_iter().for_each(|kept| store.note(kept));
         store
     }
 
     fn note(&mut self, kept: KeptCase) {
+        self.revision += 1;
         self.replaced.extend(self.cases.insert(kept.indexed.id, kept).map(|earlier| earlier.place));
     }
 
@@ -72,8 +84,8 @@ impl CaseStore {
             return Ok(());
         }
         let places = self.log.append(&Vec::from_iter(new.iter().map(|it| &it.case)))?;
-        for (NewCase { case, indexed, fingerprint }, place) in new.into_iter().zip(places) {
-            self.note(KeptCase { indexed, origin: case.origin, fingerprint, place });
+        for (NewCase { case, indexed, fingerprint, pool_id }, place) in new.into_iter().zip(places) {
+            self.note(KeptCase { indexed, origin: case.origin, fingerprint, pool_id, place });
         }
         Ok(())
     }
@@ -91,6 +103,7 @@ impl CaseStore {
     pub fn erase(&mut self, ids: &[CaseId]) -> Result<(), FileError> {
         // Otherwise a crash could leave only an earlier version, which would count again.
         let earlier = self.erase_replaced();
+        self.revision += u64::from(ids.iter().any(|id| self.cases.contains_key(id)));
         self.replaced.extend(ids.iter().filter_map(|id| self.cases.remove(id)).map(|kept| kept.place));
         earlier.and_then(|()| self.erase_replaced())
     }
@@ -129,7 +142,12 @@ impl CaseStore {
         let mut moved = Vec::new();
         for kept in self.cases.values().filter(|kept| kept.place.segment == segment) {
             let Some(case) = self.log.read(&kept.place)? else { continue };
-            moved.push(NewCase { case, indexed: kept.indexed.clone(), fingerprint: kept.fingerprint });
+            moved.push(NewCase {
+                case,
+                indexed: kept.indexed.clone(),
+                fingerprint: kept.fingerprint,
+                pool_id: kept.pool_id,
+            });
         }
         self.add(moved)?;
         self.erase_replaced()

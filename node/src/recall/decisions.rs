@@ -1,5 +1,5 @@
 //! The pins and approvals that curators make for a whole bank, its members' verdicts on danger, and its switches:
-//! for trials, examples, verdicts, approval and customers' data.
+//! for trials, examples, pooled cases, verdicts, approval and customers' data. Rollbacks of grades are among them too.
 //!
 //! They form an observed-remove set: each pin or approval is a record, and an undo names the record that it ends. The
 //! result is a pure function of the bank's records, and needs no clock. Only private banks have pins and approvals,
@@ -9,6 +9,7 @@ mod change_index;
 mod changes;
 mod curators;
 mod index;
+mod rollbacks;
 #[cfg(test)]
 mod tests;
 mod verdicts;
@@ -30,6 +31,7 @@ pub(super) use self::{
 use self::{
     changes::{ChangeControl, Switch},
     curators::Curators,
+    rollbacks::Rollbacks,
     verdicts::Verdicts,
 };
 use super::danger::Harm;
@@ -77,6 +79,10 @@ pub(crate) enum Decision {
     ProposeRemoval { lesson: LessonId },
     /// What a curator has published a library's bank from. Ordered like `Description`.
     Source { round: u32, revision: Option<Revision> },
+    /// An owner's choice whether the sites that agree pool their cases. Ordered like `CustomerData`.
+    PoolCases { round: u32, on: bool },
+    /// The grades that a project got in this period no longer count. `round` exceeds all that its author knew of.
+    SetAside { round: u64, project: Option<String>, after_ms: u64, until_ms: u64 },
 }
 
 impl Decision {
@@ -90,7 +96,9 @@ impl Decision {
         let decision = canonical::decode::<Self, MAX_PAYLOAD_BYTES>(&extension.payload).ok()?;
         let is_line = |text: &str, limit| text.len() <= limit && canonical::normalise(text, Lines::One) == text;
         let is_well_formed = match &decision {
-            Self::Pin { project, .. } => is_line(project, MAX_TAG_BYTES),
+            Self::Pin { project, .. } | Self::SetAside { project: Some(project), .. } => {
+                is_line(project, MAX_TAG_BYTES)
+            }
             Self::Description { text, .. } => is_line(text, MAX_DESCRIPTION_BYTES),
             // The commit becomes an argument of git.
             Self::Source { revision: Some(Revision { commit, .. }), .. } => {
@@ -142,6 +150,8 @@ pub(crate) struct Decisions {
     pub description: Description,
     pub source: Source,
     pub examples: ExampleSwitch,
+    pub pooling: PoolSwitch,
+    pub rollbacks: Rollbacks,
     pub verdicts: Verdicts,
     pub changes: ChangeControl,
     /// The latest declaration for which an owner has chosen [`Decision::IdentifiersOnly`].
@@ -179,6 +189,25 @@ impl ExampleSwitch {
     pub(super) fn records(self) -> Vec<RecordId> {
         let Some(choice) = self.choice else { return Vec::new() };
         self.veto.map(|(_, record)| record).into_iter().chain([choice.record]).collect()
+    }
+}
+
+/// The decision about pooling that is in force, as its round and whether it is off. Without any, it is off.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct PoolSwitch(Option<(u32, bool)>);
+
+impl PoolSwitch {
+    pub fn is_on(self) -> bool {
+        self.0.is_some_and(|(_, is_off)| !is_off)
+    }
+
+    pub fn was_switched(self) -> bool {
+        self.0.is_some()
+    }
+
+    /// The decision that overrides this one.
+    pub fn set(self, on: bool) -> Decision {
+        Decision::PoolCases { round: self.0.map_or(0, |(round, _)| round).saturating_add(1), on }
     }
 }
 
@@ -307,6 +336,8 @@ impl Decisions {
         let mut description = Description::default();
         let mut source = Source::default();
         let mut examples = ExampleSwitch::default();
+        let mut pooling = PoolSwitch::default();
+        let mut set_aside = Vec::new();
         let mut verdicts = Verdicts::default();
         let mut changes = ChangeControl::default();
         let mut relaxed_declaration = None;
@@ -363,7 +394,20 @@ impl Decisions {
                 Some(Decision::ProposeRemoval { lesson }) if roster.admits(record).is_ok() => {
                     changes.removals.insert(lesson);
                 }
+                Some(Decision::PoolCases { round, on }) if curators.is_by_owner(record) => {
+                    pooling = pooling.max(PoolSwitch(Some((round, !on))));
+                }
+                Some(decision @ Decision::SetAside { .. }) if roster.admits(record).is_ok() => {
+                    set_aside.push((record, decision));
+                }
                 _ => {}
+            }
+        }
+        let mut rollbacks = Rollbacks::default();
+        for (record, decision) in set_aside {
+            let needs_curator = changes.covers(record) || roster.policy().endorsed_only;
+            if !needs_curator || curators.may_grant(record) {
+                rollbacks.add(decision);
             }
         }
         changes.accepted.retain(|_, records| !records.is_subset(&undone));
@@ -377,6 +421,8 @@ impl Decisions {
             description,
             source,
             examples,
+            pooling,
+            rollbacks,
             verdicts,
             changes,
             relaxed_declaration,

@@ -12,7 +12,7 @@ use folklore_store::{
 
 use super::{
     answer_scans::AnswerScans,
-    decisions::{ChangeIndex, DecisionIndex, Decisions},
+    decisions::{ChangeIndex, DecisionIndex, Decisions, has_decisions},
     fallback_cache::FallbackCache,
     local_pins::Pins,
     neighbor_cache::NeighborCache,
@@ -25,7 +25,7 @@ use crate::{
     banks::engine::local_bank,
     banks::{engine::EngineHandle, handovers::Lineage},
     config::home::Home,
-    precedents::Precedents,
+    precedents::{Precedents, SetAside},
     privacy::{run_policy::BankUse, sanitize::Strictness},
     prompts::Templates,
     scope::PATHS_TAG,
@@ -71,6 +71,7 @@ impl Library {
     pub fn new(home: &Home, me: AuthorId, store: Store, catalogue: Arc<Catalogue>, engine: EngineHandle) -> Self {
         let has_wide_window = home.config().induction.as_ref().is_ok_and(|it| it.tuning.has_wide_window());
         let sightings = Arc::new(LessonSightings::new(store.clone()));
+        let precedents = Arc::new(Precedents::open(home.dir(), &home.config()).with_lessons(store.clone()));
         Self {
             me,
             store,
@@ -86,7 +87,7 @@ impl Library {
             pins: Pins::of_home(home.dir()),
             ledger: Arc::new(RunLedger::open(home.dir())),
             templates: Arc::new(Templates::open(home.dir().join("episodes").join("sentences.json"))),
-            precedents: Arc::new(Precedents::open(home.dir(), &home.config())),
+            precedents,
             shares_public_results: home.config().bank.share_results,
             extra_room: if has_wide_window { RULES_EXTRA_CHARS } else { 0 },
             warnings: Arc::new(Memo::new(MAX_KNOWN_WARNINGS)),
@@ -147,6 +148,15 @@ impl Library {
     /// The pins and approvals of a bank's curators.
     pub fn decisions(&self, bank: &BankInfo) -> Answer<Arc<Decisions>> {
         self.decisions.get(&self.store, &self.catalogue, bank)
+    }
+
+    /// The periods whose grades the banks' rollbacks have set aside.
+    pub fn set_aside(&self) -> Answer<SetAside> {
+        let mut periods = SetAside::default();
+        for bank in self.store.banks().into_iter().filter(has_decisions) {
+            periods.set(bank.id, self.decisions(&bank)?.rollbacks.in_force());
+        }
+        Ok(periods)
     }
 
     /// How much this node's lessons for a bank lose. A declaration that cannot be read relaxes nothing.

@@ -62,7 +62,7 @@ mod prompt_injection;
 pub(crate) mod proposals;
 mod ranked;
 mod ranking;
-mod record_cursor;
+pub(crate) mod record_cursor;
 mod relevance;
 pub(crate) mod reliance;
 pub(crate) mod reports;

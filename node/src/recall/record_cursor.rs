@@ -10,13 +10,13 @@ pub(super) fn indexed_records(catalogue: &Catalogue, bank: &BankId) -> usize {
 
 /// How far an index has read one bank.
 #[derive(Clone, Copy, Default)]
-pub(super) struct RecordCursor {
+pub(crate) struct RecordCursor {
     edition: u64,
     records_seen: usize,
 }
 
 /// What has happened in a bank since a cursor was last advanced.
-pub(super) enum Changes {
+pub(crate) enum Changes {
     /// These records have arrived. One may be listed again next time.
     Records(Vec<RecordId>),
     /// The roster may have changed, or too many records have arrived, so any lesson may be affected.

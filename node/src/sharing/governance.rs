@@ -18,6 +18,7 @@ use crate::{
         members::{Members, ids},
         peers::parse_node_id,
         service::Banks,
+        shards::all_shards,
     },
     learning::ingest::Ingest,
     privacy::sanitize::{brief, redacted},
@@ -65,6 +66,7 @@ impl Governance {
             identifiers_only: decisions.removes_only_identifiers(),
             correction_words,
             examples,
+            pool_cases: decisions.pooling.is_on(),
             verdicts: decisions.verdicts.are_on(),
             approval: decisions.changes.baseline().is_some(),
             ..policy
@@ -82,6 +84,10 @@ impl Governance {
         }
         if update.verdicts == Some(true) && members.bank.is_public() {
             return Err(ApiError::bad_request("only in a private bank can a model's verdict clear a hold"));
+        }
+        let is_sharded = all_shards(&self.banks.catalogue, &members.bank).len() > 1;
+        if update.pool_cases == Some(true) && (!has_decisions(&members.bank) || is_sharded) {
+            return Err(ApiError::bad_request("only a private bank without shards can pool cases"));
         }
         if update.closed == Some(true) && !members.roster.is_closed() {
             self.check_knows_authors(&members.bank)?;
@@ -110,6 +116,9 @@ impl Governance {
         if let Some(on) = update.verdicts.filter(|on| *on != verdicts.are_on()) {
             change.claims.push(verdicts.set(on).to_claim());
         }
+        if let Some(on) = update.pool_cases.filter(|on| *on != decisions.pooling.is_on()) {
+            change.claims.push(decisions.pooling.set(on).to_claim());
+        }
         change.claims.extend(redaction_changes(&decisions, update)?.iter().map(Decision::to_claim));
         if let Some(on) = update.examples {
             let has_customers =
@@ -128,6 +137,9 @@ impl Governance {
         result.warnings.extend(warnings);
         if update.verdicts == Some(true) && !result.policy.closed {
             result.warnings.push("the bank is open, so verdicts clear only the lessons of invited members".into());
+        }
+        if result.policy.pool_cases && result.policy.review {
+            result.warnings.push("no cases are pooled while review is on".into());
         }
         if examples.is_on() && !result.policy.examples {
             result.warnings.push("examples are off. Members keep those that 'folklore list --examples' shows".into());

@@ -16,6 +16,7 @@ use crate::{
 
 /// Stands for an empty list.
 const NONE: &str = "none";
+const POOLED: &str = "on: every member can read the tasks and answers of the sites that agree";
 
 /// A value of `--customer-data`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -86,6 +87,9 @@ pub(in crate::cli) struct PolicyArgs {
     /// Keep the tasks and right answers of graded runs, and give agents the nearest. Needs --customer-data no
     #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
     examples: Option<bool>,
+    /// Let the sites that agree pool their cases for precedents. Every member can then read those tasks and answers
+    #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
+    pool_cases: Option<bool>,
     /// Let the members' models share their verdicts on danger, and clear a hold that only a lesson's prose caused
     #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
     verdicts: Option<bool>,
@@ -113,6 +117,7 @@ pub(super) async fn run(args: PolicyArgs, context: &mut Context) -> Answer<u8> {
         correction_words,
         author_quota,
         examples,
+        pool_cases,
         verdicts,
         unvouched_quota,
     } = args;
@@ -132,6 +137,7 @@ pub(super) async fn run(args: PolicyArgs, context: &mut Context) -> Answer<u8> {
         correction_words,
         author_quota,
         examples,
+        pool_cases,
         verdicts,
         unvouched_quota,
         ..CustomerDataRule::update(customer_data)
@@ -188,6 +194,7 @@ fn text(policy: &BankPolicy) -> String {
         ("customer data", customer_data_text(policy)),
         ("corrections", corrections_text(policy)),
         ("examples", examples_text(policy)),
+        ("pooled cases", if policy.pool_cases { POOLED } else { "" }),
         ("verdicts", if policy.verdicts { "on: a member's model can clear a hold that prose caused" } else { "" }),
         ("author quota", &quota(policy.author_quota)),
         ("unvouched quota", &policy.unvouched_quota.map_or(NONE.into(), quota)),

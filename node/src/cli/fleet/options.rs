@@ -6,7 +6,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use clap::{Args, builder::TypedValueParser};
+use clap::{
+    Args,
+    builder::{BoolishValueParser, TypedValueParser},
+};
 use reqwest::Url;
 use serde_json::json;
 
@@ -46,6 +49,10 @@ pub(in crate::cli) struct SiteArgs {
     /// The gateway's port on 127.0.0.1 [default: 7878]
     #[arg(long, value_name = "PORT")]
     pub gateway_port: Option<NonZeroU16>,
+    /// Pool this site's cases for precedents with those of the other sites that agree. Every member can then read its
+    /// graded tasks and their answers. With 'fleet init', it also sets the bank's policy [default: off]
+    #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
+    pub pool_cases: Option<bool>,
 }
 
 #[derive(Debug, Clone, PartialEq)]
@@ -123,6 +130,12 @@ impl SiteArgs {
             changes.push(Change::Set("network.listen", json!([listen])));
             changes.push(Change::Set("network.announce", json!([announce])));
             changes.push(Change::Unset("network.no_listen"));
+        }
+        if let Some(on) = self.pool_cases {
+            changes.push(Change::Set("precedents.pool", on.into()));
+            if on {
+                changes.push(Change::Set("precedents.enabled", true.into()));
+            }
         }
         if let Some(options) = self.model_options(config)? {
             changes.extend(self.model_changes(&options)?);

@@ -21,6 +21,9 @@ use crate::{
 
 /// How long a home that `fleet init` or `fleet join` creates keeps finished runs.
 const KEEP_DAYS: u64 = 30;
+const POOLS: &str = "This site keeps its graded tasks and their short answers, and pools them while the bank's policy \
+    allows it. Every member can read them.";
+const STOPS_POOLING: &str = "This site stops pooling. Each member erases its cases as soon as the two have synced.";
 
 /// Returns once the daemon answers. If it cannot start with the new settings, the old ones are put back.
 /// A site `is_new` at its first `init` or `join`.
@@ -89,6 +92,11 @@ pub(super) async fn apply(args: &mut SiteArgs, is_new: bool, context: &mut Conte
     }
     if is_new && lacks_home {
         limit_runs(context).await?;
+    }
+    match args.pool_cases {
+        Some(true) => context.out.note(POOLS),
+        Some(false) if config.precedents.pool => context.out.note(STOPS_POOLING),
+        _ => {}
     }
     for warning in warnings(&dir, &changes).await? {
         context.out.note(&format!("folklore: warning: {warning}"));

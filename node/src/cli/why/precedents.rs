@@ -5,7 +5,7 @@ use folklore_store::run::one_line;
 use super::section;
 use crate::{
     api::{GivenPrecedent, PrecedentAnswer, PrecedentCase, RunReport},
-    cli::words::{count, indent, with_lines},
+    cli::words::{count, indent, short_node, with_lines},
     privacy::sanitize::brief,
 };
 
@@ -43,6 +43,9 @@ fn answer(PrecedentAnswer { field, answer, count: total, cases }: &PrecedentAnsw
 }
 
 fn origin(case: &PrecedentCase) -> String {
+    if let Some(site) = &case.site {
+        return format!("pooled by {}", short_node(site));
+    }
     case.name.as_ref().map_or("imported".to_owned(), |name| format!("run {name}"))
 }
 

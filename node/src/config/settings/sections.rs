@@ -204,6 +204,9 @@ section! {
         pub enabled: Option<bool>,
         /// Do so also for agents that write prose, whose users could make them repeat a count.
         pub prose: bool,
+        /// [Pool](../guides/pooling.md) the cases with other sites, in each bank whose owner allows it. Every member can
+        /// then read their tasks and answers.
+        pub pool: bool,
     }
 }
 

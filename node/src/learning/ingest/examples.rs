@@ -10,6 +10,7 @@ mod change;
 mod erasure;
 mod ledger;
 mod precedents;
+mod rollback;
 mod scrubber;
 mod steps;
 mod upgrade;
@@ -28,7 +29,7 @@ use rayon::prelude::*;
 use self::{
     account::Source,
     change::{Affirmed, Change},
-    ledger::RunExamples,
+    ledger::{Graded, RunExamples},
     scrubber::Scrubber,
     steps::{GradedStep, corrected_steps, graded_steps},
 };
@@ -227,6 +228,17 @@ impl Ingest {
             ));
         }
         after.note_former(&before);
+        if after.counts().next().is_some() {
+            let is_repeated = before.counts().eq(after.counts());
+            let project = examples.first().and_then(|(example, _)| example.project.clone());
+            let now = || Graded {
+                at_ms: log.map_or(self.now_ms(), |log| log.stamp_ms),
+                bank: *bank,
+                project,
+                set_aside: None,
+            };
+            after.graded = Some(before.graded.filter(|_| is_repeated).unwrap_or_else(now));
+        }
         for earlier in graded.earlier.iter().filter(|it| **it != graded.digest) {
             change.settings.extend(self.cleared(earlier));
         }

@@ -16,6 +16,7 @@ use super::{
     error::{IngestError, Result},
     imports::Imports,
     origins::Origins,
+    pooling::Pools,
     provenance_index::ProvenanceIndex,
     signer,
     streaks::Streaks,
@@ -50,6 +51,7 @@ pub(crate) struct Ingest {
     pub(super) linking: Arc<Mutex<()>>,
     /// Held while examples are compared with the bank and committed.
     pub(super) example_streaks: Arc<Mutex<Streaks>>,
+    pub(super) pools: Arc<Pools>,
     pub(super) library: Library,
     pub imports: Arc<Imports>,
     /// Held from reading this node's unpublished results until they are committed.
@@ -72,6 +74,12 @@ impl Ingest {
     ) -> Self {
         let key = Arc::new(signer::accelerated(key));
         let library = Library::new(home, key.author(), store.clone(), catalogue.clone(), engine.clone());
+        // No task may get a count that a rollback has undone. The first round of pooling reports any error.
+        if library.precedents.is_in_use()
+            && let Ok(periods) = library.set_aside()
+        {
+            library.precedents.set_aside(&periods);
+        }
         let origins = Arc::new(Origins::new(home.dir(), engine.clock.now().0));
         Self {
             key,
@@ -86,6 +94,7 @@ impl Ingest {
             provenance: Arc::default(),
             linking: Arc::default(),
             example_streaks: Arc::default(),
+            pools: Arc::default(),
             library,
             imports: Arc::default(),
             publishing: Arc::default(),

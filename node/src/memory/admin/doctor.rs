@@ -65,6 +65,7 @@ impl Admin {
         checks.extend(self.review.check_leftovers()?);
         checks.extend(self.review.check_examples());
         checks.extend(self.check_open_runs());
+        checks.extend(self.ingest.check_pools());
         checks.extend(self.threads.checks()?);
         let health = self.health_at(snapshot)?;
         checks.push(check_peers(snapshot, &health));

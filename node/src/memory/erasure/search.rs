@@ -19,7 +19,7 @@ use crate::{
     conversations::Conversations,
     learning::{ingest::SourceId, reflections::CASES_DIR},
     memory::{Services, history::Selection},
-    precedents::{self, CaseId, Origin},
+    precedents::{self, CaseId, Origin, pooled},
 };
 
 #[derive(Default)]
@@ -78,6 +78,12 @@ pub(super) fn find(services: &Services, conversations: &Conversations, phrase: &
 fn lessons(banks: &Banks, phrase: &Phrase) -> Answer<BTreeSet<LessonId>> {
     let mut found = BTreeSet::new();
     let mut check = |lesson: &Lesson| {
+        if let Some(texts) = pooled::texts(lesson) {
+            if texts.iter().any(|text| phrase.is_in(text)) {
+                found.insert(lesson.id());
+            }
+            return;
+        }
         let texts =
             [&lesson.title, &lesson.applies_when, &lesson.not_when, &lesson.content, &lesson.task, &lesson.domain];
         let tags = lesson.tags.iter().filter(|tag| *tag != MARKER_TAG);
@@ -141,6 +147,10 @@ pub(super) fn add_precedents(services: &Services, ids: &[CaseId], found: &mut Fo
         let case = services.ingest.library().precedents.read(id)?;
         let Some(case) = case.filter(|case| banks.view.shows(&banks.store, &case.agent.bank)) else { continue };
         count += 1;
+        if matches!(case.origin, Origin::Pooled { .. }) {
+            found.lessons.extend(services.ingest.library().precedents.pooled_lessons(id));
+            continue;
+        }
         if listed.contains(id) || found.runs.finished.contains_key(&id.0) {
             continue;
         }

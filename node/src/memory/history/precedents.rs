@@ -131,6 +131,7 @@ impl History {
             id: case.id.short(),
             at: TimeMs(case.dated_ms.unwrap_or(case.graded_ms)),
             name: case.origin.name().map(String::from),
+            site: if let Origin::Pooled { site } = &case.origin { Some(site.clone()) } else { None },
             imported: if let Origin::Import { stamp_ms } = case.origin { Some(TimeMs(stamp_ms)) } else { None },
             run: self.banks.store.run_outcome(&case.id.0).map(|_| digest_hex(&case.id.0)),
             task: decision.map(|it| elide(&redacted(&it.prompt), MAX_TASK_BYTES)).unwrap_or_default(),

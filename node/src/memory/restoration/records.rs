@@ -161,7 +161,8 @@ impl RestoredCopy {
     }
 }
 
-pub(super) fn commit(services: &Services, changes: &[Change]) -> Answer<()> {
+/// Each of the `decisions` joins the commit of its bank.
+pub(super) fn commit(services: &Services, changes: &[Change], decisions: Vec<(BankId, Claim)>) -> Answer<()> {
     let mut batches = BTreeMap::<BankId, Vec<(Claim, Option<Lesson>)>>::new();
     for change in changes {
         let batch = batches.entry(change.bank).or_default();
@@ -171,6 +172,9 @@ pub(super) fn commit(services: &Services, changes: &[Change]) -> Answer<()> {
             batch.extend(copy.inherit_approvals(services, &change.bank)?.into_iter().map(|claim| (claim, None)));
         }
         batch.extend(change.retirements(&services.banks.catalogue).into_iter().map(|claim| (claim, None)));
+    }
+    for (bank, claim) in decisions {
+        batches.entry(bank).or_default().push((claim, None));
     }
     for (bank, claims) in batches {
         services.ingest.claim_together(&bank, claims)?;

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use folklore_protocol::{AuthorId, LessonId, RecordId};
+use folklore_protocol::{AuthorId, LessonId, Record, RecordId};
 
 use super::Decision;
 
@@ -54,6 +54,11 @@ impl ChangeControl {
             baseline.len() >= it.authors as usize && self.switched_ms.get(*it).is_some_and(|ms| *ms <= at_ms)
         })?;
         switch.on.then_some(baseline)
+    }
+
+    /// Whether approval is on, and was when the record was made.
+    pub(super) fn covers(&self, record: &Record) -> bool {
+        self.baseline().is_some_and(|baseline| baseline.get(&record.author()).is_none_or(|last| record.seq() > *last))
     }
 
     pub fn was_switched(&self) -> bool {

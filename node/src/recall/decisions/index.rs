@@ -27,7 +27,7 @@ use crate::{
 
 /// Starts the name of the store setting with a bank's [`Checkpoint`]. It must change whenever the index reads a further
 /// kind of record, because an earlier release's checkpoint skips those.
-const SETTING_PREFIX: &str = "extensions-read-10:";
+const SETTING_PREFIX: &str = "extensions-read-11:";
 /// A checkpoint is saved after this many further records, so that a start need not read the whole bank.
 const CHECKPOINT_RECORDS: usize = 10_000;
 /// If more than one in this many records is unread, one pass over the bank is quicker than reading each by its id.

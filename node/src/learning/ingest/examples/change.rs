@@ -26,6 +26,7 @@ use crate::{
         streaks::Streaks,
         writer::Ingest,
     },
+    recall::kind_of_work::work_tags,
 };
 
 /// Up to this many answers, any pass adds one to its situation. Each further answer needs one more equal pass in a
@@ -42,6 +43,16 @@ pub(super) struct Affirmed {
     pub id: LessonId,
     pub was_current: bool,
     pub is_current: bool,
+}
+
+impl Ingest {
+    /// The records that this node may still sign for examples or pooled cases.
+    pub(in crate::learning::ingest) fn room_for_examples(&self, shard: &BankId, is_correction: bool) -> usize {
+        let Some(roster) = self.catalogue.roster(shard) else { return 0 };
+        let quota = roster.policy().records_per_author.min(roster.unvouched_quota(false).unwrap_or(u32::MAX));
+        let kept = if is_correction { 0 } else { quota as usize / RESERVED_PARTS };
+        self.catalogue.quota_headroom(shard).saturating_sub(kept)
+    }
 }
 
 /// Only one exists at a time, because it reads the catalogue and then writes.
@@ -207,7 +218,7 @@ impl<'a> Change<'a> {
 
     fn reserve(&mut self, shard: BankId, is_correction: bool) -> Result<(), NoExample> {
         let staged = self.reserved.get(&shard).copied().unwrap_or(0);
-        if self.room(&shard, is_correction) <= staged {
+        if self.ingest.room_for_examples(&shard, is_correction) <= staged {
             return Err(NoExample::Quota);
         }
         if staged == 0 {
@@ -215,14 +226,6 @@ impl<'a> Change<'a> {
         }
         self.reserved.insert(shard, staged + 1);
         Ok(())
-    }
-
-    /// The records that this node may still sign for examples.
-    fn room(&self, shard: &BankId, is_correction: bool) -> usize {
-        let Some(roster) = self.ingest.catalogue.roster(shard) else { return 0 };
-        let quota = roster.policy().records_per_author.min(roster.unvouched_quota(false).unwrap_or(u32::MAX));
-        let kept = if is_correction { 0 } else { quota as usize / RESERVED_PARTS };
-        self.ingest.catalogue.quota_headroom(shard).saturating_sub(kept)
     }
 
     /// The account of a stored example, as a part of this change. `None` if a person has removed the example.
@@ -245,6 +248,15 @@ impl<'a> Change<'a> {
         if let Some(account) = self.open(id) {
             account.take_back(source);
         }
+    }
+
+    /// Counts again what was [released](Self::release). Returns false if the example is gone.
+    pub fn count_again(&mut self, id: &LessonId, source: Source) -> bool {
+        let Some(lesson) = self.open(id).map(|account| account.lesson.clone()) else { return false };
+        let Some(example) = Example::of(&lesson) else { return false };
+        self.tags = work_tags(&lesson.tags).cloned().collect();
+        let rivals = self.totals(&self.versions(&example).1);
+        self.open(id).map(|account| account.count(source, &rivals)).is_some()
     }
 
     /// Withdraws an example that an undone import has left without support. Returns whether it has none.
@@ -306,7 +318,11 @@ impl<'a> Change<'a> {
         for (lesson_id, mut account) in accounts {
             let Account { shard, is_decisive, .. } = account;
             let room = *rooms.entry((shard, is_decisive)).or_insert_with(|| {
-                if self.ingest.check_may_write(&shard).is_ok() { self.room(&shard, is_decisive) } else { 0 }
+                if self.ingest.check_may_write(&shard).is_ok() {
+                    self.ingest.room_for_examples(&shard, is_decisive)
+                } else {
+                    0
+                }
             });
             let staged = teachings.entry(shard).or_default();
             if account.has_news() && room > staged.len() {

@@ -1,6 +1,6 @@
 //! This node's account of which runs support which examples. It is kept in the store's settings, and is never shared.
 
-use folklore_protocol::{LessonId, Outcome, RunDigest, canonical};
+use folklore_protocol::{BankId, LessonId, Outcome, RunDigest, canonical};
 use folklore_store::{
     bank::{MAX_SETTING_BYTES, Store},
     example::{Example, Grades},
@@ -29,6 +29,19 @@ pub(crate) struct RunExamples {
     /// The example of its expected answer, if release 0.1.3 has written the entry.
     #[serde(skip)]
     pub(super) old_expected: Option<LessonId>,
+    /// `None` if it counts for nothing, or an earlier release has graded it. This has its own setting too.
+    #[serde(skip)]
+    pub(super) graded: Option<Graded>,
+}
+
+/// What a rollback needs to know of a run's grade. The order of the fields is part of the stored format.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Graded {
+    pub at_ms: u64,
+    pub bank: BankId,
+    pub project: Option<String>,
+    /// What the run counted for, while a rollback has taken that back.
+    pub set_aside: Option<Vec<(LessonId, Source)>>,
 }
 
 impl RunExamples {
@@ -51,6 +64,15 @@ impl RunExamples {
         passed.map(|id| (*id, Source::Pass)).chain(self.other_counts.iter().copied())
     }
 
+    /// Leaves the run counting for nothing. Its examples are still erased with it.
+    pub(super) fn take_counts(&mut self) -> Vec<(LessonId, Source)> {
+        let counts = self.counts().collect();
+        self.former.retain(|id| !self.examples.contains(id));
+        self.former.append(&mut self.examples);
+        self.other_counts.clear();
+        counts
+    }
+
     pub(super) fn counts_as(&self, source: Source) -> bool {
         self.counts().any(|(_, counted)| counted == source)
     }
@@ -63,11 +85,16 @@ impl RunExamples {
 
 pub(super) fn of_run(store: &Store, run: &RunDigest) -> RunExamples {
     let Some(made) = read(store, &run_name(run)) else { return RunExamples::default() };
+    let made = RunExamples { graded: graded(store, run), ..made };
     if let Some(other_counts) = read(store, &counts_name(run)) {
         return RunExamples { other_counts, ..made };
     }
     let old_expected = old_expected(store, &made);
     RunExamples { other_counts: Vec::from_iter(old_expected.map(|id| (id, Source::Expected))), old_expected, ..made }
+}
+
+pub(super) fn graded(store: &Store, run: &RunDigest) -> Option<Graded> {
+    read(store, &graded_name(run))
 }
 
 /// Release 0.1.3 listed the expected answer last, if it made an example. Only a pass made other examples.
@@ -104,7 +131,8 @@ pub(super) fn run_settings(
     made: &RunExamples,
 ) -> impl Iterator<Item = Setting> + use<> {
     let examples = optional(store, run_name(run), made.outcome.map(|_| made));
-    examples.into_iter().chain(optional(store, counts_name(run), Some(&made.other_counts).filter(|it| !it.is_empty())))
+    let counts = optional(store, counts_name(run), Some(&made.other_counts).filter(|it| !it.is_empty()));
+    [examples, counts, optional(store, graded_name(run), made.graded.as_ref())].into_iter().flatten()
 }
 
 /// This node's grades of an example, with those that it has not published yet.
@@ -135,6 +163,10 @@ fn run_name(run: &RunDigest) -> String {
 
 fn counts_name(run: &RunDigest) -> String {
     format!("run-example-counts/{}", digest_hex(run))
+}
+
+fn graded_name(run: &RunDigest) -> String {
+    format!("run-example-grade/{}", digest_hex(run))
 }
 
 fn example_name(kind: &str, Account { shard, lesson, .. }: &Account) -> String {

@@ -135,7 +135,7 @@ impl Ingest {
         if is_kept && precedents.serves(&agent) {
             let was_corrected = |case: Case| case.decisions.iter().filter_map(|it| it.wrong).any(|it| it.is_corrected);
             let keeps_correction = graded.outcome != Outcome::Success
-                && precedents.read(&id).map_err(IngestError::Case)?.is_some_and(was_corrected);
+                && precedents.read_own(&id).map_err(IngestError::Case)?.is_some_and(was_corrected);
             let verdict = Verdict {
                 run: graded.run,
                 outcome: graded.outcome,
