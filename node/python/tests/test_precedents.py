@@ -141,11 +141,11 @@ def test_codes_and_any_script_match_but_masked_values_do_not(desk: Desk) -> None
     book_others(desk)
     desk.book("Order of XK-4471-B", "Security")
     desk.book("山田商事の四月分", "Printing")
-    desk.book("Sent by oriel@example.org", "Tipping")
+    desk.book("Sent by ledger@larkspur-holdings.co", "Tipping")
     assert desk.told("Three more xk-4471-b") == ["xk-4471-b: Security 1"]
     assert desk.told("Three more XK-4471-C") == []
     assert desk.told("山田商事からの請求書") == ["山田商事: Printing 1"]
-    assert desk.told("Ask oriel@example.org") == []
+    assert desk.told("Ask ledger@larkspur-holdings.co") == []
 
 
 def test_a_schema_lists_the_labels_of_a_calls_fields(desk: Desk) -> None:

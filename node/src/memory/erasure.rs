@@ -19,7 +19,6 @@ use crate::{
     api::{Answer, ApiError, ErasureReport, ErasureRequest, TextHolder},
     banks::archive,
     conversations::Conversations,
-    learning::ingest::Relation,
     precedents::pooled,
     privacy::sanitize::{brief, redacted},
     recall::rules::Loss,
@@ -45,10 +44,6 @@ pub(crate) fn erase(
     let mut found = select(services, conversations, request, phrase.as_ref())?;
     let _paused = services.reflections.pause();
     let mut learned = services.history.lessons_from(&found.runs)?;
-    for (case, _) in &found.cases {
-        let linked = services.ingest.sources().lessons_of(case).into_iter();
-        learned.extend(linked.filter(|it| it.relation == Relation::Wrote).map(|it| it.lesson));
-    }
     learned.extend(lost_rules::later_versions(&services.ingest, &learned)?);
     learned.retain(|id| services.banks.store.has_lesson(id));
     if request.lessons {
@@ -74,7 +69,6 @@ pub(crate) fn erase(
         }
         services.lessons.erase_all(&Vec::from_iter(found.lessons), &mut report)?;
         report.left.extend(services.history.erase_selection(conversations, &found.runs)?);
-        services.reflections.erase_sources(&Vec::from_iter(found.cases.iter().map(|(id, _)| *id)))?;
         if let Some(phrase) = &phrase {
             conversations.receipts.erase_matching(|text| phrase.is_in(text))?;
             report.left.extend(files::erase(services, phrase)?);
@@ -123,9 +117,7 @@ fn select(
     for given in &request.runs {
         let name = given.parse::<Lease>().map_or_else(|_| given.clone(), |lease| lease.name);
         let was_erased = || is_repeat && banks.view.run(&banks.store, &name).is_err();
-        let runs = services.history.select_named(conversations, &name, &mut found.runs)?.len();
-        let cases = search::add_precedents(services, &services.ingest.library().precedents.named(&name), &mut found)?;
-        if runs + cases == 0 && !was_erased() {
+        if services.history.select_named(conversations, &name, &mut found.runs)?.is_empty() && !was_erased() {
             return Err(ApiError::not_found(format!(
                 "nothing was erased, because '{name}' is no finished run or conversation of this node: \
                  see 'folklore runs --all'"
@@ -144,7 +136,7 @@ fn describe(services: &Services, found: &Found) -> Answer<Vec<TextHolder>> {
     for (id, (summary, ..)) in &found.runs.conversations {
         holders.push(holder("conversation", id.clone(), &summary.task));
     }
-    for (id, task) in &found.cases {
+    for (id, task) in found.runs.cases.values() {
         holders.push(holder("case", id.to_string(), task));
     }
     let lessons: BTreeSet<LessonId> = &found.lessons | &services.history.examples_from(&found.runs);

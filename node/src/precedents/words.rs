@@ -13,9 +13,9 @@ use crate::privacy::sanitize::{
 /// A shorter number is a quantity, which unrelated cases share by chance. A longer one may be a code.
 const MIN_DIGITS: usize = 4;
 
-/// Letters and digits, with the marks that join the parts of a code or a number.
+/// Letters and digits, with the marks that join the parts of a code, an address or a number.
 static PIECE: LazyLock<Regex> = LazyLock::new(|| {
-    Regex::new(r"[\p{L}\p{N}\p{M}]+(?:[-_./'’][\p{L}\p{N}\p{M}]+|,[0-9]{3}\b)*").expect("the pattern is valid")
+    Regex::new(r"[\p{L}\p{N}\p{M}]+(?:[-_./@'’][\p{L}\p{N}\p{M}]+|,[0-9]{3}\b)*").expect("the pattern is valid")
 });
 static DATE: LazyLock<Regex> = LazyLock::new(|| {
     let date = r"[0-9]{4}[-/.][01]?[0-9][-/.][0-3]?[0-9](?:T.*)?|[0-3]?[0-9][-/.][0-3]?[0-9][-/.](?:[0-9]{2}){1,2}";

@@ -19,7 +19,7 @@ use crate::{
     conversations::Conversations,
     learning::{ingest::SourceId, reflections::CASES_DIR},
     memory::{Services, history::Selection},
-    precedents::{self, CaseId, Origin, pooled},
+    precedents::{self, pooled},
 };
 
 #[derive(Default)]
@@ -27,8 +27,6 @@ pub(super) struct Found {
     pub runs: Selection,
     /// Lessons and examples, whether current or not.
     pub lessons: BTreeSet<LessonId>,
-    /// Imported cases, and those whose runs have expired, each with its task.
-    pub cases: Vec<(SourceId, String)>,
     /// Paths within the home.
     pub files: Vec<PathBuf>,
     /// What cannot be searched or erased, and why.
@@ -40,7 +38,7 @@ pub(super) struct Found {
 impl Found {
     /// The number of runs, conversations, cases, examples and lessons.
     pub fn count(&self) -> usize {
-        self.cases.len() + self.runs.finished.len() + self.runs.conversations.len() + self.lessons.len()
+        self.runs.cases.len() + self.runs.finished.len() + self.runs.conversations.len() + self.lessons.len()
     }
 }
 
@@ -61,7 +59,7 @@ pub(super) fn find(services: &Services, conversations: &Conversations, phrase: &
         if cases.is_empty() {
             found.files.push(path);
         }
-        add_precedents(services, &cases, &mut found)?;
+        services.history.select_cases(&cases, &mut found.runs)?;
     }
     for run in banks.store.runs_here().iter().filter(|run| run.ended.is_none() && !run.is_state()) {
         if is_in_open_run(banks, run, phrase)? {
@@ -133,37 +131,9 @@ fn add_imported_cases(services: &Services, phrase: &Phrase, found: &mut Found) -
             found.files.push(path);
         }
         cases.retain(|(id, _)| !matches!(id, SourceId::Run(key) if found.runs.finished.contains_key(key)));
-        found.cases.extend(cases);
+        found.runs.cases.extend(cases.into_iter().map(|(id, task)| (id.into(), (id, task))));
     }
     Ok(())
-}
-
-/// Adds the cases for precedents that the caller sees, and returns their number. Such a case outlasts its run.
-pub(super) fn add_precedents(services: &Services, ids: &[CaseId], found: &mut Found) -> Answer<usize> {
-    let banks = &services.banks;
-    let listed = BTreeSet::from_iter(found.cases.iter().map(|(id, _)| CaseId::from(*id)));
-    let mut count = 0;
-    for id in ids {
-        let case = services.ingest.library().precedents.read(id)?;
-        let Some(case) = case.filter(|case| banks.view.shows(&banks.store, &case.agent.bank)) else { continue };
-        count += 1;
-        if matches!(case.origin, Origin::Pooled { .. }) {
-            found.lessons.extend(services.ingest.library().precedents.pooled_lessons(id));
-            continue;
-        }
-        if listed.contains(id) || found.runs.finished.contains_key(&id.0) {
-            continue;
-        }
-        match archive::load(&banks.store, &id.0) {
-            Ok((run, _)) => found.runs.finished.extend([(id.0, (case.agent.bank, run))]),
-            Err(_) => {
-                let is_row = matches!(case.origin, Origin::Import { .. });
-                let source = if is_row { SourceId::Conversation(id.0) } else { SourceId::Run(id.0) };
-                found.cases.push((source, case.decisions.into_iter().next().map(|it| it.prompt).unwrap_or_default()));
-            }
-        }
-    }
-    Ok(count)
 }
 
 fn is_in_open_run(banks: &Banks, run: &RunInfo, phrase: &Phrase) -> Answer<bool> {

@@ -7,7 +7,7 @@ use folklore_store::run::{Run, digest_hex};
 
 use super::History;
 use crate::{
-    api::{Answer, DropRunResponse, RunSummary},
+    api::{Answer, ApiError, DropRunResponse, RunSummary},
     banks::{archive, grade_questions::RunQuery},
     conversations::{Conversations, NamedConversation, Origin},
     learning::{
@@ -18,6 +18,7 @@ use crate::{
         run_erasure::{Cause, RunErasure},
         run_names,
     },
+    precedents::{self, CaseId},
 };
 
 #[derive(Default)]
@@ -26,6 +27,8 @@ pub(in crate::memory) struct Selection {
     pub finished: BTreeMap<RunDigest, (BankId, Run)>,
     /// By id.
     pub conversations: BTreeMap<String, (RunSummary, Origin, Run)>,
+    /// Imported cases, and the cases for precedents that have outlasted their runs, each with its task.
+    pub cases: BTreeMap<CaseId, (SourceId, String)>,
     /// The names that also belong to an open continuation or a waiting trace, which is not selected.
     under_way: BTreeSet<String>,
 }
@@ -103,6 +106,34 @@ impl History {
                 selection.under_way.insert(name.into());
             }
         }
+        let mut cases = self.finder.ingest.library().precedents.named(name);
+        cases.retain(|id| !selection.finished.contains_key(&id.0));
+        for id in self.select_cases(&cases, selection)? {
+            selected.push(DropRunResponse { name: name.into(), id: id.to_string(), copy_of: String::new(), steps: 0 });
+        }
+        Ok(selected)
+    }
+
+    /// Adds those of some cases for precedents that the caller sees, or their runs while those are stored.
+    pub(in crate::memory) fn select_cases(&self, ids: &[CaseId], selection: &mut Selection) -> Answer<Vec<CaseId>> {
+        let store = &self.banks.store;
+        let mut selected = Vec::new();
+        for id in ids {
+            let case = self.finder.ingest.library().precedents.read(id)?;
+            let Some(case) = case.filter(|case| self.banks.view.shows(store, &case.agent.bank)) else { continue };
+            if matches!(case.origin, precedents::Origin::Pooled { .. }) {
+                return Err(ApiError::refused("another site has pooled this case: erase it there, or here by --words"));
+            }
+            selected.push(*id);
+            if let Ok((run, _)) = archive::load(store, &id.0) {
+                selection.finished.insert(id.0, (case.agent.bank, run));
+            } else {
+                let source =
+                    if case.origin.name().is_some() { SourceId::Run(id.0) } else { SourceId::Conversation(id.0) };
+                let task = case.decisions.into_iter().next().map(|decision| decision.prompt).unwrap_or_default();
+                selection.cases.entry(*id).or_insert((source, task));
+            }
+        }
         Ok(selected)
     }
 
@@ -129,9 +160,12 @@ impl History {
     pub(in crate::memory) fn lessons_from(&self, selection: &Selection) -> Answer<BTreeSet<LessonId>> {
         let mut lessons = BTreeSet::new();
         let mut cited = BTreeMap::<BankId, BTreeSet<RunDigest>>::new();
-        for (key, (bank, run)) in &selection.finished {
+        for (bank, run) in selection.finished.values() {
             cited.entry(*bank).or_default().insert(run.digest());
-            for linked in self.finder.ingest.sources().lessons_of(&SourceId::Run(*key)) {
+        }
+        let cases = selection.cases.values().map(|(source, _)| *source);
+        for source in selection.finished.keys().copied().map(SourceId::Run).chain(cases) {
+            for linked in self.finder.ingest.sources().lessons_of(&source) {
                 if linked.relation == Relation::Wrote && self.banks.view.shows(&self.banks.store, &linked.bank) {
                     lessons.insert(linked.lesson);
                 }
@@ -174,6 +208,7 @@ impl History {
         let sessions = Vec::from_iter(selection.conversations.values().map(|(_, origin, _)| origin.session.as_str()));
         conversations.telemetry.erase_sessions(&sessions)?;
         self.erase_receipts(conversations, selection)?;
+        self.reflections.erase_sources(&Vec::from_iter(selection.cases.values().map(|(source, _)| *source)))?;
         let mut left = self.erase_finished(selection)?;
         for (id, (summary, ..)) in &selection.conversations {
             left.extend(ingest.usage().erase_errors(&self.banks.home, &summary.task_key));
