@@ -16,6 +16,8 @@ const DECAY: f32 = 0.9;
 const CANDIDATES: usize = 3;
 /// The decisions before a change from which the earlier practice is estimated.
 const EARLIER_WINDOW: usize = 30;
+/// Fewer decisions make no practice.
+const MIN_EARLIER: usize = 3;
 /// How many times likelier the latest answers must be under a new practice than under the earlier one.
 const MIN_LIKELIHOOD_RATIO: f32 = 50.0;
 
@@ -136,7 +138,7 @@ fn since_change(answers: &[u64]) -> Option<usize> {
             let length = at + 1;
             let earlier = &answers[length..answers.len().min(length + EARLIER_WINDOW)];
             let is_boundary = answer == new && earlier.first().is_some_and(|next| next != new);
-            if !is_boundary || hits < 2 || 2 * hits <= length {
+            if !is_boundary || hits < 2 || 3 * hits < 2 * length || earlier.len() < MIN_EARLIER {
                 continue;
             }
             let times = |wanted: &u64| earlier.iter().filter(|answer| *answer == wanted).count();
@@ -173,7 +175,7 @@ mod tests {
 
     #[test]
     fn one_exception_or_a_mixed_practice_is_no_change() {
-        for answers in ["BAAAAAAAAAAA", "BBABABAABABB", "DDABCEFABC", "AAAA", "A", ""] {
+        for answers in ["BAAAAAAAAAAA", "BBABABAABABB", "DDABCEFABC", "BBBBA", "BABCBBABCBAAAC", "AAAA", "A", ""] {
             assert_eq!(change(answers), None, "{answers}");
         }
     }
