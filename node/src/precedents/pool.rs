@@ -92,11 +92,6 @@ impl Precedents {
         }
     }
 
-    /// The lessons in which other sites have sent a case.
-    pub fn pooled_lessons(&self, pool_id: &CaseId) -> Vec<LessonId> {
-        self.pool.lock().between(*pool_id, *pool_id).map(|((_, lesson), _)| *lesson).collect()
-    }
-
     pub(super) fn read_pooled(&self, pool_id: &CaseId) -> Result<Option<Case>, ReadError> {
         let located =
             |((_, lesson), peer): (&(_, LessonId), &PeerCase)| (peer.graded_ms(), *lesson, peer.indexed.agent.bank);

@@ -45,7 +45,8 @@ function Count({ answer: { field, answer, count, cases } }: { answer: Answer }) 
   );
 }
 
-function CaseItem({ shown: { id, at, name, run, task, answer } }: { shown: Case }) {
+function CaseItem({ shown: { id, at, name, site, run, task, answer } }: { shown: Case }) {
+  const unnamed = site ? "from another site" : "imported";
   return (
     <li>
       {run ? (
@@ -57,7 +58,7 @@ function CaseItem({ shown: { id, at, name, run, task, answer } }: { shown: Case 
       )}
       <p class="meta">
         <span>{answer}</span>
-        <span>{name ? `run ${name}` : "imported"}</span>
+        <span>{name ? `run ${name}` : unnamed}</span>
         <Ago time={at} />
         <samp>{id}</samp>
       </p>

@@ -171,7 +171,9 @@ impl Reader<'_> {
         let Some(cases) = &self.cases else { return };
         let projects = BTreeSet::from_iter(table.cases.iter().map(|row| cases.project_of(row.project.as_deref())));
         let projects = brief(&Vec::from_iter(projects).join(", "));
-        let reason = format!("{}; the cases stay at this site, in project {projects}", table.reading);
+        let pools = self.tables.ingest.library().precedents.settings.pool;
+        let whereabouts = if pools { "join this site's pooled cases" } else { "stay at this site" };
+        let reason = format!("{}; the cases {whereabouts}, in project {projects}", table.reading);
         self.notes.add(NoteKind::Cases, &redacted(&reason), name);
         for warning in &table.warnings {
             self.notes.add(NoteKind::Doubt, &redacted(warning), name);
