@@ -35,7 +35,7 @@ pub(super) fn well_used() -> UsedHome {
     let writer = Model::scripted(copy_the_correction);
     let service = |model: &Model| format!("provider = 'openai'\nurl = 'http://{}/v1'\nmodel = 'mock'\n", model.address);
     let induction = format!("[induction]\n{}sample = true\nwindow = 8\n", service(&writer));
-    let models = format!("[embedder]\n{}{induction}", service(&embedder));
+    let models = format!("[embedder]\n{}{induction}[precedents]\nenabled = true\n", service(&embedder));
     let mut machine = Machine::new(&format!("{models}[hooks]\ncontrol_share = 0.000001\nevaluations = true\n"));
     let shop = machine.shop.clone();
     leave_a_lesson_in_review(&machine);
@@ -146,7 +146,7 @@ fn post(node: &Node, route: &str, request: Value) {
     assert_eq!(status, 200, "{route}: {answer}");
 }
 
-/// Graded runs with examples, a gateway's receipt, a thread, and a trace and an evaluation that both keep waiting.
+/// Graded runs with examples and precedents, a gateway's receipt, a thread, and a trace and an evaluation that both keep waiting.
 fn serve_a_fleet(node: &Node) {
     post(node, "bank/create", json!({"name": "desk"}));
     node.json(["bank", "policy", "desk", "--customer-data", "no", "--examples", "on"]);
@@ -161,6 +161,11 @@ fn serve_a_fleet(node: &Node) {
         "end",
         json!({"run": "failed@1", "outcome": "failure", "correction": "Ask first.", "expected": "fraud"}),
     );
+    post(node, "bank/create", json!({"name": "books"}));
+    node.json(["bank", "policy", "books", "--customer-data", "yes"]);
+    post(node, "begin", json!({"name": "invoice", "task": "Book the invoice of Larkspur Holdings", "bank": "books"}));
+    post(node, "step", json!({"run": "invoice@1", "n": 1, "action": "respond: Tipping"}));
+    post(node, "end", json!({"run": "invoice@1", "outcome": "success"}));
     post(node, "hook/receipts/save", json!({"scope": {}, "keys": [1], "receipt": {"session": "s"}}));
     post(node, "threads/write", json!({"key": THREAD, "checkpoints": [{"id": "a"}]}));
     post(node, "threads/write", json!({"key": THREAD, "checkpoints": [{"id": "b", "parent": "a"}]}));
