@@ -105,7 +105,13 @@ def import_table(office: Office, path: Path, rows: list[Booking]) -> None:
 
 
 def await_erasure(offices: list[Office], word: bytes) -> None:
-    wait_for(lambda: not any(office.daemon.has_on_disk(word) for office in offices), f"the erasure of {word!r}")
+    def is_erased() -> bool:
+        # Without a sync, a site pauses for many times as long as its last erasure took.
+        for office in offices:
+            office.daemon._run("sync", "--wait")
+        return not any(office.daemon.has_on_disk(word) for office in offices)
+
+    wait_for(is_erased, f"the erasure of {word!r}")
 
 
 @pytest.mark.parametrize("seed", [1, 2])
