@@ -368,7 +368,8 @@ async fn send_once(
     // llama-server reports bad input as 500, and OpenAI a request above the per-minute limit as 429.
     let is_bad_input = matches!(Cause::of(&words), Some(Cause::Overflow | Cause::Schema));
     let delay = diagnosis::retry_delay(&headers, &bytes);
-    Err(if passing && (delay.is_some() || !is_bad_input) {
+    let may_pass_later = delay.is_some() && diagnosis::tokens_per_minute(&words).is_none();
+    Err(if passing && (may_pass_later || !is_bad_input) {
         (CallError::Busy { url, status, words }, delay)
     } else {
         (CallError::Refused { url, status, words }, None)

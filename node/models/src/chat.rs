@@ -34,7 +34,10 @@ pub use self::check::ModelProblem;
 pub use self::dialect::Manner;
 #[doc(hidden)]
 pub use self::request::{Sampling, Schemas};
-use self::{dialect::Dialect, request::Ordered};
+use self::{
+    dialect::{Dialect, Limit},
+    request::Ordered,
+};
 pub use super::chat_provider::ChatProvider;
 use super::{CallError, Cause, Endpoint, Patience, Secret, Service, diagnosis, error::ConfigError};
 
@@ -205,16 +208,17 @@ impl ChatModel {
         self.gateway.as_ref().unwrap_or(&self.service)
     }
 
-    /// The context window in tokens, once the service has revealed it.
+    /// The context window in tokens, or the account's tokens per minute if those are fewer, once the service has
+    /// revealed either.
     #[doc(hidden)]
     pub fn context_window(&self) -> Option<u64> {
-        self.manner.window()
+        self.manner.window().into_iter().chain(self.manner.request_size()).min()
     }
 
-    /// The most tokens that the next answer may have.
+    /// The tokens that a prompt should leave for the next answer.
     #[doc(hidden)]
     pub fn answer_limit(&self) -> u32 {
-        self.manner.dialect().limit()
+        self.manner.dialect().needed()
     }
 
     /// The wait that the service asked for.
@@ -271,8 +275,11 @@ impl ChatModel {
         }
         let estimate = estimate_tokens(&prompt.system) + turns.iter().map(|turn| estimate_tokens(&turn.1)).sum::<u64>();
         let schemas = schemas.map(|schemas| self.candidate_schemas(schemas)).unwrap_or_default();
-        // Terminates because every relaxation uses up one of a few alternatives.
+        // Terminates because every relaxation uses up one of a few alternatives, or lowers the limit.
         let mut dialect = self.manner.dialect();
+        if let Some(size) = self.manner.request_size() {
+            dialect = dialect.fitted(size, estimate);
+        }
         loop {
             let schema = schemas.get(dialect.schema).copied();
             let (path, body) = self.request(&prompt.system, &turns, schema, dialect);
@@ -291,12 +298,34 @@ impl ChatModel {
             {
                 self.manner.set_window(window);
             }
+            let relaxed = match self.exceeded_size(dialect, &error) {
+                Some(size) => {
+                    self.manner.set_request_size(size);
+                    dialect.lowered(size, estimate)
+                }
+                None => self.relax(dialect, &error, schema.is_some()),
+            };
             let is_too_long = self.context_window().is_some_and(|window| estimate >= window);
-            match self.relax(dialect, &error, schema.is_some()) {
+            match relaxed {
                 Some(relaxed) if !is_too_long && again(&error) => dialect = relaxed,
                 _ => return Asked { answer: Err(error), tokens: None },
             }
             tracing::debug!(%error, "retrying with different request parameters");
+        }
+    }
+
+    /// The tokens that the prompt and the output limit may have together, if `error` says that they had more.
+    fn exceeded_size(&self, dialect: Dialect, error: &CallError) -> Option<u64> {
+        let CallError::Refused { words, .. } = error else { return None };
+        let name = (*self.limit_names().get(dialect.limit_name)?)?;
+        if let Some(tokens) = diagnosis::tokens_per_minute(words) {
+            return Some(tokens);
+        }
+        // Where even the usual limit does not fit the window, `relax` leaves the limit to the server.
+        if dialect.limit == Limit::Raised && is_about_limit(words, name) {
+            diagnosis::context_window(words)
+        } else {
+            None
         }
     }
 
@@ -312,12 +341,23 @@ impl ChatModel {
         if sent_schema && (refuses_greedy || error.cause() == Some(Cause::Schema)) {
             return Some(Dialect { schema: dialect.schema + 1, ..dialect });
         }
+        // Without a stated size, the raised limit is the first suspect.
+        if dialect.limit == Limit::Raised
+            && matches!(error, CallError::Refused { status: 429, .. })
+            && error.cause() == Some(Cause::Overflow)
+        {
+            return Some(Dialect { limit: Limit::Capped, ..dialect });
+        }
         let CallError::Refused { status: 400 | 422, words, .. } = error else { return None };
         let names = self.limit_names();
-        // vLLM refuses a limit that does not fit the window, without naming the parameter.
-        let phrases = [(*names.get(dialect.limit_name)?)?, "in the completion", "output tokens"];
-        dialect.next_limit(names.len()).filter(|_| phrases.iter().any(|phrase| words.contains(phrase)))
+        let name = (*names.get(dialect.limit_name)?)?;
+        dialect.next_limit(names.len()).filter(|_| is_about_limit(words, name))
     }
+}
+
+/// Whether a refusal is about the output limit. vLLM refuses one that does not fit the window without its `name`.
+fn is_about_limit(words: &str, name: &str) -> bool {
+    [name, "in the completion", "output tokens"].iter().any(|phrase| words.contains(phrase))
 }
 
 #[cfg(test)]
@@ -348,10 +388,10 @@ mod tests {
     #[test]
     fn a_service_that_refuses_more_room_is_not_asked_for_it_again() {
         let manner = Manner::default();
-        manner.raise_limit();
+        manner.raise_limit(MAX_ANSWER_TOKENS);
         assert_eq!(manner.dialect().limit(), 4 * MAX_ANSWER_TOKENS);
         manner.accept(manner.dialect().next_limit(2).unwrap());
-        manner.raise_limit();
+        manner.raise_limit(MAX_ANSWER_TOKENS);
         let dialect = manner.dialect();
         assert_eq!((dialect.limit(), dialect.limit_name), (MAX_ANSWER_TOKENS, 0));
         let last = dialect.next_limit(2).unwrap();

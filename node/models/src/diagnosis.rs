@@ -79,11 +79,11 @@ impl Cause {
         match self {
             Self::Filtered => "use another model for this text",
             Self::Account => "check the key, the account's balance, and that the model is available to it",
-            Self::Overflow => "give the server a larger context window",
-            Self::Setting => "check temperature and reasoning_effort in induction.json",
+            Self::Overflow => "give the server a larger context window, or the account more tokens per minute",
+            Self::Setting => "check induction.temperature and induction.reasoning_effort",
             Self::Schema => "check that the server supports JSON schemas",
-            Self::Looping => "use a larger model, or raise temperature in induction.json",
-            Self::CutOff => "lower reasoning_effort in induction.json",
+            Self::Looping => "use a larger model, or raise induction.temperature",
+            Self::CutOff => "lower induction.reasoning_effort, or give the server a larger context window",
         }
     }
 }
@@ -95,6 +95,14 @@ pub(super) fn context_window(message: &str) -> Option<u64> {
             .expect("the pattern is valid")
     });
     SIZE.captures(message)?[1].parse().ok()
+}
+
+/// An account's tokens per minute, if an error says that one request alone exceeds them.
+pub(super) fn tokens_per_minute(message: &str) -> Option<u64> {
+    static LIMIT: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r"(?i)request too large.*\blimit:? ([0-9]{3,})[^0-9]").expect("the pattern is valid")
+    });
+    LIMIT.captures(message)?[1].parse().ok()
 }
 
 /// The wait requested by `retry-after-ms`, `Retry-After` (seconds or a date) or Google's `retryDelay`.
@@ -144,6 +152,13 @@ fn error_status(code: &Value) -> Option<StatusCode> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_request_that_can_never_pass_reveals_the_tokens_per_minute() {
+        let figures = "for m on tokens per min (TPM): Limit 30000, Requested 45768.";
+        assert_eq!(tokens_per_minute(&format!("Request too large {figures}")), Some(30_000));
+        assert_eq!(tokens_per_minute(&format!("Rate limit reached {figures}")), None);
+    }
 
     #[test]
     fn an_error_in_a_successful_response_has_its_own_status() {

@@ -95,8 +95,11 @@ impl ChatModel {
                 if filled_the_window(response) {
                     return refused(OVERFLOW);
                 }
-                self.manner.raise_limit();
-                invalid(format!("{CUT_OFF} at {} tokens", dialect.limit()))
+                // A request without a limit ends where the context window does.
+                let written = response["usage"]["completion_tokens"].as_u64().and_then(|it| u32::try_from(it).ok());
+                let written = written.unwrap_or(dialect.limit());
+                self.manner.raise_limit(written);
+                invalid(format!("{CUT_OFF} at {written} tokens"))
             }
             _ if text.trim().is_empty() && !response["error"].is_null() => {
                 invalid(format!("an error in it: {}", excerpt(response["error"].to_string().as_bytes())))

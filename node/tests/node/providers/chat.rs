@@ -156,7 +156,7 @@ async fn account_and_setting_errors_pause_the_queue() {
     for (provider, message, remedy) in [
         ("gemini", "API key not valid. Please pass a valid API key.", "check the key"),
         ("anthropic", "Your credit balance is too low to access the Anthropic API.", "account's balance"),
-        ("openai", "Unsupported value: 'temperature' does not support 0 with this model.", "induction.json"),
+        ("openai", "Unsupported value: 'temperature' does not support 0 with this model.", "induction.temperature"),
     ] {
         let jobs = paused_queue(provider, &serve(move |_, _| error(400, message)).await).await;
         assert!(jobs["waiting"] == 1 && jobs["error"].to_string().contains(remedy), "{jobs}");

@@ -36,7 +36,9 @@ pub(crate) enum ModelError {
     NoVerdict(String),
     #[error("the model gave no usable lesson, twice: {}", .0.join("; "))]
     NoLesson(Vec<String>),
-    #[error("the run cannot be shortened to fit the model's context window; give the server a larger one")]
+    #[error(
+        "the run cannot be shortened to fit the model's context window, or the account's tokens per minute; raise that limit"
+    )]
     TooLong,
 }
 
@@ -145,7 +147,14 @@ impl ModelCalls<'_> {
             replies.iter().flat_map(|reply| [reply.answered, reply.objection]).map(estimate_tokens).sum();
         let mut room = self.prompt_room();
         loop {
-            let (prompt, schemas) = fit(room.saturating_sub(history)).ok_or(ModelError::TooLong)?;
+            let mut tried = room.min(self.preferred_room());
+            let (prompt, schemas) = loop {
+                match fit(tried.saturating_sub(history)) {
+                    Some(fitted) => break fitted,
+                    None if tried == room => return Err(ModelError::TooLong),
+                    None => tried = tried.saturating_add(tried / 8 + 1).min(room),
+                }
+            };
             let tokens = prompt.tokens() + history;
             match self.call(&prompt, &schemas, replies, tokens).await {
                 Err(error) if error.cause() == Some(Cause::Overflow) => {
@@ -159,9 +168,26 @@ impl ModelCalls<'_> {
 
     /// The tokens available to a prompt.
     fn prompt_room(&self) -> u64 {
+        self.context_window().map_or(u64::MAX, room_in_window)
+    }
+
+    /// The tokens that a prompt exceeds only if it cannot be shortened further.
+    fn preferred_room(&self) -> u64 {
+        match (self.context_window(), self.long_answer_tokens()) {
+            (Some(window), Some(answer)) => window.saturating_sub(answer).max(window / 4),
+            _ => u64::MAX,
+        }
+    }
+
+    /// The tokens that an answer needs, once one was cut off.
+    fn long_answer_tokens(&self) -> Option<u64> {
+        self.model.api().map(ChatModel::answer_limit).filter(|tokens| *tokens > MAX_ANSWER_TOKENS).map(u64::from)
+    }
+
+    fn context_window(&self) -> Option<u64> {
         let learned = self.model.api().and_then(ChatModel::context_window);
         let windows = [self.induction.tuning.context_tokens(&self.work.target), learned];
-        windows.into_iter().flatten().min().map_or(u64::MAX, room_in_window)
+        windows.into_iter().flatten().min()
     }
 
     /// One call within the budget. `tokens` is the estimated size of the prompt and the replies.
@@ -251,11 +277,10 @@ impl ModelCalls<'_> {
     pub fn timeout(&self) -> Duration {
         let options = &self.induction.configured;
         let target = &self.work.target;
-        let has_long_answers = self.model.api().is_some_and(|model| model.answer_limit() > MAX_ANSWER_TOKENS);
         Duration::from_secs(match options.timeout_s {
             Some(seconds) if options.provider == Some(target.provider) => seconds,
             _ if target.is_self_hosted() => SELF_HOSTED_TIMEOUT_S,
-            _ if has_long_answers => 2 * DEFAULT_TIMEOUT_S,
+            _ if self.long_answer_tokens().is_some() => 2 * DEFAULT_TIMEOUT_S,
             _ => DEFAULT_TIMEOUT_S,
         })
     }

@@ -1,0 +1,72 @@
+"""The writer works on servers with small windows, small accounts and impatient proxies."""
+
+import json
+from collections.abc import Callable
+
+import pytest
+
+from claims import Fleet, Site, answers_in
+from daemons import Daemon
+from gateways import Handler, Json, Received, Upstream
+
+NOTE = "The box came late and was wet, so we want help with it now. " * 10
+Reply = tuple[int, Json] | None
+
+
+class Server:
+    """Stands before the writer. `script` gets a request's input tokens and output limit, and may reply in its place."""
+
+    def __init__(self, new_daemon: Callable[[], Daemon], upstream: Upstream) -> None:
+        self.fleet = Fleet(new_daemon, upstream)
+        self.script: Callable[[int, int | None], Reply] = lambda _read, _limit: None
+        self.sizes: list[int] = []
+        upstream.respond = self.respond
+
+    def respond(self, handler: Handler, request: Received) -> None:
+        if request.method == "POST" and "EXISTING LESSONS" in (prompt := json.dumps(request.json["messages"])):
+            self.sizes.append(len(prompt) // 4)
+            limit = request.json.get("max_tokens") or request.json.get("max_completion_tokens")
+            if reply := self.script(self.sizes[-1], limit):
+                return handler.reply(json.dumps(reply[1]).encode(), reply[0])
+        return self.fleet.respond(handler, request)
+
+    def site_with_runs(self, **settings: int) -> Site:
+        site = self.fleet.add_site(**settings)
+        for number in range(40):
+            site.decide("kettle", name=f"pass{number}", note=f"{number}. {NOTE}")
+        site.post("jobs/retry", id="attempts")
+        site.settle()
+        self.sizes.clear()
+        return site
+
+
+@pytest.fixture
+def server(new_daemon: Callable[[], Daemon], upstream: Upstream) -> Server:
+    return Server(new_daemon, upstream)
+
+
+def error(status: int, message: str) -> Reply:
+    return status, {"error": {"message": message}}
+
+
+@pytest.mark.parametrize(
+    ("size", "status", "refusal"),
+    [
+        (32768, 400, "This model's maximum context length is 32768 tokens. You requested too many output tokens."),
+        (16384, 400, "This model's maximum context length is 16384 tokens. You requested too many output tokens."),
+        (30000, 429, "Request too large for writer on tokens per min (TPM): Limit 30000, Requested 40000."),
+    ],
+)
+def test_long_reasoning_gets_the_room_that_is_left(server: Server, size: int, status: int, refusal: str) -> None:
+    def reason(read: int, limit: int | None) -> Reply:
+        if read + (limit or 0) > size:
+            return error(status, refusal)
+        if (written := limit or size - read) >= 10_000:
+            return None
+        usage = {"prompt_tokens": read, "completion_tokens": written}
+        return 200, {"choices": [{"message": {"content": ""}, "finish_reason": "length"}], "usage": usage}
+
+    site = server.site_with_runs()
+    server.script = reason
+    site.learn("lamp", "refund")
+    assert answers_in(site.advice()) == {"lamp": "refund"}, site.jobs()
