@@ -6,7 +6,7 @@ from collections.abc import Callable
 import pytest
 
 from claims import Fleet, Site, answers_in
-from daemons import Daemon
+from daemons import Daemon, wait_for
 from gateways import Handler, Json, Received, Upstream
 
 NOTE = "The box came late and was wet, so we want help with it now. " * 10
@@ -70,3 +70,28 @@ def test_long_reasoning_gets_the_room_that_is_left(server: Server, size: int, st
     server.script = reason
     site.learn("lamp", "refund")
     assert answers_in(site.advice()) == {"lamp": "refund"}, site.jobs()
+
+
+@pytest.mark.parametrize("status", [408, 504, 524])
+def test_a_proxys_timeout_gets_fewer_runs_and_then_fails_until_a_retry(server: Server, status: int) -> None:
+    site = server.site_with_runs()
+    server.script = lambda _read, _limit: error(status, "Timeout")
+    site.learn("lamp", "refund")
+    [job] = site.jobs()["jobs"]
+    assert job["state"] == "failed"
+    assert f"HTTP {status}" in job["reason"]
+    first, second, third = server.sizes
+    assert first > second >= third
+    server.script = lambda _read, _limit: None
+    site.post("jobs/retry", id="all")
+    site.settle()
+    assert answers_in(site.advice()) == {"lamp": "refund"}
+
+
+def test_a_server_that_is_down_behind_its_proxy_fails_no_job(server: Server) -> None:
+    site = server.fleet.add_site()
+    server.script = lambda _read, _limit: error(502, "Bad Gateway") if len(server.sizes) <= 4 else None
+    site.decide("lamp", "refund")
+    site.post("jobs/retry", id="attempts")
+    wait_for(lambda: answers_in(site.advice()) == {"lamp": "refund"}, "the rule")
+    assert len(set(server.sizes[:5])) == 1

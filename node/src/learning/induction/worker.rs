@@ -98,6 +98,8 @@ struct State {
     /// Each service's API dialect, learned from its responses.
     manners: BTreeMap<Target, Arc<Manner>>,
     bad_answers: BTreeMap<JobId, u32>,
+    /// The tokens for the next prompt of each job whose call has timed out.
+    rooms_after_timeout: BTreeMap<JobId, u64>,
     commit_errors: BTreeMap<JobId, String>,
     budget: Budget,
     compared: Compared,
@@ -156,6 +158,7 @@ impl Induction {
             interrupted_traces: BTreeMap::new(),
             manners: BTreeMap::new(),
             bad_answers: BTreeMap::new(),
+            rooms_after_timeout: BTreeMap::new(),
             commit_errors: BTreeMap::new(),
             budget: Budget::new(limit, store.setting(budget::SETTING).as_deref(), TimeMs::now().0),
             compared: Compared::from_bytes(store.setting(compared::SETTING).as_deref()),

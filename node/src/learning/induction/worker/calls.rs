@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use folklore_protocol::{BankId, LessonDraft};
-use folklore_store::{learn::Draft, run::Run};
+use folklore_store::{jobs::JobId, learn::Draft, run::Run};
 
 use super::{Induction, model::Model};
 use crate::{
@@ -22,6 +22,11 @@ use crate::{
     },
 };
 
+/// The statuses with which a proxy stops waiting for the model. 524 is Cloudflare's.
+const PROXY_TIMEOUTS: [u16; 3] = [408, 504, 524];
+/// A prompt of this many tokens is not what makes a call slow, so a timeout does not shorten it further.
+const MIN_ROOM_AFTER_TIMEOUT: u64 = 2_048;
+
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ModelError {
     #[error("the model budget is exhausted")]
@@ -32,6 +37,11 @@ pub(crate) enum ModelError {
     Client(ClientError),
     #[error("the model did not answer within {0} s; raise induction.timeout_s, or lower induction.reasoning_effort")]
     TimedOut(u64),
+    #[error(
+        "{url} stopped waiting for the model (HTTP {status}); check that the model runs, and raise its proxy's timeout \
+         or lower induction.reasoning_effort"
+    )]
+    ProxyTimedOut { url: String, status: u16 },
     #[error("the model gave no usable verdict, twice: {0}")]
     NoVerdict(String),
     #[error("the model gave no usable lesson, twice: {}", .0.join("; "))]
@@ -79,6 +89,8 @@ pub(crate) struct ModelCalls<'a> {
     pub induction: &'a Induction,
     pub(super) model: &'a Model,
     pub work: &'a Work,
+    /// `None` for a call outside the queue.
+    pub(super) job: Option<JobId>,
     /// Whether the calls may use the part of the budget that is kept for corrections.
     pub is_correction: bool,
 }
@@ -161,6 +173,13 @@ impl ModelCalls<'_> {
                     room = self.prompt_room().min(tokens * 3 / 4);
                     tracing::info!(tokens, room, "the prompt exceeds the context window; shortening it");
                 }
+                Err(error @ (ModelError::TimedOut(_) | ModelError::ProxyTimedOut { .. })) => {
+                    if let Some(job) = self.job {
+                        let room = (tokens / 2).max(MIN_ROOM_AFTER_TIMEOUT);
+                        self.induction.state().rooms_after_timeout.insert(job, room);
+                    }
+                    return Err(error);
+                }
                 answer => return answer,
             }
         }
@@ -173,10 +192,15 @@ impl ModelCalls<'_> {
 
     /// The tokens that a prompt exceeds only if it cannot be shortened further.
     fn preferred_room(&self) -> u64 {
-        match (self.context_window(), self.long_answer_tokens()) {
+        let beside_answer = match (self.context_window(), self.long_answer_tokens()) {
             (Some(window), Some(answer)) => window.saturating_sub(answer).max(window / 4),
             _ => u64::MAX,
-        }
+        };
+        beside_answer.min(self.room_after_timeout().unwrap_or(u64::MAX))
+    }
+
+    fn room_after_timeout(&self) -> Option<u64> {
+        self.induction.state().rooms_after_timeout.get(&self.job?).copied()
     }
 
     /// The tokens that an answer needs, once one was cut off.
@@ -233,7 +257,7 @@ impl ModelCalls<'_> {
         let patience = Patience { timeout: self.timeout(), ..Patience::BACKGROUND };
         let again = |error: &CallError| {
             // The scheduler limits how often a job may time out.
-            if error.timed_out() {
+            if error.timed_out() || is_proxy_timeout(error) {
                 return false;
             }
             let used = failed_call_cost(error, tokens);
@@ -251,8 +275,14 @@ impl ModelCalls<'_> {
         };
         let asked = model.ask_for(Some(schemas), prompt, replies, patience, &again).await;
         let used = cost(&asked, tokens);
-        let timed_out = ModelError::TimedOut(patience.timeout.as_secs());
-        (asked.answer.map_err(|error| if error.timed_out() { timed_out } else { ModelError::Call(error) }), used)
+        let answer = asked.answer.map_err(|error| match &error {
+            CallError::Busy { url, status, .. } if is_proxy_timeout(&error) => {
+                ModelError::ProxyTimedOut { url: url.clone(), status: *status }
+            }
+            _ if error.timed_out() => ModelError::TimedOut(patience.timeout.as_secs()),
+            _ => ModelError::Call(error),
+        });
+        (answer, used)
     }
 
     async fn call_client(
@@ -284,6 +314,10 @@ impl ModelCalls<'_> {
             _ => DEFAULT_TIMEOUT_S,
         })
     }
+}
+
+fn is_proxy_timeout(error: &CallError) -> bool {
+    matches!(error, CallError::Busy { status, .. } if PROXY_TIMEOUTS.contains(status))
 }
 
 /// A failed check costs only the model's second try, because the commit checks again.

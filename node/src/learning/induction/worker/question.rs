@@ -49,7 +49,13 @@ pub(crate) async fn ask(
     let model = Model::open(induction, &plan.target, scratch).map_err(QuestionError::Unavailable)?;
     // A call reads only the target and the import of its work.
     let work = plan.work(NO_BANK, Ask::Judge, Vec::new());
-    let calls = ModelCalls { induction, model: &model, work: &work, is_correction: priority == Priority::BesideJobs };
+    let calls = ModelCalls {
+        induction,
+        model: &model,
+        work: &work,
+        job: None,
+        is_correction: priority == Priority::BesideJobs,
+    };
     let answer = calls.call(prompt, schemas, &[], prompt.tokens()).await;
     let spender = induction.clone();
     if let Ok(Err(error)) = tokio::task::spawn_blocking(move || spender.keep_spending()).await {

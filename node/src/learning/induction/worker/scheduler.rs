@@ -271,6 +271,7 @@ impl<H: JobHost> Scheduler<H> {
         }
         let mut state = self.induction.state();
         state.bad_answers.remove(&id);
+        state.rooms_after_timeout.remove(&id);
         state.commit_errors.remove(&id);
         state.backoffs.remove(&BackoffKey::Job(id));
     }
@@ -356,7 +357,8 @@ impl<H: JobHost> Scheduler<H> {
                 Err(deferred) => return JobResult::Deferred(deferred),
             };
             let is_correction = Work::is_correction(&job.work);
-            let calls = ModelCalls { induction: &self.induction, model: &model, work, is_correction };
+            let calls =
+                ModelCalls { induction: &self.induction, model: &model, work, job: Some(job.id()), is_correction };
             match self.host.reflect(reflection, &calls).await {
                 Ok(valid) => answer = Some(valid),
                 Err(failure) => return self.classify(job, work, failure, model.retry_delay()),
@@ -396,7 +398,13 @@ impl<H: JobHost> Scheduler<H> {
             tracing::info!(job = %job.id(), ask = work.ask.as_str(), "job is obsolete after relabelling");
             return JobResult::Output(Output::Runs(Box::new(JobOutput { work, drafts, judged, outcomes })));
         }
-        let calls = ModelCalls { induction: &self.induction, model: &model, work: &work, is_correction: false };
+        let calls = ModelCalls {
+            induction: &self.induction,
+            model: &model,
+            work: &work,
+            job: Some(job.id()),
+            is_correction: false,
+        };
         let wants_verdict = work.ask == Ask::Judge || work.ask == Ask::Lessons;
         if let Some(run) = runs.first_mut()
             && wants_verdict
@@ -433,7 +441,7 @@ impl<H: JobHost> Scheduler<H> {
     }
 
     fn classify(&self, job: &Job, work: &Work, failure: ModelError, delay: Duration) -> JobResult<H> {
-        use ModelError::{Call, Client, NoLesson, NoVerdict, OverBudget, TimedOut, TooLong};
+        use ModelError::{Call, Client, NoLesson, NoVerdict, OverBudget, ProxyTimedOut, TimedOut, TooLong};
         let is_final = match (&failure, failure.cause()) {
             (OverBudget, _) => return JobResult::Deferred(Deferred::Budget),
             // These affect all jobs, so they wait until it is fixed.
@@ -441,7 +449,13 @@ impl<H: JobHost> Scheduler<H> {
             (NoVerdict(_) | NoLesson(_) | TooLong | Call(CallError::Refused { .. }), _)
             | (_, Some(Cause::Looping | Cause::Filtered)) => true,
             (Call(CallError::Busy { status: 500, .. }), _) => self.slots.lock().record_crash(job.id(), &work.target),
-            (Call(CallError::BadAnswer { .. }) | Client(ClientError::BadOutput(..)) | TimedOut(_), _) => {
+            (
+                Call(CallError::BadAnswer { .. })
+                | Client(ClientError::BadOutput(..))
+                | TimedOut(_)
+                | ProxyTimedOut { .. },
+                _,
+            ) => {
                 let mut state = self.induction.state();
                 let times = state.bad_answers.entry(job.id()).or_default();
                 *times += 1;
