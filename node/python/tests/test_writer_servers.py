@@ -95,3 +95,11 @@ def test_a_server_that_is_down_behind_its_proxy_fails_no_job(server: Server) -> 
     site.post("jobs/retry", id="attempts")
     wait_for(lambda: answers_in(site.advice()) == {"lamp": "refund"}, "the rule")
     assert len(set(server.sizes[:5])) == 1
+
+
+@pytest.mark.parametrize(("tokens", "is_small"), [(4096, True), (32768, False)])
+def test_jobs_and_doctor_name_a_context_that_drops_most_runs(server: Server, tokens: int, is_small: bool) -> None:
+    site = server.site_with_runs(context_tokens=tokens)
+    site.learn("lamp", "refund")
+    for command in ["jobs", "doctor"]:
+        assert (f"context of {tokens} tokens" in site.daemon._run(command).stdout) == is_small

@@ -55,6 +55,9 @@ pub(crate) struct ModelLoad {
     /// Why held lessons get no verdict from this node's model, if some do not.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verdicts_paused: Option<String>,
+    /// How many runs the model's context keeps from the writer, with the remedy. Absent unless that is most of them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub small_context: Option<String>,
 }
 
 impl ModelLoad {

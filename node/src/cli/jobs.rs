@@ -61,6 +61,7 @@ fn text(JobsReport { queue: response, waiting_lessons, load }: &JobsReport) -> S
     parts.extend(load.describe_held().map(|held| format!("held tasks: {held}")));
     parts.extend(load.describe_screening().map(|pause| format!("screening is {pause}")));
     parts.extend(load.describe_verdicts());
+    parts.extend(load.small_context.clone());
     if let Some(lessons) = waiting_lessons {
         parts.push(format!(
             "{} kept back for a word that may be private: see 'folklore review'",

@@ -94,6 +94,7 @@ impl Jobs {
             held_tasks: self.reflections.intake.held_tasks(),
             screening_paused: induction.screening_pause(),
             verdicts_paused: induction.verdict_pause(),
+            small_context: induction.small_context(),
         }
     }
 

@@ -15,6 +15,7 @@ mod reassignment;
 mod scheduler;
 mod shedding;
 mod slots;
+mod small_context;
 mod traces;
 
 use std::{
@@ -38,7 +39,7 @@ pub(crate) use self::{
     question::{Priority, QuestionError, ask},
     scheduler::run,
 };
-use self::{reassignment::Reassignment, traces::TraceProgress};
+use self::{reassignment::Reassignment, small_context::SmallContext, traces::TraceProgress};
 use super::{
     Ask, Plan, Target, Work,
     budget::{self, Amount, Budget},
@@ -105,6 +106,7 @@ struct State {
     compared: Compared,
     screening_pause: Option<String>,
     verdict_pause: Option<String>,
+    small_context: Option<SmallContext>,
     /// Totals since the daemon started.
     used: Used,
 }
@@ -164,6 +166,7 @@ impl Induction {
             compared: Compared::from_bytes(store.setting(compared::SETTING).as_deref()),
             screening_pause: None,
             verdict_pause: None,
+            small_context: None,
             used: Used::default(),
         };
         Self {
@@ -270,6 +273,7 @@ impl Induction {
     pub fn hurry(&self) {
         self.state().backoffs.clear();
         self.state().manners.clear();
+        self.state().small_context = None;
         self.wake.notify_one();
         self.retry_commits.notify_waiters();
     }

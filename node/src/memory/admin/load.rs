@@ -49,6 +49,7 @@ impl Admin {
         checks
             .extend(model.describe_screening().map(|pause| Check::new("screening", true, format!("warning: {pause}"))));
         checks.extend(model.describe_verdicts().map(|pause| Check::new("verdicts", true, format!("warning: {pause}"))));
+        checks.extend(model.small_context.map(|cost| Check::new("model context", true, format!("warning: {cost}"))));
         checks
     }
 

@@ -199,7 +199,7 @@ impl ModelCalls<'_> {
         beside_answer.min(self.room_after_timeout().unwrap_or(u64::MAX))
     }
 
-    fn room_after_timeout(&self) -> Option<u64> {
+    pub(super) fn room_after_timeout(&self) -> Option<u64> {
         self.induction.state().rooms_after_timeout.get(&self.job?).copied()
     }
 
@@ -208,7 +208,7 @@ impl ModelCalls<'_> {
         self.model.api().map(ChatModel::answer_limit).filter(|tokens| *tokens > MAX_ANSWER_TOKENS).map(u64::from)
     }
 
-    fn context_window(&self) -> Option<u64> {
+    pub(super) fn context_window(&self) -> Option<u64> {
         let learned = self.model.api().and_then(ChatModel::context_window);
         let windows = [self.induction.tuning.context_tokens(&self.work.target), learned];
         windows.into_iter().flatten().min()

@@ -87,11 +87,20 @@ impl Reflection {
     /// The model's answer, and the part of the reflection that its context window had room for.
     async fn send(&self, calls: &ModelCalls<'_>, replies: &[Reply<'_>]) -> Result<(String, Self), ModelError> {
         let mut sent = None;
+        let mut is_limited = false;
         let fit = |tokens| {
+            is_limited = tokens < u64::MAX;
             let (prompt, shown) = self.fit(calls.work.prompt_bytes as usize, tokens)?;
             Some((prompt, sent.insert(shown).schemas()))
         };
         let answer = calls.ask_fitted(fit, replies).await?;
-        Ok((answer, sent.ok_or(ModelError::TooLong)?))
+        let sent = sent.ok_or(ModelError::TooLong)?;
+        // Imported cases that do not fit get a further call.
+        if replies.is_empty() && self.digest.job.writes_rules && !self.digest.source.is_history() {
+            let whole = if is_limited { self.fit(calls.work.prompt_bytes as usize, u64::MAX) } else { None };
+            let wanted = whole.as_ref().map_or(&sent, |(_, whole)| whole);
+            calls.note_runs(sent.digest.runs().len(), wanted.digest.runs().len());
+        }
+        Ok((answer, sent))
     }
 }
