@@ -8,7 +8,7 @@ use std::{
 use folklore_protocol::Outcome;
 
 use super::{
-    Evidence, MAX_ATTEMPTS,
+    Evidence, MAX_ATTEMPTS, MAX_BYTES, MAX_RUNS, MAX_RUNS_OF_AGENT,
     entry::{Entry, State},
 };
 use crate::{
@@ -51,6 +51,7 @@ impl Evidence {
             Vec::from_iter(runs.iter().filter(|it| it.id != source.id() && self.may_share_call(it, source)));
         let mut chosen = own.map(|own| take_attempts(own, &mut others)).unwrap_or_default();
         if job.writes_rules {
+            job.latest_passes = self.latest_passes(runs, source);
             let (unread, mut settled): (Vec<_>, Vec<_>) = others.into_iter().partition(|it| it.state != State::Settled);
             let imported = self.imported.of_agent(source);
             let attempts = chosen.len();
@@ -100,6 +101,21 @@ impl Evidence {
             cases.extend(readable);
         }
         attach(digest, None, &cases, &new)
+    }
+
+    /// Whether each of the latest `runs` has passed, as far back as no limit can have deleted one.
+    ///
+    /// A sweep keeps the same number of passes and of failures, so that many of the latest runs are complete.
+    fn latest_passes(&self, runs: &[Entry], job: &Source) -> Vec<bool> {
+        let bytes: u64 = self.live_entries().map(|it| it.bytes).sum();
+        let is_crowded = self.live_entries().count() >= MAX_RUNS / 8 * 7 || bytes >= MAX_BYTES / 8 * 7;
+        let passes = runs.iter().filter(|it| it.rank.outcome == Outcome::Success).count();
+        let complete = if is_crowded { passes.max(runs.len() - passes) } else { runs.len() };
+        let latest = runs.iter().rev().take(complete.min(MAX_RUNS_OF_AGENT));
+        let counted = latest.filter(|it| {
+            !self.is_set_aside(&it.id, it.graded_ms) && !self.is_import_set_aside(it.import_stamp_ms, job)
+        });
+        counted.map(|it| it.rank.outcome == Outcome::Success && !it.is_corrected).collect()
     }
 
     /// The live runs of a job's agent. A job without a run of its own may take those of any agent that it is for.

@@ -17,6 +17,9 @@ macro_rules! prompt {
     };
 }
 
+/// So many of the latest runs are also counted by themselves, because a long record would hide a recent fall.
+const RECENT_RUNS: usize = 20;
+
 pub(super) const CONVERSATION: &str = prompt!("conversation");
 
 impl Reflection {
@@ -73,7 +76,29 @@ impl Reflection {
             }
         }
         parts.extend(self.word_lists());
-        parts.concat() + "What should be kept? Reply with the JSON object only."
+        self.totals() + &parts.concat() + "What should be kept? Reply with the JSON object only."
+    }
+
+    /// How the agent's latest runs were graded. Empty unless the job writes rules from live runs.
+    fn totals(&self) -> String {
+        let job = &self.digest.job;
+        let latest = &job.latest_passes;
+        if latest.len() < 2 {
+            return String::new();
+        }
+        let count = |runs: &[bool]| {
+            let passed = runs.iter().filter(|has_passed| **has_passed).count();
+            format!("latest {} graded runs, {passed} passed and {} failed", runs.len(), runs.len() - passed)
+        };
+        let mut text = format!("Of the agent's {}.", count(latest));
+        if latest.len() > RECENT_RUNS {
+            text += &format!(" Of its {}.", count(&latest[..RECENT_RUNS]));
+        }
+        text += "\n";
+        if latest.len() > job.others.len() + usize::from(self.digest.has_run()) {
+            text += prompt!("totals");
+        }
+        text
     }
 
     fn about_many_tasks(&self) -> Vec<&'static str> {
