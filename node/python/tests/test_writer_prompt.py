@@ -4,8 +4,8 @@ from collections.abc import Callable
 
 import pytest
 
-from claims import Fleet
-from daemons import Daemon
+from claims import Fleet, rule
+from daemons import Daemon, wait_for
 from gateways import Upstream
 
 
@@ -25,3 +25,31 @@ def test_the_writer_gets_the_totals_of_runs_that_its_window_leaves_out(fleet: Fl
     assert "latest 25 graded runs, 22 passed and 3 failed" in site.prompts[-1]
     assert "latest 20 graded runs, 19 passed and 1 failed" in site.prompts[-1]
     assert "favours failures" in site.prompts[-1]
+
+
+def test_a_shared_call_has_the_rule_of_each_of_its_runs(fleet: Fleet) -> None:
+    site = fleet.add_site()
+    goods = ["kettle", "toaster", "blender", "heater", "mixer", "camera"]
+    faults = ["lid", "cable", "switch", "handle", "motor", "hinge", "dial", "filter", "seal", "spring"]
+    for good in goods:
+        rules = [
+            rule(f"Send a {good} {fault} to the {good} {fault} desk.", title=f"{good} {fault}", when=[f"{good} {fault}"])
+            for fault in faults
+        ]
+        fleet.write = lambda _, rules=rules: rules
+        site.learn(good, "repair", note=", ".join(f"{good} {fault}" for fault in faults))
+    fleet.write = lambda _: []
+    fleet.may_answer.clear()
+    site.prompts.clear()
+    site.decide("sofa", "refund")
+    site.post("jobs/retry", id="attempts")
+    wait_for(lambda: site.prompts, "the call that the others wait for")
+    subjects = [f"{good} {fault}" for good in goods for fault in faults[:6]]
+    for number, subject in enumerate(subjects):
+        site.decide(subject, "refund", name=f"job{number}")
+    site.post("jobs/retry", id="attempts")
+    fleet.may_answer.set()
+    site.settle()
+    for subject in subjects:
+        prompt = next(it for it in site.prompts if f"Part: {subject}." in it.split("\nCONVERSATION\n")[1])
+        assert f"{subject} desk" in prompt

@@ -25,6 +25,8 @@ pub(crate) struct JobContext {
     pub latest_passes: Vec<bool>,
     /// The lessons that were written from the compared attempts before.
     pub attempts_lessons: BTreeSet<LessonId>,
+    /// The lessons that the new runs were given, if the job writes rules.
+    pub given_lessons: BTreeSet<LessonId>,
     /// The lessons that rest only on the corrected run.
     pub earlier_lessons: Vec<LessonId>,
     /// The lessons that the corrected run wrote or confirmed, and that have other support.

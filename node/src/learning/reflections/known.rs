@@ -36,6 +36,8 @@ const MAX_QUERY_BYTES: usize = 1_000;
 const NEAREST_PER_QUERY: usize = 4;
 const MAX_NEAREST: usize = 12;
 const MAX_GIVEN: usize = 16;
+/// More short rules than this would crowd out the runs with their labels alone.
+const MAX_RULES_OF_RUNS: usize = 128;
 const MAX_CONFIRMED: usize = 8;
 
 /// When a lesson was first taught, by its author's clock, and whether this node did that.
@@ -105,15 +107,19 @@ impl KnownLessons {
             }
         };
         let asked = source.inquiry.as_ref().map_or(&[][..], Inquiry::lessons);
-        let (asked_rules, other_rules) =
+        let (asked_rules, other_rules): (_, Vec<_>) =
             self.rules_of_agent(digest).into_iter().partition(|it| asked.contains(&it.lesson.id()));
         show(asked_rules, asked.len());
         show(self.among(source, digest.job.earlier_lessons.iter().copied()), MAX_GIVEN);
         show(self.among(source, digest.job.shared_lessons.iter().copied()), MAX_GIVEN);
         show(self.among(source, asked.iter().copied()), MAX_GIVEN);
         show(self.among(source, digest.job.attempts_lessons.iter().copied()), MAX_GIVEN);
+        let of_new_runs = self.rules_of_new_runs(digest, &other_rules);
+        show(of_new_runs.matching, MAX_RULES_OF_RUNS);
         show(self.nearest(digest, remote), MAX_NEAREST);
         show(self.given(source), MAX_GIVEN);
+        show(self.among(source, digest.job.given_lessons.iter().copied()), MAX_GIVEN);
+        show(of_new_runs.similar, MAX_RULES_OF_RUNS);
         show(other_rules, MAX_NEAREST);
         // No search finds a proposal, and the writer would make it again.
         let is_related = |it: &Candidate| {

@@ -5,7 +5,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
 };
 
-use folklore_protocol::Outcome;
+use folklore_protocol::{LessonId, Outcome};
 
 use super::{
     Evidence, MAX_ATTEMPTS, MAX_BYTES, MAX_RUNS, MAX_RUNS_OF_AGENT,
@@ -207,6 +207,15 @@ fn by_relevance<'e>(mut runs: Vec<&'e Entry>, wanted: &[&Terms]) -> Vec<&'e Entr
     ordered
 }
 
+/// The lessons that a run is known to have been given.
+fn given_to(run: &Source) -> Vec<LessonId> {
+    let mut lessons = run.unreported.clone();
+    if let Some(Inquiry::Guess { given }) = &run.inquiry {
+        lessons.extend(given);
+    }
+    lessons
+}
+
 /// Reads the chosen runs into `digest`, which then has the strictest privacy of any of them. The `new` ones count as
 /// unread, whatever their state.
 fn attach(digest: &mut Digest, own: Option<&Entry>, chosen: &[&Entry], new: &BTreeSet<SourceId>) -> Answer<()> {
@@ -223,12 +232,18 @@ fn attach(digest: &mut Digest, own: Option<&Entry>, chosen: &[&Entry], new: &BTr
     };
     job.place.number = number(own_order);
     job.place.task = own.and_then(task);
+    if job.writes_rules {
+        job.given_lessons.extend(given_to(source));
+    }
     let mut instructions_ms = if source.instructions.is_empty() { 0 } else { grade.graded_ms };
     for kept in chosen {
         let Some(mut other) = kept.read()?.map(|run| run.digest) else { continue };
         let is_earlier = kept.state == State::Settled && !new.contains(&kept.id);
         other.job.place = Place { number: number(kept.order()), task: task(kept), is_earlier };
         let theirs = &other.source;
+        if job.writes_rules && !is_earlier {
+            job.given_lessons.extend(given_to(theirs));
+        }
         source.began_ms = source.began_ms.min(theirs.began_ms);
         source.serves_callers |= theirs.serves_callers;
         source.drops_personal |= theirs.drops_personal;

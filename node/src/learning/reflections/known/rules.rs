@@ -7,7 +7,7 @@ use std::{
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, LessonId};
-use folklore_store::example::agent::may_be_same;
+use folklore_store::{example::agent::may_be_same, phrases::Haystack};
 
 use super::KnownLessons;
 use crate::{
@@ -28,6 +28,15 @@ use crate::{
 
 /// The latest replaced rules of a project among which this node's own are looked for.
 const MAX_VERSIONS: usize = 256;
+
+/// The rules on the subjects of a job's new runs.
+#[derive(Default)]
+pub(super) struct RulesOfRuns {
+    /// Those that a run was given or has a phrase of: the best one for each run, then the second best, and so on.
+    pub matching: Vec<Candidate>,
+    /// For each run, the rule that is most like it in its words.
+    pub similar: Vec<Candidate>,
+}
 
 impl KnownLessons {
     /// The current rules with these tags that are not held as dangerous. Stopped ones are included, and proposals
@@ -64,6 +73,45 @@ impl KnownLessons {
         rules
             .sort_by_cached_key(|it| Reverse(frequencies.similarity(&wanted, &Terms::of([it.lesson.text().as_str()]))));
         rules
+    }
+
+    /// Compares each new run by itself with `rules`, so that no run of a shared call goes without its own rule.
+    pub(super) fn rules_of_new_runs(&self, digest: &Digest, rules: &[Candidate]) -> RulesOfRuns {
+        if rules.is_empty() {
+            return RulesOfRuns::default();
+        }
+        let mut given = digest.job.given_lessons.clone();
+        for id in &digest.job.given_lessons {
+            // A rule may have been rewritten while the run was waiting.
+            given.extend(self.ingest.catalogue().current_versions(&self.ingest.shard_of(&digest.source.bank, id), id));
+        }
+        let is_given = Vec::from_iter(rules.iter().map(|it| given.contains(&it.lesson.id())));
+        let terms = Vec::from_iter(rules.iter().map(|it| Terms::of([it.lesson.text().as_str()])));
+        let frequencies = Frequencies::of(&terms);
+        let own = digest.has_run().then_some(&digest.transcript);
+        let further = digest.job.others.iter().filter(|run| !run.place.is_earlier).map(|run| &run.transcript);
+        let mut best_ranks = BTreeMap::<usize, (usize, usize)>::new();
+        let mut similar = Vec::new();
+        for (run, transcript) in own.into_iter().chain(further).enumerate() {
+            let texts = Vec::from_iter(transcript.texts().into_iter().map(|(_, text)| text));
+            let whole = texts.join("\n");
+            let haystack = Haystack::new(&whole);
+            let wanted = Terms::of(texts);
+            let similarities = Vec::from_iter(terms.iter().map(|it| frequencies.similarity(&wanted, it)));
+            let has_phrase = Vec::from_iter(rules.iter().map(|it| !haystack.phrases_of(&it.lesson).is_empty()));
+            let mut matching = Vec::from_iter((0..rules.len()).filter(|at| has_phrase[*at] || is_given[*at]));
+            matching.sort_by_key(|at| Reverse((has_phrase[*at], similarities[*at])));
+            for (rank, at) in matching.into_iter().enumerate() {
+                let best = best_ranks.entry(at).or_insert((rank, run));
+                *best = (*best).min((rank, run));
+            }
+            let closest = (0..rules.len()).filter(|at| similarities[*at] > 0).max_by_key(|at| similarities[*at]);
+            similar.extend(closest.filter(|at| !similar.contains(at)));
+        }
+        let mut matching = Vec::from_iter(best_ranks.keys().copied());
+        matching.sort_by_key(|at| best_ranks[at]);
+        let at_positions = |positions: Vec<usize>| Vec::from_iter(positions.into_iter().map(|at| rules[at].clone()));
+        RulesOfRuns { matching: at_positions(matching), similar: at_positions(similar) }
     }
 
     /// Whether a lesson is neither pinned nor gone. Either may happen while the model is answering.
