@@ -4,7 +4,7 @@ from collections.abc import Callable
 
 import pytest
 
-from claims import Fleet, rule
+from claims import SYSTEM, Fleet, rule
 from daemons import Daemon, wait_for
 from gateways import Upstream
 
@@ -53,3 +53,16 @@ def test_a_shared_call_has_the_rule_of_each_of_its_runs(fleet: Fleet) -> None:
     for subject in subjects:
         prompt = next(it for it in site.prompts if f"Part: {subject}." in it.split("\nCONVERSATION\n")[1])
         assert f"{subject} desk" in prompt
+
+
+@pytest.mark.parametrize(("prompt_bytes", "is_whole"), [(49_152, True), (16_384, False)])
+def test_a_long_system_prompt_is_whole_where_it_fits(fleet: Fleet, prompt_bytes: int, is_whole: bool) -> None:
+    site = fleet.add_site(prompt_bytes=prompt_bytes)
+    lines = [f"Goods of class {number} are replaced within a month, and repaired after that." for number in range(400)]
+    for part in ["kettle", "toaster", "mixer"]:
+        site.learn(part, "repair", system="\n".join([SYSTEM, *lines]))
+    prompt = site.prompts[-1]
+    assert all(line in prompt for line in lines) == is_whole
+    assert lines[100] in prompt
+    assert prompt.count("Part: ") == 3
+    assert len(prompt.encode()) < prompt_bytes + 100, "only the correction comes on top"

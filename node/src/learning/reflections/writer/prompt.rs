@@ -22,6 +22,7 @@ use crate::{
     service::chat::{Prompt, estimate_tokens},
 };
 
+/// A writer of rules gets more of the agent's system prompt where there is room.
 const INSTRUCTIONS_BYTES: usize = 6_000;
 /// The room for all existing lessons. One that does not fit is left out, because a model would replace it by a part.
 const LESSONS_BYTES: usize = 24_000;
@@ -31,6 +32,7 @@ const CONTEXT_TOKENS: u64 = 1_000;
 const WANTED_EARLIER_RUNS: usize = 16;
 
 /// How much of each part a prompt shows.
+#[derive(Clone, Copy)]
 struct Layout {
     new: Detail,
     earlier: Detail,
@@ -56,14 +58,39 @@ impl Reflection {
             // The context is shortened only once the conversation has lost its outputs.
             let divisor = 1 << level.saturating_sub(2);
             shown.limit_lessons(divisor);
-            let layout = Layout { new: detail, earlier: detail, instructions_bytes: INSTRUCTIONS_BYTES / divisor };
-            let prompt = shown.render(&layout);
+            let mut layout = Layout { new: detail, earlier: detail, instructions_bytes: INSTRUCTIONS_BYTES / divisor };
+            let mut prompt = shown.render(&layout);
             let is_shortest = level + 1 == DETAILS.len();
             if prompt.tokens() <= tokens && (is_shortest || prompt.user.len() <= max_bare_bytes) {
-                return Some(shown.filled(optional, layout, prompt, bytes, tokens));
+                if !is_history {
+                    // A quarter of the room is first offered to the other runs.
+                    prompt = shown.with_more_instructions(prompt, &mut layout, bytes / 4 * 3, tokens / 4 * 3);
+                }
+                let (prompt, shown) = shown.filled(optional, &mut layout, prompt, bytes, tokens);
+                let max_bytes = if is_history { bytes.saturating_add(INSTRUCTIONS_BYTES) } else { bytes };
+                return Some((shown.with_more_instructions(prompt, &mut layout, max_bytes, tokens), shown));
             }
         }
         None
+    }
+
+    /// Gives the agent's system prompt the room that `prompt` leaves, and notes that in `layout`.
+    fn with_more_instructions(&self, prompt: Prompt, layout: &mut Layout, bytes: usize, tokens: u64) -> Prompt {
+        if !self.digest.job.writes_rules {
+            return prompt;
+        }
+        let missing = self.digest.source.instructions.len().saturating_sub(layout.instructions_bytes);
+        let mut extra = missing.min(bytes.saturating_sub(prompt.user.len()));
+        while extra > 0 && prompt.tokens() < tokens {
+            let wider = Layout { instructions_bytes: layout.instructions_bytes + extra, ..*layout };
+            let longer = self.render(&wider);
+            if longer.user.len() <= bytes && longer.tokens() <= tokens {
+                *layout = wider;
+                return longer;
+            }
+            extra = extra / 8 * 7;
+        }
+        prompt
     }
 
     /// The details to try, each with its level among [`DETAILS`].
@@ -99,7 +126,7 @@ impl Reflection {
     fn filled(
         self,
         optional: Vec<ShownRun>,
-        mut layout: Layout,
+        layout: &mut Layout,
         bare: Prompt,
         bytes: usize,
         tokens: u64,
@@ -111,13 +138,13 @@ impl Reflection {
             room = room.max(new.map(|run| runs::size(run, &layout.new)).sum());
         }
         loop {
-            let chosen = choose(&optional, room, if is_history { 0 } else { room / 3 }, &mut layout);
+            let chosen = choose(&optional, room, if is_history { 0 } else { room / 3 }, layout);
             if chosen.is_empty() {
                 return (bare, self);
             }
             let mut filled = self.clone();
             filled.digest.job.others.extend(chosen);
-            let prompt = filled.render(&layout);
+            let prompt = filled.render(layout);
             if prompt.tokens() <= tokens && (is_history || prompt.user.len() <= bytes) {
                 return (prompt, filled);
             }
