@@ -66,3 +66,21 @@ def test_a_long_system_prompt_is_whole_where_it_fits(fleet: Fleet, prompt_bytes:
     assert lines[100] in prompt
     assert prompt.count("Part: ") == 3
     assert len(prompt.encode()) < prompt_bytes + 100, "only the correction comes on top"
+
+
+def test_long_runs_lose_their_prose_before_their_tools_results(fleet: Fleet) -> None:
+    site = fleet.add_site(prompt_bytes=16_384)
+    prose, fields = "Thank you for waiting so kindly. " * 20, "shelf: upper, " * 20
+    parts = ["kettle", "toaster", "mixer", "grill", "oven", "lamp"]
+    for part in parts:
+        run = site.begin(part, part)
+        for n in range(1, 6):
+            site.post("step", run=run, n=n, action=f"respond: {prose} {part} {n} {prose}", observation="Go on.")
+        site.post("step", run=run, n=6, action="get_order()", observation=f"{fields}{fields}sold: {part}, {fields}")
+        site.post("step", run=run, n=7, action="respond: replace", observation="")
+        site.post("end", run=run, outcome="failure", expected="repair")
+        site.post("jobs/retry", id="attempts")
+        site.settle()
+    prompt = site.prompts[-1]
+    assert sum(f"sold: {part}" in prompt for part in parts) == prompt.count("Part: ") >= 4
+    assert [part for part in parts if f"{part} 3" in prompt] == ["lamp"], "only the new run has its prose"

@@ -14,6 +14,9 @@ const MIN_USER_BYTES: usize = 60;
 const STEP_BYTES: usize = 300;
 const MIN_PART_STEPS: usize = 16;
 const MAX_REQUEST_PROMPTS: usize = 3;
+const SHORT_PROSE_BYTES: usize = 300;
+/// Enough to tell what a user's reply is about.
+const LEAST_PROSE_BYTES: usize = 72;
 
 /// Consecutive steps of a conversation. A step's `think` has what the assistant said before it.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -29,6 +32,8 @@ pub(crate) struct Transcript {
 pub(super) enum Voice {
     User,
     Assistant,
+    /// What an assistant with tools says before its last words.
+    Prose,
     Call,
     Output,
     Grader,
@@ -39,6 +44,7 @@ pub(super) enum Voice {
 pub(super) struct Detail {
     user: usize,
     assistant: usize,
+    prose: usize,
     call: usize,
     output: usize,
     /// Of an output that has an error.
@@ -51,6 +57,7 @@ impl Detail {
         match voice {
             Voice::User => ("user", shortened(text, self.user)),
             Voice::Assistant => ("assistant", shortened(text, self.assistant)),
+            Voice::Prose => ("assistant", shortened(text, self.prose)),
             Voice::Call => ("call", shortened(text, self.call)),
             Voice::Output => ("output", shortened_output(text, self)),
             Voice::Grader => ("correction", shortened(text, self.user)),
@@ -62,6 +69,7 @@ impl Detail {
         text.len().min(match voice {
             Voice::User | Voice::Grader => self.user,
             Voice::Assistant => self.assistant,
+            Voice::Prose => self.prose,
             Voice::Call => self.call,
             Voice::Output => self.error,
         })
@@ -69,29 +77,44 @@ impl Detail {
 
     /// Attempts may differ anywhere in their answers, so a comparison shortens its outputs before those.
     pub fn with_long_answers(self) -> Self {
-        Self { assistant: self.assistant.max(PASSED_DETAIL.assistant), ..self }
+        let assistant = self.assistant.max(PASSED_DETAIL.assistant);
+        Self { assistant, prose: assistant, ..self }
+    }
+
+    /// The steps by which a run loses its prose, and nothing else.
+    pub fn losing_prose(self) -> [Self; 3] {
+        [self, Self { prose: self.prose.min(SHORT_PROSE_BYTES), ..self }, self.with_least_prose()]
+    }
+
+    pub fn with_least_prose(self) -> Self {
+        Self { prose: self.prose.min(LEAST_PROSE_BYTES), ..self }
+    }
+
+    pub fn with_outputs_of(self, other: Self) -> Self {
+        Self { output: other.output, error: other.error, ..self }
     }
 }
 
 /// Tried in turn until the prompt fits. Outputs shrink first, and the user's words last.
 pub(super) const DETAILS: [Detail; 6] = [
-    Detail { user: 4_000, assistant: 1_500, call: 600, output: 500, error: 1_200 },
-    Detail { user: 3_000, assistant: 1_000, call: 300, output: 200, error: 600 },
-    Detail { user: 2_000, assistant: 600, call: 200, output: 0, error: 400 },
-    Detail { user: 1_000, assistant: 300, call: 120, output: 0, error: 200 },
-    Detail { user: 400, assistant: 120, call: 80, output: 0, error: 80 },
-    Detail { user: 160, assistant: 0, call: 40, output: 0, error: 0 },
+    Detail { user: 4_000, assistant: 1_500, prose: 1_500, call: 600, output: 500, error: 1_200 },
+    Detail { user: 3_000, assistant: 1_000, prose: 1_000, call: 300, output: 200, error: 600 },
+    Detail { user: 2_000, assistant: 600, prose: 600, call: 200, output: 0, error: 400 },
+    Detail { user: 1_000, assistant: 300, prose: 300, call: 120, output: 0, error: 200 },
+    Detail { user: 400, assistant: 120, prose: 120, call: 80, output: 0, error: 80 },
+    Detail { user: 160, assistant: 0, prose: 0, call: 40, output: 0, error: 0 },
 ];
 
 /// Tried first for a graded pass. Its lessons are the choices in its answer, and the records that led to them.
 pub(super) const PASSED_DETAIL: Detail =
-    Detail { user: 6_000, assistant: 6_000, call: 2_000, output: 3_000, error: 3_000 };
+    Detail { user: 6_000, assistant: 6_000, prose: 6_000, call: 2_000, output: 3_000, error: 3_000 };
 
 /// Tried first for a corrected run. The reason for the right answer is often in an output that showed no error.
 pub(super) fn corrected_details() -> [Detail; 7] {
     [16_000, 10_000, 7_000, 5_000, 3_000, 2_000, 1_200].map(|output| Detail {
         user: output.max(DETAILS[0].user),
         assistant: output.max(DETAILS[0].assistant),
+        prose: output.max(DETAILS[0].assistant),
         call: output,
         output,
         error: output,
@@ -206,9 +229,20 @@ impl Transcript {
         texts
     }
 
+    /// Like [`Self::texts`], but tells the [prose](Voice::Prose) from the answer.
+    pub(super) fn shown_texts(&self) -> Vec<(Voice, &str)> {
+        let mut texts = self.texts();
+        if self.has_calls() {
+            for (voice, _) in texts.iter_mut().rev().filter(|(voice, _)| *voice == Voice::Assistant).skip(1) {
+                *voice = Voice::Prose;
+            }
+        }
+        texts
+    }
+
     pub(super) fn render(&self, detail: &Detail) -> String {
         let mut rendered = String::new();
-        for (at, (voice, text)) in self.texts().into_iter().enumerate() {
+        for (at, (voice, text)) in self.shown_texts().into_iter().enumerate() {
             let (label, text) = detail.show(voice, text);
             if !text.is_empty() {
                 rendered += &format!("{label}:\n{}", render::quoted(&text, usize::MAX));

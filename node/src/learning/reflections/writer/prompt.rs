@@ -30,6 +30,8 @@ const LESSONS_BYTES: usize = 24_000;
 const CONTEXT_TOKENS: u64 = 1_000;
 /// Earlier runs are shortened until so many fit. Shortening them further could cost the facts that decided them.
 const WANTED_EARLIER_RUNS: usize = 16;
+/// A tool's result of ordinary length is cut only if fewer would fit otherwise.
+const MIN_EARLIER_RUNS: usize = 4;
 
 /// How much of each part a prompt shows.
 #[derive(Clone, Copy)]
@@ -107,7 +109,14 @@ impl Reflection {
         } else {
             Vec::new()
         };
-        first.into_iter().map(|detail| (0, detail)).chain(DETAILS.into_iter().enumerate()).collect()
+        let details =
+            Vec::from_iter(first.into_iter().map(|detail| (0, detail)).chain(DETAILS.into_iter().enumerate()));
+        if !digest.job.writes_rules {
+            return details;
+        }
+        // A rule turns on the facts in the tools' results, so the prose goes before them.
+        let rest = details[1..].iter().map(|(level, detail)| (*level, detail.with_least_prose()));
+        details[0].1.losing_prose().into_iter().map(|detail| (0, detail)).chain(rest).collect()
     }
 
     fn limit_lessons(&mut self, divisor: usize) {
@@ -249,17 +258,28 @@ fn choose(runs: &[ShownRun], room: usize, max_reserved: usize, layout: &mut Layo
     let new: Vec<_> = new.into_iter().filter(|run| runs::size(run, &layout.new) == runs::size(run, &whole)).collect();
     let (new, used) = fitting(&new, &whole, room - reserved);
     let mut chosen = Vec::new();
-    for detail in corrected_details().into_iter().chain([DETAILS[0], DETAILS[1]]) {
+    for (detail, wanted) in earlier_details() {
+        if chosen.len() >= earlier.len().min(wanted) {
+            break;
+        }
         let (fitted, _) = fitting(&earlier, &detail, room - used);
         if fitted.len() > chosen.len() {
             layout.earlier = detail;
             chosen = fitted;
         }
-        if chosen.len() >= earlier.len().min(WANTED_EARLIER_RUNS) {
-            break;
-        }
     }
     new.into_iter().chain(chosen).cloned().collect()
+}
+
+/// The details to try for earlier runs, each with the number of runs that makes it unnecessary.
+fn earlier_details() -> Vec<(Detail, usize)> {
+    let [whole, shorter @ .., shortest] = corrected_details();
+    let terse = [DETAILS[0], DETAILS[1]].map(Detail::with_least_prose);
+    let mut with_facts = whole.losing_prose().to_vec();
+    with_facts.extend(shorter.into_iter().chain([shortest]).map(Detail::with_least_prose));
+    with_facts.extend(terse.map(|detail| detail.with_outputs_of(shortest)));
+    let with_facts = with_facts.into_iter().map(|detail| (detail, WANTED_EARLIER_RUNS));
+    with_facts.chain(terse.map(|detail| (detail, MIN_EARLIER_RUNS))).collect()
 }
 
 /// The first runs that fit `room`, and their size.

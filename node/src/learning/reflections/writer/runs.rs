@@ -78,7 +78,7 @@ impl<'a> Texts<'a> {
         if run.transcript.earlier_steps > 0 {
             rendered += &format!("[its first {} steps are not kept]\n", run.transcript.earlier_steps);
         }
-        for ((voice, text), position) in run.transcript.texts().into_iter().zip(1..) {
+        for ((voice, text), position) in run.transcript.shown_texts().into_iter().zip(1..) {
             let (label, shown) = self.detail.show(voice, text);
             if let Some(place) = self.first_places.get(text) {
                 rendered += &format!("{label}: the same as {place}\n");
@@ -100,14 +100,14 @@ impl<'a> Texts<'a> {
 
 /// About the bytes that [`render_several`] takes for a run that shares no text.
 pub(super) fn size(run: &ShownRun, detail: &Detail) -> usize {
-    let texts = run.transcript.texts().into_iter().map(|(voice, text)| LABEL_BYTES + detail.size(voice, text));
+    let texts = run.transcript.shown_texts().into_iter().map(|(voice, text)| LABEL_BYTES + detail.size(voice, text));
     LABEL_BYTES + texts.sum::<usize>() + render_remarks(run, detail).len()
 }
 
 /// The part of a run's [`size`] that it saves by referring to the texts of `others`.
 pub(super) fn shared_size(run: &ShownRun, others: &[&ShownRun], detail: &Detail) -> usize {
     let shown: Vec<_> = others.iter().flat_map(|other| other.transcript.texts()).map(|(_, text)| text).collect();
-    let shared = run.transcript.texts().into_iter().filter(|(_, text)| shown.contains(text));
+    let shared = run.transcript.shown_texts().into_iter().filter(|(_, text)| shown.contains(text));
     shared.map(|(voice, text)| detail.size(voice, text)).filter(|size| *size >= MIN_SHARED_BYTES).sum()
 }
 
