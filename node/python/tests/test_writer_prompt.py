@@ -84,3 +84,16 @@ def test_long_runs_lose_their_prose_before_their_tools_results(fleet: Fleet) -> 
     prompt = site.prompts[-1]
     assert sum(f"sold: {part}" in prompt for part in parts) == prompt.count("Part: ") >= 4
     assert [part for part in parts if f"{part} 3" in prompt] == ["lamp"], "only the new run has its prose"
+
+
+def test_the_writer_is_told_of_precedents_only_where_agents_get_them(fleet: Fleet) -> None:
+    site = fleet.add_site()
+    site.learn("kettle", "repair")
+    assert "single suppliers" in site.prompts[-1]
+    site.daemon.stop()
+    file = site.daemon.home / "folklore.toml"
+    file.write_text(file.read_text().replace("[precedents]\nenabled = true", "[precedents]\nenabled = false"))
+    site.daemon.start()
+    site.learn("toaster", "refund")
+    assert "Part: toaster" in site.prompts[-1]
+    assert "single suppliers" not in site.prompts[-1]

@@ -31,6 +31,8 @@ pub(crate) struct JobContext {
     pub earlier_lessons: Vec<LessonId>,
     /// The lessons that the corrected run wrote or confirmed, and that have other support.
     pub shared_lessons: Vec<LessonId>,
+    /// The job writes rules for agents that also get precedents.
+    pub has_precedents: bool,
     pub task_wording: TaskWording,
     /// Whether the model decides which rare words and numbers its lessons keep.
     pub judges_words: bool,

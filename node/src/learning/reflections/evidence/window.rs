@@ -51,6 +51,7 @@ impl Evidence {
             Vec::from_iter(runs.iter().filter(|it| it.id != source.id() && self.may_share_call(it, source)));
         let mut chosen = own.map(|own| take_attempts(own, &mut others)).unwrap_or_default();
         if job.writes_rules {
+            job.has_precedents = self.gives_precedents(source);
             job.latest_passes = self.latest_passes(runs, source);
             let (unread, mut settled): (Vec<_>, Vec<_>) = others.into_iter().partition(|it| it.state != State::Settled);
             let imported = self.imported.of_agent(source);
@@ -82,6 +83,7 @@ impl Evidence {
     /// Adds some imported cases to a digest as its new runs. If they are few, the agent's earlier runs follow.
     pub fn fill_history<'e>(&'e self, digest: &mut Digest, mut cases: Vec<&'e Entry>) -> Answer<()> {
         digest.job.writes_rules = true;
+        digest.job.has_precedents = self.gives_precedents(&digest.source);
         let source = &digest.source;
         cases.retain(|it| self.may_share_call(it, source));
         let new = BTreeSet::from_iter(cases.iter().map(|it| it.id));
@@ -116,6 +118,12 @@ impl Evidence {
             !self.is_set_aside(&it.id, it.graded_ms) && !self.is_import_set_aside(it.import_stamp_ms, job)
         });
         counted.map(|it| it.rank.outcome == Outcome::Success && !it.is_corrected).collect()
+    }
+
+    /// A bank with examples gives those instead.
+    fn gives_precedents(&self, job: &Source) -> bool {
+        let library = self.ingest.library();
+        library.keeps_cases(&job.bank) && !library.has_examples(&job.bank)
     }
 
     /// The live runs of a job's agent. A job without a run of its own may take those of any agent that it is for.

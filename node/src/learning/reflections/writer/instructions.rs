@@ -116,6 +116,9 @@ impl Reflection {
             None if digest.is_sample() => Some(prompt!("passed")),
             None => None,
         });
+        if digest.job.has_precedents {
+            parts.push(prompt!("precedents"));
+        }
         if matches!(digest.source.inquiry, Some(Inquiry::History { is_dated: false, .. })) {
             parts.push(prompt!("undated"));
         }
