@@ -33,7 +33,9 @@ def test_a_shared_call_has_the_rule_of_each_of_its_runs(fleet: Fleet) -> None:
     faults = ["lid", "cable", "switch", "handle", "motor", "hinge", "dial", "filter", "seal", "spring"]
     for good in goods:
         rules = [
-            rule(f"Send a {good} {fault} to the {good} {fault} desk.", title=f"{good} {fault}", when=[f"{good} {fault}"])
+            rule(
+                f"Send a {good} {fault} to the {good} {fault} desk.", title=f"{good} {fault}", when=[f"{good} {fault}"]
+            )
             for fault in faults
         ]
         fleet.write = lambda _, rules=rules: rules
@@ -69,7 +71,7 @@ def test_a_long_system_prompt_is_whole_where_it_fits(fleet: Fleet, prompt_bytes:
 
 
 def test_long_runs_lose_their_prose_before_their_tools_results(fleet: Fleet) -> None:
-    site = fleet.add_site(prompt_bytes=16_384)
+    site = fleet.add_site(prompt_bytes=24_576)
     prose, fields = "Thank you for waiting so kindly. " * 20, "shelf: upper, " * 20
     parts = ["kettle", "toaster", "mixer", "grill", "oven", "lamp"]
     for part in parts:
