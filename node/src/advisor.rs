@@ -154,7 +154,8 @@ impl<'a> Advisor<'a> {
     }
 
     pub fn selector(&self) -> Selector<'a> {
-        self.teacher.selector(self.audience.clone())
+        let unrelated_rules = self.run.as_ref().map_or(0, |run| self.ingest.library().ledger.unrelated(&run.key).len());
+        self.teacher.selector(Audience { unrelated_rules, ..self.audience.clone() })
     }
 
     /// Gives a selection, without the lessons that a trial denies to the run and those that do not fit.
@@ -168,6 +169,9 @@ impl<'a> Advisor<'a> {
             selected -= selection.withhold(self.ingest.library(), run, self.budget);
         }
         let text = selection.render(self.budget);
+        if let Some(run) = &self.run {
+            selection.note_subjects(self.ingest.library(), run);
+        }
         if self.counts_usage
             && let Some(block) = &text
         {

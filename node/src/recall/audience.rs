@@ -46,6 +46,8 @@ pub(crate) struct Audience<'a> {
     pub loaded: &'a [String],
     /// The lessons that came up earlier, by their [identity](folklore_store::sameness::identity).
     pub seen: BTreeMap<String, Seen>,
+    /// How many of those are rules that came only because all fit.
+    pub unrelated_rules: usize,
     /// The maximum number of matches for a query.
     pub matches: usize,
     /// The caller has asked for no more than `matches` lessons, so those that phrases bring count too.
@@ -80,6 +82,7 @@ impl Audience<'_> {
             tools: &[],
             loaded: &[],
             seen: BTreeMap::new(),
+            unrelated_rules: 0,
             matches: 1,
             is_limited: false,
             is_hook: false,

@@ -73,6 +73,7 @@ impl Selector<'_> {
         for mut candidates in [pitfalls, rules, notes] {
             used += self.fill(&mut candidates, self.room().saturating_sub(used));
         }
+        self.take_remaining_rules();
         self.take_general_rules();
     }
 

@@ -206,12 +206,17 @@ impl<'a> Eligibility<'a> {
 
     /// The best trusted lessons that have all of `tags`.
     pub(super) fn tagged(&self, tags: &[&str]) -> Vec<Candidate> {
+        self.best_tagged(tags, tag_cache::CANDIDATES)
+    }
+
+    /// Like [`Self::tagged`], with up to `count` lessons of each bank.
+    pub(super) fn best_tagged(&self, tags: &[&str], count: usize) -> Vec<Candidate> {
         let mut found = Vec::new();
         let banks = if self.library.catalogue.has_tagged(tags) { &self.banks[..] } else { &[] };
         for &bank in banks {
             let listed = match self.tag_cache {
-                Some(cache) => cache.get(self.library, bank, tags),
-                None => tag_cache::look_up(self.library, bank, tags),
+                Some(cache) => cache.get(self.library, bank, tags, count),
+                None => tag_cache::look_up(self.library, bank, tags, count),
             };
             let trusted = listed.into_iter().filter(|it| self.trusts(bank, &it.lesson.id()));
             found.extend(trusted.map(|it| Candidate { lesson: it.lesson, bank, standing: it.standing }));

@@ -95,6 +95,11 @@ impl Library {
         }
     }
 
+    /// Whether `induction.window` is above 1.
+    pub(super) fn has_wide_window(&self) -> bool {
+        self.extra_room > 0
+    }
+
     /// The task in the `prompt` of a run with these tags, without its agent's fixed text.
     pub fn task_in(&self, prompt: &str, tags: &[String]) -> String {
         self.templates.title(&super::kind_of_work::agent_tags(tags, tags), prompt)

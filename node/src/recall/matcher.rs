@@ -16,6 +16,7 @@
 //! [briefing](super::briefing). Whatever is found must then be [eligible](super::eligibility).
 
 mod activity;
+mod all_rules;
 mod files;
 mod nearest;
 mod other_name;

@@ -211,16 +211,29 @@ impl Candidate {
 }
 
 impl Selection {
+    /// Tells the ledger which rules are unrelated to `run`, and which lessons have turned out to be on its subject.
+    pub fn note_subjects(&self, library: &Library, run: &TrialRun<'_>) {
+        let injected = self.injected.iter().map(|it| it.lesson.id());
+        let (mut unrelated, mut related): (Vec<_>, Vec<_>) = injected.partition(|id| self.unrelated.contains(id));
+        unrelated.retain(|id| !run.given.contains(id));
+        related.extend(&self.found_again);
+        if let Err(error) = library.ledger.note_subjects(&run.key, &unrelated, &related) {
+            tracing::warn!(%error, "after a restart, a run's grade may count for rules on other subjects");
+        }
+    }
+
     /// Drops the lessons that a trial denies to `run`, and those that do not fit. Returns how many were denied.
     ///
     /// Only a lesson that fits enters its trial, so that the runs with and without it are alike.
     pub fn withhold(&mut self, library: &Library, run: &TrialRun<'_>, budget: usize) -> usize {
-        if self.in_trials.is_empty() && self.stopped.is_empty() {
+        if self.in_trials.is_empty() && self.stopped.is_empty() && self.unrelated.is_empty() {
             return 0;
         }
         self.render(budget);
         let in_trials = self.injected.iter().filter(|it| self.in_trials.contains(&it.lesson.id()));
-        let withheld = library.withhold(run, in_trials.chain(&self.stopped).map(|it| (it.bank, it.lesson.id())));
+        let mut withheld = library.withhold(run, in_trials.chain(&self.stopped).map(|it| (it.bank, it.lesson.id())));
+        let denied_earlier = library.ledger.withheld(&run.key).into_iter().map(|(_, id)| id);
+        withheld.extend(denied_earlier.filter(|id| self.unrelated.contains(id)));
         let selected = self.injected.len();
         self.injected.retain(|it| !withheld.contains(&it.lesson.id()));
         for label in withheld.iter().map(|id| format!(" [{}]", short_id(&id.to_string()))) {

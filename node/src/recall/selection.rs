@@ -36,6 +36,10 @@ pub(crate) struct Selection {
     pub stopped: Vec<Candidate>,
     /// The injected lessons that a trial may withhold.
     pub in_trials: BTreeSet<LessonId>,
+    /// The injected rules that came only because all of the agent's rules fit. The run's grade does not count for them.
+    pub unrelated: BTreeSet<LessonId>,
+    /// The lessons that a search has found, but that the conversation has already.
+    pub found_again: BTreeSet<LessonId>,
     /// How far to rely on each injected lesson.
     pub reliance: BTreeMap<LessonId, Reliance>,
     /// The phrase of each injected lesson that a phrase brought up.

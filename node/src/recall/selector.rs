@@ -97,7 +97,10 @@ impl<'a> Selector<'a> {
                     self.selection.held.push((candidate, danger));
                     held += 1;
                 }
-                Status::Held(_) | Status::Repeated | Status::Invalid => {}
+                Status::Repeated => {
+                    self.selection.found_again.insert(candidate.lesson.id());
+                }
+                Status::Held(_) | Status::Invalid => {}
             }
         }
         injected
@@ -119,7 +122,7 @@ impl<'a> Selector<'a> {
     pub(super) fn note_trials(&mut self) {
         let is_in_trial =
             |it: &&Candidate| self.library.runs_trials(&it.bank) && !self.library.is_exempt(it, Recipients::ThisNode);
-        let in_trials = self.selection.injected.iter().filter(is_in_trial).map(|it| it.lesson.id()).collect();
-        self.selection.in_trials = in_trials;
+        let in_trials = self.selection.injected.iter().filter(is_in_trial).map(|it| it.lesson.id());
+        self.selection.in_trials = in_trials.filter(|id| !self.selection.unrelated.contains(id)).collect();
     }
 }

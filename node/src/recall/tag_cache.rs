@@ -12,13 +12,14 @@ use super::library::Library;
 
 /// Lessons that are read per bank and query, before the trust and project rules are applied.
 pub(super) const CANDIDATES: usize = 24;
-/// The cache is cleared when it has this many lookups, each of at most [`CANDIDATES`] lessons.
+/// The cache is cleared when it has this many lookups.
 const MAX_LOOKUPS: usize = 256;
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Lookup {
     bank: BankId,
     tags: Vec<String>,
+    count: usize,
 }
 
 #[derive(Default)]
@@ -32,8 +33,8 @@ struct Kept {
 
 impl TagCache {
     /// Gives the same as [`look_up`].
-    pub fn get(&self, library: &Library, bank: BankId, tags: &[&str]) -> Vec<Listed> {
-        let lookup = Lookup { bank, tags: tags.iter().map(ToString::to_string).collect() };
+    pub fn get(&self, library: &Library, bank: BankId, tags: &[&str], count: usize) -> Vec<Listed> {
+        let lookup = Lookup { bank, tags: tags.iter().map(ToString::to_string).collect(), count };
         let revision = library.catalogue.revision();
         {
             let mut kept = self.0.lock();
@@ -46,7 +47,7 @@ impl TagCache {
             }
         }
         let reads = library.store.watch_reads();
-        let listed = look_up(library, bank, tags);
+        let listed = look_up(library, bank, tags, count);
         // Most lookups find nothing, which is quick. A failed read may have left a lesson out.
         if !listed.is_empty() && reads.check().is_ok() {
             let mut kept = self.0.lock();
@@ -58,8 +59,8 @@ impl TagCache {
     }
 }
 
-/// A bank's best supported lessons that have all of `tags`.
-pub(super) fn look_up(library: &Library, bank: BankId, tags: &[&str]) -> Vec<Listed> {
-    let options = library.search_options(bank, CANDIDATES);
+/// A bank's `count` best supported lessons that have all of `tags`.
+pub(super) fn look_up(library: &Library, bank: BankId, tags: &[&str], count: usize) -> Vec<Listed> {
+    let options = library.search_options(bank, count);
     library.catalogue.tagged(tags, &options)
 }

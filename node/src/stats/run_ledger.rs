@@ -83,6 +83,9 @@ struct Row {
     /// An open run has only the lessons that are in a trial.
     #[serde(with = "encoding::arms")]
     arms: BTreeMap<BankLesson, Arm>,
+    /// The rules that the run got although they are not on its subject. It does not count for them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty", with = "encoding::lessons")]
+    unrelated: Vec<LessonId>,
     /// `None` while the run is open.
     grade: Option<Grade>,
     /// The storage key of the finished run.
@@ -98,7 +101,15 @@ struct Row {
 
 impl Row {
     fn new(run: &RunKey) -> Self {
-        Self { run: run.clone(), arms: BTreeMap::new(), grade: None, digest: None, is_unanswered: false, serial: 0 }
+        Self {
+            run: run.clone(),
+            arms: BTreeMap::new(),
+            unrelated: Vec::new(),
+            grade: None,
+            digest: None,
+            is_unanswered: false,
+            serial: 0,
+        }
     }
 
     fn is_graded(&self) -> bool {
@@ -165,8 +176,28 @@ impl RunLedger {
         Ok(arms)
     }
 
-    /// Counts a run for the lessons that it was `given`, and for those that a trial denied it. Idempotent, and durable
-    /// if the run has an outcome. An outcome is never replaced by none.
+    /// Keeps a run from counting for the `unrelated` rules, and lets it count again for the `related` ones.
+    pub fn note_subjects(&self, run: &RunKey, unrelated: &[LessonId], related: &[LessonId]) -> Result<(), FileError> {
+        let mut state = self.0.lock();
+        let known = state.table.row(&run.id);
+        if unrelated.is_empty() && known.is_none_or(|row| row.unrelated.is_empty()) {
+            return Ok(());
+        }
+        let mut row = known.cloned().unwrap_or_else(|| Row::new(run));
+        row.unrelated.extend(unrelated.iter().filter(|id| row.arms.keys().all(|(_, counted)| counted != *id)));
+        row.unrelated.retain(|id| !related.contains(id));
+        row.unrelated.sort();
+        row.unrelated.dedup();
+        state.put(row, Vec::new()).map(drop)
+    }
+
+    /// The rules that a run got although they are not on its subject.
+    pub fn unrelated(&self, run: &RunKey) -> Vec<LessonId> {
+        self.0.lock().table.row(&run.id).map(|row| row.unrelated.clone()).unwrap_or_default()
+    }
+
+    /// Counts a run for the related lessons that it was `given`, and for those that a trial denied it. Idempotent, and
+    /// durable if the run has an outcome. An outcome is never replaced by none.
     ///
     /// `published` has this node's earlier totals for a lesson that the ledger lacks, as it does after a loss.
     pub fn end(
@@ -183,7 +214,7 @@ impl RunLedger {
         // The reply with a lesson may have been lost. A denied lesson may have come in another way.
         let is_open = row.grade.is_none();
         arms.retain(|lesson, arm| !is_open || *arm == Arm::Withheld || given.contains(lesson));
-        for lesson in given {
+        for lesson in given.iter().filter(|(_, id)| !row.unrelated.contains(id)) {
             let arm = arms.entry(*lesson).or_insert(Arm::Observed);
             if *arm == Arm::Withheld {
                 *arm = Arm::Observed;

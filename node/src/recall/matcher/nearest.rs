@@ -82,7 +82,8 @@ impl Selector<'_> {
     }
 
     fn has_had_nearest(&self) -> bool {
-        self.eligibility.audience.seen.values().filter(|seen| **seen != Seen::Held).count() >= NEAREST_LESSONS
+        let audience = &self.eligibility.audience;
+        audience.seen.values().filter(|seen| **seen != Seen::Held).count() >= NEAREST_LESSONS + audience.unrelated_rules
     }
 
     /// Many routine lessons share a phrase, such as a tool's name, so their phrases count only after similarity.
@@ -102,6 +103,7 @@ impl Selector<'_> {
             let size: usize = taken.iter().chain([&candidate]).map(|it| compact::size(it.lesson.fields())).sum();
             if self.eligibility.audience.seen.contains_key(&identity(&candidate.lesson)) {
                 places -= 1;
+                self.selection.found_again.insert(candidate.lesson.id());
             } else if taken.is_empty() || size <= room {
                 self.take(vec![candidate], 1);
             }

@@ -155,7 +155,8 @@ impl Intake {
     /// Whether a failed run got no lesson because a trial denied it one.
     fn is_explained_by_trial(&self, run: &TrialRun<'_>) -> bool {
         let library = self.ingest.library();
-        run.given.is_empty()
+        let unrelated = library.ledger.unrelated(&run.key);
+        run.given.iter().all(|id| unrelated.contains(id))
             && (library.ledger.arms(&run.key).into_iter())
                 .any(|((bank, id), arm)| arm == Arm::Withheld && !library.evaluation(&bank, &id).finding.is_bad())
     }

@@ -1,0 +1,87 @@
+//! Gives a fleet's agent the rules that the search has not found, if all of them fit.
+//!
+//! The search still decides which rules are on the task's subject. The others are marked as
+//! [unrelated](crate::recall::Selection::unrelated), so that the run's grade does not count for them.
+
+use folklore_store::example::agent::may_be_same;
+
+use crate::recall::{Candidate, Selector, compact, eligibility::Status, kind_of_work::Fit, rules::RULE_TAG};
+
+/// The rules that are read from one bank for all of a project's agents. With this many, a task gets only its nearest.
+const MAX_RULES: usize = 128;
+
+impl Selector<'_> {
+    /// Selects the agent's remaining rules, unless they exceed the task's room or the number that the caller wants.
+    pub(in crate::recall) fn take_remaining_rules(&mut self) {
+        if !self.eligibility.audience.is_fleet || !self.library.has_wide_window() {
+            return;
+        }
+        let mut rules = self.possible_rules();
+        let is_only_rule = self.are_one_rule(&rules);
+        self.keep_own(&mut rules);
+        rules.retain(|it| match self.eligibility.status(it) {
+            Status::Eligible => self.is_new(&it.lesson),
+            // A run on a stopped rule's subject counts as a run without it.
+            Status::Stopped => is_only_rule,
+            Status::Repeated | Status::Invalid | Status::Held(_) => false,
+        });
+        let audience = &self.eligibility.audience;
+        let before = self.selection.injected.len();
+        let size: usize =
+            self.selection.injected.iter().chain(&rules).map(|it| compact::size(it.lesson.fields())).sum();
+        let count = rules.len();
+        if size > self.room() || (audience.is_limited && before + count > audience.nearest) {
+            return;
+        }
+        self.take(rules, count);
+        if !is_only_rule {
+            self.selection.unrelated.extend(self.selection.injected[before..].iter().map(|it| it.lesson.id()));
+        }
+    }
+
+    /// The project's rules that may be the agent's, stopped ones included, in the order of their ids.
+    fn possible_rules(&self) -> Vec<Candidate> {
+        let eligibility = &self.eligibility;
+        let mut lookups: Vec<Vec<&str>> = eligibility.projects.iter().map(|tag| vec![tag.as_str(), RULE_TAG]).collect();
+        if lookups.is_empty() {
+            lookups.push(vec![RULE_TAG]);
+        }
+        let mut rules = Vec::new();
+        for tags in lookups {
+            let found = eligibility.best_tagged(&tags, MAX_RULES);
+            if found.len() >= MAX_RULES {
+                return Vec::new();
+            }
+            rules.extend(found);
+        }
+        rules.retain(|Candidate { lesson, bank, .. }| {
+            !eligibility.public.contains(bank)
+                && eligibility.is_in_scope(lesson)
+                && may_be_same(&eligibility.audience.work, &lesson.tags)
+                && eligibility.has_tool_of(lesson)
+                && eligibility.is_valid(lesson)
+                && !eligibility.is_held(lesson)
+        });
+        rules.sort_by_key(|it| it.lesson.id());
+        rules.dedup_by_key(|it| it.lesson.id());
+        rules
+    }
+
+    /// Whether these are the versions of a single rule. A query-only member cannot know what its holder has left out.
+    fn are_one_rule(&self, rules: &[Candidate]) -> bool {
+        let Some((first, others)) = rules.split_first() else { return false };
+        let rivals = self.library.catalogue.rivals(&first.bank, &first.lesson.id());
+        self.library.catalogue.query_only(&first.bank).is_none()
+            && others.iter().all(|it| rivals.contains(&it.lesson.id()))
+    }
+
+    /// Drops the rules of unknown agents. A run that does not describe its agent is taken for its project's only one.
+    fn keep_own(&self, rules: &mut Vec<Candidate>) {
+        let audience = &self.eligibility.audience;
+        let is_unnamed_run = audience.work.is_empty() && !audience.is_limited;
+        let is_like_all = |one: &Candidate| rules.iter().all(|other| may_be_same(&one.lesson.tags, &other.lesson.tags));
+        if !(is_unnamed_run && rules.iter().all(is_like_all)) {
+            rules.retain(|it| self.eligibility.fit(&it.lesson) == Fit::Same);
+        }
+    }
+}
