@@ -98,7 +98,10 @@ pub(crate) struct Event {
     pub(crate) attachments: Option<u32>,
     /// The tag of the agent's kind of work, which the daemon derives from `operator`.
     #[serde(skip)]
-    pub(crate) work: Option<String>,
+    pub work: Option<String>,
+    /// The tags that its agent had before its system prompt was edited.
+    #[serde(skip)]
+    pub(crate) earlier_work: Vec<String>,
     /// Whether `operator` had any tools.
     #[serde(skip)]
     pub(crate) has_tools: bool,
@@ -254,6 +257,7 @@ impl Event {
             operator: None,
             attachments: None,
             work: None,
+            earlier_work: Vec::new(),
             has_tools: false,
             not_latest: false,
             files: Vec::new(),

@@ -64,7 +64,7 @@ use crate::{
         reflections::Reflections,
         teaching::Teacher,
     },
-    recall::{Approvals, kind_of_work::work_tag, redacted},
+    recall::{Approvals, redacted},
     sharing::mailbox::Mailboxes,
 };
 
@@ -213,7 +213,9 @@ impl Conversations {
             event.has_tools = operator.has_tools();
             self.ingest.note_operator(self.routing.bank_of(&event.origin), &operator);
             if self.routing.is_fleet(&event.origin) || self.routing.keeps_examples(&event.origin) {
-                event.work = work_tag(&operator);
+                let mut tags = self.ingest.library().note_agent(&operator).into_iter();
+                event.work = tags.next();
+                event.earlier_work = tags.collect();
             }
         }
         if let Some(events) = event.dropped.take() {

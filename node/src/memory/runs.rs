@@ -46,7 +46,7 @@ use crate::{
         reflections::{GradedCase, Reflections},
     },
     privacy::sanitize::{OperatorText, Redactions, altered, brief, placeholder, redacted},
-    recall::{Recipients, deliveries::Deliveries, kind_of_work::work_tag, results::TrialRun},
+    recall::{Recipients, deliveries::Deliveries, results::TrialRun},
     stats::{errors::Source, run_ledger::RunKey},
 };
 
@@ -70,7 +70,10 @@ impl Runs {
         let tools: Vec<String> = tools.into_iter().map(|tool| serde_json::Value::Object(tool).to_string()).collect();
         let operator = OperatorText::new(&system_prompt, tools.iter().map(String::as_str));
         let is_fleet = self.ingest.library().is_fleet_bank(&bank.id);
-        let work = if is_fleet { operator.as_ref().and_then(work_tag) } else { None };
+        let work = match &operator {
+            Some(operator) if is_fleet => self.ingest.library().note_agent(operator),
+            _ => Vec::new(),
+        };
         let begun = self.begin_tagged(begin, key, work)?;
         if let Some(text) = operator {
             self.ingest.note_operator(bank.id, &text);
@@ -82,15 +85,15 @@ impl Runs {
 
     /// With an idempotency `key`, the run's id is derived from the request, so a retry finds the run that it began.
     pub fn begin(&self, request: api::BeginRequest, key: Option<&str>) -> Answer<api::BeginResponse> {
-        self.begin_tagged(request, key, None)
+        self.begin_tagged(request, key, Vec::new())
     }
 
-    /// The tag `work` is no part of the request, because an upcoming run's id is derived without it.
+    /// The tags `work` are no part of the request, because an upcoming run's id is derived without them.
     fn begin_tagged(
         &self,
         request: api::BeginRequest,
         key: Option<&str>,
-        work: Option<String>,
+        work: Vec<String>,
     ) -> Answer<api::BeginResponse> {
         let shared = request.bank.is_some();
         let bank = self.banks.resolve(request.bank.as_deref())?;

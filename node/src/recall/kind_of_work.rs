@@ -57,6 +57,12 @@ pub(crate) fn adds_work(tags: &[String], tag: &str) -> bool {
     work_tags(tags).count() < MAX_WORK_TAGS && Fit::of(&[tag.to_owned()], tags) != Fit::Same
 }
 
+/// Whether the agents with these work tags both have tools, and different ones.
+pub(super) fn have_other_tools(one: &str, other: &str) -> bool {
+    let without_prompt = |tag: &str| [format!("{WORK_PREFIX}:{}", tag.rsplit(':').next().unwrap_or_default())];
+    agent::is_same(&without_prompt(one), &without_prompt(other)) == Some(false)
+}
+
 /// The tags for the tools that `steps` call and `advice` names. A name that is also a word, such as "refund", counts
 /// only in backticks.
 pub(crate) fn tool_tags(advice: &str, steps: &[Step]) -> Vec<String> {
@@ -79,7 +85,7 @@ pub(super) fn tagged_tools(tags: &[String]) -> Vec<&str> {
 
 /// The words without capitals, digits or the signs of an address, so that a sketch confirms no guess about those. In
 /// a script without spaces, each character is a word.
-fn plain_words(text: &str) -> impl Iterator<Item = &str> {
+pub(super) fn plain_words(text: &str) -> impl Iterator<Item = &str> {
     let words = text
         .split_whitespace()
         .flat_map(|word| word.split_inclusive(is_unspaced))

@@ -14,10 +14,12 @@ use super::{
     answer_scans::AnswerScans,
     decisions::{ChangeIndex, DecisionIndex, Decisions, has_decisions},
     fallback_cache::FallbackCache,
+    kind_of_work::work_tag,
     local_pins::Pins,
     neighbor_cache::NeighborCache,
     package_banks::PackageBankIndex,
     path_index::{PathIndex, best_specificity},
+    prompt_edits::PromptEdits,
     sightings::LessonSightings,
 };
 use crate::{
@@ -26,7 +28,10 @@ use crate::{
     banks::{engine::EngineHandle, handovers::Lineage},
     config::home::Home,
     precedents::{Precedents, SetAside},
-    privacy::{run_policy::BankUse, sanitize::Strictness},
+    privacy::{
+        run_policy::BankUse,
+        sanitize::{OperatorText, Strictness},
+    },
     prompts::Templates,
     scope::PATHS_TAG,
     stats::run_ledger::RunLedger,
@@ -57,6 +62,7 @@ pub(crate) struct Library {
     pub(super) pins: Pins,
     pub ledger: Arc<RunLedger>,
     pub templates: Arc<Templates>,
+    pub prompt_edits: Arc<PromptEdits>,
     pub precedents: Arc<Precedents>,
     /// The setting `bank.share_results`.
     pub(super) shares_public_results: bool,
@@ -87,6 +93,7 @@ impl Library {
             pins: Pins::of_home(home.dir()),
             ledger: Arc::new(RunLedger::open(home.dir())),
             templates: Arc::new(Templates::open(home.dir().join("episodes").join("sentences.json"))),
+            prompt_edits: Arc::new(PromptEdits::open(home.dir().join("episodes").join("prompts.json"))),
             precedents,
             shares_public_results: home.config().bank.share_results,
             extra_room: if has_wide_window { RULES_EXTRA_CHARS } else { 0 },
@@ -98,6 +105,16 @@ impl Library {
     /// Whether `induction.window` is above 1.
     pub(super) fn has_wide_window(&self) -> bool {
         self.extra_room > 0
+    }
+
+    /// The work tags for a run: its agent's own, and then those from before its system prompt was edited.
+    pub fn note_agent(&self, operator: &OperatorText) -> Vec<String> {
+        let Some(own) = work_tag(operator) else { return Vec::new() };
+        let mut tags = vec![own.clone()];
+        if self.has_wide_window() {
+            tags.extend(self.prompt_edits.note(&own, operator.prompt(), self.engine.clock.now().0));
+        }
+        tags
     }
 
     /// The task in the `prompt` of a run with these tags, without its agent's fixed text.

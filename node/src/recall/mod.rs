@@ -58,6 +58,7 @@ mod path_index;
 mod personal;
 mod phrase_search;
 mod pins;
+mod prompt_edits;
 mod prompt_injection;
 pub(crate) mod proposals;
 mod ranked;

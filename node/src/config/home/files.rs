@@ -356,10 +356,10 @@ pub(crate) const FILES: &[HomeFile] = &[
     )
     .erased_by("`forget`, `runs drop`, `import --undo`"),
     copied(
-        &["episodes/lesson-use.json", "episodes/sentences.json"],
+        &["episodes/lesson-use.json", "episodes/sentences.json", "episodes/prompts.json"],
         Document,
         Absent,
-        "unpublished counts of lessons; hashes of common sentences",
+        "unpublished counts of lessons; hashes of common sentences and of system prompts",
     )
     .expires("the oldest entries, when full"),
     copied(&["episodes/sample.json"], Document, Absent, "how often the model reads the routine runs of each tool")

@@ -28,7 +28,10 @@ use crate::{
         reflections::Reflections,
         teaching::Teacher,
     },
-    recall::{Audience, kind_of_work::adds_work},
+    recall::{
+        Audience,
+        kind_of_work::{MAX_WORK_TAGS, adds_work},
+    },
 };
 
 pub(crate) struct Recorder {
@@ -57,7 +60,11 @@ impl Recorder {
             && journal.exists()
             && adds_work(&journal.session().work, tag)
         {
-            append(journal, event, vec![Entry::Work { tag: tag.clone() }])?;
+            let known = &journal.session().work;
+            let tags = [tag].into_iter().chain(&event.earlier_work).filter(|tag| !known.contains(tag));
+            let room = MAX_WORK_TAGS.saturating_sub(known.len());
+            let entries = tags.take(room).map(|tag| Entry::Work { tag: tag.clone() }).collect();
+            append(journal, event, entries)?;
         }
         if let Some(outcome) = event.outcome
             && outcome != Outcome::Unknown

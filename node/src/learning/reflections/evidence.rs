@@ -84,12 +84,18 @@ impl Evidence {
         };
         let names =
             files::list(&evidence.dir).inspect_err(|error| tracing::warn!(%error, "cannot list the graded runs"));
+        let mut runs = Vec::new();
         for name in names.unwrap_or_default() {
-            if let Err(error) = evidence.load(&name) {
-                tracing::warn!(%error, "leaving out a graded run");
+            match evidence.load(&name) {
+                Ok(run) => runs.extend(run),
+                Err(error) => tracing::warn!(%error, "leaving out a graded run"),
             }
         }
-        evidence.agents.iter_mut().for_each(|agent| agent.runs.sort_by_key(|run| run.graded_ms));
+        // A run with an edited system prompt names its agent's earlier tag, so the earlier runs must come first.
+        runs.sort_by_key(|(_, entry)| entry.graded_ms);
+        for (source, entry) in runs {
+            evidence.agent_mut(&source).runs.push(entry);
+        }
         evidence.last_graded_ms = evidence.entries().map(|it| it.graded_ms).max().unwrap_or(0);
         if let Err(error) = evidence.remove_replaced_imports() {
             tracing::warn!(%error, "cannot delete the earlier versions of imported cases");
@@ -105,14 +111,13 @@ impl Evidence {
         self.expire(|it| replaced.contains(&(it.id, it.graded_ms)))
     }
 
-    fn load(&mut self, name: &str) -> Answer<()> {
+    fn load(&self, name: &str) -> Answer<Option<(Source, Entry)>> {
         let path = self.dir.join(name);
-        let Some(run) = entry::read(&path)? else { return Ok(()) };
+        let Some(run) = entry::read(&path)? else { return Ok(None) };
         let mut entry = Entry::of_file(&path, &run);
         let state = Ledger::new(self.ingest.store()).get(&entry.key());
         entry.state = State::decode(state, self.ingest.now_ms() + retries::MAX_HOLD_MS);
-        self.agent_mut(&run.digest.source).runs.push(entry);
-        Ok(())
+        Ok(Some((run.digest.source, entry)))
     }
 
     /// Whether a graded run is read beside other tasks' runs. A coding agent's conversations have little in common.

@@ -152,6 +152,7 @@ impl Teacher {
     pub fn save(&self) -> Answer<()> {
         self.0.selection.lesson_use.save()?;
         self.0.ingest.library().templates.save()?;
+        self.0.ingest.library().prompt_edits.save()?;
         self.0.ingest.library().precedents.save()?;
         Ok(self.0.history.save()?)
     }

@@ -9,7 +9,7 @@ use crate::{
     api::{Answer, ContextRequest, ContextResponse, UpcomingRun},
     memory::runs::to_run,
     privacy::sanitize::OperatorText,
-    recall::{deliveries::Progress, examples::ExampleRequest, kind_of_work::work_tag},
+    recall::{deliveries::Progress, examples::ExampleRequest},
 };
 
 impl Contexts {
@@ -70,7 +70,7 @@ impl Contexts {
         let tools = Vec::from_iter(upcoming.tools.iter().map(|tool| serde_json::json!(tool).to_string()));
         let operator = OperatorText::new(prompt, tools.iter().map(String::as_str)).unwrap_or_default();
         self.ingest.library().note_listing(name, &operator);
-        progress.work = Some(Vec::from_iter(work_tag(&operator)));
+        progress.work = Some(self.ingest.library().note_agent(&operator));
         progress.examples.clear();
     }
 
