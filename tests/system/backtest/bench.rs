@@ -38,7 +38,7 @@ pub fn follows_rules(prompt: &str) -> String {
     let has_rule =
         |(goods, account): &(&&str, &str)| task.contains(**goods) && rules.contains(&format!("to {account}"));
     let by_rule = GOODS.iter().zip(ACCOUNTS).find(has_rule).map(|(_, account)| account);
-    let precedents = rules.split_once(PRECEDENTS).map_or("", |(_, block)| block);
+    let precedents = prompt.split_once(PRECEDENTS).map_or("", |(_, block)| block);
     let named = ACCOUNTS.into_iter().filter_map(|account| Some((precedents.find(account)?, account)));
     by_rule.or(named.min().map(|(_, account)| account)).unwrap_or(ACCOUNTS[0]).to_owned()
 }
