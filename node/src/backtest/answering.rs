@@ -11,12 +11,12 @@ use super::{
     Observer,
     agent::{Agent, Memory, Reply},
     arm::Arm,
+    case_result::Attempt,
     cases::TestCase,
     folder::digest,
     grader::Grader,
     journal::{Entry, Journal},
     learning::Calls,
-    report::Attempt,
     system_prompt::SystemPrompt,
 };
 use crate::{

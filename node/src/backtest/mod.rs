@@ -15,6 +15,7 @@
 mod agent;
 mod answering;
 mod arm;
+mod case_result;
 mod cases;
 mod folder;
 mod grader;

@@ -2,15 +2,15 @@
 //!
 //! Rates and differences are shares from 0 to 1. They count only the *paired* cases, which have a grade in every arm.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use serde::Serialize;
 
 use super::{
     Study,
     arm::Arm,
-    cases::TestCase,
-    history::{Graded, Prediction},
+    case_result::CaseResult,
+    history::Prediction,
     interval::{Interval, Pairs},
     learning::{Learned, Rule, Writer},
     pooling::Pooling,
@@ -102,56 +102,6 @@ pub(crate) struct Comparison {
     pub fixed: Vec<usize>,
     /// The positions of those that only `baseline` passed.
     pub broken: Vec<usize>,
-}
-
-#[derive(Serialize)]
-pub(crate) struct CaseResult {
-    pub place: String,
-    pub task: String,
-    pub expected: String,
-    /// Has every arm of the report.
-    pub arms: BTreeMap<Arm, Attempt>,
-}
-
-#[derive(Default, Serialize)]
-pub(crate) struct Attempt {
-    pub answer: Option<String>,
-    /// Null if the call or the grader failed.
-    pub passed: Option<bool>,
-    pub error: Option<String>,
-    pub tokens: u64,
-    /// The ids of the rules that it got.
-    pub rules: Vec<String>,
-    /// The lines of the precedents that it got.
-    pub precedents: Vec<String>,
-}
-
-impl Attempt {
-    fn without_model(Graded { answer, passed }: &Graded) -> Self {
-        Self { answer: Some(answer.clone()), passed: Some(*passed), ..Self::default() }
-    }
-}
-
-impl CaseResult {
-    /// Adds the arms without a model to those of the model.
-    fn new(case: &TestCase, prediction: &Prediction, mut arms: BTreeMap<Arm, Attempt>) -> Self {
-        let Prediction { precedents, tokens, commonest, first_precedent } = prediction;
-        let precedents = precedents.iter().map(|precedent| precedent.text.clone()).collect();
-        arms.insert(Arm::Commonest, Attempt::without_model(commonest));
-        arms.insert(
-            Arm::FirstPrecedent,
-            Attempt { tokens: *tokens, precedents, ..Attempt::without_model(first_precedent) },
-        );
-        Self { place: case.place.clone(), task: case.task.clone(), expected: case.expected.clone(), arms }
-    }
-
-    fn is_paired(&self) -> bool {
-        self.arms.values().all(|attempt| attempt.passed.is_some())
-    }
-
-    fn has_passed(&self, arm: Arm) -> bool {
-        self.arms[&arm].passed == Some(true)
-    }
 }
 
 impl Report {

@@ -10,11 +10,11 @@ use super::{
     agent::{Agent, Memory},
     answering::{Answering, Rules},
     arm::Arm,
+    case_result::Attempt,
     folder::Folder,
     grader::Grader,
     journal::Journal,
     learning::{self, Calls, Learned, Stage},
-    report::Attempt,
     site::{Models, Site},
 };
 use crate::api::Answer;

@@ -4,8 +4,8 @@ use std::collections::HashSet;
 
 use super::{
     arm::Arm,
+    case_result::CaseResult,
     cases::{Split, right_answer},
-    report::CaseResult,
     wording::count,
 };
 use crate::precedents::is_prose;

@@ -19,6 +19,7 @@
 mod accuracy;
 mod case;
 mod disclosure;
+mod given;
 mod index;
 mod labels;
 mod limits;
@@ -45,6 +46,7 @@ use rayon::prelude::*;
 
 pub(crate) use self::{
     case::{Agent, Basis, Case, CaseId, Context, Decision, Origin, RightAnswer, WrongAnswer},
+    given::label_key,
     index::{CaseIndex, IndexedCase, Query, Reader},
     labels::{Label, Provenance, answer_key, is_prose, labels_of},
     limits::{MAX_AGE, MAX_CASES_OF_AGENT},

@@ -18,6 +18,7 @@ mod left_out;
 mod origins;
 mod personal;
 mod pipeline;
+mod pool_state;
 mod pooling;
 mod prepare;
 mod proposed_removals;

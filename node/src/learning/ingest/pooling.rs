@@ -6,23 +6,20 @@
 mod following;
 mod publishing;
 
-use std::{
-    collections::BTreeMap,
-    time::{Duration, Instant},
-};
+use std::time::{Duration, Instant};
 
-use folklore_protocol::BankId;
 use folklore_store::bank::BankInfo;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::MutexGuard;
 use tokio::task::spawn_blocking;
 use tokio_util::sync::CancellationToken;
 
-use self::{following::Follower, publishing::Publisher};
-use super::writer::Ingest;
+use super::{
+    pool_state::{Follower, Publisher, State},
+    writer::Ingest,
+};
 use crate::{
     activity::Pacer,
     api::{Answer, Check},
-    precedents::SetAside,
     privacy::sanitize::brief,
     timing,
 };
@@ -34,22 +31,6 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 /// A round compares all of a site's cases, so it is followed by a pause this many times as long.
 const PAUSE_FACTOR: u32 = 4;
 const MAX_PAUSE: Duration = Duration::from_secs(5);
-
-#[derive(Default)]
-pub(super) struct Pools {
-    state: Mutex<State>,
-    /// Why each bank's pool lacks cases of this site. `doctor` does not wait for a round.
-    shortfalls: Mutex<BTreeMap<BankId, Vec<String>>>,
-}
-
-#[derive(Default)]
-struct State {
-    /// The banks that have ever pooled.
-    banks: BTreeMap<BankId, (Follower, Publisher)>,
-    /// What the examples have been adjusted to.
-    set_aside: SetAside,
-    swept: Option<Instant>,
-}
 
 /// No round runs while this exists.
 pub(crate) struct PausedPooling<'a> {

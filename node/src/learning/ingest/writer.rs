@@ -16,7 +16,7 @@ use super::{
     error::{IngestError, Result},
     imports::Imports,
     origins::Origins,
-    pooling::Pools,
+    pool_state::Pools,
     provenance_index::ProvenanceIndex,
     signer,
     streaks::Streaks,

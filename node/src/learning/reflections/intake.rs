@@ -2,6 +2,7 @@
 
 mod corrections;
 mod grades;
+mod imported_case;
 mod imports;
 mod inquiries;
 mod precedents;
@@ -11,7 +12,10 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use folklore_protocol::BankId;
 use parking_lot::Mutex;
 
-pub(crate) use self::imports::{Added, CaseImport, ImportedCase, Reading};
+pub(crate) use self::{
+    imported_case::ImportedCase,
+    imports::{Added, CaseImport, Reading},
+};
 use super::{
     case::{GradedCase, without_secrets},
     digest::Digest,

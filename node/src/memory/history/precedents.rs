@@ -12,13 +12,10 @@ use folklore_store::{
 use super::History;
 use crate::{
     api::{Answer, GivenPrecedent, PrecedentAnswer, PrecedentCase, TimeMs},
-    precedents::{Case, CaseId, CountedAnswer, Decision, Label, Origin, Precedent, Reader},
+    precedents::{Case, CaseId, CountedAnswer, Decision, Label, Origin, Precedent, Reader, label_key},
     privacy::sanitize::redacted,
     recall::kind_of_work::work_tags,
-    stats::{
-        ended_runs::EndedRun,
-        given_counts::{GivenCount, label_key},
-    },
+    stats::{ended_runs::EndedRun, given_counts::GivenCount},
 };
 
 const MAX_TASK_BYTES: usize = 400;

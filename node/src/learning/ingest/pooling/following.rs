@@ -7,12 +7,15 @@ use rayon::prelude::*;
 
 use crate::{
     api::Answer,
-    learning::ingest::writer::Ingest,
+    learning::ingest::{
+        pool_state::{Counted, Follower, Publication, Sent},
+        writer::Ingest,
+    },
     precedents::{
-        CaseId, MAX_AGE, PeerCase,
+        MAX_AGE, PeerCase,
         pooled::{self, Version},
     },
-    recall::record_cursor::{Changes, RecordCursor},
+    recall::record_cursor::Changes,
 };
 
 /// With more new records, one pass over the bank is quicker than reading each by its id.
@@ -23,49 +26,12 @@ const MAX_CLOCK_SKEW_MS: u64 = 10 * 60 * 1000;
 /// More than a site keeps.
 const MAX_CASES_OF_SITE: usize = 1_100_000;
 
-/// One of this site's lessons whose erasure it has not requested.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) struct Publication {
-    pub version: Version,
-    pub state: Sent,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Sent {
-    Current,
-    Withdrawn,
-    RemovedByCurator,
-}
-
-/// Another site's case that counts here.
-pub(super) struct Counted {
-    site: AuthorId,
-    pool_id: CaseId,
-    graded_ms: u64,
-}
-
 /// What a lesson's records say.
 enum Finding {
     Own(Publication),
     /// With the current keys of the members that teach it and may write.
     Offered(Vec<AuthorId>),
     Ended,
-}
-
-pub(super) struct Follower {
-    pub bank: BankId,
-    pub is_pooling: bool,
-    /// `None` if all records must be read.
-    cursor: Option<RecordCursor>,
-    pub own: HashMap<LessonId, Publication>,
-    /// Grows whenever `own` or `is_pooling` changes.
-    pub revision: u64,
-    peers: HashMap<LessonId, Counted>,
-    cases_of_sites: HashMap<AuthorId, usize>,
-    /// The offered lessons whose bodies have not arrived.
-    bodiless: HashSet<LessonId>,
-    /// Those that may count later.
-    deferred: HashSet<LessonId>,
 }
 
 impl Follower {

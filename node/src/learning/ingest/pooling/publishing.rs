@@ -2,16 +2,19 @@
 
 use std::{
     cmp::Reverse,
-    collections::{HashMap, HashSet},
+    collections::HashMap,
     time::{Duration, Instant},
 };
 
 use folklore_protocol::Claim;
 
-use super::following::{Follower, Sent};
 use crate::{
     api::Answer,
-    learning::ingest::{retraction::CORRECTED, writer::Ingest},
+    learning::ingest::{
+        pool_state::{Follower, Publisher, Sent},
+        retraction::CORRECTED,
+        writer::Ingest,
+    },
     precedents::{
         CaseId,
         pooled::{self, Version},
@@ -23,21 +26,6 @@ use crate::{
 const ERASURE_INTERVAL: Duration = Duration::from_secs(3600);
 /// An operator's erasure waits for a round.
 const CASES_PER_ROUND: usize = 4_096;
-
-#[derive(Default)]
-pub(super) struct Publisher {
-    /// The revisions of the site's cases and of its follower when they were last compared.
-    compared: Option<(u64, u64)>,
-    /// The newest first.
-    unsent: Vec<(Version, CaseId)>,
-    /// The cases that no lesson can hold.
-    unfit: HashSet<Version>,
-    /// Why the unsent cases must wait.
-    refusal: Option<String>,
-    /// Whether a withdrawn case has yet to be erased.
-    owes_erasure: bool,
-    erased_at: Option<Instant>,
-}
 
 impl Publisher {
     /// Ends the lessons whose cases are gone or changed, and finds the cases that have no lesson.

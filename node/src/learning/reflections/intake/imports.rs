@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use super::{Intake, corrections, grades::grade_of, precedents::Listings};
+use super::{ImportedCase, Intake, corrections, grades::grade_of, precedents::Listings};
 use crate::{
     api::{Answer, PromptView},
     learning::{
@@ -36,14 +36,6 @@ const TOKENS_BESIDE_CASES: u64 = 4_000;
 const BYTES_PER_TOKEN: u64 = 2;
 /// The prompts of an agent that an estimate renders. Further ones count as their mean.
 const MAX_MEASURED_CALLS: usize = 8;
-
-/// A case as an import has found it.
-pub(crate) struct ImportedCase {
-    pub case: GradedCase,
-    pub system_prompt: Option<Arc<str>>,
-    /// The operator has given the prompt. One from a file may be about a caller, so only its fixed text is kept.
-    pub is_prompt_fixed: bool,
-}
 
 /// What became of some imported cases.
 #[derive(Default)]

@@ -1,0 +1,82 @@
+//! What the rounds of [pooling](super::pooling) remember. All of it follows from the cases and the banks' records.
+
+use std::{
+    collections::{BTreeMap, HashMap, HashSet},
+    time::Instant,
+};
+
+use folklore_protocol::{AuthorId, BankId, LessonId};
+use parking_lot::Mutex;
+
+use crate::{
+    precedents::{CaseId, SetAside, pooled::Version},
+    recall::record_cursor::RecordCursor,
+};
+
+#[derive(Default)]
+pub(super) struct Pools {
+    pub state: Mutex<State>,
+    /// Why each bank's pool lacks cases of this site. `doctor` does not wait for a round.
+    pub shortfalls: Mutex<BTreeMap<BankId, Vec<String>>>,
+}
+
+#[derive(Default)]
+pub(super) struct State {
+    /// The banks that have ever pooled.
+    pub banks: BTreeMap<BankId, (Follower, Publisher)>,
+    /// What the examples have been adjusted to.
+    pub set_aside: SetAside,
+    pub swept: Option<Instant>,
+}
+
+pub(super) struct Follower {
+    pub bank: BankId,
+    pub is_pooling: bool,
+    /// `None` if all records must be read.
+    pub cursor: Option<RecordCursor>,
+    pub own: HashMap<LessonId, Publication>,
+    /// Grows whenever `own` or `is_pooling` changes.
+    pub revision: u64,
+    pub peers: HashMap<LessonId, Counted>,
+    pub cases_of_sites: HashMap<AuthorId, usize>,
+    /// The offered lessons whose bodies have not arrived.
+    pub bodiless: HashSet<LessonId>,
+    /// Those that may count later.
+    pub deferred: HashSet<LessonId>,
+}
+
+/// One of this site's lessons whose erasure it has not requested.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct Publication {
+    pub version: Version,
+    pub state: Sent,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Sent {
+    Current,
+    Withdrawn,
+    RemovedByCurator,
+}
+
+/// Another site's case that counts here.
+pub(super) struct Counted {
+    pub site: AuthorId,
+    pub pool_id: CaseId,
+    pub graded_ms: u64,
+}
+
+#[derive(Default)]
+pub(super) struct Publisher {
+    /// The revisions of the site's cases and of its follower when they were last compared.
+    pub compared: Option<(u64, u64)>,
+    /// The newest first.
+    pub unsent: Vec<(Version, CaseId)>,
+    /// The cases that no lesson can hold.
+    pub unfit: HashSet<Version>,
+    /// Why the unsent cases must wait.
+    pub refusal: Option<String>,
+    /// Whether a withdrawn case has yet to be erased.
+    pub owes_erasure: bool,
+    pub erased_at: Option<Instant>,
+}

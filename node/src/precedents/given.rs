@@ -1,0 +1,28 @@
+//! Reduces the precedents that a run was given to the numbers that outlast it.
+
+use super::{
+    labels::{Label, Provenance},
+    line::{CountedAnswer, Precedent},
+};
+use crate::stats::given_counts::GivenCount;
+
+/// These bound a row of the index of ended runs.
+const MAX_PRECEDENTS: usize = 4;
+const MAX_COUNTS: usize = 4;
+
+impl GivenCount {
+    /// The first counts of each of the first precedents.
+    pub fn of_all(precedents: &[Precedent]) -> Vec<Vec<Self>> {
+        let counts = |precedent: &Precedent| precedent.answers.iter().take(MAX_COUNTS).map(Self::of).collect();
+        precedents.iter().take(MAX_PRECEDENTS).map(counts).collect()
+    }
+
+    fn of(answer: &CountedAnswer) -> Self {
+        let cases = answer.cases.iter().filter_map(|id| u64::from_str_radix(id, 16).ok()).collect();
+        Self { label: label_key(answer), count: answer.count, cases }
+    }
+}
+
+pub(crate) fn label_key(CountedAnswer { field, answer, .. }: &CountedAnswer) -> u64 {
+    Label { field: field.clone(), value: answer.clone(), provenance: Provenance::Chosen }.key()
+}
