@@ -239,5 +239,7 @@ fn an_agent_that_writes_prose_gets_none() {
     site.note_message(&agent(), "I am sorry, but I cannot book this.");
     assert_eq!(counted(&site).len(), 1);
     site.note_message(&agent(), "Dear Ada, your invoice has been booked.");
+    assert!(site.serves(&agent()), "two of twelve messages are no more than a sixth");
+    site.note_message(&agent(), "Dear Ada, your second invoice has been booked too.");
     assert!(counted(&site).is_empty() && !site.serves(&agent()));
 }

@@ -149,7 +149,8 @@ mod tests {
 
     #[test]
     fn a_prompt_with_added_text_is_an_edit() {
-        let added = paragraph("polite");
+        // With this paragraph the two tags differ. Tags that stay alike need no earlier one.
+        let added = paragraph("brief");
         for new in [format!("{added}{CLAIMS}"), format!("{CLAIMS}\n{added}")] {
             assert!(is_edit([(CLAIMS, ""), (&new, "")]), "{new}");
             assert!(is_edit([(CLAIMS, "find"), (&new, "find")]), "{new}");
