@@ -1,4 +1,4 @@
-"""A fleet's task gets its nearest lessons, and none of another agent."""
+"""A fleet's task gets all its agent's rules if they fit, or else the nearest, and none of another agent."""
 
 import json
 import secrets
@@ -23,6 +23,8 @@ CORRECTIONS = [
 ]
 # It has no lesson's phrase.
 TASK = "I am still waiting for my card."
+# With a long rule for each of these, the router's rules exceed a task's room.
+OTHER_SUBJECTS = ["mortgage", "pension", "overdraft", "cheque", "inheritance", "insurance", "dividend", "vault"]
 
 
 @dataclass
@@ -47,7 +49,11 @@ class Site:
             messages.append({"role": "user", "content": prompt})
             HTTP.post(self.url + CHAT, json={"model": "m", "messages": messages}, headers=headers).raise_for_status()
             messages.append({"role": "assistant", "content": "general"})
-        return str(self.models.received[-1].json["messages"][-1]["content"])
+        return self.last_prompts()[-1]
+
+    def last_prompts(self) -> list[str]:
+        """The user's messages in the model's latest request."""
+        return [it["content"] for it in self.models.received[-1].json["messages"] if it["role"] == "user"]
 
     def correct(self, system: str, task: str, rule: str, phrase: str, **fields: str) -> None:
         run = secrets.token_hex(4)
@@ -74,10 +80,24 @@ def fleet(daemon: Daemon, models: Upstream, *options: str) -> Iterator[Site]:
         yield site
 
 
+def test_rules_that_fit_come_with_a_greeting_and_stay(new_daemon: Callable[[], Daemon], upstream: Upstream) -> None:
+    with fleet(new_daemon(), upstream) as site:
+        for correction in CORRECTIONS:
+            site.correct(ROUTER, *correction)
+        site.ask(ROUTER, "Hi", TASK)
+        greeting, task = site.last_prompts()
+        assert [greeting.count(rule) for rule in (LATE, LOST, EXPIRED)] == [1, 1, 1]
+        assert task == TASK
+        assert site.ask(SHOP, TASK) == TASK
+
+
 def test_lessons_that_are_all_alike_reach_their_own_agent(new_daemon: Callable[[], Daemon], upstream: Upstream) -> None:
     with fleet(new_daemon(), upstream) as site:
         for correction in CORRECTIONS:
             site.correct(ROUTER, *correction)
+        for subject in OTHER_SUBJECTS:
+            rule = " ".join(f"Forward {subject} form {number} to {subject} desk {number}." for number in range(18))
+            site.correct(ROUTER, f"About the {subject}.", rule, subject)
         block = site.ask(ROUTER, TASK)
         assert LATE in block
         assert LOST in block
