@@ -12,7 +12,8 @@ import tempfile
 import threading
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
+from http.client import HTTPConnection
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import ClassVar
@@ -21,7 +22,6 @@ from busy import name
 from corrections import POLL_SECONDS, Client
 from events import Json, daemon
 from gateway import gateway
-from sampled_grades import post
 
 MAX_RATIO = 1.3
 RECORDS = 40
@@ -71,7 +71,12 @@ class Run:
         self.messages.append(reply)
 
     def post(self, path: str, body: Json) -> None:
-        post(self.address, path, body, {"Folklore-Run": self.name})
+        with closing(HTTPConnection(self.address)) as connection:
+            connection.request("POST", path, json.dumps(body), {"Folklore-Run": self.name})
+            response = connection.getresponse()
+            reply = response.read().decode()
+        if response.status != 200:
+            raise SystemExit(f"{path}: status {response.status}: {reply}")
 
 
 @contextmanager

@@ -1,46 +1,13 @@
-"""An OpenAI-compatible chat client. Replies are cached on disk, so an interrupted benchmark resumes."""
+"""One call to an OpenAI-compatible chat endpoint."""
 
-import hashlib
-import json
 from contextlib import suppress
-from pathlib import Path
 from typing import Any
 
 import httpx
 
-Message = dict[str, str]
-
-SAMPLING = {"temperature": 0, "max_tokens": 32, "stop": ["\n"]}
-
 
 class ModelError(Exception):
     """The endpoint gave no usable reply."""
-
-
-class Model:
-    """`overrides` replaces fields of each request, and removes those that it sets to None."""
-
-    def __init__(self, client: httpx.Client, name: str, cache: Path, overrides: dict[str, Any]) -> None:
-        self._client = client
-        self._cache = cache
-        fields = {"model": name, **SAMPLING, **overrides}
-        self._fields = {key: value for key, value in fields.items() if value is not None}
-        cache.mkdir(parents=True, exist_ok=True)
-
-    def reply(self, messages: list[Message]) -> str:
-        completion = self.complete({"messages": messages})
-        return completion["choices"][0]["message"].get("content") or ""
-
-    def complete(self, request: dict[str, Any]) -> Any:
-        """The endpoint's whole answer, which has a message and token counts."""
-        request = {**request, **self._fields}
-        entry = self._cache / f"{hashlib.sha256(json.dumps(request, sort_keys=True).encode()).hexdigest()}.json"
-        try:
-            return json.loads(entry.read_text())
-        except (FileNotFoundError, json.JSONDecodeError):  # An interruption can leave half an entry.
-            completion = post_completion(self._client, request)
-        entry.write_text(json.dumps(completion))
-        return completion
 
 
 def post_completion(client: httpx.Client, request: dict[str, Any]) -> Any:

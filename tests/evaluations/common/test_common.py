@@ -5,13 +5,11 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-import httpx
 import pytest
 
 from .chat import ask_together
-from .completions import Model, ModelError
 from .gateway import open_gateway
-from .intervals import over_agents, paired_difference, proportion
+from .intervals import over_agents
 from .models import terminal_models
 from .nodes import BANK, Node
 from .terminal import FINISHED, PAGE_CHARS, terminal
@@ -79,35 +77,6 @@ def test_commands_that_share_a_folder_share_its_limit_of_terminals(tmp_path_fact
 
     with ThreadPoolExecutor(6) as pool:
         assert list(pool.map(count_open_scripts, "abcdef")) == [2] * 6
-
-
-def test_an_interrupted_evaluation_resumes_without_repeating_requests(tmp_path: Path) -> None:
-    def ask_three(quota: int) -> list[str]:
-        remaining = iter(range(quota))
-
-        def echo(request: httpx.Request) -> httpx.Response:
-            if next(remaining, None) is None:
-                return httpx.Response(429)
-            (message,) = json.loads(request.content)["messages"]
-            usage = {"prompt_tokens": 1, "completion_tokens": 1}
-            return httpx.Response(200, json={"choices": [{"message": message}], "usage": usage})
-
-        client = httpx.Client(base_url="http://127.0.0.1", transport=httpx.MockTransport(echo))
-        model = Model(client, "echo", tmp_path, {})
-        return [model.reply([{"role": "user", "content": text}]) for text in "abc"]
-
-    with pytest.raises(ModelError, match="429"):
-        ask_three(quota=2)
-    assert ask_three(quota=1) == ["a", "b", "c"]
-    next(tmp_path.iterdir()).write_text('{"choi')
-    assert ask_three(quota=1) == ["a", "b", "c"]
-
-
-def test_intervals_over_tasks_match_known_values() -> None:
-    assert proportion([True] * 8 + [False] * 2) == pytest.approx((0.8, 0.490, 0.943), abs=0.001)
-    # The quantiles of Binomial(100, 0.5).
-    assert paired_difference([0, 1] * 50, [0] * 100) == pytest.approx((0.5, 0.4, 0.6), abs=0.011)
-    assert paired_difference([2, 51, 901], [1, 50, 900]) == (1, 1, 1)
 
 
 def test_an_interval_over_agents_is_the_t_interval_of_their_means() -> None:

@@ -1,1 +1,0 @@
-"""Banking77 through a fleet of real sites, with a small model that needs no key."""

@@ -1,1 +1,0 @@
-"""Live agents do ten small tasks with and without a bank of lessons about their libraries."""

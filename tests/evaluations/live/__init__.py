@@ -1,1 +1,0 @@
-"""A trial of Folklore with live agents in real repositories. README.md gives the method."""
