@@ -8,8 +8,8 @@ from . import markdown
 from .program import Program
 
 INTRODUCTION = """\
-This page holds the `--help` of every command. [Command line and HTTP API](api.md) explains ids, JSON output and exit
-codes. The [guides](../README.md#guides) show the commands at work."""
+This page holds the `--help` of every command, with arguments in their order. [Command line and HTTP API](api.md)
+explains ids, JSON output and exit codes. The [guides](../README.md#guides) show the commands at work."""
 
 # The "Start here, …" blocks of the program's help have a comma, so they are no lists.
 HEADING = re.compile(r"[A-Z][\w ]*:")
@@ -85,14 +85,19 @@ class ParameterTables:
         self._written: dict[str, Entries] = {}  # by command
 
     def blocks(self, command: str, parameters: Entries) -> Iterator[str]:
-        earlier, shared = self._most_shared(parameters)
-        own = {name: text for name, text in parameters.items() if name not in shared}
+        own = dict(parameters)
+        references = []
+        while True:
+            earlier, shared = self._most_shared(own)
+            if not shared:
+                break
+            own = {name: text for name, text in own.items() if name not in shared}
+            names = ", ".join(f"`{name}`" for name in shared)
+            references.append(f"These options are as in {link(earlier)}: {names}.")
         self._written[command] = own
         if own:
             yield entry_table("argument or option", own)
-        if shared:
-            names = ", ".join(f"`{name}`" for name in shared)
-            yield f"These options are as in {link(earlier)}: {names}."
+        yield from references
 
     def _most_shared(self, parameters: Entries) -> tuple[str, list[str]]:
         """The earlier command with the most equal options, and their names. The list is empty if they are too few."""
@@ -103,6 +108,12 @@ class ParameterTables:
             if len(shared) >= MIN_SHARED_OPTIONS and len(shared) > len(best[1]):
                 best = (command, shared)
         return best
+
+
+def repeats_table(described: Help, command: str) -> bool:
+    """Whether the usage has nothing but the command's name and the arguments that its table lists."""
+    plain = " ".join(["folklore", command, "[OPTIONS]", *described.lists.get("Arguments", {})])
+    return described.usage.removesuffix(" <COMMAND>") == plain
 
 
 def describe(program: Program, words: list[str], tables: ParameterTables) -> Iterator[str]:
@@ -116,8 +127,7 @@ def describe(program: Program, words: list[str], tables: ParameterTables) -> Ite
 
     yield f"{'#' * (len(words) + 2)} folklore {command}"
     yield markdown.escape(described.summary).removesuffix(".") + "."
-    # Without arguments, the usage would only repeat the heading.
-    if described.usage.removesuffix(" <COMMAND>") != f"folklore {command} [OPTIONS]":
+    if not repeats_table(described, command):
         yield f"```text\n{described.usage}\n```"
     yield from tables.blocks(command, parameters)
     if described.remarks:

@@ -67,6 +67,27 @@ def test_equal_options_link_to_the_table_that_describes_them() -> None:
     assert "First" in table
 
 
+def test_options_from_two_tables_link_to_both() -> None:
+    tables = commands.ParameterTables()
+    fleet = {"--a": "First", "--b": "Second", "--c": "Third"}
+    daemon = {"--x": "Fourth", "--y": "Fifth", "--z": "Sixth"}
+    list(tables.blocks("fleet init", fleet))
+    list(tables.blocks("up", daemon))
+    assert list(tables.blocks("service install", fleet | daemon)) == [
+        "These options are as in [`fleet init`](#folklore-fleet-init): `--a`, `--b`, `--c`.",
+        "These options are as in [`up`](#folklore-up): `--x`, `--y`, `--z`.",
+    ]
+
+
+@pytest.mark.parametrize(
+    ("usage", "is_repeated"),
+    [("folklore edit [OPTIONS] <ID> [TEXT]...", True), ("folklore edit [OPTIONS] <ID> [-- <TEXT>...]", False)],
+)
+def test_a_usage_is_shown_only_if_it_adds_to_the_table(usage: str, is_repeated: bool) -> None:
+    described = commands.Help("Reword", usage, {"Arguments": {"<ID>": "The lesson", "[TEXT]...": "The wording"}})
+    assert commands.repeats_table(described, "edit") == is_repeated
+
+
 def test_the_index_links_to_every_page() -> None:
     docs = ROOT / "docs"
     pages = {page.relative_to(docs).as_posix() for page in docs.glob("*/*.md")}
