@@ -124,11 +124,11 @@ def test_a_large_table_is_sampled_within_its_estimate(fleet: Fleet, site: Site) 
     rows = [(name_of(number), "repair" if number % 100 else f"desk{name_of(number)}") for number in range(3_000)]
     path = table(site, *rows)
     dry = load(site, path, "--dry-run", *INDUCE)
-    assert (dry["runs"], dry["queued"], site.prompts) == (3_000, 6, [])
+    assert (dry["runs"], dry["queued"], site.prompts) == (3_000, 7, [])
     assert not (site.daemon.home / "episodes/cases").exists()
 
     assert "a sample of" in notes_of(load(site, path, *INDUCE))
-    assert len(site.prompts) == 6
+    assert len(site.prompts) == 6, "without a rule there is no call to test it"
     assert dry["dry_run"]["prompt"]["user"] == site.prompts[0]
     assert set(failures_in("".join(site.prompts)).values()) == {answer for _, answer in rows}
     estimate = dry["dry_run"]["estimated_tokens"]
@@ -172,7 +172,7 @@ def test_a_small_context_keeps_the_calls_few_and_reads_what_a_call_leaves_out(fl
     fleet.write = lambda _: []
     site = fleet.add_site(context_tokens=12_000)
     parts = [name_of(number) for number in range(1_000)]
-    assert load(site, table(site, *((part, "repair") for part in parts)), *INDUCE)["queued"] == 6
+    assert load(site, table(site, *((part, "repair") for part in parts)), *INDUCE)["queued"] == 7
     assert len(site.prompts) == 6
 
     # The plan does not allow for a system prompt of so many tokens.

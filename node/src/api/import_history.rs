@@ -18,6 +18,20 @@ pub(crate) struct PastImport {
     pub input: String,
     /// Whether it has been undone.
     pub undone: bool,
+    /// The test of its rules. Absent unless it has kept cases from the writer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub held_out: Option<HeldOutCases>,
+}
+
+/// The cases that an import has kept from the writer, and how its rules have fared on them.
+#[derive(Debug, Default, Clone, Copy, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct HeldOutCases {
+    /// Their number.
+    pub cases: u64,
+    /// Those that one of its rules has decided. It is 0 while the test waits or has failed, and if there is no rule.
+    pub counted: u64,
+    /// Those of the counted ones that got the right answer.
+    pub passed: u64,
 }
 
 /// Response of `imports`.

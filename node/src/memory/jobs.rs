@@ -28,7 +28,7 @@ use crate::{
         },
         ingest::{Backend, Ingest},
         job_plan::rewords_callers_data,
-        reflections::{Answered, Digest, Operation, Reflection, Reflections},
+        reflections::{Digest, JobAnswer, JobQuestion, Operation, Reflections},
         teaching::Teacher,
     },
     privacy::sanitize::{Caller, Supplied, brief},
@@ -243,8 +243,8 @@ impl LessonChecks for Arc<Jobs> {
 }
 
 impl JobHost for Arc<Jobs> {
-    type Reflection = Reflection;
-    type Answered = Answered;
+    type Reflection = JobQuestion;
+    type Answered = JobAnswer;
 
     async fn check_may_write(&self, bank: BankId) -> Answer<()> {
         self.pool.run(self, move |this| Ok(this.ingest.check_may_write(&bank)?)).await
@@ -276,7 +276,11 @@ impl JobHost for Arc<Jobs> {
         Ok((runs, any_remote))
     }
 
-    async fn reflect(&self, reflection: &Reflection, calls: &ModelCalls<'_>) -> Result<Answered, ModelError> {
+    async fn reflect(&self, question: &JobQuestion, calls: &ModelCalls<'_>) -> Result<JobAnswer, ModelError> {
+        let reflection = match question {
+            JobQuestion::Reflection(reflection) => reflection,
+            JobQuestion::Test(test) => return Ok(JobAnswer::Test(Box::new(test.ask(calls).await?))),
+        };
         let damaged = |digest: Digest, operations: Vec<Operation>| async move {
             let find = move |this: &Jobs| {
                 operations.iter().filter_map(|it| this.reflections.committer.damage(&digest, it).transpose()).collect()
@@ -293,14 +297,14 @@ impl JobHost for Arc<Jobs> {
                 tracing::warn!(%error, "cannot drop the jobs that have shared a failed call");
             }
         }
-        answer
+        Ok(JobAnswer::Reflection(Box::new(answer?)))
     }
 
     async fn complete(&self, id: JobId, output: JobOutput) -> Answer<Completion> {
         self.pool.run(self, move |this| Ok(this.ingest.complete_job(&id, output)?)).await
     }
 
-    async fn load_reflection(&self, subject: Subject) -> Answer<Option<Reflection>> {
+    async fn load_reflection(&self, subject: Subject) -> Answer<Option<JobQuestion>> {
         loop {
             let subject = subject.clone();
             let delay = self.pool.run(self, move |this| this.reflections.delay(&subject)).await?;
@@ -312,7 +316,7 @@ impl JobHost for Arc<Jobs> {
         self.pool.run(self, move |this| this.reflections.load(&subject)).await
     }
 
-    async fn complete_reflection(&self, id: JobId, output: ReflectionOutput<Answered>) -> Answer<Completion> {
+    async fn complete_reflection(&self, id: JobId, output: ReflectionOutput<JobAnswer>) -> Answer<Completion> {
         self.pool.run(self, move |this| this.reflections.complete(&id, &output)).await
     }
 

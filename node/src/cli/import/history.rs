@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::{
-    api::{Answer, ImportHistory, PastImport, UndoRequest, UndoneImport},
+    api::{Answer, HeldOutCases, ImportHistory, PastImport, UndoRequest, UndoneImport},
     cli::{
         Context,
         words::{bank_label, count, table, with_lines},
@@ -15,7 +15,11 @@ const UNDO_TIMEOUT: Duration = Duration::from_secs(6 * 3600);
 
 pub(super) async fn list(context: &mut Context) -> Answer<u8> {
     let row = |import: &PastImport| {
-        let state = if import.undone { " (undone)" } else { "" };
+        let state = match import.held_out {
+            _ if import.undone => " (undone)".to_owned(),
+            Some(held_out) => format!(" ({})", tested(held_out)),
+            None => String::new(),
+        };
         vec![import.id.to_string(), import.at.to_string(), bank_label(&import.bank), format!("{}{state}", import.input)]
     };
     let text = |history: &ImportHistory| match history.imports.is_empty() {
@@ -23,6 +27,17 @@ pub(super) async fn list(context: &mut Context) -> Answer<u8> {
         false => table(history.imports.iter().map(row)),
     };
     context.get("imports", text).await
+}
+
+fn tested(HeldOutCases { cases, counted, passed }: HeldOutCases) -> String {
+    if counted == 0 {
+        return format!("no rule has a record from its {cases} unread cases; 'folklore jobs' shows what is left to do");
+    }
+    let right = format!("its rules got {passed} of {} right", count(counted, "unread case"));
+    match cases.saturating_sub(counted) {
+        0 => right,
+        left => format!("{right}; {left} more counted for no rule"),
+    }
 }
 
 pub(super) async fn undo(request: UndoRequest, context: &mut Context) -> Answer<u8> {

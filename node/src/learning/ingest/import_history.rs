@@ -5,7 +5,7 @@
 //! writes later has timestamps of its own, and is listed in a second file.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     path::{Path, PathBuf},
 };
 
@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{error::Result, writer::Ingest};
 use crate::{
+    api::HeldOutCases,
     config::private_files::{self as files, FileError},
     integrity,
 };
@@ -43,6 +44,9 @@ pub(crate) struct Entry {
     /// Whether it queued jobs, whose lessons have timestamps of their own.
     pub has_jobs: bool,
     pub is_undone: bool,
+    /// For each agent, the cases that were kept from the writer to test its rules on.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub held_out: BTreeMap<String, HeldOutCases>,
 }
 
 /// Something that reflection did for an import.
@@ -92,6 +96,7 @@ impl<'a> ImportHistory<'a> {
             is_series,
             has_jobs: false,
             is_undone: false,
+            held_out: BTreeMap::new(),
         });
         let stamp_ms = entry.stamp_ms;
         let state = State { entry, runs: BTreeSet::new(), kept: BTreeSet::new() };
@@ -108,7 +113,7 @@ impl<'a> ImportHistory<'a> {
         entries.retain(|other| other.id != entry.id);
         entries.insert(entries.partition_point(|other| other.id < entry.id), entry.clone());
         let expired: Vec<Entry> = entries.drain(..entries.len().saturating_sub(MAX_ENTRIES)).collect();
-        self.ingest.store.set_setting(SETTING, serde_json::json!(entries).to_string().as_bytes())?;
+        self.write(&entries)?;
         for entry in expired.iter().chain(Some(&*entry).filter(|entry| entry.is_undone)) {
             files::remove(&self.runs_file(entry))?;
             files::remove(&self.binary_runs_file(entry))?;
@@ -157,6 +162,24 @@ impl<'a> ImportHistory<'a> {
         }
         entry.banks.push(bank);
         self.save(&mut entry)
+    }
+
+    /// The entry of [`Entry::held_out`] with this `name`, for the import with this timestamp.
+    pub fn held_out(&self, stamp_ms: u64, name: &str) -> Option<HeldOutCases> {
+        self.entries().iter().find(|entry| entry.stamp_ms == stamp_ms)?.held_out.get(name).copied()
+    }
+
+    /// Durably sets that entry, unless the import is no longer listed.
+    pub fn note_held_out(&self, stamp_ms: u64, name: String, totals: HeldOutCases) -> Result<()> {
+        let _updating = self.ingest.imports.updating.lock();
+        let mut entries = self.entries();
+        let Some(entry) = entries.iter_mut().find(|entry| entry.stamp_ms == stamp_ms) else { return Ok(()) };
+        entry.held_out.insert(name, totals);
+        self.write(&entries)
+    }
+
+    fn write(&self, entries: &[Entry]) -> Result<()> {
+        Ok(self.ingest.store.set_setting(SETTING, serde_json::json!(entries).to_string().as_bytes())?)
     }
 
     fn reflected_file(&self, stamp_ms: u64) -> PathBuf {

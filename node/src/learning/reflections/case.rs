@@ -17,7 +17,7 @@ use crate::{
     learning::ingest::Ingest,
     privacy::{
         run_policy::{BankUse, RunPolicy},
-        sanitize::{GATEWAY_AGENT, Strictness, mask_message, mask_step, redacted},
+        sanitize::{GATEWAY_AGENT, Strictness, find_markers, mask_message, mask_step, placeholder, redacted},
     },
     recall::kind_of_work::work_tags,
 };
@@ -144,6 +144,11 @@ impl GradedCase {
             }
         }
     }
+}
+
+/// Whether masking has replaced a part of a text.
+pub(crate) fn is_masked(text: &str) -> bool {
+    placeholder::occurs_in(text) || find_markers(text).next().is_some()
 }
 
 pub(super) fn without_secrets(text: &str, strictness: Strictness) -> String {

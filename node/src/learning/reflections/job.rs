@@ -10,6 +10,7 @@ use super::{
     digest::Digest,
     grade::CaseGrade,
     job_context::ShownRun,
+    rule_test::{RuleTest, Scores},
     source::{Inquiry, Source},
     support,
     transcript::Transcript,
@@ -28,6 +29,19 @@ use crate::{
     privacy::{run_policy::RunPolicy, sanitize::Caller},
 };
 
+/// What a job asks the model.
+pub(crate) enum JobQuestion {
+    Reflection(Box<Reflection>),
+    Test(Box<RuleTest>),
+}
+
+/// The checked answer to a [`JobQuestion`].
+#[derive(Clone)]
+pub(crate) enum JobAnswer {
+    Reflection(Box<Answered>),
+    Test(Box<Scores>),
+}
+
 impl Reflections {
     /// How long a job should still wait, so that a burst of grades shares its call.
     pub fn delay(&self, subject: &Subject) -> Answer<Duration> {
@@ -40,8 +54,8 @@ impl Reflections {
         }
     }
 
-    /// What a job reflects on. `None` if it has become pointless.
-    pub fn load(&self, subject: &Subject) -> Answer<Option<Reflection>> {
+    /// What a job asks. `None` if it has become pointless.
+    pub fn load(&self, subject: &Subject) -> Answer<Option<JobQuestion>> {
         let erasing = self.erasing.read();
         let loaded_at = Instant::now();
         let digest = match subject {
@@ -51,6 +65,9 @@ impl Reflections {
         let Some(mut digest) = digest else { return Ok(None) };
         if self.has_undone_grade(&digest)? {
             return Ok(None);
+        }
+        if let Some(held_out) = digest.source.cases_to_test().cloned() {
+            return Ok(self.load_test(digest, &held_out)?.map(|test| JobQuestion::Test(Box::new(test))));
         }
         if let Some(Inquiry::Verification { lessons }) = &mut digest.source.inquiry {
             *lessons = self.known.latest_of_others(&digest.source.bank, lessons);
@@ -77,7 +94,8 @@ impl Reflections {
         if !digest.has_run() && (!digest.job.writes_rules || !has_subject) {
             return Ok(None);
         }
-        Ok(Some(Reflection { known: self.known.with_holders(&digest), digest, loaded_at }))
+        let reflection = Reflection { known: self.known.with_holders(&digest), digest, loaded_at };
+        Ok(Some(JobQuestion::Reflection(Box::new(reflection))))
     }
 
     /// The reflection on one digest by itself, for a dry run.
@@ -90,17 +108,24 @@ impl Reflections {
     /// Commits nothing if the job was dropped while the model was answering, or if what it has read is outdated.
     ///
     /// The operations are committed before the job is removed. Each can be repeated without counting twice.
-    pub fn complete(&self, job: &JobId, output: &ReflectionOutput<Answered>) -> Answer<Completion> {
+    pub fn complete(&self, job: &JobId, output: &ReflectionOutput<JobAnswer>) -> Answer<Completion> {
         // An undo must find either the job or its lessons.
         let _running = self.ingest.imports.running.read();
         let _erasing = self.erasing.read();
-        if let Some(answer) = &output.answer
+        let answer = match &output.answer {
+            Some(JobAnswer::Reflection(answer)) => Some(&**answer),
+            _ => None,
+        };
+        if let Some(answer) = answer
             && (self.is_outdated(answer) || self.has_undone_grade(&answer.shown.digest)?)
         {
             return Ok(Completion::Requeue);
         }
         let commit = |mut settings: Settings| -> Answer<()> {
-            let written = output.answer.as_ref().map_or(Ok(Vec::new()), |answer| self.apply(answer))?;
+            let written = answer.map_or(Ok(Vec::new()), |answer| self.apply(answer))?;
+            if let Some(JobAnswer::Test(scores)) = &output.answer {
+                self.count_test(scores)?;
+            }
             if let Subject::Episode(id) = &output.subject
                 && let Some(episode) = self.open_episode(id)?
             {
@@ -109,7 +134,7 @@ impl Reflections {
             settings.push(self.queue.induction.spending());
             self.queue.write(output.bank, &settings)
         };
-        let rest = self.rest_of_history(output);
+        let rest = self.rest_of_history(job, &output.subject, answer);
         let committed = match &rest {
             Some(_) => commit(Settings::new()).map(Some),
             None => self.queue.induction.jobs.done(job, commit),
@@ -127,25 +152,34 @@ impl Reflections {
             }
             files::remove(&self.queue.path(id))?;
         }
-        if let (Some(()), Some(answer)) = (committed, &output.answer) {
+        if let (Some(()), Some(answer)) = (committed, answer) {
             self.queue.drop_shared(&answer.shown.digest)?;
         }
         Ok(Completion::Done)
     }
 
-    /// The digest of the imported cases that the model's context had no room for. `None` if there are none, or if the
-    /// job was dropped.
-    fn rest_of_history(&self, output: &ReflectionOutput<Answered>) -> Option<Digest> {
-        let (Subject::Digest(id), Some(Answered { shown, .. })) = (&output.subject, &output.answer) else {
-            return None;
-        };
-        if !shown.digest.source.is_history() {
+    /// What a job about imported cases goes on with: those that the model's context had no room for, or else the test
+    /// of the rules, if it is the last job. `None` if there is nothing, or if the job was dropped.
+    fn rest_of_history(&self, job: &JobId, subject: &Subject, answer: Option<&Answered>) -> Option<Digest> {
+        let Subject::Digest(id) = subject else { return None };
+        if answer.is_some_and(|it| !it.shown.digest.source.is_history()) {
             return None;
         }
         let mut rest = self.queue.read(id).ok()?;
         let Some(Inquiry::History { runs, .. }) = &mut rest.source.inquiry else { return None };
-        runs.retain(|id| shown.digest.job.others.iter().all(|run| run.id != *id));
-        if runs.is_empty() { None } else { Some(rest) }
+        let is_dropped = self.queue.induction.jobs.list().iter().all(|(other, _)| other.id() != *job);
+        if runs.is_empty() || is_dropped {
+            return None;
+        }
+        match answer {
+            Some(answer) => runs.retain(|id| answer.shown.digest.job.others.iter().all(|run| run.id != *id)),
+            None => runs.clear(),
+        }
+        if !runs.is_empty() {
+            return Some(rest);
+        }
+        let held_out = rest.source.held_out()?;
+        if self.queue.has_open_job(job, |other| other.source.held_out() == Some(held_out)) { None } else { Some(rest) }
     }
 
     /// Lets a job that fails stand for all runs of its call, whose own jobs would repeat that call. They stay unread.
@@ -205,7 +239,7 @@ impl Reflections {
     }
 
     /// Unmasks the labels in the corrections and in the agent's answers. What a user calls a password stays masked.
-    fn with_labels(&self, mut digest: Digest) -> Digest {
+    pub(super) fn with_labels(&self, mut digest: Digest) -> Digest {
         let Digest { source, grade, transcript, job } = &mut digest;
         let others = job.others.iter_mut().map(|run| (&mut run.grade, &mut run.transcript));
         for (grade, transcript) in others.chain([(grade, transcript)]) {

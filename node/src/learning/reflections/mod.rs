@@ -5,7 +5,7 @@
 //! | 1 | [`Intake`] | takes a [`GradedCase`], keeps it as *evidence*, and queues a job now, later or never |
 //! | 2 | [`Evidence`] | fills the job's *window* with the agent's other new runs, and with earlier ones |
 //! | 3 | [`KnownLessons`] | adds the lessons, and says which may be replaced |
-//! | 4 | [`Reflection`] | fits that into a prompt from `writer/prompts/`, asks, and checks the answer |
+//! | 4 | [`Reflection`](writer::Reflection) | fits that into a prompt from `writer/prompts/`, asks, and checks the answer |
 //! | 5 | [`Committer`] | redacts and stores the lessons, and links them to their runs |
 //!
 //! An agent replaces a part that is 85 days old, and its grader expects a repair. The window adds a pass at 20 days and
@@ -20,6 +20,7 @@ mod commit;
 mod digest;
 mod evidence;
 mod grade;
+mod held_out;
 mod imported_cases;
 mod intake;
 mod interest;
@@ -31,6 +32,7 @@ mod ledger;
 mod merges;
 mod queue;
 mod reading_plan;
+mod rule_test;
 mod sample;
 mod source;
 mod support;
@@ -49,10 +51,11 @@ use folklore_protocol::{BankId, RunDigest};
 use parking_lot::{Mutex, RwLock, RwLockWriteGuard};
 
 pub(crate) use self::{
-    case::{GradedCase, imported_conversation, transcript_of},
+    case::{GradedCase, imported_conversation, is_masked, transcript_of},
     digest::Digest,
     evidence::{CASES_DIR, DIR as ATTEMPTS_DIR, MAX_IMPORTED_CASES},
     intake::{Added, CaseImport, ImportedCase, Reading},
+    job::{JobAnswer, JobQuestion},
     kept_corrections::DIR as CORRECTIONS_DIR,
     merges::Merges,
     queue::DIR as DIGESTS_DIR,
@@ -61,7 +64,7 @@ pub(crate) use self::{
     source::Source,
     support::was_removed,
     transcript::Transcript,
-    writer::{Answered, Operation, Reflection, prompt_view},
+    writer::{Operation, prompt_view},
 };
 use self::{
     commit::Committer,

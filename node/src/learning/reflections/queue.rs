@@ -165,6 +165,16 @@ impl Queue {
         ids.filter(|id| conversation_in(id) == name && self.read(id).is_ok_and(is_same)).collect()
     }
 
+    /// Whether a job other than `except` is waiting or running whose digest `is_wanted`.
+    pub(super) fn has_open_job(&self, except: &JobId, is_wanted: impl Fn(&Digest) -> bool) -> bool {
+        let jobs = self.induction.jobs.list();
+        let mut open = jobs.iter().map(|(job, _)| job).filter(|job| !job.has_failed() && job.id() != *except);
+        open.any(|job| match Work::subject(&job.work) {
+            Some(Subject::Digest(id)) => self.read(&id).is_ok_and(|digest| is_wanted(&digest)),
+            _ => false,
+        })
+    }
+
     /// Drops the jobs of the other runs that a call has read.
     pub(super) fn drop_shared(&self, digest: &Digest) -> Answer<()> {
         let grades = digest.new_grades();

@@ -86,7 +86,7 @@ fn sample(cases: &[Candidate], budget: usize, size: &impl Fn(usize) -> usize) ->
 
 /// One item from each of `count` equal stretches, the last stretch first. A fixed stride could keep meeting the same
 /// row of a table that repeats itself, so the place within each stretch varies.
-fn spread(items: &[usize], count: usize) -> impl Iterator<Item = usize> {
+pub(super) fn spread(items: &[usize], count: usize) -> impl Iterator<Item = usize> {
     let count = count.min(items.len());
     let start = move |stretch: usize| (stretch as u64 * items.len() as u64 / count as u64) as usize;
     (0..count).rev().map(move |stretch| {

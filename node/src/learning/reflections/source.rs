@@ -109,8 +109,36 @@ impl Source {
         matches!(self.inquiry, Some(Inquiry::History { .. }))
     }
 
+    /// The cases that its import keeps from the writer.
+    pub fn held_out(&self) -> Option<&HeldOut> {
+        match &self.inquiry {
+            Some(Inquiry::History { held_out, .. }) => held_out.as_ref(),
+            _ => None,
+        }
+    }
+
+    /// Like [`Self::held_out`], once the job has no other cases left.
+    pub fn cases_to_test(&self) -> Option<&HeldOut> {
+        self.held_out().filter(|_| matches!(&self.inquiry, Some(Inquiry::History { runs, .. }) if runs.is_empty()))
+    }
+
     pub fn is_merge(&self) -> bool {
         matches!(self.inquiry, Some(Inquiry::Merge { .. }))
+    }
+}
+
+/// The cases of one agent that an import keeps from the writer. Each of its jobs about that agent has a copy.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct HeldOut {
+    pub cases: Vec<SourceId>,
+    /// Other cases, one for each of the commonest answers. They show the form of an answer.
+    pub examples: Vec<SourceId>,
+}
+
+impl HeldOut {
+    /// Tells it from those of the import's other agents.
+    pub fn name(&self) -> String {
+        self.cases.first().map(SourceId::to_string).unwrap_or_default()
     }
 }
 
@@ -128,8 +156,14 @@ pub(crate) enum Inquiry {
     Verification { lessons: Vec<LessonId> },
     /// What these runs show, now that their rules have gone with another run.
     Relearning { runs: Vec<SourceId> },
-    /// What these imported cases show. They are some of `total`.
-    History { runs: Vec<SourceId>, total: usize, is_dated: bool },
+    /// What these imported cases show. They are some of `total`. Once none is left, the rules are tested on `held_out`.
+    History {
+        runs: Vec<SourceId>,
+        total: usize,
+        is_dated: bool,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        held_out: Option<HeldOut>,
+    },
 }
 
 impl Inquiry {

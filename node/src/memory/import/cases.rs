@@ -17,10 +17,12 @@ use crate::{
     learning::{
         induction::Plan,
         ingest::{ImportLog, Ingest},
-        reflections::{Added, CaseImport, GradedCase, ImportedCase, MAX_IMPORTED_CASES, MAX_SAMPLE_CALLS, Reading},
+        reflections::{
+            Added, CaseImport, GradedCase, ImportedCase, MAX_IMPORTED_CASES, MAX_SAMPLE_CALLS, Reading, is_masked,
+        },
     },
     memory::jobs::Jobs,
-    privacy::sanitize::{OperatorText, Redactions, Strictness, brief, find_markers, placeholder},
+    privacy::sanitize::{OperatorText, Redactions, Strictness, brief},
     recall::kind_of_work::work_tag,
     workspace::project,
 };
@@ -248,7 +250,10 @@ impl<'a> ImportedCases<'a> {
         if reading.unread > 0 {
             notes.add(NoteKind::Remark, &describe_reading(&reading, has_model), "");
         }
-        response.queued += reading.calls;
+        if reading.held_out > 0 {
+            notes.add(NoteKind::Remark, &describe_test(&reading), "");
+        }
+        response.queued += reading.calls + reading.test_calls;
         if let Some(estimate) = &mut response.dry_run {
             estimate.estimated_tokens += reading.tokens;
             estimate.prompt = reading.first_prompt.or(estimate.prompt.take());
@@ -305,10 +310,6 @@ fn grade_of(run: &Run, correction: Option<String>, expected: Option<String>) -> 
     Grade { reason: run.outcome.reason.clone(), correction, expected, ..Outcome::from(run.outcome.status).into() }
 }
 
-fn is_masked(text: &str) -> bool {
-    placeholder::occurs_in(text) || find_markers(text).next().is_some()
-}
-
 /// The parts of a case, so that the user notices a wrong column.
 fn describe(case: &GradedCase) -> String {
     const SHOWN_TASK_BYTES: usize = 400;
@@ -324,21 +325,36 @@ fn describe(case: &GradedCase) -> String {
 }
 
 fn describe_reading(reading: &Reading, has_model: bool) -> String {
-    let Reading { unread, chosen, calls, tokens, .. } = reading;
+    let Reading { unread, chosen, calls, tokens, held_out, .. } = reading;
     if !has_model {
         return format!(
             "no rules were worked out, and your model will see these cases only beside later failures: import the same \
-             with --induce and its provider, such as --induce openai, which takes up to {MAX_SAMPLE_CALLS} calls"
+             with --induce and its provider, such as --induce openai, which takes up to {MAX_SAMPLE_CALLS} calls, and one \
+             to test the rules"
         );
     }
     let which = if chosen == unread {
         "every new case".to_owned()
+    } else if chosen + held_out == *unread {
+        format!("{chosen} of the {unread} new cases")
     } else {
         format!("a sample of {chosen} of the {unread} new cases")
     };
-    let calls = if *calls == 1 { "one call".to_owned() } else { format!("{calls} calls") };
+    let calls = calls_in_words(*calls);
     format!(
         "the model reads {which} in {calls}, with about {tokens} tokens of prompts; a call is repeated, twice at most, \
          if its answer must be mended, and split if the model's context is too small"
     )
+}
+
+fn describe_test(Reading { held_out, test_calls, .. }: &Reading) -> String {
+    format!(
+        "if rules come of that, {held_out} other cases give them their first record in {} more, whose tokens are \
+         included: 'folklore import --list' then says how many they got right",
+        calls_in_words(*test_calls)
+    )
+}
+
+fn calls_in_words(calls: u64) -> String {
+    if calls == 1 { "one call".to_owned() } else { format!("{calls} calls") }
 }

@@ -320,5 +320,10 @@ fn describe(entry: &Entry, bank: &BankInfo) -> api::PastImport {
         bank: bank.into(),
         input: entry.input.clone(),
         undone: entry.is_undone,
+        held_out: entry.held_out.values().copied().reduce(|one, other| api::HeldOutCases {
+            cases: one.cases + other.cases,
+            counted: one.counted + other.counted,
+            passed: one.passed + other.passed,
+        }),
     }
 }

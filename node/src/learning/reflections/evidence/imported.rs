@@ -23,7 +23,7 @@ use crate::{
     integrity,
     learning::{
         ingest::SourceId,
-        reflections::{case::GradedCase, ledger, reading_plan::Candidate, source::Source, writer},
+        reflections::{case::GradedCase, held_out, ledger, reading_plan::Candidate, source::Source, writer},
     },
 };
 
@@ -39,6 +39,8 @@ pub(in crate::learning::reflections) struct ImportedEntry {
     /// See [`Source::table`].
     table: Option<u32>,
     pub candidate: Candidate,
+    /// Whether it has a [right answer](held_out::right_answer) that a rule can be tested against.
+    pub is_testable: bool,
 }
 
 impl ImportedEntry {
@@ -56,7 +58,8 @@ impl ImportedEntry {
             is_dated: source.dated_ms.is_some(),
         };
         let fingerprint = ledger::fingerprint(&format!("{shown} {:?}", source.dated_ms));
-        Self { entry, fingerprint, table: source.table, candidate }
+        let is_testable = held_out::right_answer(digest).is_some();
+        Self { entry, fingerprint, table: source.table, candidate, is_testable }
     }
 }
 

@@ -90,7 +90,8 @@ impl Evidence {
         if !cases.is_empty() && cases.len() < self.window {
             let wanted = Vec::from_iter(cases.iter().map(|it| &it.terms).take(MAX_COMPARED));
             let mut imported = self.imported.of_agent(source);
-            imported.retain(|it| !new.contains(&it.id));
+            let held_out = source.held_out().map_or(&[][..], |it| &it.cases);
+            imported.retain(|it| !new.contains(&it.id) && !held_out.contains(&it.id));
             let mut earlier = self.shortlist(imported, &wanted, source);
             let live = self.live_runs_for(source, false).iter();
             earlier.extend(live.filter(|it| it.state == State::Settled && self.may_share_call(it, source)));
@@ -103,6 +104,15 @@ impl Evidence {
             cases.extend(readable);
         }
         attach(digest, None, &cases, &new)
+    }
+
+    /// Those of some imported cases that are still kept, and that a job may read.
+    pub fn read_imported(&self, ids: &BTreeSet<SourceId>, job: &Source) -> Answer<Vec<Digest>> {
+        let mut cases = Vec::new();
+        for entry in self.imported.entries().filter(|it| ids.contains(&it.id) && self.may_share_call(it, job)) {
+            cases.extend(entry.read()?.map(|case| case.digest));
+        }
+        Ok(cases)
     }
 
     /// Whether each of the latest `runs` has passed, as far back as no limit can have deleted one.

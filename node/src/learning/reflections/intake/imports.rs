@@ -7,7 +7,7 @@ use std::{
 
 use super::{ImportedCase, Intake, corrections, grades::grade_of, precedents::Listings};
 use crate::{
-    api::{Answer, PromptView},
+    api::{Answer, HeldOutCases, PromptView},
     learning::{
         induction::Plan,
         ingest::SourceId,
@@ -17,11 +17,12 @@ use crate::{
             case::without_secrets,
             digest::Digest,
             evidence::{CaseFile, Evidence, FixedText, ImportedEntry, NewCase, agent_key},
+            held_out,
             kept_corrections::RunCorrections,
             ledger::{self, Ledger},
             queue::digest_id,
             reading_plan,
-            source::{Inquiry, Source},
+            source::{HeldOut, Inquiry, Source},
             support,
             writer::prompt_view,
         },
@@ -60,6 +61,10 @@ pub(crate) struct Reading {
     /// The unread cases that it reads.
     pub chosen: usize,
     pub calls: u64,
+    /// The unread cases that are kept from it, to test its rules on.
+    pub held_out: usize,
+    /// The further calls for those tests: one for each agent, unless the import leaves it without a rule.
+    pub test_calls: u64,
     /// An estimate for the prompts of all calls.
     pub tokens: u64,
     /// Only in a dry run.
@@ -233,6 +238,7 @@ impl<'a> CaseImport<'a> {
         }
         if self.previewed.is_none() && !digests.is_empty() {
             before_writing()?;
+            self.note_held_out(&digests)?;
             self.queue(plan, &digests, &marks)?;
         }
         Ok(reading)
@@ -248,6 +254,8 @@ impl<'a> CaseImport<'a> {
         reading: &mut Reading,
     ) -> Answer<Vec<Digest>> {
         cases.sort_unstable_by_key(|case| case.entry.order());
+        let total = cases.len();
+        let held_out = self.hold_out(plan, agent, &mut cases, reading)?;
         let candidates = Vec::from_iter(cases.iter().map(|case| case.candidate));
         let is_dated = candidates.iter().any(|it| it.is_dated);
         let mut digests = Vec::new();
@@ -255,8 +263,8 @@ impl<'a> CaseImport<'a> {
         for call in reading_plan::plan(&candidates, self.room(plan)) {
             let entries = Vec::from_iter(call.iter().map(|at| &cases[*at].entry));
             let runs = entries.iter().map(|it| it.id).collect();
-            let digest =
-                self.digest_of_call(agent, Inquiry::History { runs, total: cases.len(), is_dated }, entries[0].id);
+            let inquiry = Inquiry::History { runs, total, is_dated, held_out: held_out.clone() };
+            let digest = self.digest_of_call(agent, inquiry, entries[0].id);
             reading.chosen += entries.len();
             if measured.len() < MAX_MEASURED_CALLS {
                 let mut filled = digest.clone();
@@ -275,6 +283,30 @@ impl<'a> CaseImport<'a> {
         reading.tokens += measured.iter().sum::<u64>() * calls / measured.len().max(1) as u64;
         reading.tokens += calls.saturating_sub(1) * RULES_TOKENS;
         Ok(digests)
+    }
+
+    /// Takes out the cases on which the rules will be tested, and adds that call to `reading`.
+    fn hold_out(
+        &self,
+        plan: &Plan,
+        agent: &Source,
+        cases: &mut Vec<&ImportedEntry>,
+        reading: &mut Reading,
+    ) -> Answer<Option<HeldOut>> {
+        let candidates = Vec::from_iter(cases.iter().map(|case| case.candidate));
+        let testable = (0..cases.len()).filter(|at| cases[*at].is_testable).collect();
+        let Some(choice) = held_out::choose(&candidates, testable, self.room(plan)) else { return Ok(None) };
+        let ids = |positions: &[usize]| Vec::from_iter(positions.iter().map(|at| cases[*at].entry.id));
+        let held_out = HeldOut { cases: ids(&choice.cases), examples: ids(&choice.examples) };
+        let mut shown = Vec::new();
+        for at in choice.cases.iter().chain(&choice.examples) {
+            shown.extend(cases[*at].entry.read()?.map(|case| case.digest));
+        }
+        reading.held_out += held_out.cases.len();
+        reading.test_calls += 1;
+        reading.tokens += self.reflections.test_of(agent, &held_out, shown).tokens() + RULES_TOKENS;
+        cases.retain(|case| !held_out.cases.contains(&case.entry.id));
+        Ok(Some(held_out))
     }
 
     /// The bytes of cases in one call. A small context gets a smaller sample, and not more calls.
@@ -298,6 +330,18 @@ impl<'a> CaseImport<'a> {
             ..digest.source
         };
         digest
+    }
+
+    /// Lists the held-out cases with the import, so that a test that fails or never comes is seen to be missing.
+    fn note_held_out(&self, digests: &[Digest]) -> Answer<()> {
+        let mut noted = BTreeSet::new();
+        for Digest { source, .. } in digests {
+            if let Some(held_out) = source.held_out().filter(|it| noted.insert(it.name())) {
+                let totals = HeldOutCases { cases: held_out.cases.len() as u64, ..HeldOutCases::default() };
+                self.reflections.note_held_out(source, held_out, totals)?;
+            }
+        }
+        Ok(())
     }
 
     /// Queues the jobs, atomically with the `marks` that keep a further import from paying for their cases again.

@@ -57,7 +57,7 @@ impl KnownLessons {
     }
 
     /// The most like the new runs first. A search would leave out a rule that another one covers.
-    pub(super) fn rules_of_agent(&self, digest: &Digest) -> Vec<Candidate> {
+    pub fn rules_of_agent(&self, digest: &Digest) -> Vec<Candidate> {
         let source = &digest.source;
         if !digest.job.writes_rules {
             return Vec::new();
