@@ -345,5 +345,5 @@ def test_an_import_reads_a_late_failure_and_many_passes_in_few_calls(fleet: Flee
     report = site.daemon.cli(
         "import", str(runs), "--outcomes", str(outcomes), "--induce", "openai", "--project", "desk"
     )
-    assert (report["runs"], report["queued"]) == (521, 2)
+    assert (report["runs"], report["queued"]) == (521, 3), "two calls write the rule, and one tests it"
     fleet.agree_on({"kettle": "repair"})
