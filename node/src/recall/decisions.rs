@@ -9,6 +9,7 @@ mod change_index;
 mod changes;
 mod curators;
 mod index;
+mod owner_switch;
 mod rollbacks;
 #[cfg(test)]
 mod tests;
@@ -31,6 +32,7 @@ pub(super) use self::{
 use self::{
     changes::{ChangeControl, Switch},
     curators::Curators,
+    owner_switch::OwnerSwitch,
     rollbacks::Rollbacks,
     verdicts::Verdicts,
 };
@@ -150,7 +152,7 @@ pub(crate) struct Decisions {
     pub description: Description,
     pub source: Source,
     pub examples: ExampleSwitch,
-    pub pooling: PoolSwitch,
+    pub pooling: OwnerSwitch,
     pub rollbacks: Rollbacks,
     pub verdicts: Verdicts,
     pub changes: ChangeControl,
@@ -161,53 +163,33 @@ pub(crate) struct Decisions {
 /// The decisions about examples that are in force. Without any, they are off.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct ExampleSwitch {
-    choice: Option<ExampleChoice>,
+    choice: OwnerSwitch<ExampleChoice>,
     /// The round and the record of the latest declaration that runs may hold customers' data.
     veto: Option<(u32, RecordId)>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct ExampleChoice {
-    round: u32,
-    is_off: bool,
     declaration: u32,
     record: RecordId,
 }
 
 impl ExampleSwitch {
     pub fn is_on(self) -> bool {
-        self.choice.is_some_and(|it| !it.is_off && self.veto.is_none_or(|(round, _)| round < it.declaration))
+        let is_vetoed = |choice: ExampleChoice| self.veto.is_some_and(|(round, _)| round >= choice.declaration);
+        self.choice.is_on() && !self.choice.detail().is_some_and(is_vetoed)
     }
 
     /// The decision that overrides this one. `declared` is the declaration before it, which must now say "none".
     pub fn set(self, on: bool, declared: CustomerData) -> Decision {
-        let round = self.choice.map_or(0, |it| it.round).saturating_add(1);
+        let round = self.choice.next_round();
         Decision::Examples { round, on, declaration: declared.round.saturating_add(u32::from(declared.is_possible)) }
     }
 
     /// The records from which a query-only member can tell whether examples are on.
     pub(super) fn records(self) -> Vec<RecordId> {
-        let Some(choice) = self.choice else { return Vec::new() };
+        let Some(choice) = self.choice.detail() else { return Vec::new() };
         self.veto.map(|(_, record)| record).into_iter().chain([choice.record]).collect()
-    }
-}
-
-/// The decision about pooling that is in force, as its round and whether it is off. Without any, it is off.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct PoolSwitch(Option<(u32, bool)>);
-
-impl PoolSwitch {
-    pub fn is_on(self) -> bool {
-        self.0.is_some_and(|(_, is_off)| !is_off)
-    }
-
-    pub fn was_switched(self) -> bool {
-        self.0.is_some()
-    }
-
-    /// The decision that overrides this one.
-    pub fn set(self, on: bool) -> Decision {
-        Decision::PoolCases { round: self.0.map_or(0, |(round, _)| round).saturating_add(1), on }
     }
 }
 
@@ -336,7 +318,7 @@ impl Decisions {
         let mut description = Description::default();
         let mut source = Source::default();
         let mut examples = ExampleSwitch::default();
-        let mut pooling = PoolSwitch::default();
+        let mut pooling = OwnerSwitch::default();
         let mut set_aside = Vec::new();
         let mut verdicts = Verdicts::default();
         let mut changes = ChangeControl::default();
@@ -363,8 +345,7 @@ impl Decisions {
                     }
                 }
                 Some(Decision::Examples { round, on, declaration }) if curators.is_by_owner(record) => {
-                    let choice = ExampleChoice { round, is_off: !on, declaration, record: record.id() };
-                    examples.choice = examples.choice.max(Some(choice));
+                    examples.choice.add(round, on, ExampleChoice { declaration, record: record.id() });
                 }
                 Some(Decision::CorrectionWords { round, kept }) if curators.is_by_owner(record) => {
                     corrections = corrections.max(CorrectionRule { round, is_strict: !kept });
@@ -395,7 +376,7 @@ impl Decisions {
                     changes.removals.insert(lesson);
                 }
                 Some(Decision::PoolCases { round, on }) if curators.is_by_owner(record) => {
-                    pooling = pooling.max(PoolSwitch(Some((round, !on))));
+                    pooling.add(round, on, ());
                 }
                 Some(decision @ Decision::SetAside { .. }) if roster.admits(record).is_ok() => {
                     set_aside.push((record, decision));
@@ -431,6 +412,11 @@ impl Decisions {
             decisions.approvals.entry(lesson).or_default().insert(record);
         }
         decisions
+    }
+
+    /// The decision that overrides the one about pooling.
+    pub fn set_pooling(&self, on: bool) -> Decision {
+        Decision::PoolCases { round: self.pooling.next_round(), on }
     }
 
     /// Whether lessons lose only what identifies their case. An owner who withholds a correction's words ends that.

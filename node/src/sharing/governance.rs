@@ -117,7 +117,7 @@ impl Governance {
             change.claims.push(verdicts.set(on).to_claim());
         }
         if let Some(on) = update.pool_cases.filter(|on| *on != decisions.pooling.is_on()) {
-            change.claims.push(decisions.pooling.set(on).to_claim());
+            change.claims.push(decisions.set_pooling(on).to_claim());
         }
         change.claims.extend(redaction_changes(&decisions, update)?.iter().map(Decision::to_claim));
         if let Some(on) = update.examples {

@@ -4,19 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_protocol::{AuthorId, LessonId, Record, Roster};
 
-use super::Decision;
+use super::{Decision, owner_switch::OwnerSwitch};
 use crate::recall::danger::Harm;
-
-/// The owner's choice that is in force. Without any, verdicts are off.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct Switch {
-    round: u32,
-    is_off: bool,
-}
 
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Verdicts {
-    switch: Option<Switch>,
+    switch: OwnerSwitch,
     pub harmful: BTreeMap<LessonId, Harm>,
     harmless: BTreeSet<LessonId>,
     /// Each lesson with the current keys of the members that have judged it.
@@ -25,7 +18,7 @@ pub(crate) struct Verdicts {
 
 impl Verdicts {
     pub(super) fn add_switch(&mut self, round: u32, on: bool) {
-        self.switch = self.switch.max(Some(Switch { round, is_off: !on }));
+        self.switch.add(round, on, ());
     }
 
     /// The roster must admit `record`. Only a verdict of harm outlasts its author's right to write.
@@ -41,16 +34,16 @@ impl Verdicts {
     }
 
     pub fn are_on(&self) -> bool {
-        self.switch.is_some_and(|switch| !switch.is_off)
+        self.switch.is_on()
     }
 
     pub fn were_switched(&self) -> bool {
-        self.switch.is_some()
+        self.switch.was_switched()
     }
 
     /// The decision that overrides the switch.
     pub fn set(&self, on: bool) -> Decision {
-        Decision::Verdicts { round: self.switch.map_or(0, |it| it.round).saturating_add(1), on }
+        Decision::Verdicts { round: self.switch.next_round(), on }
     }
 
     pub fn clear(&self, lesson: &LessonId) -> bool {
