@@ -68,6 +68,14 @@ class Daemon:
     def stop(self) -> None:
         self._run("down")
 
+    def restart_with_edit(self, old: str, new: str = "") -> None:
+        """Replace a text that the settings file must have, or remove it."""
+        self.stop()
+        file = self.home / "folklore.toml"
+        assert old in file.read_text()
+        file.write_text(file.read_text().replace(old, new))
+        self.start()
+
     def kill(self) -> None:
         os.kill(self.pid, getattr(signal, "SIGKILL", signal.SIGTERM))
         wait_for(lambda: self._run("status").returncode, "the daemon's end")

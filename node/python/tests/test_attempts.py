@@ -91,10 +91,7 @@ def desk(request: pytest.FixtureRequest, new_daemon: Callable[[], Daemon], upstr
     desk = Desk(new_daemon())
     upstream.respond = desk.respond
     desk.daemon.cli("fleet", "init", "--model", "writer", "--model-url", upstream.url, "--trials", "off")
-    desk.daemon.stop()
-    settings = desk.daemon.home / "folklore.toml"
-    settings.write_text(settings.read_text().replace("window = 100\n", ""))
-    desk.daemon.start()
+    desk.daemon.restart_with_edit("window = 100\n")
     desk.prompts.clear()
     if request.param == "gateway":
         with gateway(desk.daemon, upstream.url) as desk.url:

@@ -280,11 +280,7 @@ def test_a_table_of_examples_reaches_the_model_only_on_request(fleet: Fleet, sit
 
 
 def test_an_existing_site_gives_imported_runs_rules_to_every_project(site: Site) -> None:
-    site.daemon.stop()
-    settings = site.daemon.home / "folklore.toml"
-    assert "imported_runs = true" in settings.read_text()
-    settings.write_text(settings.read_text().replace("imported_runs = true", ""))
-    site.daemon.start()
+    site.daemon.restart_with_edit("imported_runs = true")
     failed = {"success": False, "expected": "repair"}
     assert "gateway.imported_runs" in notes_of(load(site, chats(site, ("kettle", failed), ("oven", failed)), *INDUCE))
     assert SYSTEM not in site.prompts[0]

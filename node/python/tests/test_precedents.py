@@ -179,11 +179,7 @@ def test_an_agent_that_writes_prose_gets_none_and_leaves_no_case(desk: Desk) -> 
 
 
 def test_an_existing_site_keeps_and_gives_nothing_new(desk: Desk) -> None:
-    desk.daemon.stop()
-    settings = desk.daemon.home / "folklore.toml"
-    assert "[precedents]\nenabled = true" in settings.read_text()
-    settings.write_text(settings.read_text().replace("[precedents]\nenabled = true", ""))
-    desk.daemon.start()
+    desk.daemon.restart_with_edit("[precedents]\nenabled = true")
     desk.book(LARKSPUR, "Tipping")
     desk.daemon.cli("import", table(desk, (LARKSPUR, "Tipping")))
     assert desk.told(LARKSPUR) == []

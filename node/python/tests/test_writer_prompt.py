@@ -92,10 +92,7 @@ def test_the_writer_is_told_of_precedents_only_where_agents_get_them(fleet: Flee
     site = fleet.add_site()
     site.learn("kettle", "repair")
     assert "single suppliers" in site.prompts[-1]
-    site.daemon.stop()
-    file = site.daemon.home / "folklore.toml"
-    file.write_text(file.read_text().replace("[precedents]\nenabled = true", "[precedents]\nenabled = false"))
-    site.daemon.start()
+    site.daemon.restart_with_edit("[precedents]\nenabled = true", "[precedents]\nenabled = false")
     site.learn("toaster", "refund")
     assert "Part: toaster" in site.prompts[-1]
     assert "single suppliers" not in site.prompts[-1]
