@@ -13,6 +13,8 @@ const PREDICTED: usize = 300;
 const MIN_PREDICTIONS: usize = 100;
 /// The one-sided 5 % level of a sign test.
 const MIN_DEVIATIONS: f32 = 1.64;
+/// A measurement takes up to [`PREDICTED`] searches, so it waits until one row in this many has changed.
+const ROWS_PER_CHANGE: usize = 5;
 const MIN_CHANGES: usize = 10;
 const MAX_CHANGES: usize = 250;
 
@@ -35,7 +37,7 @@ impl Predictions {
 
 /// Whether `changes` among so many `rows` call for a new measurement.
 pub(super) fn is_due(changes: usize, rows: usize) -> bool {
-    changes >= (rows / 20).clamp(MIN_CHANGES, MAX_CHANGES)
+    changes >= (rows / ROWS_PER_CHANGE).clamp(MIN_CHANGES, MAX_CHANGES)
 }
 
 /// The fields whose first precedent is no better than their commonest value.
