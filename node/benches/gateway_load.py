@@ -4,18 +4,21 @@
 A run is a customer's question, some tool calls and an answer, and is then graded. Folklore's time is that of the
 gateway and the daemon together, with default settings. Exits with 1 if fewer than 99 % of the busy agents' first
 requests get their lessons.
+
+With --rules, the bank is a new fleet's with only so many rules, and the agent answers with a label and gets precedents.
 """
 
 import argparse
 import json
 import os
+import random
 import shutil
 import socket
 import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
 from dataclasses import dataclass
@@ -27,12 +30,12 @@ from typing import Any
 from events import Json, cpu_seconds, daemon, quantile
 from gateway import gateway, upstream
 from local_api import await_reranker, call
+from routing_desk import QUEUES, WRITER, RoutingDesk
 from support_bank import RULE, make_home, tasks
 
 SYSTEM_PROMPT = "You answer the customers of a bank. Look up their account before you reply. " * 25
 PARAMETERS = {"type": "object", "properties": {"page": {"type": "integer"}}}
 TOOLS = [{"type": "function", "function": {"name": "get_account", "parameters": PARAMETERS}}]
-ACCOUNT = json.dumps({"status": "active", "payments": [{"amount": 10 * n, "state": "settled"} for n in range(10)]})
 WARM_UP_RUNS = 5
 # Lets the work that follows a reply count too.
 SETTLE_SECONDS = 0.5
@@ -40,11 +43,20 @@ START_SECONDS = 300
 BRIEFED_SHARE = 0.99
 
 
+def account() -> str:
+    """A tool's result. Each is new, so that no cache knows it."""
+    payments = [{"amount": random.randrange(1_000), "state": "settled"} for _ in range(10)]
+    return json.dumps({"status": "active", "payments": payments})
+
+
 class MockModel(BaseHTTPRequestHandler):
     """Sends a subclass's completion. A header of the response says whether the request had the briefing."""
 
     protocol_version = "HTTP/1.1"
     disable_nagle_algorithm = True
+
+    def is_briefed(self, request: str) -> bool:
+        return RULE in request
 
     def completion(self, request: bytes) -> Json:
         raise NotImplementedError
@@ -55,7 +67,7 @@ class MockModel(BaseHTTPRequestHandler):
         self.send_response(200)
         self.send_header("Content-Type", "application/json")
         self.send_header("Content-Length", str(len(body)))
-        self.send_header("Briefed", str(RULE.encode() in request))
+        self.send_header("Briefed", str(self.is_briefed(request.decode())))
         self.end_headers()
         self.wfile.write(body)
 
@@ -68,17 +80,46 @@ class Model(MockModel):
 
     tool_calls = 0
 
+    def answer(self, _request: Json) -> str:
+        return "I have filed your case."
+
     def completion(self, request: bytes) -> Json:
-        results = sum(message["role"] == "tool" for message in json.loads(request)["messages"])
+        body = json.loads(request)
+        results = sum(message["role"] == "tool" for message in body["messages"])
         unique = os.urandom(8).hex()
-        choice: Json = {"message": {"role": "assistant", "content": "I have filed your case."}, "finish_reason": "stop"}
-        if results < self.tool_calls:
+        choice: Json = {"message": {"role": "assistant", "content": self.answer(body)}, "finish_reason": "stop"}
+        if results < self.tool_calls and body["model"] != WRITER:
             function = {"name": "get_account", "arguments": json.dumps({"page": results})}
             calls = [{"id": f"call_{unique}", "type": "function", "function": function}]
             choice = {"message": {"role": "assistant", "tool_calls": calls}, "finish_reason": "tool_calls"}
         usage = {"prompt_tokens": 500, "completion_tokens": 10, "total_tokens": 510}
         head = {"id": unique, "object": "chat.completion", "created": 0, "model": "gpt-4o", "usage": usage}
         return head | {"choices": [choice | {"index": 0}]}
+
+
+class RoutingModel(Model):
+    """The agent and the writer of a routing desk."""
+
+    desk: RoutingDesk
+
+    def answer(self, request: Json) -> str:
+        if request["model"] == WRITER:
+            return self.desk.writers_answer()
+        return self.desk.answer(request["messages"][1]["content"])
+
+    def is_briefed(self, request: str) -> bool:
+        return all(rule in request for rule in self.desk.rules.values())
+
+    def do_GET(self) -> None:
+        """Lists no models."""
+        self.send_error(404)
+
+
+@dataclass
+class Workload:
+    tasks: list[str]
+    system_prompt: str = SYSTEM_PROMPT
+    grade: Callable[[str], Json] = lambda _: {"outcome": "success"}
 
 
 @dataclass
@@ -92,14 +133,17 @@ class Proxy:
     name: str
     address: str
     pids: list[int]
-    tasks: list[str]
+    work: Workload
     takes_grades: bool
     runs: int = 0
 
     def run(self, number: int) -> list[Request]:
-        task = self.tasks[number % len(self.tasks)]
-        messages = [{"role": "system", "content": SYSTEM_PROMPT}, {"role": "user", "content": task}]
-        headers = {"Content-Type": "application/json", "Folklore-Run": f"case-{number}"}
+        task = self.work.tasks[number % len(self.work.tasks)]
+        return self.converse(f"case-{number}", task, self.work.grade(task))
+
+    def converse(self, name: str, task: str, grade: Json) -> list[Request]:
+        messages = [{"role": "system", "content": self.work.system_prompt}, {"role": "user", "content": task}]
+        headers = {"Content-Type": "application/json", "Folklore-Run": name}
         requests = []
         with closing(HTTPConnection(self.address)) as connection:
             while messages[-1]["role"] != "assistant":
@@ -109,9 +153,9 @@ class Proxy:
                 message = reply["choices"][0]["message"]
                 messages.append(message)
                 for tool_call in message.get("tool_calls") or []:
-                    messages.append({"role": "tool", "tool_call_id": tool_call["id"], "content": ACCOUNT})
+                    messages.append({"role": "tool", "tool_call_id": tool_call["id"], "content": account()})
             if self.takes_grades:
-                post(connection, "/folklore/end", {"outcome": "success"}, headers)
+                post(connection, "/folklore/end", grade, headers)
         return requests
 
     def play(self, count: int, agents: int) -> list[list[Request]]:
@@ -175,12 +219,18 @@ def litellm(program: Path, model: str, scratch: Path) -> Iterator[tuple[str, int
             process.terminate()
 
 
-def measure_folklore(options: argparse.Namespace, home: Path, model: str) -> float:
+def measure_folklore(
+    options: argparse.Namespace, home: Path, model: str, work: Workload, desk: RoutingDesk | None
+) -> float:
     """Returns the share of the busy agents' first requests that got their lessons."""
     program = options.program
     with daemon(program, home) as daemon_pid, gateway(program, home, model, options.wait_ms) as (address, pid):
         await_reranker(home)
-        proxy = Proxy("Folklore", address, [daemon_pid, pid], tasks(options.data), takes_grades=True)
+        proxy = Proxy("Folklore", address, [daemon_pid, pid], work, takes_grades=True)
+        if desk:
+            desk.teach_rules(home, proxy.converse)
+            desk.import_cases(program, home)
+            await_reranker(home)
         proxy.play(WARM_UP_RUNS, agents=1)
         proxy.measure(options.runs, agents=1)
         briefed = proxy.measure(options.busy_runs, options.agents)
@@ -188,6 +238,8 @@ def measure_folklore(options: argparse.Namespace, home: Path, model: str) -> flo
         for total in sorted(options.after):
             proxy.play(max(0, total - proxy.runs), options.agents)
             proxy.measure(options.runs, agents=1)
+    if desk:
+        print(f"\n{desk.prompts_with_precedents} of {proxy.runs * (options.tool_calls + 1)} requests had precedents")
     if progress:
         print(f"\n{progress['fallbacks']} of {progress['queries']} queries for the re-ranker kept their first ranking")
     return briefed
@@ -197,7 +249,9 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("program", type=Path)
     parser.add_argument("data", type=Path, help="the folder with Banking77's train.csv and test.csv")
-    parser.add_argument("home", type=Path, help="made unless it exists; the runs go to a copy")
+    bank = parser.add_mutually_exclusive_group(required=True)
+    bank.add_argument("home", type=Path, nargs="?", help="made unless it exists; the runs go to a copy")
+    bank.add_argument("--rules", type=int, choices=range(QUEUES + 1), metavar="N", help="in a new fleet")
     parser.add_argument("--litellm", type=Path, help="the `litellm` program of litellm[proxy]")
     parser.add_argument("--lessons", type=int, default=2_000, help="in a new home [default: 2000]")
     parser.add_argument("--fleet", action="store_true", help="make the new home with `fleet init`")
@@ -209,17 +263,28 @@ def main() -> int:
     parser.add_argument("--wait-ms", type=int, help="replaces the gateway's default")
     options = parser.parse_args()
     Model.tool_calls = options.tool_calls
-    make_home(options.program, options.home, options.data, options.lessons, options.fleet)
+    desk = None
+    if options.home:
+        make_home(options.program, options.home, options.data, options.lessons, options.fleet)
+        work = Workload(tasks(options.data))
+    else:
+        desk = RoutingModel.desk = RoutingDesk(options.data, options.rules)
+        work = Workload(list(desk.expected), desk.system_prompt, desk.grade)
     print("| proxy | agents | earlier runs | CPU for a request | first request, p50 / p99 | with lessons |")
     print("| --- | --- | --- | --- | --- | --- |")
-    with tempfile.TemporaryDirectory() as scratch, upstream(Model) as model:
+    with tempfile.TemporaryDirectory() as scratch, upstream(RoutingModel if desk else Model) as model:
         if options.litellm:
             with litellm(options.litellm, model, Path(scratch)) as (address, pid):
-                proxy = Proxy("LiteLLM", address, [pid], tasks(options.data), takes_grades=False)
+                proxy = Proxy("LiteLLM", address, [pid], work, takes_grades=False)
                 proxy.play(WARM_UP_RUNS, agents=1)
                 proxy.measure(options.runs, agents=1)
                 proxy.measure(options.runs, options.agents)
-        briefed = measure_folklore(options, Path(shutil.copytree(options.home, Path(scratch, "home"))), model)
+        home = Path(scratch, "home")
+        if desk:
+            desk.init_home(options.program, home, model)
+        else:
+            shutil.copytree(options.home, home)
+        briefed = measure_folklore(options, home, model, work, desk)
     return int(briefed < BRIEFED_SHARE)
 
 
