@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 import pytest
 
-from claims import HEADING, Fleet, Site, answers_in, failures_in, one_rule, rule
+from claims import HEADING, Fleet, Site, answers_in, failures_in, lessons_in, one_rule, rule
 from daemons import Daemon, wait_for
 from gateways import Json, Upstream
 
@@ -108,24 +108,68 @@ def test_rules_that_a_writer_keeps_apart_are_no_longer_called_a_conflict(fleet: 
     assert fleet.calls() == 3
 
 
-def test_sites_whose_graders_disagree_keep_their_versions_until_a_person_decides(fleet: Fleet) -> None:
+def take_turns(fleet: Fleet, turns: int) -> tuple[Site, Site]:
+    """Two sites overwrite each other's answer for a kettle. The first one wants a repair, and the second a refund."""
     a, b = fleet.add_site(), fleet.add_site()
-    a.learn("kettle", "repair")
-    fleet.agree_on({"kettle": "repair"})
-    b.learn("kettle", "refund")
-    fleet.agree_on({"kettle": "refund"})
+    for turn in range(turns):
+        site, answer = (b, "refund") if turn % 2 else (a, "repair")
+        site.learn("kettle", answer, name=f"turn{turn}", note=f"Age: {turn}")
+        fleet.agree_on({"kettle": answer})
+    return a, b
+
+
+def disputed(site: Site) -> int:
+    return json.dumps(site.daemon.cli("review")).count("graders disagree")
+
+
+def test_sites_whose_graders_disagree_keep_their_versions_until_a_person_decides(fleet: Fleet) -> None:
+    a, b = take_turns(fleet, 4)
     [theirs] = a.ids()
     a.learn("kettle", "repair", name="again", note="Again.")
     wait_for(lambda: len(b.ids()) == 2, "both versions")
     versions = b.ids()
     for site, answer in [(b, "refund"), (a, "repair")]:
-        assert json.dumps(site.daemon.cli("review")).count("graders disagree") == 2
+        assert disputed(site) == 2
         site.learn("kettle", answer, name="more", note="More.")
         assert site.ids() == versions
     a.daemon.cli("withdraw", theirs)
     fleet.agree_on({"kettle": "repair"})
     assert b.daemon.cli("review")["total"] == 0
-    assert fleet.calls() == 5
+    assert fleet.calls() == 7
+
+
+def test_a_return_to_an_earlier_version_is_no_dispute(fleet: Fleet) -> None:
+    a, b = take_turns(fleet, 3)
+    assert a.daemon.cli("review")["total"] == b.daemon.cli("review")["total"] == 0
+    assert fleet.calls() == 3
+
+
+def test_a_writers_dispute_shows_at_once_and_ends_only_when_the_versions_agree(fleet: Fleet) -> None:
+    a, b = take_turns(fleet, 2)
+    fleet.write = lambda prompt: [operation | {"action": "dispute"} for operation in one_rule(prompt)]
+    a.learn("kettle", "repair", name="again", note="Again.")
+    wait_for(lambda: disputed(b) == 2, "the dispute")
+
+    def write(prompt: str) -> list[Json]:
+        lessons = lessons_in(prompt)
+        if "(to merge)" in prompt:
+            assert prompt.count("It is in dispute.") == 2
+            return one_rule(prompt) if len({answers_in(text)["kettle"] for text in lessons.values()}) == 1 else []
+        if "(to verify)" in prompt:
+            return []
+        answer = failures_in(prompt.split("\nCONVERSATION\n")[1])["kettle"]
+        [own] = lessons
+        return [rule(f"{HEADING}\n- kettle: {answer}\nAnswer in one word.", action="replace", id=own)]
+
+    fleet.write = write
+    b.learn("kettle", "refund", name="reworded", note="Reworded.")
+    wait_for(lambda: any("(to merge)" in site.prompts[-1] for site in (a, b)), "the comparison")
+    for site in (a, b):
+        site.settle()
+        assert disputed(site) == 2
+    b.learn("kettle", "repair", name="agreed", note="Agreed.")
+    fleet.agree_on({"kettle": "repair"})
+    assert a.daemon.cli("review")["total"] == b.daemon.cli("review")["total"] == 0
 
 
 def test_erasing_a_run_erases_another_sites_later_version_and_both_learn_again(fleet: Fleet) -> None:

@@ -9,7 +9,7 @@ import pytest
 
 from claims import HEADING, SYSTEM, Fleet, answers_in, failures_in, lessons_in, one_rule, rule
 from daemons import Daemon, wait_for
-from gateways import Upstream
+from gateways import Json, Upstream
 
 CUSTOMER = "Oriel Vantongeren"
 NAMED = json.dumps({"customer_name": CUSTOMER})
@@ -74,30 +74,61 @@ def test_failures_during_a_call_share_the_next(fleet: Fleet) -> None:
     assert site.jobs()["held_tasks"] == 0
 
 
-def test_calls_that_change_nothing_become_rare_but_words_and_new_subjects_are_read_at_once(fleet: Fleet) -> None:
-    site = fleet.add_site(speedup=4)
-    fleet.write = lambda prompt: []
-    for number in range(9):
-        site.learn("kettle", "repair", name=f"early{number}", note=f"Age: {number}")
-    for number in range(12):
+def test_calls_stay_rare_after_rewordings_and_a_restart_but_words_and_new_subjects_are_read_at_once(
+    fleet: Fleet,
+) -> None:
+    site = fleet.add_site(speedup=1)
+
+    def reword(prompt: str) -> list[Json]:
+        text = f"Repair a kettle{', please' * len(site.prompts)}."
+        return [rule(text, action="replace", id="L1") if lessons_in(prompt) else rule(text)]
+
+    fleet.write = reword
+    for number in range(24):
+        site.decide("kettle", "repair", name=f"early{number}", note=f"Age: {number}")
+    site.learn("kettle", "repair")
+    calls = len(site.prompts)
+    assert site.advice().count("please") == calls
+    site.restart()
+    for number in range(10):
         site.decide("kettle", "repair", name=f"late{number}", note=f"Age: 1{number}")
-    assert (len(site.prompts), site.jobs()["held_tasks"]) == (9, 12)
+    assert (len(site.prompts), site.jobs()["held_tasks"]) == (calls, 10)
     assert site.daemon.cli("why", "late0")["run"]["awaits_runs"]
 
     site.decide("parcel", "courier", note="The driver left a wet box outside the gate overnight.")
     site.settle()
-    assert len(parts_in(site.prompts[-1])) == 22
+    assert len(parts_in(site.prompts[-1])) == 36
     site.post("end", run="late0", correction="A kettle is always repaired.")
     site.settle()
     assert "always repaired" in site.prompts[-1]
 
     site.decide("kettle", "repair", name="held")
     site.restart()
-    assert (len(site.prompts), site.jobs()["held_tasks"]) == (11, 1)
+    assert (len(site.prompts), site.jobs()["held_tasks"]) == (calls + 2, 1)
+
+
+def test_a_rare_call_reads_several_windows_and_may_write_more_rules(fleet: Fleet) -> None:
+    site = fleet.add_site(speedup=1, window=8)
+    fleet.write = lambda prompt: []
+    for number in range(3):
+        site.learn("kettle", "repair", name=f"early{number}", note=f"Age: {number}")
+    fleet.may_answer.clear()
+    site.decide("kettle", "repair")
+    site.post("jobs/retry", id="attempts")
+    wait_for(lambda: len(site.prompts) == 4, "the call that the others wait for")
+    for number in range(40):
+        site.decide("kettle", None if number % 10 else "repair", name=f"late{number}", note=f"Age: 1{number}")
+    site.post("jobs/retry", id="attempts")
+    rules = [rule(f"Send part {number} of a kettle to desk {number}.", title=f"Part {number}") for number in range(14)]
+    fleet.write = lambda prompt: rules if "up to 32 operations" in prompt else []
+    fleet.may_answer.set()
+    site.settle()
+    assert [len(parts_in(prompt)) for prompt in site.prompts[4:]] == [32]
+    assert len(site.ids()) == 14
 
 
 def test_a_surge_of_failures_ends_the_wait_of_an_idle_writer(fleet: Fleet) -> None:
-    site = fleet.add_site()
+    site = fleet.add_site(speedup=1)
     fleet.write = lambda prompt: []
     for number in range(9):
         site.learn("kettle", "repair", name=f"early{number}", note=f"Age: {number}")

@@ -77,7 +77,10 @@ impl ModelLoad {
     pub fn describe_held(&self) -> Option<String> {
         let count = self.held_tasks;
         (count > 0).then(|| {
-            format!("{count}, which wait for further runs to share a call; 'folklore jobs retry attempts' ends that")
+            format!(
+                "{count}, which the model has not read yet. They wait for further runs to share a call, for up to 3 \
+                 days if an agent has many grades and a steady pass rate; 'folklore jobs retry attempts' ends that"
+            )
         })
     }
 

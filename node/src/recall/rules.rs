@@ -4,7 +4,7 @@
 //! stored in signed records. Never edit them.
 
 use folklore_fixes::tags::Tags;
-use folklore_protocol::{BankId, Claim, Evidence, LessonId, Record, State};
+use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonId, Record, State};
 
 use super::{
     Candidate, Library, Recipients,
@@ -15,8 +15,12 @@ use crate::{banks::shards::Shards, privacy::sanitize::is_automatic};
 pub(crate) const RULE_TAG: &str = "from-runs";
 /// Marks a rule that replaces several.
 pub(crate) const MERGED_TAG: &str = "merged";
-/// Marks a rule whose site has gone back to what another site had replaced.
+/// Marks a rule whose site disputes another site's version.
 pub(crate) const DISAGREEMENT_TAG: &str = "sites-disagree";
+/// Marks a later version of either side in such a dispute.
+pub(crate) const REVISED_IN_DISPUTE_TAG: &str = "revised-in-dispute";
+/// Counts how often in a row a rule's sites have undone each other's change.
+const REVERSALS_PREFIX: &str = "reversals:";
 /// Marks the evidence of a copy with which a person has gone back to an earlier version.
 pub(crate) const RESTORED: &str = "restored";
 /// The reason for withdrawing a version that no single copy replaces: it was added since, or is a merge that is split.
@@ -26,6 +30,18 @@ pub(crate) const COPY_PREFIX: &str = "restored:";
 
 pub(crate) fn copy_tag(number: u32) -> String {
     format!("{COPY_PREFIX}{number}")
+}
+
+pub(crate) fn reversals_tag(count: u32) -> String {
+    format!("{REVERSALS_PREFIX}{count}")
+}
+
+pub(crate) fn reversals_of(rule: &Lesson) -> u32 {
+    rule.tags.iter().find_map(|tag| tag.strip_prefix(REVERSALS_PREFIX)?.parse().ok()).unwrap_or(0)
+}
+
+pub(crate) fn is_dispute_tag(tag: &str) -> bool {
+    tag == DISAGREEMENT_TAG || tag == REVISED_IN_DISPUTE_TAG || tag.starts_with(REVERSALS_PREFIX)
 }
 
 /// The version that a lesson restores, by its first evidence. A tag would not do, because a site that was away gets
@@ -118,9 +134,19 @@ impl Library {
 
     /// Whether a lesson is one of the versions between which a person must decide, because sites' graders disagree.
     pub fn is_in_disagreement(&self, bank: &BankId, id: &LessonId) -> bool {
+        self.is_among_rivals_with(DISAGREEMENT_TAG, bank, id)
+    }
+
+    /// Whether a side of a lesson's dispute has been rewritten since it began, so that a merge may end it.
+    pub(crate) fn may_now_agree(&self, bank: &BankId, id: &LessonId) -> bool {
+        self.is_among_rivals_with(REVISED_IN_DISPUTE_TAG, bank, id)
+    }
+
+    /// Whether a lesson has rivals, and it or one of them has `tag`.
+    fn is_among_rivals_with(&self, tag: &str, bank: &BankId, id: &LessonId) -> bool {
         let bank = Shards::of(&self.store, bank).holding(&self.catalogue, id);
         let rivals = self.catalogue.rivals(&bank, id);
-        let is_marked = |id| self.catalogue.lesson(id).ok().flatten().is_some_and(|it| it.tags.has(DISAGREEMENT_TAG));
+        let is_marked = |id| self.catalogue.lesson(id).ok().flatten().is_some_and(|it| it.tags.has(tag));
         !rivals.is_empty() && rivals.iter().chain([id]).any(is_marked)
     }
 }

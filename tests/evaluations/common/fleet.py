@@ -81,6 +81,9 @@ class Fleet:
             return True
         for node in (self.a, self.b):
             jobs = node.memory.request("jobs")
+            if jobs["held_tasks"] and not jobs["waiting"]:
+                # No further grade comes while the fleet settles, and the writer's pause grows with its cases.
+                node.cli("jobs", "retry", "attempts")
             if jobs["waiting"] or jobs["held_tasks"] or BEHIND_JOBS in (jobs["screening_paused"] or ""):
                 return True
         return bool(self.a.bank()["held_root"] != self.b.bank()["held_root"])

@@ -57,6 +57,9 @@ class Site:
 
     def is_idle(self) -> bool:
         jobs = self.node.memory.request("jobs")
+        if jobs.get("held_tasks") and not jobs["waiting"]:
+            # No further grade comes while the benchmark waits, and the writer's pause grows with its cases.
+            self.node.cli("jobs", "retry", "attempts")
         reranking = self.node.memory.request("status").get("reranking") or {}
         return not (jobs["waiting"] or jobs.get("held_tasks") or reranking.get("waiting"))
 

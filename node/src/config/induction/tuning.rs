@@ -98,7 +98,8 @@ section! {
         /// ones. It needs reflection. The `fleet` commands set it for a new site, and with a site's first model.
         #[setting(shown_default = false)]
         pub(crate) sample: Option<bool>,
-        /// The graded runs of an agent that the model reads together, up to 200. Above 1, it works out
+        /// The graded runs of an agent that the model reads together, up to 200. A
+        /// [rare call](../concepts/rules.md#when-it-is-called) reads more. Above 1, it works out
         /// [rules](../concepts/rules.md), gets the system prompt's fixed text, and merges other sites' rules, and `sample`
         /// is on unless you set it. The `fleet` commands set 100 for a new site, and with a site's first model.
         #[setting(shown_default = 1)]

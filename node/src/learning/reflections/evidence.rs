@@ -116,7 +116,8 @@ impl Evidence {
         let Some(run) = entry::read(&path)? else { return Ok(None) };
         let mut entry = Entry::of_file(&path, &run);
         let state = Ledger::new(self.ingest.store()).get(&entry.key());
-        entry.state = State::decode(state, self.ingest.now_ms() + retries::MAX_HOLD_MS);
+        let max_hold_ms = if self.window > 1 { pace::MAX_PAUSE_MS } else { retries::MAX_HOLD_MS };
+        entry.state = State::decode(state, self.ingest.now_ms() + max_hold_ms);
         Ok(Some((run.digest.source, entry)))
     }
 
@@ -198,9 +199,6 @@ impl Evidence {
             agent.schedule(is_paced, now_ms);
         }
         let state = agent.runs.last().map_or(State::Settled, |it| it.state);
-        if state == State::Queued {
-            agent.pace.note_call(now_ms);
-        }
         if ledger.get(&key) != state.encode() {
             ledger.set(&key, state.encode());
         }
@@ -250,7 +248,6 @@ impl Evidence {
                     queue(run, kept.key())?;
                 }
                 kept.state = State::Queued;
-                agent.pace.note_call(now_ms);
             }
         }
         Ok(())
@@ -268,20 +265,13 @@ impl Evidence {
     }
 
     /// Settles the new runs that the writer has read, and returns their keys in the ledger.
-    pub fn note_read(&mut self, digest: &Digest, has_changed: bool) -> Vec<ledger::Key> {
+    pub fn note_read(&mut self, digest: &Digest) -> Vec<ledger::Key> {
         let grades = digest.new_grades();
         let mut keys = Vec::new();
-        for agent in self.agents.iter_mut().filter(|agent| agent.runs.iter().any(|it| grades.contains(&it.graded_ms))) {
-            let mut has_failure = false;
-            for run in agent.runs.iter_mut().filter(|it| grades.contains(&it.graded_ms)) {
-                run.state = State::Settled;
-                has_failure |= run.is_failure;
-                keys.push(run.key());
-            }
-            agent.pace.note_call(self.ingest.now_ms());
-            if has_failure || has_changed {
-                agent.pace.note_answer(has_changed);
-            }
+        let runs = self.agents.iter_mut().flat_map(|agent| &mut agent.runs);
+        for run in runs.filter(|it| grades.contains(&it.graded_ms)) {
+            run.state = State::Settled;
+            keys.push(run.key());
         }
         keys
     }

@@ -233,7 +233,7 @@ impl Reflections {
             digest.source.sampled_kinds.iter().for_each(|kinds| self.intake.sample.note_lesson(kinds));
         }
         let mut evidence = self.intake.evidence.lock();
-        let keys = evidence.note_read(digest, !written.is_empty());
+        let keys = evidence.note_read(digest);
         self.queue.update(digest.source.bank, keys.into_iter().map(|key| (key, 0)))?;
         Ok(written)
     }

@@ -21,6 +21,8 @@ pub(crate) struct JobContext {
     pub place: Place,
     /// The window reaches beyond the run's task, so the lessons are rules.
     pub writes_rules: bool,
+    /// Many grades have come since the last call, so it reads several windows, and its answer may be longer.
+    pub is_rare: bool,
     /// Whether each of the agent's latest graded runs has passed, the latest first. The window is no fair sample.
     pub latest_passes: Vec<bool>,
     /// The lessons that were written from the compared attempts before.

@@ -26,7 +26,7 @@ use crate::{
         Audience, Candidate, Recipients, redacted,
         reliance::{self, FROM_VERDICT},
         review::Lineage,
-        rules::RULE_TAG,
+        rules::{RULE_TAG, reversals_of},
         support, triggers,
     },
 };
@@ -153,6 +153,8 @@ impl KnownLessons {
             is_shown: true,
             is_own,
             has_rivals: !self.ingest.catalogue().rivals(bank, &lesson.id()).is_empty(),
+            is_disputed: self.ingest.library().is_in_disagreement(bank, &lesson.id()),
+            reversals: reversals_of(lesson),
             support: standing.evidence.iter().map(|it| it.attempts).fold(1, u32::max),
             phrases: triggers::phrases(lesson).map(str::to_owned).collect(),
             former: former.map(|it| FormerVersion { id: it.id(), content: redacted(&it).content }),

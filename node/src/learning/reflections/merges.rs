@@ -4,6 +4,7 @@
 //! A later one steps in if the pairs stay open. If two merge at once, their results are one more open pair.
 //!
 //! The merging site has only its own runs, so each site whose rule it has merged verifies the result once.
+//! The versions in a dispute are a pair only after one of them is rewritten, because they may agree by then.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -8,7 +8,7 @@ use std::{cmp::Reverse, collections::BTreeMap};
 /// The calls that a sample may take.
 pub(crate) const MAX_SAMPLE_CALLS: usize = 6;
 /// A rule has a link to each case of its call, and those links must fit one setting of the store.
-const MAX_CASES_OF_CALL: usize = 400;
+pub(super) const MAX_CASES_OF_CALL: usize = 400;
 
 /// What the plan needs to know of a case.
 #[derive(Debug, Clone, Copy)]

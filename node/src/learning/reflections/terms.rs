@@ -26,6 +26,16 @@ impl Terms {
         }
         Self(hashes)
     }
+
+    /// Adds the terms of `other`, and returns those that are new.
+    pub fn add_new(&mut self, other: &Self) -> Self {
+        Self(other.0.iter().copied().filter(|term| self.0.insert(*term)).collect())
+    }
+
+    /// The share of these terms that `other` has too. Zero if there are none.
+    pub fn share_in(&self, other: &Self) -> f64 {
+        self.0.intersection(&other.0).count() as f64 / self.0.len().max(1) as f64
+    }
 }
 
 /// The number of texts that have each term.
@@ -63,10 +73,5 @@ impl Frequencies {
         let shared: f64 = one.0.intersection(&other.0).map(weight).sum();
         let all: f64 = one.0.union(&other.0).map(weight).sum();
         (1_000.0 * shared / all.max(f64::MIN_POSITIVE)) as u32
-    }
-
-    /// Whether a third of these terms are in none of the texts.
-    pub fn is_novel(&self, terms: &Terms) -> bool {
-        3 * terms.0.iter().filter(|term| !self.0.contains_key(term)).count() >= terms.0.len()
     }
 }

@@ -15,7 +15,7 @@ use crate::{
     memory::Services,
     recall::{
         decisions::Decision,
-        rules::{COPY_PREFIX, DISAGREEMENT_TAG, MERGED_TAG, RESTORED, WENT_BACK, copy_tag, is_writers},
+        rules::{COPY_PREFIX, MERGED_TAG, RESTORED, WENT_BACK, copy_tag, is_dispute_tag, is_writers},
     },
 };
 
@@ -188,6 +188,6 @@ fn without_history(lesson: &Lesson) -> LessonDraft {
     fields
         .tags
         .retain(|tag| !History::is_tag(tag) && !tag.starts_with(PROPOSES_PREFIX) && !tag.starts_with(COPY_PREFIX));
-    fields.tags.retain(|tag| tag != MERGED_TAG && tag != DISAGREEMENT_TAG);
+    fields.tags.retain(|tag| tag != MERGED_TAG && !is_dispute_tag(tag));
     fields
 }

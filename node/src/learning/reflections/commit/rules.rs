@@ -19,7 +19,7 @@ use crate::{
         },
         teaching::{ProjectLesson, Replaced, Role},
     },
-    recall::rules::{DISAGREEMENT_TAG, MERGED_TAG, RULE_TAG, relearned_tag},
+    recall::rules::{DISAGREEMENT_TAG, MERGED_TAG, REVISED_IN_DISPUTE_TAG, RULE_TAG, relearned_tag, reversals_tag},
 };
 
 /// The replaced rules that a new one has tags for. The others get only a claim.
@@ -39,8 +39,17 @@ impl Committer {
         if note.replaces.len() > 1 || outdated.iter().any(is_others) {
             tags.push(MERGED_TAG.into());
         }
-        if note.disagrees || note.replaces.iter().any(|old| library.is_in_disagreement(&lesson.bank, old)) {
+        // A merge of all versions ends their dispute.
+        let stays_disputed = |old: &LessonId| {
+            let rivals = self.ingest.catalogue().rivals(&self.ingest.shard_of(&lesson.bank, old), old);
+            library.is_in_disagreement(&lesson.bank, old) && rivals.iter().any(|it| !note.replaces.contains(it))
+        };
+        if note.disagrees {
             tags.push(DISAGREEMENT_TAG.into());
+        } else if note.replaces.iter().any(stays_disputed) {
+            tags.extend([DISAGREEMENT_TAG.into(), REVISED_IN_DISPUTE_TAG.into()]);
+        } else if note.reversals > 0 {
+            tags.push(reversals_tag(note.reversals));
         }
         match Ledger::new(self.ingest.store()).get(&ledger::last_loss()) {
             0 => {}

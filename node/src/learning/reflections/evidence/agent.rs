@@ -5,7 +5,7 @@ use folklore_store::example::agent::may_be_same;
 
 use super::{
     entry::{Entry, State},
-    pace::Pace,
+    pace::{self, Case},
     retries::Retries,
     system_prompts::FixedText,
 };
@@ -19,20 +19,13 @@ pub(in crate::learning::reflections) struct Agent {
     pub source: Source,
     /// Oldest first.
     pub runs: Vec<Entry>,
-    pub(super) pace: Pace,
     pub(super) fixed_text: FixedText,
     retries: Retries,
 }
 
 impl Agent {
     pub fn new(of: &Source) -> Self {
-        Self {
-            source: source_of(of),
-            runs: Vec::new(),
-            pace: Pace::default(),
-            fixed_text: FixedText::default(),
-            retries: Retries::default(),
-        }
+        Self { source: source_of(of), runs: Vec::new(), fixed_text: FixedText::default(), retries: Retries::default() }
     }
 
     /// Whether the lessons of `source` are for this agent.
@@ -52,7 +45,10 @@ impl Agent {
     /// Sets the state of the latest run, which is worth a call. It `is_paced` unless only its task is read with it.
     pub(super) fn schedule(&mut self, is_paced: bool, now_ms: u64) {
         let Some((run, before)) = self.runs.split_last_mut() else { return };
-        let mut hold_ms = if is_paced { self.pace.hold_ms(run, before, now_ms) } else { 0 };
+        let mut hold_ms = 0;
+        if is_paced {
+            hold_ms = pace::hold_ms(case_of(run), &Vec::from_iter(before.iter().map(case_of)));
+        }
         if !run.is_corrected && before.iter().chain([&*run]).any(|it| it.task == run.task && it.rank.score.is_some()) {
             hold_ms = hold_ms.max(self.retries.hold_ms(&run.task));
         }
@@ -72,6 +68,16 @@ impl Agent {
         if previous.is_some() || (run.rank.score.is_some() && run.rank.outcome != Outcome::Success) {
             self.retries.note(&run.task, previous.map(|it| run.graded_ms.saturating_sub(it.graded_ms)));
         }
+    }
+}
+
+fn case_of(run: &Entry) -> Case<'_> {
+    Case {
+        graded_ms: run.graded_ms,
+        is_failure: run.is_failure,
+        is_corrected_in_words: run.is_corrected_in_words,
+        is_held: run.state.held_until().is_some(),
+        terms: &run.terms,
     }
 }
 

@@ -106,6 +106,7 @@ pub(in crate::learning::reflections) struct Entry {
     dated_ms: Option<u64>,
     pub import_stamp_ms: Option<u64>,
     pub is_corrected: bool,
+    pub(super) is_corrected_in_words: bool,
     /// It has failed, was corrected, or met an obstacle.
     pub is_failure: bool,
     pub terms: Terms,
@@ -130,6 +131,7 @@ impl Entry {
             dated_ms: source.dated_ms,
             import_stamp_ms: source.import_stamp_ms,
             is_corrected,
+            is_corrected_in_words: grade.is_corrected_in_words,
             is_failure: is_corrected || grade.outcome != Outcome::Success || has_obstacle(&transcript.steps),
             terms: Terms::of(queries.iter().map(String::as_str).chain(tools).chain(corrections)),
             state: State::Settled,

@@ -17,6 +17,7 @@ use crate::{
     learning::reflections::{
         digest::Digest,
         job_context::Place,
+        reading_plan::MAX_CASES_OF_CALL,
         source::{Inquiry, Source},
         terms::{Frequencies, Terms},
     },
@@ -28,6 +29,12 @@ const MAX_COMPARED: usize = 16;
 const MAX_READ_BYTES: u64 = 8 * 1024 * 1024;
 /// Of an agent's imported cases, so many that share rare words with the new runs are compared with them in full.
 const MAX_SHORTLIST: usize = 500;
+/// A call is rare if its unread runs reach back over this part of a window, and over [`MIN_RARE_RUNS`]. It then reads
+/// this many windows.
+const RARE_FACTOR: usize = 4;
+const MIN_RARE_RUNS: usize = 16;
+/// The earlier runs of a rare call that are chosen by their words.
+const RELEVANT_OF_RARE_CALL: usize = 12;
 
 impl Evidence {
     /// Adds the other runs to a digest, the most important first.
@@ -56,20 +63,28 @@ impl Evidence {
             let (unread, mut settled): (Vec<_>, Vec<_>) = others.into_iter().partition(|it| it.state != State::Settled);
             let imported = self.imported.of_agent(source);
             let attempts = chosen.len();
+            job.is_rare = has_run && self.is_call_rare(runs);
+            let window = if job.is_rare { (RARE_FACTOR * self.window).min(MAX_CASES_OF_CALL) } else { self.window };
             if has_run {
                 let earlier = settled.len() + imported.len();
-                chosen.extend(unread.into_iter().take(self.window - 1 - earlier.min(self.window / 2)));
+                chosen.extend(unread.into_iter().take(window - 1 - earlier.min(window / 2)));
             }
             let lessons = self.terms_of_lessons(source)?;
             let wanted =
                 Vec::from_iter(own.iter().chain(&chosen).map(|it| &it.terms).chain(&lessons).take(MAX_COMPARED));
             settled.extend(self.shortlist(imported, &wanted, source));
-            chosen.extend(by_relevance(settled, &wanted));
+            let mut earlier = by_relevance(settled, &wanted);
+            if job.is_rare && earlier.len() > RELEVANT_OF_RARE_CALL {
+                // The latest runs are the passes between the new failures, and make the call a fair sample. More
+                // failures would magnify the wrong grades, which are all that a right rule fails on.
+                earlier[RELEVANT_OF_RARE_CALL..].sort_by_key(|it| Reverse(it.order()));
+            }
+            chosen.extend(earlier);
             if let Some(Inquiry::Relearning { runs }) = &source.inquiry {
                 chosen.sort_by_key(|it| !runs.contains(&it.id));
             }
             let mut bytes = 0;
-            let readable = chosen.iter().take(self.window - usize::from(has_run)).take_while(|run| {
+            let readable = chosen.iter().take(window - usize::from(has_run)).take_while(|run| {
                 bytes += run.bytes;
                 bytes <= MAX_READ_BYTES
             });
@@ -113,6 +128,11 @@ impl Evidence {
             cases.extend(entry.read()?.map(|case| case.digest));
         }
         Ok(cases)
+    }
+
+    fn is_call_rare(&self, runs: &[Entry]) -> bool {
+        let since_unread = runs.iter().skip_while(|it| it.state == State::Settled).count();
+        runs.len() > self.window && since_unread >= MIN_RARE_RUNS.max(self.window / RARE_FACTOR)
     }
 
     /// Whether each of the latest `runs` has passed, as far back as no limit can have deleted one.

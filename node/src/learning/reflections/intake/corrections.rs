@@ -79,8 +79,10 @@ impl Intake {
         let id = conversation.digest.source.id();
         let mut state = State::Queued;
         if evidence.writes_rules(&conversation.digest.source) {
-            let is_urgent =
-                conversation.digest.grade.is_corrected_in_words || !self.ingest.sources().lessons_of(&id).is_empty();
+            // Words about a run that already has a grade are someone's second thoughts, and never routine.
+            let is_amended =
+                conversation.digest.grade.is_corrected_in_words && evidence.entries().any(|it| it.id == id);
+            let is_urgent = is_amended || !self.ingest.sources().lessons_of(&id).is_empty();
             let urgency = if is_urgent { Urgency::Now } else { Urgency::Paced };
             state = self.keep(&mut evidence, plan, &mut conversation, urgency, &mut ledger)?;
         } else if evidence.entries().any(|it| it.id == id) {

@@ -132,8 +132,9 @@ impl KnownLessons {
         let Candidate { lesson, standing, bank } = candidate;
         let library = self.ingest.library();
         let is_own = standing.authors.contains(&self.ingest.author());
-        // Until a person decides, each site keeps to its own version.
-        let is_contested = library.is_in_disagreement(bank, &lesson.id()) && (!is_own || source.is_merge());
+        // Until a person decides or a merge finds that they agree, each site keeps to its own version.
+        let may_change_disputed = || if source.is_merge() { library.may_now_agree(bank, &lesson.id()) } else { is_own };
+        let is_contested = library.is_in_disagreement(bank, &lesson.id()) && !may_change_disputed();
         // A new version is not stopped, so it takes a failure or a revision to write one.
         let stays_stopped = library.stops(candidate) && (source.is_merge() || digest.is_sample());
         // The undo of an import can have another site learn only a rule again.
@@ -146,16 +147,21 @@ impl KnownLessons {
     pub fn is_mergeable(&self, rule: &Candidate) -> bool {
         let library = self.ingest.library();
         let id = rule.lesson.id();
-        library.is_plain_rule(rule) && !library.is_in_disagreement(&rule.bank, &id)
+        library.is_plain_rule(rule) && (!self.is_disputed(rule) || library.may_now_agree(&rule.bank, &id))
     }
 
-    /// Whether two rules are rivals, or else no writer has seen both. A merge that a person has split stays so.
+    fn is_disputed(&self, rule: &Candidate) -> bool {
+        self.ingest.library().is_in_disagreement(&rule.bank, &rule.lesson.id())
+    }
+
+    /// Whether two rules are rivals, or else no writer has seen both. A merge that a person has split stays so, and
+    /// a disputed rule is compared only with its rivals.
     pub fn is_open_pair(&self, one: &Candidate, other: &Candidate) -> bool {
         let is_restored = |rule: &Candidate| rule.standing.evidence.iter().any(|it| it.induced_by == RESTORED);
         if is_restored(one) && is_restored(other) {
             return false;
         }
-        !were_compared(one, other)
+        !(were_compared(one, other) || self.is_disputed(one) || self.is_disputed(other))
             || self.ingest.catalogue().rivals(&one.bank, &one.lesson.id()).contains(&other.lesson.id())
     }
 
@@ -173,8 +179,8 @@ impl KnownLessons {
         let later =
             rules.iter().flat_map(|id| self.ingest.catalogue().current_versions(&self.ingest.shard_of(bank, id), id));
         let current = later.chain(rules.iter().copied()).filter_map(|id| self.ingest.library().rule(bank, &id));
-        let open = current.filter(|it| self.is_mergeable(it) && !it.standing.authors.contains(&self.ingest.author()));
-        open.map(|rule| rule.lesson.id()).collect()
+        let open = current.filter(|it| self.is_mergeable(it) && !self.is_disputed(it));
+        open.filter(|it| !it.standing.authors.contains(&self.ingest.author())).map(|rule| rule.lesson.id()).collect()
     }
 
     /// Whether a text differs only in its counts from a rule that a person has removed.

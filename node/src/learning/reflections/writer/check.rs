@@ -35,6 +35,10 @@ const MAX_PATHS: usize = 4;
 /// The operations beyond the limit that are counted as lost. Each costs a write.
 const MAX_COUNTED_EXCESS: usize = 16;
 
+/// Sites with one policy also go back now and then, because some grades are wrong. So many reversals in a row are a
+/// dispute even if no writer says so.
+const DISPUTED_REVERSALS: u32 = 3;
+
 const NOT_DISPUTABLE: &str = "dispute only a single lesson that has replaced this site's version";
 
 /// The usable operations of an answer, and what is wrong with the others.
@@ -353,6 +357,7 @@ impl Checker<'_> {
         Ok(Note {
             replaces: old.iter().map(|old| old.id).collect(),
             disagrees: false,
+            reversals: 0,
             runs: numbers(&written.runs.to_string()).filter_map(|number| number.parse().ok()).collect(),
             title: if title.contains(MASK) { String::new() } else { shorten(&title, MAX_TITLE_BYTES) },
             // A rule never counts as a user's word, which no trial may withhold.
@@ -404,10 +409,13 @@ fn rewrite(old: &KnownLesson, mut note: Note, action: &Action) -> Result<Operati
     if is_count && !adds_phrase && !note.risky {
         return Ok(Operation::Confirm(old.id));
     }
+    if old.former.as_ref().is_some_and(|former| rewrites::goes_back(&former.content, &old.content, &note.text)) {
+        note.reversals = old.reversals.saturating_add(1);
+    } else if old.is_own {
+        note.reversals = old.reversals;
+    }
     match &old.former {
-        Some(former)
-            if *action == Action::Dispute || rewrites::goes_back(&former.content, &old.content, &note.text) =>
-        {
+        Some(former) if *action == Action::Dispute || note.reversals >= DISPUTED_REVERSALS => {
             note.replaces = vec![former.id];
             note.disagrees = true;
         }

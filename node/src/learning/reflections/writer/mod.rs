@@ -33,6 +33,7 @@ pub(super) struct Limits {
 
 pub(super) const LESSON_LIMITS: Limits = Limits { operations: 3, words: 120, chars: 1_400 };
 const RULE_LIMITS: Limits = Limits { operations: 12, words: 300, chars: 3_000 };
+const RARE_CALL_LIMITS: Limits = Limits { operations: 32, ..RULE_LIMITS };
 /// The length of a quotation, and of a lesson's task.
 const MAX_PASSAGE_CHARS: usize = 600;
 
@@ -64,7 +65,11 @@ pub(crate) struct Answered {
 
 impl Reflection {
     fn limits(&self) -> Limits {
-        if self.digest.job.writes_rules { RULE_LIMITS } else { LESSON_LIMITS }
+        match &self.digest.job {
+            job if job.is_rare => RARE_CALL_LIMITS,
+            job if job.writes_rules => RULE_LIMITS,
+            _ => LESSON_LIMITS,
+        }
     }
 
     /// Confirming a corrected run's earlier lessons must leave room for new ones, and so must each further correction.
@@ -90,6 +95,10 @@ pub(crate) struct KnownLesson {
     /// This node teaches it.
     pub is_own: bool,
     pub has_rivals: bool,
+    /// It is one site's version of a rule on which graders disagree.
+    pub is_disputed: bool,
+    /// How often in a row its sites have undone each other's change.
+    pub reversals: u32,
     /// A lower bound on the runs behind it.
     pub support: u32,
     pub phrases: Vec<String>,
@@ -140,8 +149,10 @@ impl Operation {
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct Note {
     pub replaces: Vec<LessonId>,
-    /// It goes back to this site's former version. It replaces only that, and so becomes a rival of the current one.
+    /// It disputes another site's version. It replaces only this site's former one, and so becomes a rival.
     pub disagrees: bool,
+    /// See [`KnownLesson::reversals`].
+    pub reversals: u32,
     /// The numbers of the runs that support it, if the model has named any.
     pub runs: Vec<usize>,
     /// Empty if the model gave none.

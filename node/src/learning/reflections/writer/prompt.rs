@@ -239,6 +239,9 @@ impl Reflection {
             if known.has_rivals {
                 text += "It shares an earlier version with another lesson.\n";
             }
+            if known.is_disputed {
+                text += "It is in dispute.\n";
+            }
         }
         if let Some(record) = &known.record {
             text += &format!("Record: {record}\n");
