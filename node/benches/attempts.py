@@ -71,19 +71,24 @@ class Run:
         self.messages.append(reply)
 
     def post(self, path: str, body: Json) -> None:
-        with closing(HTTPConnection(self.address)) as connection:
-            connection.request("POST", path, json.dumps(body), {"Folklore-Run": self.name})
-            response = connection.getresponse()
-            reply = response.read().decode()
-        if response.status != 200:
-            raise SystemExit(f"{path}: status {response.status}: {reply}")
+        post(self.address, path, body, {"Folklore-Run": self.name})
+
+
+def post(address: str, path: str, body: Json, headers: dict[str, str]) -> str:
+    with closing(HTTPConnection(address)) as connection:
+        connection.request("POST", path, json.dumps(body), headers)
+        response = connection.getresponse()
+        reply = response.read().decode()
+    if response.status != 200:
+        raise SystemExit(f"{path}: status {response.status}: {reply}")
+    return reply
 
 
 @contextmanager
-def site(program: Path, home: Path) -> Iterator[tuple[Client, str]]:
+def site(program: Path, home: Path, handler: type[BaseHTTPRequestHandler] = Model) -> Iterator[tuple[Client, str]]:
     """Runs the model, a fleet's daemon and a gateway. Gives the daemon's client and the gateway's address."""
     folklore = [str(program), "--data", str(home)]
-    with ThreadingHTTPServer(("127.0.0.1", 0), Model) as model:
+    with ThreadingHTTPServer(("127.0.0.1", 0), handler) as model:
         threading.Thread(target=model.serve_forever, daemon=True).start()
         url = f"http://127.0.0.1:{model.server_port}"
         for command in [f"fleet init --model writer --model-url {url} --trials off", "down"]:
@@ -113,7 +118,7 @@ def play(client: Client, address: str, options: argparse.Namespace, *, separate:
                 settle(client, "waiting")
             else:
                 run.messages.append({"role": "user", "content": f"That scored {score}. Try again."})
-    # After calls that change nothing, the last runs would be held for up to half an hour.
+    # The last runs would wait for further ones.
     client.request("jobs/retry", {"id": "attempts"})
     settle(client, "held_tasks", "waiting")
 
