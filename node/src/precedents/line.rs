@@ -74,7 +74,8 @@ impl Wording<'_> {
         Some(if tally.field.is_empty() { text } else { format!("{} = {text}", tally.field) })
     }
 
-    /// The first `limit` labels with their counts, and then the sum of all other answers.
+    /// The first `limit` labels with their counts, and then the sum of all other answers. `None` if the likeliest
+    /// answer is no label and outnumbers each of them, because the line would then point to a wrong one.
     fn counts(
         &mut self,
         counts: &[Count<'_>],
@@ -82,6 +83,13 @@ impl Wording<'_> {
         mut others: usize,
         answers: &mut Vec<CountedAnswer>,
     ) -> Option<String> {
+        if let Some((first, rest)) = counts.split_first()
+            && rest.iter().all(|count| count.rows.len() < first.rows.len())
+            && first.holds_for(self.reader)
+            && !self.disclosure.allows(first)
+        {
+            return None;
+        }
         let mut parts = Vec::new();
         for (rank, count) in counts.iter().enumerate() {
             // Deciding on each of many free answers would take long, and a rare label says little.

@@ -190,6 +190,16 @@ fn an_answer_holds_for_other_attachments_never_and_for_other_results_once_it_has
 }
 
 #[test]
+fn a_line_is_left_out_if_only_its_rarer_answer_may_be_named() {
+    let task = "Diesel for the van";
+    let mut rows = vec![(task, "Materials"), (task, "Fuel"), (task, "Fuel"), (task, "Fuel")];
+    rows.extend(SUPPLIERS);
+    let index = index_of(history(&rows));
+    assert!(lines(&index, task, ACCOUNTS).is_empty());
+    assert!(lines(&index, task, "Reply with one of: Materials; Fuel.")[0].contains("Fuel 3"));
+}
+
+#[test]
 fn precedents_stop_where_they_predict_no_better_than_the_commonest_answer() {
     let accounts = ["Materials", "Materials", "Tipping", "Printing"];
     let task = |number| format!("Invoice from {}", name(draw("supplier", number, 20)));
