@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::History;
 use crate::{
     api::Check,
-    precedents::Agent,
+    precedents::{Agent, SetAside},
     privacy::sanitize::{brief, redacted},
     recall::results::wording::bank_argument,
     workspace::project,
@@ -35,6 +35,10 @@ impl History {
             Some(true) if !banks.is_empty() => {
                 let count = precedents.select(|_| true).len();
                 parts.push(if count == 1 { "1 case".to_owned() } else { format!("{count} cases") });
+                let pooled = precedents.counted(&SetAside::default(), |_| true).len().saturating_sub(count);
+                if pooled > 0 {
+                    parts.push(format!("{pooled} more from other sites"));
+                }
                 parts.extend(self.agents_without_precedents());
                 for bank in with_examples {
                     parts.push(format!("bank {bank} has examples on, and gives those in their place"));
