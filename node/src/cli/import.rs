@@ -49,7 +49,7 @@ pub(super) struct ImportArgs {
     /// Task outcomes, for formats that do not record them: JSON, CSV or a folder of reports
     #[arg(long, value_name = "FILE")]
     outcomes: Option<PathBuf>,
-    /// How to extract lessons: 'extractive' (rules); 'claude-code', 'codex' or 'gemini-cli' (your own client, in the
+    /// How to extract lessons: 'extractive' (no model); 'claude-code', 'codex' or 'gemini-cli' (your own client, in the
     /// background); 'openai', 'gemini' or 'anthropic' (queued API calls); 'agent' (with 'folklore induce'); or 'none'
     #[arg(long, value_name = "BACKEND", default_value = DEFAULT_INDUCE)]
     induce: String,

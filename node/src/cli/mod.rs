@@ -209,7 +209,7 @@ enum Command {
     Approve(review::ApproveArgs),
     /// Import finished runs from files and learn from them
     Import(import::ImportArgs),
-    /// Extract lessons from stored runs with rules or a model
+    /// Extract lessons from stored runs with the extractor or a model
     Induce(induce::InduceArgs),
     /// List, retry or drop queued model jobs
     Jobs(jobs::JobsArgs),
@@ -217,7 +217,7 @@ enum Command {
     Attempts(attempts::AttemptsArgs),
     /// Print a prompt that asks an agent to review its own run
     Refine(attempts::RefineArgs),
-    /// Give this project's agents a rule, or store a lesson given as JSON
+    /// Give this project's agents a standing instruction, or store a lesson
     #[command(alias = "remember")]
     Teach(teach::TeachArgs),
     /// Reword a lesson

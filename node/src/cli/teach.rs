@@ -41,8 +41,8 @@ const AGENT_VARIABLES: [&str; 7] =
     after_help = r#"A lesson in JSON has "kind" (strategy, pitfall, contrast or procedure), "title" and "content", and may have "when", "applies_when", "not_when", "task", "domain" and "tags"."#
 )]
 pub(super) struct TeachArgs {
-    /// A rule that this project's agents get when a conversation starts, or with --when or --decision a lesson
-    /// [default: read a lesson in JSON from stdin]
+    /// A standing instruction, which this project's agents get when a conversation starts, or with --when or --decision
+    /// a lesson [default: read a lesson in JSON from stdin]
     text: Vec<String>,
     /// Give the lesson to an agent when PHRASE occurs word for word in a prompt, a command or an output. Repeatable
     #[arg(long, value_name = "PHRASE", allow_hyphen_values = true)]
@@ -50,7 +50,7 @@ pub(super) struct TeachArgs {
     /// The lesson records a decision. Agents get it for its phrases or a matching task, and not in every briefing
     #[arg(long, conflicts_with = "episode")]
     decision: bool,
-    /// The rule's project: a path, a git remote, or a name as in 'folklore list' [default: the current directory's]
+    /// The lesson's project: a path, a git remote, or a name as in 'folklore list' [default: the current directory's]
     #[arg(long, value_name = "PROJECT", requires = "text", conflicts_with = "episode")]
     project: Option<String>,
     /// The lesson holds only for these files, such as 'web/**'. Agents get it when they first read or edit one.
@@ -67,11 +67,11 @@ pub(super) struct TeachArgs {
     /// The lesson holds in all of the team's repositories
     #[arg(long, conflicts_with = "all_projects")]
     team: bool,
-    /// The rule holds in every project
+    /// The lesson holds in every project
     #[arg(long, alias = "global", requires = "text", conflicts_with_all = ["project", "episode"])]
     all_projects: bool,
-    /// Name or id of the bank that gets the lesson [default: the project's team; else for a rule the bank of the
-    /// installed hooks; else the default bank]
+    /// Name or id of the bank that gets the lesson [default: the project's team; else for a standing instruction the
+    /// bank of the installed hooks; else the default bank]
     #[arg(long, value_name = "BANK")]
     bank: Option<String>,
     /// Id or id prefix of a lesson that this one replaces, whoever taught it. Repeatable, or with commas. Without

@@ -142,8 +142,8 @@ section! {
     #[derive(Deserialize)]
     #[serde(default)]
     pub(crate) struct McpSettings {
-        /// A lesson applies in every project, not only in the one that it was taught in. Rules, decisions and answers
-        /// to a request keep their project.
+        /// A lesson applies in every project, not only in the one that it was taught in. Standing instructions,
+        /// decisions and answers to a request keep their project.
         pub all_projects: bool,
     }
 }

@@ -444,7 +444,7 @@ fn review(s: &Authorized, request: api::ReviewRequest) -> Answer<api::ReviewQueu
     s.admin.review_queue(&request, unstored)
 }
 
-/// A run stays at its site, so the error for another site's run names that site.
+/// Only its own site can explain a run, so the error for another site's run names that site.
 async fn why(s: Authorized, request: api::WhyRequest) -> Answer<api::WhyResponse> {
     let name = request.conversation.clone();
     let answer = s.blocking(move |s| s.history.why(&s.conversations, &request)).await;
