@@ -106,6 +106,10 @@ pub(crate) struct HandbookRule {
     pub uses: u64,
     /// Those that were graded.
     pub results: GradedRuns,
+    /// The graded runs of a rule's earlier versions. No run counts twice.
+    pub earlier_results: GradedRuns,
+    /// What its results say against it, with commands in backticks.
+    pub warnings: Vec<String>,
     /// Whether it is pinned.
     pub pinned: bool,
     /// Whether it is also for other projects, without naming this one.

@@ -139,9 +139,12 @@ pub(crate) struct ReviewItem {
     /// Present if it disagrees with other lessons, or seems to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub conflict: Option<Conflict>,
-    /// Present if it is listed for the results of graded runs: for example `hurts`, `declined` or `contested`.
+    /// Present if it is listed for the results of graded runs: for example `hurts`, `declined`, `contested` or `worse`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub finding: Option<String>,
+    /// Id of the earlier version of a rule under which clearly more runs passed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub better_version: Option<String>,
     /// Whether agents no longer get it, because it hurts.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub stopped: bool,

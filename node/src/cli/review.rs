@@ -213,6 +213,9 @@ fn item(item: &ReviewItem) -> String {
     } else if item.finding.is_some() {
         let id = short_id(id);
         text += &format!("\n  to see each site's results: folklore show {id}\n  to correct it: folklore edit {id}");
+        if let Some(better) = &item.better_version {
+            text += &format!("\n  to go back: folklore edit {} --restore", short_id(better));
+        }
         if item.stopped {
             text += &format!("\n  to give it all the same: folklore pin {id}");
         }

@@ -223,7 +223,7 @@ impl Recall {
                 hit.taught_at = Some(api::TimeMs(record.fields().at_ms));
                 hit.rivals = self.rivals(record.bank(), &lesson, &gathered.hits);
                 let is_private = banks.iter().any(|bank| bank.id == record.bank() && !bank.is_public());
-                let mut reliance = self.library.reliance(&record.bank(), &id, &standing, is_private);
+                let mut reliance = self.library.reliance(&record.bank(), &lesson, &standing, is_private);
                 // Hits are not filtered, so this one may be a lesson that no agent would be given unasked.
                 let assessment = catalogue.assess(&record.bank(), &id);
                 reliance.team &= hit.held.is_none() && assessment.is_some_and(|it| it.injectable(!is_private));

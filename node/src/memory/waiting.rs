@@ -54,6 +54,7 @@ impl Waiting {
             proposal: None,
             conflict: None,
             finding: None,
+            better_version: None,
             stopped: false,
             erased: None,
             remedy: Some(remedy),

@@ -20,6 +20,7 @@ use super::{
     package_banks::PackageBankIndex,
     path_index::{PathIndex, best_specificity},
     prompt_edits::PromptEdits,
+    rule_versions::RecordCache,
     sightings::LessonSightings,
 };
 use crate::{
@@ -71,6 +72,7 @@ pub(crate) struct Library {
     /// Whether each lesson's text may be a warning about harm.
     pub(super) warnings: Arc<Memo<LessonId, bool>>,
     pub(super) answer_scans: AnswerScans,
+    pub(super) records: Arc<RecordCache>,
 }
 
 impl Library {
@@ -99,6 +101,7 @@ impl Library {
             extra_room: if has_wide_window { RULES_EXTRA_CHARS } else { 0 },
             warnings: Arc::new(Memo::new(MAX_KNOWN_WARNINGS)),
             answer_scans: AnswerScans::default(),
+            records: Arc::default(),
         }
     }
 

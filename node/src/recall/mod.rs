@@ -71,6 +71,8 @@ mod result_index;
 pub(crate) mod results;
 pub(crate) mod review;
 mod rivals;
+mod rule_record;
+mod rule_versions;
 pub(crate) mod rules;
 mod scoping;
 mod selection;

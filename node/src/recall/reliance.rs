@@ -2,23 +2,46 @@
 //!
 //! A remark has only fixed words and counts. No text or name from another node enters it, so none can forge it.
 
+use std::sync::Arc;
+
+use folklore_fixes::tags::Tags;
 use folklore_protocol::{
-    BankId, Evidence, LessonId, Standing,
+    BankId, Evidence, Lesson, Standing,
     results::{Evaluation, Finding, PassRate},
 };
 use folklore_store::bank::BankInfo;
 
-use super::{Candidate, Danger, Library, Selector, compact::FROM_ONE_RUN};
+use super::{
+    Candidate, Danger, Library, Selector,
+    compact::FROM_ONE_RUN,
+    results::may_be_persons_word,
+    rules::{CORRECTED_TAG, RULE_TAG},
+};
 use crate::{api::Reliance, banks::visibility::short_bank_id, privacy::sanitize::is_automatic};
 
 /// `judged_by` of a lesson that a model wrote from a failure without a correction. Stored, so never reword it.
 pub(crate) const FROM_VERDICT: &str = "a guess from a failed run";
 const ONLY_FAILURES: &str = "Only failures have been reported.";
+const OFTEN_WRONG: &str =
+    "This rule is often wrong: weigh it against any precedents and your own judgement, and follow what is likelier.";
+
+/// A lesson's results in words.
+pub(crate) struct LessonRecord {
+    pub counts: String,
+    pub is_often_wrong: bool,
+}
+
+impl LessonRecord {
+    /// The counts, and what an agent should make of them.
+    pub fn advice(self) -> String {
+        if self.is_often_wrong { format!("{} {OFTEN_WRONG}", self.counts) } else { self.counts }
+    }
+}
 
 impl Selector<'_> {
     pub(super) fn note_reliance(&mut self) {
         for Candidate { lesson, bank, standing } in &self.selection.injected {
-            let reliance = self.library.reliance(bank, &lesson.id(), standing, self.eligibility.trusted.contains(bank));
+            let reliance = self.library.reliance(bank, lesson, standing, self.eligibility.trusted.contains(bank));
             self.selection.reliance.insert(lesson.id(), reliance);
         }
     }
@@ -26,14 +49,33 @@ impl Selector<'_> {
 
 impl Library {
     /// `has_trusted_members` says whether the bank is a private one that the user has chosen.
-    pub fn reliance(&self, bank: &BankId, id: &LessonId, standing: &Standing, has_trusted_members: bool) -> Reliance {
+    pub fn reliance(&self, bank: &BankId, lesson: &Lesson, standing: &Standing, has_trusted_members: bool) -> Reliance {
         let team = has_trusted_members || standing.authors.contains(&self.me);
-        let remark = match record(&self.evaluation(bank, id)) {
-            Some(record) => format!("Record: {record}"),
+        let remark = match self.record_for_agents(bank, lesson, standing) {
+            Some(record) => format!("Record: {}", record.advice()),
             None => confirmation(standing, team),
         };
         let followed = if team { None } else { self.bank_info(bank).filter(BankInfo::is_public) };
         Reliance { team, remark, public_bank: followed.map(shown_name) }
+    }
+
+    /// A lesson's results as agents are told them. Those of a rule continue across its versions.
+    pub fn record_for_agents(&self, bank: &BankId, lesson: &Lesson, standing: &Standing) -> Option<LessonRecord> {
+        let evaluation = self.evaluation(bank, &lesson.id());
+        let own = record(&evaluation);
+        if !self.has_wide_window() || !lesson.tags.has(RULE_TAG) || may_be_persons_word(lesson, standing) {
+            return Some(LessonRecord { counts: own?, is_often_wrong: false });
+        }
+        let earlier =
+            if lesson.tags.has(CORRECTED_TAG) { Arc::default() } else { self.earlier_runs(bank, &lesson.id()) };
+        let counts = match own {
+            _ if earlier.all.passed == 0 => own?,
+            Some(own) => format!("{own} Earlier versions: {}.", fraction(earlier.all)),
+            None => format!("{} graded runs passed with its earlier versions.", fraction(earlier.all)),
+        };
+        // On hard tasks, a rule that often fails may still be better than none.
+        let is_in_doubt = evaluation.finding != Finding::Helps && evaluation.outlier.is_none();
+        Some(LessonRecord { counts, is_often_wrong: is_in_doubt && earlier.is_often_wrong(evaluation.with) })
     }
 }
 

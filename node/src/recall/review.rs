@@ -30,7 +30,7 @@ use crate::{
     },
     recall::{
         Approvals, Library, Recipients, backlogs::Backlog, danger::held_words, examples::corrected::ScanAge,
-        fallbacks::Fallbacks, proposals::Proposal, reliance, results::wording, shown_text,
+        fallbacks::Fallbacks, proposals::Proposal, reliance, results::wording, rule_versions::Regression, shown_text,
     },
     workspace::project,
 };
@@ -50,6 +50,7 @@ pub(crate) struct Review {
 pub(crate) struct QueueCounts {
     pub held: u64,
     pub proposed: u64,
+    pub worse: u64,
     pub other: u64,
 }
 
@@ -63,6 +64,7 @@ struct Waiting {
     party: Option<Party>,
     /// Its results, if they are bad or contested.
     results: Option<Evaluation>,
+    regression: Option<Regression>,
     leftover: Option<Leftover>,
     doubt: Option<Doubt>,
 }
@@ -118,6 +120,8 @@ impl Review {
                     counts.held += 1;
                 } else if waiting.proposal.is_some() {
                     counts.proposed += 1;
+                } else if waiting.regression.is_some() {
+                    counts.worse += 1;
                 } else {
                     counts.other += 1;
                 }
@@ -166,6 +170,9 @@ impl Review {
         if decides || !bank.is_public() {
             for (id, evaluation) in self.library.troubled(&bank.id)? {
                 waiting.entry(id).or_default().results = Some(evaluation);
+            }
+            for (id, regression) in self.library.regressions(&bank.id) {
+                waiting.entry(id).or_default().regression = Some(regression);
             }
         }
         for (id, leftover) in leftovers {
@@ -272,7 +279,7 @@ impl Review {
     }
 
     fn item(&self, bank: &BankInfo, id: &LessonId, waiting: &Waiting) -> Answer<Option<api::ReviewItem>> {
-        let Waiting { undecided, party, results, leftover, doubt, proposal, .. } = waiting;
+        let Waiting { undecided, party, results, regression, leftover, doubt, proposal, .. } = waiting;
         let Some(lesson) = self.banks.catalogue.lesson(id)? else { return Ok(None) };
         let danger = self.approvals.describe(&lesson);
         let approved = danger.as_ref().is_some_and(|held| held.approved);
@@ -291,14 +298,19 @@ impl Review {
         }
         reasons.extend(conflict.as_ref().map(conflict_reason));
         reasons.extend(results.as_ref().and_then(reliance::record));
+        reasons.extend(regression.as_ref().map(Regression::reason));
         reasons.extend(leftover.as_ref().map(Leftover::reason));
         reasons.extend(doubt.as_ref().map(|it| it.reason.clone()));
         let stopped = self.library.is_stopped(&bank.id, id, Recipients::ThisNode);
         let remedy = match (leftover, proposal) {
             (Some(leftover), _) => Some(self.remedy(bank, id, leftover)?),
             (None, Some(proposal)) => Some(proposal.remedy()),
-            (None, None) => results.as_ref().and_then(|it| wording::remedy(it.finding, stopped, id)),
+            (None, None) => match regression {
+                Some(regression) => Some(regression.remedy(id)),
+                None => results.as_ref().and_then(|it| wording::remedy(it.finding, stopped, id)),
+            },
         };
+        let finding = results.as_ref().map(|it| it.finding.as_str()).or(regression.map(|_| Regression::FINDING));
         let text = shown_text(&lesson);
         Ok(Some(api::ReviewItem {
             id: id.to_string(),
@@ -306,7 +318,8 @@ impl Review {
             reason: reasons.join("; "),
             proposal: proposal.as_ref().map(|it| self.describe_proposal(it, &text)).transpose()?,
             conflict,
-            finding: results.as_ref().map(|it| it.finding.as_str().into()),
+            finding: finding.map(String::from),
+            better_version: regression.map(|it| it.better.to_string()),
             stopped,
             erased: leftover.map(|it| it.erased.to_string()),
             remedy: remedy.or_else(|| doubt.as_ref().map(|it| it.remedy.clone())),

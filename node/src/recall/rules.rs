@@ -17,6 +17,8 @@ pub(crate) const RULE_TAG: &str = "from-runs";
 pub(crate) const MERGED_TAG: &str = "merged";
 /// Marks a rule whose site disputes another site's version.
 pub(crate) const DISAGREEMENT_TAG: &str = "sites-disagree";
+/// Marks a version that a correction in words has led to. Its predecessors' results do not speak against it.
+pub(crate) const CORRECTED_TAG: &str = "corrected";
 /// Marks a later version of either side in such a dispute.
 pub(crate) const REVISED_IN_DISPUTE_TAG: &str = "revised-in-dispute";
 /// Counts how often in a row a rule's sites have undone each other's change.

@@ -65,6 +65,11 @@ function RuleArticle({ rule, handbook: { project, bank, rules } }: { rule: Rule;
           <Prose text={sentence(left_out)} />
         </p>
       )}
+      {rule.warnings.map((warning) => (
+        <p key={warning} class="notice warn">
+          <Prose text={warning} />
+        </p>
+      ))}
       {conflicts.map((other) => (
         <p key={other} class="notice warn">
           May conflict with{" "}
@@ -91,10 +96,15 @@ function RuleArticle({ rule, handbook: { project, bank, rules } }: { rule: Rule;
   );
 }
 
-function support({ runs, results }: Rule): string {
+function support({ runs, results, earlier_results }: Rule): string {
   const basis = runs > 0 ? `Based on ${plural(runs, "run")}. ` : "";
-  if (results.runs === 0) return `${basis}This version has no graded results yet.`;
-  return `${basis}With this version, ${number(results.passed)} of ${plural(results.runs, "graded run")} passed.`;
+  const own = results.runs > 0 ? `With this version, ${passes(results)}` : "This version has no graded results yet.";
+  const earlier = earlier_results.runs > 0 ? ` With earlier versions, ${passes(earlier_results)}` : "";
+  return basis + own + earlier;
+}
+
+function passes({ passed, runs }: Rule["results"]): string {
+  return `${number(passed)} of ${plural(runs, "graded run")} passed.`;
 }
 
 function Sites({ sites }: { sites: Author[] }) {

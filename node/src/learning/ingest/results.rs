@@ -29,7 +29,8 @@ impl Ingest {
             let own = |view: BankView<'_>| view.results().of_member(lesson, &me, view.roster).cloned();
             self.library.read_results(bank, own).ok().flatten()
         };
-        let counted = self.library.ledger.end(run, given, outcome, digest, published).map_err(IngestError::Ledger)?;
+        let given = self.library.without_later_versions(given);
+        let counted = self.library.ledger.end(run, &given, outcome, digest, published).map_err(IngestError::Ledger)?;
         self.publish_due(&counted);
         Ok(())
     }
@@ -167,6 +168,10 @@ impl Ingest {
 
     fn publish_if_due(&self, counted: &Counted) -> Answer<()> {
         let bank = &counted.bank;
+        if counted.is_graded && counted.lessons.iter().any(|id| self.library.would_turn_worse(bank, id)) {
+            // The finding also rests on the last runs of the earlier versions.
+            return self.publish_all(bank, |results| graded_runs(results) > 0).map(drop);
+        }
         let is_due = if counted.is_graded {
             is_graded_run_due(counted.runs.graded) || self.turns_lesson_bad(counted)?
         } else {

@@ -12,7 +12,7 @@ use super::{
     digest::Digest,
     ledger::{self, Ledger},
     source::{Inquiry, Source},
-    writer::{FormerVersion, KnownLesson, LESSON_LIMITS, Replaceable},
+    writer::{BetterVersion, FormerVersion, KnownLesson, LESSON_LIMITS, Replaceable},
 };
 use crate::{
     api::OtherBanks,
@@ -24,7 +24,7 @@ use crate::{
     },
     recall::{
         Audience, Candidate, Recipients, redacted,
-        reliance::{self, FROM_VERDICT},
+        reliance::FROM_VERDICT,
         review::Lineage,
         rules::{RULE_TAG, reversals_of},
         support, triggers,
@@ -144,6 +144,7 @@ impl KnownLessons {
             Some(id) if !is_own && replaceable == Replaceable::Yes => self.ingest.catalogue().lesson(id).ok().flatten(),
             _ => None,
         };
+        let may_mend = digest.job.writes_rules && replaceable == Replaceable::Yes;
         KnownLesson {
             id: lesson.id(),
             content: redacted(lesson).content,
@@ -158,7 +159,20 @@ impl KnownLessons {
             support: standing.evidence.iter().map(|it| it.attempts).fold(1, u32::max),
             phrases: triggers::phrases(lesson).map(str::to_owned).collect(),
             former: former.map(|it| FormerVersion { id: it.id(), content: redacted(&it).content }),
+            better: if may_mend { self.better_version(candidate) } else { None },
         }
+    }
+
+    /// `None` also if that version's text is erased, or is held as dangerous.
+    fn better_version(&self, rule: &Candidate) -> Option<BetterVersion> {
+        let regression = self.ingest.library().regressions(&rule.bank).remove(&rule.lesson.id())?;
+        let better = self.ingest.catalogue().lesson(&regression.better).ok()??;
+        if self.ingest.store().is_forgotten(&better.id())
+            || self.teacher.approvals().holds_for_danger(&better).is_some()
+        {
+            return None;
+        }
+        Some(BetterVersion { content: redacted(&better).content, rates: regression.rates() })
     }
 
     /// The local bank also has personal notes and the lessons of other projects and forks. A model could repeat them in
@@ -197,8 +211,11 @@ impl KnownLessons {
 
     /// An inquiry has nothing but results to go on. Any other reflection must know only of bad ones.
     fn record_to_show(&self, source: &Source, candidate: &Candidate) -> Option<String> {
-        let evaluation = self.ingest.library().evaluation(&candidate.bank, &candidate.lesson.id());
-        if source.inquiry.is_some() || evaluation.finding.is_bad() { reliance::record(&evaluation) } else { None }
+        let Candidate { lesson, bank, standing } = candidate;
+        let library = self.ingest.library();
+        let record = library.record_for_agents(bank, lesson, standing)?;
+        let is_bad = record.is_often_wrong || library.evaluation(bank, &lesson.id()).finding.is_bad();
+        (source.inquiry.is_some() || is_bad).then_some(record.counts)
     }
 
     /// Whether verdicts alone justify replacing a lesson. One failure does so only for a guess that has mostly failed.

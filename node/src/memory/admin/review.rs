@@ -59,6 +59,7 @@ impl Admin {
                     ("waiting", waiting),
                     ("held", counts.held),
                     ("proposed", counts.proposed),
+                    ("worse", counts.worse),
                     ("other", counts.other),
                 ],
                 sites: match health_of(health, &bank) {

@@ -4,7 +4,7 @@
 //! with bad results that have had no revision are its queue.
 //!
 //! With a wide window, no run leaves its site. Each site at which a rule has failed may then revise it, and their
-//! revisions are merged.
+//! revisions are merged. A rule that does worse than an earlier version goes back to its own writer, with trials or not.
 
 use std::{
     collections::BTreeMap,
@@ -55,6 +55,9 @@ impl Jobs {
         loop {
             pacer.next_round(IDLE_INTERVAL).await;
             attempts.retain(|_, at| at.elapsed() < timing::interval(RETRY_INTERVAL));
+            if let Err(error) = self.pool.run(self, Self::revise_worse_rules).await {
+                tracing::warn!(%error, "cannot queue the revision of a rule that has become worse");
+            }
             let due = self.pool.run(self, Self::due_for_revision).await;
             let due = due.inspect_err(|error| tracing::warn!(%error, "cannot find the lessons to revise"));
             for due in due.unwrap_or_default() {
@@ -71,6 +74,23 @@ impl Jobs {
                 }
             }
         }
+    }
+
+    /// The other sites' writers get both versions with their next ordinary call.
+    fn revise_worse_rules(&self) -> Answer<()> {
+        if !self.reflections.writes_rules() {
+            return Ok(());
+        }
+        let (library, intake) = (self.ingest.library(), &self.reflections.intake);
+        for bank in self.banks.all().into_iter().filter(|bank| !bank.is_public()) {
+            let worse = library.regressions(&bank.id).into_keys().filter(|id| !intake.was_revised(&bank.id, id));
+            for rule in worse.filter_map(|id| library.rule(&bank.id, &id)) {
+                if rule.standing.authors.first() == Some(&self.banks.me) && library.is_plain_rule(&rule) {
+                    intake.queue_rule_revision(&rule)?;
+                }
+            }
+        }
+        Ok(())
     }
 
     fn due_for_revision(&self) -> Answer<Vec<Due>> {

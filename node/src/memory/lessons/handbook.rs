@@ -6,7 +6,7 @@ use std::{
 };
 
 use folklore_fixes::tags::Tags;
-use folklore_protocol::{Lesson, LessonId};
+use folklore_protocol::{BankId, Lesson, LessonId, results::PassRate};
 use folklore_store::{catalogue::Wish, phrases};
 
 use super::{
@@ -221,6 +221,12 @@ impl Lessons {
                     passed: rates.clone().map(|rate| rate.passed).sum(),
                     runs: rates.map(|rate| rate.runs).sum(),
                 },
+                earlier_results: if lesson.tags.has(RULE_TAG) {
+                    self.ingest.library().earlier_runs(&bank, id).all.into()
+                } else {
+                    PassRate::default().into()
+                },
+                warnings: self.warnings(&bank, &lesson),
                 pinned: self.ingest.library().is_pinned(&bank, id, Recipients::ThisNode),
                 general: false,
                 conflicts: conflicts
@@ -233,6 +239,18 @@ impl Lessons {
             });
         }
         Ok(rules)
+    }
+
+    fn warnings(&self, bank: &BankId, lesson: &Lesson) -> Vec<String> {
+        let library = self.ingest.library();
+        let id = lesson.id();
+        let mut warnings = Vec::from_iter(library.regressions(bank).get(&id).map(|it| it.warning(&id)));
+        if self.record(bank, lesson).is_some_and(|record| record.is_often_wrong) {
+            warnings.push(
+                "It is often wrong, so agents are told to weigh it against precedents and their own judgement.".into(),
+            );
+        }
+        warnings
     }
 }
 

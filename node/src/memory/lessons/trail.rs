@@ -4,7 +4,7 @@ use std::{cmp::Reverse, collections::BTreeMap};
 
 use folklore_formats::{EXPORTED, IMPORTED};
 use folklore_protocol::{
-    AuthorId, BankId, Claim, Evidence, LessonId, Outcome,
+    AuthorId, BankId, Claim, Evidence, Lesson, LessonId, Outcome,
     results::{Evaluation, Finding, LessonResults},
 };
 use folklore_store::bank::BankInfo;
@@ -15,7 +15,8 @@ use crate::{
     banks::names::SiteNames,
     privacy::sanitize::is_automatic,
     recall::{
-        Recipients, reliance,
+        Recipients,
+        reliance::{self, LessonRecord},
         results::{FROM_CONVERSATION, FROM_CORRECTION, TIDY_AUTHOR, wording},
     },
 };
@@ -53,18 +54,28 @@ impl Lessons {
             }
         }
         let is_current = self.banks.catalogue.standing(id, Some(&bank.id)).is_some_and(|(.., it)| !it.withdrawn);
+        notes.extend(self.ingest.library().regressions(&bank.id).get(id).map(|it| it.warning(id)));
+        let record = match self.banks.catalogue.lesson(id)? {
+            Some(lesson) => self.record(&bank.id, &lesson).map(LessonRecord::advice),
+            None => reliance::record(&evaluation),
+        };
         Ok(api::LessonTrail {
             origin,
             finding: evaluation.finding.as_str().into(),
             stopped,
             summary: wording::summary(evaluation.finding, stopped).into(),
-            record: reliance::record(&evaluation),
+            record,
             remedy: if is_current { remedy(bank, id, evaluation.finding, &trial, &sites) } else { None },
             trial,
             total_sites: sites.len(),
             sites: sites.iter().take(MAX_TRAIL_SITES).map(|site| describe(site, &names)).collect(),
             notes,
         })
+    }
+
+    pub(super) fn record(&self, bank: &BankId, lesson: &Lesson) -> Option<LessonRecord> {
+        let (.., standing) = self.banks.catalogue.standing(&lesson.id(), Some(bank))?;
+        self.ingest.library().record_for_agents(bank, lesson, &standing)
     }
 
     /// The nodes that have used or withheld a lesson, in the order of a trail.

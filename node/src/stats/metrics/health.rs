@@ -42,7 +42,7 @@ pub(crate) struct ReviewSample {
 pub(crate) struct QueueSample {
     pub label: String,
     /// This node's queue, by kind.
-    pub kinds: [(&'static str, u64); 4],
+    pub kinds: [(&'static str, u64); 5],
     pub sites: Vec<SiteBacklog>,
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use folklore_protocol::{Evidence, LessonId, claim::MAX_INJECTED};
+use folklore_protocol::{Evidence, LessonId, claim::MAX_INJECTED, lesson::MAX_TAGS};
 
 use super::Committer;
 use crate::{
@@ -19,11 +19,15 @@ use crate::{
         },
         teaching::{ProjectLesson, Replaced, Role},
     },
-    recall::rules::{DISAGREEMENT_TAG, MERGED_TAG, REVISED_IN_DISPUTE_TAG, RULE_TAG, relearned_tag, reversals_tag},
+    recall::rules::{
+        CORRECTED_TAG, DISAGREEMENT_TAG, MERGED_TAG, REVISED_IN_DISPUTE_TAG, RULE_TAG, relearned_tag, reversals_tag,
+    },
 };
 
 /// The replaced rules that a new one has tags for. The others get only a claim.
 const MAX_TAGGED: usize = 3;
+/// The tags that a rule gets when it is taught: its project, its role, its phrases and its agent.
+const LATER_TAGS: usize = 5;
 
 impl Committer {
     pub(super) fn make_rule(&self, lesson: &mut ProjectLesson, answer: &Answered, note: &Note) {
@@ -56,6 +60,10 @@ impl Committer {
             at_ms => tags.push(relearned_tag(at_ms)),
         }
         lesson.untagged = lesson.supersedes.split_off(lesson.supersedes.len().min(MAX_TAGGED));
+        let has_room = lesson.fields.tags.len() + lesson.supersedes.len() + LATER_TAGS < MAX_TAGS;
+        if has_room && follows_correction(&answer.shown.digest, note) {
+            lesson.fields.tags.push(CORRECTED_TAG.into());
+        }
         lesson.evidence.attempts = self.support(answer, note);
         lesson.evidence.injected = kept_apart(answer).take(MAX_INJECTED).collect();
     }
@@ -150,6 +158,13 @@ impl Committer {
         }
         Ok(())
     }
+}
+
+/// Whether a note rewrites a rule after a new correction in words.
+fn follows_correction(digest: &Digest, note: &Note) -> bool {
+    let is_corrected =
+        |run: &ShownRun| !run.place.is_earlier && run.grade.is_corrected_in_words && note.rests_on(&digest.source, run);
+    !note.replaces.is_empty() && digest.runs().iter().any(is_corrected)
 }
 
 /// The lessons that the writer has read whole, and has not replaced.

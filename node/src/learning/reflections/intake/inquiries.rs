@@ -63,6 +63,12 @@ impl Intake {
         self.queue_once(conversation, &[ledger::revised(&bank, &lesson.id())])
     }
 
+    /// Durably queues the one revision of a rule. The job finds its runs in the evidence.
+    pub fn queue_rule_revision(&self, rule: &Candidate) -> Answer<u64> {
+        let lesson = rule.lesson.id();
+        self.queue_about(rule, Inquiry::Revision { lesson }, &[ledger::revised(&rule.bank, &lesson)])
+    }
+
     /// Durably queues an inquiry about some rules for the agent of `rule`, and sets `keys`.
     pub fn queue_about(&self, rule: &Candidate, inquiry: Inquiry, keys: &[ledger::Key]) -> Answer<u64> {
         let policy = RunPolicy::of_conversation(rule.lesson.tags.projects().cloned().collect(), false, true);

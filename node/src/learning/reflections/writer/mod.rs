@@ -103,6 +103,15 @@ pub(crate) struct KnownLesson {
     pub support: u32,
     pub phrases: Vec<String>,
     pub former: Option<FormerVersion>,
+    pub better: Option<BetterVersion>,
+}
+
+/// An earlier version of a rule, under which clearly more runs passed.
+#[derive(Debug, Clone)]
+pub(crate) struct BetterVersion {
+    pub content: String,
+    /// Both pass rates, in words.
+    pub rates: String,
 }
 
 /// This node's last version of a rule that another site has replaced.

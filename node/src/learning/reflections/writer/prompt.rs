@@ -123,7 +123,9 @@ impl Reflection {
         let count = self.known.len().div_ceil(divisor);
         let mut room = LESSONS_BYTES / divisor;
         for (position, known) in self.known.iter_mut().enumerate() {
-            let size = known.content.len() + known.former.as_ref().map_or(0, |former| former.content.len());
+            let former = known.former.as_ref().map_or(0, |former| former.content.len());
+            let better = known.better.as_ref().map_or(0, |better| better.content.len());
+            let size = known.content.len() + former + better;
             known.is_shown &= position < count && size <= room;
             if known.is_shown {
                 room -= size;
@@ -245,6 +247,9 @@ impl Reflection {
         }
         if let Some(record) = &known.record {
             text += &format!("Record: {record}\n");
+        }
+        if let Some(better) = &known.better {
+            text += &format!("An earlier version did better: {}.\n{}", better.rates, quoted(&better.content, WHOLE));
         }
         if let Some(former) = &known.former {
             text += &format!("This site's version, which it replaced:\n{}", quoted(&former.content, WHOLE));
