@@ -62,13 +62,24 @@ pub(super) struct Observation {
     pub parent: Value,
     /// `parent` in snake case.
     pub parent_observation_id: Value,
-    /// `start` in snake case. It must not order the steps, because that would change the digests of imported runs.
+    /// `start` in snake case.
     pub start_time: Value,
+    /// `status` in snake case.
+    pub status_message: Value,
 }
 
 impl Observation {
     fn start_ms(&self) -> Option<u64> {
         epoch_ms(&self.start.as_str().into()).or_else(|| epoch_ms(&self.start_time))
+    }
+
+    /// The texts order the observations of one millisecond, and those whose times are not understood.
+    fn time_order(&self) -> (Option<u64>, String, String) {
+        (self.start_ms(), self.start.clone(), text_of(&self.start_time))
+    }
+
+    fn error_message(&self) -> Option<&str> {
+        self.status.as_deref().or_else(|| self.status_message.as_str())
     }
 }
 
@@ -77,8 +88,8 @@ fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Parsed {
     let rest = Value::Object(document.rest);
     let trace = if document.trace.is_object() { &document.trace } else { &rest };
     let mut observations = document.observations;
-    // Times are ISO 8601 in UTC, which sort as texts.
-    observations.sort_by(|a, b| a.start.cmp(&b.start));
+    // Langfuse returns a trace's observations in no particular order.
+    observations.sort_by_cached_key(Observation::time_order);
     let mut read = to_run(trace, &observations)?;
     read.details.at_ms = observations.iter().filter_map(Observation::start_ms).min();
     read.read_date(&trace["timestamp"]);
@@ -100,7 +111,7 @@ fn add_scores(records: &[Value], observations: &[Observation], read: &mut Detail
     // A score of the root or of the last model call is about the run's answer.
     let roots = observations.iter().filter(|one| one.parent.is_null() && one.parent_observation_id.is_null());
     let roots = roots.filter(|one| !["GENERATION", "TOOL", "RETRIEVER"].contains(&one.kind.as_str()));
-    let last_call = observations.iter().filter(|one| one.kind == "GENERATION").max_by_key(|one| one.start_ms());
+    let last_call = observations.iter().rfind(|one| one.kind == "GENERATION");
     let whole_run: BTreeSet<String> = roots.chain(last_call).filter_map(|one| id(&one.id)).collect();
     for record in records {
         if !record.is_object() {
@@ -135,12 +146,10 @@ pub(super) fn to_run(trace: &Value, observations: &[Observation]) -> Parsed<Deta
     let model = observations.iter().filter_map(|one| one.model.clone()).find(|model| !model.is_empty());
     let agent = model.unwrap_or_else(|| trace.get("name").map(text_of).unwrap_or_default());
     let failed = observations.iter().rev().find(|one| one.level.as_deref() == Some("ERROR"));
-    let reason = failed.and_then(|one| one.status.clone()).map(|why| format!("an observation failed: {why}"));
+    let reason = failed.and_then(Observation::error_message).map(|why| format!("an observation failed: {why}"));
     let run = Run { agent, outcome: unlabelled(reason), ..new_run(task, steps) };
     let mut read = DetailedRun { run, output, ..DetailedRun::default() };
-    let mut calls: Vec<_> = observations.iter().filter(|one| one.kind == "GENERATION").collect();
-    calls.sort_by_cached_key(|one| one.start_ms());
-    for call in calls {
+    for call in observations.iter().filter(|one| one.kind == "GENERATION") {
         read.details.read_request(&unwrapped(&call.input));
     }
     Ok(read)
@@ -186,7 +195,7 @@ fn in_order(observations: &[Observation]) -> (String, Vec<Step>) {
             let given = given.get("input").filter(|inner| inner.is_object()).unwrap_or(&given).clone();
             let mut result = text_of(&unwrapped(&one.output));
             if one.level.as_deref() == Some("ERROR") {
-                result = format!("Error: {}\n{result}", one.status.as_deref().unwrap_or("no message"));
+                result = format!("Error: {}\n{result}", one.error_message().unwrap_or("no message"));
                 result = Status::Exited(1).mark(&result);
             }
             let given = Some(&given).filter(|given| given.is_object());

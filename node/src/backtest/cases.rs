@@ -47,7 +47,7 @@ pub(super) fn read(files: &[PathBuf], mapping: &Mapping) -> Answer<Table> {
         let mut warnings = read.warnings;
         if let Some(first) = read.ungraded.first() {
             let rows = count(read.ungraded.len(), "row");
-            warnings.push(format!("left out {rows} with neither a right answer nor a grade, such as {first}"));
+            warnings.push(format!("left out {rows} with neither a right answer nor a graded answer, such as {first}"));
         }
         if let Some(first) = read.bad_rows.first() {
             let rows = count(read.bad_rows.len(), "unreadable row");

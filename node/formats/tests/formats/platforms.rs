@@ -69,6 +69,34 @@ fn every_platforms_trace_has_its_id_date_prompt_and_tools() {
 }
 
 #[test]
+fn langfuse_observations_are_read_in_time_order_in_either_spelling() {
+    let spellings = [("startTime", "statusMessage"), ("start_time", "status_message")];
+    let times = [
+        ["2026-06-01 10:00:00+00:00", "2026-06-01 10:00:01.500000+00:00", "2026-06-01 10:00:02+00:00"],
+        ["2026-06-01T10:00:00.000100Z", "2026-06-01T10:00:00.000200Z", "2026-06-01T10:00:00.000300Z"],
+        // These do not sort as texts.
+        ["2026-06-01T10:00:00Z", "2026-06-01T10:00:00.500Z", "2026-06-01T09:00:02-01:00"],
+    ];
+    for (start, status) in spellings {
+        for [first, second, third] in times {
+            let trace = json!({"id": "t", "projectId": "p", "observations": [
+                {"type": "GENERATION", start: third, "input": [{"role": "user", "content": "Now decide."}],
+                    "output": {"role": "assistant", "content": "repair"}},
+                {"type": "GENERATION", start: first, "input": prompt()},
+                {"type": "TOOL", start: second, "name": "look_up", "input": {"part": "kettle"},
+                    "level": "ERROR", status: "no such part"}]});
+            let read = import(std::slice::from_ref(&trace), "");
+            let run = &read.runs[0];
+            let actions: Vec<_> = run.steps.iter().map(|step| step.action.as_str()).collect();
+            assert_eq!(run.task, "A kettle, 85 days old.", "{trace}");
+            // The empty reply holds the second message of the user.
+            assert_eq!(actions, [r#"look_up {"part":"kettle"}"#, "respond:", "respond: repair"], "{trace}");
+            assert!(run.steps[0].observation.contains("no such part"), "{trace}");
+        }
+    }
+}
+
+#[test]
 fn langfuse_scores_of_every_type_grade_a_trace() {
     for (name, source, value, status) in [
         ("correctness", "API", json!("correct"), Success),
