@@ -126,9 +126,9 @@ def test_one_bad_rewrite_among_twenty_rules_is_listed_and_its_writer_gets_both_v
     assert len(site.ids()) == 20
     grade(site, "+" * 40)
     write(fleet, site, 900)
-    for it in goods[:10]:
+    for number, it in enumerate(goods[:10]):
         grade(site, "+", f"Please ship the {it}.")
-        grade(site, "+-")
+        grade(site, "+-", f"{TASK} Age: {number}")
 
     # No sync is needed: the finding is published at once.
     [item] = worse(site)
@@ -142,6 +142,10 @@ def test_one_bad_rewrite_among_twenty_rules_is_listed_and_its_writer_gets_both_v
     wait_for(lambda: any("(to revise)" in prompt for prompt in site.prompts), "the revision")
     [revision] = [prompt for prompt in site.prompts if "(to revise)" in prompt]
     assert re.search(r"over 900 days(?s:.*)did better: 40 of 40 .*\n.*\n> Repair a kettle that is over 50", revision)
+
+    # The revision does not leave the failures that have shown the finding on hold.
+    [since] = re.findall(r"and \d+ of (\d+) since it was replaced", revision)
+    assert f"Age: {int(since) // 2 - 1}" in revision
 
     [better] = re.findall(r"to go back: folklore edit (\w+) --restore", listing)
     site.daemon.cli("edit", better, "--restore", "--yes")

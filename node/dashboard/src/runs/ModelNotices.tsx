@@ -16,7 +16,9 @@ export function ModelNotices({ dropped_jobs, overflow_corrections, held_tasks, s
           The model's queue is full, with {plural(overflow_corrections, "more correction")} waiting on disk.
         </p>
       )}
-      {!!held_tasks && <p class="notice">The model waits for further attempts at {plural(held_tasks, "task")}.</p>}
+      {!!held_tasks && (
+        <p class="notice">The model waits for further runs to read with {plural(held_tasks, "task")}.</p>
+      )}
       {screening_paused && (
         <p class="notice warn">
           Screening is paused, so only the rules check other sites' new lessons: {screening_paused}

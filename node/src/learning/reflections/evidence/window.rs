@@ -65,7 +65,8 @@ impl Evidence {
             let attempts = chosen.len();
             job.is_rare = has_run && self.is_call_rare(runs);
             let window = if job.is_rare { (RARE_FACTOR * self.window).min(MAX_CASES_OF_CALL) } else { self.window };
-            if has_run {
+            // The failures that have led to a revision may still be held.
+            if has_run || matches!(source.inquiry, Some(Inquiry::Revision { .. })) {
                 let earlier = settled.len() + imported.len();
                 chosen.extend(unread.into_iter().take(window - 1 - earlier.min(window / 2)));
             }
