@@ -253,3 +253,26 @@ tests:
             exp_annotations:
               summary: "a is short of disk space. Enlarge the disk, or keep fewer runs with 'folklore runs retention'."
       - { alertname: FolkloreDiskLow, eval_time: 15m, exp_alerts: [] }
+
+  # Gateway b only restarts, and the daemon of gateway d does too.
+  - interval: 1m
+    input_series:
+      - { series: 'up{instance="a", job="folklore-gateway"}', values: 0+0x19 1+0x5 }
+      - { series: 'up{instance="b", job="folklore-gateway"}', values: 1+0x3 0+0x11 1+0x9 }
+      - { series: 'folklore_gateway_daemon_ready{instance="c"}', values: 0+0x19 1+0x5 }
+      - { series: 'folklore_gateway_daemon_ready{instance="d"}', values: 1+0x3 0+0x1 1+0x19 }
+    alert_rule_test:
+      - { alertname: FolkloreGatewayDown, eval_time: 14m, exp_alerts: [] }
+      - alertname: FolkloreGatewayDown
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a, job: folklore-gateway }
+            exp_annotations: { summary: "Gateway a cannot be scraped. Check the process and the token." }
+      - { alertname: FolkloreGatewayDown, eval_time: 20m, exp_alerts: [] }
+      - { alertname: FolkloreGatewayCutOff, eval_time: 4m, exp_alerts: [] }
+      - alertname: FolkloreGatewayCutOff
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: c }
+            exp_annotations: { summary: "Gateway c cannot use its daemon. Its /folklore/health says why." }
+      - { alertname: FolkloreGatewayCutOff, eval_time: 20m, exp_alerts: [] }

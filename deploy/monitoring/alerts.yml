@@ -8,6 +8,22 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot be scraped. Check the process and the token."
 
+      - alert: FolkloreGatewayDown
+        expr: up{job="folklore-gateway"} == 0
+        # A gateway that stops closes its port, and may then need 645 s to finish its answers.
+        for: 15m
+        labels: { severity: critical }
+        annotations:
+          summary: "Gateway {{ $labels.instance }} cannot be scraped. Check the process and the token."
+
+      # Agents see no error meanwhile, because the gateway still forwards their calls.
+      - alert: FolkloreGatewayCutOff
+        expr: folklore_gateway_daemon_ready == 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "Gateway {{ $labels.instance }} cannot use its daemon. Its /folklore/health says why."
+
       # A node is not cut off if its git mailbox works, or if it expects no member to be online.
       - alert: FolkloreBankCutOff
         expr: >

@@ -14,6 +14,8 @@ site:
   # Pass it only when you install the first site. An empty volume then never starts a second fleet.
   # The other sites set bank.ticketSecret.
   newFleet: false
+  # Keeps the daemon's pod running without a daemon, so that you can restore a backup into its volume.
+  restoring: false
   gateways: 3
   # Each gateway's volume, for the events that wait for the daemon.
   queueSize: 1Gi
@@ -50,6 +52,9 @@ pskSecret: ""
 # Further names by which clients reach the Service, such as the host of an Ingress.
 allowedHosts: []
 clusterDomain: cluster.local
+
+# Listen on IPv6 as well as IPv4. Set it if the pods' first address is IPv6.
+ipv6: false
 
 # The text of folklore.toml. The variables that the StatefulSet sets take precedence.
 config: |

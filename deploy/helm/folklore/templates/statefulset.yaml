@@ -60,9 +60,9 @@ spec:
             - { name: FOLKLORE_CONFIG, value: /etc/folklore/folklore.toml }
             # Every node owns a bank, whose name must differ from that of the joined one.
             - { name: FOLKLORE_BANK_NAME, value: $(POD_NAME) }
-            - { name: FOLKLORE_NETWORK_LISTEN, value: "0.0.0.0:4001" }
+            - { name: FOLKLORE_NETWORK_LISTEN, value: "{{ include "folklore.peerAddresses" . }}" }
             - { name: FOLKLORE_NETWORK_ANNOUNCE, value: "$(POD_NAME).{{ $peers }}:4001" }
-            - { name: FOLKLORE_SERVE_ADDRESS, value: "0.0.0.0:8080" }
+            - { name: FOLKLORE_SERVE_ADDRESS, value: "{{ include "folklore.httpHost" . }}:8080" }
             - { name: FOLKLORE_SERVE_BEHIND_PROXY, value: "true" }
             - { name: FOLKLORE_SERVE_ALLOWED_HOSTS, value: {{ join "," $hosts | quote }} }
             - { name: FOLKLORE_TOKENS_AGENTS_FILE, value: /run/tokens/agents }
@@ -108,7 +108,7 @@ spec:
         - name: gateway
           image: "{{ $.Values.image.repository }}:{{ $.Values.image.tag | default $.Chart.AppVersion }}"
           imagePullPolicy: {{ $.Values.image.pullPolicy }}
-          command: [folklore, "--url=http://127.0.0.1:8080", gateway, "--listen=0.0.0.0:7878", --behind-proxy]
+          command: [folklore, "--url=http://127.0.0.1:8080", gateway, "--listen={{ include "folklore.httpHost" $ }}:7878", --behind-proxy]
           args:
             - {{ print "--upstream=" . | quote }}
             - {{ print "--bank=" $.Values.bank.name | quote }}

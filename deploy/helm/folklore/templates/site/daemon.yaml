@@ -22,7 +22,12 @@ spec:
       containers:
         - name: folklore
           {{- include "folklore.site.container" . | nindent 10 }}
+          {{- if $site.restoring }}
+          # Process 1 ignores SIGTERM unless it has a handler.
+          command: [sh, -c, "trap 'exit 0' TERM; sleep infinity & wait"]
+          {{- else }}
           command: [folklore-site, daemon]
+          {{- end }}
           env:
             - { name: POD_IP, valueFrom: { fieldRef: { fieldPath: status.podIP } } }
             - { name: SITE_MODEL, value: {{ required "site.model must name the model that writes lessons" $site.model | quote }} }
@@ -30,10 +35,10 @@ spec:
             - { name: SITE_MODEL_API, value: {{ quote $site.modelApi }} }
             - { name: SITE_ADDRESS, value: {{ quote $site.address }} }
             - { name: SITE_NEW_FLEET, value: {{ and $site.newFleet (not .Values.bank.ticketSecret) | quote }} }
-            - { name: SITE_SERVE, value: "0.0.0.0:8080" }
+            - { name: SITE_SERVE, value: "{{ include "folklore.httpHost" . }}:8080" }
             - { name: SITE_HOSTS, value: {{ include "folklore.site.hosts" (dict "name" $name "root" .) | quote }} }
             - { name: FOLKLORE_DATA, value: /data/home }
-            - { name: FOLKLORE_NETWORK_LISTEN, value: "0.0.0.0:4001" }
+            - { name: FOLKLORE_NETWORK_LISTEN, value: "{{ include "folklore.peerAddresses" . }}" }
             {{- if .Values.bank.acceptApprovals }}
             - { name: FOLKLORE_BANK_ACCEPT_APPROVALS, value: "true" }
             {{- end }}
@@ -46,6 +51,7 @@ spec:
           ports:
             - { name: peers, containerPort: 4001 }
             - { name: http, containerPort: 8080 }
+          {{- if not $site.restoring }}
           # Allows half an hour for rebuilding the indexes of a large bank.
           startupProbe: {{- include "folklore.probe" "/healthz" | nindent 12 }}
             periodSeconds: 5
@@ -53,6 +59,7 @@ spec:
           livenessProbe: {{- include "folklore.probe" "/healthz" | nindent 12 }}
             failureThreshold: 6
           readinessProbe: {{- include "folklore.probe" "/readyz" | nindent 12 }}
+          {{- end }}
           resources: {{- toYaml .Values.resources | nindent 12 }}
       volumes:
         - { name: tmp, emptyDir: {} }

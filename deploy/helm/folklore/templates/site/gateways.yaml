@@ -29,7 +29,7 @@ spec:
       containers:
         - name: gateway
           {{- include "folklore.site.container" . | nindent 10 }}
-          command: [folklore-site, gateway, "http://{{ include "folklore.name" . }}:8080", "0.0.0.0:7878"]
+          command: [folklore-site, gateway, "http://{{ include "folklore.name" . }}:8080", "{{ include "folklore.httpHost" . }}:7878"]
           args:
             # Kubernetes still routes to a pod for a moment after SIGTERM.
             - --drain-seconds=10
