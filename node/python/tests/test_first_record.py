@@ -71,7 +71,7 @@ class Desk:
         return self.site.daemon.cli("import", "--list")["imports"][0].get("held_out")
 
     def record(self, site: Site | None = None) -> tuple[int, int] | None:
-        """The passes and the graded runs that an agent is told of."""
+        """The passed and the graded runs in the rule's record, from an agent's context."""
         text = (site or self.site).post("context", query="Decide this warranty claim.", project="gateway").get("text")
         found = re.search(r"(\d+) of (\d+) graded runs", text or "")
         return (int(found[1]), int(found[2])) if found else None

@@ -123,7 +123,7 @@ impl Library {
     }
 }
 
-/// False for a site that seems to grade only the runs that someone complains about.
+/// False for a site that seems to grade only its failed runs.
 fn shows_rate(results: &LessonResults) -> bool {
     let graded = results.all.total();
     graded.runs > 0 && (graded.passed > 0 || u64::from(results.ungraded) <= graded.runs)

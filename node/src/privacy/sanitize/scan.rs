@@ -34,7 +34,7 @@ use super::{
 
 /// The texts of about a hundred short runs.
 const MAX_RECENT_TEXTS: usize = 1_024;
-/// A text with more values is read anew each time, which bounds the memory of the recent ones.
+/// The result for a text with more values is not cached, which bounds the size of the cache.
 const MAX_RECENT_SPANS: usize = 64;
 
 /// How a text is read.

@@ -64,7 +64,7 @@ impl EarlierRuns {
     }
 
     /// Whether a rule with these earlier runs, and with `own` for its current version, fails too often to be followed
-    /// without thought. Runs without any pass may only mean that nobody reports passes.
+    /// without thought. A record without any pass may come from graders that report only failures.
     pub fn is_often_wrong(&self, own: PassRate) -> bool {
         let is_mended = own.runs > 0 && self.latest.runs > 0 && Difference::of(own, self.latest).lead() >= MENDED_LEAD;
         let inherited = if is_mended { PassRate::default() } else { self.latest };

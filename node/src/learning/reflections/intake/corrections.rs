@@ -79,7 +79,7 @@ impl Intake {
         let id = conversation.digest.source.id();
         let mut state = State::Queued;
         if evidence.writes_rules(&conversation.digest.source) {
-            // Words about a run that already has a grade are someone's second thoughts, and never routine.
+            // A correction in words that amends an earlier grade is never routine.
             let is_amended =
                 conversation.digest.grade.is_corrected_in_words && evidence.entries().any(|it| it.id == id);
             let is_urgent = is_amended || !self.ingest.sources().lessons_of(&id).is_empty();
