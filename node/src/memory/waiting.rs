@@ -12,7 +12,7 @@ use crate::{
         ingest::{Ingest, WaitingLesson},
         teaching::Teacher,
     },
-    privacy::sanitize::Strictness,
+    privacy::sanitize::{Strictness, placeholder},
     recall::{Approval, ApproveRequest, HeldLesson, given_text, results::wording::bank_argument, triggers},
     workspace::project,
 };
@@ -34,14 +34,7 @@ impl Waiting {
 
     fn review_item(&self, bank: &BankInfo, lesson: WaitingLesson) -> api::ReviewItem {
         let id = lesson.id().to_string();
-        let short = short_id(&id);
-        let mut remedy = format!(
-            "If nothing in it is private, share it with `folklore approve {short}`. Otherwise drop it with \
-             `folklore forget {short}`."
-        );
-        if let Some(how) = self.how_to_declare(bank) {
-            remedy += &format!(" {how}.");
-        }
+        let remedy = self.remedy(bank, &lesson);
         api::ReviewItem {
             bank: bank.into(),
             reason: reason(&lesson),
@@ -61,6 +54,35 @@ impl Waiting {
             private_words: lesson.words,
             id,
         }
+    }
+
+    fn remedy(&self, bank: &BankInfo, lesson: &WaitingLesson) -> String {
+        let id = lesson.id().to_string();
+        let short = short_id(&id);
+        // The lesson no longer has these words, so no approval can bring them back.
+        if lesson.words.iter().all(|word| placeholder::occurs_in(word)) {
+            let write = match lesson.placement.as_ref().and_then(|placement| placement.replaces) {
+                Some((old, _)) => {
+                    format!(
+                        "change the lesson that agents still get with `folklore edit {}`",
+                        short_id(&old.to_string())
+                    )
+                }
+                None => "write the lesson with `folklore teach`".to_owned(),
+            };
+            return format!(
+                "If the missing word is not private, {write}. Drop this one with `folklore forget {short}`, or share it \
+                 without the word with `folklore approve {short}`."
+            );
+        }
+        let mut remedy = format!(
+            "If nothing in it is private, share it with `folklore approve {short}`. Otherwise drop it with \
+             `folklore forget {short}`."
+        );
+        if let Some(how) = self.how_to_declare(bank) {
+            remedy += &format!(" {how}.");
+        }
+        remedy
     }
 
     /// Stores the waiting lesson that the request names, with all its words. `None` if it names none.

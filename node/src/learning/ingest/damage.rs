@@ -48,6 +48,7 @@ impl Ingest {
         let Draft { mut fields, mut evidence } = draft;
         supplied.keep_words(&words);
         Redactions::default().withhold(&mut fields, &mut evidence, &supplied);
+        supplied.mark_kept_answers(&mut fields);
         WaitingLesson {
             bank,
             fields,
@@ -80,6 +81,16 @@ impl Damage {
             words.extend(placeholder::holes(&text).map(String::from));
         }
         Some(Self { text, words })
+    }
+
+    /// Has the lesson wait although it loses only credentials. Their placeholders stand for them in `words`.
+    pub fn count_credentials(&mut self) {
+        for range in placeholder::ranges(&self.text) {
+            let found = &self.text[range];
+            if count_holes(found) > 0 && !self.words.iter().any(|word| word == found) {
+                self.words.push(found.to_owned());
+            }
+        }
     }
 }
 

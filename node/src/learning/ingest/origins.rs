@@ -67,6 +67,7 @@ impl Origins {
         }
         let LessonDraft { title, applies_when, not_when, content, task, .. } = lesson;
         let text = [title, applies_when, not_when, content, task].map(String::as_str).join("\n");
+        supplied.keep_answers(&text);
         supplied.keep_vocabulary(&text);
         let projects: Vec<String> = lesson.tags.projects().cloned().collect();
         if !projects.is_empty() {

@@ -1,5 +1,6 @@
 //! Commits the writer's operations. Each can be repeated without counting twice.
 
+mod answers;
 mod damage;
 mod draft;
 mod fleet;

@@ -245,7 +245,7 @@ pub(super) fn layout(token: &str) -> String {
 }
 
 /// Each line of a text, what follows its last colon, and its quotations. A list of single words is several answers.
-fn answers_in(text: &str) -> Vec<&str> {
+pub(super) fn answers_in(text: &str) -> Vec<&str> {
     let parts = text.lines().flat_map(|line| line.rsplit(": ").take(1).chain(line.split(['"', '`', '*', '[', ']'])));
     let mut answers: Vec<&str> = parts.map(bare).collect();
     let is_list = |answer: &&&str| answer.split(',').all(|item| !item.trim().contains(' '));

@@ -24,33 +24,51 @@ pub(super) fn lists(text: &str) -> Vec<Vec<&str>> {
     lists
 }
 
-/// The labels that a prompt offers as answers. Any other list may be of accounts and their passwords.
-pub(super) fn choices(text: &str) -> Vec<&str> {
-    let mut choices = Vec::new();
+/// An item that a prompt offers as an answer.
+pub(super) struct Offer<'t> {
+    /// The words that introduce its list.
+    pub lead: &'t str,
+    pub item: &'t str,
+}
+
+/// The items of the lists of answers in a prompt. Any other list may be of accounts and their passwords.
+pub(super) fn offers(text: &str) -> Vec<Offer<'_>> {
+    let mut offers = Vec::new();
     let mut rest = text.lines().map(str::trim).filter(|line| !line.is_empty()).peekable();
     while let Some(line) = rest.next() {
         for sentence in line.split(". ") {
             let lead = sentence.rsplit_once(':').or(sentence.split_once(',')).map_or(sentence, |(lead, _)| lead);
             if offers_choices(lead) && sentence.contains([',', ';', '|']) {
-                choices.extend(items_of_sentence(sentence));
+                offers.extend(items_of_sentence(sentence).into_iter().map(|item| Offer { lead, item }));
             }
         }
         let is_heading = line.ends_with(':') || line.starts_with('#');
-        if is_heading && line.rsplit(". ").next().is_some_and(offers_choices) {
+        let lead = line.rsplit(". ").next().unwrap_or(line);
+        if is_heading && offers_choices(lead) {
             let first = rest.peek().and_then(|item| bullet(item));
             while let Some(item) = rest.next_if(|item| bullet(item) == first && !item.ends_with(':')) {
-                choices.extend(item_of_line(item).split(',').map(bare));
+                offers.extend(item_of_line(item).split(',').map(|item| Offer { lead, item: bare(item) }));
             }
         }
     }
-    choices.retain(|item| !item.is_empty() && item.split(' ').count() <= MAX_ITEM_WORDS && is_wording(item));
-    choices
+    offers
+}
+
+/// The offered labels that have only words.
+pub(super) fn choices<'t>(offers: &[Offer<'t>]) -> Vec<&'t str> {
+    let items = offers.iter().map(|offer| offer.item);
+    items.filter(|item| !item.is_empty() && item.split(' ').count() <= MAX_ITEM_WORDS && is_wording(item)).collect()
 }
 
 fn offers_choices(lead: &str) -> bool {
-    let has = |list: &str| segments(lead).any(|word| among(word, list));
-    has("label labels intent intents category categories classes classify topics slots")
-        || (lead.to_lowercase().contains("one of") || has("choose pick")) && !mentions_login(lead)
+    let asks_for_choice = lead.to_lowercase().contains("one of") || segments(lead).any(|it| among(it, "choose pick"));
+    names_labels(lead) || asks_for_choice && !mentions_login(lead)
+}
+
+/// Whether the lead of a list says that its items are labels.
+pub(super) fn names_labels(lead: &str) -> bool {
+    segments(lead)
+        .any(|word| among(word, "label labels intent intents category categories classes classify topics slots"))
 }
 
 /// An item without the punctuation around it.
@@ -107,12 +125,12 @@ mod tests {
             "Intents:\n\n- alarm: wakes the user\n- `passcode_forgotten`\nLogins:\n- walrus",
             "## Labels\nalarm, passcode_forgotten",
         ] {
-            let found = choices(text);
+            let found = choices(&offers(text));
             assert!(found.contains(&"alarm") && found.contains(&"passcode_forgotten"), "{text}: {found:?}");
             assert!(!found.contains(&"walrus"), "{text}");
         }
         for text in ["The password is one of: walrus, heron", "Database: admin, walrus, staging"] {
-            assert!(choices(text).is_empty(), "{text}");
+            assert!(choices(&offers(text)).is_empty(), "{text}");
         }
     }
 

@@ -28,6 +28,7 @@ mod lexicon;
 mod lists;
 mod marker;
 mod names;
+mod numbered_labels;
 mod operator;
 mod passages;
 mod persons;
@@ -70,5 +71,5 @@ pub(crate) use self::{
     render::{replace_value, without_markers},
     span::Reason,
     strictness::Strictness,
-    supplied::{RecentValue, RecentValues, Supplied},
+    supplied::{AnsweredCase, Answers, RecentValue, RecentValues, Supplied},
 };

@@ -16,8 +16,9 @@ use serde_json::Value as Json;
 
 use super::{
     documentation::{describes_search, reads_documentation},
-    lists::{choices, lists},
+    lists::{choices, lists, offers},
     marker::{self, Fingerprint},
+    numbered_labels::NumberedLabels,
     reference, render,
     scan::{Syntax, credential_patterns, scan},
     span::{Reason, Span},
@@ -120,6 +121,7 @@ pub(crate) struct Operator {
     lists: BTreeSet<Vec<String>>,
     /// The answers that the system prompts offer.
     labels: BTreeMap<Fingerprint, String>,
+    numbered_labels: NumberedLabels,
     /// The credentials that the system prompts state, the latest last, and the prompts that were searched for them.
     secrets: Vec<String>,
     scanned: BTreeSet<Fingerprint>,
@@ -200,7 +202,9 @@ impl Operator {
         if self.labels.values().map(String::len).sum::<usize>() > MAX_KEPT_BYTES {
             self.labels.clear();
         }
-        self.labels.extend(choices(prompt).into_iter().map(|label| (Fingerprint::of(label), label.to_owned())));
+        let offers = offers(prompt);
+        self.labels.extend(choices(&offers).into_iter().map(|label| (Fingerprint::of(label), label.to_owned())));
+        self.numbered_labels.note(prompt, &offers);
     }
 
     /// Notes the credentials in a system prompt, for [`Self::mask_secrets`].
@@ -241,16 +245,26 @@ impl Operator {
         self.labels.values().map(String::as_str)
     }
 
+    pub(super) fn numbered_labels(&self) -> &NumberedLabels {
+        &self.numbered_labels
+    }
+
     pub(super) fn has_label(&self, value: &str) -> bool {
         self.labels.get(&Fingerprint::of(value)).is_some_and(|label| label == value)
     }
 
     /// Puts back the labels that masking took for credentials, as in "a lost password is `passcode_forgotten`".
+    /// A label with a digit comes back only if it was masked for its shape.
     pub fn restore_labels(&self, text: &str) -> String {
         let markers: Vec<Span> = marker::spans(text).collect();
         render::replace(text, &markers, |span| {
             let marker = span.value(text);
-            self.labels.get(&Fingerprint::of(marker)).map_or(marker, String::as_str).to_owned()
+            let label = match self.labels.get(&Fingerprint::of(marker)) {
+                Some(label) => Some(label.as_str()),
+                None if marker::is_credential(marker) => None,
+                None => self.numbered_labels.get(marker),
+            };
+            label.unwrap_or(marker).to_owned()
         })
     }
 

@@ -1,5 +1,6 @@
 //! Collects the values that an agent or a user supplied, so that automatically made lessons do not repeat them.
 
+mod answers;
 mod constants;
 mod recent;
 mod tracked;
@@ -12,8 +13,11 @@ use std::{collections::BTreeSet, sync::Arc};
 use folklore_fixes::failure;
 use folklore_store::{redact::Allow, run::Step};
 
-pub(crate) use self::recent::{RecentValue, RecentValues};
 use self::values::{MIN_REPEATED_BYTES, Values, is_vocabulary};
+pub(crate) use self::{
+    answers::{AnsweredCase, Answers},
+    recent::{RecentValue, RecentValues},
+};
 use super::{
     caller::{Caller, CallerData},
     calls::is_local_work,
@@ -48,7 +52,7 @@ struct Context {
     familiar: BTreeSet<String>,
     /// Values that an error told the agent to use, or that a command used as a commit's id.
     proposed: BTreeSet<Fingerprint>,
-    /// Values that the project's tracked source has, and a trace's constants.
+    /// Values that the project's tracked source has, a trace's constants, and labels with a digit.
     tracked: BTreeSet<String>,
     caller: CallerData,
     /// Takes effect with [`Supplied::keep_vocabulary`].
@@ -58,6 +62,10 @@ struct Context {
     strictness: Strictness,
     /// All that the lesson's writer has read, in lower case, if that is known.
     writers_input: Option<Arc<str>>,
+    /// Only a reflection has them. They take effect with [`Supplied::keep_answers`].
+    answers: Option<Answers>,
+    /// Whether the lesson keeps an answer that another text gives as a credential.
+    keeps_answer: bool,
 }
 
 impl Supplied {

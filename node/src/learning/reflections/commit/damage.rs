@@ -17,7 +17,7 @@ use crate::{
         teaching::ProjectLesson,
     },
     privacy::sanitize::{Strictness, Supplied},
-    recall::triggers,
+    recall::{given_text, triggers},
 };
 
 impl Committer {
@@ -42,7 +42,8 @@ impl Committer {
         Ok(whole)
     }
 
-    /// Has a lesson wait if it would lose more than credentials. Returns whether it is kept out of the bank.
+    /// Has a lesson wait if it would lose more than credentials, or its answer, or if it is a rule's rewrite and would
+    /// lose anything. Returns whether it is kept out of the bank.
     ///
     /// The strict rule objects to so many lessons of routine runs that those are left out instead.
     pub(super) fn hold_if_damaged(
@@ -97,10 +98,15 @@ impl Committer {
         let (draft, supplied) =
             self.draft_of(lesson, if replaced.is_empty() { copied.as_slice() } else { replaced })?;
         let mut damage = self.ingest.damage(&lesson.bank, &draft, &supplied);
-        // The model has copied the mask of a value that it was not shown.
-        if text.contains(MASK)
-            && (digest.is_graders_case() || digest.is_comparison() || self.removes_only_identifiers(&digest.source))
+        let is_rewrite = digest.job.writes_rules && !replaced.is_empty();
+        if let Some(damage) = damage.as_mut().filter(|damage| damage.words.is_empty())
+            && (is_rewrite || supplied.has_lost_answer(&given_text(&draft.fields), &damage.text))
         {
+            damage.count_credentials();
+        }
+        // The model has copied the mask of a value that it was not shown.
+        let needs_every_word = is_rewrite || digest.is_graders_case() || digest.is_comparison();
+        if text.contains(MASK) && (needs_every_word || self.removes_only_identifiers(&digest.source)) {
             damage.get_or_insert_with(|| Damage { text: text.clone(), words: Vec::new() }).words.push(MASK.into());
         }
         Ok(damage)

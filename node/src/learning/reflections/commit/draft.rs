@@ -8,6 +8,7 @@ use folklore_fixes::{
 };
 use folklore_protocol::{Evidence, LessonKind};
 
+use super::answers::answers_for;
 use crate::{
     learning::{
         ingest::Ingest,
@@ -85,6 +86,7 @@ pub(super) fn project_lesson(
     lesson.stated.scope = note.scope.clone();
     lesson.supplied = supplied(ingest, digest, caller);
     lesson.supplied.set_judgement(note.judgement.clone());
+    lesson.supplied.set_answers(answers_for(ingest, digest, note));
     lesson
 }
 

@@ -188,7 +188,7 @@ impl Reader {
                 prompted.extend(segments(token).map(str::to_lowercase).filter(|word| operator.has_prompted(word)));
             }
         }
-        self.words.offered.extend(operator.labels().map(key_of));
+        self.words.offered.extend(operator.labels().chain(operator.numbered_labels().in_text(lesson)).map(key_of));
         let mut relevant = BTreeSet::new();
         for word in &prompted {
             let has_word = |sentence: &&str| {
