@@ -21,7 +21,7 @@ from typing import ClassVar
 from busy import name
 from corrections import POLL_SECONDS, Client
 from events import Json, daemon
-from gateway import gateway
+from gateway import gateway, post
 
 MAX_RATIO = 1.3
 RECORDS = 40
@@ -71,16 +71,12 @@ class Run:
         self.messages.append(reply)
 
     def post(self, path: str, body: Json) -> None:
-        post(self.address, path, body, {"Folklore-Run": self.name})
+        post_once(self.address, path, body, {"Folklore-Run": self.name})
 
 
-def post(address: str, path: str, body: Json, headers: dict[str, str]) -> str:
+def post_once(address: str, path: str, body: Json, headers: dict[str, str]) -> str:
     with closing(HTTPConnection(address)) as connection:
-        connection.request("POST", path, json.dumps(body), headers)
-        response = connection.getresponse()
-        reply = response.read().decode()
-    if response.status != 200:
-        raise SystemExit(f"{path}: status {response.status}: {reply}")
+        reply, _ = post(connection, path, body, headers)
     return reply
 
 

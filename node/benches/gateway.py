@@ -18,7 +18,7 @@ import time
 from collections import defaultdict
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
-from http.client import HTTPConnection
+from http.client import HTTPConnection, HTTPMessage
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
@@ -92,6 +92,16 @@ def gateway(
             yield url.strip().removeprefix("http://"), process.pid
         finally:
             process.terminate()
+
+
+def post(connection: HTTPConnection, path: str, body: Json, headers: dict[str, str]) -> tuple[str, HTTPMessage]:
+    """The text and the headers of the reply, which must be a success."""
+    connection.request("POST", path, json.dumps(body).encode(), headers)
+    response = connection.getresponse()
+    reply = response.read().decode()
+    if response.status != 200:
+        raise SystemExit(f"{path}: status {response.status}: {reply}")
+    return reply, response.headers
 
 
 def step(call_id: str, command: str, output: str) -> list[Json]:

@@ -24,8 +24,8 @@ from itertools import islice
 from pathlib import Path
 
 from events import QUIET, Json, cpu_seconds, daemon, import_lines
-from gateway import gateway, upstream
-from gateway_load import SETTLE_SECONDS, SYSTEM_PROMPT, TOOLS, MockModel, is_listening, post
+from gateway import gateway, post, upstream
+from gateway_load import SETTLE_SECONDS, SYSTEM_PROMPT, TOOLS, MockModel, is_listening
 from support_bank import RULE_LESSON, init_home
 
 WORDS = ["the", "of", "account", "ledger", "payment", "was", "settled", "on", "card", "and", "customer", "transfer"]

@@ -28,7 +28,7 @@ from pathlib import Path
 from typing import Any
 
 from events import Json, cpu_seconds, daemon, quantile
-from gateway import gateway, upstream
+from gateway import gateway, post, upstream
 from local_api import await_reranker, call
 from routing_desk import QUEUES, WRITER, RoutingDesk
 from support_bank import RULE, make_home, tasks
@@ -148,9 +148,10 @@ class Proxy:
         with closing(HTTPConnection(self.address)) as connection:
             while messages[-1]["role"] != "assistant":
                 body = {"model": "gpt-4o", "messages": messages, "tools": TOOLS}
-                reply, request = post(connection, "/v1/chat/completions", body, headers)
-                requests.append(request)
-                message = reply["choices"][0]["message"]
+                start = time.perf_counter()
+                reply, reply_headers = post(connection, "/v1/chat/completions", body, headers)
+                requests.append(Request(1000 * (time.perf_counter() - start), reply_headers["Briefed"] == "True"))
+                message = json.loads(reply)["choices"][0]["message"]
                 messages.append(message)
                 for tool_call in message.get("tool_calls") or []:
                     messages.append({"role": "tool", "tool_call_id": tool_call["id"], "content": account()})
@@ -177,17 +178,6 @@ class Proxy:
         times = f"{cpu_ms:.1f} ms | {quantile(first_ms, 0.5):.0f} / {quantile(first_ms, 0.99):.0f} ms"
         print(f"| {self.name} | {agents} | {earlier} | {times} | {briefed} of {count} |", flush=True)
         return briefed / count
-
-
-def post(connection: HTTPConnection, path: str, body: Json, headers: dict[str, str]) -> tuple[Json, Request]:
-    start = time.perf_counter()
-    connection.request("POST", path, json.dumps(body).encode(), headers)
-    response = connection.getresponse()
-    reply = response.read()
-    milliseconds = 1000 * (time.perf_counter() - start)
-    if response.status != 200:
-        raise SystemExit(f"{path}: status {response.status}: {reply.decode()}")
-    return json.loads(reply), Request(milliseconds, response.getheader("Briefed") == "True")
 
 
 def is_listening(port: int) -> bool:

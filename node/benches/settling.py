@@ -21,7 +21,7 @@ from http.server import BaseHTTPRequestHandler
 from pathlib import Path
 from typing import ClassVar
 
-from attempts import post, settle, site
+from attempts import post_once, settle, site
 from events import Json
 
 SYSTEM = "You decide warranty claims for an online shop. Read each claim with care, and reply with one word only."
@@ -119,7 +119,7 @@ def play(address: str, run: str, rng: random.Random, *, in_words: bool) -> bool:
     task = f"Claim for a {good}, {age} days old."
     messages = [{"role": "system", "content": SYSTEM}, {"role": "user", "content": task}]
     headers = {"Folklore-Run": run}
-    reply = post(address, "/v1/chat/completions", {"model": "agent", "messages": messages}, headers)
+    reply = post_once(address, "/v1/chat/completions", {"model": "agent", "messages": messages}, headers)
     answer = json.loads(reply)["choices"][0]["message"]["content"]
     right, wrong = ("repair", "replace") if age > LIMITS[good] else ("replace", "repair")
     expected = wrong if rng.random() < WRONG_GRADES else right
@@ -128,7 +128,7 @@ def play(address: str, run: str, rng: random.Random, *, in_words: bool) -> bool:
         grade = {"outcome": "failure", "expected": expected}
         if in_words:
             grade["correction"] = f"We {expected} this one."
-    post(address, "/folklore/end", grade, headers)
+    post_once(address, "/folklore/end", grade, headers)
     return bool(answer == right)
 
 
