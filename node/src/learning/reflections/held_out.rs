@@ -1,12 +1,12 @@
 //! Chooses the imported cases that are kept from the writer, so that its rules can be [tested](super::rule_test) on them.
 
-use std::{cmp::Reverse, collections::BTreeMap};
+use std::cmp::Reverse;
 
 use folklore_protocol::Outcome;
 
 use super::{
     digest::Digest,
-    reading_plan::{Candidate, spread},
+    reading_plan::{Candidate, group_by_answer, spread},
 };
 use crate::formats::table::is_comparable_answer;
 
@@ -75,11 +75,7 @@ pub(super) fn choose(cases: &[Candidate], mut testable: Vec<usize>, room: usize)
 
 /// The commonest answer's first.
 fn latest_of_each_answer(cases: &[Candidate], positions: &[usize]) -> Vec<usize> {
-    let mut by_answer = BTreeMap::<u64, Vec<usize>>::new();
-    for at in positions {
-        by_answer.entry(cases[*at].answer).or_default().push(*at);
-    }
-    let mut groups = Vec::from_iter(by_answer.into_values());
+    let mut groups = group_by_answer(cases, positions);
     groups.sort_by_key(|group| Reverse(group.len()));
     groups.iter().filter_map(|group| group.last().copied()).collect()
 }

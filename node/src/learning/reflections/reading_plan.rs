@@ -57,11 +57,7 @@ fn sample(cases: &[Candidate], budget: usize, size: &impl Fn(usize) -> usize) ->
     if optional.iter().map(|at| size(*at)).sum::<usize>() <= budget {
         return optional;
     }
-    let mut by_answer = BTreeMap::<u64, Vec<usize>>::new();
-    for at in &optional {
-        by_answer.entry(cases[*at].answer).or_default().push(*at);
-    }
-    let mut groups = Vec::from_iter(by_answer.into_values());
+    let mut groups = group_by_answer(cases, &optional);
     groups.sort_by_key(|group| (Reverse(group.len()), Reverse(group.last().copied())));
     let mut is_chosen = vec![false; cases.len()];
     let mut left = budget;
@@ -82,6 +78,15 @@ fn sample(cases: &[Candidate], budget: usize, size: &impl Fn(usize) -> usize) ->
         }
     }
     optional.into_iter().filter(|at| is_chosen[*at]).collect()
+}
+
+/// Divides `positions` by the right answers of their cases.
+pub(super) fn group_by_answer(cases: &[Candidate], positions: &[usize]) -> Vec<Vec<usize>> {
+    let mut by_answer = BTreeMap::<u64, Vec<usize>>::new();
+    for at in positions {
+        by_answer.entry(cases[*at].answer).or_default().push(*at);
+    }
+    by_answer.into_values().collect()
 }
 
 /// One item from each of `count` equal stretches, the last stretch first. A fixed stride could keep meeting the same
