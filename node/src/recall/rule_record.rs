@@ -18,7 +18,8 @@ use super::{
     Library,
     results::BankView,
     rule_versions::{
-        Ancestry, BankState, EarlierRuns, OPENING_RUNS, Regression, SiteRates, VersionResults, find_regression,
+        Ancestry, BankState, EarlierRuns, OPENING_RUNS, Regression, SiteRates, Version, VersionResults,
+        compared_versions, find_regression,
     },
     rules::{RULE_TAG, evidence_in, restored_from},
 };
@@ -36,7 +37,7 @@ impl Library {
     pub fn earlier_runs(&self, bank: &BankId, rule: &LessonId) -> Arc<EarlierRuns> {
         self.records.earlier_runs.get_or_compute((self.bank_state(bank), *rule), || {
             let ancestry = self.ancestry(bank, rule);
-            let versions = self.results_of(bank, &ancestry, OwnRuns::Published);
+            let versions = self.results_of(bank, &ancestry.versions, OwnRuns::Published);
             let versions = versions.inspect_err(|error| tracing::warn!(%error, "cannot read a rule's results"));
             Arc::new(EarlierRuns::of(&ancestry, &versions.unwrap_or_default()))
         })
@@ -92,7 +93,7 @@ impl Library {
         if ancestry.versions.len() < 2 {
             return None;
         }
-        let versions = self.results_of(bank, &ancestry, own);
+        let versions = self.results_of(bank, compared_versions(&ancestry), own);
         let versions = versions.inspect_err(|error| tracing::warn!(%error, "cannot read a rule's results")).ok()?;
         let opening = |at: usize| {
             let first = |view: BankView<'_>| opening_rates(&view, &ancestry.versions[at].id, &versions[at].rates);
@@ -101,24 +102,24 @@ impl Library {
         find_regression(&ancestry, &versions, opening)
     }
 
-    /// The results of each version, in the order of `ancestry`.
-    fn results_of(&self, bank: &BankId, ancestry: &Ancestry, own: OwnRuns) -> Answer<Vec<VersionResults>> {
-        let ids = || ancestry.versions.iter().map(|version| version.id);
+    /// The results of each version, in their order.
+    fn results_of(&self, bank: &BankId, versions: &[Version], own: OwnRuns) -> Answer<Vec<VersionResults>> {
+        let ids = || versions.iter().map(|version| version.id);
         let mut unpublished = BTreeMap::new();
         if own == OwnRuns::All {
             unpublished.extend(ids().filter_map(|id| Some((id, self.ledger.totals(&(*bank, id))?))));
         }
         self.read_results(bank, |mut view| {
-            let mut versions = Vec::new();
+            let mut found = Vec::new();
             for id in ids() {
                 let has_declined = view.evaluation(&id).since_decline.is_some();
                 let mut members = view.results().by_member(&id, view.roster);
                 members.extend(unpublished.get(&id).map(|results| (self.me, results)));
                 members.retain(|member, results| !view.is_guest(member) && shows_rate(results));
                 let rates = members.into_iter().map(|(member, results)| (member, results.all.total())).collect();
-                versions.push(VersionResults { rates, has_declined });
+                found.push(VersionResults { rates, has_declined });
             }
-            versions
+            found
         })
     }
 }

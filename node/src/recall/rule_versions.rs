@@ -12,8 +12,8 @@ use folklore_store::memo::Memo;
 
 pub(crate) use self::judgement::EarlierRuns;
 pub(super) use self::{
-    ancestry::Ancestry,
-    judgement::{OPENING_RUNS, SiteRates, VersionResults, find_regression},
+    ancestry::{Ancestry, Version},
+    judgement::{OPENING_RUNS, SiteRates, VersionResults, compared_versions, find_regression},
 };
 use crate::api::short_id;
 

@@ -4,7 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_protocol::{AuthorId, results::PassRate};
 
-use super::{Regression, ancestry::Ancestry};
+use super::{
+    Regression,
+    ancestry::{Ancestry, Version},
+};
 
 /// A rule is often wrong if its pass rate is a standard error below this, over enough runs.
 const POOR_RATE: f64 = 2.0 / 3.0;
@@ -89,6 +92,16 @@ fn busiest_line(ancestry: &Ancestry, results: &[VersionResults], site: &AuthorId
         runs_from[at] = rate(at).runs + next[at].map_or(0, |parent| runs_from[parent]);
     }
     std::iter::successors(next[0], |at| next[*at]).map(rate).collect()
+}
+
+/// The first versions, up to the last one whose results [`find_regression`] may read.
+pub(in crate::recall) fn compared_versions(ancestry: &Ancestry) -> &[Version] {
+    let mut last = 0;
+    for _ in 0..MAX_REPLACEMENTS {
+        let parents = ancestry.versions[..=last].iter().flat_map(|version| &version.parents);
+        last = parents.copied().max().unwrap_or(last);
+    }
+    &ancestry.versions[..=last]
 }
 
 /// The nearest earlier version since whose replacement the pass rate is clearly lower. `opening` gives the first runs
