@@ -174,7 +174,7 @@ impl Evidence {
         self.last_graded_ms = self.next_graded_ms();
         run.digest.grade.graded_ms = self.last_graded_ms;
         if let Some(prompt) = prompt.filter(|_| is_paced) {
-            source.instructions = self.agent_mut(source).fixed_text.of(&source.conversation, &prompt);
+            source.instructions = self.agent_mut(source).note_prompt(&source.conversation, &prompt)?;
         }
         let mut entry = Entry::create(&self.dir, run)?;
         let earlier = self.take(|it| it.id == entry.id);

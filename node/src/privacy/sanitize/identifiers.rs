@@ -16,8 +16,8 @@ mod tests;
 
 use std::{collections::HashSet, ops::Range};
 
-pub(super) use self::run_words::Side;
 use self::run_words::{RunWords, is_among_upper_case, key_of, may_begin_with_name, significant_digits};
+pub(super) use self::{records::identifying_fields, run_words::Side};
 use super::{
     amounts::UNIT_FACTORS,
     codes::{is_amount, is_record_id},

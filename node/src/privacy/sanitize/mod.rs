@@ -14,6 +14,7 @@ pub(crate) mod altered;
 mod amounts;
 mod audit;
 mod caller;
+mod caller_details;
 mod calls;
 mod codes;
 mod conversation;
@@ -59,6 +60,7 @@ pub(crate) use folklore_formats::brief;
 pub(crate) use self::{
     audit::{is_automatic, private_values_of},
     caller::{Caller, GATEWAY_AGENT},
+    caller_details::{about_shared_caller, personal_values},
     calls::{is_local_work, is_shell_command},
     conversation::{mask_message, mask_prompt, mask_step, redact_name, redact_prompt, redact_step, restore_proposed},
     injected::{BLOCK_START, INVITATION_START, REQUEST_START, RETRACTION_START, strip_injected},

@@ -10,16 +10,20 @@ use super::{
     system_prompts::FixedText,
 };
 use crate::{
+    config::private_files::FileError,
     learning::reflections::source::Source,
     privacy::{run_policy::RunPolicy, sanitize::GATEWAY_AGENT},
 };
+
+/// The latest runs whose files lose a sentence that is no longer fixed. It bounds the writes after an edit of the prompt.
+const REVISED_RUNS: usize = 32;
 
 pub(in crate::learning::reflections) struct Agent {
     /// Has the bank, the project and the agent, and nothing of any run.
     pub source: Source,
     /// Oldest first.
     pub runs: Vec<Entry>,
-    pub(super) fixed_text: FixedText,
+    fixed_text: FixedText,
     retries: Retries,
 }
 
@@ -40,6 +44,49 @@ impl Agent {
         self.gets_lessons_of(source)
             && own.work.is_empty() == source.work.is_empty()
             && (is_unnamed || own.agent == source.agent)
+    }
+
+    /// Notes a run's system prompt, and returns its fixed text. A sentence that is no longer fixed may have been a
+    /// caller's, so the latest runs lose it.
+    pub(super) fn note_prompt(&mut self, run: &str, prompt: &str) -> Result<String, FileError> {
+        if self.fixed_text.is_new()
+            && let Some(stored) = self.stored_fixed_text()?
+        {
+            self.fixed_text.resume(stored);
+        }
+        let before = self.fixed_text.current().to_owned();
+        let fixed = self.fixed_text.of(run, prompt);
+        if self.fixed_text.narrowed(&before).is_some()
+            && let Err(error) = self.narrow_stored_texts()
+        {
+            // The next prompt starts from the files, and so tries again.
+            self.fixed_text = FixedText::default();
+            return Err(error);
+        }
+        Ok(fixed)
+    }
+
+    fn stored_fixed_text(&self) -> Result<Option<String>, FileError> {
+        for entry in self.runs.iter().rev().take(REVISED_RUNS) {
+            let text = entry.read()?.map(|run| run.digest.source.instructions).unwrap_or_default();
+            if !text.is_empty() {
+                return Ok(Some(text));
+            }
+        }
+        Ok(None)
+    }
+
+    /// The latest run comes last, because a repetition after a crash starts from its text.
+    fn narrow_stored_texts(&mut self) -> Result<(), FileError> {
+        let first = self.runs.len().saturating_sub(REVISED_RUNS);
+        for entry in &mut self.runs[first..] {
+            let Some(mut run) = entry.read()? else { continue };
+            if let Some(text) = self.fixed_text.narrowed(&run.digest.source.instructions) {
+                run.digest.source.instructions = text;
+                entry.rewrite(run)?;
+            }
+        }
+        Ok(())
     }
 
     /// Sets the state of the latest run, which is worth a call. It `is_paced` unless only its task is read with it.

@@ -150,6 +150,13 @@ impl Entry {
         Ok(Self::of_file(&path, run))
     }
 
+    /// Durably replaces the file of a live run.
+    pub(super) fn rewrite(&mut self, run: GradedCase) -> Result<(), FileError> {
+        files::replace_json(&self.path, &KeptRun::of(run))?;
+        self.bytes = fs::metadata(&self.path).map_or(0, |file| file.len());
+        Ok(())
+    }
+
     /// `None` if it is gone or damaged.
     pub fn read(&self) -> Result<Option<GradedCase>, FileError> {
         let with_instructions = |mut case: GradedCase, instructions: String| {
