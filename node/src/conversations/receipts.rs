@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-pub(super) use self::log::ReceiptLog;
+pub(super) use self::log::{Quotation, ReceiptLog};
 
 /// The keys of one call.
 pub(crate) const MAX_KEYS: usize = 128;

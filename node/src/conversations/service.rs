@@ -2,6 +2,7 @@
 
 mod counting;
 mod delayed_syncs;
+mod erased_copies;
 mod explain;
 pub(super) mod finish;
 mod follow_up;

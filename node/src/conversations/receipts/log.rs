@@ -43,8 +43,18 @@ pub(in crate::conversations) struct ReceiptLog {
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 enum Line {
-    Text { id: u64, lessons: Vec<LessonId>, text: String },
-    Receipt { keys: Vec<u64>, receipt: Box<Receipt> },
+    Text {
+        id: u64,
+        lessons: Vec<LessonId>,
+        /// Those of `lessons` that this node had only in a cache.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        cached: Vec<LessonId>,
+        text: String,
+    },
+    Receipt {
+        keys: Vec<u64>,
+        receipt: Box<Receipt>,
+    },
 }
 
 /// The place of a line in its segment.
@@ -54,13 +64,23 @@ struct Span {
     bytes: u32,
 }
 
+/// A lesson that a text quotes.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(in crate::conversations) struct Quotation {
+    pub lesson: LessonId,
+    /// This node had it only in the cache of a query-only bank.
+    pub was_cached: bool,
+}
+
 struct Segment {
     number: u64,
     path: PathBuf,
     /// The length of the complete lines.
     bytes: u64,
     receipts: HashMap<u64, Span>,
-    texts: HashMap<u64, (Span, Vec<LessonId>)>,
+    texts: HashMap<u64, (Span, Vec<Quotation>)>,
+    /// The distinct quotations of `texts`, so that a sweep without work need not visit each text.
+    quotations: HashSet<Quotation>,
 }
 
 impl ReceiptLog {
@@ -68,14 +88,16 @@ impl ReceiptLog {
         Self { dir, max_bytes, segments: Mutex::default(), joining: Mutex::default() }
     }
 
-    /// Stores a text that quotes `lessons` under `id`, unless the latest segment has it.
-    pub fn keep_text(&self, id: u64, text: &str, lessons: Vec<LessonId>) -> Result<(), FileError> {
+    /// Stores a text with its `quotations` under `id`, unless the latest segment has it.
+    pub fn keep_text(&self, id: u64, text: &str, quotations: &[Quotation]) -> Result<(), FileError> {
         let mut segments = self.segments()?;
         let (latest, _) = self.writable(&mut segments)?;
         if latest.texts.contains_key(&id) {
             return Ok(());
         }
-        latest.append(Line::Text { id, lessons, text: text.to_owned() })
+        let lessons = quotations.iter().map(|it| it.lesson).collect();
+        let cached = quotations.iter().filter(|it| it.was_cached).map(|it| it.lesson).collect();
+        latest.append(Line::Text { id, lessons, cached, text: text.to_owned() })
     }
 
     pub fn save(&self, keys: Vec<u64>, receipt: Receipt) -> Result<(), FileError> {
@@ -109,14 +131,14 @@ impl ReceiptLog {
         Ok(None)
     }
 
-    /// Durably overwrites the texts that quote a forgotten lesson, and deletes the segments that have expired.
-    pub fn sweep(&self, is_forgotten: impl Fn(&LessonId) -> bool) -> Result<(), FileError> {
+    /// Durably overwrites the texts that quote a lesson that `is_gone`, and deletes the segments that have expired.
+    pub fn sweep(&self, is_gone: impl Fn(&Quotation) -> bool) -> Result<(), FileError> {
         let mut segments = self.segments()?;
         while segments.first().is_some_and(|oldest| oldest.idle() >= KEEP) {
             files::remove(&segments[0].path)?;
             segments.remove(0);
         }
-        segments.iter_mut().try_for_each(|segment| segment.erase_texts(&is_forgotten))
+        segments.iter_mut().try_for_each(|segment| segment.erase_texts(&is_gone))
     }
 
     fn segments(&self) -> Result<MappedMutexGuard<'_, Vec<Segment>>, FileError> {
@@ -157,7 +179,7 @@ fn read_text(segments: &[Segment], id: u64) -> Result<Option<Line>, FileError> {
 impl Segment {
     fn empty(dir: &Path, number: u64) -> Self {
         let path = dir.join(format!("{number}{EXTENSION}"));
-        Self { number, path, bytes: 0, receipts: HashMap::new(), texts: HashMap::new() }
+        Self { number, path, bytes: 0, receipts: HashMap::new(), texts: HashMap::new(), quotations: HashSet::new() }
     }
 
     fn create(dir: &Path, number: u64) -> Result<Self, FileError> {
@@ -200,7 +222,12 @@ impl Segment {
     fn index(&mut self, line: Line, end: u64) {
         let span = Span { offset: self.bytes as u32, bytes: (end - self.bytes) as u32 };
         match line {
-            Line::Text { id, lessons, .. } => drop(self.texts.insert(id, (span, lessons))),
+            Line::Text { id, lessons, cached, .. } => {
+                let quotation = |lesson| Quotation { lesson, was_cached: cached.contains(&lesson) };
+                let quotations = Vec::from_iter(lessons.into_iter().map(quotation));
+                self.quotations.extend(&quotations);
+                self.texts.insert(id, (span, quotations));
+            }
             Line::Receipt { keys, .. } => self.receipts.extend(keys.into_iter().map(|key| (key, span))),
         }
     }
@@ -215,10 +242,16 @@ impl Segment {
         })
     }
 
-    fn erase_texts(&mut self, is_forgotten: &impl Fn(&LessonId) -> bool) -> Result<(), FileError> {
-        let doomed = self.texts.iter().filter(|(_, (_, lessons))| lessons.iter().any(is_forgotten));
-        let doomed: Vec<Span> = doomed.map(|(_, (span, _))| *span).collect();
-        self.erase_lines(&doomed)
+    fn erase_texts(&mut self, is_gone: &impl Fn(&Quotation) -> bool) -> Result<(), FileError> {
+        let gone: HashSet<Quotation> = self.quotations.iter().copied().filter(is_gone).collect();
+        if gone.is_empty() {
+            return Ok(());
+        }
+        let doomed = self.texts.values().filter(|(_, quotations)| quotations.iter().any(|it| gone.contains(it)));
+        let doomed: Vec<Span> = doomed.map(|(span, _)| *span).collect();
+        self.erase_lines(&doomed)?;
+        self.quotations.retain(|it| !gone.contains(it));
+        Ok(())
     }
 
     /// Durably overwrites lines with spaces.
@@ -254,8 +287,8 @@ mod tests {
         Receipt { number, added: vec![AddedText { at: 0, turn: 1, text: BRIEFING }], ..Receipt::default() }
     }
 
-    fn lesson() -> LessonId {
-        LessonId::of(b"a lesson")
+    fn quotation() -> Quotation {
+        Quotation { lesson: LessonId::of(b"a lesson"), was_cached: false }
     }
 
     fn number_and_texts(log: &ReceiptLog, keys: &[u64]) -> Option<(u64, Vec<String>)> {
@@ -266,7 +299,7 @@ mod tests {
     fn a_long_conversation_keeps_its_text_while_old_receipts_are_deleted() {
         let dir = tempfile::tempdir().unwrap();
         let log = ReceiptLog::new(dir.path().into(), 16 * 1024);
-        log.keep_text(BRIEFING, "Link with -lm.", vec![lesson()]).unwrap();
+        log.keep_text(BRIEFING, "Link with -lm.", &[quotation()]).unwrap();
         for number in 0..500 {
             log.save(vec![number], receipt(number)).unwrap();
         }
@@ -293,11 +326,11 @@ mod tests {
     fn a_forgotten_lesson_leaves_every_segment() {
         let dir = tempfile::tempdir().unwrap();
         let log = ReceiptLog::new(dir.path().into(), 16 * 1024);
-        log.keep_text(BRIEFING, "Link with -lm.", vec![lesson()]).unwrap();
+        log.keep_text(BRIEFING, "Link with -lm.", &[quotation()]).unwrap();
         for number in 0..30 {
             log.save(vec![number], receipt(number)).unwrap();
         }
-        log.sweep(|id| *id == lesson()).unwrap();
+        log.sweep(|it| *it == quotation()).unwrap();
         let files: Vec<_> = fs::read_dir(dir.path()).unwrap().map(|file| file.unwrap().path()).collect();
         assert!(files.len() > 1 && files.iter().all(|file| !fs::read_to_string(file).unwrap().contains("-lm")));
         assert_eq!(number_and_texts(&ReceiptLog::new(dir.path().into(), 16 * 1024), &[29]), Some((29, Vec::new())));

@@ -2,19 +2,18 @@
 
 use std::sync::Arc;
 
-use folklore_protocol::LessonId;
 use folklore_store::{
     redact::{Classes, redact},
     run::{MAX_LINE_BYTES, elide},
 };
 
-use super::{Recorder, Routing, logged, record::append};
+use super::{Recorder, Routing, logged, read_lesson, record::append};
 use crate::{
     api::{Answer, ApiError},
     conversations::{
         event::{Event, Kind, Origin, Reply},
         journal::Journals,
-        receipts::{MAX_CALL_BYTES, MAX_CALLS, MAX_KEYS, ModelReply, Receipt, ReceiptLog, ReceiptSearch},
+        receipts::{MAX_CALL_BYTES, MAX_CALLS, MAX_KEYS, ModelReply, Quotation, Receipt, ReceiptLog, ReceiptSearch},
         session::{Entry, parts::Overtaken},
     },
     learning::{ingest::Ingest, reflections::Reflections},
@@ -152,7 +151,12 @@ impl Receipts {
 
     /// Removes forgotten lessons from the texts that gateways can add again, and applies retention.
     pub(crate) fn sweep_receipts(&self) -> Answer<()> {
-        Ok(self.log.sweep(|lesson| self.ingest.store().is_forgotten(lesson))?)
+        // An erasure leaves no tombstone in a cache, and a node hears of none for a lesson that it has evicted.
+        let is_gone = |Quotation { lesson, was_cached }: &Quotation| {
+            self.ingest.store().is_forgotten(lesson)
+                || *was_cached && self.ingest.catalogue().lesson(lesson).is_ok_and(|it| it.is_none())
+        };
+        Ok(self.log.sweep(is_gone)?)
     }
 
     /// Erases the receipts of `sessions`, each with its branch, and the texts that only they were given.
@@ -176,9 +180,13 @@ impl Receipts {
             Entry::Examples { given } => given.ids.clone(),
             _ => Vec::new(),
         };
-        let lessons: Vec<LessonId> = entries.iter().flat_map(offered).collect();
+        let quotation = |lesson| {
+            let was_cached = !self.ingest.store().has_lesson(&lesson) && read_lesson(&self.ingest, &lesson).is_some();
+            Quotation { lesson, was_cached }
+        };
+        let quotations = Vec::from_iter(entries.iter().flat_map(offered).map(quotation));
         let id = first_word(blake3::hash(text.as_bytes()));
-        let kept = self.log.keep_text(id, text, lessons).map(|()| Some(id));
+        let kept = self.log.keep_text(id, text, &quotations).map(|()| Some(id));
         reply.context_id = logged("store the text for a gateway", kept.map_err(Into::into));
         // Other gateways could not repeat a text that is not stored, which might break the conversation.
         if reply.context_id.is_none() {

@@ -24,6 +24,8 @@ struct Deadlines {
     /// `None` if reflection is off.
     episodes: Option<Instant>,
     sweep: Instant,
+    /// The catalogue's revision at the latest sweep of the receipts. Any other may have an erasure.
+    swept_revision: Option<u64>,
 }
 
 impl Deadlines {
@@ -38,7 +40,8 @@ impl Conversations {
     pub(super) async fn poll(self: Arc<Self>, stop: &CancellationToken) {
         let mut pacer = Pacer::new(REPLAY_INTERVAL);
         let now = Instant::now();
-        let mut due = Deadlines { outages: now, episodes: self.reflections.episode_wait().map(|_| now), sweep: now };
+        let episodes = self.reflections.episode_wait().map(|_| now);
+        let mut due = Deadlines { outages: now, episodes, sweep: now, swept_revision: None };
         while !stop.is_cancelled() {
             let is_awake = pacer.is_awake();
             let until = stop.clone();
@@ -77,6 +80,10 @@ impl Conversations {
             self.gateways.save();
         }
         logged("queue the held runs", self.reflections.intake.release_due());
+        let revision = self.ingest.catalogue().revision();
+        if due.swept_revision.replace(revision) != Some(revision) {
+            logged("erase lessons from receipts", self.receipts.sweep_receipts());
+        }
         if Instant::now() >= due.sweep {
             logged("apply retention", self.sweep(stop));
             due.sweep = Instant::now() + self.settings.check_interval();
@@ -105,7 +112,7 @@ impl Conversations {
         for (id, expiry) in self.settings.expired(self.journals.files()?).iter().take_while(|_| !stop.is_cancelled()) {
             logged("expire a run", self.journals.learning(id, || self.learner.expire(id, *expiry)));
         }
-        logged("apply retention to receipts", self.receipts.sweep_receipts());
+        logged("erase the copies of lessons, and old receipts", self.erase_copies());
         logged("save the counts of the sample", self.reflections.save_sample());
         logged("delete old digests, corrections and graded runs", self.reflections.sweep());
         logged("store the lessons that a declaration releases", self.teacher.release_declared());

@@ -481,22 +481,22 @@ fn forget(s: &Authorized, request: api::DetailedForgetRequest) -> Answer<api::De
         return Ok(api::DetailedForget { forgotten, banks: Vec::new(), copies: Vec::new() });
     }
     let mut answer = s.lessons.forget(&request)?;
-    answer.forgotten.left.extend(sweep_receipts(s));
+    answer.forgotten.left.extend(erase_copies(s));
     Ok(answer)
 }
 
 fn remove(s: &Authorized, request: api::RemoveLessonsRequest) -> Answer<api::RemovedLessons> {
     let mut answer = s.lessons.remove(request, s.require(ManageNode))?;
     if answer.removed.iter().any(|lesson| lesson.effect == api::RemovalEffect::Forgotten) {
-        answer.left.extend(sweep_receipts(s));
+        answer.left.extend(erase_copies(s));
     }
     Ok(answer)
 }
 
 /// Returns a warning if that fails.
-fn sweep_receipts(s: &Authorized) -> Option<String> {
-    let error = s.conversations.receipts.sweep_receipts().err()?;
-    Some(format!("the text may still be in a gateway's receipts: {error}"))
+fn erase_copies(s: &Authorized) -> Option<String> {
+    let error = s.conversations.erase_copies().err()?;
+    Some(format!("the text may still be in a gateway's receipts or a waiting lesson: {error}"))
 }
 
 /// Holds back the `response` to a request that withdraws lessons until a sandbox's lesson files show that.
@@ -519,7 +519,9 @@ fn sync_mailboxes(s: &Authorized, request: api::MailboxRequest) -> Answer<api::M
     }
     s.conversations.flush(s.teams.is_ci())?;
     publish_results(s);
-    s.teams.sync(&request)
+    let response = s.teams.sync(&request)?;
+    erase_copies_after_sync(s);
+    Ok(response)
 }
 
 async fn sync_peers(s: Authorized, request: api::SyncRequest) -> Answer<api::SyncResponse> {
@@ -532,7 +534,20 @@ async fn sync_peers(s: Authorized, request: api::SyncRequest) -> Answer<api::Syn
     // A restored node may just have got its earlier results back, which change the totals that it has sent.
     let recovered = s.blocking(|s: &Authorized| s.ingest.recover_results()).await;
     let recovered = recovered.inspect_err(|error| tracing::warn!(%error, "cannot recover this node's results yet"));
-    if recovered.unwrap_or(false) && response.complete { s.peers.sync(request).await } else { Ok(response) }
+    let response =
+        if recovered.unwrap_or(false) && response.complete { s.peers.sync(request).await? } else { response };
+    let erase = |s: &Authorized| {
+        erase_copies_after_sync(s);
+        Ok(())
+    };
+    s.blocking(erase).await.map(|()| response)
+}
+
+/// The daemon's upkeep tries again after a failure.
+fn erase_copies_after_sync(s: &Authorized) {
+    if let Some(warning) = erase_copies(s) {
+        tracing::warn!(warning, "cannot finish an erasure yet");
+    }
 }
 
 /// A node that cannot write must still sync what it has.

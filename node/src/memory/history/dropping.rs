@@ -221,7 +221,7 @@ impl History {
             left.push(format!("examples stay on disk until the daemon can erase them: {error}"));
             return Ok(left);
         }
-        conversations.receipts.sweep_receipts()?;
+        conversations.erase_copies()?;
         for id in examples.iter().filter(|id| self.banks.store.has_lesson(id)) {
             left.push(format!("example {id} stays while another run, site or table supports it; --words erases it"));
         }
