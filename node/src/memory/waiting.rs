@@ -59,8 +59,7 @@ impl Waiting {
     fn remedy(&self, bank: &BankInfo, lesson: &WaitingLesson) -> String {
         let id = lesson.id().to_string();
         let short = short_id(&id);
-        // The lesson no longer has these words, so no approval can bring them back.
-        if lesson.words.iter().all(|word| placeholder::occurs_in(word)) {
+        if has_lost_its_words(lesson) {
             let write = match lesson.placement.as_ref().and_then(|placement| placement.replaces) {
                 Some((old, _)) => {
                     format!(
@@ -123,7 +122,8 @@ impl Waiting {
                 "{lessons} for bank {}, because redaction would take an essential word: decide with `folklore review`",
                 bank_argument(&bank)
             );
-            if let Some(how) = self.how_to_declare(&bank) {
+            let may_declaring_help = waiting.iter().any(|(of, lesson)| of.id == bank.id && !has_lost_its_words(lesson));
+            if may_declaring_help && let Some(how) = self.how_to_declare(&bank) {
                 detail += &format!(". {how}");
             }
             checks.push(Check::new("redaction", false, detail));
@@ -183,6 +183,11 @@ impl Waiting {
             |lesson: WaitingLesson| Some((banks.iter().find(|bank| bank.id == lesson.bank)?.clone(), lesson));
         Ok(self.ingest.waiting().all()?.into_iter().filter_map(with_bank).collect())
     }
+}
+
+/// Whether a lesson waits only for placeholders. Neither an approval nor a bank's policy brings their words back.
+fn has_lost_its_words(lesson: &WaitingLesson) -> bool {
+    lesson.words.iter().all(|word| placeholder::occurs_in(word))
 }
 
 fn reason(lesson: &WaitingLesson) -> String {
