@@ -35,7 +35,7 @@ pub(crate) const PATHS_TAG: &str = "scope:paths";
 pub(crate) const TEAM_TAG: &str = "scope:team";
 const OS_PREFIX: &str = "scope:os:";
 /// Followed by the short id of a wider lesson, which this one replaces only within its own scope.
-const EXCEPTION_PREFIX: &str = "scope:except:";
+pub(crate) const EXCEPTION_PREFIX: &str = "scope:except:";
 const PATHS_LINE: &str = "outside the paths ";
 const OS_LINE: &str = "on a system other than ";
 const MAX_PATTERNS: usize = 16;

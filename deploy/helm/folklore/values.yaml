@@ -35,7 +35,8 @@ image:
 imagePullSecrets: []
 
 bank:
-  # Pod 0 creates this bank and invites the other pods. The agents' token reaches only this bank.
+  # Pod 0 creates this bank and invites the other pods. The agents' token reaches only this bank, and cannot
+  # skip its approval.
   name: team
   # To join an existing bank of that name instead: a Secret whose key "ticket" admits every pod.
   ticketSecret: ""

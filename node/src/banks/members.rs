@@ -129,7 +129,8 @@ impl Members {
         })
     }
 
-    /// Names the members whose agents would get a proposal without its approval, and those whose release is unknown.
+    /// Names the members whose agents would get a proposal without its approval, those whose write tokens can skip it,
+    /// and those whose release is unknown.
     pub fn approval_warnings(&self) -> Vec<String> {
         let mut holders = self.keys();
         holders.retain(|key| {
@@ -146,7 +147,17 @@ impl Members {
             None,
             "these members are away, and apply changes until they sync, or always if their release is older",
         );
-        older.into_iter().chain(away).collect()
+        let mut warnings = Vec::from_iter(older.into_iter().chain(away));
+        let unbound = ids(holders.iter().filter(|key| {
+            self.peers.awaits_approval.get(*key) == Some(&true) && self.peers.binds_tokens.get(*key) == Some(&false)
+        }));
+        if !unbound.is_empty() {
+            warnings.push(format!(
+                "these members run an older release, whose write tokens can skip approval. Upgrade them: {}",
+                unbound.join(", ")
+            ));
+        }
+        warnings
     }
 
     /// The roster does not say whether the bank has `trials`, or may have `customer_data`.

@@ -26,6 +26,8 @@ pub(crate) struct View {
     pub read_only: bool,
     /// Whether the caller must learn no more of a bank's id than [`short_bank_id`].
     pub short_ids: bool,
+    /// Whether the caller lacks the admin scope, and so must not skip a bank's approval.
+    pub below_admin: bool,
 }
 
 impl View {

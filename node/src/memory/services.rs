@@ -234,7 +234,7 @@ impl Services {
         let governance = Arc::new(wire!(Governance: banks, ingest, deciding));
         let curation = wire!(Curation: banks, ingest, approvals);
         let briefings = Arc::new(wire!(Briefings: banks, teacher, approvals, mailboxes, curation));
-        Self {
+        let mut services = Self {
             teams: wire!(Teams: banks, joining, governance, mailboxes, ingest),
             community: wire!(Community: banks, joining, mailboxes, ingest),
             invitations: wire!(Invitations: banks, network, ingest),
@@ -266,6 +266,19 @@ impl Services {
             states,
             threads,
             shared,
+        };
+        if view.below_admin {
+            services.restrict_to_write_token();
         }
+        services
+    }
+
+    /// Of the services that a write token can call, only these two sign claims that the caller dictates.
+    fn restrict_to_write_token(&mut self) {
+        let Self { lessons, importer, .. } = self;
+        lessons.ingest = lessons.ingest.for_write_token();
+        lessons.teacher = lessons.teacher.for_write_token();
+        lessons.episodes = lessons.episodes.for_write_token();
+        importer.ingest = importer.ingest.for_write_token();
     }
 }

@@ -85,6 +85,8 @@ pub(crate) enum Decision {
     PoolCases { round: u32, on: bool },
     /// The grades that a project got in this period no longer count. `round` exceeds all that its author knew of.
     SetAside { round: u64, project: Option<String>, after_ms: u64, until_ms: u64 },
+    /// An owner's choice that write tokens cannot skip approval. It holds while the `Approval` of this round is in force.
+    BindTokens { round: u32 },
 }
 
 impl Decision {
@@ -110,6 +112,10 @@ impl Decision {
         };
         is_well_formed.then_some(decision)
     }
+}
+
+pub(crate) fn is_decision(claim: &Claim) -> bool {
+    Decision::of(claim).is_some()
 }
 
 /// Whether a claim makes a pin, or may end one.
@@ -369,6 +375,7 @@ impl Decisions {
                     let switch = Switch { round, on, owner: record.author(), authors };
                     changes.add_switch(switch, baseline, record.fields().at_ms);
                 }
+                Some(Decision::BindTokens { round }) if curators.is_by_owner(record) => changes.add_binding(round),
                 Some(Decision::Accept { lesson }) if curators.may_grant(record) => {
                     changes.accepted.entry(lesson).or_default().insert(record.id());
                 }

@@ -24,6 +24,7 @@ impl ChangePolicy<'_> {
         let changes = &self.decisions.changes;
         match (self.update.approval, changes.baseline()) {
             (Some(true), None) => Ok(changes.turn_on(self.baseline()?)),
+            (Some(true), Some(_)) => Ok(Vec::from_iter(changes.missing_binding())),
             (Some(false), Some(_)) => Ok(vec![changes.turn_off()]),
             _ => Ok(Vec::new()),
         }
@@ -58,6 +59,9 @@ impl ChangePolicy<'_> {
         }
         if self.update.approval == Some(true) {
             warnings.extend(self.members.approval_warnings());
+            if self.decisions.changes.missing_binding().is_some() {
+                warnings.push("write tokens can no longer skip approval: scripts need an admin token".into());
+            }
             if self.update.examples.unwrap_or(self.decisions.examples.is_on()) {
                 warnings.push("new examples need no approval; '--examples off' stops them".into());
             }

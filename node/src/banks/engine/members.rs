@@ -10,6 +10,8 @@ use crate::activity;
 
 /// The node keeps proposals from agents. It adds no message. Assigned in `docs/internals/wire-format.md`.
 pub(super) const APPROVAL: Capabilities = Capabilities(1 << 11);
+/// The node's write tokens cannot skip approval. It adds no message either.
+pub(super) const BOUND_TOKENS: Capabilities = Capabilities(1 << 12);
 /// Keeps [`SeenPeers`] within a store setting (64 KiB).
 const MAX_SEEN: usize = 900;
 
@@ -183,6 +185,7 @@ impl Engine {
         let greeted = self.node.peers().iter().filter(|(_, peer)| peer.greeted);
         present.extend(greeted.filter_map(|(id, peer)| Some((*id, peer.capabilities()?))));
         BankPeers {
+            binds_tokens: present.iter().map(|(id, it)| (*id, it.contains(BOUND_TOKENS))).collect(),
             awaits_approval: present.into_iter().map(|(id, it)| (id, it.contains(APPROVAL))).collect(),
             sharing: of(&[PeerKind::FullErasing, PeerKind::Full, PeerKind::Outdated]),
             outdated: of(&[PeerKind::Outdated]),

@@ -129,7 +129,7 @@ pub(crate) fn start_as(parts: Parts, identity: Option<Identity>) -> EngineHandle
     if threads.is_some() {
         capabilities = capabilities | Capabilities::THREADS;
     }
-    node.set_capabilities(capabilities | Capabilities::SHARDS | members::APPROVAL);
+    node.set_capabilities(capabilities | Capabilities::SHARDS | members::APPROVAL | members::BOUND_TOKENS);
     node.set_peer_limit(parts.network.handle.inbound_limit());
     let task_names = Arc::new(TaskNames::default());
     let adviser = handle::AdviserSlot::default();

@@ -40,6 +40,8 @@ pub struct BankPeers {
     pub locked_out_by: Vec<AuthorId>,
     /// For each member that is present, whether its release keeps proposals from agents.
     pub(crate) awaits_approval: BTreeMap<AuthorId, bool>,
+    /// For each member that is present, whether its release keeps write tokens from skipping approval.
+    pub(crate) binds_tokens: BTreeMap<AuthorId, bool>,
 }
 
 /// The presence of one bank's members.

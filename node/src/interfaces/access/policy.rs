@@ -218,8 +218,9 @@ impl Grant {
     }
 
     pub(super) fn view(&self) -> View {
-        let short_ids = self.scope < TokenScope::Admin || !matches!(self.holder, Holder::Token);
-        View { bank: self.bank, read_only: self.scope < TokenScope::Write, short_ids }
+        let below_admin = self.scope < TokenScope::Admin;
+        let short_ids = below_admin || !matches!(self.holder, Holder::Token);
+        View { bank: self.bank, read_only: self.scope < TokenScope::Write, short_ids, below_admin }
     }
 
     pub(super) fn require(&self, action: Action) -> Answer<()> {

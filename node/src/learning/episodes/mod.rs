@@ -83,6 +83,13 @@ impl Episodes {
         Self(Arc::new(Inner { ingest, teacher, archive: Archive(home.join(DIR).join("records")) }))
     }
 
+    /// The same service, with [`Ingest::for_write_token`].
+    pub fn for_write_token(&self) -> Self {
+        let Inner { ingest, teacher, archive } = &*self.0;
+        let archive = Archive(archive.0.clone());
+        Self(Arc::new(Inner { ingest: ingest.for_write_token(), teacher: teacher.for_write_token(), archive }))
+    }
+
     /// Acts on the last step of `watch`, which made `progress`. Returns at most one request.
     ///
     /// `unasked` gets each overcome or recurring error that leads to no request, with the reason.

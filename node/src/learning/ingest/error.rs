@@ -17,6 +17,11 @@ pub(crate) enum IngestError {
     UnknownBank(BankId),
     #[error("the policy of bank '{0}' refuses this write: {1}")]
     Forbidden(String, Denial),
+    #[error(
+        "changes to bank '{bank}' need approval, so a write token cannot {action}. Ask a curator, or use a token from \
+         'folklore token create NAME --scope admin'"
+    )]
+    NeedsAdminToken { bank: String, action: &'static str },
     #[error(transparent)]
     InvalidLesson(#[from] LessonError),
     #[error(transparent)]
@@ -49,7 +54,9 @@ impl From<IngestError> for ApiError {
     fn from(error: IngestError) -> Self {
         match error {
             IngestError::UnknownBank(_) => Self::not_found(error.to_string()),
-            IngestError::Forbidden(..) | IngestError::TooManyWaiting(_) => Self::refused(error.to_string()),
+            IngestError::Forbidden(..) | IngestError::NeedsAdminToken { .. } | IngestError::TooManyWaiting(_) => {
+                Self::refused(error.to_string())
+            }
             IngestError::InvalidLesson(_) | IngestError::PrivateWords(_) => Self::bad_request(error.to_string()),
             IngestError::Queue(_) => Self::unavailable(error.to_string()),
             IngestError::Read(error) => error.into(),

@@ -35,6 +35,7 @@ pub(crate) mod unattended;
 pub(crate) mod upload;
 mod value_log;
 mod waiting;
+mod write_tokens;
 mod writer;
 
 use std::slice;

@@ -57,7 +57,9 @@ pub(crate) struct Ingest {
     /// Held from reading this node's unpublished results until they are committed.
     pub(super) publishing: Arc<Mutex<()>>,
     /// Whether its lessons count as imported rather than learned.
-    is_import: bool,
+    pub(super) is_import: bool,
+    /// Whether the caller has only a write token, which a bank's approval [restricts](super::write_tokens).
+    pub(super) is_write_token: bool,
     /// Whether the local bank is the caller's, so that it can keep what is personal.
     keeps_personal: bool,
 }
@@ -99,6 +101,7 @@ impl Ingest {
             imports: Arc::default(),
             publishing: Arc::default(),
             is_import: false,
+            is_write_token: false,
             keeps_personal: true,
         }
     }
@@ -106,6 +109,11 @@ impl Ingest {
     /// A handle for imports.
     pub fn for_import(&self) -> Self {
         Self { is_import: true, ..self.clone() }
+    }
+
+    /// A handle for the claims that the holder of a write token asks for.
+    pub fn for_write_token(&self) -> Self {
+        Self { is_write_token: true, ..self.clone() }
     }
 
     /// A handle for a caller who has no local bank here, such as one with a token for one bank.
@@ -251,6 +259,7 @@ impl Ingest {
         if let Some((claim, _)) = batch.claims.first() {
             self.check(bank, self.catalogue.check_claim(bank, claim), claim.is_control())?;
         }
+        let batch = self.restrict_write_token(bank, batch)?;
         // First, because a repeated request would not write these rows again.
         self.recount(&batch.runs)?;
         let write = |store: &Store, batch| -> Result<Written> {

@@ -46,19 +46,20 @@ const COUNTS_DIR: &str = "episodes";
 #[derive(Clone)]
 pub(crate) struct Teacher(Arc<Inner>);
 
+#[derive(Clone)]
 struct Inner {
     ingest: Ingest,
     approvals: Approvals,
-    projects: ProjectHistory,
-    history: ErrorHistory,
-    selection: SelectionState,
+    projects: Arc<ProjectHistory>,
+    history: Arc<ErrorHistory>,
+    selection: Arc<SelectionState>,
     /// Lessons that were learned while no reply could tell the user.
     unannounced: LessonSet,
     /// The links that this node's agents used last.
-    links: Mutex<VecDeque<String>>,
-    risky_commands: Mutex<RecentCommands>,
+    links: Arc<Mutex<VecDeque<String>>>,
+    risky_commands: Arc<Mutex<RecentCommands>>,
     /// Held while a report is added to the totals that this node has published.
-    reporting: Mutex<()>,
+    reporting: Arc<Mutex<()>>,
 }
 
 impl Teacher {
@@ -66,14 +67,19 @@ impl Teacher {
         Self(Arc::new(Inner {
             ingest,
             approvals,
-            projects: ProjectHistory::new(home),
-            history: ErrorHistory::open(home.join(COUNTS_DIR).join("errors.json")),
-            selection: SelectionState::open(&home.join(COUNTS_DIR)),
+            projects: Arc::new(ProjectHistory::new(home)),
+            history: Arc::new(ErrorHistory::open(home.join(COUNTS_DIR).join("errors.json"))),
+            selection: Arc::new(SelectionState::open(&home.join(COUNTS_DIR))),
             unannounced: LessonSet(home.join(HOOKS_DIR).join("unannounced")),
-            links: Mutex::default(),
-            risky_commands: Mutex::default(),
-            reporting: Mutex::default(),
+            links: Arc::default(),
+            risky_commands: Arc::default(),
+            reporting: Arc::default(),
         }))
+    }
+
+    /// The same service, with [`Ingest::for_write_token`].
+    pub fn for_write_token(&self) -> Self {
+        Self(Arc::new(Inner { ingest: self.0.ingest.for_write_token(), ..Inner::clone(&self.0) }))
     }
 
     pub fn eligibility<'a>(&'a self, audience: Audience<'a>) -> Eligibility<'a> {

@@ -39,6 +39,7 @@ impl Admin {
         checks.extend(self.check_banks());
         checks.extend(self.banks.all().iter().filter_map(|bank| self.check_trust(bank)));
         checks.extend(self.banks.all().iter().filter_map(|bank| guest_quota::check(&self.banks, bank)));
+        checks.extend(self.banks.all().iter().filter_map(|bank| self.ingest.check_write_tokens(bank)));
         checks.extend(self.check_capacity());
         let info = self.peers.network_info(snapshot);
         if self.banks.home.config().network.as_ref().is_ok_and(|network| network.no_listen) {

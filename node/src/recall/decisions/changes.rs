@@ -26,6 +26,8 @@ pub(crate) struct ChangeControl {
     switches: BTreeMap<Switch, Baseline>,
     /// When each switch was made, by its owner's clock.
     switched_ms: BTreeMap<Switch, u64>,
+    /// The rounds in which write tokens cannot skip approval.
+    bound_rounds: BTreeSet<u32>,
     /// The records that approve each proposal.
     pub accepted: BTreeMap<LessonId, BTreeSet<RecordId>>,
     /// The lessons that a member's writer would have withdrawn.
@@ -43,6 +45,10 @@ impl ChangeControl {
         }
     }
 
+    pub(super) fn add_binding(&mut self, round: u32) {
+        self.bound_rounds.insert(round);
+    }
+
     /// `None` while approval is off.
     pub fn baseline(&self) -> Option<&Baseline> {
         self.baseline_at(u64::MAX)
@@ -50,10 +56,26 @@ impl ChangeControl {
 
     /// `None` if approval was off at that time.
     pub fn baseline_at(&self, at_ms: u64) -> Option<&Baseline> {
+        self.on_at(at_ms).map(|(_, baseline)| baseline)
+    }
+
+    /// The switch that was in force at that time, if it turned approval on.
+    fn on_at(&self, at_ms: u64) -> Option<(&Switch, &Baseline)> {
         let (switch, baseline) = self.switches.iter().rfind(|(it, baseline)| {
             baseline.len() >= it.authors as usize && self.switched_ms.get(*it).is_some_and(|ms| *ms <= at_ms)
         })?;
-        switch.on.then_some(baseline)
+        switch.on.then_some((switch, baseline))
+    }
+
+    /// Whether approval is on, and write tokens cannot skip it.
+    pub fn binds_tokens(&self) -> bool {
+        self.on_at(u64::MAX).is_some_and(|(switch, _)| self.bound_rounds.contains(&switch.round))
+    }
+
+    /// The decision that binds write tokens, if an earlier release has turned approval on. Proposals keep waiting.
+    pub fn missing_binding(&self) -> Option<Decision> {
+        let (switch, _) = self.on_at(u64::MAX).filter(|_| !self.binds_tokens())?;
+        Some(Decision::BindTokens { round: switch.round })
     }
 
     /// Whether approval is on, and was when the record was made.
@@ -70,7 +92,8 @@ impl ChangeControl {
         let authors = baseline.len() as u32;
         let entries = Vec::from_iter(baseline);
         let parts = entries.chunks(AUTHORS_PER_RECORD);
-        parts.map(|part| Decision::Approval { round, on: true, authors, baseline: part.to_vec() }).collect()
+        let switch = parts.map(|part| Decision::Approval { round, on: true, authors, baseline: part.to_vec() });
+        [Decision::BindTokens { round }].into_iter().chain(switch).collect()
     }
 
     pub fn turn_off(&self) -> Decision {

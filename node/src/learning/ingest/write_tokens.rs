@@ -1,0 +1,149 @@
+//! Decides what a write token may commit to a bank whose changes need approval.
+//!
+//! Every token signs with the node's key, so other sites cannot tell its claims from the operator's. The node therefore
+//! checks each claim before it signs: a lesson becomes a [proposal](crate::recall::proposals), and a claim that would
+//! take effect at once is refused. Runs and grades are not checked here, because what they teach is a proposal anyway.
+
+use folklore_fixes::tags::{FOLDS_PREFIX, PROPOSES_PREFIX, SUPERSEDES_PREFIX};
+use folklore_protocol::{BankId, Claim, Lesson, LessonId, State, Verdict};
+use folklore_store::{
+    bank::{BankInfo, Batch},
+    example,
+};
+
+use super::{
+    Ingest,
+    error::{IngestError, Result},
+    retraction::follows_from_grades,
+};
+use crate::{
+    api::Check,
+    privacy::sanitize::{brief, is_automatic},
+    recall::{
+        decisions::{has_decisions, is_decision},
+        results::wording::bank_argument,
+    },
+    scope::EXCEPTION_PREFIX,
+};
+
+/// The `induced_by` of an agent's lesson. Earlier releases also keep such a lesson waiting.
+const AGENT: &str = "agent";
+const WITHDRAW: &str = "withdraw or replace a lesson";
+
+impl Ingest {
+    /// Returns `batch` as this handle's caller may sign it, or refuses all of it.
+    pub(super) fn restrict_write_token(&self, bank: &BankId, mut batch: Batch) -> Result<Batch> {
+        if !self.is_write_token || batch.claims.is_empty() {
+            return Ok(batch);
+        }
+        for lesson in batch.claims.iter().filter_map(|(_, lesson)| lesson.as_ref()) {
+            if let Some(other) = self.overridden_bank(bank, lesson) {
+                return Err(IngestError::NeedsAdminToken { bank: brief(&other.name), action: WITHDRAW });
+            }
+        }
+        let Some(info) = self.library.bank_info(bank).filter(|info| self.binds_tokens(info)) else { return Ok(batch) };
+        for (claim, _) in &mut batch.claims {
+            if let Some(action) = self.forbidden_action(bank, claim) {
+                return Err(IngestError::NeedsAdminToken { bank: brief(&info.name), action });
+            }
+            // Members mark it too, because a person's lessons count as approved once their node curates.
+            if let Claim::Taught { evidence, .. } = claim
+                && !is_automatic(evidence)
+            {
+                evidence.induced_by = AGENT.into();
+            }
+        }
+        // A repetition would replace a person's evidence, outrank an opposite rule, and outlast the author's withdrawal.
+        if !self.is_import {
+            batch.claims.retain(|(claim, _)| !self.repeats_current_lesson(bank, claim));
+        }
+        Ok(batch)
+    }
+
+    /// A policy that cannot be read permits nothing.
+    fn binds_tokens(&self, bank: &BankInfo) -> bool {
+        has_decisions(bank) && self.library.decisions(bank).ok().is_none_or(|it| it.changes.binds_tokens())
+    }
+
+    /// Another bank that binds tokens, and has a lesson whose place `lesson` would take for this node's agents.
+    fn overridden_bank(&self, bank: &BankId, lesson: &Lesson) -> Option<BankInfo> {
+        // A token for one bank must not learn of another, whose own tokens do not read this one.
+        if !self.keeps_personal() {
+            return None;
+        }
+        let prefixes = [SUPERSEDES_PREFIX, PROPOSES_PREFIX, FOLDS_PREFIX, EXCEPTION_PREFIX];
+        let named = lesson.tags.iter().filter_map(|tag| prefixes.iter().find_map(|prefix| tag.strip_prefix(*prefix)));
+        let overridden: Vec<LessonId> = named.filter_map(|id| self.catalogue.find(id).ok()).collect();
+        self.store.banks().into_iter().find(|other| {
+            other.id != *bank
+                && overridden.iter().any(|id| self.catalogue.standing(id, Some(&other.id)).is_some())
+                && self.binds_tokens(other)
+        })
+    }
+
+    /// Names what a claim does, if that would skip approval.
+    fn forbidden_action(&self, bank: &BankId, claim: &Claim) -> Option<&'static str> {
+        match claim {
+            Claim::Taught { evidence, .. } if evidence.induced_by == example::INDUCED_BY => None,
+            // As an agent's lessons they would lose their origin, by which a later import updates them.
+            Claim::Taught { evidence, .. } if self.is_import && !is_automatic(evidence) => Some("import lessons"),
+            Claim::Taught { lesson_id, .. } if self.would_revive(bank, lesson_id) => {
+                Some("bring back a removed or replaced lesson")
+            }
+            Claim::Withdrawn { lesson_id, reason } => {
+                let is_permitted = match claim.successor() {
+                    Some(successor) => self.is_harmless_replacement(bank, lesson_id, &successor),
+                    None => self.is_import && (follows_from_grades(reason) || self.is_example(bank, lesson_id)),
+                };
+                if is_permitted { None } else { Some(WITHDRAW) }
+            }
+            Claim::Disputed { .. } => Some("dispute a lesson"),
+            Claim::Endorsed { .. } => Some("endorse a lesson"),
+            // This node's rating decides whether its agents get the lesson.
+            Claim::Rated { verdict: Verdict::Hurt, .. } => Some("rate a lesson as hurt, but can report it as wrong"),
+            Claim::Rated { lesson_id, .. } if self.is_disputed(bank, lesson_id) => Some("rate a disputed lesson"),
+            // Only a withdrawal leads to a decision. That of an import follows from grades, and is a proposal.
+            _ if is_decision(claim) && !self.is_import => Some(WITHDRAW),
+            _ => None,
+        }
+    }
+
+    /// Whether agents have lost a lesson that needs no further approval, so that teaching it would apply at once.
+    fn would_revive(&self, bank: &BankId, id: &LessonId) -> bool {
+        let is_withdrawn = self.catalogue.assess_as_recorded(bank, id).is_some_and(|it| it.standing.withdrawn);
+        (is_withdrawn || self.store.is_forgotten(id)) && !self.library.is_proposed(bank, id)
+    }
+
+    /// Whether one proposal replaces another, or the claim repeats what a tag has recorded.
+    fn is_harmless_replacement(&self, bank: &BankId, old: &LessonId, new: &LessonId) -> bool {
+        (self.library.is_proposed(bank, old) && self.library.is_proposed(bank, new))
+            || self.catalogue.later_versions(bank, old).contains(new)
+    }
+
+    /// It reads the claims, because an example's text may be erased.
+    fn is_example(&self, bank: &BankId, id: &LessonId) -> bool {
+        let teaches_example = |claim: &Claim| matches!(claim, Claim::Taught { evidence, .. } if evidence.induced_by == example::INDUCED_BY);
+        self.catalogue.claims(bank, id).is_ok_and(|records| records.iter().any(|it| teaches_example(it.claim())))
+    }
+
+    fn is_disputed(&self, bank: &BankId, id: &LessonId) -> bool {
+        self.catalogue.standing(id, Some(bank)).is_some_and(|(_, state, _)| state == State::Disputed)
+    }
+
+    fn repeats_current_lesson(&self, bank: &BankId, claim: &Claim) -> bool {
+        claim.body().is_some_and(|id| self.library.is_current_by_records(bank, &id) && self.catalogue.holds(&id))
+    }
+
+    /// A warning if an earlier release has turned a bank's approval on, so that write tokens still skip it.
+    pub fn check_write_tokens(&self, bank: &BankInfo) -> Option<Check> {
+        if !self.library.needs_approval(&bank.id) || self.binds_tokens(bank) {
+            return None;
+        }
+        let detail = format!(
+            "warning: write tokens can skip it, and add or withdraw lessons. Give your scripts an admin token, then \
+             run 'folklore bank policy {} --approval on' as an owner",
+            bank_argument(bank)
+        );
+        Some(Check::new(format!("approval in {}", brief(&bank.name)), true, detail))
+    }
+}
