@@ -1,4 +1,4 @@
-//! `folklore demo`: share a fix between local nodes across a network partition, and stop a wrong lesson.
+//! `folklore demo`: local sites learn from grades while their links are cut, and share what they know after the heal.
 
 use super::Context;
 use crate::{

@@ -21,7 +21,7 @@ pub(super) struct Task {
     pub fix: &'static str,
 }
 
-/// No rule explains this error, so the agent is asked for the lesson.
+/// The extractor cannot explain this error, so the agent is asked for the lesson.
 pub(super) const UNUSUAL_TASK: Task = Task {
     prompt: "Publish the shop",
     command: "sh publish.sh",
@@ -32,7 +32,7 @@ pub(super) const UNUSUAL_TASK: Task = Task {
 pub(super) const LESSON: &str =
     "Before publishing, run `sh tools/pull.sh`: the catalogue is generated, and a fresh clone has none.";
 
-/// The rules learn these, even if the agent ignores the request. They need only a POSIX shell and the standard tools.
+/// The extractor learns these, even if the agent ignores the request. They need only a POSIX shell and the standard tools.
 pub(super) const TASKS: &[Task] = &[
     Task {
         prompt: "Migrate the database",

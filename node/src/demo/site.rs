@@ -1,104 +1,82 @@
-//! One site of the demo: a daemon in a child process, and a client of its HTTP API.
+//! One site of the demo: a background daemon, and a client of its HTTP API.
 
 use std::{
+    env,
     error::Error,
+    fs,
     path::{Path, PathBuf},
-    process::Stdio,
-    time::Duration,
 };
 
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::{Value, json, value::RawValue};
-use tokio::{
-    io::{AsyncBufReadExt, BufReader},
-    process::{Child, Command},
-};
+use tokio::process::Command;
 
 use super::{DemoError, Step};
 use crate::{
     api::{
-        Answer, BankInviteResponse, BeginResponse, BlockRequest, ContextResponse, DetailedShow, LessonTrail, Status,
-        TeachResponse,
+        Answer, BankInviteResponse, BeginResponse, BlockRequest, ContextResponse, DetailedShow, DoctorResponse,
+        LessonTrail, Status, TeachResponse,
     },
     config::home::{DEFAULT_BANK, Home},
-    interfaces::client::{Client, typed},
+    interfaces::client::{Client, detach, lifeline::Lifeline, typed},
 };
 
-/// A clean stop takes milliseconds; a process that does not end is killed.
-const STOP_WAIT: Duration = Duration::from_secs(5);
+type Fallible<T> = Result<T, Box<dyn Error>>;
 
-/// A running node. Killed when dropped.
+/// A running node. Its daemon stops when this is dropped, or when the demo is killed.
 pub(super) struct Site {
     pub name: &'static str,
     pub dir: PathBuf,
     pub id: String,
     client: Client,
-    process: Child,
+    lifeline: Lifeline,
 }
 
 impl Site {
-    /// Creates a home that joins `ticket`, and runs this program as its daemon.
-    pub(super) async fn start(name: &'static str, base: &Path, ticket: Option<&str>) -> Step<Self> {
-        Self::try_start(name, base, ticket, &[]).await.map_err(|error| DemoError::new(format!("{name}: {error}")))
+    /// Runs a subcommand that starts a daemon, on the home `name` in `base`.
+    pub(super) async fn start(name: &'static str, base: &Path, subcommand: &[&str]) -> Step<Self> {
+        Self::try_start(name, base, subcommand).await.map_err(|error| failure(name, &*error))
     }
 
-    /// `model` has the settings of `[induction]`, in capitals.
-    pub(super) async fn with_model(name: &'static str, base: &Path, model: &[(&str, &str)]) -> Step<Self> {
-        Self::try_start(name, base, None, model).await.map_err(|error| DemoError::new(format!("{name}: {error}")))
-    }
-
-    async fn try_start(
-        name: &'static str,
-        base: &Path,
-        ticket: Option<&str>,
-        model: &[(&str, &str)],
-    ) -> Result<Self, Box<dyn Error>> {
+    async fn try_start(name: &'static str, base: &Path, subcommand: &[&str]) -> Fallible<Self> {
+        fs::create_dir_all(base)?;
+        let lifeline = Lifeline::new(&std::path::absolute(base)?)?;
         let dir = base.join(name);
-        let (home, _) = Home::create(&dir, DEFAULT_BANK)?;
-        if let Some(ticket) = ticket {
-            home.add_ticket(&ticket.parse()?)?;
-        }
-        let mut process = Command::new(std::env::current_exe()?)
-            .args(["up", "--json", "--data"])
-            .arg(&dir)
-            // The user's settings could make it join a real bank.
-            .env_clear()
-            .envs(std::env::vars_os().filter(|(name, _)| !name.as_encoded_bytes().starts_with(b"FOLKLORE_")))
-            .envs(model.iter().map(|(key, value)| (format!("FOLKLORE_INDUCTION_{key}"), value)))
-            .stdin(Stdio::null())
-            .stdout(Stdio::piped())
-            .stderr(std::fs::File::create(base.join(format!("{name}.log")))?)
-            .kill_on_drop(true)
-            .spawn()?;
-        // The first line reports readiness.
-        let mut output = BufReader::new(process.stdout.take().ok_or("no output")?).lines();
-        output.next_line().await?.ok_or("the daemon ended before it answered")?;
-        Ok(Self { name, id: home.node()?.to_string(), client: Client::find(&dir)?, dir, process })
+        run(&dir, &lifeline, subcommand).await?;
+        let client = Client::find(&dir)?;
+        let status: Status = typed(&client.get("status").await?)?;
+        Ok(Self { name, dir, id: status.node, client, lifeline })
     }
 
-    /// Asks the daemon to stop, and waits for a clean exit.
-    pub(super) async fn stop(mut self) -> Step<()> {
-        if let Some(pid) = self.process.id() {
-            // It may have ended by itself; waiting tells.
-            let _ = folklore_os::process::request_stop(pid);
-        }
-        match tokio::time::timeout(STOP_WAIT, self.process.wait()).await {
-            Ok(Ok(status)) if status.success() => Ok(()),
-            Ok(Ok(status)) => Err(DemoError::new(format!("{} ended with {status}", self.name))),
-            _ => Err(DemoError::new(format!("{} did not stop", self.name))),
-        }
+    /// Starts a node that is in no fleet, and that joins the bank of `ticket`.
+    pub(super) async fn start_plain(name: &'static str, base: &Path, ticket: Option<&str>) -> Step<Self> {
+        create_home(&base.join(name), ticket).map_err(|error| failure(name, &*error))?;
+        Self::start(name, base, &["up", "--detach"]).await
+    }
+
+    /// Has the model at `url` write this site's rules, which restarts the daemon.
+    pub(super) async fn set_writer(&mut self, url: &str) -> Step<()> {
+        let subcommand = ["fleet", "set", "--model", "scripted", "--model-url", url];
+        run(&self.dir, &self.lifeline, &subcommand).await.map_err(|error| failure(self.name, &*error))?;
+        self.client = Client::find(&self.dir).map_err(|error| failure(self.name, &error))?;
+        Ok(())
+    }
+
+    /// Returns once the daemon has closed its home.
+    pub(super) async fn stop(self) -> Step<()> {
+        run(&self.dir, &self.lifeline, &["down"]).await.map_err(|error| failure(self.name, &*error))
     }
 
     fn parse<T: DeserializeOwned>(&self, answer: Answer<Box<RawValue>>) -> Step<T> {
-        answer.and_then(|answer| typed(&answer)).map_err(|error| DemoError::new(format!("{}: {error}", self.name)))
+        answer.and_then(|answer| typed(&answer)).map_err(|error| failure(self.name, &error))
     }
 
     pub(super) async fn status(&self) -> Step<Status> {
         self.parse(self.client.get("status").await)
     }
 
-    pub(super) async fn invite(&self) -> Step<String> {
-        Ok(self.parse::<BankInviteResponse>(self.client.post("bank/invite", &json!({})).await)?.ticket)
+    pub(super) async fn invite(&self, bank: &str) -> Step<String> {
+        Ok(self.parse::<BankInviteResponse>(self.client.post("bank/invite", &json!({"bank": bank})).await)?.ticket)
     }
 
     /// Calls a route whose answer is not needed.
@@ -109,17 +87,6 @@ impl Site {
     pub(super) async fn default_bank(&self) -> Step<String> {
         let bank = self.status().await?.banks.into_iter().find(|bank| bank.default);
         Ok(bank.ok_or_else(|| DemoError::new(format!("{} has no bank", self.name)))?.id)
-    }
-
-    /// Gives the default bank the policy of a new fleet, and returns its id.
-    pub(super) async fn start_fleet(&self) -> Step<String> {
-        let bank = self.default_bank().await?;
-        let policy = json!({"bank": bank, "closed": true, "identifiers_only": true});
-        self.send("bank/policy/set", &policy).await.map(|()| bank)
-    }
-
-    pub(super) async fn join(&self, ticket: &str) -> Step<()> {
-        self.send("bank/join", &json!({"ticket": ticket})).await
     }
 
     pub(super) async fn block(&self, other: &Self, blocked: bool) -> Step<IgnoredAny> {
@@ -137,17 +104,27 @@ impl Site {
     }
 
     /// Returns the run's handle.
-    pub(super) async fn begin(&self, bank: &str, task: &str) -> Step<String> {
-        Ok(self.parse::<BeginResponse>(self.client.post("begin", &json!({"task": task, "bank": bank})).await)?.run)
+    pub(super) async fn begin(&self, request: &Value) -> Step<String> {
+        Ok(self.parse::<BeginResponse>(self.client.post("begin", request).await)?.run)
     }
 
     /// Whether an agent gets the lesson `id` for a task. Only a `run` takes part in trials.
     pub(super) async fn offers(&self, bank: &str, task: &str, run: Option<&str>, id: &str) -> Step<bool> {
-        Ok(self.context(bank, task, run).await?.lessons.iter().any(|lesson| lesson == id))
+        let given = self.context(&json!({"query": task, "bank": bank, "run": run})).await?;
+        Ok(given.lessons.iter().any(|lesson| lesson == id))
     }
 
-    pub(super) async fn context(&self, bank: &str, task: &str, run: Option<&str>) -> Step<ContextResponse> {
-        self.parse(self.client.post("context", &json!({"query": task, "bank": bank, "run": run})).await)
+    pub(super) async fn context(&self, request: &Value) -> Step<ContextResponse> {
+        self.parse(self.client.post("context", request).await)
+    }
+
+    /// How many of the other sites' cases count here. Only `doctor` reports that, as `25 cases; 50 more from …`.
+    pub(super) async fn pooled_cases(&self) -> Step<usize> {
+        let report: DoctorResponse = self.parse(self.client.post("doctor", &json!({})).await)?;
+        let check = report.checks.iter().find(|check| check.name == "precedents");
+        let check = check.ok_or_else(|| DemoError::new(format!("{} has no precedents", self.name)))?;
+        let count = |part: &str| part.strip_suffix(" more from other sites")?.parse::<usize>().ok();
+        Ok(check.detail.split("; ").find_map(count).unwrap_or(0))
     }
 
     pub(super) async fn end(&self, run: &str, has_passed: bool) -> Step<()> {
@@ -186,4 +163,34 @@ impl Site {
     pub(super) async fn bytes_in(&self) -> Step<u64> {
         Ok(self.status().await?.traffic.bytes_in)
     }
+}
+
+fn create_home(dir: &Path, ticket: Option<&str>) -> Fallible<()> {
+    let (home, _) = Home::create(dir, DEFAULT_BANK)?;
+    if let Some(ticket) = ticket {
+        home.add_ticket(&ticket.parse()?)?;
+    }
+    Ok(())
+}
+
+/// Runs a subcommand of this program to its end. A daemon that it starts is tied to `lifeline`.
+async fn run(home: &Path, lifeline: &Lifeline, subcommand: &[&str]) -> Fallible<()> {
+    let mut command = detach::command(home)?;
+    command.args(subcommand);
+    // The user's settings could make the site join a real bank.
+    for (name, _) in env::vars_os().filter(|(name, _)| name.as_encoded_bytes().starts_with(b"FOLKLORE_")) {
+        command.env_remove(name);
+    }
+    // A new home would download the re-ranking model, which no scene uses.
+    command.env("FOLKLORE_RECALL_RERANK", "false");
+    lifeline.attach(&mut command);
+    let output = Command::from(command).kill_on_drop(true).output().await?;
+    if !output.status.success() {
+        return Err(format!("{} ({})", String::from_utf8_lossy(&output.stderr).trim(), output.status).into());
+    }
+    Ok(())
+}
+
+fn failure(site: &str, error: &dyn Error) -> DemoError {
+    DemoError::new(format!("{site}: {error}"))
 }

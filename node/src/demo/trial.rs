@@ -3,7 +3,7 @@
 use serde::Serialize;
 use serde_json::json;
 
-use super::{DemoError, Step, Team, same_root, site::Site, until};
+use super::{DemoError, Step, site::Site, sites::Sites, until};
 use crate::api::{GradedRuns, LessonTrail, MCP_AGENT, SiteResults};
 
 const TASK: &str = "Quote the crate rate.";
@@ -26,18 +26,22 @@ pub(crate) struct Trial {
     sites: usize,
 }
 
-pub(super) async fn stop_wrong_lesson(team: &Team<'_>, say: &mut dyn FnMut(&str)) -> Step<Trial> {
-    let Team { north, south, west, bank, .. } = team;
+pub(super) async fn stop_wrong_lesson(team: &Sites, say: &mut dyn FnMut(&str)) -> Step<Trial> {
+    let Sites { north, south, west, bank, .. } = team;
     north.start_trials(bank).await?;
     let id = teach(north, bank).await?;
-    until("all sites have the wrong lesson", || async { same_root(&[north, south, west], bank).await }).await?;
+    until("all sites have the wrong lesson", || team.agree()).await?;
     if !west.offers(bank, TASK, None, &id).await? {
         return Err(DemoError::new("west did not offer the wrong lesson before its trial"));
     }
-    say(&format!("\n6. An agent at north teaches a wrong lesson, and all three sites offer it: \"{WRONG_LESSON}\""));
-    say("   With trials on, some graded runs at north and south go without it, at random:");
+    say("\n4. Trials: grades stop a wrong lesson");
+    say(&format!(
+        "\nAn agent at north teaches a wrong lesson, and all three sites offer it: \"{WRONG_LESSON}\" With trials on, \
+         some graded runs go without it, at random:"
+    ));
 
     let trail = work_until_stopped(team, &id).await?;
+    say("");
     for site in [north, south] {
         let results = trail.sites.iter().find(|results| results.site.node == site.id);
         let SiteResults { with, without, .. } =
@@ -50,7 +54,7 @@ pub(super) async fn stop_wrong_lesson(team: &Team<'_>, say: &mut dyn FnMut(&str)
     if west.offers(bank, TASK, None, &id).await? {
         return Err(DemoError::new("west still offers the stopped lesson"));
     }
-    say("\n   The counts replicate. West never saw the lesson fail, and has stopped giving it too.");
+    say("\nWest never saw the lesson fail, but has the counts and stops giving it too.");
     let with = total(trail.sites.iter().map(|site| site.with));
     let without = total(trail.sites.iter().map(|site| site.without));
     Ok(Trial { with, without, sites: trail.total_sites })
@@ -70,10 +74,11 @@ async fn teach(site: &Site, bank: &str) -> Step<String> {
 }
 
 /// Returns the lesson's trail at west, which does no run itself.
-async fn work_until_stopped(Team { north, south, west, bank, .. }: &Team<'_>, id: &str) -> Step<LessonTrail> {
+async fn work_until_stopped(team: &Sites, id: &str) -> Step<LessonTrail> {
+    let Sites { north, south, west, bank, .. } = team;
     for _ in 0..MAX_ROUNDS {
         tokio::try_join!(work(north, bank, id), work(south, bank, id))?;
-        until("the results reach west", || async { same_root(&[north, south, west], bank).await }).await?;
+        until("the results reach west", || team.agree()).await?;
         let trail = west.trail(id).await?;
         if trail.stopped {
             return Ok(trail);
@@ -85,7 +90,7 @@ async fn work_until_stopped(Team { north, south, west, bank, .. }: &Team<'_>, id
 /// One round at one site. The scripted agent follows the lesson whenever it gets it.
 async fn work(site: &Site, bank: &str, id: &str) -> Step<()> {
     for _ in 0..RUNS_PER_ROUND {
-        let run = site.begin(bank, TASK).await?;
+        let run = site.begin(&json!({"task": TASK, "bank": bank})).await?;
         let has_lesson = site.offers(bank, TASK, Some(&run), id).await?;
         let quote = if has_lesson { RATE + RATE / 10 } else { RATE };
         site.end(&run, quote == RATE).await?;

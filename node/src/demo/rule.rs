@@ -1,0 +1,68 @@
+//! The scene in which a scripted writer turns grades at one site into a rule, and an agent at another site follows it.
+
+use std::{io, net::Ipv4Addr};
+
+use axum::{Json, Router, routing::post};
+use serde_json::{Value, json};
+use tokio::net::TcpListener;
+use tokio_util::task::AbortOnDropHandle;
+
+use super::{
+    DemoError, Step,
+    clerk::{Clerk, RULE},
+    invoices::{CAPITAL, Invoice},
+    sites::Sites,
+    until,
+};
+
+const GRADED: [Invoice; 3] = [
+    Invoice { supplier: "Alder", amount: 940, expected: CAPITAL },
+    Invoice { supplier: "Rowan", amount: 815, expected: CAPITAL },
+    Invoice { supplier: "Finch", amount: 870, expected: CAPITAL },
+];
+/// Its supplier has had no large invoice, so its precedents point to another account.
+const TEST: Invoice = Invoice { supplier: "Birch", amount: 910, expected: CAPITAL };
+
+pub(super) async fn write_and_share(fleet: &mut Sites, clerk: &Clerk, say: &mut dyn FnMut(&str)) -> Step<()> {
+    say("\n2. Rules: what counts cannot show, such as a limit");
+    let before = clerk.test(&fleet.west, &TEST).await?;
+    if before.is_right() || before.advice.is_none() {
+        return Err(DemoError::new("no precedent misled west about the large invoice"));
+    }
+    say(&format!("\nLarge invoices begin to arrive, and at west the precedent misleads:\n\n{}", before.transcript()));
+
+    let (_server, url) = serve_writer().await.map_err(|error| DemoError::new(format!("no port is free: {error}")))?;
+    fleet.north.set_writer(&url).await?;
+    for invoice in &GRADED {
+        clerk.work(&fleet.north, invoice).await?;
+    }
+    say(&format!(
+        "\nNorth gets {} such grades, from which its model, the writer, works out a rule. The writer is scripted here, \
+         so this shows only that the rule reaches west:",
+        GRADED.len()
+    ));
+    let west = &fleet.west;
+    until("west follows the rule", || async { Ok(clerk.test(west, &TEST).await?.is_right()) }).await?;
+    say(&format!("\n{}", clerk.test(west, &TEST).await?.transcript()));
+    Ok(())
+}
+
+/// Stands in for the writer, and answers every call with the same rule. Returns its URL.
+async fn serve_writer() -> io::Result<(AbortOnDropHandle<io::Result<()>>, String)> {
+    async fn write(_request: String) -> Json<Value> {
+        let rule = json!({
+            "action": "add",
+            "kind": "strategy",
+            "title": "Large invoices",
+            "text": RULE,
+            "quote": CAPITAL,
+            "when": ["invoice"],
+        });
+        let message = json!({"role": "assistant", "content": json!({"operations": [rule]}).to_string()});
+        Json(json!({"choices": [{"message": message, "finish_reason": "stop"}]}))
+    }
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
+    let url = format!("http://{}", listener.local_addr()?);
+    let server = axum::serve(listener, Router::new().route("/v1/chat/completions", post(write)));
+    Ok((AbortOnDropHandle::new(tokio::spawn(server.into_future())), url))
+}
