@@ -37,7 +37,7 @@ pub(super) struct EndArgs {
     /// What would have been right, for the model to learn from
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
     correction: Option<String>,
-    /// The right answer, as the agent should have given it. It becomes an example if the bank has those on
+    /// The right answer, as the agent should have given it. Rules, precedents and examples are made from it
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
     expected: Option<String>,
     /// Name of the judge

@@ -22,14 +22,20 @@ const GROUPS: [(&str, &str); 8] = [
 ];
 
 const INTRODUCTION: &str = "\
-Start here, to find out what memory gains on your past cases:
-  folklore backtest cases.csv --model NAME
+You grade your agents' runs, and send the right answer as 'expected'. Later
+tasks get precedents, which count the answers of similar cases, and rules, which
+a model works out. Sites learn while cut off, and sync when the link heals.
+
+Start here, to see what memory gains:
+  folklore demo                 # three sites and a cut link; needs no API key
+  folklore backtest cases.csv   # on your past cases; --model also tests rules
 
 Start here, with your own agents at one or more sites:
   folklore fleet init           # at the first site; prints a ticket
   folklore fleet join TICKET    # at another site
-  folklore gateway              # at each site; your agents use it as their base URL
-  folklore why                  # what the last run was given, and what it taught
+  folklore gateway              # at each site; your agents' base URL
+  folklore end RUN --outcome failure --expected ANSWER    # grade a run
+  folklore why                  # the last run's rules and precedents
 
 Start here, with a coding agent:
   folklore install claude-code
@@ -58,7 +64,7 @@ pub(super) fn grouped(command: Command) -> Command {
     }
     with_examples(command).help_template(format!(
         "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{INTRODUCTION}\n{listing}\n\
-         'folklore help COMMAND' explains a command. 'folklore demo' shows three sites at work.\n\n\
+         'folklore help COMMAND' explains a command.\n\n\
          Global options:\n{{options}}{{after-help}}"
     ))
 }

@@ -170,10 +170,10 @@ enum Command {
     /// Share a project's lessons with its team, through the git remote
     #[command(subcommand)]
     Team(team::TeamCommand),
-    /// Start or join a fleet: sites whose agents learn from each other through a gateway
+    /// Start or join a fleet: sites that share what their agents' grades teach
     #[command(subcommand)]
     Fleet(fleet::FleetCommand),
-    /// Measure what memory gains on a table of your past cases
+    /// Measure what rules and precedents gain on a table of your past cases
     ///
     /// Learns from the older cases, and tests on the newest. Without --model, it shows how often the first precedent is
     /// right. With one, that model answers with no memory, rules, precedents and both. It needs no set-up, and works
@@ -191,7 +191,7 @@ enum Command {
     Begin(begin::BeginArgs),
     /// Record a step of a run, given as JSON on stdin
     Step(step::StepArgs),
-    /// End a run and learn from it
+    /// End or grade a run, with the right answer as --expected
     End(end::EndArgs),
     /// Resume a run after a crash, or take it over
     Resume(resume::ResumeArgs),
@@ -201,13 +201,13 @@ enum Command {
     Hook(hook::HookArgs),
     /// Serve the Model Context Protocol on stdin and stdout, starting the daemon if needed
     Mcp(mcp::McpArgs),
-    /// Proxy a model API, so that any agent gets lessons by changing its base URL
+    /// Proxy a model API: add rules and precedents to prompts, and take grades
     Gateway(Box<gateway::GatewayArgs>),
-    /// List lessons that are dangerous, disputed or waiting for a curator
+    /// List proposed changes, and lessons that are dangerous or disputed
     Review(review::ReviewArgs),
-    /// Let agents be given a lesson that is held as dangerous
+    /// Accept a proposed change, or release a lesson that is held as dangerous
     Approve(review::ApproveArgs),
-    /// Import finished runs from files and learn from them
+    /// Learn from tables of past cases, or from files of finished runs
     Import(import::ImportArgs),
     /// Extract lessons from stored runs with the extractor or a model
     Induce(induce::InduceArgs),
@@ -220,9 +220,11 @@ enum Command {
     /// Give this project's agents a standing instruction, or store a lesson
     #[command(alias = "remember")]
     Teach(teach::TeachArgs),
-    /// Reword a lesson
+    /// Reword a lesson, or go back to an earlier version with --restore
     Edit(edit::EditArgs),
     /// Remove lessons, so that agents no longer get them
+    ///
+    /// Unlike 'withdraw', any member may use it. Unlike 'forget', it erases no text.
     #[command(aliases = ["delete", "rm"])]
     Remove(remove::RemoveArgs),
     /// Find lessons for a task or an error
@@ -236,7 +238,7 @@ enum Command {
     Rate(rate::RateArgs),
     /// Put a lesson first in a project's briefing, or show the briefing
     Pin(pin::PinArgs),
-    /// Show or correct a project's names, or restore its lessons
+    /// Show or correct a project's names, or go back in time with --restore
     Project(project::ProjectArgs),
     /// Vouch for a lesson
     Endorse(review::LessonArgs),
@@ -268,15 +270,17 @@ enum Command {
     Bundle(bundle::BundleCommand),
     /// Write the whole home to a file, whether or not the daemon runs
     Backup(backup::BackupArgs),
-    /// Recreate a home from a backup
+    /// Recreate a whole home from a backup
+    ///
+    /// To go back to earlier rules, use 'folklore edit --restore' or 'folklore project --restore'.
     Restore(backup::RestoreArgs),
-    /// Explain what the last run or conversation was given and what it taught, or why it taught nothing
+    /// Explain which lessons and precedents a run was given, and what it taught
     Why(why::WhyArgs),
     /// Run health checks
     Doctor(doctor::DoctorArgs),
     /// Measure recall quality on labelled data sets, without a daemon
     Eval(eval::EvalArgs),
-    /// Watch a fix cross a network partition, and failed runs stop a wrong lesson
+    /// Watch three sites learn from grades, while cut off and after the heal
     Demo,
     /// List the supported import formats
     Formats,

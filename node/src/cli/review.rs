@@ -36,7 +36,7 @@ pub(super) struct ReviewArgs {
 
 #[derive(Debug, Args)]
 pub(super) struct ApproveArgs {
-    /// The lesson that agents may be given; without it, the same as 'review --all'
+    /// The proposal or the held lesson; without it, the same as 'review --all'
     id: Option<String>,
     /// Hold the lesson again
     #[arg(long, requires = "id")]

@@ -67,7 +67,7 @@ pub(in crate::cli) struct PolicyArgs {
     /// Who may endorse, dispute and withdraw for the whole bank: node ids or 'none'
     #[arg(long, value_name = "NODES", value_delimiter = ',')]
     curators: Option<Vec<String>>,
-    /// Hide all lessons, also the existing ones, until a curator endorses them
+    /// Hide all lessons, also the existing ones, until a curator endorses them. To hold only changes, use --approval
     #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
     review: Option<bool>,
     /// Have changes wait for a curator's approval, while agents keep the present lessons

@@ -74,7 +74,9 @@ const EXAMPLES: &[(&str, &str)] = &[
         "edit",
         r#"folklore edit ID "Deploy with make release."
         # In your editor
-        folklore edit ID"#,
+        folklore edit ID
+        # Go back to a version that 'folklore show ID' lists
+        folklore edit VERSION --restore"#,
     ),
     ("remove", r#"folklore remove ID --reason "We no longer use make.""#),
     (
