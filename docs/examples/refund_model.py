@@ -2,27 +2,20 @@
 
 It serves Chat Completions, Responses and the list of models, and refuses other paths and models. Its one model,
 "scripted" by default, plays two parts. As an agent's model, it books a refund to the returns account, unless a lesson
-names the reserve account. As the model that writes lessons, it copies a run's correction or a task's best answer.
+names the reserve account. As the model that writes lessons, it copies a run's correction or a task's best answer, and
+answers the expected account "reserve" with the shop's rule.
 """
 
 import json
 import re
 import sys
 import uuid
-from dataclasses import dataclass
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 
 Json = dict[str, Any]
 
-
-@dataclass
-class Refund:
-    order: int
-    account: str
-
-    def as_function(self) -> Json:
-        return {"name": "refund", "arguments": json.dumps({"order": self.order, "account": self.account})}
+RULE = "A damaged parcel is booked to the reserve account."
 
 
 def text_of(message: Json) -> str:
@@ -30,46 +23,35 @@ def text_of(message: Json) -> str:
     return content if isinstance(content, str) else "\n".join(part.get("text", "") for part in content)
 
 
-def act(latest: Json) -> Refund | str:
-    if latest.get("role") == "tool" or latest.get("type") == "function_call_output":
-        return "The order is refunded."
-    task, _, lessons = text_of(latest).partition("BEGIN FOLKLORE")
-    order = re.search(r"\d+", task)
-    if not order:
-        return "Which order?"
-    return Refund(int(order[0]), "reserve" if "reserve account" in lessons else "returns")
-
-
-def write_lessons(messages: list[Json]) -> str:
-    prompt = "\n".join(map(text_of, messages))
+def write_lessons(prompt: str) -> str:
     corrections = re.findall(r"^CORRECTION.*\n> (.+)", prompt, re.MULTILINE)
     best_answers = re.findall(r"^assistant 1\.\d+:\n> (.+)", prompt, re.MULTILINE)
-    operations = [
-        {"action": "add", "kind": "strategy", "quote": text, "text": text, "when": ["damaged parcel"]}
-        for text in corrections + best_answers
-    ]
+    operations = []
+    for quote in corrections + best_answers:
+        text = RULE if quote == "The expected answer is: reserve" else quote
+        operations.append(
+            {"action": "add", "kind": "strategy", "quote": quote, "text": text, "when": ["damaged parcel"]}
+        )
     return json.dumps({"operations": operations, "lessons": []})
 
 
+def reply_to(messages: list[Json]) -> str:
+    prompt = "\n".join(map(text_of, messages))
+    if not prompt.startswith("You book refunds."):
+        return write_lessons(prompt)
+    return "reserve" if "reserve account" in prompt else "returns"
+
+
 def chat_completion(request: Json) -> Json:
-    reply = act(request["messages"][-1]) if request.get("tools") else write_lessons(request["messages"])
-    message: Json = {"role": "assistant", "content": reply}
-    if isinstance(reply, Refund):
-        call = {"id": uuid.uuid4().hex, "type": "function", "function": reply.as_function()}
-        message |= {"content": None, "tool_calls": [call]}
-    finish_reason = "tool_calls" if "tool_calls" in message else "stop"
-    return {"choices": [{"index": 0, "message": message, "finish_reason": finish_reason}]}
+    message = {"role": "assistant", "content": reply_to(request["messages"])}
+    return {"choices": [{"index": 0, "message": message, "finish_reason": "stop"}]}
 
 
 def response(request: Json) -> Json:
     items = request["input"]
-    reply = act({"content": items} if isinstance(items, str) else items[-1])
-    item: Json = {"id": uuid.uuid4().hex, "status": "completed"}
-    if isinstance(reply, Refund):
-        item |= {"type": "function_call", "call_id": uuid.uuid4().hex, **reply.as_function()}
-    else:
-        content = [{"type": "output_text", "text": reply, "annotations": []}]
-        item |= {"type": "message", "role": "assistant", "content": content}
+    reply = reply_to([{"content": items}] if isinstance(items, str) else items)
+    content = [{"type": "output_text", "text": reply, "annotations": []}]
+    item = {"id": uuid.uuid4().hex, "status": "completed", "type": "message", "role": "assistant", "content": content}
     return {"object": "response", "created_at": 0, "status": "completed", "output": [item]}
 
 

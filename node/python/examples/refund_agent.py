@@ -7,35 +7,25 @@ import os
 import sys
 from typing import Literal
 
-from langchain_core.messages import BaseMessage, HumanMessage
+from langchain_core.messages import BaseMessage, HumanMessage, SystemMessage
 from langchain_openai import ChatOpenAI
 from langgraph.graph import START, MessagesState, StateGraph
-from langgraph.prebuilt import ToolNode, tools_condition
 
 from folklore_memory import report_outcome  # Folklore
 
-booked_accounts: list[str] = []
+SYSTEM_PROMPT = "You book refunds. Reply with the account alone, one of: returns; reserve."
 
 
 class State(MessagesState):
     job: str
 
 
-def refund(order: int, account: Literal["returns", "reserve"]) -> str:
-    """Refunds an order, and books the cost to an account."""
-    print(f"refund({order}, {account})")
-    booked_accounts.append(account)
-    return "refunded"
+def right_account(task: str) -> str:
+    """Stands for your own tests or reviewers, who know a policy that the agent was never told."""
+    return "reserve" if "damaged" in task else "returns"
 
 
-def grade() -> tuple[Literal["success", "failure"], str | None]:
-    """Stands for your own tests or reviewers, who know a rule that the agent was never told."""
-    if booked_accounts == ["reserve"]:
-        return "success", None
-    return "failure", "A damaged parcel is booked to the reserve account."
-
-
-model = ChatOpenAI(model=os.environ.get("MODEL", "scripted")).bind_tools([refund])
+model = ChatOpenAI(model=os.environ.get("MODEL", "scripted"))
 
 
 def call_model(state: State) -> dict[str, list[BaseMessage]]:
@@ -46,15 +36,15 @@ def call_model(state: State) -> dict[str, list[BaseMessage]]:
 def main(job: str, task: str) -> None:
     graph = StateGraph(State)
     graph.add_node("model", call_model)
-    graph.add_node("tools", ToolNode([refund]))
     graph.add_edge(START, "model")
-    graph.add_conditional_edges("model", tools_condition)
-    graph.add_edge("tools", "model")
-    graph.compile().invoke(State(job=job, messages=[HumanMessage(task)]))
+    state = graph.compile().invoke(State(job=job, messages=[SystemMessage(SYSTEM_PROMPT), HumanMessage(task)]))
+    answer = state["messages"][-1].text.strip()
+    print(answer)
 
-    outcome, correction = grade()
-    report_outcome(job, outcome, correction=correction)  # Folklore
-    print(f"{outcome}: {correction}" if correction else outcome)
+    expected = right_account(task)
+    outcome: Literal["success", "failure"] = "success" if answer == expected else "failure"
+    report_outcome(job, outcome, expected=expected)  # Folklore
+    print(outcome if answer == expected else f"{outcome}: expected {expected}")
 
 
 if __name__ == "__main__":

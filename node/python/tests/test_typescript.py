@@ -87,9 +87,10 @@ def run_with_examples(steps: list[Step], folder: Path, **variables: str) -> None
     run_session(steps, folder, environment() | variables | {"PATH": path})
 
 
-def test_the_quickstart_leads_from_a_failed_run_to_a_lesson_with_results(project: Path) -> None:
+def test_the_quickstart_leads_from_a_grade_to_a_rule_and_a_precedent_at_another_site(project: Path) -> None:
     steps = steps_of(QUICKSTART.read_text(encoding="utf-8"))
     assert any("1 of 1 graded run passed" in line for step in steps for line in step.shown)
+    assert any("damaged parcel: reserve 1" in line for step in steps for line in step.shown)
     run_with_examples(steps, project / "quickstart", FOLKLORE_TEST_WAIT_FACTOR="25")
 
 

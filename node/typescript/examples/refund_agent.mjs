@@ -2,46 +2,25 @@
 // The three lines that end in "// Folklore" are all that it has of Folklore.
 
 import { openai } from "@ai-sdk/openai";
-import { generateText, isStepCount, tool } from "ai";
+import { generateText } from "ai";
 import { reportOutcome } from "folklore-memory"; // Folklore
-import { z } from "zod";
 
 const [job, task] = process.argv.slice(2);
 if (!job || !task) {
   throw new Error("usage: refund_agent.mjs JOB TASK");
 }
 
-/** @type {string[]} */
-const bookedAccounts = [];
-
-const refund = tool({
-  description: "Refunds an order, and books the cost to an account.",
-  inputSchema: z.object({ order: z.number(), account: z.enum(["returns", "reserve"]) }),
-  execute: async ({ order, account }) => {
-    console.log(`refund(${order}, ${account})`);
-    bookedAccounts.push(account);
-    return "refunded";
-  },
-});
-
-/**
- * Stands for your own tests or reviewers, who know a rule that the agent was never told.
- * @returns {{ outcome: "success" | "failure", correction?: string }}
- */
-function grade() {
-  if (bookedAccounts.join() === "reserve") {
-    return { outcome: "success" };
-  }
-  return { outcome: "failure", correction: "A damaged parcel is booked to the reserve account." };
-}
-
-await generateText({
+const { text } = await generateText({
   model: openai(process.env.MODEL ?? "scripted"),
+  instructions: "You book refunds. Reply with the account alone, one of: returns; reserve.",
   prompt: task,
-  tools: { refund },
-  stopWhen: isStepCount(5),
   headers: { "Folklore-Run": job }, // Folklore
 });
-const { outcome, correction } = grade();
-await reportOutcome(job, outcome, { correction }); // Folklore
-console.log(correction ? `${outcome}: ${correction}` : outcome);
+const answer = text.trim();
+console.log(answer);
+
+// Stands for your own tests or reviewers, who know a policy that the agent was never told.
+const expected = task.includes("damaged") ? "reserve" : "returns";
+const outcome = answer === expected ? "success" : "failure";
+await reportOutcome(job, outcome, { expected }); // Folklore
+console.log(answer === expected ? outcome : `${outcome}: expected ${expected}`);
