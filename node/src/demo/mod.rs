@@ -21,9 +21,14 @@ mod sites;
 mod trial;
 mod wrap;
 
-use std::time::{Duration, Instant};
+use std::{
+    future::ready,
+    path::Path,
+    time::{Duration, Instant},
+};
 
 use serde::Serialize;
+use tokio::time::timeout;
 
 use precedents::Gain;
 use sites::Sites;
@@ -34,6 +39,9 @@ use crate::timing;
 /// The demo fails if it takes longer than this.
 pub const LIMIT: Duration = Duration::from_secs(120);
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
+const STOP_WAIT: Duration = Duration::from_secs(15);
+const FLEET_DIR: &str = "fleet";
+const TEAM_DIR: &str = "team";
 const NEXT_STEPS: &str = "
    folklore backtest cases.csv     measure the gain on your own past cases
    folklore fleet init             start a fleet of your own agents
@@ -95,28 +103,29 @@ pub async fn run(say: &mut dyn FnMut(&str)) -> Step<Outcome> {
 
 /// Like [`run`], with the results of all scenes.
 pub(crate) async fn play(say: &mut dyn FnMut(&str)) -> Step<Report> {
-    let mut say_wrapped = |text: &str| say(&wrap::wrap(text));
-    match tokio::time::timeout(timing::limit(LIMIT), Box::pin(story(&mut say_wrapped))).await {
-        Ok(report) => report,
-        Err(_) => Err(DemoError::new(format!("it took longer than {} s", LIMIT.as_secs()))),
-    }
-}
-
-async fn story(say: &mut dyn FnMut(&str)) -> Step<Report> {
-    let began = Instant::now();
     let dir = tempfile::Builder::new()
         .prefix("folklore-demo-")
         .tempdir()
         .map_err(|error| DemoError::new(format!("no directory for the nodes: {error}")))?;
+    let mut say_wrapped = |text: &str| say(&wrap::wrap(text));
+    let report = timeout(timing::limit(LIMIT), Box::pin(story(dir.path(), &mut say_wrapped))).await;
+    // After a failure the daemons are still stopping, and would write into the directory while it is removed.
+    let has_stopped = || ready(Ok(![FLEET_DIR, TEAM_DIR].iter().any(|name| sites::has_daemon(&dir.path().join(name)))));
+    timeout(STOP_WAIT, until("the daemons have stopped", has_stopped)).await.ok();
+    report.map_err(|_| DemoError::new(format!("it took longer than {} s", LIMIT.as_secs())))?
+}
+
+async fn story(dir: &Path, say: &mut dyn FnMut(&str)) -> Step<Report> {
+    let began = Instant::now();
     say("Real daemons on this machine, with synthetic cases and scripted agents.");
 
-    let mut fleet = Sites::start_fleet(&dir.path().join("fleet")).await?;
+    let mut fleet = Sites::start_fleet(&dir.join(FLEET_DIR)).await?;
     let clerk = precedents::clerk();
     let precedents = precedents::learn_apart_and_pool(&fleet, &clerk, say).await?;
     rule::write_and_share(&mut fleet, &clerk, say).await?;
     fleet.stop().await?;
 
-    let team = Sites::start_team(&dir.path().join("team")).await?;
+    let team = Sites::start_team(&dir.join(TEAM_DIR)).await?;
     let mut outcome = coding::share_fixes(&team, say).await?;
     let trial = trial::stop_wrong_lesson(&team, say).await?;
     until("all sites agree", || team.agree()).await?;

@@ -2,12 +2,14 @@
 
 use std::{
     collections::BTreeSet,
+    fs,
     path::{Path, PathBuf},
 };
 
 use futures::future::try_join_all;
 
 use super::{Step, site::Site, until};
+use crate::interfaces::client::detach;
 
 pub(super) struct Sites {
     pub north: Site,
@@ -84,4 +86,10 @@ pub(super) async fn same_root(sites: &[&Site], bank: &str) -> Step<bool> {
         roots.insert(site.root(bank).await?);
     }
     Ok(roots.len() == 1)
+}
+
+/// Whether a daemon is running or stopping on any home in `dir`.
+pub(super) fn has_daemon(dir: &Path) -> bool {
+    let Ok(entries) = fs::read_dir(dir) else { return false };
+    entries.flatten().any(|entry| detach::is_active(&entry.path()).unwrap_or(false))
 }
