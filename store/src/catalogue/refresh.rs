@@ -6,10 +6,13 @@
 
 use std::collections::BTreeSet;
 
-use folklore_protocol::{BankId, Basis, Fingerprint, IdPrefix, LessonId};
+use folklore_protocol::{BankId, Basis, Claim, Fingerprint, IdPrefix, LessonId};
 
 use super::{entries::View, history, state::Inner};
 use crate::storage::bank::Store;
+
+/// Ends the reasons with which a node withdraws a rule whose runs are read again. Stored in signed records.
+const RELEARNING_NOTICE: &str = "The rule is learned again from the other runs.";
 
 /// How refreshed views have changed the inputs of other lessons.
 #[derive(Default)]
@@ -95,16 +98,40 @@ impl Inner {
         let Some(slot) = slot else { return };
         let Some(mut entry) = self.entries.get(slot as usize) else { return };
         let assessment = self.overridden(store, number, id, assessment);
+        let is_overruled = assessment.basis == Basis::WithdrawnByCurator
+            && !entry.is_example()
+            && !self.is_withdrawn_for_relearning(store, number, id);
         let trust = &mut self.bank_states[usize::from(number)].trust;
         let view = View { bank_number: number, state: assessment.state, weight: assessment.weight };
         entry.set_view(number, (!trust.roster.role(&self.me).left).then_some(view));
         let fingerprint = entry.fingerprint;
-        let is_overruled = assessment.basis == Basis::WithdrawnByCurator && !entry.is_example();
         self.entries.set(slot, entry);
         if trust.set_overruled(fingerprint, *id, is_overruled) {
             effects.fingerprints.insert(fingerprint);
         }
         self.show(slot);
         self.evict(number, slot, id);
+    }
+
+    /// Whether curators have withdrawn a rule only because one of its runs is gone. They have not judged its text, so
+    /// a member may teach the same words again.
+    fn is_withdrawn_for_relearning(&self, store: &Store, number: u16, id: &LessonId) -> bool {
+        let roster = &self.bank_states[usize::from(number)].trust.roster;
+        let mut has_notice = false;
+        let mut has_removal = false;
+        let records = self.claims_of(number, id).into_iter().map(|(.., record)| record);
+        let is_complete = store.each_readable(records, |record| {
+            let claim = record.claim();
+            if let Claim::Withdrawn { reason, .. } = claim
+                && roster.role(&record.author()).curator
+            {
+                if reason.ends_with(RELEARNING_NOTICE) {
+                    has_notice = true;
+                } else if !claim.is_erasure() && claim.successor().is_none() {
+                    has_removal = true;
+                }
+            }
+        });
+        is_complete && has_notice && !has_removal
     }
 }
