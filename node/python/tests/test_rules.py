@@ -342,8 +342,8 @@ def test_an_erasure_does_not_bring_back_a_removed_rule(fleet: Fleet) -> None:
     site.daemon.cli("remove", *site.ids())
     site.daemon.cli("runs", "drop", "toaster", "--lessons")
     # Losses are followed together, so this one's relearning shows that the first was seen.
+    site.learn("grill", project="project:other")
     site.learn("oven", "repair", project="project:other")
-    site.learn("grill", "repair", project="project:other")
     calls = fleet.calls()
     site.daemon.cli("runs", "drop", "grill", "--lessons")
     wait_for(lambda: fleet.calls() > calls, "the relearning")

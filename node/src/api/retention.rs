@@ -43,6 +43,9 @@ pub(crate) struct ErasureRequest {
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct ErasureReport {
     pub dry_run: bool,
+    /// How many current rules go with the runs. Their sites learn them again from the remaining runs.
+    #[serde(default)]
+    pub rules: usize,
     /// What held the text on this node before the request.
     pub found: Vec<TextHolder>,
     /// The lessons that were learned from the runs, and are kept.

@@ -78,6 +78,56 @@ pub(crate) struct ReviewQueue {
     /// Whether one of the banks is a fleet's.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub fleet: bool,
+    /// The banks whose agents still lack rules that went with an erased or undone run. They do not count towards
+    /// `total`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub lost_rules: Vec<LostRules>,
+}
+
+/// The rules of one bank that went with one of their runs, and are neither back nor declined by a writer.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct LostRules {
+    #[serde(flatten)]
+    pub bank: BankLabel,
+    /// The sites that have yet to read their runs again. Several may have a part in one rule.
+    pub sites: Vec<RelearningSite>,
+    /// Ids of the proposals that bring lost rules back.
+    pub proposed: Vec<String>,
+}
+
+/// A site's part in the lost rules.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct RelearningSite {
+    #[serde(flatten)]
+    pub site: super::Author,
+    /// The rules that it has not finished with.
+    pub rules: u32,
+}
+
+impl LostRules {
+    pub fn heading(&self) -> String {
+        format!("agents of bank {} lack rules that went with one of their runs", self.bank.bank_name)
+    }
+
+    /// What the rules wait for, each with a remedy.
+    pub fn reasons(&self) -> Vec<String> {
+        let rules = |count: usize| if count == 1 { "1 rule".to_owned() } else { format!("{count} rules") };
+        let mut reasons = Vec::new();
+        for RelearningSite { site, rules: count } in &self.sites {
+            let rules = rules(*count as usize);
+            reasons.push(if site.own {
+                format!("this site has yet to learn {rules} again, see 'folklore jobs'")
+            } else {
+                let name = site.name.as_ref().unwrap_or(&site.node);
+                format!("site {name} has yet to learn {rules} again, see 'folklore peers' and its 'folklore jobs'")
+            });
+        }
+        if !self.proposed.is_empty() {
+            let rules = rules(self.proposed.len());
+            reasons.push(format!("a curator has yet to approve {rules} again, with 'folklore approve ID'"));
+        }
+        reasons
+    }
 }
 
 /// How many lessons of one bank need a person at one site, as that site last reported.

@@ -126,8 +126,10 @@ pub(super) async fn dispute(DisputeArgs { lesson, reason }: DisputeArgs, context
 }
 
 fn queue(queue: &ReviewQueue, older: usize) -> String {
-    let mut parts = Vec::from_iter(queue.lessons.iter().map(item));
-    if queue.total == 0 && queue.sites.is_empty() {
+    let lost =
+        queue.lost_rules.iter().map(|it| format!("{}:\n{}", it.heading(), indent(&it.reasons().join("\n"), "  ")));
+    let mut parts = Vec::from_iter(lost.chain(queue.lessons.iter().map(item)));
+    if queue.total == 0 && queue.sites.is_empty() && queue.lost_rules.is_empty() {
         parts.push("no lesson needs review".to_owned());
     }
     parts.extend(queue.next.map(|next| format!("{} more: review --offset {next}", queue.total.saturating_sub(next))));

@@ -6,6 +6,7 @@ mod doctor;
 mod fleet;
 mod health;
 mod load;
+mod lost_rules;
 mod recovery;
 mod review;
 mod secrets;

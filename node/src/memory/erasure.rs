@@ -19,6 +19,7 @@ use crate::{
     api::{Answer, ApiError, ErasureReport, ErasureRequest, TextHolder},
     banks::archive,
     conversations::Conversations,
+    learning::ingest::SourceId,
     precedents::pooled,
     privacy::sanitize::{brief, redacted},
     recall::rules::Loss,
@@ -49,8 +50,11 @@ pub(crate) fn erase(
     if request.lessons {
         found.lessons.extend(&learned);
     }
+    let lost = rules_to_relearn(services, &learned, &found)?;
+    let sources = sources(&found);
     let mut report = ErasureReport {
         dry_run: request.dry_run,
+        rules: lost_rules::count_in_use(&services.ingest, &lost),
         found: describe(services, &found)?,
         lessons: learned.difference(&found.lessons).map(ToString::to_string).collect(),
         left: found.left,
@@ -64,8 +68,9 @@ pub(crate) fn erase(
             // First, because a waiting trace may become a conversation at any moment.
             conversations.telemetry.erase_matching(|trace| phrase.is_in_fields(trace))?;
         }
-        if request.lessons {
-            lost_rules::withdraw(&services.ingest, &learned, Loss::Erased)?;
+        if !lost.is_empty() {
+            services.reflections.withhold(sources)?;
+            lost_rules::withdraw(&services.ingest, &lost, Loss::Erased)?;
         }
         services.lessons.erase_all(&Vec::from_iter(found.lessons), &mut report)?;
         report.left.extend(services.history.erase_selection(conversations, &found.runs)?);
@@ -80,6 +85,29 @@ pub(crate) fn erase(
         }
     }
     if found.may_be_incomplete { report_masked(report) } else { Ok(report) }
+}
+
+/// The rules that go with their runs. One that has a later version which stays is left to a person, like any lesson.
+fn rules_to_relearn(services: &Services, learned: &BTreeSet<LessonId>, found: &Found) -> Answer<BTreeSet<LessonId>> {
+    let ingest = &services.ingest;
+    let rules = lost_rules::rules_among(ingest, learned.intersection(&found.lessons))?;
+    if learned.is_subset(&found.lessons) {
+        return Ok(rules);
+    }
+    let mut lost = BTreeSet::new();
+    for id in rules {
+        let later = lost_rules::later_versions(ingest, &BTreeSet::from([id]))?;
+        if later.iter().all(|it| found.lessons.contains(it) || !learned.contains(it)) {
+            lost.insert(id);
+        }
+    }
+    Ok(lost)
+}
+
+fn sources(Found { runs, .. }: &Found) -> BTreeSet<SourceId> {
+    let finished = runs.finished.keys().copied().map(SourceId::Run);
+    let conversations = runs.conversations.keys().map(|id| SourceId::conversation(id));
+    finished.chain(conversations).chain(runs.cases.values().map(|(source, _)| *source)).collect()
 }
 
 /// Fails, so that no script takes the erasure for complete. A preview that has found something only warns.

@@ -3,41 +3,79 @@
 //! The run's site withdraws what it has written with a reason that says so. Each site that sees such a record removes
 //! the later versions and merges, puts back its own versions from before, and has its writer read its runs again.
 
+mod losses;
+mod overruled;
+
 use std::collections::BTreeSet;
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{AuthorId, BankId, Claim, History, LessonId, Record};
 
+pub(super) use self::losses::Losses;
+use self::losses::LostRule;
 use super::lessons::Lessons;
 use crate::{
     api::{Answer, ErasureReport},
+    banks::shards::Shards,
     learning::{
-        ingest::{Ingest, Placement},
-        reflections::{Reflections, was_removed},
+        ingest::{Ingest, Placement, SourceId},
+        reflections::Reflections,
     },
     privacy::sanitize::is_automatic,
     recall::{
         fallbacks::proposal_tag,
+        relearning_counts::RelearningCounts,
         review::Review,
         rules::{Loss, RULE_TAG, evidence_in, restored_from},
     },
 };
 
-/// Withdraws those of `lessons` that are rules, and that this node has taught. Safe to repeat.
+/// Withdraws those of `lessons` that are rules, as far as that is this node's part. Safe to repeat.
 pub(super) fn withdraw<'l>(ingest: &Ingest, lessons: impl IntoIterator<Item = &'l LessonId>, loss: Loss) -> Answer<()> {
+    announce(ingest, &rules_among(ingest, lessons)?, loss)
+}
+
+pub(super) fn rules_among<'l>(
+    ingest: &Ingest,
+    lessons: impl IntoIterator<Item = &'l LessonId>,
+) -> Answer<BTreeSet<LessonId>> {
+    let mut rules = BTreeSet::new();
     for id in lessons {
-        if !ingest.catalogue().lesson(id)?.is_some_and(|lesson| lesson.tags.has(RULE_TAG)) {
-            continue;
+        if ingest.catalogue().lesson(id)?.is_some_and(|lesson| lesson.tags.has(RULE_TAG)) {
+            rules.insert(*id);
         }
-        for bank in ingest.store().banks().iter().filter(|bank| ingest.check_may_write(&bank.id).is_ok()) {
-            let mut own = ingest.catalogue().claims(&bank.id, id)?;
-            own.retain(|record| record.author() == ingest.author());
-            if own.iter().any(|it| it.claim().body().is_some())
-                && own.iter().all(|it| Loss::of(it.claim()) < Some(loss))
-            {
-                ingest.claim(&bank.id, vec![Claim::Withdrawn { lesson_id: *id, reason: loss.reason().into() }])?;
+    }
+    Ok(rules)
+}
+
+/// How many rules that agents get, or that wait for approval, have one of these `versions` as their latest.
+pub(super) fn count_in_use(ingest: &Ingest, versions: &BTreeSet<LessonId>) -> usize {
+    let catalogue = ingest.catalogue();
+    let banks = ingest.store().banks();
+    // A proposal and the version that it would replace are one rule.
+    let is_latest = |bank: &BankId, id: &LessonId| {
+        catalogue.teaches(bank, id) && catalogue.later_versions(bank, id).iter().all(|it| !catalogue.teaches(bank, it))
+    };
+    versions.iter().filter(|id| banks.iter().any(|bank| is_latest(&bank.id, id))).count()
+}
+
+/// Withdraws this node's `rules`. A curator also withdraws the others' that it is about to erase, because its erasure
+/// request alone would look like a person's removal.
+fn announce(ingest: &Ingest, rules: &BTreeSet<LessonId>, loss: Loss) -> Answer<()> {
+    const CLAIMS_PER_COMMIT: usize = 256;
+    for bank in ingest.store().banks().iter().filter(|bank| ingest.check_may_write(&bank.id).is_ok()) {
+        let erases_all = loss == Loss::Erased && ingest.library().curates(&bank.id);
+        let mut claims = Vec::new();
+        for id in rules {
+            let records = ingest.catalogue().claims(&bank.id, id)?;
+            let is_concerned = teachers(&records).contains(&ingest.author())
+                || (erases_all && !records.is_empty() && ingest.store().has_lesson(id));
+            let is_done = records.iter().any(|it| it.author() == ingest.author() && Loss::of(it.claim()) >= Some(loss));
+            if is_concerned && !is_done {
+                claims.push(Claim::Withdrawn { lesson_id: *id, reason: loss.reason().into() });
             }
         }
+        claims.chunks(CLAIMS_PER_COMMIT).try_for_each(|claims| ingest.claim(&bank.id, claims.to_vec()))?;
     }
     Ok(())
 }
@@ -105,36 +143,42 @@ pub(super) struct LostRules<'a> {
 }
 
 impl LostRules<'_> {
-    /// Safe to repeat.
-    pub fn follow(&self) -> Answer<()> {
-        let announced = self.review.lineage.read(&self.review.banks)?.lost().clone();
-        for (bank, loss) in BTreeSet::from_iter(announced.iter().map(|(bank, _, loss)| (*bank, *loss))) {
-            let mut lost = BTreeSet::new();
-            for (_, id, _) in announced.iter().filter(|(of, _, kind)| (*of, *kind) == (bank, loss)) {
-                if self.is_announced_by_author(&bank, id, loss)? && may_be_rule(self.ingest, id)? {
-                    lost.insert(*id);
-                }
+    /// Returns the rules that the writer's jobs are about, as the other sites have been told. Safe to repeat.
+    pub fn follow(&self) -> Answer<BTreeSet<LessonId>> {
+        let all = Losses::of_all_banks(self.review, self.ingest)?;
+        if all.is_empty() {
+            return Ok(BTreeSet::new());
+        }
+        let queued = self.reflections.rules_being_relearned();
+        for losses in &all {
+            // The other sites stop counting for this one once it has withdrawn its versions.
+            self.publish_count(losses, &queued)?;
+            for (loss, lost) in &losses.by_cause {
+                self.remove(lost, *loss)?;
             }
-            lost.extend(later_versions(self.ingest, &lost)?);
-            // A member of one bank has no say about the lessons of another.
-            lost.retain(|id| self.ingest.catalogue().standing(id, Some(&self.ingest.shard_of(&bank, id))).is_some());
-            self.remove(&lost, loss)?;
-            self.relearn(bank, lost)?;
+            self.relearn(losses)?;
+            self.end_overruled(losses)?;
+        }
+        let queued = self.reflections.rules_being_relearned();
+        all.iter().try_for_each(|losses| self.publish_count(losses, &queued))?;
+        Ok(queued)
+    }
+
+    fn publish_count(&self, losses: &Losses<'_>, queued: &BTreeSet<LessonId>) -> Answer<()> {
+        let bank = &losses.bank;
+        if bank.is_public() || self.ingest.check_may_write(&bank.id).is_err() {
+            return Ok(());
+        }
+        let count = losses.pending_here(self.reflections, queued)?;
+        let published = self.review.lineage.read(&self.review.banks)?.relearning().in_bank(&bank.id);
+        if published.get(&self.ingest.author()).copied().unwrap_or(0) != count {
+            self.ingest.claim(&bank.id, vec![RelearningCounts::claim(count)])?;
         }
         Ok(())
     }
 
-    /// Only a rule's sole author can say where it came from.
-    fn is_announced_by_author(&self, bank: &BankId, id: &LessonId, loss: Loss) -> Answer<bool> {
-        let records = self.ingest.catalogue().claims(bank, id)?;
-        let authors = teachers(&records);
-        let announces = |author| records.iter().any(|it| it.author() == author && Loss::of(it.claim()) == Some(loss));
-        let may_write = |author| self.ingest.catalogue().roster(bank).is_some_and(|roster| roster.may_write(&author));
-        Ok(!authors.is_empty() && authors.into_iter().all(|author| announces(author) && may_write(author)))
-    }
-
     fn remove(&self, lost: &BTreeSet<LessonId>, loss: Loss) -> Answer<()> {
-        withdraw(self.ingest, lost, loss)?;
+        announce(self.ingest, lost, loss)?;
         let rewrites =
             |it: &Placement| it.replaces.iter().map(|(id, _)| id).chain(&it.merges).any(|id| lost.contains(id));
         self.ingest.waiting().remove_all(|lesson| lesson.placement.as_ref().is_some_and(rewrites))?;
@@ -147,45 +191,69 @@ impl LostRules<'_> {
         Ok(())
     }
 
-    fn relearn(&self, bank: BankId, mut lost: BTreeSet<LessonId>) -> Answer<()> {
+    fn relearn(&self, losses: &Losses<'_>) -> Answer<()> {
+        let bank = losses.bank.id;
         let intake = &self.reflections.intake;
         self.lessons.teacher.fallbacks().refresh();
         // While its author is away, a rule may still be in use, and the writer would only confirm it.
-        lost.retain(|id| self.ingest.library().current(&bank, id).is_none() && !intake.was_relearned(id));
-        for removed in Vec::from_iter(lost.iter().copied().filter(|id| was_removed(self.ingest, &bank, id))) {
-            let earlier = self.review.lineage.read(&self.review.banks)?.earlier(&removed, |_| Ok(false))?;
-            lost.retain(|id| *id != removed && !earlier.contains(id));
+        let mut gone = Vec::from_iter(&losses.rules);
+        gone.retain(|rule| self.ingest.library().current(&bank, &rule.latest).is_none());
+        if self.ingest.check_may_write(&bank).is_ok() {
+            gone.iter().flat_map(|rule| &rule.before).try_for_each(|id| self.put_back(losses, id))?;
         }
-        if lost.is_empty() {
+        gone.retain(|rule| !intake.was_relearned(&rule.latest));
+        if gone.is_empty() {
             return Ok(());
         }
-        let mut versions = lost.clone();
-        for id in &lost {
-            versions.extend(self.review.lineage.read(&self.review.banks)?.earlier(id, |_| Ok(false))?);
+        let mut rules = Vec::new();
+        let mut runs = BTreeSet::new();
+        for rule in &gone {
+            let its_runs = self.runs_behind(losses, rule);
+            if !its_runs.is_empty() {
+                rules.push(rule.latest);
+                runs.extend(its_runs);
+            }
         }
-        for id in versions.difference(&lost) {
-            self.restore(&self.ingest.shard_of(&bank, id), id, &lost)?;
-        }
-        let runs = versions.iter().flat_map(|id| self.ingest.sources().writers(&bank, id)).flatten();
-        intake.queue_relearning(bank, &Vec::from_iter(lost), &Vec::from_iter(BTreeSet::from_iter(runs)))
+        intake.queue_relearning(bank, &rules, &Vec::from_iter(runs))?;
+        gone.retain(|rule| !rules.contains(&rule.latest) || intake.was_relearned(&rule.latest));
+        intake.note_relearned(bank, gone.iter().flat_map(|rule| rule.versions.iter().copied()))
     }
 
-    /// Teaches an earlier version of this node's again, if only `lost` rules have taken its place. Its runs may have
+    /// This site's runs that support a rule's lost versions, and the other failures that its writers have read.
+    fn runs_behind(&self, losses: &Losses<'_>, rule: &LostRule) -> BTreeSet<SourceId> {
+        let intake = &self.reflections.intake;
+        let mut supporters = BTreeSet::new();
+        let mut read = BTreeSet::new();
+        for id in rule.versions.iter().filter(|id| !intake.was_relearned(id)) {
+            supporters.extend(self.supporters(&losses.bank.id, id));
+            read.extend(self.ingest.sources().writers(&losses.bank.id, id).into_iter().flatten());
+        }
+        // Those failures may also be behind a rule that a person has ended, and whose text is gone now.
+        if losses.ended.is_empty() {
+            supporters.extend(intake.uncited_failures(&read));
+        }
+        supporters
+    }
+
+    /// A rule is linked to its runs under their bank, which may be another shard.
+    fn supporters(&self, bank: &BankId, rule: &LessonId) -> BTreeSet<SourceId> {
+        let shards = Shards::of(self.ingest.store(), bank);
+        let links = shards.ids().iter().flat_map(|shard| self.ingest.sources().supporters(shard, rule));
+        links.flat_map(|(_, ids)| ids).collect()
+    }
+
+    /// Teaches an earlier version of this node's again, if only lost ones have taken its place. Its runs may have
     /// expired, so the writer could not work it out again.
-    fn restore(&self, bank: &BankId, id: &LessonId, lost: &BTreeSet<LessonId>) -> Answer<()> {
+    fn put_back(&self, losses: &Losses<'_>, id: &LessonId) -> Answer<()> {
         let catalogue = self.ingest.catalogue();
-        let records = catalogue.claims(bank, id)?;
-        let is_orphan = records.iter().filter_map(|it| it.claim().successor()).any(|new| lost.contains(&new))
-            && records.iter().all(|it| Loss::of(it.claim()).is_none())
-            && !catalogue.teaches(bank, id)
-            && catalogue.current_versions(bank, id).iter().all(|new| lost.contains(new));
-        let own = records.iter().rfind(|it| it.author() == self.ingest.author() && it.claim().body().is_some());
-        if is_orphan
-            && !self.ingest.library().evaluation(bank, id).is_stopped()
-            && let Some(Claim::Taught { evidence, .. }) = own.map(Record::claim)
+        let bank = self.ingest.shard_of(&losses.bank.id, id);
+        let records = catalogue.claims(&bank, id)?;
+        let own = records.iter().filter(|it| it.author() == self.ingest.author()).filter_map(evidence_in).next_back();
+        if let Some(evidence) = own
+            && losses.is_orphan(id)
             && let Some(lesson) = catalogue.lesson(id)?
         {
-            self.lessons.teacher.put_back(bank, &lesson, evidence.clone())?;
+            self.lessons.teacher.put_back(&bank, &lesson, evidence.clone())?;
         }
         Ok(())
     }

@@ -1,6 +1,7 @@
 //! Watches the banks' records for rules that must be merged or learned again, or that replace others now.
 
 use std::{
+    collections::BTreeSet,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -20,7 +21,7 @@ use crate::{
 };
 
 const ROUND_INTERVAL: Duration = Duration::from_millis(500);
-/// The longest sleep while a merge waits for its turn, and otherwise.
+/// The longest sleep while a merge waits for its turn or rules are learned again, and otherwise.
 const WAITING_INTERVAL: Duration = Duration::from_secs(2);
 const IDLE_INTERVAL: Duration = Duration::from_secs(600);
 /// How soon a change is noticed that brings no new rule, such as an approval.
@@ -32,6 +33,8 @@ struct Upkeep {
     settled: Option<u64>,
     /// The stored rules and the lineage's revision at the last scan, and its time.
     scanned: Option<((Vec<LessonId>, usize), Instant)>,
+    /// The lost rules that the writer's jobs were about at the last scan.
+    relearning: BTreeSet<LessonId>,
 }
 
 impl Memory {
@@ -41,6 +44,7 @@ impl Memory {
             merges: Merges::new(self.0.reflections.clone()),
             settled: None,
             scanned: None,
+            relearning: BTreeSet::new(),
         }));
         let mut pacer = Pacer::new(ROUND_INTERVAL);
         let mut max_sleep = IDLE_INTERVAL;
@@ -49,12 +53,16 @@ impl Memory {
             if let Err(error) = self.0.pool.run(&self.0, move |services| shared.lock().round(services)).await {
                 tracing::warn!(%error, "cannot queue the rules that must be merged or learned again");
             }
-            max_sleep = if upkeep.lock().merges.has_open_pairs() { WAITING_INTERVAL } else { IDLE_INTERVAL };
+            max_sleep = if upkeep.lock().is_waiting() { WAITING_INTERVAL } else { IDLE_INTERVAL };
         }
     }
 }
 
 impl Upkeep {
+    fn is_waiting(&self) -> bool {
+        self.merges.has_open_pairs() || !self.relearning.is_empty()
+    }
+
     fn round(
         &mut self,
         services @ Services { review, ingest, lessons, reflections, banks, teacher, .. }: &Services,
@@ -70,8 +78,12 @@ impl Upkeep {
         let rules = banks.catalogue.tagged_ids(&[RULE_TAG]);
         let has_evidence = reflections.writes_rules() && reflections.intake.has_evidence();
         let has_copies = banks.catalogue.has_tagged(&[&copy_tag(1)]);
-        if rules.is_empty() && !has_evidence && !has_copies && self.scanned.is_none() {
+        let has_past = has_evidence || has_copies || reflections.intake.has_had_loss();
+        if rules.is_empty() && !has_past && self.scanned.is_none() {
             return Ok(());
+        }
+        if !self.relearning.is_empty() && self.relearning != reflections.rules_being_relearned() {
+            self.scanned = None;
         }
         let state = (rules, review.lineage.read(banks)?.revision());
         if self
@@ -82,8 +94,8 @@ impl Upkeep {
             self.scanned = Some((state, Instant::now()));
             // An erasure on this node must first have announced all of its rules.
             drop(reflections.pause());
-            LostRules { review, ingest, lessons, reflections }.follow()?;
             reflections.follow_restorations()?;
+            self.relearning = LostRules { review, ingest, lessons, reflections }.follow()?;
             overrule_rewrites(services)?;
             if reflections.writes_rules() && reflections.correction_plan().is_some() {
                 self.merges.scan()?;

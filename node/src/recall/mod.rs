@@ -64,6 +64,7 @@ pub(crate) mod proposals;
 mod ranked;
 mod ranking;
 pub(crate) mod record_cursor;
+pub(crate) mod relearning_counts;
 mod relevance;
 pub(crate) mod reliance;
 pub(crate) mod reports;

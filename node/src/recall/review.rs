@@ -99,6 +99,7 @@ impl Review {
             sites: Vec::new(),
             unreached_sites: Vec::new(),
             fleet: false,
+            lost_rules: Vec::new(),
         })
     }
 

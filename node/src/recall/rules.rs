@@ -21,6 +21,7 @@ pub(crate) const DISAGREEMENT_TAG: &str = "sites-disagree";
 pub(crate) const CORRECTED_TAG: &str = "corrected";
 /// Marks a later version of either side in such a dispute.
 pub(crate) const REVISED_IN_DISPUTE_TAG: &str = "revised-in-dispute";
+const RECOVERED_PREFIX: &str = "recovered:";
 /// Counts how often in a row a rule's sites have undone each other's change.
 const REVERSALS_PREFIX: &str = "reversals:";
 /// Marks the evidence of a copy with which a person has gone back to an earlier version.
@@ -72,13 +73,17 @@ pub(crate) fn written_ms(records: &[Record]) -> Option<u64> {
 /// Why a rule goes with one of its runs, together with its later versions at every site.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Loss {
+    /// It was learned again at a site that had yet to hear of a person's removal or rollback.
+    Overruled,
     Undone,
     Erased,
 }
 
 impl Loss {
+    /// The store knows these reasons by their second sentence.
     pub fn reason(self) -> &'static str {
         match self {
+            Self::Overruled => "A person overruled one of its runs. The rule is learned again from the other runs.",
             Self::Undone => "Its import was undone. The rule is learned again from the other runs.",
             Self::Erased => "One of its runs was erased. The rule is learned again from the other runs.",
         }
@@ -86,15 +91,27 @@ impl Loss {
 
     pub fn of(claim: &Claim) -> Option<Self> {
         let Claim::Withdrawn { reason, .. } = claim else { return None };
-        [Self::Undone, Self::Erased].into_iter().find(|loss| loss.reason() == reason)
+        [Self::Overruled, Self::Undone, Self::Erased].into_iter().find(|loss| loss.reason() == reason)
     }
 }
 
 /// An erased id is never stored again, so a rule that is learned again in the same words needs another.
 pub(crate) fn relearned_tag(loss_ms: u64) -> String {
+    format!("relearned:{}", letters_of(loss_ms))
+}
+
+/// Takes the place of [`relearned_tag`] in a rule that was written from a lost rule's runs, and not for a new grade.
+pub(crate) fn recovered_tag(loss_ms: u64) -> String {
+    format!("{RECOVERED_PREFIX}{}", letters_of(loss_ms))
+}
+
+pub(crate) fn is_recovered(rule: &Lesson) -> bool {
+    rule.tags.iter().any(|tag| tag.starts_with(RECOVERED_PREFIX))
+}
+
+fn letters_of(loss_ms: u64) -> String {
     let hash = blake3::hash(&loss_ms.to_le_bytes());
-    let letters: String = hash.as_bytes()[..5].iter().map(|byte| char::from(b'a' + byte % 26)).collect();
-    format!("relearned:{letters}")
+    hash.as_bytes()[..5].iter().map(|byte| char::from(b'a' + byte % 26)).collect()
 }
 
 /// Whether the writer of one rule has read the other, and kept both. Its evidence lists what it was shown.

@@ -9,6 +9,7 @@ use crate::{
         retention::ERASE_TIMEOUT,
         words::{count, short_node, table},
     },
+    interfaces::client::typed,
 };
 
 #[derive(Debug, Args)]
@@ -38,14 +39,37 @@ pub(super) async fn run(args: DropArgs, context: &mut Context) -> Answer<u8> {
         let answer = context.client()?.post_long("runs/drop", &request, ERASE_TIMEOUT).await?;
         return context.show(&answer, dropped);
     }
-    let request = ErasureRequest { runs, words, lessons, dry_run, confirmed: yes };
-    let answer = context.client()?.post_long("runs/erase", &request, ERASE_TIMEOUT).await?;
-    context.show(&answer, |report| reported(report, request.words.is_some()))
+    let client = context.client()?;
+    let mut request = ErasureRequest { runs, words, lessons, dry_run: true, confirmed: yes };
+    let mut announced = 0;
+    // The erasure itself reports why a preview fails.
+    if lessons
+        && !dry_run
+        && !context.out.is_json()
+        && let Ok(preview) = client.post_long("runs/erase", &request, ERASE_TIMEOUT).await
+    {
+        announced = typed::<ErasureReport>(&preview)?.rules;
+        if announced > 0 {
+            context.out.text(&taken_rules(announced));
+        }
+    }
+    request.dry_run = dry_run;
+    let answer = client.post_long("runs/erase", &request, ERASE_TIMEOUT).await?;
+    context.show(&answer, |report| reported(report, request.words.is_some(), announced))
 }
 
-fn reported(report: &ErasureReport, has_words: bool) -> String {
-    let ErasureReport { dry_run, found, lessons, left, elsewhere } = report;
+fn taken_rules(rules: usize) -> String {
+    let rules = count(rules as u64, "rule");
+    format!("the erasure takes {rules}; the sites learn again what their other runs show, see 'folklore review'")
+}
+
+/// The user has been told of so many rules as were `announced`.
+fn reported(report: &ErasureReport, has_words: bool, announced: usize) -> String {
+    let ErasureReport { dry_run, rules, found, lessons, left, elsewhere } = report;
     let mut lines = Vec::new();
+    if *rules != announced {
+        lines.push(taken_rules(*rules));
+    }
     if found.is_empty() {
         lines.push("found nothing to erase on this node".to_owned());
         if has_words {

@@ -88,7 +88,9 @@ impl Reflections {
         let source = &digest.source;
         let has_subject = match source.inquiry {
             Some(Inquiry::Merge { .. }) => self.known.has_open_pair(source),
-            Some(Inquiry::History { .. }) => digest.job.others.iter().any(|run| !run.place.is_earlier),
+            Some(Inquiry::History { .. } | Inquiry::Relearning(_)) => {
+                digest.job.others.iter().any(|run| !run.place.is_earlier)
+            }
             _ => !digest.job.others.is_empty(),
         };
         if !digest.has_run() && (!digest.job.writes_rules || !has_subject) {
@@ -135,6 +137,7 @@ impl Reflections {
             self.queue.write(output.bank, &settings)
         };
         let rest = self.rest_of_history(job, &output.subject, answer);
+        let rest = rest.or_else(|| self.rest_of_relearning(job, &output.subject, answer?));
         let committed = match &rest {
             Some(_) => commit(Settings::new()).map(Some),
             None => self.queue.induction.jobs.done(job, commit),
@@ -191,7 +194,7 @@ impl Reflections {
     /// Sets aside the grades behind the changes that people have undone, as far as this node has heard of that.
     pub fn follow_restorations(&self) -> Answer<()> {
         if self.writes_rules() {
-            for restoration in self.known.lineage.restorations(self.ingest.library())? {
+            for restoration in self.known.lineage.restorations_with_lost(self.ingest.library())? {
                 let mut evidence = self.intake.evidence.lock();
                 self.queue.update(restoration.bank, evidence.set_aside(&restoration)?)?;
             }

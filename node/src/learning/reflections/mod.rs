@@ -29,6 +29,7 @@ mod job_context;
 mod kept_corrections;
 mod known;
 mod ledger;
+mod lost_rules;
 mod merges;
 mod queue;
 mod reading_plan;

@@ -36,6 +36,8 @@ use crate::{
 pub(crate) const DIR: &str = "episodes/digests";
 /// Release 0.1.4 ended the id of a digest like this if it had several attempts.
 const COMPARISON_SUFFIX: &str = "-attempts";
+/// Comes before [`CORRECTION_SUFFIX`] in the id of a relearning. Like a correction, it is urgent and is never shed.
+const RELEARNING_MARK: &str = "-relearning";
 
 pub(crate) struct Queue {
     home: PathBuf,
@@ -62,15 +64,16 @@ impl Queue {
         let name =
             format!("{} {} {} {:?} {corrections:?}", run.identity, grade.outcome, grade.graded_ms, source.inquiry);
         let suffix = match (&grade.correction, &source.sampled_kinds) {
-            (Some(_), _) => CORRECTION_SUFFIX,
-            (None, Some(_)) => SAMPLE_SUFFIX,
-            (None, None) => "",
+            _ if source.relearning().is_some() => format!("{RELEARNING_MARK}{CORRECTION_SUFFIX}"),
+            (Some(_), _) => CORRECTION_SUFFIX.to_owned(),
+            (None, Some(_)) => SAMPLE_SUFFIX.to_owned(),
+            (None, None) => String::new(),
         };
         let mut ids = Vec::new();
         let mut jobs = Vec::new();
         for part in parts {
             let digest = run.digest.for_part(part);
-            let id = digest_id(plan, &name, &digest) + suffix;
+            let id = digest_id(plan, &name, &digest) + &suffix;
             jobs.push(self.save_digest(plan, id.clone(), &digest)?);
             ids.push(id);
         }
@@ -173,6 +176,12 @@ impl Queue {
             Some(Subject::Digest(id)) => self.read(&id).is_ok_and(|digest| is_wanted(&digest)),
             _ => false,
         })
+    }
+
+    /// The digests of the queued and failed relearnings.
+    pub(super) fn relearning_digests(&self) -> Vec<Digest> {
+        let ids = self.digest_jobs().into_iter().map(|(_, id)| id);
+        ids.filter(|id| id.contains(RELEARNING_MARK)).filter_map(|id| self.read(&id).ok()).collect()
     }
 
     /// Drops the jobs of the other runs that a call has read.

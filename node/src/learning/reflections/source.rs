@@ -122,6 +122,15 @@ impl Source {
         self.held_out().filter(|_| matches!(&self.inquiry, Some(Inquiry::History { runs, .. }) if runs.is_empty()))
     }
 
+    /// Whether the job has no run of its own, and gets a further call for the new runs that do not fit.
+    pub fn is_read_in_parts(&self) -> bool {
+        self.is_history() || self.relearning().is_some()
+    }
+
+    pub fn relearning(&self) -> Option<&Relearning> {
+        if let Some(Inquiry::Relearning(relearning)) = &self.inquiry { Some(relearning) } else { None }
+    }
+
     pub fn is_merge(&self) -> bool {
         matches!(self.inquiry, Some(Inquiry::Merge { .. }))
     }
@@ -142,6 +151,22 @@ impl HeldOut {
     }
 }
 
+/// The progress of a relearning, which is stored after each call. It has only ids.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Relearning {
+    /// The runs that the writer has yet to read.
+    pub runs: Vec<SourceId>,
+    /// The runs that it has read. Later calls show some for comparison.
+    pub read: Vec<SourceId>,
+    /// The latest version of each lost rule.
+    pub rules: Vec<LessonId>,
+    /// The most of `runs` that a call reads, once answers have kept reaching the limit on operations.
+    pub max_runs: Option<usize>,
+    /// The rules in the full answers whose call was repeated.
+    pub written: usize,
+}
+
 /// What the model is asked, beyond what a grade says.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -155,7 +180,7 @@ pub(crate) enum Inquiry {
     /// Whether this site's runs bear out these rules, into which another site has merged this one's.
     Verification { lessons: Vec<LessonId> },
     /// What these runs show, now that their rules have gone with another run.
-    Relearning { runs: Vec<SourceId> },
+    Relearning(Relearning),
     /// What these imported cases show. They are some of `total`. Once none is left, the rules are tested on `held_out`.
     History {
         runs: Vec<SourceId>,
@@ -171,7 +196,7 @@ impl Inquiry {
     pub fn lessons(&self) -> &[LessonId] {
         match self {
             Self::Guess { given: lessons } | Self::Merge { lessons } | Self::Verification { lessons } => lessons,
-            Self::Relearning { .. } | Self::History { .. } => &[],
+            Self::Relearning(_) | Self::History { .. } => &[],
             Self::Revision { lesson } => std::slice::from_ref(lesson),
         }
     }

@@ -9,6 +9,7 @@ use crate::{
     recall::{
         Recipients,
         fallbacks::{Fallbacks, proposal_tag},
+        rules::restored_from,
     },
 };
 
@@ -70,7 +71,11 @@ impl Teacher {
     }
 
     /// Teaches a replaced lesson again for all sites, as a copy that replaces it. Safe to repeat.
-    pub fn put_back(&self, bank: &BankId, lesson: &Lesson, evidence: Evidence) -> Answer<()> {
+    pub fn put_back(&self, bank: &BankId, lesson: &Lesson, mut evidence: Evidence) -> Answer<()> {
+        if restored_from(&evidence).is_some() {
+            // The copy would count as a person's going back, and set aside all grades since the original.
+            evidence.injected.clear();
+        }
         let id = lesson.id();
         let mut fields = lesson.fields().clone();
         fields.tags.retain(|tag| !History::is_tag(tag) && !tag.starts_with(PROPOSES_PREFIX));

@@ -64,6 +64,7 @@ impl Admin {
         checks.extend(self.induction.withheld_from_client().map(|detail| Check::new("client", true, detail)));
         checks.extend(self.check_shared_rules()?);
         checks.extend(self.review.check_leftovers()?);
+        checks.extend(self.check_lost_rules()?);
         checks.extend(self.review.check_examples());
         checks.extend(self.check_open_runs());
         checks.extend(self.ingest.check_pools());

@@ -21,12 +21,14 @@ impl Admin {
         unstored: Option<Vec<api::ReviewItem>>,
     ) -> Answer<api::ReviewQueue> {
         let unlisted = if unstored.is_none() { self.waiting_counts()? } else { BTreeMap::new() };
+        let mut lost_rules = self.lost_rules()?;
         let mut queue = self.review.queue(request, unstored.unwrap_or_default())?;
         let health = self.replication_health()?.banks;
         let mut unreached = BTreeMap::new();
         for bank in self.banks.within(self.banks.search_filter(request.bank.as_deref())?) {
             let is_fleet = self.mailboxes.is_fleet(&bank.id);
             queue.fleet |= is_fleet;
+            queue.lost_rules.extend(lost_rules.extract_if(.., |it| it.bank.bank == bank.id.to_string()));
             if let Some(&waiting) = unlisted.get(&bank.id) {
                 let site = SiteNames::new(&self.banks, &bank).of(&self.banks.me);
                 let bank = (&bank).into();

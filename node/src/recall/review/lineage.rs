@@ -19,7 +19,7 @@ pub(crate) use self::restorations::Restoration;
 use crate::{
     api::Answer,
     banks::{service::Banks, shards::Shards},
-    recall::{fallbacks::proposal_tag, rules::Loss},
+    recall::{fallbacks::proposal_tag, relearning_counts::RelearningCounts, rules::Loss},
     scope::exception_tag,
 };
 
@@ -39,6 +39,7 @@ struct Edges {
     records_read: BTreeMap<BankId, usize>,
     successors: BTreeMap<LessonId, BTreeSet<LessonId>>,
     predecessors: BTreeMap<LessonId, BTreeSet<LessonId>>,
+    relearning: RelearningCounts,
 }
 
 /// The lineage as of [`Lineage::read`]. It holds a lock.
@@ -62,6 +63,7 @@ impl Edges {
             let new = store.record_ids_after(&bank.id, read);
             for id in &new {
                 let Some(record) = store.record(id)? else { continue };
+                self.relearning.add(&record);
                 // Any member of a private bank may replace a rule, but a public bank's guests may not.
                 if let Some((rule, loss)) = record.claim().lesson_id().zip(Loss::of(record.claim()))
                     && (!bank.is_public() || record.author() == me)
@@ -95,6 +97,10 @@ impl Versions<'_> {
 
     pub fn lost(&self) -> &BTreeSet<(BankId, LessonId, Loss)> {
         &self.edges.lost
+    }
+
+    pub fn relearning(&self) -> &RelearningCounts {
+        &self.edges.relearning
     }
 
     pub fn is_lost(&self, id: &LessonId) -> bool {

@@ -20,7 +20,8 @@ use crate::{
         teaching::{ProjectLesson, Replaced, Role},
     },
     recall::rules::{
-        CORRECTED_TAG, DISAGREEMENT_TAG, MERGED_TAG, REVISED_IN_DISPUTE_TAG, RULE_TAG, relearned_tag, reversals_tag,
+        CORRECTED_TAG, DISAGREEMENT_TAG, MERGED_TAG, REVISED_IN_DISPUTE_TAG, RULE_TAG, recovered_tag, relearned_tag,
+        reversals_tag,
     },
 };
 
@@ -57,6 +58,7 @@ impl Committer {
         }
         match Ledger::new(self.ingest.store()).get(&ledger::last_loss()) {
             0 => {}
+            at_ms if answer.shown.digest.source.relearning().is_some() => tags.push(recovered_tag(at_ms)),
             at_ms => tags.push(relearned_tag(at_ms)),
         }
         lesson.untagged = lesson.supersedes.split_off(lesson.supersedes.len().min(MAX_TAGGED));
@@ -79,7 +81,7 @@ impl Committer {
         let inherited = others.iter().map(|it| it.support).fold(most, u32::saturating_add);
         let mut supporters = shown.digest.runs();
         supporters.retain(|run| note.rests_on(source, run));
-        if matches!(source.inquiry, Some(Inquiry::Relearning { .. })) {
+        if source.relearning().is_some() {
             return inherited.max(supporters.len() as u32).max(1);
         }
         let ledger = Ledger::new(self.ingest.store());

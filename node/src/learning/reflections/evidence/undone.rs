@@ -24,6 +24,12 @@ use crate::{
     recall::{review::Restoration, rules::written_ms},
 };
 
+/// The agents that a rule is for.
+struct RuleScope {
+    /// Among them are those of its project and its kinds of work.
+    tags: Vec<String>,
+}
+
 impl Evidence {
     pub fn is_set_aside(&self, run: &SourceId, graded_ms: u64) -> bool {
         Ledger::new(self.ingest.store()).get(&ledger::set_aside(run, graded_ms)) != 0
@@ -42,7 +48,7 @@ impl Evidence {
         if Ledger::new(self.ingest.store()).get(&done) != 0 {
             return Ok(Vec::new());
         }
-        let Some(rule) = self.any_version(restoration) else { return Ok(Vec::new()) };
+        let Some(rule) = self.scope_of(restoration) else { return Ok(Vec::new()) };
         let mut times = vec![*at_ms];
         for id in undone.iter().chain(original) {
             // The period lasts longer only at a site that went on rewriting before it heard of the restoration.
@@ -86,6 +92,20 @@ impl Evidence {
             }
         }
         Ok(entries)
+    }
+
+    /// If all versions are erased, this site's runs behind them tell.
+    fn scope_of(&self, restoration: &Restoration) -> Option<RuleScope> {
+        if let Some(rule) = self.any_version(restoration) {
+            return Some(RuleScope { tags: rule.tags.clone() });
+        }
+        let links = restoration.closed.iter().flat_map(|id| self.ingest.sources().writers(&restoration.bank, id));
+        let agents = self.agents_with(&Vec::from_iter(links.flatten()));
+        if agents.is_empty() {
+            return None;
+        }
+        let tags = agents.into_iter().flat_map(|agent| agent.projects.into_iter().chain(agent.work));
+        Some(RuleScope { tags: tags.collect() })
     }
 
     /// A site that was away lacks the texts that were replaced meanwhile.

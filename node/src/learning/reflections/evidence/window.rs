@@ -1,5 +1,7 @@
 //! Chooses the kept runs that a job reads beside its own.
 
+mod relearning;
+
 use std::{
     cmp::Reverse,
     collections::{BTreeMap, BTreeSet},
@@ -52,6 +54,9 @@ impl Evidence {
         if !job.writes_rules && grade.graded_ms == 0 {
             return Ok(());
         }
+        if let Some(relearning) = source.relearning().cloned() {
+            return self.fill_relearning(digest, &relearning);
+        }
         let runs = self.live_runs_for(source, has_run);
         let own = runs.iter().find(|it| it.id == source.id());
         let mut others =
@@ -81,9 +86,6 @@ impl Evidence {
                 earlier[RELEVANT_OF_RARE_CALL..].sort_by_key(|it| Reverse(it.order()));
             }
             chosen.extend(earlier);
-            if let Some(Inquiry::Relearning { runs }) = &source.inquiry {
-                chosen.sort_by_key(|it| !runs.contains(&it.id));
-            }
             let mut bytes = 0;
             let readable = chosen.iter().take(window - usize::from(has_run)).take_while(|run| {
                 bytes += run.bytes;
@@ -166,18 +168,13 @@ impl Evidence {
         agent.map_or(&[], |agent| &agent.runs)
     }
 
-    /// The imported cases that may enter a window: the latest ones, those that share the rarest words with `wanted`,
-    /// and those that a relearning is about.
+    /// The imported cases that may enter a window: the latest ones, and those that share the rarest words with `wanted`.
     fn shortlist<'e>(&self, mut cases: Vec<&'e Entry>, wanted: &[&Terms], source: &Source) -> Vec<&'e Entry> {
         cases.sort_unstable_by_key(|it| Reverse(it.order()));
         if cases.len() > self.window + MAX_SHORTLIST {
             let mut older = cases.split_off(self.window);
-            let named = match &source.inquiry {
-                Some(Inquiry::Relearning { runs }) => BTreeSet::from_iter(runs),
-                _ => BTreeSet::new(),
-            };
             let frequencies = Frequencies::of_wanted(wanted, older.iter().map(|it| &it.terms));
-            older.sort_by_cached_key(|it| (!named.contains(&it.id), Reverse(frequencies.weight_of_known(&it.terms))));
+            older.sort_by_cached_key(|it| Reverse(frequencies.weight_of_known(&it.terms)));
             cases.extend(older.into_iter().take(MAX_SHORTLIST));
         }
         cases.retain(|it| self.may_share_call(it, source));

@@ -1,6 +1,8 @@
 //! Queues the reflections that are about lessons, and not about a new run:
 //! revisions, merges, verifications and relearning.
 
+use std::collections::BTreeSet;
+
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Lesson, LessonId, Outcome};
 use folklore_store::run::Run;
@@ -15,7 +17,7 @@ use crate::{
             digest::Digest,
             grade::CaseGrade,
             ledger::{self, Ledger},
-            source::{Inquiry, Source},
+            source::{Inquiry, Relearning, Source},
             support,
             transcript::Transcript,
         },
@@ -83,19 +85,49 @@ impl Intake {
         Ledger::new(self.ingest.store()).get(&ledger::relearned(rule)) != 0
     }
 
+    /// Notes that some lost versions need no relearning of their own.
+    pub fn note_relearned(&self, bank: BankId, versions: impl IntoIterator<Item = LessonId>) -> Answer<()> {
+        self.queue.update(bank, versions.into_iter().map(|id| (ledger::relearned(&id), 1)))
+    }
+
+    /// Whether this site has ever had to learn a rule again.
+    pub fn has_had_loss(&self) -> bool {
+        Ledger::new(self.ingest.store()).get(&ledger::last_loss()) != 0
+    }
+
+    /// Those of some `runs` that are kept, and whose grades are set aside.
+    pub fn set_aside_among(&self, runs: &BTreeSet<SourceId>) -> Vec<SourceId> {
+        let evidence = self.evidence.lock();
+        let kept = evidence.entries().filter(|it| runs.contains(&it.id));
+        kept.filter(|it| evidence.is_set_aside(&it.id, it.graded_ms)).map(|it| it.id).collect()
+    }
+
+    /// Those of some `runs` that are kept, have failed, and support no lesson.
+    pub fn uncited_failures(&self, runs: &BTreeSet<SourceId>) -> Vec<SourceId> {
+        let evidence = self.evidence.lock();
+        let failures = evidence.entries().filter(|it| it.is_failure && runs.contains(&it.id)).map(|it| it.id);
+        failures.filter(|id| self.ingest.sources().supported_by(id).is_empty()).collect()
+    }
+
     /// Has the writer read what remains of the `runs` behind some `lost` rules.
     pub fn queue_relearning(&self, bank: BankId, lost: &[LessonId], runs: &[SourceId]) -> Answer<()> {
         if self.author.is_some() {
             self.queue.update(bank, [(ledger::last_loss(), self.ingest.now_ms())])?;
         }
-        let agents = self.evidence.lock().agents_with(runs);
+        let wanted = BTreeSet::from_iter(runs);
+        let evidence = self.evidence.lock();
+        let kept = Vec::from_iter(evidence.entries().map(|it| it.id).filter(|id| wanted.contains(id)));
+        let agents = evidence.agents_with(&kept);
+        drop(evidence);
+        let relearning = Relearning { runs: kept, rules: lost.to_vec(), ..Relearning::default() };
         for agent in agents {
-            if self.queue_once(self.without_run(&agent, Inquiry::Relearning { runs: runs.to_vec() }), &[])? == 0 {
+            let inquiry = Inquiry::Relearning(relearning.clone());
+            if self.queue_once(self.without_run(&agent, inquiry), &[])? == 0 {
                 // Without a model or room in the queue, the caller's next round tries again.
                 return Ok(());
             }
         }
-        self.queue.update(bank, lost.iter().map(|rule| (ledger::relearned(rule), 1)))
+        self.note_relearned(bank, lost.iter().copied())
     }
 
     /// A job about the project and the agent of `like`.

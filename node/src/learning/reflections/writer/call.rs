@@ -72,7 +72,8 @@ impl Reflection {
             tracing::warn!(invalid = checked.problems.len(), "leaving out operations that the runs do not support");
         }
         let author = calls.work.target.name();
-        Ok(Answered { shown, operations: checked.into_operations(), author, answered_ms: TimeMs::now().0 })
+        let is_full = checked.is_full;
+        Ok(Answered { shown, operations: checked.into_operations(), is_full, author, answered_ms: TimeMs::now().0 })
     }
 
     fn objection(&self, checked: &Checked, damages: Vec<Damage>, words: &BTreeSet<String>) -> String {
@@ -95,8 +96,7 @@ impl Reflection {
         };
         let answer = calls.ask_fitted(fit, replies).await?;
         let sent = sent.ok_or(ModelError::TooLong)?;
-        // Imported cases that do not fit get a further call.
-        if replies.is_empty() && self.digest.job.writes_rules && !self.digest.source.is_history() {
+        if replies.is_empty() && self.digest.job.writes_rules && !self.digest.source.is_read_in_parts() {
             let whole = if is_limited { self.fit(calls.work.prompt_bytes as usize, u64::MAX) } else { None };
             let wanted = whole.as_ref().map_or(&sent, |(_, whole)| whole);
             calls.note_runs(sent.digest.runs().len(), wanted.digest.runs().len());

@@ -52,6 +52,8 @@ pub(crate) struct Checked {
     lost: Vec<Operation>,
     /// Whether a refused operation rests on what is said only once: a decision, or a correction.
     pub loses_statement: bool,
+    /// Whether the answer has reached the limit on operations.
+    pub is_full: bool,
     pub judgement: WordJudgement,
 }
 
@@ -68,6 +70,7 @@ impl Checked {
     /// Takes the model's second answer instead. A refused lesson that it has given up stays counted as lost.
     pub fn replace_by(&mut self, mut second: Self) {
         let retried = (second.operations.len() + second.lost.len()).saturating_sub(self.operations.len());
+        second.is_full |= self.is_full;
         second.lost.extend(self.lost.drain(..).skip(retried));
         *self = second;
     }
@@ -166,6 +169,7 @@ impl Reflection {
         let judgement = WordJudgement::new(&strings(&lists, "names"), &strings(&lists, "terms"));
         let checker = Checker { reflection: self, texts: texts.collect(), judgement: judgement.clone() };
         let mut checked = Checked { report: checker.report(&lists), judgement, ..Checked::default() };
+        checked.is_full = operations.len() >= self.max_operations();
         for (value, number) in operations.iter().take(self.max_operations()).zip(1..) {
             match checker.operation(value) {
                 // A verdict confirms nothing, and that is not worth a second call.

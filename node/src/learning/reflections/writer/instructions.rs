@@ -111,7 +111,7 @@ impl Reflection {
             Some(Inquiry::Revision { .. }) => Some(prompt!("revision")),
             Some(Inquiry::Merge { .. }) => Some(prompt!("merge")),
             Some(Inquiry::Verification { .. }) => Some(prompt!("verification")),
-            Some(Inquiry::Relearning { .. }) => Some(prompt!("relearning")),
+            Some(Inquiry::Relearning(_)) => Some(prompt!("relearning")),
             Some(Inquiry::History { .. }) => Some(prompt!("history")),
             None if digest.grade.correction.is_some() => None,
             None if digest.grade.outcome != Outcome::Success => Some(prompt!("verdicts")),

@@ -59,6 +59,8 @@ pub(crate) struct Reflection {
 pub(crate) struct Answered {
     pub shown: Reflection,
     pub operations: Vec<Operation>,
+    /// The model has used all operations that an answer may have, and may have had more to say.
+    pub is_full: bool,
     pub author: String,
     pub answered_ms: u64,
 }
@@ -187,7 +189,7 @@ impl Note {
     pub fn rests_on(&self, source: &Source, run: &ShownRun) -> bool {
         match &source.inquiry {
             _ if !self.runs.is_empty() => self.runs.contains(&run.place.number),
-            Some(Inquiry::Relearning { runs }) => runs.contains(&run.id),
+            Some(Inquiry::Relearning(relearning)) => relearning.runs.contains(&run.id),
             _ => !run.place.is_earlier,
         }
     }

@@ -50,10 +50,10 @@ impl Reflection {
             bytes.saturating_add(digest.grade.correction.as_ref().map_or(0, |it| runs::render_correction(it).len()));
         let mut shown = self.clone();
         let attempts = digest.job.others.iter().take(MAX_ATTEMPTS - 1).take_while(|run| digest.is_attempt(run)).count();
-        // The first imported case stands in for a run of the job's own, so that each call makes progress.
+        // The first new run stands in for a run of the job's own, so that each call makes progress.
+        let attempts = if digest.source.is_read_in_parts() { digest.job.others.len().min(1) } else { attempts };
         let is_history = digest.source.is_history();
-        let optional =
-            shown.digest.job.others.split_off(if is_history { digest.job.others.len().min(1) } else { attempts });
+        let optional = shown.digest.job.others.split_off(attempts);
         // Its plan has given all of `bytes` to the cases.
         let max_bare_bytes = if is_history { bytes.saturating_add(LESSONS_BYTES + INSTRUCTIONS_BYTES) } else { bytes };
         for (level, detail) in self.details() {
@@ -136,12 +136,15 @@ impl Reflection {
     /// Adds as many of the `optional` runs as fit. `bare` is the prompt without any.
     fn filled(
         self,
-        optional: Vec<ShownRun>,
+        mut optional: Vec<ShownRun>,
         layout: &mut Layout,
         bare: Prompt,
         bytes: usize,
         tokens: u64,
     ) -> (Prompt, Self) {
+        if self.digest.source.relearning().is_some() {
+            keep_order(&mut optional, layout);
+        }
         let mut room = bytes.saturating_sub(bare.user.len());
         let is_history = self.digest.source.is_history();
         if is_history {
@@ -277,6 +280,16 @@ fn choose(runs: &[ShownRun], room: usize, max_reserved: usize, layout: &mut Layo
         }
     }
     new.into_iter().chain(chosen).cloned().collect()
+}
+
+/// Leaves out the new runs from the first that would be shortened, so that none is read before an older one.
+fn keep_order(runs: &mut Vec<ShownRun>, layout: &Layout) {
+    let whole = corrected_details()[0];
+    let mut has_gap = false;
+    runs.retain(|run| {
+        has_gap |= !run.place.is_earlier && runs::size(run, &layout.new) != runs::size(run, &whole);
+        run.place.is_earlier || !has_gap
+    });
 }
 
 /// The details to try for earlier runs, each with the number of runs that makes it unnecessary.

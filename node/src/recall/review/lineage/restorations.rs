@@ -25,6 +25,8 @@ pub(crate) struct Restoration {
     pub original: Option<LessonId>,
     pub at_ms: u64,
     pub is_own: bool,
+    /// False once its versions have gone with one of their runs. It then overrules nothing.
+    is_in_force: bool,
     /// The versions that no writer may build on: all before the copy, and those that are `overruled`.
     pub closed: BTreeSet<LessonId>,
     /// The closed versions that came after the restored ones.
@@ -45,6 +47,13 @@ fn original_in(record: &Record) -> Option<LessonId> {
 impl Lineage {
     /// The restorations that are in force in any bank.
     pub fn restorations(&self, library: &Library) -> Answer<Vec<Restoration>> {
+        let mut found = self.restorations_with_lost(library)?;
+        found.retain(|it| it.is_in_force);
+        Ok(found)
+    }
+
+    /// Also those whose versions are lost. What they have undone must not be learned again.
+    pub fn restorations_with_lost(&self, library: &Library) -> Answer<Vec<Restoration>> {
         let mut edges = self.0.lock();
         edges.catch_up(&library.store, library.store.banks(), library.me)?;
         let mut found = Vec::new();
@@ -77,22 +86,47 @@ impl Edges {
             closed.insert(lesson);
             !is_current && closed.is_disjoint(&self.lost_ids)
         };
+        let is_lost = if original.is_some() {
+            catalogue.later_versions(&bank, &lesson).iter().chain([&lesson]).any(|id| self.lost_ids.contains(id))
+        } else {
+            !is_current
+        };
         let is_admitted = catalogue.roster(&bank).is_some_and(|roster| roster.may_write(&record.author()));
-        if !is_in_force || !is_admitted || (original.is_some() && library.is_proposed(&bank, &lesson)) {
+        if !(is_in_force || is_lost) || !is_admitted || (original.is_some() && library.is_proposed(&bank, &lesson)) {
             return Ok(None);
         }
-        let overruled = self.close_branches(library, &bank, &mut closed)?;
         let at_ms = record.fields().at_ms;
+        let overruled = if is_in_force {
+            self.close_branches(library, &bank, &mut closed)?
+        } else {
+            // The copies that sites put back branch off the versions before the original.
+            let mut roots = self.undone_among(library, &bank, at_ms, &closed);
+            roots.extend(original);
+            self.close_branches(library, &bank, &mut roots)?
+        };
+        closed.extend(&overruled);
+        let undone = self.undone_among(library, &bank, at_ms, &closed);
+        let is_own = record.author() == library.me;
+        Ok(Some(Restoration { bank, lesson, original, at_ms, is_own, is_in_force, closed, undone, overruled }))
+    }
+
+    /// The `closed` versions apart from those that were restored at `at_ms`, and their ancestors.
+    fn undone_among(
+        &self,
+        library: &Library,
+        bank: &BankId,
+        at_ms: u64,
+        closed: &BTreeSet<LessonId>,
+    ) -> BTreeSet<LessonId> {
         // The parts of a split merge are restored by other records of the same commit.
         let commit = self.restorations.values().filter(|it| it.fields().at_ms == at_ms);
         let mut undone = closed.clone();
         for restored in commit.filter_map(original_in).filter(|id| closed.contains(id)) {
-            for kept in catalogue.earlier_versions(&bank, &restored).iter().chain([&restored]) {
+            for kept in library.catalogue.earlier_versions(bank, &restored).iter().chain([&restored]) {
                 undone.remove(kept);
             }
         }
-        let is_own = record.author() == library.me;
-        Ok(Some(Restoration { bank, lesson, original, at_ms, is_own, closed, undone, overruled }))
+        undone
     }
 
     /// Adds the writers' versions that branch off the `closed` ones, and returns them. A person's version ends a branch.

@@ -1,0 +1,219 @@
+//! Works out from a bank's records which rules have gone with one of their runs, and which sites must bring them back.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use folklore_protocol::{AuthorId, BankId, Claim, LessonId, Record};
+use folklore_store::bank::BankInfo;
+
+use super::{later_versions, may_be_rule, teachers};
+use crate::{
+    api::Answer,
+    learning::{
+        ingest::{Ingest, UNDONE, is_retraction},
+        reflections::{Reflections, was_removed},
+    },
+    recall::{
+        proposals::Proposal,
+        review::Review,
+        rules::{Loss, is_recovered},
+    },
+};
+
+/// The losses of one bank.
+pub(in crate::memory) struct Losses<'a> {
+    ingest: &'a Ingest,
+    pub bank: BankInfo,
+    /// The versions that were announced as lost, and their descendants.
+    pub(super) by_cause: BTreeMap<Loss, BTreeSet<LessonId>>,
+    /// All of those.
+    pub(super) lost: BTreeSet<LessonId>,
+    /// The lost versions that a person has removed, rejected or undone.
+    pub(super) ended: BTreeSet<LessonId>,
+    /// The versions that people have undone, also those that are not lost.
+    pub(super) undone: BTreeSet<LessonId>,
+    /// The rules that would be in use without the losses.
+    pub(super) rules: Vec<LostRule>,
+}
+
+pub(super) struct LostRule {
+    pub latest: LessonId,
+    /// `latest`, and its lost ancestors.
+    pub versions: BTreeSet<LessonId>,
+    /// Its other ancestors.
+    pub before: BTreeSet<LessonId>,
+}
+
+impl<'a> Losses<'a> {
+    /// Leaves out the banks without any.
+    pub fn of_all_banks(review: &Review, ingest: &'a Ingest) -> Answer<Vec<Self>> {
+        let announced = review.lineage.read(&review.banks)?.lost().clone();
+        if announced.is_empty() {
+            return Ok(Vec::new());
+        }
+        let restorations = review.lineage.restorations_with_lost(ingest.library())?;
+        let undone = BTreeSet::from_iter(restorations.into_iter().flat_map(|it| it.undone));
+        let mut all = Vec::new();
+        for bank in review.banks.all() {
+            let mut by_cause = BTreeMap::<Loss, BTreeSet<LessonId>>::new();
+            for (_, id, loss) in announced.iter().filter(|(of, ..)| *of == bank.id) {
+                if is_validly_announced(ingest, &bank.id, id, *loss)? && may_be_rule(ingest, id)? {
+                    by_cause.entry(*loss).or_default().insert(*id);
+                }
+            }
+            if !by_cause.is_empty() {
+                all.push(Self::new(review, ingest, bank, by_cause, undone.clone())?);
+            }
+        }
+        Ok(all)
+    }
+
+    fn new(
+        review: &Review,
+        ingest: &'a Ingest,
+        bank: BankInfo,
+        mut by_cause: BTreeMap<Loss, BTreeSet<LessonId>>,
+        undone: BTreeSet<LessonId>,
+    ) -> Answer<Self> {
+        for lost in by_cause.values_mut() {
+            lost.extend(later_versions(ingest, lost)?);
+            // A member of one bank has no say about the lessons of another.
+            lost.retain(|id| ingest.catalogue().standing(id, Some(&ingest.shard_of(&bank.id, id))).is_some());
+        }
+        let lost = BTreeSet::from_iter(by_cause.values().flatten().copied());
+        let removed = BTreeSet::from_iter(lost.iter().copied().filter(|id| is_removed(ingest, &bank.id, id)));
+        let ended = &removed | &(&undone & &lost);
+        let mut losses = Self { ingest, bank, by_cause, lost, ended, undone, rules: Vec::new() };
+        let mut rules = Vec::new();
+        for latest in losses.lost.difference(&losses.ended) {
+            if losses.is_latest(latest) && !is_retired(&losses.records(latest)?) {
+                let ancestors = review.lineage.read(&review.banks)?.earlier(latest, |id| Ok(removed.contains(id)))?;
+                let family = ancestors.difference(&losses.undone).chain([latest]).copied();
+                let (versions, before) = family.partition(|id| losses.lost.contains(id));
+                rules.push(LostRule { latest: *latest, versions, before });
+            }
+        }
+        losses.rules = rules;
+        Ok(losses)
+    }
+
+    /// A rule that lives on in a person's version or in a restored copy is not lost. A rejected proposal ends no rule.
+    fn is_latest(&self, id: &LessonId) -> bool {
+        let bank = self.shard_of(id);
+        let is_rejected = |it: &LessonId| self.ended.contains(it) && self.ingest.library().is_proposed(&bank, it);
+        self.ingest.catalogue().later_versions(&bank, id).iter().all(is_rejected)
+    }
+
+    /// Whether only lost versions have taken the place of a sound one, so that its author must put it back.
+    pub(super) fn is_orphan(&self, id: &LessonId) -> bool {
+        let catalogue = self.ingest.catalogue();
+        let bank = self.shard_of(id);
+        let later = catalogue.later_versions(&bank, id);
+        !later.is_empty()
+            && later.iter().all(|it| self.lost.contains(it))
+            && !catalogue.teaches(&bank, id)
+            && !self.ingest.store().is_forgotten(id)
+            && !was_removed(self.ingest, &bank, id)
+            && !self.ingest.library().evaluation(&bank, id).is_stopped()
+    }
+
+    /// The number of rules that this site has yet to bring back. Its writer's jobs are about the `queued` ones.
+    pub fn pending_here(&self, reflections: &Reflections, queued: &BTreeSet<LessonId>) -> Answer<u32> {
+        let me = self.ingest.author();
+        let mut count = 0;
+        for rule in &self.rules {
+            let mut is_pending = !rule.versions.is_disjoint(queued) || self.authors_of_orphans(rule)?.contains(&me);
+            if !reflections.intake.was_relearned(&rule.latest) {
+                for id in &rule.versions {
+                    is_pending |= teachers(&self.records(id)?).contains(&me);
+                }
+            }
+            count += u32::from(is_pending);
+        }
+        Ok(count)
+    }
+
+    /// For each author, the number of its rules whose loss it has not acted on, for example because it is away.
+    pub fn unacknowledged(&self) -> Answer<BTreeMap<AuthorId, u32>> {
+        let mut counts = BTreeMap::new();
+        for rule in &self.rules {
+            let mut authors = self.authors_of_orphans(rule)?;
+            for id in &rule.versions {
+                let records = self.records(id)?;
+                let has_announced =
+                    |key: &AuthorId| records.iter().any(|it| it.author() == *key && Loss::of(it.claim()).is_some());
+                authors.extend(teachers(&records).into_iter().filter(|key| !has_announced(key)));
+            }
+            for author in authors {
+                *counts.entry(author).or_default() += 1;
+            }
+        }
+        Ok(counts)
+    }
+
+    /// Whether a proposal brings a lost rule back: it was learned again or put back, or builds on one that was.
+    pub fn is_brought_back_by(&self, proposal: &Proposal) -> Answer<bool> {
+        if proposal.is_removal {
+            return Ok(false);
+        }
+        let catalogue = self.ingest.catalogue();
+        let bank = &self.bank.id;
+        let earlier = catalogue.earlier_versions(bank, &proposal.id);
+        for id in earlier.iter().chain([&proposal.id]).filter(|id| self.ingest.library().is_proposed(bank, id)) {
+            if catalogue.lesson(id)?.is_some_and(|rule| is_recovered(&rule)) {
+                return Ok(true);
+            }
+        }
+        let is_put_back = self.rules.iter().any(|rule| earlier.iter().any(|id| rule.before.contains(id)));
+        Ok(is_put_back && proposal.replaces.is_empty())
+    }
+
+    fn authors_of_orphans(&self, rule: &LostRule) -> Answer<BTreeSet<AuthorId>> {
+        let mut authors = BTreeSet::new();
+        for id in rule.before.iter().filter(|id| self.is_orphan(id)) {
+            authors.extend(teachers(&self.records(id)?));
+        }
+        Ok(authors)
+    }
+
+    pub(super) fn records(&self, id: &LessonId) -> Answer<Vec<Record>> {
+        Ok(self.ingest.catalogue().claims(&self.shard_of(id), id)?)
+    }
+
+    fn shard_of(&self, id: &LessonId) -> BankId {
+        self.ingest.shard_of(&self.bank.id, id)
+    }
+}
+
+/// Only a rule's authors can say where it came from. A curator may erase any rule, and is believed too.
+fn is_validly_announced(ingest: &Ingest, bank: &BankId, id: &LessonId, loss: Loss) -> Answer<bool> {
+    let Some(roster) = ingest.catalogue().roster(bank) else { return Ok(false) };
+    let records = ingest.catalogue().claims(bank, id)?;
+    let announcements = records.iter().filter(|it| Loss::of(it.claim()) == Some(loss));
+    let announcers = BTreeSet::from_iter(announcements.map(Record::author).filter(|key| roster.may_write(key)));
+    let authors = teachers(&records);
+    let is_by_curator = loss == Loss::Erased && announcers.iter().any(|key| roster.role(key).curator);
+    Ok(!authors.is_empty() && (is_by_curator || authors.iter().all(|key| announcers.contains(key))))
+}
+
+/// A site that has yet to hear of a loss may remove the rule after it.
+fn is_removed(ingest: &Ingest, bank: &BankId, id: &LessonId) -> bool {
+    let is_removal = |claim: &Claim| {
+        let is_automatic = claim.is_erasure() || claim.successor().is_some() || Loss::of(claim).is_some();
+        matches!(claim, Claim::Withdrawn { reason, .. } if !is_automatic && !is_retraction(reason))
+    };
+    let records = ingest.catalogue().claims(&ingest.shard_of(bank, id), id).unwrap_or_default();
+    records.iter().map(Record::claim).any(is_removal) || was_removed(ingest, bank, id)
+}
+
+/// Whether its writer had ended the rule with these records already.
+fn is_retired(records: &[Record]) -> bool {
+    let is_retirement = |record: &&Record| match record.claim() {
+        Claim::Withdrawn { reason, .. } => is_retraction(reason) && !reason.starts_with(UNDONE),
+        _ => false,
+    };
+    let is_taught_again = |retirement: &Record| {
+        let mut teachings = records.iter().filter(|it| it.claim().body().is_some());
+        teachings.any(|it| it.author() == retirement.author() && it.seq() > retirement.seq())
+    };
+    records.iter().filter(is_retirement).any(|it| !is_taught_again(it))
+}
