@@ -8,6 +8,7 @@ mod handbook;
 mod listing;
 mod ranking;
 mod readers;
+mod refusal;
 mod removal;
 mod room;
 mod sandbox;
@@ -40,7 +41,7 @@ use crate::{
         views::{to_author, to_claim, to_standing, to_summary, to_view},
     },
     config::home::files::{self, Eraser},
-    learning::{episodes::Episodes, ingest::Ingest, teaching::Teacher},
+    learning::{episodes::Episodes, ingest::Ingest, reflections::Reflections, teaching::Teacher},
     privacy::sanitize::Redactions,
     recall::review::Review,
     sharing::mailbox::Mailboxes,
@@ -56,6 +57,7 @@ pub(crate) struct Lessons {
     pub(super) banks: Arc<Banks>,
     pub(super) episodes: Episodes,
     pub(super) teacher: Teacher,
+    pub(super) reflections: Reflections,
     pub(super) review: Arc<Review>,
     pub(super) mailboxes: Arc<Mailboxes>,
     pub(super) timelines: Arc<TimelineCache>,
@@ -143,7 +145,8 @@ impl Lessons {
                  tells others that it misleads",
             ));
         }
-        self.claim_with_reason(id, &bank, request.reason, |reason| Claim::Withdrawn { lesson_id: id, reason })
+        let reason = self.withdrawal_reason(&bank.id, &id, request.reason.unwrap_or_default())?;
+        self.claim_with_reason(id, &bank, Some(reason), |reason| Claim::Withdrawn { lesson_id: id, reason })
     }
 
     /// Lets a correction that has just been approved replace the lessons that its author named.
@@ -191,6 +194,7 @@ impl Lessons {
         }
         let id = self.resolve(&request.id)?;
         let copies = self.copies(&id)?;
+        self.refuse_here(&id)?;
         let mut forgotten = self.forget_with(id, &[])?;
         let same_advice = &copies.folded | &copies.elsewhere;
         forgotten.left.extend(self.unnamed("copies with the same advice", same_advice, &forgotten.left));

@@ -7,6 +7,7 @@
 mod grades;
 mod plan;
 mod records;
+mod removed;
 
 use std::collections::BTreeSet;
 
@@ -168,7 +169,8 @@ fn plan_id(changes: &[api::RestoreChange]) -> String {
     hasher.finalize().to_hex()[..32].to_owned()
 }
 
-/// Ends the rewrites that lose to a restoration, if this node has made either of the two. Safe to repeat.
+/// Ends the rewrites that lose to a removal, or to a restoration if this node has made either of the two.
+/// Safe to repeat.
 pub(super) fn overrule_rewrites(services: &Services) -> Answer<()> {
     let Services { ingest, reflections, review, .. } = services;
     for restoration in review.lineage.restorations(ingest.library())? {
@@ -188,7 +190,7 @@ pub(super) fn overrule_rewrites(services: &Services) -> Answer<()> {
         }
         erase_with_original(services, &restoration)?;
     }
-    Ok(())
+    removed::end_rewrites(services)
 }
 
 /// Erases this node's copy of a version that another site had erased meanwhile.

@@ -10,6 +10,7 @@ use crate::{
     banks::{service::Banks, shards::is_within},
     learning::{
         ingest::{Ingest, WaitingLesson},
+        reflections::Reflections,
         teaching::Teacher,
     },
     privacy::sanitize::{Strictness, placeholder},
@@ -22,6 +23,7 @@ pub(crate) struct Waiting {
     pub(super) banks: Arc<Banks>,
     pub(super) ingest: Ingest,
     pub(super) teacher: Teacher,
+    pub(super) reflections: Reflections,
 }
 
 impl Waiting {
@@ -103,6 +105,7 @@ impl Waiting {
     /// Deletes the waiting lesson with this id or prefix, and returns its id.
     pub fn discard(&self, prefix: &str) -> Answer<Option<LessonId>> {
         let Some((_, lesson)) = self.find(prefix)? else { return Ok(None) };
+        self.reflections.follow_discarding(&lesson)?;
         self.ingest.waiting().remove(&lesson.id())?;
         Ok(Some(lesson.id()))
     }

@@ -70,6 +70,7 @@ pub(crate) mod reliance;
 pub(crate) mod reports;
 mod result_index;
 pub(crate) mod results;
+pub(crate) mod retraction;
 pub(crate) mod review;
 mod rivals;
 mod rule_record;

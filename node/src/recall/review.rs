@@ -20,7 +20,7 @@ use folklore_store::bank::BankInfo;
 use self::{conflicts::Party, examples::Doubt, leftovers::Leftover};
 pub(crate) use self::{
     conflicts::{Conflicts, Parties},
-    lineage::{Lineage, Restoration},
+    lineage::{Lineage, Removal, Restoration},
 };
 use crate::{
     api::{self, Answer, ApiError, CONTRIBUTION_TAG, ConflictKind, Span, short_id},

@@ -28,6 +28,8 @@ const REVERSALS_PREFIX: &str = "reversals:";
 pub(crate) const RESTORED: &str = "restored";
 /// The reason for withdrawing a version that no single copy replaces: it was added since, or is a merge that is split.
 pub(crate) const WENT_BACK: &str = "A person went back to before it.";
+/// Begins the reason with which a person has withdrawn a version that was known to be replaced.
+pub(crate) const ALREADY_REPLACED: &str = "It was already replaced.";
 /// Numbers the restored copies of one version, because a replaced id never becomes current again.
 pub(crate) const COPY_PREFIX: &str = "restored:";
 

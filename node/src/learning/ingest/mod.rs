@@ -26,7 +26,6 @@ mod provenance;
 mod provenance_index;
 mod relabel;
 mod results;
-mod retraction;
 mod signer;
 mod sources;
 mod streaks;
@@ -63,7 +62,6 @@ pub(crate) use self::{
     pipeline::{Pipeline, Report},
     prepare::Rejected,
     provenance::Provenance,
-    retraction::{CORRECTED, OUTDATED, RETIRED, UNDONE, is_retraction},
     sources::{LessonSources, Relation},
     transcripts::is_continued,
     waiting::{DIR as WAITING_DIR, Placement, WaitingBanks, WaitingLesson, WaitingLessons},
@@ -74,6 +72,7 @@ use super::{
     induction::worker::{Completion, JobOutput},
     job_plan::JobPlan,
 };
+pub(crate) use crate::recall::retraction::{CORRECTED, OUTDATED, RETIRED, UNDONE, is_retraction};
 use crate::{
     api,
     banks::{archive, shards::Shards},
@@ -82,6 +81,7 @@ use crate::{
         run_policy::{RunPolicy, recorded_name},
         sanitize::{OperatorText, Redactions, Supplied, is_automatic, restore_proposed},
     },
+    recall::retraction,
 };
 
 const LESSONS_PER_COMMIT: usize = 256;

@@ -9,6 +9,7 @@ mod case_log;
 mod entry;
 mod imported;
 mod pace;
+mod removed;
 mod retries;
 mod system_prompts;
 mod undone;
@@ -28,6 +29,7 @@ pub(crate) use self::{case_log::DIR as CASES_DIR, imported::MAX_IMPORTED_CASES};
 pub(super) use self::{
     entry::{Entry, State},
     imported::{CaseFile, ImportedEntry, NewCase, agent_key},
+    removed::RefusedChange,
     system_prompts::{FixedText, SystemPrompts},
 };
 use super::{

@@ -96,7 +96,8 @@ impl Reflections {
         if !digest.has_run() && (!digest.job.writes_rules || !has_subject) {
             return Ok(None);
         }
-        let reflection = Reflection { known: self.known.with_holders(&digest), digest, loaded_at };
+        let known = self.known.with_holders(&digest);
+        let reflection = Reflection { known, removed: self.known.removed(&digest)?, digest, loaded_at };
         Ok(Some(JobQuestion::Reflection(Box::new(reflection))))
     }
 
@@ -104,7 +105,11 @@ impl Reflections {
     pub fn preview(&self, mut digest: Digest) -> Reflection {
         digest.job.judges_words = self.committer.removes_only_identifiers(&digest.source);
         digest.job.task_wording = self.committer.task_wording(&digest);
-        Reflection { known: self.known.stored(&digest), digest, loaded_at: Instant::now() }
+        let removed = self.known.removed(&digest).unwrap_or_else(|error| {
+            tracing::warn!(%error, "the preview lacks the rules that people have removed");
+            Vec::new()
+        });
+        Reflection { known: self.known.stored(&digest), removed, digest, loaded_at: Instant::now() }
     }
 
     /// Commits nothing if the job was dropped while the model was answering, or if what it has read is outdated.
@@ -191,18 +196,19 @@ impl Reflections {
         shown.map_or(Ok(()), |(_, shown)| self.queue.drop_shared(&shown.digest))
     }
 
-    /// Sets aside the grades behind the changes that people have undone, as far as this node has heard of that.
+    /// Sets aside the grades behind the changes that people have undone or refused, as far as this node has heard.
     pub fn follow_restorations(&self) -> Answer<()> {
         if self.writes_rules() {
             for restoration in self.known.lineage.restorations_with_lost(self.ingest.library())? {
                 let mut evidence = self.intake.evidence.lock();
                 self.queue.update(restoration.bank, evidence.set_aside(&restoration)?)?;
             }
+            self.follow_removals()?;
         }
         Ok(())
     }
 
-    /// A restoration may have arrived a moment ago, so a job cannot rely on the periodic scan.
+    /// A restoration or a removal may have arrived a moment ago, so a job cannot rely on the periodic scan.
     fn has_undone_grade(&self, digest: &Digest) -> Answer<bool> {
         self.follow_restorations()?;
         let evidence = self.intake.evidence.lock();
@@ -223,6 +229,7 @@ impl Reflections {
         let has_lost_lesson = || {
             changed.flat_map(Operation::subjects).any(|id| !self.known.is_open_to_change(&digest.source.bank, id))
                 || shown.known.iter().any(|known| self.ingest.store().is_forgotten(&known.id))
+                || shown.removed.iter().any(|removed| self.ingest.store().is_forgotten(&removed.id))
         };
         self.intake.evidence.lock().has_revoked(digest, shown.loaded_at)
             || (digest.job.writes_rules && has_lost_lesson())

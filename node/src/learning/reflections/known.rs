@@ -1,5 +1,6 @@
 //! Chooses the existing lessons that a reflection is shown, and what it may do to each.
 
+mod removed;
 mod rules;
 
 use std::{cmp::Reverse, collections::BTreeMap, sync::Arc};
@@ -155,6 +156,7 @@ impl KnownLessons {
             is_own,
             has_rivals: !self.ingest.catalogue().rivals(bank, &lesson.id()).is_empty(),
             is_disputed: self.ingest.library().is_in_disagreement(bank, &lesson.id()),
+            is_kept_by_person: standing.endorsed_by_curator && self.was_proposed_for_removal(bank, &lesson.id()),
             reversals: reversals_of(lesson),
             support: standing.evidence.iter().map(|it| it.attempts).fold(1, u32::max),
             phrases: triggers::phrases(lesson).map(str::to_owned).collect(),

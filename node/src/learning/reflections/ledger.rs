@@ -130,6 +130,11 @@ pub(super) fn restored(lesson: &LessonId, undone: usize) -> Key {
     key(&format!("restored {lesson} {undone}"))
 }
 
+/// The number of a removed rule's versions that were known when the grades behind them were set aside.
+pub(super) fn removed(lesson: &LessonId, at_ms: u64) -> Key {
+    key(&format!("removed {lesson} {at_ms}"))
+}
+
 /// When a rule last went with one of its runs, in milliseconds.
 pub(super) fn last_loss() -> Key {
     key("last loss")

@@ -33,6 +33,7 @@ mod lost_rules;
 mod merges;
 mod queue;
 mod reading_plan;
+mod removals;
 mod rule_test;
 mod sample;
 mod source;

@@ -1,6 +1,8 @@
 //! Where a case comes from, and why the writer is asked about it. All of it is stored with the case.
 
+use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, LessonId, RunDigest};
+use folklore_store::example::agent::may_be_same;
 use serde::{Deserialize, Serialize};
 
 use crate::{learning::source_id::SourceId, precedents::Agent, privacy::run_policy::RunPolicy};
@@ -103,6 +105,11 @@ impl Source {
     /// Whether it is one of many runs of a program, which may be read together.
     pub fn is_comparable(&self) -> bool {
         self.is_unattended && self.serves_callers && !self.is_private
+    }
+
+    /// Whether a rule with these tags is for its project and its agent.
+    pub fn gets_rule(&self, tags: &[String]) -> bool {
+        self.projects.first().map_or(!tags.has_project(), |project| tags.has(project)) && may_be_same(&self.work, tags)
     }
 
     pub fn is_history(&self) -> bool {

@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{
     api::Answer,
-    learning::ingest::{CORRECTED, Ingest, RETIRED, Relation, UNDONE, is_label_free},
+    learning::ingest::{CORRECTED, Ingest, Relation, is_label_free, is_retraction},
     recall::rules::Loss,
 };
 
@@ -135,7 +135,6 @@ pub(crate) fn was_removed(ingest: &Ingest, bank: &BankId, id: &LessonId) -> bool
     records.sort_by_key(|it| (it.fields().at_ms, it.seq()));
     let mut claims = records.iter().map(|it| it.claim()).take_while(|it| Loss::of(it).is_none());
     claims.any(|claim| {
-        matches!(claim, Claim::Withdrawn { reason, .. } if ![RETIRED, CORRECTED, UNDONE].contains(&reason.as_str()))
-            && claim.successor().is_none()
+        matches!(claim, Claim::Withdrawn { reason, .. } if !is_retraction(reason)) && claim.successor().is_none()
     })
 }

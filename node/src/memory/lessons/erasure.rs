@@ -42,6 +42,7 @@ impl Lessons {
         // The copies come first: once the lesson's own text is gone, a repeated request could not find them.
         let (earlier, later) = self.versions_to_erase(&id, &copies)?;
         let others: Vec<_> = earlier.iter().chain(&later).chain(&copies.folded).copied().collect();
+        self.refuse_everywhere(&id, &plan)?;
         let mut erased_copies = Vec::new();
         for other in &others {
             erased_copies.push(api::ForgottenCopy {

@@ -264,6 +264,7 @@ impl Lessons {
                     if may_withdraw && standing.authors.contains(&self.banks.me) {
                         claims.push(withdrawal);
                     }
+                    self.refuse_here(id)?;
                     forgotten.push(lesson_id);
                 }
                 RemovalEffect::Kept | RemovalEffect::AlreadyRemoved => {}

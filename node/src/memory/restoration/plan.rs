@@ -120,7 +120,7 @@ impl Planner<'_> {
     }
 
     /// The latest ancestors of `ended` outside `family`, unless they live on in another lesson.
-    fn other_parts(&self, ended: &[LessonId], family: &BTreeSet<LessonId>) -> Answer<Vec<LessonId>> {
+    pub fn other_parts(&self, ended: &[LessonId], family: &BTreeSet<LessonId>) -> Answer<Vec<LessonId>> {
         let ancestors = BTreeSet::from_iter(ended.iter().flat_map(|id| self.ancestry(*id)));
         let mut parts = BTreeSet::new();
         for id in ancestors.difference(family) {

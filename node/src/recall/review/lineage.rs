@@ -3,6 +3,7 @@
 //! A bank's history has only the replacements in force. Erasure needs all that were ever written or proposed, in any
 //! bank, because each of them may have copied the text.
 
+mod removals;
 mod restorations;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,7 +16,7 @@ use folklore_store::{
 };
 use parking_lot::{Mutex, MutexGuard};
 
-pub(crate) use self::restorations::Restoration;
+pub(crate) use self::{removals::Removal, restorations::Restoration};
 use crate::{
     api::Answer,
     banks::{service::Banks, shards::Shards},
@@ -35,6 +36,8 @@ struct Edges {
     lost_ids: BTreeSet<LessonId>,
     /// The first record of each restoration, by its lesson, its author and its original.
     restorations: BTreeMap<(LessonId, AuthorId, Option<LessonId>), Record>,
+    /// The lessons that a person has withdrawn or disputed, with the latest time of that.
+    refused: BTreeMap<(BankId, LessonId), u64>,
     withdrawals: usize,
     records_read: BTreeMap<BankId, usize>,
     successors: BTreeMap<LessonId, BTreeSet<LessonId>>,
@@ -77,6 +80,13 @@ impl Edges {
                     && !bank.is_public()
                 {
                     self.add_restoration(lesson, &record);
+                }
+                if let Some(lesson) = record.claim().lesson_id()
+                    && removals::is_persons_refusal(record.claim())
+                    && (!bank.is_public() || record.author() == me)
+                {
+                    let at_ms = self.refused.entry((bank.id, lesson)).or_default();
+                    *at_ms = record.fields().at_ms.max(*at_ms);
                 }
                 if let Some((old, new)) = record.claim().lesson_id().zip(record.claim().successor()) {
                     self.successors.entry(old).or_default().insert(new);

@@ -4,9 +4,7 @@
 //! rule, at any site, and those that are still unread. So the agent's grades since the restored version go too, unless
 //! they support only other lessons. A run counts again once it has a new grade.
 
-use folklore_fixes::tags::Tags;
 use folklore_protocol::{Lesson, LessonId};
-use folklore_store::example::agent::may_be_same;
 
 use super::{
     Evidence,
@@ -60,11 +58,7 @@ impl Evidence {
         let period = times[0]..=times[times.len() - 1];
         let mut entries = vec![(done, 1)];
         let ingest = &self.ingest;
-        let gets_rule = |source: &Source| {
-            ingest.is_same_bank(&source.bank, bank)
-                && source.projects.first().map_or(!rule.tags.has_project(), |project| rule.tags.has(project))
-                && may_be_same(&source.work, &rule.tags)
-        };
+        let gets_rule = |source: &Source| ingest.is_same_bank(&source.bank, bank) && source.gets_rule(&rule.tags);
         let is_suspect = |run: &Entry| {
             let supported = ingest.sources().supported_by(&run.id);
             let is_for_undone = supported.iter().any(|id| undone.contains(id));

@@ -70,6 +70,7 @@ impl Reflection {
             (prompt!("before_correction"), !digest.job.earlier_lessons.is_empty()),
             (prompt!("disagreement"), digest.has_run() && self.known.iter().any(|known| known.former.is_some())),
             (prompt!("worse"), self.known.iter().any(|known| known.is_shown && known.better.is_some())),
+            (prompt!("removed"), !self.removed.is_empty()),
             (prompt!("rare"), digest.job.is_rare),
             (prompt!("disputed"), digest.source.is_merge() && self.known.iter().any(|known| known.is_disputed)),
             (prompt!("report"), self.asks_for_report()),

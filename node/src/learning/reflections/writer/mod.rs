@@ -4,6 +4,7 @@ mod call;
 mod check;
 mod instructions;
 mod prompt;
+mod removed;
 pub(super) mod rewrites;
 mod runs;
 mod schema;
@@ -13,8 +14,8 @@ use std::{collections::BTreeMap, time::Instant};
 use folklore_protocol::LessonId;
 use serde::Deserialize;
 
-pub(crate) use self::prompt::prompt_view;
 pub(super) use self::runs::render_case;
+pub(crate) use self::{prompt::prompt_view, removed::RemovedRule};
 use super::{
     digest::Digest,
     job_context::ShownRun,
@@ -50,6 +51,8 @@ pub(crate) struct Reflection {
     pub digest: Digest,
     /// The most relevant first.
     pub known: Vec<KnownLesson>,
+    /// The most relevant first.
+    pub removed: Vec<RemovedRule>,
     /// When its runs and lessons were read.
     pub loaded_at: Instant,
 }
@@ -99,6 +102,8 @@ pub(crate) struct KnownLesson {
     pub has_rivals: bool,
     /// It is one site's version of a rule on which graders disagree.
     pub is_disputed: bool,
+    /// A person has rejected a proposal to retire it.
+    pub is_kept_by_person: bool,
     /// How often in a row its sites have undone each other's change.
     pub reversals: u32,
     /// A lower bound on the runs behind it.

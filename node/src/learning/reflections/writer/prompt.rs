@@ -5,7 +5,7 @@
 
 use folklore_protocol::Outcome;
 
-use super::{KnownLesson, Reflection, Replaceable, instructions, runs};
+use super::{KnownLesson, Reflection, Replaceable, instructions, removed, runs};
 use crate::{
     api::PromptView,
     learning::{
@@ -55,11 +55,13 @@ impl Reflection {
         let is_history = digest.source.is_history();
         let optional = shown.digest.job.others.split_off(attempts);
         // Its plan has given all of `bytes` to the cases.
-        let max_bare_bytes = if is_history { bytes.saturating_add(LESSONS_BYTES + INSTRUCTIONS_BYTES) } else { bytes };
+        let context_bytes = LESSONS_BYTES + INSTRUCTIONS_BYTES + removed::MAX_BYTES;
+        let max_bare_bytes = if is_history { bytes.saturating_add(context_bytes) } else { bytes };
         for (level, detail) in self.details() {
             // The context is shortened only once the conversation has lost its outputs.
             let divisor = 1 << level.saturating_sub(2);
             shown.limit_lessons(divisor);
+            shown.removed = removed::fitting(&self.removed, removed::MAX_BYTES.min(bytes / 4) / divisor);
             let mut layout = Layout { new: detail, earlier: detail, instructions_bytes: INSTRUCTIONS_BYTES / divisor };
             let mut prompt = shown.render(&layout);
             let is_shortest = level + 1 == DETAILS.len();
@@ -175,6 +177,7 @@ impl Reflection {
             user += &format!("{heading}\n{}\n", quoted(&instructions, WHOLE));
         }
         let mut new = digest.runs();
+        user += &removed::render(&self.removed, &new);
         new.sort_by_key(|run| run.place.number);
         let earlier: Vec<_> = new.extract_if(.., |run| run.place.is_earlier && !digest.is_attempt(run)).collect();
         if !earlier.is_empty() {
@@ -246,6 +249,9 @@ impl Reflection {
             }
             if known.is_disputed {
                 text += "It is in dispute.\n";
+            }
+            if known.is_kept_by_person {
+                text += "A person has refused to retire it.\n";
             }
         }
         if let Some(record) = &known.record {

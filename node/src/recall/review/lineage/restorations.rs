@@ -171,7 +171,7 @@ fn is_claimed_by_author(library: &Library, bank: &BankId, old: &LessonId, new: &
     Ok(library.catalogue.claims(bank, old)?.iter().any(|it| it.claim().successor() == Some(*new) && is_by_author(it)))
 }
 
-fn is_by_writer(records: &[Record]) -> bool {
+pub(super) fn is_by_writer(records: &[Record]) -> bool {
     let evidence = Vec::from_iter(records.iter().filter_map(evidence_in));
     !evidence.is_empty() && evidence.into_iter().all(|it| is_writers(it) && restored_from(it).is_none())
 }

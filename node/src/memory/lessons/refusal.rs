@@ -1,0 +1,51 @@
+//! Makes the writer of rules respect the commands that leave no plain withdrawal, and ignore one that removes nothing.
+
+use folklore_fixes::tags::Tags;
+use folklore_protocol::{BankId, Claim, LessonId};
+use folklore_store::bank::BankInfo;
+
+use super::Lessons;
+use crate::{
+    api::Answer,
+    recall::rules::{ALREADY_REPLACED, RULE_TAG},
+};
+
+impl Lessons {
+    /// Call it before a person's `forget`. It sets aside this node's grades behind a current rule.
+    pub(super) fn refuse_here(&self, id: &LessonId) -> Answer<()> {
+        for bank in self.banks.all() {
+            if self.is_current_rule(&bank.id, id)? {
+                self.reflections.follow_forgetting(bank.id, *id)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Call it before a person's erasure requests, which other sites cannot tell from those for an erased run.
+    pub(super) fn refuse_everywhere(&self, id: &LessonId, plan: &[(BankInfo, Option<String>)]) -> Answer<()> {
+        self.refuse_here(id)?;
+        for (bank, refusal) in plan {
+            if refusal.is_none() && self.is_current_rule(&bank.id, id)? {
+                self.ingest.claim(&bank.id, vec![Claim::Withdrawn { lesson_id: *id, reason: String::new() }])?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Marks the withdrawal of a rule's earlier version, so that the later ones do not end with it.
+    pub(super) fn withdrawal_reason(&self, bank: &BankId, id: &LessonId, reason: String) -> Answer<String> {
+        let is_replaced = !self.banks.catalogue.teaches(bank, id) && self.replaced_by(*bank, *id).is_some();
+        if is_replaced && self.is_rule(id)? {
+            return Ok(format!("{ALREADY_REPLACED} {reason}").trim_end().to_owned());
+        }
+        Ok(reason)
+    }
+
+    fn is_current_rule(&self, bank: &BankId, id: &LessonId) -> Answer<bool> {
+        Ok(self.banks.catalogue.teaches(bank, id) && self.is_rule(id)?)
+    }
+
+    fn is_rule(&self, id: &LessonId) -> Answer<bool> {
+        Ok(self.banks.catalogue.lesson(id)?.is_some_and(|lesson| lesson.tags.has(RULE_TAG)))
+    }
+}

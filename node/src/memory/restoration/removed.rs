@@ -1,0 +1,77 @@
+//! Ends the rewrites of a rule that this node's writer made before it heard of the rule's removal.
+//!
+//! Such a rewrite would keep the removed text in use. What it had merged comes back, and its runs are read again.
+
+use std::collections::BTreeSet;
+
+use folklore_protocol::{Claim, LessonId};
+
+use super::plan::Planner;
+use crate::{
+    api::Answer,
+    memory::Services,
+    recall::{retraction::BUILT_ON_REMOVED, review::Removal},
+};
+
+/// Earlier releases let such a rewrite stand, and an upgrade must not take a rule that has long been in use.
+const MAX_AGE_MS: u64 = 30 * 24 * 3600 * 1000;
+
+/// Safe to repeat.
+pub(super) fn end_rewrites(services: &Services) -> Answer<()> {
+    let Services { ingest, review, .. } = services;
+    let removals = review.lineage.removals(ingest.library())?;
+    let removed = BTreeSet::from_iter(removals.iter().flat_map(|it| &it.ended).copied());
+    for removal in &removals {
+        if ingest.now_ms().saturating_sub(removal.at_ms) > MAX_AGE_MS || ingest.check_may_write(&removal.bank).is_err()
+        {
+            continue;
+        }
+        let later = ingest.catalogue().later_versions(&removal.bank, &removal.lesson);
+        for rewrite in later.iter().filter(|id| must_end(services, removal, id)) {
+            end(services, removal, *rewrite, &later, &removed)?;
+        }
+    }
+    Ok(())
+}
+
+/// A version that a person has approved or pinned stays, and so does one that waits for a person in its own right.
+fn must_end(Services { ingest, teacher, .. }: &Services, removal: &Removal, id: &LessonId) -> bool {
+    let library = ingest.library();
+    let bank = &removal.bank;
+    let Some(rewrite) = library.rule(bank, id) else { return false };
+    let continues_rejected = library.is_proposed(bank, &removal.lesson) && library.is_proposed(bank, id);
+    rewrite.standing.authors == [ingest.author()]
+        && library.is_plain_rule(&rewrite)
+        && !rewrite.standing.endorsed_by_curator
+        && (continues_rejected || !library.needs_approval(bank))
+        && teacher.approvals().inherent_danger(&rewrite.lesson).is_none()
+}
+
+/// `later` are the versions after the removed one. None of the `removed` rules comes back as a part of a merge.
+fn end(
+    services: &Services,
+    removal: &Removal,
+    rewrite: LessonId,
+    later: &[LessonId],
+    removed: &BTreeSet<LessonId>,
+) -> Answer<()> {
+    let Services { ingest, reflections, teacher, .. } = services;
+    let bank = removal.bank;
+    let _paused = reflections.pause();
+    let mut family = &removal.ancestors | removed;
+    family.extend(later);
+    let planner = Planner { services, bank };
+    for part in planner.other_parts(&[rewrite], &family)? {
+        if !ingest.catalogue().teaches(&bank, &part)
+            && let Ok((lesson, mut evidence)) = planner.restorable(&part)?
+        {
+            // The evidence of a restored part would make the copy count as a person's going back.
+            evidence.injected.clear();
+            teacher.put_back(&bank, &lesson, evidence)?;
+        }
+    }
+    let supporters = later.iter().flat_map(|id| ingest.sources().supporters(&bank, id));
+    let runs = BTreeSet::from_iter(supporters.flat_map(|(_, ids)| ids));
+    ingest.claim(&bank, vec![Claim::Withdrawn { lesson_id: rewrite, reason: BUILT_ON_REMOVED.into() }])?;
+    reflections.intake.queue_relearning(bank, &[rewrite], &Vec::from_iter(runs))
+}

@@ -1,0 +1,175 @@
+//! Works out from a bank's records which rules a person has removed, and which proposed versions a person has rejected.
+//!
+//! An erasure request is no removal, because it also follows the erasure of a run, whose rules are learned again.
+
+use std::{cmp::Reverse, collections::BTreeSet};
+
+use folklore_protocol::{BankId, Claim, Disclosure, LessonId, Record, Roster, State};
+use folklore_store::example;
+
+use super::{Edges, Lineage, named_in_tags, restorations::is_by_writer};
+use crate::{
+    api::Answer,
+    recall::{
+        Library,
+        retraction::is_retraction,
+        rules::{ALREADY_REPLACED, Loss, RULE_TAG, WENT_BACK, evidence_in, written_ms},
+    },
+};
+
+/// The latest removals that are examined.
+const MAX_REMOVALS: usize = 256;
+
+/// A person's removal of a rule, or rejection of one of its versions.
+pub(crate) struct Removal {
+    pub bank: BankId,
+    pub lesson: LessonId,
+    /// By the clock of the person's node.
+    pub at_ms: u64,
+    /// In the person's words. May be empty.
+    pub reason: String,
+    /// `lesson`, and then the earlier versions that have ended with it, the nearest first.
+    pub ended: Vec<LessonId>,
+    /// When the latest of the earlier versions that stay was written. `None` if the whole rule has ended.
+    pub kept_since_ms: Option<u64>,
+    /// All known earlier versions.
+    pub ancestors: BTreeSet<LessonId>,
+    /// Whether its text or that of an earlier version is erased, or is about to be.
+    pub is_erased: bool,
+}
+
+/// Whether a claim disputes a lesson, or withdraws it on a person's word. Going back is a [`super::Restoration`].
+pub(super) fn is_persons_refusal(claim: &Claim) -> bool {
+    let Claim::Withdrawn { lesson_id, reason } = claim else { return matches!(claim, Claim::Disputed { .. }) };
+    let is_automatic = is_retraction(reason) || Loss::of(claim).is_some() || *claim == Claim::ending(*lesson_id);
+    let is_replacement = claim.successor().is_some() || reason.starts_with(ALREADY_REPLACED);
+    !is_automatic && !is_replacement && !claim.is_erasure() && reason != WENT_BACK
+}
+
+impl Lineage {
+    /// The removals that are in force in any bank, the latest first.
+    pub fn removals(&self, library: &Library) -> Answer<Vec<Removal>> {
+        let mut edges = self.0.lock();
+        edges.catch_up(&library.store, library.store.banks(), library.me)?;
+        if edges.refused.is_empty() {
+            return Ok(Vec::new());
+        }
+        let catalogue = &library.catalogue;
+        let rules = BTreeSet::from_iter(catalogue.tagged_ids(&[RULE_TAG]));
+        let mut candidates = Vec::from_iter(&edges.refused);
+        // A lesson without its text has no tags to go by.
+        candidates.retain(|((_, id), _)| rules.contains(id) || !catalogue.holds(id));
+        candidates.sort_by_key(|(_, at_ms)| Reverse(**at_ms));
+        let mut found = Vec::new();
+        for ((bank, id), _) in candidates.into_iter().take(MAX_REMOVALS) {
+            if let Some(record) = deciding_record(library, bank, id)?
+                && let Claim::Withdrawn { reason, .. } | Claim::Disputed { reason, .. } = record.claim()
+            {
+                found.push(edges.removal(library, *bank, *id, record.fields().at_ms, reason.clone())?);
+            }
+        }
+        Ok(found)
+    }
+
+    /// The removal of a rule that this node's user is about to forget. That leaves no record.
+    pub fn local_removal(&self, library: &Library, bank: BankId, rule: LessonId, at_ms: u64) -> Answer<Removal> {
+        let mut edges = self.0.lock();
+        edges.catch_up(&library.store, library.store.banks(), library.me)?;
+        edges.removal(library, bank, rule, at_ms, String::new())
+    }
+}
+
+impl Edges {
+    fn removal(
+        &self,
+        library: &Library,
+        bank: BankId,
+        lesson: LessonId,
+        at_ms: u64,
+        reason: String,
+    ) -> Answer<Removal> {
+        let catalogue = &library.catalogue;
+        let ancestors = self.ancestors(library, lesson)?;
+        let descendants = catalogue.later_versions(&bank, &lesson);
+        let is_proposal = library.is_proposed(&bank, &lesson);
+        let is_elsewhere = |current: &LessonId| *current != lesson && !descendants.contains(current);
+        let mut ended = vec![lesson];
+        let mut kept_since_ms = None;
+        for old in &ancestors {
+            let stays = if is_proposal && !library.is_proposed(&bank, old) {
+                true
+            } else {
+                catalogue.teaches(&bank, old) || catalogue.current_versions(&bank, old).iter().any(is_elsewhere)
+            };
+            if stays {
+                kept_since_ms = kept_since_ms.max(written_ms(&catalogue.claims(&bank, old)?));
+            } else {
+                ended.push(*old);
+            }
+        }
+        let is_erased = ancestors.iter().chain([&lesson]).any(|id| {
+            self.lost_ids.contains(id)
+                || library.store.is_forgotten(id)
+                || catalogue.assess(&bank, id).is_some_and(|it| it.disclosure == Disclosure::Erased)
+        });
+        let ancestors = BTreeSet::from_iter(ancestors);
+        Ok(Removal { bank, lesson, at_ms, reason, ended, kept_since_ms, ancestors, is_erased })
+    }
+
+    /// The nearest first. A withdrawn proposal's tags no longer count in the bank's history, but they do here.
+    fn ancestors(&self, library: &Library, lesson: LessonId) -> Answer<Vec<LessonId>> {
+        let mut versions = vec![lesson];
+        let mut seen = BTreeSet::from([lesson]);
+        let mut position = 0;
+        while let Some(new) = versions.get(position).copied() {
+            let claimed = self.predecessors.get(&new).into_iter().flatten().copied();
+            let earlier = claimed.chain(named_in_tags(&library.catalogue, &new)?);
+            versions.extend(earlier.filter(|old| seen.insert(*old)));
+            position += 1;
+        }
+        Ok(versions.split_off(1))
+    }
+}
+
+/// The record with which a person has taken a lesson out of use, unless a person has brought it back since.
+fn deciding_record(library: &Library, bank: &BankId, id: &LessonId) -> Answer<Option<Record>> {
+    let catalogue = &library.catalogue;
+    let Some((assessment, roster)) = catalogue.assess(bank, id).zip(catalogue.roster(bank)) else { return Ok(None) };
+    let records = catalogue.claims(bank, id)?;
+    let evidence = Vec::from_iter(records.iter().filter_map(evidence_in));
+    if evidence.is_empty() || evidence.iter().any(|it| it.induced_by == example::INDUCED_BY) {
+        return Ok(None);
+    }
+    let refusal = match assessment.state {
+        State::Withdrawn => withdrawal_in_force(&records, &roster),
+        State::Disputed => records.iter().rfind(|it| matches!(it.claim(), Claim::Disputed { .. })),
+        _ => None,
+    };
+    let Some(refusal) = refusal else { return Ok(None) };
+    for later in catalogue.later_versions(bank, id) {
+        if !is_by_writer(&catalogue.claims(bank, &later)?) {
+            return Ok(None);
+        }
+    }
+    Ok(Some(refusal.clone()))
+}
+
+/// A replaced lesson counts as withdrawn too, so its state does not show that a withdrawal has had any effect.
+fn withdrawal_in_force<'r>(records: &'r [Record], roster: &Roster) -> Option<&'r Record> {
+    let teachings = Vec::from_iter(records.iter().filter(|it| it.claim().body().is_some()));
+    let is_taken_back = |withdrawal: &Record| {
+        teachings.iter().any(|it| it.author() == withdrawal.author() && it.seq() > withdrawal.seq())
+    };
+    let mut withdrawals = Vec::from_iter(records);
+    withdrawals.retain(|it| {
+        matches!(it.claim(), Claim::Withdrawn { .. }) && is_persons_refusal(it.claim()) && !is_taken_back(it)
+    });
+    let has_withdrawn = |teaching: &Record| {
+        let teacher = teaching.author();
+        withdrawals.iter().any(|it| it.author() == teacher || roster.share_name(&it.author(), &teacher))
+    };
+    if teachings.iter().copied().all(has_withdrawn) {
+        return withdrawals.last().copied();
+    }
+    withdrawals.into_iter().rfind(|it| roster.role(&it.author()).curator)
+}
