@@ -104,6 +104,18 @@ def test_a_rewrite_made_during_a_cut_ends_and_its_own_case_is_learned_again(flee
     fleet.agree_on({"toaster": "refund"})
 
 
+def test_a_rollback_still_ends_a_rewrite_once_its_copy_is_removed(fleet: Fleet) -> None:
+    owner, member, first = two_sites(fleet)
+    write(member, "toaster", "refund")
+    fleet.agree_on(SECOND)
+    fleet.split([owner], [member])
+    write(member, "mixer", "reject")
+    owner.daemon.cli("edit", first, "--restore", "--yes")
+    owner.daemon.cli("remove", *owner.ids())
+    fleet.heal()
+    fleet.agree_on({}, lessons=0)
+
+
 def test_withdrawing_a_version_that_is_known_to_be_replaced_removes_nothing(fleet: Fleet) -> None:
     owner, member, first = two_sites(fleet)
     write(owner, "toaster", "refund")

@@ -80,6 +80,14 @@ impl Lineage {
 }
 
 impl Edges {
+    /// Whether a person has refused a lesson or one of its later versions, and none of them is lost.
+    pub(super) fn was_refused(&self, library: &Library, bank: BankId, lesson: LessonId) -> bool {
+        let mut versions = library.catalogue.later_versions(&bank, &lesson);
+        versions.push(lesson);
+        versions.iter().any(|id| self.refused.contains_key(&(bank, *id)))
+            && versions.iter().all(|id| !self.lost_ids.contains(id))
+    }
+
     fn removal(
         &self,
         library: &Library,

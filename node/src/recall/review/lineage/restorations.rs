@@ -81,7 +81,8 @@ impl Edges {
         let is_current = catalogue.teaches(&bank, &lesson);
         // After the loss of a run, sites put earlier versions back. Those must not be overruled.
         let is_in_force = if original.is_some() {
-            !self.lost_ids.contains(&lesson) && (is_current || !catalogue.current_versions(&bank, &lesson).is_empty())
+            let has_version = is_current || !catalogue.current_versions(&bank, &lesson).is_empty();
+            !self.lost_ids.contains(&lesson) && (has_version || self.was_refused(library, bank, lesson))
         } else {
             closed.insert(lesson);
             !is_current && closed.is_disjoint(&self.lost_ids)
