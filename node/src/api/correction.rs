@@ -8,6 +8,10 @@ use super::{Answer, ApiError, NoExample};
 pub(crate) const NO_AUTHOR: &str = "the correction was not kept, because no model reads ended runs: configure \
                                     [induction] in folklore.toml, and send it again";
 
+/// The reply to a correction that must not reach a shared rule.
+pub(crate) const FOLLOWS_EXCEPTION: &str = "the correction was not kept, because its run followed this site's \
+                                           exception to a shared rule: change that with 'folklore edit'";
+
 /// The reply to a correction whose run has had others that are no longer kept.
 pub(crate) const OLDEST_LEFT_OUT: &str = "the model does not get the run's oldest corrections, because only the latest \
                                           16 are kept, within 32 KiB and for at most 30 days: send again what still holds";

@@ -10,6 +10,9 @@ use super::{BankLabel, ShowRequest, ShowResponse, Span, TimeMs};
 /// Marks a lesson that is offered to a public bank's curators. It is stored in signed lessons, so never edit it.
 pub(crate) const CONTRIBUTION_TAG: &str = "contribution";
 
+/// The `finding` of a site's exception whose shared rule has changed.
+pub(crate) const EXCEPTION_FINDING: &str = "exception";
+
 /// Request body of `endorse`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -190,6 +193,7 @@ pub(crate) struct ReviewItem {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub conflict: Option<Conflict>,
     /// Present if it is listed for the results of graded runs: for example `hurts`, `declined`, `contested` or `worse`.
+    /// It is `exception` for this site's exception to a shared rule that has changed since.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub finding: Option<String>,
     /// Id of the earlier version of a rule under which clearly more runs passed.

@@ -11,8 +11,8 @@ use super::{
 };
 use crate::{
     api::{
-        Answer, ConflictKind, DisputeRequest, DisputeResponse, EndorseRequest, MAX_LIST_LIMIT, NetworkHealth,
-        ReviewItem, ReviewQueue, ReviewRequest, SiteBacklog, Span, short_id,
+        Answer, ConflictKind, DisputeRequest, DisputeResponse, EXCEPTION_FINDING, EndorseRequest, MAX_LIST_LIMIT,
+        NetworkHealth, ReviewItem, ReviewQueue, ReviewRequest, SiteBacklog, Span, short_id,
     },
     interfaces::client::{Client, typed},
     recall::{Approval, ApproveRequest},
@@ -182,6 +182,10 @@ fn item(item: &ReviewItem) -> String {
         return format!("proposed {id} ({reason})\n{changes}{held}\n  in {place}\n  {remedy}");
     }
     let is_held = item.approved || actions.iter().any(|action| action == "approve");
+    if item.finding.as_deref() == Some(EXCEPTION_FINDING) && item.conflict.is_none() && !is_held {
+        let remedy = indent(&item.remedy.as_deref().unwrap_or_default().replace('`', "'").replace(". ", ".\n"), "  ");
+        return format!("exception {id} ({reason})\n{}\n  in {place}\n{remedy}", indent(text, "  | "));
+    }
     let mut text = match (&item.conflict, &item.finding) {
         (None, Some(finding)) if !is_held => {
             let word = if item.stopped { "stopped" } else { finding };

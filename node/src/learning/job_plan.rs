@@ -48,6 +48,8 @@ pub(crate) struct RunFacts {
     pub is_under_trials: bool,
     /// Its last model call has failed, so its grade says nothing about its work.
     pub is_unanswered: bool,
+    /// It was given its site's exception to a shared rule, so no shared lesson may be learned from it.
+    pub follows_exception: bool,
     pub has_project: bool,
     pub has_steps: bool,
     /// It is a stored run that has worked in several projects.
@@ -113,6 +115,9 @@ impl JobPlan {
 
 /// Plans the jobs of a run. The queues drop those that were done before.
 pub(crate) fn plan_jobs(run: &RunFacts, models: &Models) -> JobPlan {
+    if run.follows_exception {
+        return JobPlan::default();
+    }
     let is_corrected = run.is_corrected && models.author().is_some();
     if run.is_unanswered && !is_corrected {
         let reflection = models.reflection.clone().map(|model| (ReflectionKind::Routine, model));

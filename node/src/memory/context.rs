@@ -166,12 +166,15 @@ impl Contexts {
         let bank_use = || self.mailboxes.use_for_advice(&bank.id);
         // A caller without a project that asks for lessons, or names them, can read which versions they are for.
         let is_for_any_package = projects.is_empty() && (request.explicit || request.candidates.is_some());
+        let is_fleet = kind.is_fleet(bank_use);
         Ok(Audience {
             packages: if is_for_any_package { None } else { Some(&request.uses) },
-            is_fleet: (is_opening || !request.explicit) && kind.is_fleet(bank_use),
+            is_fleet: (is_opening || !request.explicit) && is_fleet,
             nearest: request.k.unwrap_or(recall::NEAREST_LESSONS),
             work: run.iter().flat_map(|run| recall::kind_of_work::work_tags(&run.tags)).cloned().collect(),
             gets_personal: self.gets_personal(&bank, run.is_some())?,
+            // The steps of a shared run may quote an exception, and other sites can read them.
+            gets_exceptions: is_fleet && run.is_none_or(|run| !run.shared),
             projects,
             missing: &request.missing,
             matches: request.k.unwrap_or(api::DEFAULT_K),

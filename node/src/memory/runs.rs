@@ -265,6 +265,9 @@ impl Runs {
         let lease = self.banks.lease(&request.run)?;
         let checkpoint = self.banks.store.checkpoint(&lease.name)?;
         let (bank, task_key) = (checkpoint.info.bank, checkpoint.info.task_key.clone());
+        let library = self.ingest.library();
+        let unrelated = library.ledger.unrelated(&TrialRun::of(&checkpoint.info).key);
+        let follows_exception = library.follows_exception(&checkpoint.info.given, &unrelated);
         let mut response = match checkpoint.info.ended {
             Some(_) => repeated_end(&checkpoint.info, &lease, request.outcome)?,
             None => self.end_open_run(checkpoint, lease.clone(), request, grade)?,
@@ -274,7 +277,12 @@ impl Runs {
             self.index_ended(&ended, self.given_examples(&ended), &self.given_precedents(&ended))?;
             self.failover.publish_end(&ended)?;
         }
-        let facts = RunFacts { outcome: Some(request.outcome), is_corrected: grade.corrects(), ..RunFacts::default() };
+        let facts = RunFacts {
+            outcome: Some(request.outcome),
+            is_corrected: grade.corrects(),
+            follows_exception,
+            ..RunFacts::default()
+        };
         if self.plan(&bank, facts).contrasts && self.ingest.check_may_write(&bank).is_ok() {
             add_report(&mut response, self.ingest.contrast_task(&bank, &task_key)?);
         }
@@ -297,7 +305,7 @@ impl Runs {
             let given = self.ingest.with_banks(&bank, &info.given);
             self.ingest.count_run(&TrialRun::of(&info).key, &given, request.outcome, Some(ending.digest))?;
         }
-        let plan = self.plan(&bank, RunFacts { is_corrected: grade.corrects(), ..RunFacts::of(&run) });
+        let plan = self.plan(&bank, RunFacts { is_corrected: grade.corrects(), ..self.facts(&bank, &run) });
         let mut report = self.ingest.end_run(&bank, &run, &ending, &plan)?;
         // The run has ended, so a full queue is reported and is no error.
         let reflections = self.queue_planned_reflection(&plan, &info, &run, grade).unwrap_or_else(|error| {
@@ -332,7 +340,7 @@ impl Runs {
     ) -> Answer<()> {
         let is_corrected = grade.corrects();
         let is_regraded = response.outcome != Outcome::Unknown;
-        let plan = self.plan(bank, RunFacts { is_corrected, is_regraded, is_late: true, ..RunFacts::of(run) });
+        let plan = self.plan(bank, RunFacts { is_corrected, is_regraded, is_late: true, ..self.facts(bank, run) });
         add_report(response, self.ingest.relabel(bank, digest, run, &plan)?);
         if plan.contrasts {
             add_report(response, self.ingest.contrast_task(bank, &run.task_key)?);
@@ -366,6 +374,14 @@ impl Runs {
         let trial = TrialRun { key: RunKey::new(&digest_hex(&digest), bank, &run.agent, ""), given: &given };
         let case = self.uncorrected_case(*bank, run, name, grade);
         Ok(self.reflections.intake.take(plan, case, Some(&trial))?.jobs)
+    }
+
+    /// The facts of a run that has been counted.
+    fn facts(&self, bank: &BankId, run: &Run) -> RunFacts {
+        let library = self.ingest.library();
+        let given = Vec::from_iter(run.injected.iter().filter_map(|id| id.parse().ok()));
+        let unrelated = library.ledger.unrelated_of_ended(&run_in_bank(bank, &run.digest()));
+        RunFacts { follows_exception: library.follows_exception(&given, &unrelated), ..RunFacts::of(run) }
     }
 
     fn plan(&self, bank: &BankId, facts: RunFacts) -> JobPlan {

@@ -102,6 +102,9 @@ pub(crate) struct Case {
     /// Orders the cases of one import that have the same date.
     #[serde(default)]
     pub position: u64,
+    /// Its run followed this site's exception to a shared rule, so it is never pooled.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub stays_local: bool,
     pub decisions: Vec<Decision>,
 }
 

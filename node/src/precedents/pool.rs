@@ -108,10 +108,10 @@ impl Precedents {
         self.store.lock().revision
     }
 
-    /// This site's own cases for which `is_wanted` holds.
+    /// This site's own cases that may be pooled, and for which `is_wanted` holds.
     pub fn versions(&self, is_wanted: impl Fn(&Agent) -> bool) -> Vec<(Version, CaseId)> {
         let store = self.store.lock();
-        let wanted = store.cases.iter().filter(|(_, kept)| is_wanted(&kept.indexed.agent));
+        let wanted = store.cases.iter().filter(|(_, kept)| !kept.stays_local && is_wanted(&kept.indexed.agent));
         wanted.map(|(id, kept)| (kept.version(), *id)).collect()
     }
 

@@ -179,6 +179,7 @@ pub(crate) fn from_lesson(lesson: &LessonDraft, bank: BankId) -> Option<(Case, A
         graded_ms,
         dated_ms: content.dated_ms,
         position,
+        stays_local: false,
         decisions: content.decisions.into_iter().map(decision).collect(),
     };
     Some((case, site))

@@ -23,6 +23,8 @@ pub(crate) struct KeptCase {
     pub fingerprint: u64,
     /// See [`pool_id`].
     pub pool_id: CaseId,
+    /// See [`Case::stays_local`].
+    pub stays_local: bool,
     place: Place,
 }
 
@@ -66,6 +68,7 @@ impl CaseStore {
             origin: case.origin.clone(),
             fingerprint: case.fingerprint(),
             pool_id: pool_id(case),
+            stays_local: case.stays_local,
             place,
         });
         let mut store = Self { log, cases: BTreeMap::new(), replaced: Vec::new(), revision: 0 };
@@ -85,7 +88,14 @@ impl CaseStore {
         }
         let places = self.log.append(&Vec::from_iter(new.iter().map(|it| &it.case)))?;
         for (NewCase { case, indexed, fingerprint, pool_id }, place) in new.into_iter().zip(places) {
-            self.note(KeptCase { indexed, origin: case.origin, fingerprint, pool_id, place });
+            self.note(KeptCase {
+                indexed,
+                origin: case.origin,
+                fingerprint,
+                pool_id,
+                stays_local: case.stays_local,
+                place,
+            });
         }
         Ok(())
     }

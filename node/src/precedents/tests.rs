@@ -25,6 +25,7 @@ fn case_in(number: u64, situation: &Situation, answer: &str) -> Case {
         graded_ms: number,
         dated_ms: None,
         position: 0,
+        stays_local: false,
         decisions: vec![Decision { prompt: situation.prompt.clone(), context, right: Some(right), wrong: None }],
     }
 }

@@ -8,12 +8,14 @@ use folklore_fixes::{
     lesson_text::rule_in,
     tags::{CORRECTION, Tags},
 };
-use folklore_protocol::{BankId, LessonDraft};
+use folklore_protocol::{BankId, History, LessonDraft};
 
 /// The start of the tags that record a lesson's scope.
 pub(crate) const SCOPE_PREFIX: &str = "scope:";
 /// Marks a personal lesson.
 pub(crate) const PERSONAL_TAG: &str = "scope:personal";
+/// Marks a personal lesson that replaces a fleet's shared rule for all of this site's agents.
+pub(crate) const EXCEPTION_TAG: &str = "scope:site-exception";
 /// Followed by the start of the id of the bank that would have got the lesson, had it not been personal.
 const BANK_PREFIX: &str = "scope:personal:";
 /// Enough to tell banks apart, but not to join one.
@@ -22,6 +24,11 @@ const BANK_ID_CHARS: usize = 16;
 /// Whether a lesson must stay on this node. Earlier releases did not tag the rules from prompts.
 pub(crate) fn is_personal(lesson: &LessonDraft) -> bool {
     lesson.tags.has(PERSONAL_TAG) || words_from_prompt(lesson).is_some()
+}
+
+/// Whether a lesson of the local bank is its site's exception to a shared rule.
+pub(crate) fn is_exception(lesson: &LessonDraft) -> bool {
+    lesson.tags.has(EXCEPTION_TAG) && lesson.tags.iter().any(|tag| History::is_tag(tag))
 }
 
 /// The user's sentence, if the rules took this lesson from a prompt.
@@ -49,7 +56,7 @@ pub(crate) fn names_bank(tags: &[String]) -> bool {
     tags.iter().any(|tag| tag.starts_with(BANK_PREFIX))
 }
 
-/// The tags that [`mark`] has added.
+/// The tags that say who gets a personal lesson.
 pub(crate) fn scope_tags(tags: &[String]) -> impl Iterator<Item = &String> {
-    tags.iter().filter(|tag| *tag == PERSONAL_TAG || tag.starts_with(BANK_PREFIX))
+    tags.iter().filter(|tag| *tag == PERSONAL_TAG || *tag == EXCEPTION_TAG || tag.starts_with(BANK_PREFIX))
 }

@@ -27,6 +27,8 @@ pub(crate) struct Audience<'a> {
     pub other_banks: OtherBanks,
     /// Whether the personal lessons that were kept out of `bank` apply, even if no other bank is read.
     pub gets_personal: bool,
+    /// Whether the site's exceptions to the rules of `bank` apply, even if no other personal lesson does.
+    pub gets_exceptions: bool,
     /// The project's tags, the main one first. Without any, lessons of every project apply.
     pub projects: Vec<String>,
     /// The files and scripts that the project is known to lack.
@@ -73,6 +75,7 @@ impl Audience<'_> {
             bank,
             other_banks,
             gets_personal: false,
+            gets_exceptions: false,
             projects: Vec::new(),
             missing: &[],
             packages: None,

@@ -39,8 +39,12 @@ impl Selector<'_> {
     pub(super) fn mark_conflicts(&mut self) {
         let selected = &self.selection.injected;
         let mut notes = Vec::new();
+        let exceptions = self.library.site_exceptions();
+        let is_exception = |it: &Candidate| exceptions.contains(&it.lesson.id());
         for candidate in selected {
-            let others = || selected.iter().filter(|other| other.lesson != candidate.lesson);
+            // A site's exception outranks the other lessons, and its remark says so.
+            let is_peer = |other: &&Candidate| is_exception(other) == is_exception(candidate);
+            let others = || selected.iter().filter(|other| other.lesson != candidate.lesson).filter(is_peer);
             let recorded =
                 self.library.catalogue.rivals_among(&candidate.bank, &candidate.lesson, &self.eligibility.remote);
             // No history has the corrections that are in another bank, or that wait for a curator.

@@ -13,6 +13,7 @@ use folklore_store::{
 use super::{
     answer_scans::AnswerScans,
     decisions::{ChangeIndex, DecisionIndex, Decisions, has_decisions},
+    exception_index::ExceptionCache,
     fallback_cache::FallbackCache,
     kind_of_work::work_tag,
     local_pins::Pins,
@@ -61,6 +62,7 @@ pub(crate) struct Library {
     pub(super) fallbacks: Arc<FallbackCache>,
     pub(super) neighbors: NeighborCache,
     pub(super) pins: Pins,
+    pub(super) exceptions: ExceptionCache,
     pub ledger: Arc<RunLedger>,
     pub templates: Arc<Templates>,
     pub prompt_edits: Arc<PromptEdits>,
@@ -93,6 +95,7 @@ impl Library {
             paths: PathIndex::default(),
             package_banks: PackageBankIndex::default(),
             pins: Pins::of_home(home.dir()),
+            exceptions: ExceptionCache::default(),
             ledger: Arc::new(RunLedger::open(home.dir())),
             templates: Arc::new(Templates::open(home.dir().join("episodes").join("sentences.json"))),
             prompt_edits: Arc::new(PromptEdits::open(home.dir().join("episodes").join("prompts.json"))),
@@ -106,7 +109,7 @@ impl Library {
     }
 
     /// Whether `induction.window` is above 1.
-    pub(super) fn has_wide_window(&self) -> bool {
+    pub fn has_wide_window(&self) -> bool {
         self.extra_room > 0
     }
 

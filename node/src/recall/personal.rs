@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use folklore_protocol::{BankId, LessonId};
 
 use super::{Audience, Library};
-use crate::{banks::engine::local_bank, privacy::personal};
+use crate::privacy::personal::{self, EXCEPTION_TAG};
 
 /// The lessons that were kept out of an audience's bank because they are personal.
 pub(super) struct PersonalLessons {
@@ -17,15 +17,19 @@ pub(super) struct PersonalLessons {
 impl PersonalLessons {
     /// `None` if there are none, if the audience may not have them, or if it reads the whole local bank anyway.
     pub fn of(library: &Library, audience: &Audience<'_>) -> Option<Self> {
-        if !audience.gets_personal || audience.other_banks.reads_private() {
+        if !(audience.gets_personal || audience.gets_exceptions) || audience.other_banks.reads_private() {
             return None;
         }
-        let ids = BTreeSet::from_iter(library.catalogue.tagged_ids(&[&personal::bank_tag(&audience.bank?)]));
+        let bank_tag = personal::bank_tag(&audience.bank?);
+        let mut tags = vec![bank_tag.as_str()];
+        if !audience.gets_personal {
+            tags.push(EXCEPTION_TAG);
+        }
+        let ids = BTreeSet::from_iter(library.catalogue.tagged_ids(&tags));
         if ids.is_empty() {
             return None;
         }
-        let local = library.store.banks().into_iter().find(local_bank::is_local)?;
-        Some(Self { bank: local.id, ids })
+        Some(Self { bank: library.local_bank()?, ids })
     }
 
     /// Whether a lesson is one of the local bank's others, which the audience has not asked for.

@@ -18,6 +18,7 @@ impl Selector<'_> {
         let mut hits = Vec::new();
         for (lesson, mut phrases) in self.library.triggered_by(&text, &self.eligibility.projects) {
             phrases.retain(|phrase| counts(phrase));
+            let lesson = self.eligibility.site_exception_to(&lesson.id()).map_or(lesson, |it| it.lesson);
             if !phrases.is_empty()
                 && self.may_fire(&lesson)
                 && let Some(candidate) = self.eligibility.load(&lesson.id())

@@ -22,6 +22,7 @@ use crate::{api::Reliance, banks::visibility::short_bank_id, privacy::sanitize::
 /// `judged_by` of a lesson that a model wrote from a failure without a correction. Stored, so never reword it.
 pub(crate) const FROM_VERDICT: &str = "a guess from a failed run";
 const ONLY_FAILURES: &str = "Only failures have been reported.";
+const SITE_EXCEPTION: &str = "This site's own rule: it holds even where other lessons or earlier cases differ.";
 const OFTEN_WRONG: &str =
     "This rule is often wrong: weigh it against any precedents and your own judgement, and follow what is likelier.";
 
@@ -51,10 +52,13 @@ impl Library {
     /// `has_trusted_members` says whether the bank is a private one that the user has chosen.
     pub fn reliance(&self, bank: &BankId, lesson: &Lesson, standing: &Standing, has_trusted_members: bool) -> Reliance {
         let team = has_trusted_members || standing.authors.contains(&self.me);
-        let remark = match self.record_for_agents(bank, lesson, standing) {
+        let mut remark = match self.record_for_agents(bank, lesson, standing) {
             Some(record) => format!("Record: {}", record.advice()),
             None => confirmation(standing, team),
         };
+        if self.site_exceptions().contains(&lesson.id()) {
+            remark = format!("{remark} {SITE_EXCEPTION}");
+        }
         let followed = if team { None } else { self.bank_info(bank).filter(BankInfo::is_public) };
         Reliance { team, remark, public_bank: followed.map(shown_name) }
     }

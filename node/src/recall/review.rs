@@ -3,6 +3,7 @@
 mod conflicts;
 mod contenders;
 mod examples;
+mod exceptions;
 mod leftovers;
 mod lineage;
 mod mentions;
@@ -17,7 +18,7 @@ use std::{
 use folklore_protocol::{Assessment, AuthorId, LessonId, State, Vote, results::Evaluation};
 use folklore_store::bank::BankInfo;
 
-use self::{conflicts::Party, examples::Doubt, leftovers::Leftover};
+use self::{conflicts::Party, examples::Doubt, exceptions::SharedRule, leftovers::Leftover};
 pub(crate) use self::{
     conflicts::{Conflicts, Parties},
     lineage::{Lineage, Removal, Restoration},
@@ -67,6 +68,8 @@ struct Waiting {
     regression: Option<Regression>,
     leftover: Option<Leftover>,
     doubt: Option<Doubt>,
+    /// For a site's exception, what has become of the rule that it replaces.
+    shared_rule: Option<SharedRule>,
 }
 
 impl Review {
@@ -186,6 +189,9 @@ impl Review {
         for (id, doubt) in self.doubted_examples(&bank.id, age) {
             waiting.entry(id).or_default().doubt = Some(doubt);
         }
+        for (id, shared_rule) in self.outdated_exceptions(&bank.id) {
+            waiting.entry(id).or_default().shared_rule = Some(shared_rule);
+        }
         let mut waiting = Vec::from_iter(waiting);
         waiting.sort_by_key(|(id, it)| match &it.doubt {
             Some(doubt) => doubt.beside,
@@ -280,7 +286,7 @@ impl Review {
     }
 
     fn item(&self, bank: &BankInfo, id: &LessonId, waiting: &Waiting) -> Answer<Option<api::ReviewItem>> {
-        let Waiting { undecided, party, results, regression, leftover, doubt, proposal, .. } = waiting;
+        let Waiting { undecided, party, results, regression, leftover, doubt, proposal, shared_rule, .. } = waiting;
         let Some(lesson) = self.banks.catalogue.lesson(id)? else { return Ok(None) };
         let danger = self.approvals.describe(&lesson);
         let approved = danger.as_ref().is_some_and(|held| held.approved);
@@ -302,6 +308,7 @@ impl Review {
         reasons.extend(regression.as_ref().map(Regression::reason));
         reasons.extend(leftover.as_ref().map(Leftover::reason));
         reasons.extend(doubt.as_ref().map(|it| it.reason.clone()));
+        reasons.extend(shared_rule.as_ref().map(SharedRule::reason));
         let stopped = self.library.is_stopped(&bank.id, id, Recipients::ThisNode);
         let remedy = match (leftover, proposal) {
             (Some(leftover), _) => Some(self.remedy(bank, id, leftover)?),
@@ -312,6 +319,8 @@ impl Review {
             },
         };
         let finding = results.as_ref().map(|it| it.finding.as_str()).or(regression.map(|_| Regression::FINDING));
+        let finding = finding.or(shared_rule.as_ref().map(|_| api::EXCEPTION_FINDING));
+        let remedy = remedy.or_else(|| shared_rule.as_ref().map(|it| it.remedy(id)));
         let text = shown_text(&lesson);
         Ok(Some(api::ReviewItem {
             id: id.to_string(),

@@ -148,9 +148,12 @@ impl Library {
         self.current(bank, id).filter(Candidate::is_rule)
     }
 
-    /// Whether a lesson is a rule that is neither pinned nor stopped.
+    /// Whether a lesson is a rule that is neither pinned, stopped, nor replaced by this site's exception.
     pub fn is_plain_rule(&self, it: &Candidate) -> bool {
-        it.is_rule() && !self.is_pinned(&it.bank, &it.lesson.id(), Recipients::ThisNode) && !self.stops(it)
+        it.is_rule()
+            && !self.is_pinned(&it.bank, &it.lesson.id(), Recipients::ThisNode)
+            && !self.stops(it)
+            && !self.has_exception_to(&it.lesson.id())
     }
 
     /// Whether a lesson is one of the versions between which a person must decide, because sites' graders disagree.

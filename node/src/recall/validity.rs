@@ -89,6 +89,9 @@ impl Eligibility<'_> {
     /// The trusted lesson that takes the place of `id` on this node alone. A bank's history does not have corrections
     /// that are in another bank or on a holder, or that wait for a curator.
     pub(super) fn overriding(&self, id: &LessonId) -> Option<LessonId> {
+        if let Some(exception) = self.site_exception_to(id) {
+            return Some(exception.lesson.id());
+        }
         let successors = self.tagged(&[&History::tag(id)]);
         successors.iter().find(|it| !self.is_held(&it.lesson)).map(|it| it.lesson.id())
     }

@@ -196,6 +196,19 @@ impl RunLedger {
         self.0.lock().table.row(&run.id).map(|row| row.unrelated.clone()).unwrap_or_default()
     }
 
+    /// Like [`Self::unrelated`], for the ended run that is stored under `digest`.
+    pub fn unrelated_of_ended(&self, digest: &RunDigest) -> Vec<LessonId> {
+        self.0.lock().table.row_of_digest(digest).map(|row| row.unrelated.clone()).unwrap_or_default()
+    }
+
+    /// Takes a run that has not ended out of all its trials, in either arm.
+    pub fn leave_trials(&self, run: &RunKey) -> Result<(), FileError> {
+        let mut state = self.0.lock();
+        let Some(mut row) = state.table.row(&run.id).filter(|row| row.grade.is_none()).cloned() else { return Ok(()) };
+        row.arms.clear();
+        state.put(row, Vec::new()).map(drop)
+    }
+
     /// Counts a run for the related lessons that it was `given`, and for those that a trial denied it. Idempotent, and
     /// durable if the run has an outcome. An outcome is never replaced by none.
     ///

@@ -92,7 +92,8 @@ impl Conversations {
             let dialogue = self.dialogue(session)?;
             let key = self.routing.run_key(session);
             let name = given_name(&session.origin).unwrap_or(&conversation).to_owned();
-            let live = LiveRun { origin: precedents::Origin::Conversation { name }, key: conversation.clone() };
+            let origin = precedents::Origin::Conversation { name };
+            let live = LiveRun { origin, key: conversation.clone(), follows_exception: facts.follows_exception };
             Ok(Finished { bank, key, live, run, dialogue, corrected, facts, plan, had_outcome })
         });
         finished?.transpose()

@@ -176,13 +176,17 @@ impl Learner {
             let session = journal.session();
             let outcome = end.and_then(|event| event.outcome).filter(|it| *it != Outcome::Unknown).or(session.outcome);
             let is_counted = journal.exists() && outcome.is_some() && !session.is_control();
+            let library = self.ingest.library();
+            let key = self.routing.run_key(session);
+            let given = Vec::from_iter(session.given().into_iter().map(|(_, lesson)| lesson));
             Ok(RunFacts {
                 outcome,
                 is_conversation: true,
                 is_under_trials: is_counted
-                    && self.ingest.library().runs_trials(&self.routing.bank_of(&session.origin))
+                    && library.runs_trials(&self.routing.bank_of(&session.origin))
                     && !self.journals.has_left_its_project(&session.origin)?,
-                is_unanswered: self.ingest.library().ledger.is_unanswered(&self.routing.run_key(session)),
+                is_unanswered: library.ledger.is_unanswered(&key),
+                follows_exception: library.follows_exception(&given, &library.ledger.unrelated(&key)),
                 has_project: true,
                 has_steps: session.steps > 0,
                 ..RunFacts::default()

@@ -56,6 +56,7 @@ impl Routing {
             packages: Some(&session.uses),
             os: session.origin.os,
             is_hook: true,
+            gets_exceptions: session.origin.unattended,
             is_fleet: self.is_fleet(&session.origin),
             work: session.work.clone(),
             ..Audience::new(bank, other_banks)

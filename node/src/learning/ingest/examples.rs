@@ -142,7 +142,8 @@ impl Ingest {
         let policy = self.policy(bank, graded.run);
         let mut problem = if is_on || is_precedent || graded.expected.is_none() { None } else { Some(NoExample::Off) };
         let mut examples: Vec<(Example, Source)> = Vec::new();
-        if is_on && !policy.is_private {
+        let follows_exception = graded.live.as_ref().is_some_and(|live| live.follows_exception);
+        if is_on && !policy.is_private && !follows_exception {
             let steps_of = if is_corrected { corrected_steps } else { graded_steps };
             for mut step in steps_of(graded.run, graded.outcome, expected) {
                 self.mask_step(bank, &mut step);

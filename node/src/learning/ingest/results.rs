@@ -16,7 +16,8 @@ use crate::{
 };
 
 impl Ingest {
-    /// Counts a run for the lessons that it got or was denied. Idempotent.
+    /// Counts a run for the lessons that it got or was denied. One that follows this site's exception counts for no
+    /// shared lesson. Idempotent.
     pub fn count_run(
         &self,
         run: &RunKey,
@@ -29,7 +30,13 @@ impl Ingest {
             let own = |view: BankView<'_>| view.results().of_member(lesson, &me, view.roster).cloned();
             self.library.read_results(bank, own).ok().flatten()
         };
-        let given = self.library.without_later_versions(given);
+        let mut given = self.library.without_later_versions(given);
+        let ids = Vec::from_iter(given.iter().map(|(_, id)| *id));
+        if self.library.follows_exception(&ids, &self.library.ledger.unrelated(run)) {
+            let local = self.library.local_bank();
+            given.retain(|(bank, _)| Some(*bank) == local);
+            self.library.ledger.leave_trials(run).map_err(IngestError::Ledger)?;
+        }
         let counted = self.library.ledger.end(run, &given, outcome, digest, published).map_err(IngestError::Ledger)?;
         self.publish_due(&counted);
         Ok(())

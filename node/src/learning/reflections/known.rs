@@ -256,6 +256,10 @@ impl KnownLessons {
     fn replaceable(&self, digest: &Digest, candidate: &Candidate) -> Replaceable {
         let source = &digest.source;
         let Candidate { lesson, standing, bank } = candidate;
+        // This site's graders follow its exception, also in the runs from before it was taught.
+        if self.ingest.library().has_exception_to(&lesson.id()) {
+            return Replaceable::No;
+        }
         if digest.job.earlier_lessons.contains(&lesson.id()) && !digest.job.writes_rules {
             return Replaceable::Yes;
         }

@@ -10,7 +10,7 @@ use folklore_fixes::tags::{
     RECOVERY, SUPERSEDES_PREFIX, Tags,
 };
 use folklore_protocol::{
-    BankId, Evidence, Lesson, LessonDraft, LessonId, LessonKind,
+    BankId, Evidence, History, Lesson, LessonDraft, LessonId, LessonKind,
     lesson::{MAX_TAGS, MAX_TASK_BYTES},
 };
 use folklore_store::{
@@ -136,7 +136,10 @@ impl Teacher {
         inherit_places(fields, stated, &readable)?;
         inherit_marks(fields, &readable);
         if is_personal {
-            fields.tags.extend(self.personal_tags(&readable));
+            // An exception also replaces the earlier versions of the rules that it names, so they need no tags.
+            let earlier = old.iter().flat_map(|it| catalogue.earlier_versions(&it.bank, &it.id));
+            let implied = BTreeSet::from_iter(earlier.map(|id| History::tag(&id)));
+            fields.tags.extend(self.personal_tags(&readable).into_iter().filter(|tag| !implied.contains(tag)));
         }
         inherit_triggers(fields, stated, &readable)?;
 
@@ -168,14 +171,18 @@ impl Teacher {
     /// are still in force, and would return with the tag's withdrawal.
     fn personal_tags(&self, old: &[&Lesson]) -> Vec<String> {
         let catalogue = self.0.ingest.catalogue();
-        let overrides_shared = |tag: &&String| {
-            let id = tag.strip_prefix(SUPERSEDES_PREFIX).and_then(|prefix| catalogue.find(prefix).ok());
-            id.and_then(|id| catalogue.lesson(&id).ok()?).is_some_and(|lesson| !lesson.tags.has(PERSONAL_TAG))
+        let overrides_shared = |lesson: &Lesson, tag: &str| {
+            let Some(prefix) = tag.strip_prefix(SUPERSEDES_PREFIX) else { return false };
+            match catalogue.find(prefix).ok().and_then(|id| catalogue.lesson(&id).ok()?) {
+                Some(replaced) => !replaced.tags.has(PERSONAL_TAG),
+                // An erased rule may have later versions.
+                None => personal::is_exception(lesson),
+            }
         };
         let mut tags = Vec::new();
         for lesson in old.iter().filter(|lesson| lesson.tags.has(PERSONAL_TAG)) {
             tags.extend(personal::scope_tags(&lesson.tags).cloned());
-            tags.extend(lesson.tags.iter().filter(overrides_shared).cloned());
+            tags.extend(lesson.tags.iter().filter(|tag| overrides_shared(lesson, tag)).cloned());
         }
         tags
     }

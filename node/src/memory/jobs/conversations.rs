@@ -6,7 +6,7 @@ use folklore_store::run::{MAX_STEP_TEXT_BYTES, Run, RunOutcome, Step, digest_hex
 
 use super::Jobs;
 use crate::{
-    api::{Answer, ApiError, Grade, ModelRequest, NO_AUTHOR},
+    api::{Answer, ApiError, FOLLOWS_EXCEPTION, Grade, ModelRequest, NO_AUTHOR},
     banks::archive,
     conversations::{Conversations, DropCause, Ended, Ending, Finished, GRADE_WITHOUT_RUN, Judge, Losses},
     learning::{
@@ -50,6 +50,9 @@ impl Jobs {
             return if has_grade { Err(self.refuse_grade(is_sender_waiting)) } else { Ok(ended) };
         };
         let Finished { bank, key, live, mut run, dialogue, corrected, facts, plan, had_outcome } = finished;
+        if facts.follows_exception {
+            ended.warning = is_corrected.then(|| FOLLOWS_EXCEPTION.into());
+        }
         let library = self.ingest.library();
         let corrects_examples = is_corrected && (library.has_examples(&bank) || library.keeps_cases(&bank));
         let is_stored = facts.is_graded()

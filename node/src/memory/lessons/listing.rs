@@ -325,7 +325,8 @@ impl Lessons {
 
     /// The correction that the bank's agents get in place of a lesson. A held or withdrawn one replaces nothing.
     pub(super) fn replaced_by(&self, bank: BankId, id: LessonId) -> Option<String> {
-        let latest = self.teacher.eligibility(Audience::new(Some(bank), OtherBanks::None)).latest_version(id);
+        let audience = Audience { gets_exceptions: true, ..Audience::new(Some(bank), OtherBanks::None) };
+        let latest = self.teacher.eligibility(audience).latest_version(id);
         (latest != id).then(|| latest.to_string())
     }
 

@@ -7,6 +7,7 @@ use folklore_store::bank::BankInfo;
 use super::{Lessons, readers::visit_behind, teach::is_by_agent};
 use crate::{
     api::{Answer, ApiError, MCP_AGENT, SupersedeRequest},
+    banks::engine::local_bank,
     conversations::Conversations,
     learning::teaching::{ProjectSource, Role, Sharing, Stated},
     privacy::personal::{self, PERSONAL_TAG},
@@ -86,6 +87,11 @@ impl Lessons {
             } else {
                 "in other projects only if their hooks name this bank, because it is no team's".to_owned()
             });
+        }
+        if local_bank::is_local(bank) && personal::is_exception(lesson) {
+            parts.push(
+                "an exception for this site's agents, which outlasts the shared rule's later versions".to_owned(),
+            );
         }
         if parts.is_empty() { None } else { Some(parts.join(", ")) }
     }

@@ -14,11 +14,11 @@ use crate::{
         teaching::{MAX_REPLACED, ProjectLesson, Replaced, Stated, add_expiry, title},
     },
     privacy::{
-        personal::{PERSONAL_TAG, scope_tags},
+        personal::{EXCEPTION_TAG, PERSONAL_TAG, scope_tags},
         readers::PRIVATE_TAG,
         sanitize::redacted_passages,
     },
-    recall::triggers,
+    recall::{rules::RULE_TAG, triggers},
 };
 
 /// The author in the evidence of a lesson that the working agent wrote.
@@ -62,9 +62,12 @@ impl Lessons {
         if let Some(episode) = request.episode.take() {
             return self.answer_episode(conversations, &episode, request, stated);
         }
-        let old = self.replaced(request.supersedes.as_deref(), request.lesson.bank.as_deref())?;
+        let mut old = self.replaced(request.supersedes.as_deref(), request.lesson.bank.as_deref())?;
         let lesson = &mut request.lesson;
         self.keep_personal(&mut lesson.tags, &stated, &old)?;
+        if lesson.tags.has(PERSONAL_TAG) && !stated.scope.names_paths() && stated.scope.os_name().is_none() {
+            self.mark_exception(&mut lesson.tags, &mut old)?;
+        }
         let is_agent = is_by_agent(lesson);
         let is_about_project =
             |tags: &[String]| tags.is_fact_or_decision() || (is_agent && tags.has(CORRECTION) && tags.has_project());
@@ -92,6 +95,28 @@ impl Lessons {
             response.projects = Some(lesson.tags.project_names().map(str::to_owned).collect());
         }
         Ok(response)
+    }
+
+    /// Makes a personal lesson that replaces a fleet's rule the site's exception. It also replaces the rule's present
+    /// exceptions, so that agents never get two.
+    fn mark_exception(&self, tags: &mut Vec<String>, old: &mut Vec<Replaced>) -> Answer<()> {
+        let library = self.ingest.library();
+        let local = library.local_bank();
+        let exceptions = library.site_exceptions();
+        for Replaced { id, bank } in old.clone().into_iter().filter(|it| Some(it.bank) != local) {
+            let is_rule = self.banks.catalogue.lesson(&id)?.is_some_and(|lesson| lesson.tags.has(RULE_TAG));
+            // A coding team's bank may be closed too, but its nodes write no rules.
+            let is_fleets = library.has_wide_window() && self.mailboxes.is_fleet(&bank);
+            if (is_rule || is_fleets) && !tags.has(EXCEPTION_TAG) {
+                tags.push(EXCEPTION_TAG.into());
+            }
+            for present in exceptions.replacing(&id).iter().filter_map(|id| Some(Replaced { id: *id, bank: local? })) {
+                if !old.contains(&present) {
+                    old.push(present);
+                }
+            }
+        }
+        Ok(())
     }
 
     /// A successor that stays personal needs its tag before its bank is chosen.

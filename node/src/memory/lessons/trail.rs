@@ -55,15 +55,20 @@ impl Lessons {
         }
         let is_current = self.banks.catalogue.standing(id, Some(&bank.id)).is_some_and(|(.., it)| !it.withdrawn);
         notes.extend(self.ingest.library().regressions(&bank.id).get(id).map(|it| it.warning(id)));
+        notes.extend(self.review.exception_notes(&bank.id, id));
         let record = match self.banks.catalogue.lesson(id)? {
             Some(lesson) => self.record(&bank.id, &lesson).map(LessonRecord::advice),
             None => reliance::record(&evaluation),
         };
+        let mut summary = wording::summary(evaluation.finding, stopped).to_owned();
+        if self.ingest.library().site_exceptions().contains(id) {
+            summary += " It is this site's exception, so no writer reads its runs, and their grades stay here.";
+        }
         Ok(api::LessonTrail {
             origin,
             finding: evaluation.finding.as_str().into(),
             stopped,
-            summary: wording::summary(evaluation.finding, stopped).into(),
+            summary,
             record,
             remedy: if is_current { remedy(bank, id, evaluation.finding, &trial, &sites) } else { None },
             trial,

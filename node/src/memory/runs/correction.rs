@@ -42,7 +42,11 @@ impl Runs {
         {
             let run = archive::decode(&row)?;
             response.known &= expected.is_none() || *expected == self.ingest.run_examples(&digest).expected;
-            let live = LiveRun { origin: Origin::Recorded { name: response.name.clone() }, key: response.name.clone() };
+            let live = LiveRun {
+                origin: Origin::Recorded { name: response.name.clone() },
+                key: response.name.clone(),
+                follows_exception: self.facts(&bank, &run).follows_exception,
+            };
             let graded = GradedRun::new(digest, &run, response.outcome, &grade, live);
             let warning = self.ingest.grade_examples(&bank, &graded, None)?.and_then(|it| it.warning(has_model));
             response.no_lesson.extend(warning.map(|reason| api::NoLesson { run: run.source, reason }));
@@ -56,7 +60,7 @@ impl Runs {
         let is_new = self.ingest.usage().ended.set_score(&digest, score)?;
         if is_new && response.known {
             let (bank, run) = self.visible_run(&digest)?;
-            let plan = self.plan(&bank.id, RunFacts { is_regraded: true, is_late: true, ..RunFacts::of(&run) });
+            let plan = self.plan(&bank.id, RunFacts { is_regraded: true, is_late: true, ..self.facts(&bank.id, &run) });
             if plan.keeps_evidence {
                 let grade = api::Grade { score: Some(score), ..Outcome::Unknown.into() };
                 response.queued += self.queue_late_reflection(&plan, &bank.id, &response.name, &run, &grade)?;
@@ -102,7 +106,14 @@ impl Runs {
         response: &mut api::EndResponse,
     ) -> Answer<()> {
         let no_lesson = |reason: String| api::NoLesson { run: run.source.clone(), reason };
-        let plan = self.plan(&bank, RunFacts { is_corrected: true, ..RunFacts::of(run) });
+        let facts = self.facts(&bank, run);
+        if facts.follows_exception {
+            if grade.correction.is_some() {
+                response.no_lesson.push(no_lesson(api::FOLLOWS_EXCEPTION.into()));
+            }
+            return Ok(());
+        }
+        let plan = self.plan(&bank, RunFacts { is_corrected: true, ..facts });
         if plan.reflection.is_none() {
             tracing::warn!(run = response.name, "{NO_AUTHOR}");
             response.no_lesson.push(no_lesson(NO_AUTHOR.into()));

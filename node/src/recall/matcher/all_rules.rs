@@ -39,7 +39,7 @@ impl Selector<'_> {
         }
     }
 
-    /// The project's rules that may be the agent's, stopped ones included, in the order of their ids.
+    /// The project's rules and exceptions that may be the agent's, stopped ones included, in the order of their ids.
     fn possible_rules(&self) -> Vec<Candidate> {
         let eligibility = &self.eligibility;
         let mut lookups: Vec<Vec<&str>> = eligibility.projects.iter().map(|tag| vec![tag.as_str(), RULE_TAG]).collect();
@@ -54,6 +54,7 @@ impl Selector<'_> {
             }
             rules.extend(found);
         }
+        rules.extend(self.library.site_exceptions().ids().filter_map(|id| eligibility.load(id)));
         rules.retain(|Candidate { lesson, bank, .. }| {
             !eligibility.public.contains(bank)
                 && eligibility.is_in_scope(lesson)

@@ -152,6 +152,7 @@ impl Selector<'_> {
     }
 
     fn neighbor(&self, candidate: Candidate, scored: Scored) -> Option<Neighbor> {
+        let candidate = self.eligibility.or_site_exception(candidate);
         let lesson = &candidate.lesson;
         if !self.is_ranked(&candidate) || !self.eligibility.has_tool_of(lesson) || !self.eligibility.applies(lesson) {
             return None;

@@ -33,6 +33,8 @@ pub(crate) struct LiveRun {
     pub origin: Origin,
     /// The name under which its system prompt was noted.
     pub key: String,
+    /// It was given its site's exception to a shared rule, so its answers must not reach other sites.
+    pub follows_exception: bool,
 }
 
 /// A run with all that its grades say about it.
@@ -156,8 +158,16 @@ impl Ingest {
             });
         }
         let counts = decisions.iter().any(|decision| decision.right.is_some());
-        let origin = live.origin.clone();
-        let case = Case { id, agent, origin, graded_ms: self.now_ms(), dated_ms: None, position: 0, decisions };
+        let case = Case {
+            id,
+            agent,
+            origin: live.origin.clone(),
+            graded_ms: self.now_ms(),
+            dated_ms: None,
+            position: 0,
+            stays_local: live.follows_exception,
+            decisions,
+        };
         precedents.keep(vec![case]).map_err(IngestError::Case)?;
         Ok(counts)
     }

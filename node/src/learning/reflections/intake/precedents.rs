@@ -85,6 +85,7 @@ impl GradedCase {
             graded_ms: stamp_ms,
             dated_ms: source.dated_ms,
             position,
+            stays_local: false,
             decisions: verdict.decisions(without_markers),
         }
     }

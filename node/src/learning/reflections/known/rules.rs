@@ -114,11 +114,12 @@ impl KnownLessons {
         RulesOfRuns { matching: at_positions(matching), similar: at_positions(similar) }
     }
 
-    /// Whether a lesson is neither pinned nor gone. Either may happen while the model is answering.
+    /// Whether a lesson is not pinned, gone, or replaced by an exception. Each may happen while the model is answering.
     pub fn is_open_to_change(&self, bank: &BankId, id: &LessonId) -> bool {
         let shard = self.ingest.shard_of(bank, id);
         self.ingest.catalogue().standing(id, Some(&shard)).is_none_or(|(.., standing)| !standing.withdrawn)
             && !self.ingest.library().is_pinned(&shard, id, Recipients::ThisNode)
+            && !self.ingest.library().has_exception_to(id)
     }
 
     /// Whether a stored lesson is neither pinned nor a person's word.
