@@ -71,7 +71,7 @@ class Operators:
     def heal(self) -> bool:
         self.groups = [self.sites]
         self.actions.append("heal")
-        self.fleet.heal()
+        self.fleet.split(self.sites)
         return True
 
     def learn(self, site: Site | None = None) -> bool:
@@ -217,6 +217,5 @@ def is_level(group: list[Site]) -> bool:
     statuses = [site.client.get(f"{site.daemon.url}/v1/status", headers=site.daemon.headers).json() for site in group]
     roots = {bank["known_root"] for status in statuses for bank in status["banks"] if bank["default"]}
     if len(roots) > 1:
-        for site in group:
-            site.post("sync")
+        random.choice(group).post("sync")
     return len(roots) == 1 and not any(status["jobs"]["waiting"] for status in statuses)

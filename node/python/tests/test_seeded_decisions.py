@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 import pytest
 
-from claims import Fleet, answers_in
+from claims import Fleet, Site, answers_in
 from daemons import Daemon, wait_for
 from departments import PARTS, advice
 from gateways import Upstream
@@ -15,10 +15,10 @@ from operators import Operators
 SEEDS = [int(seed) for seed in os.environ.get("RULE_SEEDS", "1").split()]
 
 
-def faults_in_advice(ops: Operators) -> list[str]:
+def faults_in_advice(ops: Operators, sites: list[Site]) -> list[str]:
     faults = []
     for department in PARTS:
-        texts = {advice(site, department) for site in ops.sites}
+        texts = {advice(site, department) for site in sites}
         if len(texts) > 1:
             faults.append(f"the advice for {department} differs:\n" + "\n".join(sorted(texts)))
         for text in texts:
@@ -44,11 +44,11 @@ def heal_and_check(ops: Operators) -> None:
 
     def is_right() -> bool:
         ops.catch_up()
-        faults[:] = faults_in_advice(ops)
+        faults[:] = faults_in_advice(ops, ops.sites[-1:])
         while ops.needs_approval and ops.approve():
             ops.catch_up()
             faults.append("a proposal was waiting")
-        faults[:] = faults or leftovers(ops)
+        faults[:] = faults or faults_in_advice(ops, ops.sites) or leftovers(ops)
         return not faults
 
     ops.heal()
