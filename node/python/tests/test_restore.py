@@ -210,6 +210,16 @@ def test_a_copy_is_erased_with_its_original_but_not_with_what_it_has_undone(flee
     wait_for(lambda: not site.daemon.has_on_disk(b"kettle: repair"), "the erasure")
 
 
+def test_a_copy_is_not_suspected_of_holding_the_erased_text_that_it_has_undone(fleet: Fleet) -> None:
+    owner, member = fleet.add_site(), fleet.add_site()
+    good, _ = spoil(fleet, member)
+    restore(owner, good)
+    fleet.agree_on(GOOD)
+    member.daemon.cli("runs", "drop", "toaster", "--lessons")
+    wait_for(lambda: not owner.daemon.has_on_disk(b"toaster: reject"), "the erasure")
+    assert [site.post("review")["lessons"] for site in fleet.sites] == [[], []]
+
+
 def test_text_that_an_absent_site_has_erased_does_not_survive_as_a_copy(fleet: Fleet) -> None:
     owner, member = fleet.add_site(), fleet.add_site()
     good, _ = spoil(fleet, member)

@@ -2,13 +2,16 @@
 //!
 //! The erased text is gone and another wording may paraphrase it, so only a person can tell whether one still holds it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_protocol::{AuthorId, BankId, Claim, Disclosure, LessonId};
 use folklore_store::bank::BankInfo;
 
-use super::Review;
-use crate::api::{Answer, Check, short_id};
+use super::{Review, lineage::Versions};
+use crate::{
+    api::{Answer, Check, short_id},
+    recall::rules::{evidence_in, restored_from},
+};
 
 /// The leftovers that `doctor` names. The rest are only counted.
 const MAX_NAMED: usize = 10;
@@ -46,7 +49,12 @@ impl Review {
             }
             // Another erased lesson has leftovers of its own, and a chain of them would be walked once for each.
             let is_end = |id: &LessonId| Ok(banks.store.is_forgotten(id) || self.is_cleared(id, &requests)?);
-            let mut related = Vec::from_iter(versions.later(&erased, is_end)?.into_iter().map(|id| (id, true)));
+            let later = if versions.is_lost(&erased) {
+                self.built_on(&versions, &erased, is_end)?
+            } else {
+                versions.later(&erased, is_end)?
+            };
+            let mut related = Vec::from_iter(later.into_iter().map(|id| (id, true)));
             // The writers of a lost rule's earlier versions have not read the erased run.
             if is_everywhere && !versions.is_lost(&erased) {
                 related.extend(versions.earlier(&erased, is_end)?.into_iter().map(|id| (id, false)));
@@ -58,6 +66,37 @@ impl Review {
             }
         }
         Ok(leftovers)
+    }
+
+    /// The later versions that may have text of a `lost` rule. A restored copy also replaces the versions that it has
+    /// undone, but has only its original's text.
+    fn built_on(
+        &self,
+        versions: &Versions<'_>,
+        lost: &LessonId,
+        is_end: impl Fn(&LessonId) -> Answer<bool>,
+    ) -> Answer<BTreeSet<LessonId>> {
+        let mut known = BTreeSet::new();
+        loop {
+            let is_unrelated = |original: LessonId| original != *lost && !known.contains(&original);
+            let found =
+                versions.later(lost, |id| Ok(is_end(id)? || self.original_of(id)?.is_some_and(is_unrelated)))?;
+            if found.len() <= known.len() {
+                return Ok(found);
+            }
+            known = found;
+        }
+    }
+
+    /// The version that a lesson is a restored copy of.
+    fn original_of(&self, id: &LessonId) -> Answer<Option<LessonId>> {
+        for bank in self.banks.all() {
+            let records = self.banks.catalogue.claims(&bank.id, id)?;
+            if let Some(original) = records.iter().filter_map(evidence_in).find_map(restored_from) {
+                return Ok(Some(original));
+            }
+        }
+        Ok(None)
     }
 
     /// This node's requests, and the others that are in force.
