@@ -178,6 +178,16 @@ def test_a_token_for_all_banks_cannot_decide_or_move_a_rule_out(fleet: Fleet) ->
     agent.post("withdraw", id=agent.post("teach", **lesson("Dust the lamps.", bank="other"))["id"])
 
 
+def test_a_token_for_all_banks_can_neither_add_nor_end_a_sites_exception(fleet: Fleet) -> None:
+    site, first = frozen_site(fleet)
+    agent = Token(site, bank=None)
+    assert REMEDY in agent.refusal("teach", **lesson(LAMP, personal=True, tags=["scope:site-exception"]))
+    exception = site.post("teach", **lesson(REFUND, personal=True, supersedes=first))["id"]
+    assert REMEDY in agent.refusal("withdraw", id=exception)
+    assert REMEDY in agent.refusal("rate", id=exception, verdict="hurt")
+    assert given(site) == {"kettle": "refund"}
+
+
 def test_a_token_cannot_undo_an_operators_decision_by_teaching_or_rating(fleet: Fleet) -> None:
     site, first = frozen_site(fleet)
     agent = Token(site)

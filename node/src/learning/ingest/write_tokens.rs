@@ -4,7 +4,7 @@
 //! checks each claim before it signs: a lesson becomes a [proposal](crate::recall::proposals), and a claim that would
 //! take effect at once is refused. Runs and grades are not checked here, because what they teach is a proposal anyway.
 
-use folklore_fixes::tags::{FOLDS_PREFIX, PROPOSES_PREFIX, SUPERSEDES_PREFIX};
+use folklore_fixes::tags::{FOLDS_PREFIX, PROPOSES_PREFIX, SUPERSEDES_PREFIX, Tags};
 use folklore_protocol::{BankId, Claim, Lesson, LessonId, State, Verdict};
 use folklore_store::{
     bank::{BankInfo, Batch},
@@ -18,7 +18,10 @@ use super::{
 };
 use crate::{
     api::Check,
-    privacy::sanitize::{brief, is_automatic},
+    privacy::{
+        personal::{EXCEPTION_TAG, bank_tag},
+        sanitize::{brief, is_automatic},
+    },
     recall::{
         decisions::{has_decisions, is_decision},
         results::wording::bank_argument,
@@ -29,6 +32,7 @@ use crate::{
 /// The `induced_by` of an agent's lesson. Earlier releases also keep such a lesson waiting.
 const AGENT: &str = "agent";
 const WITHDRAW: &str = "withdraw or replace a lesson";
+const CHANGE_EXCEPTION: &str = "add or end this site's exception to one of its rules";
 
 impl Ingest {
     /// Returns `batch` as this handle's caller may sign it, or refuses all of it.
@@ -39,6 +43,13 @@ impl Ingest {
         for lesson in batch.claims.iter().filter_map(|(_, lesson)| lesson.as_ref()) {
             if let Some(other) = self.overridden_bank(bank, lesson) {
                 return Err(IngestError::NeedsAdminToken { bank: brief(&other.name), action: WITHDRAW });
+            }
+        }
+        for (claim, lesson) in &batch.claims {
+            if let Some(other) = self.bank_of_exception(claim, lesson.as_ref())
+                && (claim.body().is_some() || self.forbidden_action(bank, claim).is_some())
+            {
+                return Err(IngestError::NeedsAdminToken { bank: brief(&other.name), action: CHANGE_EXCEPTION });
             }
         }
         let Some(info) = self.library.bank_info(bank).filter(|info| self.binds_tokens(info)) else { return Ok(batch) };
@@ -79,6 +90,22 @@ impl Ingest {
                 && overridden.iter().any(|id| self.catalogue.standing(id, Some(&other.id)).is_some())
                 && self.binds_tokens(other)
         })
+    }
+
+    /// The bank that binds tokens, if a claim is about this site's exception to one of its rules. The exception itself
+    /// is in the local bank, which has no approval.
+    fn bank_of_exception(&self, claim: &Claim, taught: Option<&Lesson>) -> Option<BankInfo> {
+        if !self.keeps_personal() {
+            return None;
+        }
+        let lesson = match taught {
+            Some(lesson) => lesson.clone(),
+            None => self.catalogue.lesson(&claim.lesson_id()?).ok().flatten()?,
+        };
+        if !lesson.tags.has(EXCEPTION_TAG) {
+            return None;
+        }
+        self.store.banks().into_iter().find(|other| lesson.tags.has(&bank_tag(&other.id)) && self.binds_tokens(other))
     }
 
     /// Names what a claim does, if that would skip approval.
