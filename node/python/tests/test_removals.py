@@ -254,3 +254,17 @@ def test_many_long_removed_rules_take_a_bounded_part_and_the_runs_own_comes_firs
     section = refusals_in(site.prompts[-1])
     assert list(answers_in(section)) == ["kettle", "whisk", "grill"]
     assert len(section) <= 6_000
+
+
+def test_erased_words_that_stand_only_in_a_reason_reach_no_writer(fleet: Fleet) -> None:
+    site = fleet.add_site()
+    site.daemon.cli("remove", write(site, "kettle", "repair"), "--reason", "Only Quillfeather wanted this.")
+    site.daemon.cli("runs", "drop", "--words", "Quillfeather", "--yes")
+    site.restart()
+    toaster = write(site, "toaster", "refund")
+    assert answers_in(refusals_in(site.prompts[-1])) == FIRST
+    assert "Quillfeather" not in site.prompts[-1]
+
+    site.daemon.cli("remove", toaster, "--reason", REASON)
+    site.learn("mixer", "reject")
+    assert REASON in refusals_in(site.prompts[-1])

@@ -67,6 +67,7 @@ pub(crate) fn erase(
         if let Some(phrase) = &phrase {
             // First, because a waiting trace may become a conversation at any moment.
             conversations.telemetry.erase_matching(|trace| phrase.is_in_fields(trace))?;
+            report.left.extend(withhold_reasons(services, phrase));
         }
         if !lost.is_empty() {
             services.reflections.withhold(sources)?;
@@ -85,6 +86,12 @@ pub(crate) fn erase(
         }
     }
     if found.may_be_incomplete { report_masked(report) } else { Ok(report) }
+}
+
+/// Keeps the reasons of earlier removals from the writer. Returns a failure, because erasure must work on a full disk.
+fn withhold_reasons(Services { ingest, review, .. }: &Services, phrase: &Phrase) -> Option<String> {
+    let noted = review.lineage.note_erased_words(ingest.library(), ingest.now_ms(), |reason| phrase.is_in(reason));
+    noted.err().map(|error| format!("the writer may still get the words in a removal's reason ({error}): repeat this"))
 }
 
 /// The rules that go with their runs. One that has a later version which stays is left to a person, like any lesson.

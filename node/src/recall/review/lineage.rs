@@ -34,6 +34,8 @@ struct Edges {
     lost: BTreeSet<(BankId, LessonId, Loss)>,
     /// The ids in `lost`.
     lost_ids: BTreeSet<LessonId>,
+    /// When a rule last went with an erased run, by the clock of the site that announced it.
+    last_erased_ms: u64,
     /// The first record of each restoration, by its lesson, its author and its original.
     restorations: BTreeMap<(LessonId, AuthorId, Option<LessonId>), Record>,
     /// The lessons that a person has withdrawn or disputed, with the latest time of that.
@@ -73,6 +75,9 @@ impl Edges {
                 {
                     self.lost.insert((bank.id, rule, loss));
                     self.lost_ids.insert(rule);
+                    if loss == Loss::Erased {
+                        self.last_erased_ms = self.last_erased_ms.max(record.fields().at_ms);
+                    }
                 }
                 self.withdrawals += usize::from(matches!(record.claim(), Claim::Withdrawn { .. }));
                 if let Some(lesson) = record.claim().lesson_id()

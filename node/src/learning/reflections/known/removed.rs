@@ -17,6 +17,7 @@ const MAX_REMOVED: usize = 12;
 
 impl KnownLessons {
     /// First those that a new run has a phrase of, then the latest. An erased one is left out, with its reason.
+    /// So is every reason from before the latest erasure.
     pub fn removed(&self, digest: &Digest) -> Answer<Vec<RemovedRule>> {
         if !digest.job.writes_rules {
             return Ok(Vec::new());
@@ -24,6 +25,7 @@ impl KnownLessons {
         let source = &digest.source;
         let mut removals = self.lineage.removals(self.ingest.library())?;
         removals.retain(|it| self.ingest.is_same_bank(&source.bank, &it.bank));
+        let last_erasure_ms = self.lineage.last_erasure_ms(self.ingest.library())?;
         let further = digest.job.others.iter().filter(|run| !run.place.is_earlier).map(|run| &run.transcript);
         let texts = further.chain([&digest.transcript]).flat_map(|it| it.texts()).map(|(_, text)| text);
         let whole = Vec::from_iter(texts).join("\n");
@@ -40,10 +42,11 @@ impl KnownLessons {
             if rule.as_ref().is_some_and(|it| !source.gets_rule(&it.tags)) {
                 continue;
             }
+            let reason = if removal.at_ms > last_erasure_ms { removal.reason.as_str() } else { "" };
             let described = RemovedRule {
                 id: rule.as_ref().map_or(removal.lesson, Lesson::id),
                 content: rule.as_ref().filter(|it| self.is_harmless(it)).map(|it| redacted(it).content),
-                reason: redact(&removal.reason, Classes::ALL).text.into_owned(),
+                reason: redact(reason, Classes::ALL).text.into_owned(),
                 is_version: removal.kept_since_ms.is_some(),
                 // A date in the future comes from a wrong clock, and must not make new grades look old.
                 at_ms: if removal.at_ms <= self.ingest.now_ms() { removal.at_ms } else { 0 },

@@ -19,6 +19,8 @@ use crate::{
 
 /// The latest removals that are examined.
 const MAX_REMOVALS: usize = 256;
+/// The setting with the time of this node's latest erasure by words, in milliseconds.
+const WORDS_ERASED_SETTING: &str = "words-erased-at";
 
 /// A person's removal of a rule, or rejection of one of its versions.
 pub(crate) struct Removal {
@@ -69,6 +71,27 @@ impl Lineage {
             }
         }
         Ok(found)
+    }
+
+    /// The time of the latest known erasure. A reason that is no later may hold erased text, because a signed record
+    /// cannot be changed.
+    pub fn last_erasure_ms(&self, library: &Library) -> Answer<u64> {
+        let mut edges = self.0.lock();
+        edges.catch_up(&library.store, library.store.banks(), library.me)?;
+        Ok(edges.last_erased_ms.max(words_erased_ms(library)))
+    }
+
+    /// Notes an erasure by words for [`Self::last_erasure_ms`].
+    pub fn note_erased_words(&self, library: &Library, now_ms: u64, has_words: impl Fn(&str) -> bool) -> Answer<()> {
+        let mut at_ms = now_ms.max(words_erased_ms(library));
+        for removal in self.removals(library)? {
+            // The clock of the person's node may be ahead.
+            if has_words(&removal.reason) {
+                at_ms = at_ms.max(removal.at_ms);
+            }
+        }
+        library.store.set_setting(WORDS_ERASED_SETTING, &at_ms.to_le_bytes())?;
+        Ok(())
     }
 
     /// The removal of a rule that this node's user is about to forget. That leaves no record.
@@ -137,6 +160,11 @@ impl Edges {
         }
         Ok(versions.split_off(1))
     }
+}
+
+fn words_erased_ms(library: &Library) -> u64 {
+    let stored = library.store.setting(WORDS_ERASED_SETTING).unwrap_or_default();
+    stored.first_chunk::<8>().copied().map_or(0, u64::from_le_bytes)
 }
 
 /// The record with which a person has taken a lesson out of use, unless a person has brought it back since.
