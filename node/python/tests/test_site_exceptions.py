@@ -369,3 +369,16 @@ def test_a_recorded_run_gets_it_unless_other_sites_can_read_its_steps(shops: Sho
     assert "exception" in json.dumps(ended)
     b.read_grades()
     assert b.site.prompts == []
+
+
+def test_its_site_still_ends_its_rewrite_of_a_removed_rule(shops: Shops) -> None:
+    a, b = shops
+    [first] = a.shared()
+    a.fleet.split([a.site], [b.site])
+    b.write(rewrite(60))
+    assert b.limits() == [60]
+    b.make_exception(700)
+    a.cli("remove", first)
+    a.fleet.heal()
+    wait_for(lambda: sync(shops) == [], "the rewrite to end")
+    assert (a.limits(), b.limits()) == ([], [700])

@@ -150,10 +150,12 @@ impl Library {
 
     /// Whether a lesson is a rule that is neither pinned, stopped, nor replaced by this site's exception.
     pub fn is_plain_rule(&self, it: &Candidate) -> bool {
-        it.is_rule()
-            && !self.is_pinned(&it.bank, &it.lesson.id(), Recipients::ThisNode)
-            && !self.stops(it)
-            && !self.has_exception_to(&it.lesson.id())
+        self.is_plain_shared_rule(it) && !self.has_exception_to(&it.lesson.id())
+    }
+
+    /// Like [`Self::is_plain_rule`], but ignores this site's exceptions, which change nothing for the other sites.
+    pub(crate) fn is_plain_shared_rule(&self, it: &Candidate) -> bool {
+        it.is_rule() && !self.is_pinned(&it.bank, &it.lesson.id(), Recipients::ThisNode) && !self.stops(it)
     }
 
     /// Whether a lesson is one of the versions between which a person must decide, because sites' graders disagree.

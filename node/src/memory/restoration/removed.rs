@@ -41,7 +41,7 @@ fn must_end(Services { ingest, teacher, .. }: &Services, removal: &Removal, id: 
     let Some(rewrite) = library.rule(bank, id) else { return false };
     let continues_rejected = library.is_proposed(bank, &removal.lesson) && library.is_proposed(bank, id);
     rewrite.standing.authors == [ingest.author()]
-        && library.is_plain_rule(&rewrite)
+        && library.is_plain_shared_rule(&rewrite)
         && !rewrite.standing.endorsed_by_curator
         && (continues_rejected || !library.needs_approval(bank))
         && teacher.approvals().inherent_danger(&rewrite.lesson).is_none()
