@@ -27,8 +27,11 @@ pub(super) fn end_rewrites(services: &Services) -> Answer<()> {
             continue;
         }
         let later = ingest.catalogue().later_versions(&removal.bank, &removal.lesson);
-        for rewrite in later.iter().filter(|id| must_end(services, removal, id)) {
-            end(services, removal, *rewrite, &later, &removed)?;
+        for rewrite in &later {
+            if must_end(services, removal, rewrite) {
+                end(services, removal, *rewrite, &later, &removed)?;
+            }
+            relearn_if_ended(services, removal, *rewrite, &later)?;
         }
     }
     Ok(())
@@ -70,8 +73,26 @@ fn end(
             teacher.put_back(&bank, &lesson, evidence)?;
         }
     }
+    ingest.claim(&bank, vec![ending(rewrite)])?;
+    Ok(())
+}
+
+fn ending(rewrite: LessonId) -> Claim {
+    Claim::Withdrawn { lesson_id: rewrite, reason: BUILT_ON_REMOVED.into() }
+}
+
+/// Goes by the stored withdrawal, so that a later round makes up for a crash or a full queue.
+fn relearn_if_ended(services: &Services, removal: &Removal, rewrite: LessonId, later: &[LessonId]) -> Answer<()> {
+    let Services { ingest, reflections, .. } = services;
+    let bank = removal.bank;
+    let records = ingest.catalogue().claims(&bank, &rewrite)?;
+    let withdrawal = ending(rewrite);
+    let is_ended = records.iter().any(|it| it.author() == ingest.author() && *it.claim() == withdrawal);
+    if !is_ended || reflections.intake.was_relearned(&rewrite) {
+        return Ok(());
+    }
+    let _paused = reflections.pause();
     let supporters = later.iter().flat_map(|id| ingest.sources().supporters(&bank, id));
     let runs = BTreeSet::from_iter(supporters.flat_map(|(_, ids)| ids));
-    ingest.claim(&bank, vec![Claim::Withdrawn { lesson_id: rewrite, reason: BUILT_ON_REMOVED.into() }])?;
     reflections.intake.queue_relearning(bank, &[rewrite], &Vec::from_iter(runs))
 }
