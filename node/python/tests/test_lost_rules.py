@@ -9,6 +9,7 @@ import pytest
 from claims import Fleet, Site, answers_in, failures_in, lessons_in, rule
 from daemons import PROGRAM, TIMEOUT, Daemon, wait_for
 from gateways import Json, Upstream
+from test_held_versions import catch_up
 
 PARTS = ["kettle", "toaster", "mixer", "oven", "grill", "juicer", "blender", "heater", "lamp", "fan", "iron", "scale"]
 MANY_PARTS = [*PARTS, *(f"spare{part}" for part in PARTS), "clock", "radio"]
@@ -243,3 +244,17 @@ def test_putting_back_a_restored_version_is_no_further_rollback(fleet: Fleet) ->
     erase(site)
     finish(fleet)
     fleet.agree_on({"kettle": "repair", "lamp": "credit"})
+
+
+def test_withdrawing_a_replaced_version_does_not_stop_the_rules_return(fleet: Fleet) -> None:
+    owner, member = fleet.add_site(), fleet.add_site()
+    owner.learn("kettle", "repair")
+    fleet.agree_on({"kettle": "repair"})
+    [first] = owner.ids()
+    owner.learn(CUSTOMERS_RUN, "refund")
+    fleet.agree_on({"kettle": "repair", CUSTOMERS_RUN: "refund"})
+    member.daemon.cli("withdraw", first)
+    catch_up(fleet)
+    erase(owner)
+    finish(fleet)
+    fleet.agree_on({"kettle": "repair"})

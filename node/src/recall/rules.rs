@@ -97,6 +97,15 @@ impl Loss {
     }
 }
 
+/// Whether a withdrawal takes a version out of use for good: it is no retraction, loss or replacement, and the version
+/// was not known to be replaced. Erasure requests and the withdrawals of a rollback count.
+pub(crate) fn is_final_withdrawal(claim: &Claim) -> bool {
+    let Claim::Withdrawn { reason, .. } = claim else { return false };
+    let is_automatic = super::retraction::is_retraction(reason) || Loss::of(claim).is_some();
+    let is_replacement = claim.successor().is_some() || reason.starts_with(ALREADY_REPLACED);
+    !is_automatic && !is_replacement
+}
+
 /// An erased id is never stored again, so a rule that is learned again in the same words needs another.
 pub(crate) fn relearned_tag(loss_ms: u64) -> String {
     format!("relearned:{}", letters_of(loss_ms))

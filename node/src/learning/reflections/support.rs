@@ -12,8 +12,8 @@ use super::{
 };
 use crate::{
     api::Answer,
-    learning::ingest::{CORRECTED, Ingest, Relation, is_label_free, is_retraction},
-    recall::rules::Loss,
+    learning::ingest::{CORRECTED, Ingest, Relation, is_label_free},
+    recall::rules::{Loss, is_final_withdrawal},
 };
 
 /// Notes a conversation that is about to be read for the first time. Call it before its steps count as covered.
@@ -134,7 +134,5 @@ pub(crate) fn was_removed(ingest: &Ingest, bank: &BankId, id: &LessonId) -> bool
     let mut records = ingest.catalogue().claims(&ingest.shard_of(bank, id), id).unwrap_or_default();
     records.sort_by_key(|it| (it.fields().at_ms, it.seq()));
     let mut claims = records.iter().map(|it| it.claim()).take_while(|it| Loss::of(it).is_none());
-    claims.any(|claim| {
-        matches!(claim, Claim::Withdrawn { reason, .. } if !is_retraction(reason)) && claim.successor().is_none()
-    })
+    claims.any(is_final_withdrawal)
 }

@@ -15,7 +15,7 @@ use crate::{
     recall::{
         proposals::Proposal,
         review::Review,
-        rules::{Loss, is_recovered},
+        rules::{Loss, is_final_withdrawal, is_recovered},
     },
 };
 
@@ -197,10 +197,7 @@ fn is_validly_announced(ingest: &Ingest, bank: &BankId, id: &LessonId, loss: Los
 
 /// A site that has yet to hear of a loss may remove the rule after it.
 fn is_removed(ingest: &Ingest, bank: &BankId, id: &LessonId) -> bool {
-    let is_removal = |claim: &Claim| {
-        let is_automatic = claim.is_erasure() || claim.successor().is_some() || Loss::of(claim).is_some();
-        matches!(claim, Claim::Withdrawn { reason, .. } if !is_automatic && !is_retraction(reason))
-    };
+    let is_removal = |claim: &Claim| is_final_withdrawal(claim) && !claim.is_erasure();
     let records = ingest.catalogue().claims(&ingest.shard_of(bank, id), id).unwrap_or_default();
     records.iter().map(Record::claim).any(is_removal) || was_removed(ingest, bank, id)
 }

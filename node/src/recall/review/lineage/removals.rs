@@ -12,8 +12,7 @@ use crate::{
     api::Answer,
     recall::{
         Library,
-        retraction::is_retraction,
-        rules::{ALREADY_REPLACED, Loss, RULE_TAG, WENT_BACK, evidence_in, written_ms},
+        rules::{RULE_TAG, WENT_BACK, evidence_in, is_final_withdrawal, written_ms},
     },
 };
 
@@ -43,9 +42,7 @@ pub(crate) struct Removal {
 /// Whether a claim disputes a lesson, or withdraws it on a person's word. Going back is a [`super::Restoration`].
 pub(super) fn is_persons_refusal(claim: &Claim) -> bool {
     let Claim::Withdrawn { lesson_id, reason } = claim else { return matches!(claim, Claim::Disputed { .. }) };
-    let is_automatic = is_retraction(reason) || Loss::of(claim).is_some() || *claim == Claim::ending(*lesson_id);
-    let is_replacement = claim.successor().is_some() || reason.starts_with(ALREADY_REPLACED);
-    !is_automatic && !is_replacement && !claim.is_erasure() && reason != WENT_BACK
+    is_final_withdrawal(claim) && *claim != Claim::ending(*lesson_id) && !claim.is_erasure() && reason != WENT_BACK
 }
 
 impl Lineage {
