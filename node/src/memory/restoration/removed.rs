@@ -66,10 +66,8 @@ fn end(
     let planner = Planner { services, bank };
     for part in planner.other_parts(&[rewrite], &family)? {
         if !ingest.catalogue().teaches(&bank, &part)
-            && let Ok((lesson, mut evidence)) = planner.restorable(&part)?
+            && let Ok((lesson, evidence)) = planner.restorable(&part)?
         {
-            // The evidence of a restored part would make the copy count as a person's going back.
-            evidence.injected.clear();
             teacher.put_back(&bank, &lesson, evidence)?;
         }
     }
