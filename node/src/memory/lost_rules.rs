@@ -158,6 +158,7 @@ impl LostRules<'_> {
             }
             self.relearn(losses)?;
             self.end_overruled(losses)?;
+            self.end_repetitions(losses)?;
         }
         let queued = self.reflections.rules_being_relearned();
         all.iter().try_for_each(|losses| self.publish_count(losses, &queued))?;

@@ -4,11 +4,14 @@ use std::collections::BTreeSet;
 
 use folklore_protocol::{Claim, LessonId};
 
-use super::{Losses, LostRules, announce};
+use super::{Losses, LostRules, announce, may_be_rule};
 use crate::{
     api::Answer,
     learning::reflections::was_removed,
-    recall::rules::{Loss, evidence_in, is_recovered, restored_from},
+    recall::{
+        review::Removal,
+        rules::{Loss, evidence_in, is_recovered, restored_from, written_ms},
+    },
 };
 
 /// Stored in signed records, so never edit it.
@@ -35,6 +38,37 @@ impl LostRules<'_> {
         }
         // They may rest on sound runs too, which the next round reads again.
         announce(self.ingest, &overruled, Loss::Overruled)
+    }
+
+    /// Any job of the writer may add a lost rule again, since it sees the rule's runs without the rule. Ends what it has
+    /// written that way from the cases of a removed rule. Those must be set aside by now. Safe to repeat.
+    pub(super) fn end_repetitions(&self, losses: &Losses<'_>) -> Answer<()> {
+        let bank = &losses.bank.id;
+        let mut overruled = BTreeSet::new();
+        for removal in self.review.lineage.removals(self.ingest.library())? {
+            let Some(lost_ms) = self.first_loss_ms(losses, &removal)? else { continue };
+            let runs = BTreeSet::from_iter(removal.ended.iter().flat_map(|id| self.supporters(bank, id)));
+            for run in self.reflections.intake.set_aside_among(&runs) {
+                for id in self.ingest.sources().supported_by(&run) {
+                    if written_ms(&losses.records(&id)?) > Some(lost_ms) && may_be_rule(self.ingest, &id)? {
+                        overruled.insert(id);
+                    }
+                }
+            }
+        }
+        announce(self.ingest, &overruled, Loss::Overruled)
+    }
+
+    /// When a removed version, or one that was built on it, was first announced as lost.
+    fn first_loss_ms(&self, losses: &Losses<'_>, removal: &Removal) -> Answer<Option<u64>> {
+        let mut versions = self.ingest.catalogue().later_versions(&removal.bank, &removal.lesson);
+        versions.push(removal.lesson);
+        let mut times = Vec::new();
+        for id in versions.iter().filter(|id| losses.lost.contains(id)) {
+            let announcements = losses.records(id)?.into_iter().filter(|it| Loss::of(it.claim()).is_some());
+            times.extend(announcements.map(|it| it.fields().at_ms));
+        }
+        Ok(times.into_iter().min())
     }
 
     /// Withdraws the copies that this node has put back in place of `removed`, unless another lost rule needs them.
