@@ -69,6 +69,8 @@ expect() {
 try_programs() {
     ! isolated "$1" sh -c 'command -v cargo || command -v rustc' || fail "Rust is on the PATH"
     expect "run \`sh tools/pull.sh\`" isolated "$1" folklore demo
+    cp docs/examples/expenses.csv "$1/home"
+    expect "Gain:" isolated "$1" folklore backtest expenses.csv --expected Account --date Paid --test 40
     expect "Usage:" isolated "$1" folklore-sim --help
 }
 
