@@ -40,7 +40,7 @@ pub(crate) use self::{
     arm::Arm,
     learning::{Calls, Writer},
     pooling::Pooling,
-    report::Report,
+    report::{Report, Verdict},
     site::Models,
 };
 use self::{

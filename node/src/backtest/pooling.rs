@@ -77,14 +77,18 @@ impl Pooling {
 
 impl Point {
     fn describe(&self, sites: usize) -> String {
-        format!(
+        let mut text = format!(
             "With {} dealt out to {sites} sites, the first precedent is right for {} at an isolated site, and for {} \
              with pooled cases: {} points.",
             count(self.cases, "case"),
             percent(self.isolated),
             percent(self.pooled),
             points(self.pooled - self.isolated),
-        )
+        );
+        if self.pooled <= self.commonest {
+            text += " That is no better than always giving the commonest answer.";
+        }
+        text
     }
 }
 

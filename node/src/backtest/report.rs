@@ -10,7 +10,7 @@ use super::{
     Study,
     arm::Arm,
     case_result::CaseResult,
-    history::Prediction,
+    history::Forecast,
     interval::{Interval, Pairs},
     learning::{Learned, Rule, Writer},
     pooling::Pooling,
@@ -146,7 +146,7 @@ impl Report {
             cases: CaseCounts { training: split.training.len(), test: results.len(), paired: paired.len() },
             arms,
             comparisons,
-            precedents_summary: describe_precedents(&forecast.cases),
+            precedents_summary: describe_precedents(forecast),
             stopped_fields: forecast.stopped.clone(),
             pooling: study.pooling.clone(),
             writer,
@@ -206,8 +206,11 @@ fn about_precedents(Study { forecast, .. }: &Study) -> Option<String> {
     }
 }
 
-fn describe_precedents(cases: &[Prediction]) -> String {
+fn describe_precedents(Forecast { cases, stopped, .. }: &Forecast) -> String {
     let served = cases.iter().filter(|case| !case.precedents.is_empty()).count();
+    if served == 0 && !stopped.is_empty() {
+        return "Precedents were too weak to be given, so each case counts as answered by the commonest answer.".into();
+    }
     let mut text = format!("Precedents were found for {served} of {}", count(cases.len(), "test case"));
     if let Some(mean) = cases.iter().map(|case| case.tokens).sum::<u64>().checked_div(served as u64) {
         text += &format!(", and add about {mean} tokens to each of those");

@@ -271,7 +271,7 @@ fn request(args: RecallArgs, context: &mut Context) -> Answer<RecallRequest> {
 fn nothing(response: &DetailedRecall) -> String {
     let why = match response.reason {
         Some(EmptyReason::BankEmpty) if !response.unanswered.is_empty() => "nothing on this node matches",
-        Some(EmptyReason::BankEmpty) => "nothing was learned here yet",
+        Some(EmptyReason::BankEmpty) => "there is no lesson here yet",
         Some(EmptyReason::BelowThreshold) => "no lesson is close enough to the task",
         Some(EmptyReason::Filtered) => "the lessons close to the task are filtered out",
         Some(EmptyReason::EmbedderUnavailable) => "the embedder is unavailable and keyword search found nothing",

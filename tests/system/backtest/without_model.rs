@@ -46,6 +46,12 @@ fn precedents_stop_for_shuffled_answers() {
     assert_eq!(report["verdict"], "no_clear_gain");
     assert_eq!(report["arms"][1]["cases_with_precedents"], 0);
     assert!(report["summary"].as_str().unwrap().contains("Precedents have stopped"), "{}", report["summary"]);
+
+    let text = bench.run_without_model(&["--sites", "3"]).ok().stdout;
+    for warning in ["no better than always giving the commonest answer", "too weak to be given", "a site may not help"]
+    {
+        assert!(text.contains(warning), "{text}");
+    }
 }
 
 #[test]

@@ -2,13 +2,16 @@
 
 use crate::{
     backtest::{
-        Arm, Models, Plan, Pooling, Report, Writer,
+        Arm, Models, Plan, Pooling, Report, Verdict, Writer,
         wording::{count, grouped, percent, quoted},
     },
     cli::words::{indent, one_line, table},
 };
 
 const WITH_MODEL: &str = "No model was called. To test rules, and how your model uses precedents, add --model NAME.";
+const WITHOUT_GAIN: &str = "This test has shown no gain, so a site may not help your agents.";
+const USE_OF_SITE: &str =
+    "At a site, 'folklore gateway' is your agent's base URL, and 'folklore why' shows what a run got.";
 
 pub(super) fn plan(plan: &Plan, models: &Models) -> String {
     let mut lines = Vec::new();
@@ -58,7 +61,13 @@ pub(super) fn report(report: &Report, site_command: &str) -> String {
         report.setup.page,
         quoted(&report.setup.folder),
     ));
-    parts.push(format!("To start a site from these cases:\n{site_command}\n{}", report.setup.import_command));
+    if report.verdict != Verdict::Gain {
+        parts.push(WITHOUT_GAIN.to_owned());
+    }
+    parts.push(format!(
+        "{USE_OF_SITE}\nTo start a site from these cases:\n{site_command}\n{}",
+        report.setup.import_command
+    ));
     format!("\n{}", parts.join("\n\n"))
 }
 

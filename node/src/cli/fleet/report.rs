@@ -119,12 +119,14 @@ impl Report {
                 "none, so the gateway's lessons stay here: run 'folklore fleet init' or 'folklore fleet join'".into()
             }
         };
-        let no_model = "none, so corrections teach nothing: add one with 'folklore fleet set --model NAME'";
+        let server = if self.upstream.is_some() { "" } else { " --upstream URL" };
+        let no_model =
+            format!("none, so corrections teach nothing: add one with 'folklore fleet set --model NAME{server}'");
         fields(&[
             ("bank", &bank),
             ("address", &self.address()),
             ("upstream", self.upstream.as_deref().unwrap_or_default()),
-            ("model", self.model.as_deref().unwrap_or(no_model)),
+            ("model", self.model.as_deref().unwrap_or(&no_model)),
             ("trials", self.trials.map_or("", bank::trials_text)),
             ("customer data", self.customer_data_text),
             ("corrections", self.corrections),

@@ -36,7 +36,7 @@ pub(super) fn model(run: &RunReport) -> String {
     }
     match (&run.model, run.summary.outcome) {
         (None, _) => "The daemon has no model, so only the extractor learns, and corrections are not kept.\n\
-            To add one: folklore fleet set --model NAME"
+            To add one: folklore fleet set --model NAME --upstream URL"
             .to_owned(),
         (Some(model), _) if run.awaits_runs => {
             format!("{model} will read the run together with further ones.\nTo do so now: folklore jobs retry attempts")
