@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from claims import HEADING, PROJECT, Fleet, Site, answers_in, lessons_in, one_rule, rule
+from claims import HEADING, PROJECT, Fleet, Site, answers_in, failures_in, lessons_in, one_rule, rule
 from daemons import Daemon, wait_for
 from gateways import Json, Upstream
 
@@ -179,6 +179,8 @@ def test_an_overruled_merge_gives_back_its_other_part(fleet: Fleet) -> None:
     fleet.agree_on(GOOD, lessons=2)
     assert SHIPPING in member.advice()
     assert "CONFLICT" not in member.advice()
+    owner.learn("oven", "refund")
+    assert failures_in(owner.prompts[-1]).keys() == {"kettle", "parcel", "oven"}
 
 
 def test_a_member_may_restore_but_only_a_curator_removes_and_that_wins_too(fleet: Fleet) -> None:

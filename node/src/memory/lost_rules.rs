@@ -157,7 +157,7 @@ impl LostRules<'_> {
                 self.remove(lost, *loss)?;
             }
             self.relearn(losses)?;
-            self.end_overruled(losses)?;
+            self.withdraw_copies_for_removed(losses)?;
             self.end_repetitions(losses)?;
         }
         let queued = self.reflections.rules_being_relearned();

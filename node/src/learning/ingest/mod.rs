@@ -62,7 +62,7 @@ pub(crate) use self::{
     pipeline::{Pipeline, Report},
     prepare::Rejected,
     provenance::Provenance,
-    sources::{LessonSources, Relation},
+    sources::{LessonSources, LinkedLesson, Relation},
     transcripts::is_continued,
     waiting::{DIR as WAITING_DIR, Placement, WaitingBanks, WaitingLesson, WaitingLessons},
     writer::Ingest,

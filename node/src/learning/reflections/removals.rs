@@ -1,5 +1,7 @@
 //! Follows people's removals and rejections of rules: the writer loses the grades behind each.
 
+use std::collections::BTreeSet;
+
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, LessonId};
 
@@ -23,7 +25,8 @@ impl Reflections {
         for removal in self.known.lineage.removals(self.ingest.library())? {
             let key = ledger::removed(&removal.lesson, removal.at_ms);
             // The records that link it to this node's own versions may arrive later.
-            let versions = removal.ancestors.len() as u64 + 1;
+            let later = self.ingest.catalogue().later_versions(&removal.bank, &removal.lesson);
+            let versions = (removal.ancestors.len() + 1 + later.len()) as u64;
             if Ledger::new(self.ingest.store()).get(&key) < versions {
                 self.set_aside(&self.refused_change(&removal)?)?;
                 self.queue.update(removal.bank, [(key, versions)])?;
@@ -53,6 +56,7 @@ impl Reflections {
             bank: lesson.bank,
             rule: Some(rule),
             versions: Vec::new(),
+            ancestors: BTreeSet::new(),
             run: lesson.sources.first().copied(),
             period: since_ms.unwrap_or(0)..=self.ingest.now_ms(),
         })
@@ -63,6 +67,7 @@ impl Reflections {
             bank: removal.bank,
             rule: self.known.latest_text(removal)?.map(|rule| rule.fields().clone()),
             versions: removal.ended.clone(),
+            ancestors: removal.ancestors.clone(),
             run: None,
             period: removal.kept_since_ms.unwrap_or(0)..=removal.at_ms,
         })

@@ -1,6 +1,6 @@
 //! Finds the lessons that a corrected run wrote or confirmed, and takes back that run's support for them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_protocol::{BankId, Claim, LessonId};
 
@@ -127,6 +127,31 @@ pub(super) fn note_attempts_lessons(ingest: &Ingest, digest: &mut Digest) {
         digest.job.attempts_lessons = written.map(|it| it.lesson).collect();
         digest.source.ended_ms = ingest.now_ms();
     }
+}
+
+/// Whether a run is needed apart from the versions that a person has ended. It supports the lessons in `supported`,
+/// the oldest first. Those of the `kept` versions that have not ended stay, whatever their state.
+///
+/// Relearning reads a run again. The version that it supported before then counts no longer, and what it has led to
+/// after the loss of an ended version is that version again.
+pub(super) fn has_other_use(
+    ingest: &Ingest,
+    bank: &BankId,
+    supported: &[LessonId],
+    is_ended: impl Fn(&LessonId) -> bool,
+    kept: &BTreeSet<LessonId>,
+) -> bool {
+    let catalogue = ingest.catalogue();
+    let ledger = Ledger::new(ingest.store());
+    let with_later = |id: &LessonId| catalogue.later_versions(&ingest.shard_of(bank, id), id).into_iter().chain([*id]);
+    let was_relearned = |id: &LessonId| with_later(id).any(|it| ledger.get(&ledger::relearned(&it)) != 0);
+    let is_in_use = |id: &LessonId| with_later(id).any(|it| catalogue.teaches(&ingest.shard_of(bank, &it), &it));
+    let others = match supported.iter().rposition(&is_ended) {
+        Some(last) if was_relearned(&supported[last]) => &supported[..last],
+        _ => supported,
+    };
+    supported.iter().any(|id| !is_ended(id) && kept.contains(id))
+        || others.iter().any(|id| !is_ended(id) && (is_in_use(id) || !was_relearned(id)))
 }
 
 /// Whether a person took a rule out of use, before any loss of one of its runs.

@@ -1,10 +1,11 @@
 //! Ends the rewrites of a rule that this node's writer made before it heard of the rule's removal.
 //!
 //! Such a rewrite would keep the removed text in use. What it had merged comes back, and its runs are read again.
+//! A rewrite of an earlier version keeps that text too. The person's node declares it a successor of the removed one.
 
 use std::collections::BTreeSet;
 
-use folklore_protocol::{Claim, LessonId};
+use folklore_protocol::{Claim, LessonId, Record};
 
 use super::plan::Planner;
 use crate::{
@@ -26,6 +27,7 @@ pub(super) fn end_rewrites(services: &Services) -> Answer<()> {
         {
             continue;
         }
+        adopt_unseen_branches(services, removal)?;
         let later = ingest.catalogue().later_versions(&removal.bank, &removal.lesson);
         for rewrite in &later {
             if must_end(services, removal, rewrite) {
@@ -34,6 +36,24 @@ pub(super) fn end_rewrites(services: &Services) -> Answer<()> {
             relearn_if_ended(services, removal, *rewrite, &later)?;
         }
     }
+    Ok(())
+}
+
+/// With approval, a branch is either a proposal or a curator's choice, and stays.
+fn adopt_unseen_branches(Services { ingest, review, .. }: &Services, removal: &Removal) -> Answer<()> {
+    let library = ingest.library();
+    let bank = &removal.bank;
+    if library.needs_approval(bank) || library.is_proposed(bank, &removal.lesson) {
+        return Ok(());
+    }
+    let mut branches = review.lineage.unseen_branches(library, removal)?;
+    if branches.is_empty() {
+        return Ok(());
+    }
+    // A restoration has its copy replace the branches that it overrules, so the two would form a cycle.
+    let restorations = review.lineage.restorations_with_lost(library)?;
+    branches.retain(|id| restorations.iter().all(|it| !it.closed.contains(id)));
+    ingest.claim(bank, branches.into_iter().map(|id| Claim::replacement(removal.lesson, id)).collect())?;
     Ok(())
 }
 
@@ -79,13 +99,15 @@ fn ending(rewrite: LessonId) -> Claim {
     Claim::Withdrawn { lesson_id: rewrite, reason: BUILT_ON_REMOVED.into() }
 }
 
-/// Goes by the stored withdrawal, so that a later round makes up for a crash or a full queue.
+/// Goes by the stored withdrawal, so that a later round makes up for a crash or a full queue. The rewrite may be
+/// another site's, and have replaced one of this node's.
 fn relearn_if_ended(services: &Services, removal: &Removal, rewrite: LessonId, later: &[LessonId]) -> Answer<()> {
     let Services { ingest, reflections, .. } = services;
     let bank = removal.bank;
     let records = ingest.catalogue().claims(&bank, &rewrite)?;
     let withdrawal = ending(rewrite);
-    let is_ended = records.iter().any(|it| it.author() == ingest.author() && *it.claim() == withdrawal);
+    let authors = Vec::from_iter(records.iter().filter(|it| it.claim().body().is_some()).map(Record::author));
+    let is_ended = records.iter().any(|it| authors.contains(&it.author()) && *it.claim() == withdrawal);
     if !is_ended || reflections.intake.was_relearned(&rewrite) {
         return Ok(());
     }

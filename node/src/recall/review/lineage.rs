@@ -5,6 +5,7 @@
 
 mod removals;
 mod restorations;
+mod unseen;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -40,6 +41,10 @@ struct Edges {
     restorations: BTreeMap<(LessonId, AuthorId, Option<LessonId>), Record>,
     /// The lessons that a person has withdrawn or disputed, with the latest time of that.
     refused: BTreeMap<(BankId, LessonId), u64>,
+    /// Where this node's latest withdrawal of a lesson for a person stands among its bank's records, by arrival.
+    own_removals: BTreeMap<(BankId, LessonId), usize>,
+    /// Likewise for the first record that names a lesson as a successor.
+    arrivals: BTreeMap<(BankId, LessonId), usize>,
     withdrawals: usize,
     records_read: BTreeMap<BankId, usize>,
     successors: BTreeMap<LessonId, BTreeSet<LessonId>>,
@@ -66,7 +71,7 @@ impl Edges {
         for bank in banks {
             let read = self.records_read.get(&bank.id).copied().unwrap_or(0);
             let new = store.record_ids_after(&bank.id, read);
-            for id in &new {
+            for (id, position) in new.iter().zip(read..) {
                 let Some(record) = store.record(id)? else { continue };
                 self.relearning.add(&record);
                 // Any member of a private bank may replace a rule, but a public bank's guests may not.
@@ -92,10 +97,14 @@ impl Edges {
                 {
                     let at_ms = self.refused.entry((bank.id, lesson)).or_default();
                     *at_ms = record.fields().at_ms.max(*at_ms);
+                    if record.author() == me && matches!(record.claim(), Claim::Withdrawn { .. }) {
+                        self.own_removals.insert((bank.id, lesson), position);
+                    }
                 }
                 if let Some((old, new)) = record.claim().lesson_id().zip(record.claim().successor()) {
                     self.successors.entry(old).or_default().insert(new);
                     self.predecessors.entry(new).or_default().insert(old);
+                    self.arrivals.entry((bank.id, new)).or_insert(position);
                 }
             }
             self.records_read.insert(bank.id, read + new.len());

@@ -16,7 +16,7 @@ use crate::{
     api::Answer,
     learning::{
         ingest::{Ingest, SourceId},
-        reflections::{ledger, source::Source, terms::Terms},
+        reflections::{ledger, source::Source, support::has_other_use, terms::Terms},
     },
     recall::triggers,
 };
@@ -31,6 +31,8 @@ pub(in crate::learning::reflections) struct RefusedChange {
     pub rule: Option<LessonDraft>,
     /// The stored versions that have ended.
     pub versions: Vec<LessonId>,
+    /// All its earlier versions, also those that stay.
+    pub ancestors: BTreeSet<LessonId>,
     /// The run that it was written for, if it was never stored.
     pub run: Option<SourceId>,
     /// From the version that stays, if any, to the person's decision.
@@ -109,10 +111,16 @@ impl<'a> Matcher<'a> {
         }
         let supported = self.ingest.sources().supported_by(&run.id);
         let supports_other = supported.iter().any(|id| !self.change.versions.contains(id));
+        let is_only_for_change = || {
+            let RefusedChange { bank, versions, ancestors, .. } = self.change;
+            is_read && !has_other_use(self.ingest, bank, &supported, |id| versions.contains(id), ancestors)
+        };
         Ok(match (is_cited, supports_other) {
             (true, false) => is_in_period || is_read,
             // All new runs of a call support each of its rules, unless the writer names some.
-            (true, true) => is_in_period && (self.phrases.is_empty() || self.has_phrase(run)?),
+            (true, true) => {
+                (is_in_period || is_only_for_change()) && (self.phrases.is_empty() || self.has_phrase(run)?)
+            }
             (false, false) => !self.phrases.is_empty() && self.has_phrase(run)?,
             (false, true) => false,
         })

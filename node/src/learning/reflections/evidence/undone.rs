@@ -2,7 +2,7 @@
 //!
 //! The runs that the change cites are not enough. A broken grader has also graded the runs that agreed with the spoiled
 //! rule, at any site, and those that are still unread. So the agent's grades since the restored version go too, unless
-//! they support only other lessons. A run counts again once it has a new grade.
+//! they support only other lessons or have led to a restored version. A run counts again once it has a new grade.
 
 use folklore_protocol::{Lesson, LessonId};
 
@@ -13,10 +13,11 @@ use super::{
 use crate::{
     api::Answer,
     learning::{
-        ingest::SourceId,
+        ingest::{LinkedLesson, Relation, SourceId},
         reflections::{
             ledger::{self, Ledger},
             source::Source,
+            support::has_other_use,
         },
     },
     recall::{review::Restoration, rules::written_ms},
@@ -41,7 +42,7 @@ impl Evidence {
 
     /// Returns the entries that the caller must write to the ledger. Safe to repeat.
     pub fn set_aside(&mut self, restoration: &Restoration) -> Answer<Vec<(ledger::Key, u64)>> {
-        let Restoration { bank, lesson, original, at_ms, undone, .. } = restoration;
+        let Restoration { bank, lesson, original, at_ms, kept, undone, .. } = restoration;
         let done = ledger::restored(lesson, undone.len());
         if Ledger::new(self.ingest.store()).get(&done) != 0 {
             return Ok(Vec::new());
@@ -61,12 +62,21 @@ impl Evidence {
         let gets_rule = |source: &Source| ingest.is_same_bank(&source.bank, bank) && source.gets_rule(&rule.tags);
         let is_suspect = |run: &Entry| {
             let supported = ingest.sources().supported_by(&run.id);
-            let is_for_undone = supported.iter().any(|id| undone.contains(id));
-            let is_for_kept = supported.iter().any(|id| !undone.contains(id));
+            // A merge cites the runs of its parts, and one part may be younger than another.
+            let has_written_kept = |it: &LinkedLesson| {
+                it.relation == Relation::Wrote && kept.contains(&it.lesson) && supported.contains(&it.lesson)
+            };
+            if ingest.sources().lessons_of(&run.id).iter().any(has_written_kept) {
+                return false;
+            }
+            let is_undone = |id: &LessonId| undone.contains(id);
+            let is_for_undone = supported.iter().any(is_undone);
             if period.contains(&run.graded_ms) {
-                is_for_undone || !is_for_kept
+                is_for_undone || supported.is_empty()
             } else {
-                is_for_undone && !is_for_kept && run.state == State::Settled
+                is_for_undone
+                    && run.state == State::Settled
+                    && !has_other_use(ingest, bank, &supported, is_undone, kept)
             }
         };
         for agent in self.agents.iter_mut().filter(|agent| gets_rule(&agent.source)) {

@@ -29,6 +29,8 @@ pub(crate) struct Restoration {
     is_in_force: bool,
     /// The versions that no writer may build on: all before the copy, and those that are `overruled`.
     pub closed: BTreeSet<LessonId>,
+    /// The restored versions and their ancestors, also those of the other parts of a split merge.
+    pub kept: BTreeSet<LessonId>,
     /// The closed versions that came after the restored ones.
     pub undone: BTreeSet<LessonId>,
     /// The writers' versions that were made meanwhile, and that the copy has not replaced.
@@ -101,33 +103,44 @@ impl Edges {
             self.close_branches(library, &bank, &mut closed)?
         } else {
             // The copies that sites put back branch off the versions before the original.
-            let mut roots = self.undone_among(library, &bank, at_ms, &closed);
+            let mut roots = &closed - &self.kept(library, &bank, at_ms, &closed, &closed);
             roots.extend(original);
             self.close_branches(library, &bank, &mut roots)?
         };
         closed.extend(&overruled);
-        let undone = self.undone_among(library, &bank, at_ms, &closed);
+        // An overruled merge has ancestors that are not closed.
+        let mut family = closed.clone();
+        family.extend(overruled.iter().flat_map(|id| catalogue.earlier_versions(&bank, id)));
+        let kept = self.kept(library, &bank, at_ms, &closed, &family);
+        let undone = &closed - &kept;
         let is_own = record.author() == library.me;
-        Ok(Some(Restoration { bank, lesson, original, at_ms, is_own, is_in_force, closed, undone, overruled }))
+        Ok(Some(Restoration { bank, lesson, original, at_ms, is_own, is_in_force, closed, kept, undone, overruled }))
     }
 
-    /// The `closed` versions apart from those that were restored at `at_ms`, and their ancestors.
-    fn undone_among(
+    /// The versions of `family` that had been restored by `at_ms` as copies that are not `closed`, and their ancestors.
+    ///
+    /// The parts of a split merge are restored by other records of the same commit. An overruled merge is withdrawn
+    /// like a split one, but after the restoration of one of its parts.
+    fn kept(
         &self,
         library: &Library,
         bank: &BankId,
         at_ms: u64,
         closed: &BTreeSet<LessonId>,
+        family: &BTreeSet<LessonId>,
     ) -> BTreeSet<LessonId> {
-        // The parts of a split merge are restored by other records of the same commit.
-        let commit = self.restorations.values().filter(|it| it.fields().at_ms == at_ms);
-        let mut undone = closed.clone();
-        for restored in commit.filter_map(original_in).filter(|id| closed.contains(id)) {
-            for kept in library.catalogue.earlier_versions(bank, &restored).iter().chain([&restored]) {
-                undone.remove(kept);
+        let mut kept = BTreeSet::new();
+        for ((copy, _, original), record) in &self.restorations {
+            if let Some(original) = original
+                && family.contains(original)
+                && record.fields().at_ms <= at_ms
+                && !closed.contains(copy)
+            {
+                kept.insert(*original);
+                kept.extend(library.catalogue.earlier_versions(bank, original));
             }
         }
-        undone
+        kept
     }
 
     /// Adds the writers' versions that branch off the `closed` ones, and returns them. A person's version ends a branch.
@@ -165,7 +178,7 @@ impl Edges {
 }
 
 /// Any member can name a lesson as another's successor, and must not have it overruled that way.
-fn is_claimed_by_author(library: &Library, bank: &BankId, old: &LessonId, new: &LessonId) -> Answer<bool> {
+pub(super) fn is_claimed_by_author(library: &Library, bank: &BankId, old: &LessonId, new: &LessonId) -> Answer<bool> {
     let teachings = library.catalogue.claims(bank, new)?;
     let is_by_author =
         |claim: &Record| teachings.iter().any(|it| it.author() == claim.author() && it.claim().body().is_some());

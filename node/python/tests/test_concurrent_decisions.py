@@ -1,0 +1,167 @@
+"""Removals and rollbacks that meet rewrites and relearning at other sites."""
+
+from collections.abc import Callable
+
+import pytest
+
+from claims import Fleet, Site, answers_in, failures_in
+from daemons import Daemon, wait_for
+from departments import DEPARTMENT_OF, PARTS, advice, note, rule_for_each_department
+from gateways import Upstream
+from test_held_versions import catch_up
+from test_lost_rules import finish
+
+
+@pytest.fixture
+def fleet(new_daemon: Callable[[], Daemon], upstream: Upstream) -> Fleet:
+    fleet = Fleet(new_daemon, upstream)
+    fleet.write = rule_for_each_department
+    return fleet
+
+
+def learn(site: Site, part: str) -> None:
+    site.learn(part, "repair", note=note(DEPARTMENT_OF[part]))
+
+
+def share(fleet: Fleet, site: Site, part: str) -> None:
+    learn(site, part)
+    catch_up(fleet)
+
+
+def erase(site: Site, part: str) -> None:
+    site.daemon.cli("runs", "drop", part, "--lessons", "--yes")
+
+
+def version_with(site: Site, *parts: str) -> str:
+    """Waits for a current version with just these parts."""
+
+    def matches() -> list[str]:
+        texts = {version: site.post("show", id=version)["lesson"]["content"] for version in site.ids()}
+        return [version for version, text in texts.items() if answers_in(text).keys() == set(parts)]
+
+    wait_for(matches, f"a rule with {parts}")
+    return matches()[0]
+
+
+def all_give(fleet: Fleet, *parts: str) -> None:
+    def is_agreed() -> bool:
+        fleet.sync()
+        texts = ["".join(advice(site, department) for department in PARTS) for site in fleet.sites]
+        return all(answers_in(text).keys() == set(parts) for text in texts)
+
+    wait_for(is_agreed, f"advice with {parts}")
+    finish(fleet)
+
+
+def repeat_a_lost_rule(fleet: Fleet) -> tuple[Site, Site]:
+    """The member's writer adds its part again while the author of the last sound version is away."""
+    owner, member = fleet.add_site(), fleet.add_site()
+    share(fleet, member, "kettle")
+    share(fleet, owner, "toaster")
+    fleet.split([owner], [member])
+    learn(member, "mixer")
+    erase(member, "mixer")
+    learn(member, "lamp")
+    version_with(member, "kettle")
+    return owner, member
+
+
+def test_a_removal_ends_the_repetition_of_a_lost_rule(fleet: Fleet) -> None:
+    owner, _ = repeat_a_lost_rule(fleet)
+    owner.daemon.cli("remove", version_with(owner, "kettle", "toaster"))
+    fleet.heal()
+    all_give(fleet, "lamp")
+
+
+def test_removing_the_repetition_keeps_its_part_out_of_the_version_that_is_put_back(fleet: Fleet) -> None:
+    _, member = repeat_a_lost_rule(fleet)
+    member.daemon.cli("remove", version_with(member, "kettle"))
+    fleet.heal()
+    all_give(fleet, "toaster", "lamp")
+
+
+def test_a_removal_ends_what_was_relearned_of_an_earlier_version(fleet: Fleet) -> None:
+    owner, member = fleet.add_site(), fleet.add_site()
+    member.learn("rake")
+    share(fleet, member, "kettle")
+    fleet.split([owner], [member])
+    learn(owner, "toaster")
+    owner.daemon.cli("remove", version_with(owner, "kettle", "toaster"))
+    erase(member, "rake")
+    version_with(member, "kettle")
+    fleet.heal()
+    all_give(fleet)
+
+
+def test_a_removal_ends_an_unseen_rewrite_of_an_earlier_version(fleet: Fleet) -> None:
+    owner, member = fleet.add_site(), fleet.add_site()
+    share(fleet, owner, "kettle")
+    fleet.split([owner], [member])
+    learn(owner, "mixer")
+    learn(member, "toaster")
+    member.daemon.cli("remove", version_with(member, "kettle", "toaster"))
+    fleet.heal()
+    all_give(fleet, "mixer")
+
+
+def test_removing_one_of_two_rivals_leaves_the_other(fleet: Fleet) -> None:
+    owner, member = fleet.add_site(), fleet.add_site()
+    share(fleet, owner, "kettle")
+    fleet.split([owner], [member])
+    learn(owner, "mixer")
+    learn(member, "toaster")
+    fleet.write = lambda _: []
+    fleet.heal()
+    version_with(member, "kettle", "mixer")
+    member.daemon.cli("remove", version_with(member, "kettle", "toaster"))
+    catch_up(fleet)
+    fleet.write = rule_for_each_department
+    learn(owner, "lamp")
+    all_give(fleet, "kettle", "mixer", "lamp")
+
+
+def test_each_site_relearns_its_addition_to_a_removed_rule(fleet: Fleet) -> None:
+    owner, first, second = fleet.add_site(), fleet.add_site(), fleet.add_site()
+    share(fleet, owner, "kettle")
+    fleet.split([owner], [first, second])
+    owner.daemon.cli("remove", version_with(owner, "kettle"))
+    learn(first, "toaster")
+    version_with(second, "kettle", "toaster")
+    learn(second, "mixer")
+    fleet.heal()
+    all_give(fleet, "toaster", "mixer")
+
+
+def test_a_rollback_keeps_the_relearned_part_of_a_merge(fleet: Fleet) -> None:
+    owner, member = fleet.add_site(), fleet.add_site()
+    share(fleet, owner, "kettle")
+    first = version_with(owner, "kettle")
+    member.learn("rake")
+    share(fleet, member, "toaster")
+    fleet.split([owner], [member])
+    erase(member, "rake")
+    version_with(member, "toaster")
+    fleet.heal()
+    all_give(fleet, "kettle", "toaster")
+    version_with(owner, "kettle", "toaster")
+    owner.daemon.cli("edit", first, "--restore", "--yes")
+    catch_up(fleet)
+    learn(member, "lamp")
+    assert "toaster" in failures_in(member.prompts[-1])
+    all_give(fleet, "kettle", "toaster", "lamp")
+
+
+def test_a_rollback_holds_against_a_run_that_is_older_than_the_restored_version(fleet: Fleet) -> None:
+    owner, member = fleet.add_site(), fleet.add_site()
+    share(fleet, owner, "whisk")
+    fleet.split([owner], [member])
+    learn(member, "grill")
+    owner.daemon.cli("remove", version_with(owner, "whisk"))
+    learn(owner, "kettle")
+    good = version_with(owner, "kettle")
+    fleet.heal()
+    version_with(owner, "kettle", "grill")
+    owner.daemon.cli("edit", good, "--restore", "--yes")
+    catch_up(fleet)
+    learn(member, "lamp")
+    all_give(fleet, "kettle", "lamp")
