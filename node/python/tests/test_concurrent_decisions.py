@@ -9,7 +9,7 @@ from daemons import Daemon, wait_for
 from departments import DEPARTMENT_OF, PARTS, advice, note, rule_for_each_department
 from gateways import Upstream
 from test_held_versions import catch_up
-from test_lost_rules import finish
+from test_lost_rules import finish, lost
 
 
 @pytest.fixture
@@ -165,3 +165,34 @@ def test_a_rollback_holds_against_a_run_that_is_older_than_the_restored_version(
     catch_up(fleet)
     learn(member, "lamp")
     all_give(fleet, "kettle", "lamp")
+
+
+def test_a_second_erasure_relearns_the_versions_that_waited_for_an_absent_author(fleet: Fleet) -> None:
+    owner, member = fleet.add_site(), fleet.add_site()
+    member.learn("rake")
+    share(fleet, member, "kettle")
+    share(fleet, owner, "toaster")
+    fleet.split([owner], [member])
+    learn(member, "mixer")
+    erase(member, "mixer")
+    wait_for(lambda: member.node not in lost(member), "the first relearning")
+    erase(member, "rake")
+    fleet.heal()
+    all_give(fleet, "kettle", "toaster")
+
+
+def test_a_copy_whose_original_is_lost_overrules_nothing_while_its_author_is_away(fleet: Fleet) -> None:
+    owner, member = fleet.add_site(), fleet.add_site()
+    learn(member, "kettle")
+    member.learn("rake")
+    share(fleet, member, "toaster")
+    good = version_with(member, "kettle", "toaster")
+    share(fleet, member, "mixer")
+    version_with(owner, "kettle", "toaster", "mixer")
+    owner.daemon.cli("edit", good, "--restore", "--yes")
+    all_give(fleet, "kettle", "toaster")
+    fleet.split([owner], [member])
+    erase(member, "rake")
+    wait_for(lambda: member.node not in lost(member), "the relearning")
+    fleet.heal()
+    all_give(fleet, "kettle", "toaster")

@@ -202,22 +202,26 @@ impl LostRules<'_> {
         if self.ingest.check_may_write(&bank).is_ok() {
             gone.iter().flat_map(|rule| &rule.before).try_for_each(|id| self.put_back(losses, id))?;
         }
-        gone.retain(|rule| !intake.was_relearned(&rule.latest));
-        if gone.is_empty() {
+        // A further loss may take the earlier versions of a rule whose latest one has been dealt with.
+        let first_unread = |rule: &LostRule| {
+            [&rule.latest].into_iter().chain(&rule.versions).copied().find(|id| !intake.was_relearned(id))
+        };
+        let mut due = Vec::from_iter(gone.into_iter().filter_map(|rule| Some((first_unread(rule)?, rule))));
+        if due.is_empty() {
             return Ok(());
         }
         let mut rules = Vec::new();
         let mut runs = BTreeSet::new();
-        for rule in &gone {
+        for (id, rule) in &due {
             let its_runs = self.runs_behind(losses, rule);
             if !its_runs.is_empty() {
-                rules.push(rule.latest);
+                rules.push(*id);
                 runs.extend(its_runs);
             }
         }
         intake.queue_relearning(bank, &rules, &Vec::from_iter(runs))?;
-        gone.retain(|rule| !rules.contains(&rule.latest) || intake.was_relearned(&rule.latest));
-        intake.note_relearned(bank, gone.iter().flat_map(|rule| rule.versions.iter().copied()))
+        due.retain(|(id, _)| !rules.contains(id) || intake.was_relearned(id));
+        intake.note_relearned(bank, due.iter().flat_map(|(_, rule)| rule.versions.iter().copied()))
     }
 
     /// This site's runs that support a rule's lost versions, and the other failures that its writers have read.

@@ -81,16 +81,17 @@ impl Edges {
         let original = original_in(record);
         let mut closed = BTreeSet::from_iter(catalogue.earlier_versions(&bank, &lesson));
         let is_current = catalogue.teaches(&bank, &lesson);
+        let is_copy_lost = original.is_some() && self.is_lost_with_ancestor(library, &bank, lesson)?;
         // After the loss of a run, sites put earlier versions back. Those must not be overruled.
         let is_in_force = if original.is_some() {
             let has_version = is_current || !catalogue.current_versions(&bank, &lesson).is_empty();
-            !self.lost_ids.contains(&lesson) && (has_version || self.was_refused(library, bank, lesson))
+            !is_copy_lost && (has_version || self.was_refused(library, bank, lesson))
         } else {
             closed.insert(lesson);
             !is_current && closed.is_disjoint(&self.lost_ids)
         };
         let is_lost = if original.is_some() {
-            catalogue.later_versions(&bank, &lesson).iter().chain([&lesson]).any(|id| self.lost_ids.contains(id))
+            is_copy_lost || catalogue.later_versions(&bank, &lesson).iter().any(|id| self.lost_ids.contains(id))
         } else {
             !is_current
         };
@@ -115,6 +116,31 @@ impl Edges {
         let undone = &closed - &kept;
         let is_own = record.author() == library.me;
         Ok(Some(Restoration { bank, lesson, original, at_ms, is_own, is_in_force, closed, kept, undone, overruled }))
+    }
+
+    /// Whether a copy is lost, or will be announced as lost once its author hears of an earlier version's loss.
+    fn is_lost_with_ancestor(&self, library: &Library, bank: &BankId, copy: LessonId) -> Answer<bool> {
+        if self.lost_ids.is_empty() {
+            return Ok(false);
+        }
+        let mut seen = BTreeSet::new();
+        let mut pending = vec![copy];
+        while let Some(id) = pending.pop() {
+            if self.lost_ids.contains(&id) {
+                return Ok(true);
+            }
+            if !seen.insert(id) {
+                continue;
+            }
+            // A copy has no word of the versions that it has undone, and a person's version ends a line.
+            let records = library.catalogue.claims(bank, &id)?;
+            if let Some(original) = records.iter().find_map(original_in) {
+                pending.push(original);
+            } else if is_by_writer(&records) {
+                pending.extend(self.predecessors.get(&id).into_iter().flatten().copied());
+            }
+        }
+        Ok(false)
     }
 
     /// The versions of `family` that had been restored by `at_ms` as copies that are not `closed`, and their ancestors.
