@@ -81,6 +81,12 @@ impl Library {
         Ok(Some(Freeze { decisions, since }))
     }
 
+    /// Whether a bank's changes needed approval at an earlier time.
+    pub fn needed_approval_at(&self, bank: &BankId, at_ms: u64) -> Answer<bool> {
+        let Some(info) = self.bank_info(bank).filter(has_decisions) else { return Ok(false) };
+        Ok(self.decisions(&info)?.changes.baseline_at(at_ms).is_some())
+    }
+
     /// Like [`Self::freeze`], under the policy of an earlier time. It reads all of the bank's records.
     pub fn freeze_at(&self, bank: &BankId, at_ms: u64) -> Answer<Option<Freeze>> {
         let Some(info) = self.bank_info(bank).filter(has_decisions) else { return Ok(None) };

@@ -39,11 +39,11 @@ pub(super) fn end_rewrites(services: &Services) -> Answer<()> {
     Ok(())
 }
 
-/// With approval, a branch is either a proposal or a curator's choice, and stays.
+/// With approval, a branch is either a proposal or a curator's choice, and stays. That holds once approval is off too.
 fn adopt_unseen_branches(Services { ingest, review, .. }: &Services, removal: &Removal) -> Answer<()> {
     let library = ingest.library();
     let bank = &removal.bank;
-    if library.needs_approval(bank) || library.is_proposed(bank, &removal.lesson) {
+    if library.needs_approval(bank) || library.needed_approval_at(bank, removal.at_ms)? {
         return Ok(());
     }
     let mut branches = review.lineage.unseen_branches(library, removal)?;
