@@ -63,7 +63,7 @@ fn taken_rules(rules: usize) -> String {
     format!("the erasure takes {rules}; the sites learn again what their other runs show, see 'folklore review'")
 }
 
-/// The user has been told of so many rules as were `announced`.
+/// `announced` is the number of rules that was printed before the erasure.
 fn reported(report: &ErasureReport, has_words: bool, announced: usize) -> String {
     let ErasureReport { dry_run, rules, found, lessons, left, elsewhere } = report;
     let mut lines = Vec::new();

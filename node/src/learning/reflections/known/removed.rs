@@ -1,4 +1,4 @@
-//! Chooses the removed and rejected rules that a writer is told of.
+//! Chooses the removed and rejected rules that a writer is shown.
 
 use folklore_protocol::{BankId, Lesson, LessonId};
 use folklore_store::{
