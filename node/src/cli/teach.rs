@@ -119,7 +119,7 @@ pub(super) async fn run(args: TeachArgs, context: &mut Context) -> Answer<u8> {
     let mut text = args.text.join(" ");
     if args.reads_stdin() {
         if args.episode.is_none() && prompt::is_interactive(context) {
-            context.out.note("Reading a lesson in JSON from stdin. To teach a rule, run: folklore teach \"TEXT\"");
+            context.out.note("Reading a lesson in JSON from stdin. To teach plain text, run: folklore teach \"TEXT\"");
         }
         text = read_text(&mut context.input, MAX_TEACH_BYTES, "the lesson")?;
     } else if args.episode.is_none() && !text.trim_start().starts_with("{\"") {
@@ -174,7 +174,7 @@ fn add_team(lesson: &mut Map<String, Value>, context: &Context) -> Answer<()> {
 /// Teaches plain text: a rule, or with phrases a lesson.
 async fn teach_rule(text: &str, mut args: TeachArgs, context: &mut Context) -> Answer<u8> {
     if text.is_empty() {
-        return Err(ApiError::bad_request("the rule is empty: say what agents should do"));
+        return Err(ApiError::bad_request("the lesson is empty: say what agents should do"));
     }
     // The invitation tells agents to teach with phrases, and an agent's shell rarely has a terminal.
     let has_phrases = !args.when.is_empty() || args.decision;
@@ -187,7 +187,7 @@ async fn teach_rule(text: &str, mut args: TeachArgs, context: &mut Context) -> A
     };
     if args.bank.is_none() && named.as_ref().is_some_and(|project| project.opted_out) {
         if context.remote()?.is_some() || args.names_lesson() {
-            return Err(ApiError::refused("the project has a .folklore-ignore: name the rule's bank with --bank"));
+            return Err(ApiError::refused("the project has a .folklore-ignore: name the lesson's bank with --bank"));
         }
         args.bank = Some(local_bank::SELECTOR.into());
     } else if args.bank.is_none() && !args.names_lesson() && context.remote()?.is_none() {
@@ -349,7 +349,7 @@ fn is_outside_projects(project: &Project) -> bool {
 /// Builds the request. The daemon validates the fields, because it may be newer than this client.
 fn request(text: &str, args: TeachArgs) -> Answer<Map<String, Value>> {
     let wrong = |why: String| {
-        ApiError::bad_request(format!("expected a lesson as a JSON object on stdin, or a rule as an argument: {why}"))
+        ApiError::bad_request(format!("expected a lesson as a JSON object on stdin, or text as an argument: {why}"))
     };
     if text.trim().is_empty() {
         return Err(wrong("it is empty".into()));
@@ -440,7 +440,7 @@ pub(super) fn consequences(response: &SupersedeResponse) -> String {
     text.extend(
         held.iter().map(|danger| format!("\n  held: it {danger}; agents get it after 'folklore approve {id}'")),
     );
-    text.extend(retired_rules.iter().map(|rule| format!("\n  it replaces a rule that it contradicts: {rule}")));
+    text.extend(retired_rules.iter().map(|rule| format!("\n  it replaces a lesson that it contradicts: {rule}")));
     text.extend(superseded.map(|old| format!("\n  the old lesson {} {}", old.id, old.outcome())));
     let merged = replaced(&response.replaced, len(&response.replaced));
     with_lines(text, merged.into_iter().chain(removed(&response.redacted)).chain(guidance))

@@ -328,7 +328,7 @@ fn every_client_verb_answers_in_text_and_as_the_daemons_json() {
     for (args, field, says) in [
         (&["status"][..], "held_root", "banks\n  home  12 records  7 lessons  held efefefefefef  own"),
         (&["recall", "refund"], "lesson", "1. Do not refund an order twice [pitfall, score 0.72]"),
-        (&["show", LESSON], "claims", "rules extracted it from a failed run of the agent gpt-4o."),
+        (&["show", LESSON], "claims", "extractor learned it from a failed run of the agent gpt-4o."),
         (&["list"], "total", "1 of 3 lessons; the next page: --offset 1"),
         (&["rate", LESSON, "helped"], "standing", "is now unproven"),
         (&["withdraw", LESSON], "standing", "is now withdrawn"),

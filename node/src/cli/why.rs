@@ -266,8 +266,8 @@ fn conversation(report: &ConversationReport, whole: &Report) -> Vec<String> {
     }
     if !report.rules_left_out.is_empty() {
         let mut lines: Vec<_> = report.rules_left_out.iter().map(name).collect();
-        lines.push("Shorten or merge rules, limit some with --path, or run 'folklore pin ID'.".to_owned());
-        parts.push(section("Rules that do not fit the briefing", &lines.join("\n")));
+        lines.push("Shorten or merge them, limit some with --path, or run 'folklore pin ID'.".to_owned());
+        parts.push(section("Standing instructions that do not fit the briefing", &lines.join("\n")));
     }
     let teach = whole.run.as_ref().and_then(|run| run.teach.as_deref());
     match report.requests.as_slice() {
@@ -403,7 +403,7 @@ fn errors(report: &ConversationReport, teach: Option<&str>) -> String {
         parts.push(format!("Steps before {} are no longer kept.", report.first_step));
     }
     if report.turn_open && teach.is_none() && !groups.is_empty() {
-        parts.push("The turn has not ended. The rules may still learn a simple fix when it does.".into());
+        parts.push("The turn has not ended. The extractor may still learn a simple fix when it does.".into());
     }
     parts.join("\n")
 }

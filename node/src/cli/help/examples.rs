@@ -194,7 +194,7 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("bundle read", "folklore bundle read support.bundle"),
     (
         "token",
-        "folklore token create refund-agent --scope write
+        "folklore token create refund-agent --scope write --bank support
         folklore token revoke refund-agent",
     ),
     ("token create", "folklore token create refund-agent --scope write --bank support"),

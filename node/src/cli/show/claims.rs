@@ -44,7 +44,7 @@ fn authorship(evidence: &EvidenceView) -> Option<String> {
         }
         Writer::Grade => return Some("No run at that site supports this answer.".to_owned()),
         Writer::UnnamedLearner => "It was learned".to_owned(),
-        Writer::Extractor => "Folklore's built-in rules extracted it".to_owned(),
+        Writer::Extractor => "Folklore's built-in extractor learned it".to_owned(),
         Writer::Person => "A person wrote it".to_owned(),
         Writer::Agent => "An agent wrote it".to_owned(),
         Writer::Import if evidence.attempts == 0 => "It was imported".to_owned(),
@@ -112,8 +112,8 @@ mod tests {
     fn evidence_reads_as_sentences() {
         assert_eq!(
             said(Outcome::Unknown, 1, ["gateway", "step 1 failed, step 3 got past the error", "extractive"]),
-            "Folklore's built-in rules extracted it from a run through the gateway. Its evidence is that step 1 failed \
-             and step 3 got past the error."
+            "Folklore's built-in extractor learned it from a run through the gateway. Its evidence is that step 1 \
+             failed and step 3 got past the error."
         );
         assert_eq!(
             said(Outcome::Failure, 2, ["clerk", "judged by openai:m", "openai:m"]),
