@@ -38,7 +38,7 @@ pub(super) struct DoctorArgs {
     /// Delete the damaged records of conversations, logs and counts, and accept their loss
     #[arg(long)]
     repair: bool,
-    /// Scan all stored text for secrets with the current rules
+    /// Scan all stored text for secrets with the current patterns
     #[arg(long)]
     secrets: bool,
 }

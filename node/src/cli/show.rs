@@ -37,7 +37,7 @@ pub(super) struct ShowArgs {
     /// Number of claims to skip
     #[arg(long, value_name = "N", default_value_t = 0)]
     offset: usize,
-    /// Explain its state: which rule decided, and which votes count
+    /// Explain its state: what decided it, and which votes count
     #[arg(long)]
     why: bool,
     /// Name or id of the bank, if several hold the lesson

@@ -205,7 +205,7 @@ impl Briefings {
             let left_out = if position < selection.injected.len() {
                 None
             } else if without_room.contains(id) {
-                Some("the briefing has no room for this rule".to_owned())
+                Some("the briefing has no room for this standing instruction".to_owned())
             } else {
                 Some(self.obstacle(id)?)
             };

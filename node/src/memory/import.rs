@@ -58,8 +58,8 @@ const EVENT_LESSONS: usize = 500_000;
 const MAX_INPUT_BYTES: usize = 80;
 /// The unused ids of a label table that the report names.
 const NAMED_LABELS: usize = 3;
-const RULES_KEPT_LOCAL: &str = "they are rules from prompts, and are in bank hooks-local, which is never shared; \
-                                'folklore teach' shares one that is the project's";
+const RULES_KEPT_LOCAL: &str = "they are standing instructions from prompts, and are in bank hooks-local, which is \
+                                never shared; 'folklore teach' shares one that is the project's";
 const UNREAD_GRADES: &str = "no rules were worked out from the grades: import the same with --induce and your model's \
                              provider, such as --induce openai";
 const UNGRADED_ANSWERS: &str = "some chats have no grade; if their answers are the right ones, --format examples reads \

@@ -87,7 +87,7 @@ impl Notices {
         let lesson = read_lesson(&self.ingest, id)?;
         let mut text = format!("{} (bank {})", notice("learned", &lesson), holders.join(", "));
         if personal::words_from_prompt(&lesson).is_some() && personal::names_bank(&lesson.tags) {
-            text += ". It stays on this machine. If it is the project's rule, share it with `folklore teach`.";
+            text += ". It stays on this machine. If it holds for the whole project, share it with `folklore teach`.";
         }
         Some(text)
     }

@@ -52,8 +52,8 @@ const MAX_CONTRASTED: usize = 64;
 /// Bytes of a merged lesson's content that a report quotes.
 const EXCERPT_BYTES: usize = 400;
 const AWAITS_CONFIRMATION: &str = "a fix in it is uncertain, and is learned only if it works on other tasks too";
-const NO_PERSONAL_BANK: &str =
-    "a rule in its prompts may be personal, and was left out: if it is the project's, store it with 'folklore teach'";
+const NO_PERSONAL_BANK: &str = "a standing instruction in its prompts may be personal, and was left out: if it is the \
+                                project's, store it with 'folklore teach'";
 
 /// What a pipeline did since its report was last taken.
 #[derive(Debug, Default)]
