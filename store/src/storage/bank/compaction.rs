@@ -53,6 +53,8 @@ thread_local! {
     pub(super) static NAMING: std::cell::Cell<usize> = const { std::cell::Cell::new(usize::MAX) };
     /// Whether compaction switches databases as it does on Windows.
     pub(super) static CLOSES: std::cell::Cell<bool> = const { std::cell::Cell::new(false) };
+    /// Runs once, between the verification of the copy and the switch.
+    pub(super) static BEFORE_SWITCH: std::cell::Cell<Option<fn(&Store)>> = const { std::cell::Cell::new(None) };
 }
 
 /// The result of a compaction.
@@ -222,6 +224,10 @@ impl Store {
             return Err(RewriteError::Differs { found: scan.tally.items, wanted: wanted.items });
         }
         self.know_both_files(&fresh.path.join("db"))?;
+        #[cfg(test)]
+        if let Some(interfere) = BEFORE_SWITCH.take() {
+            interfere(self);
+        }
         self.switch(fresh, mark, &mut scan)?;
         // Remove the old directory only after a successful switch: otherwise it may be the live database.
         fs::remove_dir_all(&paths.old).ok();
@@ -287,6 +293,8 @@ impl Store {
     fn switch(&self, mut fresh: Fresh, mark: u64, scan: &mut Scan) -> Result<(), RewriteError> {
         let (disk, paths) = (&self.0.disk, &self.0.disk.paths);
         let _order = self.order();
+        // A queued erasure rewrites a pack of the old database. In the copy, that key may hold other frames too.
+        self.settle_queue()?;
         let _pause = self.0.queue.pause();
         self.writable()?;
         let log = disk.log().take().unwrap_or_default();

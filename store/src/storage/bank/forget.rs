@@ -196,7 +196,7 @@ impl Plan<'_> {
         lessons.iter().filter(|id| index.is_revocable(id)).try_for_each(|id| self.setting(&revocable_setting(id), &[]))
     }
 
-    fn forget(&mut self, store: &Store, lessons: &[LessonId]) -> Result<usize, WriteError> {
+    pub(super) fn forget(&mut self, store: &Store, lessons: &[LessonId]) -> Result<usize, WriteError> {
         // The updated packs. One pack may contain several of the lessons.
         let mut packs: BTreeMap<u64, Vec<u8>> = BTreeMap::new();
         let mut erased = 0;

@@ -276,7 +276,7 @@ mod tests {
     use crate::storage::{
         bank::{
             BankInfo, Batch, OpenOptions, Refilled,
-            compaction::{CLOSES, NAMING},
+            compaction::{BEFORE_SWITCH, CLOSES, NAMING, RewriteError},
         },
         frame::{self, Tree},
     };
@@ -323,6 +323,47 @@ mod tests {
             assert!(Instant::now() < deadline, "the store stays read-only: {error}");
             thread::yield_now();
         }
+    }
+
+    #[test]
+    fn an_erasure_queued_as_compaction_ends_loses_no_other_value() {
+        let dir = tempfile::tempdir().unwrap();
+        let store = Store::open(dir.path(), OpenOptions::default()).unwrap().store;
+        // Each write makes a pack, and compaction merges them under the first one's key.
+        let records: Vec<Record> = (0..4).flat_map(|n| teach(&store, n..n + 1)).collect();
+        BEFORE_SWITCH.set(Some(|store| {
+            let first = taught(0).1.unwrap().id();
+            store.enqueue(store.order(), |store, plan| plan.forget(store, &[first])).unwrap();
+        }));
+        let outcome = store.rewrite();
+        store.settle_queue().unwrap();
+
+        for record in &records {
+            assert!(store.record(&record.id()).unwrap().is_some());
+        }
+        assert_eq!(outcome, Err(RewriteError::Overtaken));
+        store.rewrite().unwrap();
+        assert_eq!(store.lesson_ids().len(), 3);
+        assert!(store.verify(|_| ()).unwrap().ok());
+    }
+
+    #[test]
+    fn a_store_with_overlapping_packs_is_salvaged_whole() {
+        let dir = tempfile::tempdir().unwrap();
+        let store = Store::open(dir.path(), OpenOptions::default()).unwrap().store;
+        let records: Vec<Record> = (0..4).flat_map(|n| teach(&store, n..n + 1)).collect();
+        let key = frame::pack_key(store.index().packs[1]);
+        let pack = store.0.disk.with(|db| db.get(key)).unwrap().unwrap();
+        store.rewrite().unwrap();
+        store.0.disk.with(|db| db.insert(key, pack).and_then(|_| db.flush())).unwrap();
+        drop(store);
+
+        let store = Store::open(dir.path(), OpenOptions::default()).unwrap().store;
+        for record in &records {
+            assert!(store.record(&record.id()).unwrap().is_some());
+        }
+        assert!(store.verify(|_| ()).unwrap().ok());
+        store.rewrite().unwrap();
     }
 
     #[test]

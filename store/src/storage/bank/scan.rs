@@ -89,6 +89,8 @@ pub(crate) struct Scan {
     pub bytes: u64,
     /// The lowest arrival number of each pack.
     pub pack_firsts: Vec<u64>,
+    /// The arrival number after the highest one in the packs that were read.
+    packs_end: u64,
     /// Verify only, without building the index.
     only_check: bool,
     open: Option<Value>,
@@ -355,6 +357,16 @@ impl Scan {
         let counted = self.below.next_arrival;
         let work = |(): &mut (), (first, bytes): &(u64, sled::IVec)| PackRead::new(*first, &expand(bytes), counted);
         let take = |read: PackRead| {
+            // Readers look only in the last pack that starts at or before a value. Salvage packs all values anew.
+            if read.first < self.packs_end {
+                self.damaged.push(Damaged {
+                    key: format!("pack {}", read.first),
+                    detail: "it overlaps an earlier pack".into(),
+                    raw_keys: Vec::new(),
+                    frame: None,
+                });
+            }
+            self.packs_end = self.packs_end.max(read.arrivals.last().map_or(0, |last| last.saturating_add(1)));
             self.session = self.session.max(read.session);
             self.tally.merge(&read.tally);
             self.below.merge(&read.below);
@@ -420,6 +432,7 @@ fn walk(db: &sled::Db, first: u64) -> Result<Option<(Vec<u64>, u64)>, sled::Erro
 /// The decoded contents of one pack.
 #[derive(Default)]
 struct PackRead {
+    first: u64,
     session: u64,
     tally: ValueCount,
     below: ValueCount,
@@ -430,7 +443,7 @@ struct PackRead {
 
 impl PackRead {
     fn new(first: u64, bytes: &[u8], counted: u64) -> Self {
-        let mut read = Self { facts: vec![Fact::Pack(first)], ..Self::default() };
+        let mut read = Self { first, facts: vec![Fact::Pack(first)], ..Self::default() };
         let mut next = first;
         for piece in frame::unpack(bytes) {
             let taken = piece.map_err(|(key, e)| (key, e.to_string())).and_then(|frame| {

@@ -17,7 +17,7 @@ use parking_lot::MutexGuard;
 use super::{
     Admission, BankInfo, Batch, ClaimOutcome, Incoming, MAX_SETTING_BYTES, SETTING_OWN, SETTING_PREFIX, Store, Written,
     facts::{Fact, RecordFact, RunRef},
-    group_commit::Group,
+    group_commit::{Group, QueuePosition},
     id_map::OwnState,
     index::{Index, SettingRef},
     run_logs, scan,
@@ -444,27 +444,33 @@ impl Store {
         order: MutexGuard<'_, ()>,
         plan: impl FnOnce(&Self, &mut Plan<'_>) -> Result<T, WriteError>,
     ) -> Result<T, WriteError> {
-        let (result, position) = {
-            let _order = order;
-            self.0.queue.check()?;
-            let index = self.index();
-            let mut planned = Plan::new(&index, self.0.session.load(Ordering::Relaxed), self.packer());
-            let result = plan(self, &mut planned)?;
-            let (group, adds) = planned.finish();
-            drop(index);
-            let position = if group.changes.is_empty() {
-                self.0.queue.tail()
-            } else {
-                let mut index = self.index_mut();
-                index.learn(&group, adds);
-                index.spill(&self.0.disk.paths.dir);
-                drop(index);
-                self.0.queue.push(group)
-            };
-            (result, position)
-        };
+        let (result, position) = self.enqueue(order, plan)?;
         self.0.queue.wait(position, &self.0.disk)?;
         Ok(result)
+    }
+
+    /// Plans a group, queues it and releases the lock. The group is committed once any thread waits for the queue.
+    pub(super) fn enqueue<T>(
+        &self,
+        _order: MutexGuard<'_, ()>,
+        plan: impl FnOnce(&Self, &mut Plan<'_>) -> Result<T, WriteError>,
+    ) -> Result<(T, QueuePosition), WriteError> {
+        self.0.queue.check()?;
+        let index = self.index();
+        let mut planned = Plan::new(&index, self.0.session.load(Ordering::Relaxed), self.packer());
+        let result = plan(self, &mut planned)?;
+        let (group, adds) = planned.finish();
+        drop(index);
+        let position = if group.changes.is_empty() {
+            self.0.queue.tail()
+        } else {
+            let mut index = self.index_mut();
+            index.learn(&group, adds);
+            index.spill(&self.0.disk.paths.dir);
+            drop(index);
+            self.0.queue.push(group)
+        };
+        Ok((result, position))
     }
 
     /// Durably registers a bank. Does nothing if the bank is already registered.
