@@ -181,4 +181,11 @@ impl TrustState {
         }
         changed
     }
+
+    /// For a lesson whose text is gone. Returns its fingerprint, if it was overruled.
+    pub fn clear_overruled(&mut self, id: LessonId) -> Option<Fingerprint> {
+        let (&fingerprint, _) = self.overruled.iter().find(|(_, lessons)| lessons.contains(&id))?;
+        self.set_overruled(fingerprint, id, false);
+        Some(fingerprint)
+    }
 }

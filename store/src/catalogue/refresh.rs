@@ -95,7 +95,13 @@ impl Inner {
         } else {
             trust.credibility.update(*id, &assessment);
         }
-        let Some(slot) = slot else { return };
+        let Some(slot) = slot else {
+            // A curator's erasure request may arrive, and take the text, before the record that gives its reason.
+            if assessment.basis == Basis::WithdrawnByCurator && self.is_withdrawn_for_relearning(store, number, id) {
+                effects.fingerprints.extend(self.bank_states[usize::from(number)].trust.clear_overruled(*id));
+            }
+            return;
+        };
         let Some(mut entry) = self.entries.get(slot as usize) else { return };
         let assessment = self.overridden(store, number, id, assessment);
         let is_overruled = assessment.basis == Basis::WithdrawnByCurator

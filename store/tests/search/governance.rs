@@ -327,3 +327,19 @@ proptest! {
         prop_assert_eq!(gradual.catalogue.contested_examples(&bank().id), reversed.catalogue.contested_examples(&bank().id));
     }
 }
+
+#[test]
+fn a_relearned_text_leaves_quarantine_when_the_reason_arrives_after_the_erasure() {
+    let home = Home::new();
+    let [erased, relearned] = EDITS.map(|content| lesson(content).id());
+    let basis = || home.catalogue.assess(&bank().id, &relearned).unwrap().basis;
+    home.receive(vec![teach(2, 1, EDITS[0]), teach(2, 2, EDITS[1])]);
+    home.receive(vec![say(OWNER, 2, Claim::erasure(erased))]);
+    home.store.forget(&[erased]).unwrap();
+    home.catalogue.forget(&[erased]).unwrap();
+    assert_eq!(basis(), Basis::ResemblesWithdrawn);
+
+    let reason = "One of its runs was erased. The rule is learned again from the other runs.".into();
+    home.receive(vec![say(OWNER, 1, Claim::Withdrawn { lesson_id: erased, reason })]);
+    assert_ne!(basis(), Basis::ResemblesWithdrawn);
+}
