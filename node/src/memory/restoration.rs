@@ -173,7 +173,8 @@ fn plan_id(changes: &[api::RestoreChange]) -> String {
 /// Safe to repeat.
 pub(super) fn overrule_rewrites(services: &Services) -> Answer<()> {
     let Services { ingest, reflections, review, .. } = services;
-    for restoration in review.lineage.restorations(ingest.library())? {
+    let restorations = review.lineage.restorations(ingest.library())?;
+    for restoration in &restorations {
         for id in &restoration.overruled {
             let Some(rewrite) = ingest.library().current(&restoration.bank, id) else { continue };
             let is_concerned = restoration.is_own || rewrite.standing.authors.contains(&ingest.author());
@@ -181,14 +182,14 @@ pub(super) fn overrule_rewrites(services: &Services) -> Answer<()> {
                 continue;
             }
             let _paused = reflections.pause();
-            let step = Planner { services, bank: restoration.bank }.overrule(*id, &restoration)?;
+            let step = Planner { services, bank: restoration.bank }.overrule(*id, restoration, &restorations)?;
             if let Some(change) = Change::of(services, step, &mut Vec::new())?
                 && change.check_allowed(services).is_ok()
             {
                 records::commit(services, &[change], Vec::new())?;
             }
         }
-        erase_with_original(services, &restoration)?;
+        erase_with_original(services, restoration)?;
     }
     removed::end_rewrites(services)
 }

@@ -77,9 +77,13 @@ impl Planner<'_> {
     }
 
     /// Ends a rewrite that was made without knowing of a restoration, and brings back what it had merged.
-    pub fn overrule(&self, rewrite: LessonId, restoration: &Restoration) -> Answer<Step> {
+    ///
+    /// Several of `all` restorations may overrule a merge, one for each part. What any of them has closed stays out.
+    pub fn overrule(&self, rewrite: LessonId, restoration: &Restoration, all: &[Restoration]) -> Answer<Step> {
         let mut step = Step { ended: vec![rewrite], is_overruling: true, ..self.empty_step() };
-        step.restored = self.other_parts(&step.ended, &restoration.closed)?;
+        let overruling = all.iter().filter(|it| it.bank == self.bank && it.overruled.contains(&rewrite));
+        let closed = overruling.flat_map(|it| &it.closed).copied().collect();
+        step.restored = self.other_parts(&step.ended, &closed)?;
         if restoration.original.is_some() && self.ancestry(rewrite).is_subset(&restoration.closed) {
             step.winner = Some(restoration.lesson);
         }
