@@ -15,6 +15,8 @@ class Expectations:
         self.erased: set[str] = set()
         # The parts that needed no approval, or got one.
         self.released: set[str] = set()
+        # The departments whose merged rule a person has split by going back.
+        self.split: set[str] = set()
         # For each department, the sites that have heard of the latest decision about its rule.
         self.informed = {department: set(sites) for department in PARTS}
         # For each department, the parts that are left open if a site adds to its rule before it has heard.
@@ -47,9 +49,11 @@ class Expectations:
             # A site that has not heard proposes the rule again with its addition, and a curator may approve that.
             self.contested[department] |= parts - elsewhere
 
-    def rolled_back(self, site: Site, kept: set[str], ended: set[str]) -> None:
+    def rolled_back(self, site: Site, kept: set[str], ended: set[str], is_split: bool) -> None:
         """A rollback also overrules the rewrites that its site has not seen, but no rule that began apart."""
         department = self.decided(site, ended)
+        if is_split:
+            self.split.add(department)
         self.required -= set(PARTS[department]) - kept
         self.ban(ended - kept)
         self.contested[department] |= set(PARTS[department]) - self.answers.keys()
@@ -84,6 +88,7 @@ class Expectations:
         for part in sorted(self.required.intersection(PARTS[department])):
             if given.get(part) != self.answers[part]:
                 faults.append(f"{part} is missing")
-        if advice.count(heading(department)) > 1:
+        if advice.count(heading(department)) > 1 and department not in self.split:
             faults.append(f"{department} has several rules")
+        faults += [f"{part} is given twice" for part in sorted(given) if advice.count(f"- {part}: ") > 1]
         return faults

@@ -1,6 +1,7 @@
 """Five sites at which grades arrive and operators act at random, while links are cut and healed."""
 
 import random
+import re
 from collections.abc import Callable, Iterable
 from functools import partial
 
@@ -13,6 +14,7 @@ from gateways import Json
 SPEEDUP = 25
 # The parts that extra learning leaves for the planned actions.
 RESERVED_PARTS = 12
+REFUSED_BASE = re.compile("a person has (rejected|undone)")
 
 # Returns whether it has found something to act on.
 Action = Callable[[], bool]
@@ -124,7 +126,7 @@ class Operators:
             is_step_back = kept < ended and kept <= self.expected.required
             if is_step_back and attempt(site, "lessons/restore", id=version, confirm=preview["plan"]):
                 self.log(site, f"goes back from {sorted(ended)} to {self.describe(version)}")
-                self.expected.rolled_back(site, kept, ended)
+                self.expected.rolled_back(site, kept, ended, is_split=len(change["restored"]) > 1)
                 return True
         return False
 
@@ -137,7 +139,7 @@ class Operators:
         return True
 
     def approve(self) -> bool:
-        for site, version in self.choices(self.curators, self.proposals):
+        for site, version in self.choices(self.curators, self.approvable_proposals):
             if attempt(site, "hook/approve", id=version):
                 self.log(site, f"approves {self.describe(version)}")
                 self.expected.approved(site, self.versions[version])
@@ -148,10 +150,10 @@ class Operators:
         for site, version in self.choices(self.curators, self.proposals):
             approved = self.parts_of(self.given_versions(site))
             proposed = self.parts_of(self.proposals(site) - {version})
-            self.log(site, f"rejects {self.describe(version)}")
-            site.daemon.cli("withdraw", version)
-            self.expected.rejected(site, self.versions[version], approved, proposed)
-            return True
+            if attempt(site, "withdraw", id=version):
+                self.log(site, f"rejects {self.describe(version)}")
+                self.expected.rejected(site, self.versions[version], approved, proposed)
+                return True
         return False
 
     def deciders(self) -> list[Site]:
@@ -173,6 +175,11 @@ class Operators:
 
     def proposals(self, site: Site) -> set[str]:
         return self.read(site, [item["id"] for item in site.post("review")["lessons"] if item.get("proposal")])
+
+    def approvable_proposals(self, site: Site) -> set[str]:
+        """A curator heeds the warning about a rejected or undone base. That proposal's own site must withdraw it."""
+        proposals = [item for item in site.post("review")["lessons"] if item.get("proposal")]
+        return self.read(site, [item["id"] for item in proposals if not REFUSED_BASE.search(item["reason"])])
 
     def given_versions(self, site: Site) -> set[str]:
         return self.current_versions(site) - self.proposals(site)

@@ -196,3 +196,56 @@ def test_a_copy_whose_original_is_lost_overrules_nothing_while_its_author_is_awa
     wait_for(lambda: member.node not in lost(member), "the relearning")
     fleet.heal()
     all_give(fleet, "kettle", "toaster")
+
+
+def unmerged_rules(fleet: Fleet, other_part: str) -> tuple[Site, Site, str]:
+    """Each site has a rule, which only a new grade merges. Also returns the first of the owner's two versions."""
+    owner, member = fleet.add_site(), fleet.add_site()
+    catch_up(fleet)
+    fleet.split([owner], [member])
+    learn(owner, "kettle")
+    first = version_with(owner, "kettle")
+    learn(owner, "toaster")
+    learn(member, other_part)
+    fleet.write = lambda prompt: [] if "(to merge)" in prompt else rule_for_each_department(prompt)
+    fleet.heal()
+    catch_up(fleet)
+    return owner, member, first
+
+
+# The versions' ids decide which part's restoration is followed first.
+@pytest.mark.parametrize("other_part", ["oven", "grill", "whisk"])
+def test_overruling_a_second_merge_brings_back_no_undone_part(fleet: Fleet, other_part: str) -> None:
+    owner, member, first = unmerged_rules(fleet, other_part)
+    fleet.split([owner], [member])
+    learn(owner, "mixer")
+    learn(member, "ladle")
+    version_with(member, "kettle", "toaster", other_part, "ladle")
+    owner.daemon.cli("edit", first, "--restore", "--yes")
+    fleet.heal()
+    all_give(fleet, "kettle", other_part)
+
+
+def test_a_rollback_ends_a_proposed_merge_and_keeps_its_other_rule(fleet: Fleet) -> None:
+    owner, member, first = unmerged_rules(fleet, "oven")
+    owner.daemon.cli("bank", "policy", "--approval", "on")
+    catch_up(fleet)
+    fleet.split([owner], [member])
+    learn(member, "ladle")
+    version_with(member, "kettle", "toaster", "oven", "ladle")
+    owner.daemon.cli("edit", first, "--restore", "--yes")
+    fleet.heal()
+    wait_for(lambda: not member.post("review")["lessons"], "the end of the proposal")
+    all_give(fleet, "kettle", "oven")
+
+
+def test_withdrawing_a_rule_that_has_just_lost_a_run_ends_its_relearning(fleet: Fleet) -> None:
+    owner, member = repeat_a_lost_rule(fleet)
+    learn(member, "oven")
+    repetition = version_with(member, "kettle", "oven")
+    owner.daemon.cli("bank", "policy", "--curators", member.node)
+    owner.daemon.cli("remove", version_with(owner, "kettle", "toaster"))
+    fleet.heal()
+    all_give(fleet, "oven", "lamp")
+    member.daemon.cli("withdraw", repetition)
+    all_give(fleet, "lamp")

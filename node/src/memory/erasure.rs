@@ -47,6 +47,7 @@ pub(crate) fn erase(
     let mut learned = services.history.lessons_from(&found.runs)?;
     learned.extend(lost_rules::later_versions(&services.ingest, &learned)?);
     learned.retain(|id| services.banks.store.has_lesson(id));
+    let with_words = &learned & &found.lessons;
     if request.lessons {
         found.lessons.extend(&learned);
     }
@@ -71,6 +72,7 @@ pub(crate) fn erase(
         }
         if !lost.is_empty() {
             services.reflections.withhold(sources)?;
+            lost_rules::allow_copies(&services.ingest, &services.reflections, &lost, &with_words)?;
             lost_rules::withdraw(&services.ingest, &lost, Loss::Erased)?;
         }
         services.lessons.erase_all(&Vec::from_iter(found.lessons), &mut report)?;

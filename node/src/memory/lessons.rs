@@ -133,6 +133,11 @@ impl Lessons {
         // A lesson retracted by relabelling could be learned again; an explicit withdrawal prevents that.
         let retracted = self.ingest.was_retracted(&bank.id, &id);
         let is_curator = roster.role(&self.banks.me).curator;
+        // A rule may have been built on, or have lost one of its runs, while the curator was reading it.
+        if is_curator && self.has_pending_change(&bank.id, &id)? {
+            return self
+                .claim_with_reason(id, &bank, request.reason, |reason| Claim::Withdrawn { lesson_id: id, reason });
+        }
         let allowed = retracted || is_author || is_curator || self.is_from_other_machine(&id, &bank, &standing);
         if standing.withdrawn && !is_author && !retracted {
             // The lessons of a node that lost the right to write only look withdrawn: they return with that right.

@@ -3,6 +3,7 @@
 //! The run's site withdraws what it has written with a reason that says so. Each site that sees such a record removes
 //! the later versions and merges, puts back its own versions from before, and has its writer read its runs again.
 
+mod coauthors;
 mod losses;
 mod overruled;
 
@@ -11,8 +12,8 @@ use std::collections::BTreeSet;
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{AuthorId, BankId, Claim, History, LessonId, Record};
 
-pub(super) use self::losses::Losses;
 use self::losses::LostRule;
+pub(super) use self::{coauthors::allow_copies, losses::Losses};
 use super::lessons::Lessons;
 use crate::{
     api::{Answer, ErasureReport},
@@ -157,6 +158,7 @@ impl LostRules<'_> {
                 self.remove(lost, *loss)?;
             }
             self.relearn(losses)?;
+            self.exchange_copies(losses)?;
             self.withdraw_copies_for_removed(losses)?;
             self.end_repetitions(losses)?;
         }
@@ -200,7 +202,10 @@ impl LostRules<'_> {
         let mut gone = Vec::from_iter(&losses.rules);
         gone.retain(|rule| self.ingest.library().current(&bank, &rule.latest).is_none());
         if self.ingest.check_may_write(&bank).is_ok() {
-            gone.iter().flat_map(|rule| &rule.before).try_for_each(|id| self.put_back(losses, id))?;
+            // An earlier version's runs may have expired, so the writer could not work it out again.
+            for id in gone.iter().flat_map(|rule| &rule.before).filter(|id| losses.is_orphan(id)) {
+                self.put_back(losses, id)?;
+            }
         }
         // A further loss may take the earlier versions of a rule whose latest one has been dealt with.
         let first_unread = |rule: &LostRule| {
@@ -247,15 +252,13 @@ impl LostRules<'_> {
         links.flat_map(|(_, ids)| ids).collect()
     }
 
-    /// Teaches an earlier version of this node's again, if only lost ones have taken its place. Its runs may have
-    /// expired, so the writer could not work it out again.
+    /// Teaches a copy of a version, if this node wrote it.
     fn put_back(&self, losses: &Losses<'_>, id: &LessonId) -> Answer<()> {
         let catalogue = self.ingest.catalogue();
         let bank = self.ingest.shard_of(&losses.bank.id, id);
         let records = catalogue.claims(&bank, id)?;
         let own = records.iter().filter(|it| it.author() == self.ingest.author()).filter_map(evidence_in).next_back();
         if let Some(evidence) = own
-            && losses.is_orphan(id)
             && let Some(lesson) = catalogue.lesson(id)?
         {
             self.lessons.teacher.put_back(&bank, &lesson, evidence.clone())?;

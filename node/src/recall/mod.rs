@@ -28,6 +28,7 @@ pub(crate) mod authorship;
 pub(crate) mod backlogs;
 mod briefing;
 mod closest;
+pub(crate) mod coauthors;
 pub(crate) mod compact;
 mod conflicts;
 mod danger;

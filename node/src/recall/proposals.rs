@@ -127,6 +127,12 @@ impl Library {
         }
     }
 
+    /// Whether a curator has approved a lesson. That outlasts the bank's need for approval.
+    pub fn is_accepted(&self, bank: &BankId, id: &LessonId) -> Answer<bool> {
+        let Some(info) = self.bank_info(bank).filter(has_decisions) else { return Ok(false) };
+        Ok(self.decisions(&info)?.changes.accepted.contains_key(id))
+    }
+
     /// A bank's proposals as of the last refresh of its fallbacks. Searches leave them out, so that they take no
     /// approved lesson's place.
     pub fn proposed_ids(&self, bank: &BankId) -> Vec<LessonId> {
@@ -148,7 +154,10 @@ impl Library {
     /// The proposals on which only `ending` ones build. They would come up for review again when those are withdrawn.
     pub fn drafts_of(&self, bank: &BankId, ending: &[LessonId]) -> BTreeSet<LessonId> {
         let Ok(Some(freeze)) = self.freeze(bank) else { return BTreeSet::new() };
-        let ends = |id: &LessonId| freeze.is_proposed(id) && (ending.contains(id) || !self.catalogue.teaches(bank, id));
+        // The proposals that build on a rejected one end too, once their sites hear of it.
+        let mut doomed = BTreeSet::from_iter(ending.iter().copied());
+        doomed.extend(ending.iter().flat_map(|id| self.catalogue.later_versions(bank, id)));
+        let ends = |id: &LessonId| freeze.is_proposed(id) && (doomed.contains(id) || !self.catalogue.teaches(bank, id));
         let earlier = ending.iter().flat_map(|id| self.catalogue.earlier_versions(bank, id));
         earlier
             .filter(|old| freeze.is_proposed(old) && self.catalogue.later_versions(bank, old).iter().all(ends))

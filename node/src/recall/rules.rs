@@ -30,6 +30,9 @@ pub(crate) const RESTORED: &str = "restored";
 pub(crate) const WENT_BACK: &str = "A person went back to before it.";
 /// Begins the reason with which a person has withdrawn a version that was known to be replaced.
 pub(crate) const ALREADY_REPLACED: &str = "It was already replaced.";
+/// Repeats [`Loss::Erased`], and asks the rule's [coauthors](super::coauthors) for a copy.
+pub(crate) const COPY_WANTED: &str =
+    "Another site wrote it without the erased run. The rule is learned again from the other runs.";
 /// Numbers the restored copies of one version, because a replaced id never becomes current again.
 pub(crate) const COPY_PREFIX: &str = "restored:";
 
@@ -93,6 +96,9 @@ impl Loss {
 
     pub fn of(claim: &Claim) -> Option<Self> {
         let Claim::Withdrawn { reason, .. } = claim else { return None };
+        if reason == COPY_WANTED {
+            return Some(Self::Erased);
+        }
         [Self::Overruled, Self::Undone, Self::Erased].into_iter().find(|loss| loss.reason() == reason)
     }
 }

@@ -131,6 +131,8 @@ impl KnownLessons {
         show(proposals.iter().map(|(it, _)| it.clone()).filter(is_related).collect(), MAX_NEAREST);
         show(self.most_confirmed(source, remote), MAX_CONFIRMED);
         shown.retain(|it| !self.ingest.store().is_forgotten(&it.lesson.id()));
+        let overruled = self.overruled_proposals(&source.bank);
+        shown.retain(|it| !overruled.contains(&it.lesson.id()));
         let may_go_back = digest.job.writes_rules && !source.is_merge();
         let former =
             if may_go_back { self.former_versions(&source.bank, source.projects.first()) } else { BTreeMap::new() };

@@ -115,6 +115,11 @@ pub(super) fn relearned(lesson: &LessonId) -> Key {
     key(&format!("relearned {lesson}"))
 }
 
+/// Set if this node has erased a rule only because its writer had read an erased run, and not for its words.
+pub(super) fn may_return(lesson: &LessonId) -> Key {
+    key(&format!("may return {lesson}"))
+}
+
 /// Set if a person has undone what this grade of a run may have taught.
 pub(super) fn set_aside(run: &SourceId, graded_ms: u64) -> Key {
     key(&format!("set aside {run} {graded_ms}"))

@@ -70,7 +70,7 @@ impl Teacher {
         Ok(())
     }
 
-    /// Teaches a replaced lesson again for all sites, as a copy that replaces it. Safe to repeat.
+    /// Teaches a lesson again for all sites, as a copy that replaces it. Safe to repeat.
     pub fn put_back(&self, bank: &BankId, lesson: &Lesson, mut evidence: Evidence) -> Answer<()> {
         if restored_from(&evidence).is_some() {
             // The copy would count as a person's going back, and set aside all grades since the original.
@@ -83,11 +83,19 @@ impl Teacher {
         match Lesson::new(fields) {
             Ok(copy) => {
                 let library = self.0.ingest.library();
+                let is_in_use = library.is_current_by_records(bank, &id);
+                // If a known copy has not replaced the lesson, a person has rejected or erased that copy.
+                if is_in_use && self.0.ingest.catalogue().standing(&copy.id(), Some(bank)).is_some() {
+                    return Ok(());
+                }
                 if !library.is_proposed(bank, &id) {
                     self.0.ingest.claim(bank, Vec::from_iter(library.acceptance(bank, copy.id())))?;
                 }
                 self.0.ingest.report_again(bank, &copy, evidence)?;
-                self.0.ingest.claim(bank, vec![Claim::replacement(id, copy.id())])?;
+                // A proposal names the version in use only in a tag, so that a rejection leaves that version.
+                if !is_in_use || !library.is_proposed(bank, &copy.id()) {
+                    self.0.ingest.claim(bank, vec![Claim::replacement(id, copy.id())])?;
+                }
             }
             Err(error) => tracing::warn!(lesson = %id, %error, "cannot put back the earlier version of a rule"),
         }

@@ -7,7 +7,7 @@ use folklore_store::bank::BankInfo;
 use super::Lessons;
 use crate::{
     api::Answer,
-    recall::rules::{ALREADY_REPLACED, RULE_TAG},
+    recall::rules::{ALREADY_REPLACED, Loss, RULE_TAG, is_final_withdrawal},
 };
 
 impl Lessons {
@@ -39,6 +39,24 @@ impl Lessons {
             return Ok(format!("{ALREADY_REPLACED} {reason}").trim_end().to_owned());
         }
         Ok(reason)
+    }
+
+    /// Whether a rule is out of use, but its change is not: that waits within a later proposal, or is learned again.
+    pub(super) fn has_pending_change(&self, bank: &BankId, id: &LessonId) -> Answer<bool> {
+        let catalogue = &self.banks.catalogue;
+        if !self.is_rule(id)? {
+            return Ok(false);
+        }
+        let records = catalogue.claims(bank, id)?;
+        if records.iter().any(|it| is_final_withdrawal(it.claim())) {
+            return Ok(false);
+        }
+        let later = catalogue.later_versions(bank, id);
+        if later.is_empty() {
+            return Ok(records.iter().any(|it| Loss::of(it.claim()).is_some()));
+        }
+        let is_unapproved = later.iter().chain([id]).all(|it| self.ingest.library().is_proposed(bank, it));
+        Ok(is_unapproved && later.iter().any(|it| catalogue.teaches(bank, it)))
     }
 
     fn is_current_rule(&self, bank: &BankId, id: &LessonId) -> Answer<bool> {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use folklore_protocol::{AuthorId, BankId, Claim, LessonId, Record};
+use folklore_protocol::{AuthorId, BankId, Claim, Disclosure, LessonId, Record};
 use folklore_store::bank::BankInfo;
 
 use super::{later_versions, may_be_rule, teachers};
@@ -27,6 +27,8 @@ pub(in crate::memory) struct Losses<'a> {
     pub(super) by_cause: BTreeMap<Loss, BTreeSet<LessonId>>,
     /// All of those.
     pub(super) lost: BTreeSet<LessonId>,
+    /// The versions that one site has erased, and that stay in use because of a [coauthor](crate::recall::coauthors).
+    pub(super) coauthored: BTreeSet<LessonId>,
     /// The lost versions that a person has removed, rejected or undone.
     pub(super) ended: BTreeSet<LessonId>,
     /// The versions that people have undone, also those that are not lost.
@@ -55,13 +57,19 @@ impl<'a> Losses<'a> {
         let mut all = Vec::new();
         for bank in review.banks.all() {
             let mut by_cause = BTreeMap::<Loss, BTreeSet<LessonId>>::new();
+            let mut coauthored = BTreeSet::new();
             for (_, id, loss) in announced.iter().filter(|(of, ..)| *of == bank.id) {
-                if is_validly_announced(ingest, &bank.id, id, *loss)? && may_be_rule(ingest, id)? {
+                if !may_be_rule(ingest, id)? {
+                    continue;
+                }
+                if is_validly_announced(ingest, &bank.id, id, *loss)? {
                     by_cause.entry(*loss).or_default().insert(*id);
+                } else if *loss == Loss::Erased && ingest.library().is_lost_to_some_authors(&bank.id, id)? {
+                    coauthored.insert(*id);
                 }
             }
-            if !by_cause.is_empty() {
-                all.push(Self::new(review, ingest, bank, by_cause, undone.clone())?);
+            if !by_cause.is_empty() || !coauthored.is_empty() {
+                all.push(Self::new(review, ingest, bank, by_cause, coauthored, undone.clone())?);
             }
         }
         Ok(all)
@@ -72,6 +80,7 @@ impl<'a> Losses<'a> {
         ingest: &'a Ingest,
         bank: BankInfo,
         mut by_cause: BTreeMap<Loss, BTreeSet<LessonId>>,
+        coauthored: BTreeSet<LessonId>,
         undone: BTreeSet<LessonId>,
     ) -> Answer<Self> {
         for lost in by_cause.values_mut() {
@@ -79,10 +88,21 @@ impl<'a> Losses<'a> {
             // A member of one bank has no say about the lessons of another.
             lost.retain(|id| ingest.catalogue().standing(id, Some(&ingest.shard_of(&bank.id, id))).is_some());
         }
-        let lost = BTreeSet::from_iter(by_cause.values().flatten().copied());
+        let mut lost = BTreeSet::from_iter(by_cause.values().flatten().copied());
+        // A coauthor's erasure holds everywhere once the version is replaced, so that one cannot be put back.
+        for id in &coauthored {
+            let later = ingest.catalogue().later_versions(&bank.id, id);
+            if !later.is_empty()
+                && later.iter().all(|it| lost.contains(it))
+                && ingest.catalogue().assess(&bank.id, id).is_some_and(|it| it.disclosure == Disclosure::Erased)
+            {
+                lost.insert(*id);
+                by_cause.entry(Loss::Erased).or_default().insert(*id);
+            }
+        }
         let removed = BTreeSet::from_iter(lost.iter().copied().filter(|id| is_removed(ingest, &bank.id, id)));
         let ended = &removed | &(&undone & &lost);
-        let mut losses = Self { ingest, bank, by_cause, lost, ended, undone, rules: Vec::new() };
+        let mut losses = Self { ingest, bank, by_cause, lost, coauthored, ended, undone, rules: Vec::new() };
         let mut rules = Vec::new();
         for latest in losses.lost.difference(&losses.ended) {
             if losses.is_latest(latest) && !is_retired(&losses.records(latest)?) {
@@ -116,6 +136,28 @@ impl<'a> Losses<'a> {
             && !self.ingest.library().evaluation(&bank, id).is_stopped()
     }
 
+    /// The rules in use of which a coauthor wants a copy, each with the authors that can teach one.
+    pub(super) fn needing_copies(&self) -> Answer<BTreeMap<LessonId, Vec<AuthorId>>> {
+        let catalogue = self.ingest.catalogue();
+        let library = self.ingest.library();
+        let bank = &self.bank.id;
+        let mut found = BTreeMap::new();
+        for erased in &self.coauthored {
+            for id in library.wanted_by_coauthor(bank, erased)? {
+                if let Some(assessment) = catalogue.assess(bank, &id)
+                    && assessment.injectable(self.bank.is_public())
+                    && !self.lost.contains(&id)
+                    && catalogue.later_versions(bank, &id).is_empty()
+                    && may_be_rule(self.ingest, &id)?
+                    && !library.evaluation(bank, &id).is_stopped()
+                {
+                    found.insert(id, assessment.standing.authors);
+                }
+            }
+        }
+        Ok(found)
+    }
+
     /// The number of rules that this site has yet to bring back. Its writer's jobs are about the `queued` ones.
     pub fn pending_here(&self, reflections: &Reflections, queued: &BTreeSet<LessonId>) -> Answer<u32> {
         let me = self.ingest.author();
@@ -147,6 +189,10 @@ impl<'a> Losses<'a> {
                 *counts.entry(author).or_default() += 1;
             }
         }
+        let missing_here = self.needing_copies()?.into_iter().filter(|(id, _)| self.ingest.store().is_forgotten(id));
+        for author in missing_here.flat_map(|(_, authors)| authors) {
+            *counts.entry(author).or_default() += 1;
+        }
         Ok(counts)
     }
 
@@ -164,7 +210,8 @@ impl<'a> Losses<'a> {
             }
         }
         let is_put_back = self.rules.iter().any(|rule| earlier.iter().any(|id| rule.before.contains(id)));
-        Ok(is_put_back && proposal.replaces.is_empty())
+        let is_coauthors_copy = earlier.iter().any(|id| self.coauthored.contains(id));
+        Ok((is_put_back || is_coauthors_copy) && proposal.replaces.is_empty())
     }
 
     fn authors_of_orphans(&self, rule: &LostRule) -> Answer<BTreeSet<AuthorId>> {

@@ -5,13 +5,13 @@
 
 use std::collections::BTreeSet;
 
-use folklore_protocol::{Claim, LessonId, Record};
+use folklore_protocol::{BankId, Basis, Claim, LessonId, Record};
 
 use super::plan::Planner;
 use crate::{
     api::Answer,
     memory::Services,
-    recall::{retraction::BUILT_ON_REMOVED, review::Removal},
+    recall::{Recipients, retraction::BUILT_ON_REMOVED, review::Removal, rules::evidence_in},
 };
 
 /// Earlier releases let such a rewrite stand, and an upgrade must not take a rule that has long been in use.
@@ -29,10 +29,12 @@ pub(super) fn end_rewrites(services: &Services) -> Answer<()> {
         }
         adopt_unseen_branches(services, removal)?;
         let later = ingest.catalogue().later_versions(&removal.bank, &removal.lesson);
+        let unapproved = removal.unapproved_rewrites(ingest.library())?;
         for rewrite in &later {
-            if must_end(services, removal, rewrite) {
+            if unapproved.contains(rewrite) && must_end(services, removal, rewrite) {
                 end(services, removal, *rewrite, &later, &removed)?;
             }
+            reinstate_if_approved(services, &removal.bank, *rewrite)?;
             relearn_if_ended(services, removal, *rewrite, &later)?;
         }
     }
@@ -57,14 +59,22 @@ fn adopt_unseen_branches(Services { ingest, review, .. }: &Services, removal: &R
     Ok(())
 }
 
-/// A version that a person has approved or pinned stays, and so does one that waits for a person in its own right.
+/// A version that a person has endorsed or pinned stays, and so does one that waits for a person in its own right.
 fn must_end(Services { ingest, teacher, .. }: &Services, removal: &Removal, id: &LessonId) -> bool {
     let library = ingest.library();
     let bank = &removal.bank;
+    let Some(assessment) = ingest.catalogue().assess(bank, id) else { return false };
+    // Two sites that write the same text are both its authors, and each must withdraw it.
+    if !assessment.standing.authors.contains(&ingest.author()) {
+        return false;
+    }
+    // It is quarantined for repeating the removed text, so `review` would ask a curator what one has decided already.
+    if assessment.basis == Basis::ResemblesWithdrawn {
+        return !library.is_pinned(bank, id, Recipients::ThisNode);
+    }
     let Some(rewrite) = library.rule(bank, id) else { return false };
     let continues_rejected = library.is_proposed(bank, &removal.lesson) && library.is_proposed(bank, id);
-    rewrite.standing.authors == [ingest.author()]
-        && library.is_plain_shared_rule(&rewrite)
+    library.is_plain_shared_rule(&rewrite)
         && !rewrite.standing.endorsed_by_curator
         && (continues_rejected || !library.needs_approval(bank))
         && teacher.approvals().inherent_danger(&rewrite.lesson).is_none()
@@ -99,6 +109,30 @@ fn ending(rewrite: LessonId) -> Claim {
     Claim::Withdrawn { lesson_id: rewrite, reason: BUILT_ON_REMOVED.into() }
 }
 
+/// A curator may approve a rewrite while this node ends it. The approval replaces the earlier versions, so agents would
+/// be left with none.
+fn reinstate_if_approved(Services { ingest, .. }: &Services, bank: &BankId, rewrite: LessonId) -> Answer<()> {
+    let catalogue = ingest.catalogue();
+    if catalogue.teaches(bank, &rewrite) || !ingest.library().is_accepted(bank, &rewrite)? {
+        return Ok(());
+    }
+    let mut records = catalogue.claims(bank, &rewrite)?;
+    let withdrawal = ending(rewrite);
+    if records.iter().any(|it| matches!(it.claim(), Claim::Withdrawn { .. }) && *it.claim() != withdrawal) {
+        return Ok(());
+    }
+    records.retain(|it| it.author() == ingest.author());
+    let Some(teaching) = records.iter().filter(|it| it.claim().body().is_some()).max_by_key(|it| it.seq()) else {
+        return Ok(());
+    };
+    if records.iter().any(|it| *it.claim() == withdrawal && it.seq() > teaching.seq())
+        && let Some((lesson, evidence)) = catalogue.lesson(&rewrite)?.zip(evidence_in(teaching))
+    {
+        ingest.report_again(bank, &lesson, evidence.clone())?;
+    }
+    Ok(())
+}
+
 /// Goes by the stored withdrawal, so that a later round makes up for a crash or a full queue. The rewrite may be
 /// another site's, and have replaced one of this node's.
 fn relearn_if_ended(services: &Services, removal: &Removal, rewrite: LessonId, later: &[LessonId]) -> Answer<()> {
@@ -108,7 +142,8 @@ fn relearn_if_ended(services: &Services, removal: &Removal, rewrite: LessonId, l
     let withdrawal = ending(rewrite);
     let authors = Vec::from_iter(records.iter().filter(|it| it.claim().body().is_some()).map(Record::author));
     let is_ended = records.iter().any(|it| authors.contains(&it.author()) && *it.claim() == withdrawal);
-    if !is_ended || reflections.intake.was_relearned(&rewrite) {
+    let stays = ingest.catalogue().teaches(&bank, &rewrite) || ingest.library().is_accepted(&bank, &rewrite)?;
+    if !is_ended || stays || reflections.intake.was_relearned(&rewrite) {
         return Ok(());
     }
     let _paused = reflections.pause();

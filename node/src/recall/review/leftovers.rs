@@ -10,7 +10,10 @@ use folklore_store::bank::BankInfo;
 use super::{Review, lineage::Versions};
 use crate::{
     api::{Answer, Check, short_id},
-    recall::rules::{evidence_in, restored_from},
+    recall::{
+        coauthors::copy_request,
+        rules::{Loss, evidence_in, is_writers, restored_from},
+    },
 };
 
 /// The leftovers that `doctor` names. The rest are only counted.
@@ -39,7 +42,8 @@ impl Review {
             return Ok(leftovers);
         }
         let versions = self.lineage.read(banks)?;
-        for erased in forgotten {
+        let independent = self.written_independently(&versions)?;
+        for erased in forgotten.into_iter().filter(|id| !independent.contains(id)) {
             let requests = self.erasure_requests(&erased)?;
             let is_everywhere = !requests.is_empty();
             let is_erased_here = !banks.store.is_erased(&erased) || requests.keys().any(|(_, key)| *key == banks.me);
@@ -68,6 +72,26 @@ impl Review {
         Ok(leftovers)
     }
 
+    /// The versions that went only with an erased run, although a coauthor wrote the same text from its own runs.
+    fn written_independently(&self, versions: &Versions<'_>) -> Answer<BTreeSet<LessonId>> {
+        let mut found = BTreeSet::new();
+        for (bank, lost, _) in versions.lost().iter().filter(|(.., loss)| *loss == Loss::Erased) {
+            if !self.library.is_lost_to_some_authors(bank, lost)? {
+                continue;
+            }
+            for id in self.library.wanted_by_coauthor(bank, lost)? {
+                let records = self.banks.catalogue.claims(bank, &id)?;
+                let request = copy_request(id);
+                let wants_copy = |key: AuthorId| records.iter().any(|it| it.author() == key && *it.claim() == request);
+                let has_other_erasure = records.iter().any(|it| it.claim().is_erasure() && !wants_copy(it.author()));
+                if !has_other_erasure && records.iter().filter_map(evidence_in).all(is_writers) {
+                    found.insert(id);
+                }
+            }
+        }
+        Ok(found)
+    }
+
     /// The later versions that may have text of a `lost` rule. A restored copy also replaces the versions that it has
     /// undone, but has only its original's text.
     fn built_on(
@@ -79,8 +103,9 @@ impl Review {
         let mut known = BTreeSet::new();
         loop {
             let is_unrelated = |original: LessonId| original != *lost && !known.contains(&original);
-            let found =
-                versions.later(lost, |id| Ok(is_end(id)? || self.original_of(id)?.is_some_and(is_unrelated)))?;
+            let found = versions.rewrites(&self.library, lost, |id| {
+                Ok(is_end(id)? || self.original_of(id)?.is_some_and(is_unrelated))
+            })?;
             if found.len() <= known.len() {
                 return Ok(found);
             }

@@ -21,7 +21,7 @@ pub(crate) use self::{removals::Removal, restorations::Restoration};
 use crate::{
     api::Answer,
     banks::{service::Banks, shards::Shards},
-    recall::{fallbacks::proposal_tag, relearning_counts::RelearningCounts, rules::Loss},
+    recall::{Library, fallbacks::proposal_tag, relearning_counts::RelearningCounts, rules::Loss},
     scope::exception_tag,
 };
 
@@ -134,17 +134,44 @@ impl Versions<'_> {
     /// The rewordings, corrections, exceptions and merges that descend from a lesson. One that `is_end` is left out,
     /// with its own descendants.
     pub fn later(&self, id: &LessonId, is_end: impl Fn(&LessonId) -> Answer<bool>) -> Answer<BTreeSet<LessonId>> {
+        self.walk(id, is_end, |old| Ok(self.with_tagged_successors(old, self.claimed_successors(old))))
+    }
+
+    /// Like [`Self::later`], but only by the word of each successor's own author. A person's node also declares
+    /// lessons the successors of a removed rule that their writers have never read.
+    pub fn rewrites(
+        &self,
+        library: &Library,
+        id: &LessonId,
+        is_end: impl Fn(&LessonId) -> Answer<bool>,
+    ) -> Answer<BTreeSet<LessonId>> {
+        let banks = self.banks.all();
         self.walk(id, is_end, |old| {
-            let catalogue = &self.banks.catalogue;
-            let mut next = Vec::from_iter(self.edges.successors.get(old).into_iter().flatten().copied());
-            let tags = [History::tag(old), proposal_tag(old), exception_tag(old)];
-            let tagged: Vec<_> = tags.iter().flat_map(|tag| catalogue.tagged_ids(&[tag])).collect();
-            // A successor also inherits such tags. It descends from `old` only through the lesson that it replaces.
-            let successors = |id: &LessonId| catalogue.tagged_ids(&[&History::tag(id)]);
-            let indirect: BTreeSet<_> = next.iter().chain(&tagged).flat_map(successors).collect();
-            next.extend(tagged.into_iter().filter(|id| !indirect.contains(id)));
-            Ok(next)
+            let mut claimed = Vec::new();
+            for new in self.claimed_successors(old) {
+                for bank in &banks {
+                    if restorations::is_claimed_by_author(library, &bank.id, old, &new)? {
+                        claimed.push(new);
+                    }
+                }
+            }
+            Ok(self.with_tagged_successors(old, claimed))
         })
+    }
+
+    fn claimed_successors(&self, old: &LessonId) -> Vec<LessonId> {
+        self.edges.successors.get(old).into_iter().flatten().copied().collect()
+    }
+
+    fn with_tagged_successors(&self, old: &LessonId, mut next: Vec<LessonId>) -> Vec<LessonId> {
+        let catalogue = &self.banks.catalogue;
+        let tags = [History::tag(old), proposal_tag(old), exception_tag(old)];
+        let tagged: Vec<_> = tags.iter().flat_map(|tag| catalogue.tagged_ids(&[tag])).collect();
+        // A successor also inherits such tags. It descends from `old` only through the lesson that it replaces.
+        let successors = |id: &LessonId| catalogue.tagged_ids(&[&History::tag(id)]);
+        let indirect: BTreeSet<_> = next.iter().chain(&tagged).flat_map(successors).collect();
+        next.extend(tagged.into_iter().filter(|id| !indirect.contains(id)));
+        next
     }
 
     /// Like [`Self::later`], for the lessons that this one has replaced or proposes to replace.

@@ -42,7 +42,8 @@ impl KnownLessons {
     /// The current rules with these tags that are not held as dangerous. Stopped ones are included, and proposals
     /// stand in for their approved versions.
     pub fn rules(&self, bank: &BankId, tags: &[&str]) -> Vec<Candidate> {
-        let outdated = BTreeSet::from_iter(self.proposals(bank).into_iter().flat_map(|(_, replaces)| replaces));
+        let mut outdated = self.overruled_proposals(bank);
+        outdated.extend(self.proposals(bank).into_iter().flat_map(|(_, replaces)| replaces));
         let ids = self.ingest.catalogue().tagged_ids(&[tags, &[RULE_TAG]].concat());
         let rules =
             ids.iter().filter(|id| !outdated.contains(id)).filter_map(|id| self.ingest.library().rule(bank, id));
@@ -51,9 +52,22 @@ impl KnownLessons {
 
     /// The proposals on which a writer builds, the latest first, each with the approved versions that it replaces.
     pub(super) fn proposals(&self, bank: &BankId) -> Vec<(Candidate, Vec<LessonId>)> {
-        let proposals = self.teacher.fallbacks().proposals(bank).into_iter().filter(|it| !it.is_removal);
+        let overruled = self.overruled_proposals(bank);
+        let proposals = self.teacher.fallbacks().proposals(bank).into_iter();
+        let proposals = proposals.filter(|it| !it.is_removal && !overruled.contains(&it.id));
         let stored = proposals.filter_map(|it| Some((self.ingest.library().current(bank, &it.id)?, it.replaces)));
         stored.filter(|(it, _)| self.teacher.approvals().holds_for_danger(&it.lesson).is_none()).collect()
+    }
+
+    /// The proposals that keep what a person has undone. The sites that can end them may be away, and a writer would
+    /// merge them into the restored version meanwhile.
+    pub(super) fn overruled_proposals(&self, bank: &BankId) -> BTreeSet<LessonId> {
+        let library = self.ingest.library();
+        if !library.needs_approval(bank) {
+            return BTreeSet::new();
+        }
+        let restorations = self.lineage.restorations(library).unwrap_or_default();
+        restorations.into_iter().flat_map(|it| it.overruled).filter(|id| library.is_proposed(bank, id)).collect()
     }
 
     /// The most like the new runs first. A search would leave out a rule that another one covers.

@@ -39,6 +39,22 @@ pub(crate) struct Removal {
     pub is_erased: bool,
 }
 
+impl Removal {
+    /// The later versions that may keep the removed text without a person's word. A curator who approves one has
+    /// accepted its text, also for the versions after it.
+    pub fn unapproved_rewrites(&self, library: &Library) -> Answer<BTreeSet<LessonId>> {
+        let later = library.catalogue.later_versions(&self.bank, &self.lesson);
+        let mut approved = BTreeSet::new();
+        for id in &later {
+            if !approved.contains(id) && library.is_accepted(&self.bank, id)? {
+                approved.insert(*id);
+                approved.extend(library.catalogue.later_versions(&self.bank, id));
+            }
+        }
+        Ok(later.into_iter().filter(|id| !approved.contains(id)).collect())
+    }
+}
+
 /// Whether a claim disputes a lesson, or withdraws it on a person's word. Going back is a [`super::Restoration`].
 pub(super) fn is_persons_refusal(claim: &Claim) -> bool {
     let Claim::Withdrawn { lesson_id, reason } = claim else { return matches!(claim, Claim::Disputed { .. }) };

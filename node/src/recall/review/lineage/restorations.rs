@@ -126,7 +126,7 @@ impl Edges {
         let mut seen = BTreeSet::new();
         let mut pending = vec![copy];
         while let Some(id) = pending.pop() {
-            if self.lost_ids.contains(&id) {
+            if self.lost_ids.contains(&id) && !library.is_lost_to_some_authors(bank, &id)? {
                 return Ok(true);
             }
             if !seen.insert(id) {
@@ -185,12 +185,10 @@ impl Edges {
                 if closed.contains(new) {
                     continue;
                 }
-                // Tags are inherited, so one alone does not show that a version has bypassed the copy.
                 let is_branch = if claimed.contains(new) {
                     is_claimed_by_author(library, bank, &old, new)?
                 } else {
-                    named_in_tags(catalogue, new)?.iter().all(|id| closed.contains(id))
-                        && library.is_proposed(bank, new)
+                    library.is_proposed(bank, new) && bypasses_copy(library, bank, &old, new, closed)?
                 };
                 if is_branch && is_by_writer(&catalogue.claims(bank, new)?) {
                     closed.insert(*new);
@@ -201,6 +199,29 @@ impl Edges {
         }
         Ok(branches)
     }
+}
+
+/// Whether a `proposal` with a tag for the closed version `old` was built on that version. Tags are inherited, so it
+/// may have the tag through the copy. A merge with another proposal is left to the curator, because ending it would
+/// end that proposal too.
+fn bypasses_copy(
+    library: &Library,
+    bank: &BankId,
+    old: &LessonId,
+    proposal: &LessonId,
+    closed: &BTreeSet<LessonId>,
+) -> Answer<bool> {
+    let catalogue = &library.catalogue;
+    let named = named_in_tags(catalogue, proposal)?;
+    let is_known = |tag: &String| !History::is_tag(tag) || named.iter().any(|id| History::tag(id) == *tag);
+    let knows_all = catalogue.lesson(proposal)?.is_some_and(|it| it.tags.iter().all(is_known));
+    for other in named.iter().filter(|id| !closed.contains(id)) {
+        let may_pass_on = catalogue.lesson(other)?.is_none_or(|it| it.tags.contains(&History::tag(old)));
+        if !knows_all || may_pass_on || library.is_proposed(bank, other) {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }
 
 /// Any member can name a lesson as another's successor, and must not have it overruled that way.
