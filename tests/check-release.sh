@@ -36,7 +36,8 @@ cargo_on() {
 build_release() {
     FOLKLORE_RELEASED_PROGRAM=$shared/folklore-$release
     [[ ! -x $FOLKLORE_RELEASED_PROGRAM ]] || return 0
-    cargo_on "$release" build
+    # The checks store little, so optimising the release's own crates would take longer than it saves.
+    cargo_on "$release" build --config profile.dev.opt-level=0 --config profile.dev.package.folklore-node.codegen-units=4
     mv "$shared/target/debug/folklore" "$FOLKLORE_RELEASED_PROGRAM"
 }
 
