@@ -10,8 +10,10 @@ LanceDB runs hybrid search in this process. With `--only-refined`, it probes 50 
 as many candidates as it returns. It stores one vector for each lesson instead of two, and does not parse, embed, redact
 or sign.
 
-`--procedures --lancedb-up-to 0` loads pairs of a subquestion and its subroutine, as in Reasoning Memory. It recalls
-them as the Python client does: by kind, and without a threshold.
+A query-only member then asks the same queries through libp2p on loopback. Its CPU time includes the holder's.
+
+`--procedures` loads pairs of a subquestion and its subroutine, as in Reasoning Memory. It recalls them as the Python
+client does: by kind, and without a threshold.
 """
 
 import argparse
@@ -173,6 +175,7 @@ class Daemon:
         self.recall_options: Figures = {"kinds": ["procedure"], "min_score": 0} if procedures else {}
         self.numbered_field = "applies_when" if procedures else "title"
         self.size = 0
+        self.unanswered_searches = 0
         self.start()
 
     def start(self) -> None:
@@ -185,6 +188,9 @@ class Daemon:
         self.process.terminate()
         self.process.wait()
 
+    def run(self, *arguments: str) -> Any:
+        return json.loads(subprocess.check_output([*self.command, *arguments]))
+
     def call(self, path: str, body: Figures | None = None) -> bytes:
         connection = HTTPConnection(self.notice["http"])
         headers = {"Authorization": f"Bearer {self.notice['token']}", "Content-Type": "application/json"}
@@ -195,8 +201,10 @@ class Daemon:
         return response.read()
 
     def search(self, query: str) -> list[int]:
-        hits = json.loads(self.call("/v1/recall", {"task": query, "k": 10} | self.recall_options))["hits"]
-        return [int(hit["lesson"][self.numbered_field].rpartition("#")[2]) for hit in hits]
+        answer = json.loads(self.call("/v1/recall", {"task": query, "k": 10} | self.recall_options))
+        if answer.get("unanswered"):
+            self.unanswered_searches += 1
+        return [int(hit["lesson"][self.numbered_field].rpartition("#")[2]) for hit in answer["hits"]]
 
     def await_reranker(self) -> str:
         """Waits while the model is being fetched or loaded, and returns its state."""
@@ -372,10 +380,25 @@ def report(system: str, size: int, figures: Figures) -> None:
     print(json.dumps({"system": system, "lessons": size} | rounded), flush=True)
 
 
+def measure_member(holder: Daemon, corpus: Corpus, queries: int) -> Figures:
+    """Searches at a new query-only member. A search that the holder misses still returns, so those are counted."""
+    member = Daemon(holder.command[0], holder.home.with_name("member"), isinstance(corpus, Procedures))
+    try:
+        print(json.dumps({"system": "folklore member", "re-ranking": member.await_reranker()}), flush=True)
+        member.run("bank", "join", holder.run("bank", "invite")["ticket"], "--query-only")
+        member.run("sync", "--wait")
+        figures = measure_search(corpus, holder.size, queries, member.search, lambda: member.cpu() + holder.cpu())
+        return figures | {"unanswered": member.unanswered_searches, "heap_mib": member.heap_mib()}
+    finally:
+        member.stop()
+        shutil.rmtree(member.home)
+
+
 def grow(daemon: Daemon, corpus: Corpus, parts: Iterable[range], queries: int) -> None:
     if figures := daemon.load(corpus, parts):
         report("folklore", daemon.size, figures)
         report("folklore", daemon.size, daemon.measure(corpus, queries))
+        report("folklore member", daemon.size, measure_member(daemon, corpus, queries))
 
 
 def main() -> None:
