@@ -48,7 +48,7 @@ class Result:
 
 
 class Machine:
-    """A cache, and a clone that is made anew at another path for each run."""
+    """A cache, and a new clone at another path for each run."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder

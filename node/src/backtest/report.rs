@@ -165,7 +165,7 @@ impl Report {
         self.results.iter().filter(|case| case.is_paired() && got_it(case)).count()
     }
 
-    /// Who got a rule, or why nobody did.
+    /// How many test cases got a rule, or why it was withheld.
     pub fn describe_use(&self, rule: &Rule) -> String {
         match &rule.withheld {
             Some(reason) => format!("withheld, because {reason}"),

@@ -357,7 +357,7 @@ impl Scan {
         let counted = self.below.next_arrival;
         let work = |(): &mut (), (first, bytes): &(u64, sled::IVec)| PackRead::new(*first, &expand(bytes), counted);
         let take = |read: PackRead| {
-            // Readers look only in the last pack that starts at or before a value. Salvage packs all values anew.
+            // Readers look only in the last pack that starts at or before a value. Salvage repacks all values.
             if read.first < self.packs_end {
                 self.damaged.push(Damaged {
                     key: format!("pack {}", read.first),
