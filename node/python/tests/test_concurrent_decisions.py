@@ -4,6 +4,7 @@ from collections.abc import Callable
 
 import pytest
 
+from bundles import deliver, items_of
 from claims import Fleet, Site, answers_in, failures_in
 from daemons import Daemon, wait_for
 from departments import DEPARTMENT_OF, PARTS, advice, note, rule_for_each_department
@@ -132,7 +133,8 @@ def test_each_site_relearns_its_addition_to_a_removed_rule(fleet: Fleet) -> None
     all_give(fleet, "toaster", "mixer")
 
 
-def test_a_rollback_keeps_the_relearned_part_of_a_merge(fleet: Fleet) -> None:
+def merge_with_a_relearned_part(fleet: Fleet) -> tuple[Site, Site, str]:
+    """Also returns the owner's version from before the merge."""
     owner, member = fleet.add_site(), fleet.add_site()
     share(fleet, owner, "kettle")
     first = version_with(owner, "kettle")
@@ -144,11 +146,35 @@ def test_a_rollback_keeps_the_relearned_part_of_a_merge(fleet: Fleet) -> None:
     fleet.heal()
     all_give(fleet, "kettle", "toaster")
     version_with(owner, "kettle", "toaster")
+    return owner, member, first
+
+
+def test_a_rollback_keeps_the_relearned_part_of_a_merge(fleet: Fleet) -> None:
+    owner, member, first = merge_with_a_relearned_part(fleet)
     owner.daemon.cli("edit", first, "--restore", "--yes")
     catch_up(fleet)
     learn(member, "lamp")
     assert "toaster" in failures_in(member.prompts[-1])
     all_give(fleet, "kettle", "toaster", "lamp")
+
+
+# The rollback's records teach a copy of the owner's part, then one of the member's, and then retire three versions.
+@pytest.mark.parametrize("early", [[0], [2, 3, 4], [0, 2, 3, 4]])
+def test_a_rollback_that_arrives_in_pieces_keeps_the_other_part_of_a_merge(fleet: Fleet, early: list[int]) -> None:
+    owner, member, first = merge_with_a_relearned_part(fleet)
+    catch_up(fleet)
+    fleet.split([owner], [member])
+    known = len(items_of(owner.daemon))
+    owner.daemon.cli("edit", first, "--restore", "--yes")
+    rollback = items_of(owner.daemon)[known:]
+    deliver(member.daemon, [rollback[index] for index in early])
+    # A writer's job first follows the restorations that its site knows of.
+    learn(member, "lamp")
+    fleet.heal()
+    catch_up(fleet)
+    learn(member, "chair")
+    assert "toaster" in failures_in(member.prompts[-1])
+    all_give(fleet, "kettle", "toaster", "lamp", "chair")
 
 
 def test_a_rollback_holds_against_a_run_that_is_older_than_the_restored_version(fleet: Fleet) -> None:

@@ -5,6 +5,7 @@
 
 mod removals;
 mod restorations;
+mod sequences;
 mod unseen;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,6 +18,7 @@ use folklore_store::{
 };
 use parking_lot::{Mutex, MutexGuard};
 
+use self::sequences::Sequences;
 pub(crate) use self::{removals::Removal, restorations::Restoration};
 use crate::{
     api::Answer,
@@ -46,6 +48,8 @@ struct Edges {
     /// Likewise for the first record that names a lesson as a successor.
     arrivals: BTreeMap<(BankId, LessonId), usize>,
     withdrawals: usize,
+    /// Only for private banks, since no others have restorations.
+    sequences: Sequences,
     records_read: BTreeMap<BankId, usize>,
     successors: BTreeMap<LessonId, BTreeSet<LessonId>>,
     predecessors: BTreeMap<LessonId, BTreeSet<LessonId>>,
@@ -74,6 +78,9 @@ impl Edges {
             for (id, position) in new.iter().zip(read..) {
                 let Some(record) = store.record(id)? else { continue };
                 self.relearning.add(&record);
+                if !bank.is_public() {
+                    self.sequences.add(&record);
+                }
                 // Any member of a private bank may replace a rule, but a public bank's guests may not.
                 if let Some((rule, loss)) = record.claim().lesson_id().zip(Loss::of(record.claim()))
                     && (!bank.is_public() || record.author() == me)
@@ -114,9 +121,11 @@ impl Edges {
 }
 
 impl Versions<'_> {
-    /// Grows with each replacement, withdrawal and restoration.
+    /// Grows with each replacement, withdrawal and restoration, and when a gap before a restoration is filled.
     pub fn revision(&self) -> usize {
-        self.edges.withdrawals + self.edges.restorations.len()
+        let Edges { withdrawals, restorations, sequences, .. } = &*self.edges;
+        let without_gap = restorations.values().filter(|record| sequences.unbroken_through(record).is_some());
+        withdrawals + restorations.len() + without_gap.count()
     }
 
     pub fn lost(&self) -> &BTreeSet<(BankId, LessonId, Loss)> {

@@ -57,7 +57,10 @@ impl Evidence {
         }
         times.sort_unstable();
         let period = times[0]..=times[times.len() - 1];
-        let mut entries = vec![(done, 1)];
+        let mut entries = Vec::new();
+        if restoration.is_complete {
+            entries.push((done, 1));
+        }
         let ingest = &self.ingest;
         let gets_rule = |source: &Source| ingest.is_same_bank(&source.bank, bank) && source.gets_rule(&rule.tags);
         let is_suspect = |run: &Entry| {

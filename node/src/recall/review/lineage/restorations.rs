@@ -25,6 +25,8 @@ pub(crate) struct Restoration {
     pub original: Option<LessonId>,
     pub at_ms: u64,
     pub is_own: bool,
+    /// False while other copies of the same commit may be on their way. All that they could restore is then `kept`.
+    pub is_complete: bool,
     /// False once its versions have gone with one of their runs. It then overrules nothing.
     is_in_force: bool,
     /// The versions that no writer may build on: all before the copy, and those that are `overruled`.
@@ -112,10 +114,42 @@ impl Edges {
         // An overruled merge has ancestors that are not closed.
         let mut family = closed.clone();
         family.extend(overruled.iter().flat_map(|id| catalogue.earlier_versions(&bank, id)));
-        let kept = self.kept(library, &bank, at_ms, &closed, &family);
+        let mut kept = self.kept(library, &bank, at_ms, &closed, &family);
+        let is_complete = self.has_all_copies(library, lesson, record)?;
+        if !is_complete {
+            kept.extend(family.difference(&closed));
+            if original.is_none() {
+                kept.extend(catalogue.earlier_versions(&bank, &lesson));
+            }
+        }
         let undone = &closed - &kept;
         let is_own = record.author() == library.me;
-        Ok(Some(Restoration { bank, lesson, original, at_ms, is_own, is_in_force, closed, kept, undone, overruled }))
+        Ok(Some(Restoration {
+            bank,
+            lesson,
+            original,
+            at_ms,
+            is_own,
+            is_complete,
+            is_in_force,
+            closed,
+            kept,
+            undone,
+            overruled,
+        }))
+    }
+
+    /// Whether all parts of a split merge have arrived. A commit teaches the copies before it retires any version.
+    fn has_all_copies(&self, library: &Library, lesson: LessonId, record: &Record) -> Answer<bool> {
+        if record.author() == library.me {
+            return Ok(true);
+        }
+        let Some(last_seq) = self.sequences.unbroken_through(record) else { return Ok(false) };
+        let Some(original) = original_in(record) else { return Ok(true) };
+        let retires_original = |it: &Record| {
+            it.author() == record.author() && it.claim().successor() == Some(lesson) && it.seq() <= last_seq
+        };
+        Ok(library.catalogue.claims(&record.bank(), &original)?.iter().any(retires_original))
     }
 
     /// Whether a copy is lost, or will be announced as lost once its author hears of an earlier version's loss.
