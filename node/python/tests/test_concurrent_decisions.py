@@ -252,6 +252,20 @@ def test_overruling_a_second_merge_brings_back_no_undone_part(fleet: Fleet, othe
     all_give(fleet, "kettle", other_part)
 
 
+def test_undoing_a_merge_keeps_the_grade_of_another_subject_that_its_writer_has_read(fleet: Fleet) -> None:
+    owner, _, first = unmerged_rules(fleet, "oven")
+    office = fleet.add_site()
+    catch_up(fleet)
+    learn(office, "lamp")
+    version_with(office, "kettle", "toaster", "oven")
+    catch_up(fleet)
+    owner.daemon.cli("edit", first, "--restore", "--yes")
+    catch_up(fleet)
+    learn(office, "hose")
+    assert "lamp" in failures_in(office.prompts[-1])
+    all_give(fleet, "kettle", "oven", "lamp", "hose")
+
+
 def test_a_rollback_ends_a_proposed_merge_and_keeps_its_other_rule(fleet: Fleet) -> None:
     owner, member, first = unmerged_rules(fleet, "oven")
     owner.daemon.cli("bank", "policy", "--approval", "on")

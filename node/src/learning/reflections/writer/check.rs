@@ -363,6 +363,7 @@ impl Checker<'_> {
             disagrees: false,
             reversals: 0,
             runs: numbers(&written.runs.to_string()).filter_map(|number| number.parse().ok()).collect(),
+            is_plain_merge: old.len() > 1 && written.runs.as_array().is_some_and(Vec::is_empty),
             title: if title.contains(MASK) { String::new() } else { shorten(&title, MAX_TITLE_BYTES) },
             // A rule never counts as a user's word, which no trial may withhold.
             kind: if digest.job.writes_rules && written.kind != NoteKind::Pitfall {
