@@ -289,3 +289,25 @@ def test_withdrawing_a_rule_that_has_just_lost_a_run_ends_its_relearning(fleet: 
     all_give(fleet, "oven", "lamp")
     member.daemon.cli("withdraw", repetition)
     all_give(fleet, "lamp")
+
+
+def test_keeping_a_put_back_copy_apart_from_another_rule_is_no_rollback(fleet: Fleet) -> None:
+    owner, member = fleet.add_site(), fleet.add_site()
+    catch_up(fleet)
+    fleet.split([owner], [member])
+    known = len(items_of(member.daemon))
+    learn(member, "oven")
+    learn(owner, "kettle")
+    first = version_with(owner, "kettle")
+    learn(owner, "toaster")
+    owner.daemon.cli("edit", first, "--restore", "--yes")
+    learn(owner, "mixer")
+    erase(owner, "mixer")
+    version_with(owner, "kettle")
+    wait_for(lambda: not lost(owner), "the relearning")
+    fleet.write = lambda _: []
+    deliver(owner.daemon, items_of(member.daemon)[known:])
+    wait_for(lambda: "(to merge)" in owner.prompts[-1], "the comparison")
+    owner.settle()
+    learn(owner, "lamp")
+    assert "kettle" in failures_in(owner.prompts[-1])

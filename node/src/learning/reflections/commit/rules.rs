@@ -21,7 +21,7 @@ use crate::{
     },
     recall::rules::{
         CORRECTED_TAG, DISAGREEMENT_TAG, MERGED_TAG, REVISED_IN_DISPUTE_TAG, RULE_TAG, recovered_tag, relearned_tag,
-        reversals_tag,
+        restored_from, reversals_tag,
     },
 };
 
@@ -155,7 +155,13 @@ impl Committer {
             if !new.is_empty() {
                 let mut injected = Vec::from_iter(new.into_iter().chain(&own.injected).copied().take(MAX_INJECTED));
                 injected.sort();
-                self.ingest.report_again(&rule.bank, &rule.lesson, Evidence { injected, ..own.clone() })?;
+                let mut evidence = Evidence { injected, ..own.clone() };
+                // On a restored rule, a single id would say that a person has gone back to that version.
+                if restored_from(&evidence).is_some() {
+                    evidence.injected.push(rule.lesson.id());
+                    evidence.injected.sort();
+                }
+                self.ingest.report_again(&rule.bank, &rule.lesson, evidence)?;
             }
         }
         Ok(())
