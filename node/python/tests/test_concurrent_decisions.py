@@ -291,6 +291,18 @@ def test_withdrawing_a_rule_that_has_just_lost_a_run_ends_its_relearning(fleet: 
     all_give(fleet, "lamp")
 
 
+def test_withdrawing_a_rule_whose_text_has_just_been_erased_ends_its_relearning(fleet: Fleet) -> None:
+    owner, member = fleet.add_site(), fleet.add_site()
+    member.learn("rake")
+    share(fleet, member, "kettle")
+    erased = version_with(owner, "kettle")
+    erase(member, "rake")
+    learn(member, "lamp")
+    all_give(fleet, "kettle", "lamp")
+    owner.daemon.cli("withdraw", erased)
+    all_give(fleet, "lamp")
+
+
 def test_keeping_a_put_back_copy_apart_from_another_rule_is_no_rollback(fleet: Fleet) -> None:
     owner, member = fleet.add_site(), fleet.add_site()
     catch_up(fleet)

@@ -44,16 +44,16 @@ impl Lessons {
     /// Whether a rule is out of use, but its change is not: that waits within a later proposal, or is learned again.
     pub(super) fn has_pending_change(&self, bank: &BankId, id: &LessonId) -> Answer<bool> {
         let catalogue = &self.banks.catalogue;
-        if !self.is_rule(id)? {
-            return Ok(false);
-        }
         let records = catalogue.claims(bank, id)?;
-        if records.iter().any(|it| is_final_withdrawal(it.claim())) {
+        // A rule that goes with an erased run gets erasure requests, and loses its text and its tags.
+        let is_lost = records.iter().any(|it| Loss::of(it.claim()).is_some());
+        let is_ending = |claim: &Claim| is_final_withdrawal(claim) && !(is_lost && claim.is_erasure());
+        if !(is_lost || self.is_rule(id)?) || records.iter().any(|it| is_ending(it.claim())) {
             return Ok(false);
         }
         let later = catalogue.later_versions(bank, id);
         if later.is_empty() {
-            return Ok(records.iter().any(|it| Loss::of(it.claim()).is_some()));
+            return Ok(is_lost);
         }
         let is_unapproved = later.iter().chain([id]).all(|it| self.ingest.library().is_proposed(bank, it));
         Ok(is_unapproved && later.iter().any(|it| catalogue.teaches(bank, it)))
