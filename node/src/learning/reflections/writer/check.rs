@@ -358,12 +358,14 @@ impl Checker<'_> {
         let mut when = written.when.unwrap_or_default();
         when.retain(|phrase| !phrase.contains(MASK) && searched.contains(&masked_line(phrase).to_lowercase()));
         let title = masked_line(&written.title.unwrap_or_default());
+        let runs = Vec::from_iter(numbers(&written.runs.to_string()).filter_map(|number| number.parse().ok()));
+        // The call's runs may be on other subjects than the lessons that are merged.
+        let is_plain_merge = old.len() > 1 && written.runs.as_array().is_some_and(Vec::is_empty);
         Ok(Note {
             replaces: old.iter().map(|old| old.id).collect(),
             disagrees: false,
             reversals: 0,
-            runs: numbers(&written.runs.to_string()).filter_map(|number| number.parse().ok()).collect(),
-            is_plain_merge: old.len() > 1 && written.runs.as_array().is_some_and(Vec::is_empty),
+            runs: if runs.is_empty() && !is_plain_merge { None } else { Some(runs) },
             title: if title.contains(MASK) { String::new() } else { shorten(&title, MAX_TITLE_BYTES) },
             // A rule never counts as a user's word, which no trial may withhold.
             kind: if digest.job.writes_rules && written.kind != NoteKind::Pitfall {

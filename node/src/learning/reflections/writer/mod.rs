@@ -169,10 +169,8 @@ pub(crate) struct Note {
     pub disagrees: bool,
     /// See [`KnownLesson::reversals`].
     pub reversals: u32,
-    /// The numbers of the runs that support it, if the model has named any.
-    pub runs: Vec<usize>,
-    /// It merges lessons, and the model has given it an empty list of runs. The call's runs may be on other subjects.
-    pub is_plain_merge: bool,
+    /// The numbers of the runs that support it, if the model has listed them. Only a merge may rest on none.
+    pub runs: Option<Vec<usize>>,
     /// Empty if the model gave none.
     pub title: String,
     pub kind: NoteKind,
@@ -194,10 +192,10 @@ pub(crate) struct Note {
 impl Note {
     /// Whether a run supports it. Unless the model names some, those do that the job was queued for.
     pub fn rests_on(&self, source: &Source, run: &ShownRun) -> bool {
-        match &source.inquiry {
-            _ if !self.runs.is_empty() || self.is_plain_merge => self.runs.contains(&run.place.number),
-            Some(Inquiry::Relearning(relearning)) => relearning.runs.contains(&run.id),
-            _ => !run.place.is_earlier,
+        match (&self.runs, &source.inquiry) {
+            (Some(listed), _) => listed.contains(&run.place.number),
+            (None, Some(Inquiry::Relearning(relearning))) => relearning.runs.contains(&run.id),
+            (None, _) => !run.place.is_earlier,
         }
     }
 }
