@@ -303,6 +303,23 @@ def test_withdrawing_a_rule_whose_text_has_just_been_erased_ends_its_relearning(
     all_give(fleet, "lamp")
 
 
+def test_a_withdrawal_between_an_erasure_request_and_its_loss_notice_ends_the_relearning(fleet: Fleet) -> None:
+    owner, member = fleet.add_site(), fleet.add_site()
+    member.learn("rake")
+    share(fleet, member, "kettle")
+    erased = version_with(owner, "kettle")
+    fleet.split([owner], [member])
+    erase(member, "rake")
+    requests = [(record, body) for record, body in items_of(member.daemon) if b"[erase everywhere]" in record]
+    assert requests
+    deliver(owner.daemon, requests)
+    owner.daemon.cli("withdraw", erased)
+    version_with(member, "kettle")
+    fleet.heal()
+    learn(member, "lamp")
+    all_give(fleet, "lamp")
+
+
 def test_keeping_a_put_back_copy_apart_from_another_rule_is_no_rollback(fleet: Fleet) -> None:
     owner, member = fleet.add_site(), fleet.add_site()
     catch_up(fleet)

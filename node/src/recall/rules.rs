@@ -112,6 +112,11 @@ pub(crate) fn is_final_withdrawal(claim: &Claim) -> bool {
     !is_automatic && !is_replacement
 }
 
+/// A [final withdrawal](is_final_withdrawal) that is no erasure request. Such a request may come from an erased run.
+pub(crate) fn is_deliberate_withdrawal(claim: &Claim) -> bool {
+    is_final_withdrawal(claim) && !claim.is_erasure()
+}
+
 /// An erased id is never stored again, so a rule that is learned again in the same words needs another.
 pub(crate) fn relearned_tag(loss_ms: u64) -> String {
     format!("relearned:{}", letters_of(loss_ms))

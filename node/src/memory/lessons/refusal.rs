@@ -7,7 +7,7 @@ use folklore_store::bank::BankInfo;
 use super::Lessons;
 use crate::{
     api::Answer,
-    recall::rules::{ALREADY_REPLACED, Loss, RULE_TAG, is_final_withdrawal},
+    recall::rules::{ALREADY_REPLACED, Loss, RULE_TAG, is_deliberate_withdrawal},
 };
 
 impl Lessons {
@@ -45,10 +45,9 @@ impl Lessons {
     pub(super) fn has_pending_change(&self, bank: &BankId, id: &LessonId) -> Answer<bool> {
         let catalogue = &self.banks.catalogue;
         let records = catalogue.claims(bank, id)?;
-        // A rule that goes with an erased run gets erasure requests, and loses its text and its tags.
-        let is_lost = records.iter().any(|it| Loss::of(it.claim()).is_some());
-        let is_ending = |claim: &Claim| is_final_withdrawal(claim) && !(is_lost && claim.is_erasure());
-        if !(is_lost || self.is_rule(id)?) || records.iter().any(|it| is_ending(it.claim())) {
+        // A rule that goes with an erased run loses its text and its tags, possibly before its loss notice arrives.
+        let is_lost = records.iter().any(|it| it.claim().is_erasure() || Loss::of(it.claim()).is_some());
+        if !(is_lost || self.is_rule(id)?) || records.iter().any(|it| is_deliberate_withdrawal(it.claim())) {
             return Ok(false);
         }
         let later = catalogue.later_versions(bank, id);

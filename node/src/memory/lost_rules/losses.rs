@@ -15,7 +15,7 @@ use crate::{
     recall::{
         proposals::Proposal,
         review::Review,
-        rules::{Loss, is_final_withdrawal, is_recovered},
+        rules::{Loss, is_deliberate_withdrawal, is_recovered},
     },
 };
 
@@ -244,9 +244,8 @@ fn is_validly_announced(ingest: &Ingest, bank: &BankId, id: &LessonId, loss: Los
 
 /// A site that has yet to hear of a loss may remove the rule after it.
 fn is_removed(ingest: &Ingest, bank: &BankId, id: &LessonId) -> bool {
-    let is_removal = |claim: &Claim| is_final_withdrawal(claim) && !claim.is_erasure();
     let records = ingest.catalogue().claims(&ingest.shard_of(bank, id), id).unwrap_or_default();
-    records.iter().map(Record::claim).any(is_removal) || was_removed(ingest, bank, id)
+    records.iter().map(Record::claim).any(is_deliberate_withdrawal) || was_removed(ingest, bank, id)
 }
 
 /// Whether its writer had ended the rule with these records already.

@@ -12,7 +12,7 @@ use crate::{
     api::Answer,
     recall::{
         Library,
-        rules::{RULE_TAG, WENT_BACK, evidence_in, is_final_withdrawal, written_ms},
+        rules::{RULE_TAG, WENT_BACK, evidence_in, is_deliberate_withdrawal, written_ms},
     },
 };
 
@@ -58,7 +58,7 @@ impl Removal {
 /// Whether a claim disputes a lesson, or withdraws it on a person's word. Going back is a [`super::Restoration`].
 pub(super) fn is_persons_refusal(claim: &Claim) -> bool {
     let Claim::Withdrawn { lesson_id, reason } = claim else { return matches!(claim, Claim::Disputed { .. }) };
-    is_final_withdrawal(claim) && *claim != Claim::ending(*lesson_id) && !claim.is_erasure() && reason != WENT_BACK
+    is_deliberate_withdrawal(claim) && *claim != Claim::ending(*lesson_id) && reason != WENT_BACK
 }
 
 impl Lineage {
