@@ -151,6 +151,14 @@ def test_a_folders_tables_with_equal_rows_keep_each_decision(site: Site, tmp_pat
     assert (again["runs"], again["duplicates"], again["queued"]) == (0, 2, 0)
 
 
+@pytest.mark.parametrize("grade", ["fail", "0.9"])
+def test_another_tables_grade_of_the_same_answer_replaces_no_pass(site: Site, grade: str) -> None:
+    passed = table(site, ("kettle", "repair", "pass"), header="input,answer,grade", name="jan.csv")
+    other = table(site, ("kettle", "repair", grade), header="input,answer,grade", name="feb.csv")
+    assert [load(site, file)["runs"] for file in (passed, other)] == [1, 1]
+    assert [load(site, file)["duplicates"] for file in (passed, other)] == [1, 1]
+
+
 def test_a_slice_of_a_kept_table_is_read_alone_and_leaves_the_rest_unread(site: Site, tmp_path: Path) -> None:
     prompt = tmp_path / "prompt.txt"
     prompt.write_text(SYSTEM)

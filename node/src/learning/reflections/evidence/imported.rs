@@ -9,7 +9,7 @@ use std::{
     sync::Arc,
 };
 
-use folklore_protocol::BankId;
+use folklore_protocol::{BankId, Outcome};
 use rayon::prelude::*;
 
 use super::{
@@ -39,6 +39,8 @@ pub(in crate::learning::reflections) struct ImportedEntry {
     /// See [`Source::table`].
     table: Option<u32>,
     pub candidate: Candidate,
+    /// How good the candidate's answer is. An expected answer is a success, whatever the agent did.
+    answer_outcome: Outcome,
     /// Whether it has a [right answer](held_out::right_answer) that a rule can be tested against.
     pub is_testable: bool,
 }
@@ -59,7 +61,8 @@ impl ImportedEntry {
         };
         let fingerprint = ledger::fingerprint(&format!("{shown} {:?}", source.dated_ms));
         let is_testable = held_out::right_answer(digest).is_some();
-        Self { entry, fingerprint, table: source.table, candidate, is_testable }
+        let answer_outcome = if digest.grade.expected.is_some() { Outcome::Success } else { digest.grade.outcome };
+        Self { entry, fingerprint, table: source.table, candidate, answer_outcome, is_testable }
     }
 }
 
@@ -91,11 +94,12 @@ impl NewCase {
             && (!has_model || source.model == file.agent.model)
     }
 
-    /// Whether it only looks like a kept row. Without a date, another table's equal row with another answer is more
-    /// likely a further decision than a mended one.
+    /// Whether it only looks like a kept row. Without a date, another table's equal row with another answer or grade
+    /// is more likely a further decision than a mended one.
     pub fn is_lookalike_of(&self, earlier: &ImportedEntry) -> bool {
         let new = &self.kept;
-        !new.candidate.is_dated && new.table != earlier.table && new.candidate.answer != earlier.candidate.answer
+        let agrees = new.candidate.answer == earlier.candidate.answer && new.answer_outcome == earlier.answer_outcome;
+        !new.candidate.is_dated && new.table != earlier.table && !agrees
     }
 
     /// Gives a row an id that only its own table has.
