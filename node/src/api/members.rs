@@ -154,7 +154,8 @@ pub(crate) struct BankPolicy {
     /// Whether graded runs become examples, which come with similar tasks.
     #[serde(default)]
     pub examples: bool,
-    /// Whether the sites that agree pool their cases for precedents. Every member can read those tasks and answers.
+    /// Whether the sites that agree pool their cases for precedents. Every member can read their users' messages, short
+    /// answers and tool arguments.
     #[serde(default)]
     pub pool_cases: bool,
     /// Whether the members' models share their verdicts on danger, and may clear a hold that only prose caused.

@@ -26,8 +26,8 @@ enum JobsCommand {
 
 #[derive(Debug, Args)]
 struct JobArgs {
-    /// The job's id or its first 8 digits; 'all' for every job that failed or is held. To retry 'attempts' ends the wait
-    /// for further attempts at scored tasks
+    /// The job's id or its first 8 digits; 'all' for every job that failed or is held. Retrying 'attempts' has the
+    /// writer read the graded runs that wait for further attempts or failures
     #[arg(value_name = "ID")]
     id: String,
 }

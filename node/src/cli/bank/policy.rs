@@ -16,7 +16,7 @@ use crate::{
 
 /// Stands for an empty list.
 const NONE: &str = "none";
-const POOLED: &str = "on: every member can read the tasks and answers of the sites that agree";
+const POOLED: &str = "on: every member can read users' messages, answers and tool arguments from the sites that agree";
 
 /// A value of `--customer-data`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -87,7 +87,8 @@ pub(in crate::cli) struct PolicyArgs {
     /// Keep the tasks and right answers of graded runs, and give agents the nearest. Needs --customer-data no
     #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
     examples: Option<bool>,
-    /// Let the sites that agree pool their cases for precedents. Every member can then read those tasks and answers
+    /// Let the sites that agree pool their cases for precedents. Every member can then read their users' messages,
+    /// short answers and tool arguments
     #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
     pool_cases: Option<bool>,
     /// Let the members' models share their verdicts on danger, and clear a hold that only a lesson's prose caused

@@ -50,7 +50,8 @@ pub(in crate::cli) struct SiteArgs {
     #[arg(long, value_name = "PORT")]
     pub gateway_port: Option<NonZeroU16>,
     /// Pool this site's cases for precedents with those of the other sites that agree. Every member can then read its
-    /// graded tasks and their answers. With 'fleet init', it also sets the bank's policy [default: off]
+    /// graded runs' user messages, short answers and tool arguments. With 'fleet init', it also sets the bank's policy
+    /// [default: off]
     #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
     pub pool_cases: Option<bool>,
 }

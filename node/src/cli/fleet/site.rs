@@ -21,8 +21,8 @@ use crate::{
 
 /// How long a home that `fleet init` or `fleet join` creates keeps finished runs.
 const KEEP_DAYS: u64 = 30;
-const POOLS: &str = "This site keeps its graded tasks and their short answers, and pools them while the bank's policy \
-    allows it. Every member can read them.";
+const POOLS: &str = "This site keeps its graded runs' user messages, short answers and tool arguments, and pools them \
+    while the bank's policy allows it. Every member can read them, with any names and addresses.";
 const STOPS_POOLING: &str = "This site stops pooling. Each member erases its cases as soon as the two have synced.";
 
 /// Returns once the daemon answers. If it cannot start with the new settings, the old ones are put back.

@@ -205,7 +205,7 @@ section! {
         /// Do so also for agents that write prose, whose users could make them repeat a count.
         pub prose: bool,
         /// [Pool](../guides/pooling.md) the cases with other sites, in each bank whose owner allows it. Every member can
-        /// then read their tasks and answers.
+        /// then read their users' messages, short answers and tool arguments.
         pub pool: bool,
     }
 }

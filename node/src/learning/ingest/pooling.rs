@@ -74,7 +74,7 @@ impl Ingest {
             let shortfalls = self.pools.shortfalls.lock().get(&bank.id).cloned().unwrap_or_default();
             let detail = match self.obstacle(&bank, decisions.pooling.is_on()) {
                 _ if !shortfalls.is_empty() => shortfalls.join("; "),
-                None => "this site pools its cases, and every member can read their tasks and answers".into(),
+                None => "this site pools its cases, and every member can read them".into(),
                 Some(obstacle) if is_offered || decisions.pooling.is_on() => format!("nothing is pooled, {obstacle}"),
                 Some(_) => continue,
             };
