@@ -52,6 +52,12 @@ class Daemon:
         assert done.returncode == 0, done.stdout + done.stderr
         return json.loads(done.stdout)
 
+    def text(self, *args: str) -> str:
+        """Run a subcommand that must succeed, and return all that it prints for a person."""
+        done = self._run(*args, as_json=False)
+        assert done.returncode == 0, done.stdout + done.stderr
+        return done.stdout + done.stderr
+
     def start(self, *flags: str) -> "Daemon":
         self.pid = self.cli("up", "--detach", *flags)["pid"]
         info = json.loads((self.home / "daemon.json").read_text())
@@ -86,8 +92,8 @@ class Daemon:
             with suppress(FileNotFoundError):
                 return any(data in path.read_bytes() for path in self.home.rglob("*") if path.is_file())
 
-    def _run(self, *args: str, stdin: str = "") -> subprocess.CompletedProcess[str]:
-        command = [str(PROGRAM), "--data", str(self.home), "--json", *args]
+    def _run(self, *args: str, stdin: str = "", as_json: bool = True) -> subprocess.CompletedProcess[str]:
+        command = [str(PROGRAM), "--data", str(self.home), *(["--json"] if as_json else []), *args]
         env = {name: value for name, value in os.environ.items() if not name.startswith("FOLKLORE_")}
         # However busy the machine is, a debug build then replies to a step only after the step's commits.
         env["FOLKLORE_TEST_WAIT_FACTOR"] = "25"

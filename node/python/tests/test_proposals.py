@@ -195,7 +195,10 @@ def test_a_members_edit_waits_and_a_curators_applies(fleet: Fleet) -> None:
     owner, member, first = two_sites(fleet)
     switch(owner, "on")
     catch_up(fleet)
-    member.post("lessons/edit", id=first, content=f"{HEADING}\n- kettle: refund")
+    said = member.daemon.text("edit", first, f"{HEADING}\n- kettle: refund")
+    assert said.startswith("waiting: ")
+    assert "is unchanged" in said
+    assert "is withdrawn" not in said
     all_give(fleet, FIRST)
     wait_for(lambda: waiting(owner), "the proposal")
     owner.post("lessons/edit", id=waiting(owner)[0], content=f"{HEADING}\n- kettle: reject")

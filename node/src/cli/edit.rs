@@ -105,7 +105,13 @@ fn shown(EditedLesson { taught, removed, left }: &EditedLesson) -> String {
         format!("  the old lesson {}{by} {effect}", short_id(&old.id))
     };
     let new = short_id(taught.taught.merged_into.as_ref().unwrap_or(&taught.taught.id));
-    let first = if removed.is_empty() { format!("unchanged: {new}") } else { format!("edited: it is now {new}") };
+    let first = if !removed.is_empty() {
+        format!("edited: it is now {new}")
+    } else if taught.held.is_some() {
+        format!("waiting: the new wording is {new}")
+    } else {
+        format!("unchanged: {new}")
+    };
     let warnings = left.iter().map(|left| format!("but {left}"));
     with_lines(first + &teach::consequences(taught), removed.iter().map(replaced).chain(warnings))
 }

@@ -94,7 +94,9 @@ impl Lessons {
         // `removed` has those that are withdrawn, and this keeps the reason for one that is not.
         let unchanged = taught.all_superseded().filter(|old| old.effect == api::SupersedeEffect::Unchanged);
         taught.set_superseded(unchanged.cloned().collect());
-        removed.retain(|old| old.effect == RemovalEffect::Withdrawn);
+        // A proposal's tag already names the old lesson as replaced, although agents keep getting it.
+        let is_unchanged = |old: &api::RemovedLesson| taught.all_superseded().any(|it| it.id == old.id);
+        removed.retain(|old| old.effect == RemovalEffect::Withdrawn && !is_unchanged(old));
         taught.dropped_characters = request.dropped_characters();
         let mut taught = self.conclude(taught, bank)?;
         self.send_to_team(&mut taught)?;
