@@ -289,3 +289,23 @@ def test_a_rollback_takes_another_sites_examples_back_until_it_is_undone(new_dae
     agree([owner, member], KILN, ["warranty"])
     member.daemon.cli("end", name, "--outcome", "failure", "--expected", "billing")
     agree([owner, member], KILN, ["billing"])
+
+
+def test_writing_a_bundle_says_that_it_has_pooled_cases(new_daemon: NewDaemon, tmp_path: Path) -> None:
+    (office,) = fleet(new_daemon, ())
+    assert "pooled cases" not in office.daemon.text("bundle", "write", str(tmp_path / "before"))
+    office.daemon.cli("bank", "policy", *ON)
+    assert "pooled cases" in office.daemon.text("bundle", "write", str(tmp_path / "after"))
+
+
+def test_a_restore_says_how_to_erase_the_cases_that_it_brings_back(new_daemon: NewDaemon, tmp_path: Path) -> None:
+    (office,) = fleet(new_daemon, ())
+    name = office.book("Larkspur", "Tipping")
+    office.daemon.cli("backup", str(tmp_path / "backup"))
+    office.daemon.cli("runs", "drop", name)
+    office.daemon.stop()
+    assert "runs drop --words" in office.daemon.text("restore", "--force", str(tmp_path / "backup"))
+    office = Office(office.daemon.start())
+    assert office.counts() == Counter([("Larkspur", "Tipping")])
+    office.daemon.cli("runs", "drop", "--words", "Larkspur", "--yes")
+    assert office.counts() == Counter()

@@ -133,6 +133,7 @@ fn describe(restored: &Restored) -> String {
         lines.push(format!("left out {} that the replaced home had erased", count(restored.erased_runs, "run")));
     }
     lines.push("hook conversations dropped since the backup are back: check 'folklore runs --all'".into());
+    lines.push("a fleet's graded cases erased since the backup are back: repeat 'folklore runs drop --words'".into());
     lines.push("tokens revoked since the backup are valid again: check 'folklore token list'".into());
     lines.push("start the node with 'folklore up', but never while the original runs: they share one identity".into());
     lines.join("\n")

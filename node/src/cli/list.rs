@@ -12,8 +12,9 @@ use super::{
 };
 use crate::{
     api::{
-        Answer, BankLabel, DEFAULT_LIST_LIMIT, DetailedBankList, ErrorCode, LessonOrder, LessonPage, LessonQuery,
-        LessonState, LessonSummary, ListRequest, ListResponse, ListedLesson, MAX_LIST_LIMIT, TimeMs,
+        Answer, BankLabel, BankPolicy, BankRequest, DEFAULT_LIST_LIMIT, DetailedBankList, ErrorCode, LessonOrder,
+        LessonPage, LessonQuery, LessonState, LessonSummary, ListRequest, ListResponse, ListedLesson, MAX_LIST_LIMIT,
+        TimeMs,
     },
     banks::engine::local_bank,
     interfaces::client::{Client, typed},
@@ -118,7 +119,12 @@ async fn preview(client: &Client, requested: Option<String>, destination: &str) 
         [] => String::new(),
         names => format!(", which {verb} the projects {}", names.join(", ")),
     };
-    Ok(Some(format!("{part} of bank {name} goes to {destination}: {}{projects}.", count(lessons, "lesson"))))
+    let mut text = format!("{part} of bank {name} goes to {destination}: {}{projects}.", count(lessons, "lesson"));
+    let policy: BankPolicy = typed(&client.post("bank/policy", &BankRequest { bank: Some(id) }).await?)?;
+    if policy.examples || policy.pool_cases {
+        text.push_str(" So do any examples and pooled cases, which quote users' messages.");
+    }
+    Ok(Some(text))
 }
 
 pub(super) async fn run(args: ListArgs, context: &mut Context) -> Answer<u8> {
