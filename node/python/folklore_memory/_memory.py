@@ -113,7 +113,8 @@ class Memory:
             take_over: Also resume the task's open run from another machine or node, even if its agent still works.
             recall: Whether to fill `Run.context`.
             task_key: Groups attempts whose task texts differ.
-            system_prompt: The agent's, so that lessons keep the labels and codes in it. The daemon does not store it.
+            system_prompt: The agent's, so that lessons keep the labels and codes in it. A fleet's site stores
+                the sentences that several graded runs have in common, and sends them to the model that writes rules.
             tools: The definitions of the agent's tools as a model API takes them, for the same purpose.
             idempotency_key: Calls with this key and equal arguments begin one run. Defaults to a random one.
         """

@@ -31,7 +31,10 @@ export interface MemoryOptions {
 }
 
 export interface RunOptions extends Pick<RequestOf<"/v1/begin">, "name" | "agent" | "domain" | "tags" | "tools"> {
-  /** The agent's, so that lessons keep the labels and codes in it. The daemon does not store it. */
+  /**
+   * The agent's, so that lessons keep the labels and codes in it. A fleet's site stores the sentences that several
+   * graded runs have in common, and sends them to the model that writes rules.
+   */
   systemPrompt?: string;
 }
 
