@@ -52,10 +52,10 @@ class Daemon:
         assert done.returncode == 0, done.stdout + done.stderr
         return json.loads(done.stdout)
 
-    def text(self, *args: str) -> str:
-        """Run a subcommand that must succeed, and return all that it prints for a person."""
+    def text(self, *args: str, may_fail: bool = False) -> str:
+        """Run a subcommand, and return all that it prints for a person."""
         done = self._run(*args, as_json=False)
-        assert done.returncode == 0, done.stdout + done.stderr
+        assert may_fail or done.returncode == 0, done.stdout + done.stderr
         return done.stdout + done.stderr
 
     def start(self, *flags: str) -> "Daemon":

@@ -1,13 +1,12 @@
 """What needs a person at any site shows in `review` and in the metrics, and agrees with what agents are told."""
 
 import re
-import subprocess
 from collections.abc import Callable
 
 import pytest
 
 from claims import Fleet, Site, rule
-from daemons import PROGRAM, Daemon, wait_for
+from daemons import Daemon, wait_for
 from gateways import Upstream
 
 PRIVATE = "Under the Zorblatt scheme, refunds above 7,250 need a second signature."
@@ -28,12 +27,6 @@ def gauge(site: Site, name: str, kind: str) -> int:
     return sum(map(int, re.findall(rf'(?m)^folklore_{name}_lessons{{.*kind="{kind}"}} (\d+)$', text)))
 
 
-def printed(site: Site, *args: str) -> str:
-    command = [str(PROGRAM), "--data", str(site.daemon.home), *args]
-    done = subprocess.run(command, capture_output=True, text=True, check=False)
-    return done.stdout + done.stderr
-
-
 def teach(site: Site, text: str, phrase: str, project: str | None = "desk") -> str:
     return site.post("teach", kind="strategy", title=text, content=text, when=phrase, project=project)["id"]
 
@@ -43,10 +36,10 @@ def test_a_waiting_lesson_is_counted_at_the_owner_and_its_text_stays_at_its_site
     fleet.write = lambda _: [rule(PRIVATE)]
     site.learn("kettle", PRIVATE, note="Refund 7,250 under the Zorblatt scheme.")
     wait_for(lambda: backlogs(owner) == [(site.node, 1, 0, False)], "the count")
-    assert "has 1 waiting lesson" in printed(owner, "review")
+    assert "has 1 waiting lesson" in owner.daemon.text("review")
     assert gauge(site, "review", "waiting") == gauge(owner, "member_review", "waiting") == 1
     assert not owner.daemon.has_on_disk(b"Zorblatt")
-    wait_for(lambda: "this run is at site" in printed(owner, "why", "kettle"), "the run's site")
+    wait_for(lambda: "this run is at site" in owner.daemon.text("why", "kettle", may_fail=True), "the run's site")
 
     token = site.daemon.cli("token", "create", "reader", "--scope", "read")["token"]
     reply = site.client.post(f"{site.daemon.url}/v1/review", json={}, headers={"Authorization": f"Bearer {token}"})
@@ -55,7 +48,7 @@ def test_a_waiting_lesson_is_counted_at_the_owner_and_its_text_stays_at_its_site
 
     site.daemon.stop()
     wait_for(lambda: backlogs(owner) == [(site.node, 1, 0, True)], "the stale count")
-    assert re.search(r"(?s)may be outdated.*1 site cannot be reached", printed(owner, "review"))
+    assert re.search(r"(?s)may be outdated.*1 site cannot be reached", owner.daemon.text("review"))
     site.daemon.start()
     site.post("review/discard", id=site.post("review")["lessons"][0]["id"])
     wait_for(lambda: not backlogs(owner), "the cleared count")
@@ -115,4 +108,4 @@ def test_a_proposal_is_listed_with_its_changed_words_and_is_no_conflict(fleet: F
     [item] = owner.post("review")["lessons"]
     assert item["proposal"]["replaces"] == approved
     assert "conflict" not in item
-    assert "- kettle: [-repair-]{+refund+}" in printed(owner, "review")
+    assert "- kettle: [-repair-]{+refund+}" in owner.daemon.text("review")

@@ -1,13 +1,12 @@
 """Rules that go with an erased run are learned again from the remaining runs."""
 
 import json
-import subprocess
 from collections.abc import Callable
 
 import pytest
 
 from claims import Fleet, Site, answers_in, failures_in, lessons_in, rule
-from daemons import PROGRAM, TIMEOUT, Daemon, wait_for
+from daemons import Daemon, wait_for
 from gateways import Json, Upstream
 from test_held_versions import catch_up
 
@@ -41,11 +40,6 @@ def rules_of(site: Site) -> list[tuple[str, str]]:
 
 def erase(site: Site) -> Json:
     return site.daemon.cli("runs", "drop", CUSTOMERS_RUN, "--lessons")
-
-
-def printed(site: Site, *args: str) -> str:
-    command = [str(PROGRAM), "--data", str(site.daemon.home), *args]
-    return subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT, check=True).stdout
 
 
 def lost(site: Site) -> Json:
@@ -90,11 +84,11 @@ def test_more_rules_return_than_an_answer_holds_despite_a_crash_and_the_operator
         return rule_for_each_part(prompt)
 
     fleet.write = stall_the_next_call
-    assert printed(site, "runs", "drop", CUSTOMERS_RUN, "--lessons").startswith("the erasure takes 26 rules")
+    assert site.daemon.text("runs", "drop", CUSTOMERS_RUN, "--lessons").startswith("the erasure takes 26 rules")
     assert lost(site) == {site.node: 26}
     wait_for(lambda: fleet.calls() == calls + 2, "the second call")
     site.restart()
-    assert "this site has yet to learn 26 rules again" in printed(site, "review")
+    assert "this site has yet to learn 26 rules again" in site.daemon.text("review")
     assert doctor(site) == [False]
 
     fleet.write = rule_for_each_part
@@ -167,7 +161,7 @@ def test_rules_that_wait_for_approval_again_are_reported_and_a_rejected_change_s
     assert erase(site)["rules"] == 2
     wait_for(lambda: lost(site) == {"proposed": 2}, "the proposals")
     assert doctor(site) == [False]
-    assert "a curator has yet to approve 2 rules again" in printed(site, "review")
+    assert "a curator has yet to approve 2 rules again" in site.daemon.text("review")
     for proposal in site.daemon.cli("review")["lessons"]:
         site.post("hook/approve", id=proposal["id"])
     assert lost(site) == {}
@@ -227,7 +221,7 @@ def test_a_rule_that_is_erased_for_its_words_returns_without_them(fleet: Fleet) 
     site.learn("kettle", "repair")
     site.learn(CUSTOMERS_RUN, "refund")
     calls = fleet.calls()
-    report = printed(site, "runs", "drop", "--words", CUSTOMERS_RUN, "--yes")
+    report = site.daemon.text("runs", "drop", "--words", CUSTOMERS_RUN, "--yes")
     assert report.startswith("the erasure takes 1 rule;")
     fleet.agree_on({"kettle": "repair"})
     assert CUSTOMERS_RUN not in "".join(site.prompts[calls:])
