@@ -5,9 +5,9 @@ from collections.abc import Callable
 import pytest
 
 from bundles import deliver, items_of
-from claims import Fleet, Site, answers_in, failures_in
+from claims import Fleet, Site, answers_in, failures_in, rule
 from daemons import Daemon, wait_for
-from departments import DEPARTMENT_OF, PARTS, advice, note, rule_for_each_department
+from departments import DEPARTMENT_OF, PARTS, advice, heading, note, rule_for_each_department
 from gateways import Upstream
 from test_held_versions import catch_up
 from test_lost_rules import finish, lost
@@ -175,6 +175,61 @@ def test_a_rollback_that_arrives_in_pieces_keeps_the_other_part_of_a_merge(fleet
     learn(member, "chair")
     assert "toaster" in failures_in(member.prompts[-1])
     all_give(fleet, "kettle", "toaster", "lamp", "chair")
+
+
+def learn_as_another_rule(fleet: Fleet, site: Site, part: str) -> None:
+    """The writer ignores the existing rules, and merges the new one with them in its next call."""
+    fleet.write = lambda _: [rule(f"{heading('kitchen')}\n- {part}: repair", when=["kitchen goods"])]
+    learn(site, part)
+    version_with(site, part)
+    fleet.write = rule_for_each_department
+
+
+def tell(site: Site, source: Site) -> None:
+    """Gives a site the records of another, which hears nothing in return."""
+    known = {record for record, _ in items_of(site.daemon)}
+    deliver(site.daemon, [(record, body) for record, body in items_of(source.daemon) if record not in known])
+
+
+@pytest.mark.parametrize("is_ended_by_owner", [True, False])
+def test_overruling_a_merge_keeps_its_other_part_and_later_grades(fleet: Fleet, is_ended_by_owner: bool) -> None:
+    owner, member = fleet.add_site(), fleet.add_site()
+    share(fleet, owner, "kettle")
+    first = version_with(owner, "kettle")
+    share(fleet, owner, "mixer")
+    fleet.split([owner], [member])
+    owner.daemon.cli("edit", first, "--restore", "--yes")
+    learn_as_another_rule(fleet, member, "toaster")
+    learn(member, "whisk")
+    merge = version_with(member, "kettle", "mixer", "toaster", "whisk")
+    fleet.write = lambda _: []
+    ending, other = (owner, member) if is_ended_by_owner else (member, owner)
+    learn(ending, "lamp")
+    tell(ending, other)
+    wait_for(lambda: merge not in ending.ids(), "the end of the merge")
+    fleet.heal()
+    all_give(fleet, "kettle", "toaster")
+    learn(ending, "chair")
+    assert failures_in(ending.prompts[-1]).keys() - {"kettle", "toaster"} == {"lamp", "chair"}
+    owner.daemon.cli("remove", version_with(owner, "toaster"))
+    all_give(fleet, "kettle")
+
+
+def test_a_rollback_brings_back_the_other_part_of_a_quarantined_merge(fleet: Fleet) -> None:
+    owner, member = fleet.add_site(), fleet.add_site()
+    share(fleet, owner, "kettle")
+    first = version_with(owner, "kettle")
+    learn_as_another_rule(fleet, owner, "toaster")
+    share(fleet, owner, "whisk")
+    version_with(member, "kettle", "toaster", "whisk")
+    fleet.split([owner], [member])
+    owner.daemon.cli("edit", first, "--restore", "--yes")
+    # The member's merge then has the text of the one that the owner has withdrawn.
+    learn_as_another_rule(fleet, member, "whisk")
+    learn(member, "lamp")
+    assert len(member.ids()) == 2
+    fleet.heal()
+    all_give(fleet, "kettle", "toaster", "whisk", "lamp")
 
 
 def test_a_rollback_holds_against_a_run_that_is_older_than_the_restored_version(fleet: Fleet) -> None:

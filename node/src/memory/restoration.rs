@@ -1,10 +1,11 @@
 //! `lessons/restore`: goes back to a lesson's earlier version, or to a project as it was. See `docs/concepts/rules.md`.
 //!
 //! [`plan`] chooses the versions, and [`records`] turns them into ordinary lessons and claims, which members of any
-//! release follow. Rewrites that arrive later are [overruled](overrule_rewrites) with the same means. A project's
+//! release follow. Rewrites that arrive later are [`overruled`] with the same means. A project's
 //! [`grades`] go back too.
 
 mod grades;
+mod overruled;
 mod plan;
 mod records;
 mod removed;
@@ -12,15 +13,16 @@ mod removed;
 use std::collections::BTreeSet;
 
 use folklore_fixes::tags::Tags;
-use folklore_protocol::{Disclosure, Lesson, LessonId};
+use folklore_protocol::{Lesson, LessonId};
 use folklore_store::{bank::BankInfo, example::is_example};
 
+pub(super) use self::overruled::overrule_rewrites;
 use self::{grades::Rollback, plan::Planner, records::Change};
 use super::Services;
 use crate::{
     api::{self, Answer, ApiError, ErrorCode, TimeMs},
     banks::engine::local_bank,
-    recall::{redacted, results::may_be_persons_word, review::Restoration, rules::RULE_TAG},
+    recall::{redacted, rules::RULE_TAG},
     workspace::project,
 };
 
@@ -167,43 +169,4 @@ fn plan_id(changes: &[api::RestoreChange]) -> String {
         hasher.update(id.as_bytes());
     }
     hasher.finalize().to_hex()[..32].to_owned()
-}
-
-/// Ends the rewrites that lose to a removal, or to a restoration if this node has made either of the two.
-/// Safe to repeat.
-pub(super) fn overrule_rewrites(services: &Services) -> Answer<()> {
-    let Services { ingest, reflections, review, .. } = services;
-    let restorations = review.lineage.restorations(ingest.library())?;
-    for restoration in &restorations {
-        for id in &restoration.overruled {
-            let Some(rewrite) = ingest.library().current(&restoration.bank, id) else { continue };
-            let is_concerned = restoration.is_own || rewrite.standing.authors.contains(&ingest.author());
-            if !is_concerned || may_be_persons_word(&rewrite.lesson, &rewrite.standing) {
-                continue;
-            }
-            let _paused = reflections.pause();
-            let step = Planner { services, bank: restoration.bank }.overrule(*id, restoration, &restorations)?;
-            if let Some(change) = Change::of(services, step, &mut Vec::new())?
-                && change.check_allowed(services).is_ok()
-            {
-                records::commit(services, &[change], Vec::new())?;
-            }
-        }
-        erase_with_original(services, restoration)?;
-    }
-    removed::end_rewrites(services)
-}
-
-/// Erases this node's copy of a version that another site had erased meanwhile.
-fn erase_with_original(Services { banks, lessons, .. }: &Services, restoration: &Restoration) -> Answer<()> {
-    let original = restoration.original.and_then(|id| banks.catalogue.assess(&restoration.bank, &id));
-    if restoration.is_own
-        && original.is_some_and(|it| it.disclosure == Disclosure::Erased)
-        && banks.store.has_lesson(&restoration.lesson)
-    {
-        let mut report = api::ErasureReport::default();
-        lessons.erase_all(&[restoration.lesson], &mut report)?;
-        report.left.iter().for_each(|warning| tracing::warn!("after erasing a restored lesson: {warning}"));
-    }
-    Ok(())
 }

@@ -199,9 +199,10 @@ impl Reflections {
     /// Sets aside the grades behind the changes that people have undone or refused, as far as this node has heard.
     pub fn follow_restorations(&self) -> Answer<()> {
         if self.writes_rules() {
-            for restoration in self.known.lineage.restorations_with_lost(self.ingest.library())? {
+            let restorations = self.known.lineage.restorations_with_lost(self.ingest.library())?;
+            for restoration in restorations.iter().filter(|it| !it.only_overrules(&restorations)) {
                 let mut evidence = self.intake.evidence.lock();
-                self.queue.update(restoration.bank, evidence.set_aside(&restoration)?)?;
+                self.queue.update(restoration.bank, evidence.set_aside(restoration)?)?;
             }
             self.follow_removals()?;
         }

@@ -81,13 +81,29 @@ impl Planner<'_> {
     /// Several of `all` restorations may overrule a merge, one for each part. What any of them has closed stays out.
     pub fn overrule(&self, rewrite: LessonId, restoration: &Restoration, all: &[Restoration]) -> Answer<Step> {
         let mut step = Step { ended: vec![rewrite], is_overruling: true, ..self.empty_step() };
-        let overruling = all.iter().filter(|it| it.bank == self.bank && it.overruled.contains(&rewrite));
-        let closed = overruling.flat_map(|it| &it.closed).copied().collect();
-        step.restored = self.other_parts(&step.ended, &closed)?;
+        step.restored = self.other_parts(&step.ended, &self.closed_with(&rewrite, all))?;
         if restoration.original.is_some() && self.ancestry(rewrite).is_subset(&restoration.closed) {
             step.winner = Some(restoration.lesson);
         }
         Ok(step)
+    }
+
+    /// Brings back the parts of an ended merge that this node wrote or merged, unless they have had another successor.
+    pub fn missed_parts(&self, merge: LessonId, all: &[Restoration]) -> Answer<Step> {
+        let catalogue = self.catalogue();
+        let closed = self.closed_with(&merge, all);
+        let mut restored = self.other_parts(&[merge], &closed)?;
+        restored.retain(|id| {
+            catalogue.has_spoken(&self.bank, id, &self.services.ingest.author())
+                && catalogue.later_versions(&self.bank, id).iter().all(|it| closed.contains(it))
+        });
+        Ok(Step { restored, is_overruling: true, ..self.empty_step() })
+    }
+
+    /// All that the restorations which overrule `rewrite` have closed.
+    fn closed_with(&self, rewrite: &LessonId, all: &[Restoration]) -> BTreeSet<LessonId> {
+        let overruling = all.iter().filter(|it| it.bank == self.bank && it.overruled.contains(rewrite));
+        overruling.flat_map(|it| &it.closed).copied().collect()
     }
 
     /// A version's text and latest evidence, or the reason why it cannot come back.

@@ -14,8 +14,8 @@ use crate::{
     recall::{Recipients, retraction::BUILT_ON_REMOVED, review::Removal, rules::evidence_in},
 };
 
-/// Earlier releases let such a rewrite stand, and an upgrade must not take a rule that has long been in use.
-const MAX_AGE_MS: u64 = 30 * 24 * 3600 * 1000;
+/// Earlier releases let such a rewrite stand, and an upgrade must not change rules that have long been in use.
+pub(super) const MAX_AGE_MS: u64 = 30 * 24 * 3600 * 1000;
 
 /// Safe to repeat.
 pub(super) fn end_rewrites(services: &Services) -> Answer<()> {

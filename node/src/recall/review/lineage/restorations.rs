@@ -39,6 +39,18 @@ pub(crate) struct Restoration {
     pub overruled: BTreeSet<LessonId>,
 }
 
+impl Restoration {
+    /// Whether it only ends rewrites that earlier ones of `all` have overruled. A node does that by itself, with the
+    /// same records as a person, and possibly long after the person's decision.
+    pub fn only_overrules(&self, all: &[Self]) -> bool {
+        let mut earlier = all.iter().filter(|it| it.bank == self.bank && it.at_ms < self.at_ms);
+        let Some(original) = &self.original else { return earlier.any(|it| it.overruled.contains(&self.lesson)) };
+        let causes = Vec::from_iter(earlier.filter(|it| !it.overruled.is_disjoint(&self.undone)));
+        let was_undone = |id: &LessonId| causes.iter().any(|it| it.undone.contains(id));
+        !causes.is_empty() && self.undone.iter().all(was_undone) && !was_undone(original)
+    }
+}
+
 /// Whether a record teaches a restored copy, or withdraws a version because a person went back.
 pub(super) fn is_restoration(record: &Record) -> bool {
     original_in(record).is_some() || matches!(record.claim(), Claim::Withdrawn { reason, .. } if reason == WENT_BACK)

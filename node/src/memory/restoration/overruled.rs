@@ -1,0 +1,83 @@
+//! Ends the rewrites that were made without knowing of a restoration, and brings back what they had merged.
+
+use folklore_protocol::{Assessment, BankId, Basis, Disclosure, LessonId};
+
+use super::{
+    plan::{Planner, Step},
+    records::{self, Change},
+    removed::{self, MAX_AGE_MS},
+};
+use crate::{
+    api::{self, Answer},
+    memory::Services,
+    recall::{Candidate, results::may_be_persons_word, review::Restoration},
+};
+
+/// Ends the rewrites that lose to a removal, or to a restoration if this node has made either of the two.
+/// Safe to repeat.
+pub(in crate::memory) fn overrule_rewrites(services: &Services) -> Answer<()> {
+    let Services { ingest, reflections, review, .. } = services;
+    let restorations = review.lineage.restorations(ingest.library())?;
+    for restoration in &restorations {
+        for id in &restoration.overruled {
+            let Some(rewrite) = unended(services, &restoration.bank, id)? else { continue };
+            let is_concerned = restoration.is_own || rewrite.standing.authors.contains(&ingest.author());
+            if !is_concerned || may_be_persons_word(&rewrite.lesson, &rewrite.standing) {
+                continue;
+            }
+            let _paused = reflections.pause();
+            let step = Planner { services, bank: restoration.bank }.overrule(*id, restoration, &restorations)?;
+            commit_if_allowed(services, step)?;
+        }
+        bring_back_missed_parts(services, restoration, &restorations)?;
+        erase_with_original(services, restoration)?;
+    }
+    removed::end_rewrites(services)
+}
+
+/// A rewrite that is in use, or that is quarantined for repeating a merge which a curator has split. Either keeps what
+/// it has replaced out of use.
+fn unended(Services { ingest, .. }: &Services, bank: &BankId, id: &LessonId) -> Answer<Option<Candidate>> {
+    let catalogue = ingest.catalogue();
+    Ok(match catalogue.assess(bank, id) {
+        Some(Assessment { basis: Basis::ResemblesWithdrawn, standing, .. }) => {
+            catalogue.lesson(id)?.map(|lesson| Candidate { lesson, bank: *bank, standing })
+        }
+        _ => ingest.library().current(bank, id),
+    })
+}
+
+/// Replaced texts are not sent. So another site may have ended a merge without the text of one of its parts.
+fn bring_back_missed_parts(services: &Services, ending: &Restoration, all: &[Restoration]) -> Answer<()> {
+    let Services { ingest, reflections, .. } = services;
+    let is_recent = ingest.now_ms().saturating_sub(ending.at_ms) <= MAX_AGE_MS;
+    if ending.original.is_some() || ending.is_own || !ending.is_complete || !is_recent || !ending.only_overrules(all) {
+        return Ok(());
+    }
+    let _paused = reflections.pause();
+    commit_if_allowed(services, Planner { services, bank: ending.bank }.missed_parts(ending.lesson, all)?)
+}
+
+fn commit_if_allowed(services: &Services, step: Step) -> Answer<()> {
+    if let Some(change) = Change::of(services, step, &mut Vec::new())?
+        && !(change.copies.is_empty() && change.ended.is_empty())
+        && change.check_allowed(services).is_ok()
+    {
+        records::commit(services, &[change], Vec::new())?;
+    }
+    Ok(())
+}
+
+/// Erases this node's copy of a version that another site had erased meanwhile.
+fn erase_with_original(Services { banks, lessons, .. }: &Services, restoration: &Restoration) -> Answer<()> {
+    let original = restoration.original.and_then(|id| banks.catalogue.assess(&restoration.bank, &id));
+    if restoration.is_own
+        && original.is_some_and(|it| it.disclosure == Disclosure::Erased)
+        && banks.store.has_lesson(&restoration.lesson)
+    {
+        let mut report = api::ErasureReport::default();
+        lessons.erase_all(&[restoration.lesson], &mut report)?;
+        report.left.iter().for_each(|warning| tracing::warn!("after erasing a restored lesson: {warning}"));
+    }
+    Ok(())
+}
