@@ -191,8 +191,8 @@ def tell(site: Site, source: Site) -> None:
     deliver(site.daemon, [(record, body) for record, body in items_of(source.daemon) if record not in known])
 
 
-@pytest.mark.parametrize("is_ended_by_owner", [True, False])
-def test_overruling_a_merge_keeps_its_other_part_and_later_grades(fleet: Fleet, is_ended_by_owner: bool) -> None:
+def merge_into_an_undone_version(fleet: Fleet) -> tuple[Site, Site, str]:
+    """Also returns the member's merge. The sites are still apart, and their writer now changes nothing."""
     owner, member = fleet.add_site(), fleet.add_site()
     share(fleet, owner, "kettle")
     first = version_with(owner, "kettle")
@@ -203,6 +203,12 @@ def test_overruling_a_merge_keeps_its_other_part_and_later_grades(fleet: Fleet, 
     learn(member, "whisk")
     merge = version_with(member, "kettle", "mixer", "toaster", "whisk")
     fleet.write = lambda _: []
+    return owner, member, merge
+
+
+@pytest.mark.parametrize("is_ended_by_owner", [True, False])
+def test_overruling_a_merge_keeps_its_other_part_and_later_grades(fleet: Fleet, is_ended_by_owner: bool) -> None:
+    owner, member, merge = merge_into_an_undone_version(fleet)
     ending, other = (owner, member) if is_ended_by_owner else (member, owner)
     learn(ending, "lamp")
     tell(ending, other)
@@ -213,6 +219,36 @@ def test_overruling_a_merge_keeps_its_other_part_and_later_grades(fleet: Fleet, 
     assert failures_in(ending.prompts[-1]).keys() - {"kettle", "toaster"} == {"lamp", "chair"}
     owner.daemon.cli("remove", version_with(owner, "toaster"))
     all_give(fleet, "kettle")
+
+
+def test_no_part_of_an_overruled_merge_comes_back_after_its_removal(fleet: Fleet) -> None:
+    owner, member, merge = merge_into_an_undone_version(fleet)
+    tell(owner, member)
+    wait_for(lambda: merge not in owner.ids(), "the end of the merge")
+    member.daemon.cli("remove", merge)
+    fleet.heal()
+    catch_up(fleet)
+    finish(fleet)
+    all_give(fleet, "kettle")
+
+
+def test_a_later_and_deeper_rollback_sets_its_own_period_aside(fleet: Fleet) -> None:
+    owner, member = fleet.add_site(), fleet.add_site()
+    share(fleet, owner, "kettle")
+    first = version_with(member, "kettle")
+    share(fleet, owner, "mixer")
+    second = version_with(owner, "kettle", "mixer")
+    share(fleet, owner, "whisk")
+    fleet.split([owner], [member])
+    owner.daemon.cli("edit", second, "--restore", "--yes")
+    learn(member, "toaster")
+    fleet.write = lambda _: []
+    learn(owner, "lamp")
+    member.daemon.cli("edit", first, "--restore", "--yes")
+    tell(owner, member)
+    learn(owner, "chair")
+    assert "chair" in failures_in(owner.prompts[-1])
+    assert "lamp" not in failures_in(owner.prompts[-1])
 
 
 def test_a_rollback_brings_back_the_other_part_of_a_quarantined_merge(fleet: Fleet) -> None:

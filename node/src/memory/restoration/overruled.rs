@@ -51,14 +51,24 @@ fn unended(Services { ingest, .. }: &Services, bank: &BankId, id: &LessonId) -> 
 fn bring_back_missed_parts(services: &Services, ending: &Restoration, all: &[Restoration]) -> Answer<()> {
     let Services { ingest, reflections, .. } = services;
     let is_recent = ingest.now_ms().saturating_sub(ending.at_ms) <= MAX_AGE_MS;
-    if ending.original.is_some() || ending.is_own || !ending.is_complete || !is_recent || !ending.only_overrules(all) {
+    if ending.original.is_some() || ending.is_own || !ending.is_complete || !is_recent {
+        return Ok(());
+    }
+    // A person who takes a project back leaves a merge's newer parts out on purpose.
+    let mut earlier = all.iter().filter(|it| it.author == ending.author && it.at_ms < ending.at_ms);
+    if !earlier.any(|it| it.overruled.contains(&ending.lesson)) {
         return Ok(());
     }
     let _paused = reflections.pause();
     commit_if_allowed(services, Planner { services, bank: ending.bank }.missed_parts(ending.lesson, all)?)
 }
 
-fn commit_if_allowed(services: &Services, step: Step) -> Answer<()> {
+/// Leaves out the parts that a person has removed.
+fn commit_if_allowed(services: &Services, mut step: Step) -> Answer<()> {
+    if !step.restored.is_empty() {
+        let removals = services.review.lineage.removals(services.ingest.library())?;
+        step.restored.retain(|id| removals.iter().all(|it| !it.ended.contains(id)));
+    }
     if let Some(change) = Change::of(services, step, &mut Vec::new())?
         && !(change.copies.is_empty() && change.ended.is_empty())
         && change.check_allowed(services).is_ok()

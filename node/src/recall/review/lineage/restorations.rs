@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use folklore_protocol::{BankId, Claim, History, LessonId, Record};
+use folklore_protocol::{AuthorId, BankId, Claim, History, LessonId, Record};
 
 use super::{Edges, Lineage, named_in_tags};
 use crate::{
@@ -23,6 +23,7 @@ pub(crate) struct Restoration {
     pub lesson: LessonId,
     /// The version that `lesson` is a copy of.
     pub original: Option<LessonId>,
+    pub author: AuthorId,
     pub at_ms: u64,
     pub is_own: bool,
     /// False while other copies of the same commit may be on their way. All that they could restore is then `kept`.
@@ -47,7 +48,9 @@ impl Restoration {
         let Some(original) = &self.original else { return earlier.any(|it| it.overruled.contains(&self.lesson)) };
         let causes = Vec::from_iter(earlier.filter(|it| !it.overruled.is_disjoint(&self.undone)));
         let was_undone = |id: &LessonId| causes.iter().any(|it| it.undone.contains(id));
-        !causes.is_empty() && self.undone.iter().all(was_undone) && !was_undone(original)
+        // A node brings back only a merge's other parts, and never a version of the lesson that was restored.
+        let is_other_part = !was_undone(original) && causes.iter().any(|it| !it.closed.contains(original));
+        is_other_part && self.undone.iter().all(was_undone)
     }
 }
 
@@ -140,6 +143,7 @@ impl Edges {
             bank,
             lesson,
             original,
+            author: record.author(),
             at_ms,
             is_own,
             is_complete,
