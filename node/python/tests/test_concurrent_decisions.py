@@ -5,10 +5,10 @@ from collections.abc import Callable
 import pytest
 
 from bundles import deliver, items_of
-from claims import Fleet, Site, answers_in, failures_in, rule
+from claims import Fleet, Site, answers_in, failures_in, lessons_in, rule
 from daemons import Daemon, wait_for
 from departments import DEPARTMENT_OF, PARTS, advice, heading, note, rule_for_each_department
-from gateways import Upstream
+from gateways import Json, Upstream
 from test_held_versions import catch_up
 from test_lost_rules import finish, lost
 
@@ -189,6 +189,34 @@ def tell(site: Site, source: Site) -> None:
     """Gives a site the records of another, which hears nothing in return."""
     known = {record for record, _ in items_of(site.daemon)}
     deliver(site.daemon, [(record, body) for record, body in items_of(source.daemon) if record not in known])
+
+
+def test_an_addition_is_relearned_after_its_merge_with_another_removed_rule(fleet: Fleet) -> None:
+    def add_mixer_to_kettle(prompt: str) -> list[Json]:
+        [(label, text)] = [(label, text) for label, text in lessons_in(prompt).items() if "kettle" in text]
+        return [rule(f"{text}- mixer: repair", when=["kitchen goods"], action="replace", id=label)]
+
+    owner, adder, merger = fleet.add_site(), fleet.add_site(), fleet.add_site()
+    # The writer can cite runs only if its prompt has several.
+    merger.learn("rake")
+    share(fleet, owner, "kettle")
+    learn_as_another_rule(fleet, owner, "toaster")
+    catch_up(fleet)
+    fleet.split([owner], [adder, merger])
+    fleet.write = add_mixer_to_kettle
+    learn(adder, "mixer")
+    version_with(merger, "kettle", "mixer")
+    fleet.write = rule_for_each_department
+    learn(merger, "whisk")
+    merge = version_with(adder, "kettle", "mixer", "toaster", "whisk")
+    fleet.split([owner], [adder], [merger])
+    owner.daemon.cli("remove", version_with(owner, "kettle"))
+    tell(merger, owner)
+    wait_for(lambda: merge not in merger.ids(), "the end of the merge")
+    owner.daemon.cli("remove", version_with(owner, "toaster"))
+    tell(adder, owner)
+    fleet.heal()
+    all_give(fleet, "mixer", "whisk")
 
 
 def merge_into_an_undone_version(fleet: Fleet) -> tuple[Site, Site, str]:

@@ -35,7 +35,7 @@ pub(super) fn end_rewrites(services: &Services) -> Answer<()> {
                 end(services, removal, *rewrite, &later, &removed)?;
             }
             reinstate_if_approved(services, &removal.bank, *rewrite)?;
-            relearn_if_ended(services, removal, *rewrite, &later)?;
+            relearn_if_ended(services, removal.bank, *rewrite, &removals)?;
         }
     }
     Ok(())
@@ -135,9 +135,8 @@ fn reinstate_if_approved(Services { ingest, .. }: &Services, bank: &BankId, rewr
 
 /// Goes by the stored withdrawal, so that a later round makes up for a crash or a full queue. The rewrite may be
 /// another site's, and have replaced one of this node's.
-fn relearn_if_ended(services: &Services, removal: &Removal, rewrite: LessonId, later: &[LessonId]) -> Answer<()> {
+fn relearn_if_ended(services: &Services, bank: BankId, rewrite: LessonId, removals: &[Removal]) -> Answer<()> {
     let Services { ingest, reflections, .. } = services;
-    let bank = removal.bank;
     let records = ingest.catalogue().claims(&bank, &rewrite)?;
     let withdrawal = ending(rewrite);
     let authors = Vec::from_iter(records.iter().filter(|it| it.claim().body().is_some()).map(Record::author));
@@ -147,7 +146,10 @@ fn relearn_if_ended(services: &Services, removal: &Removal, rewrite: LessonId, l
         return Ok(());
     }
     let _paused = reflections.pause();
-    let supporters = later.iter().flat_map(|id| ingest.sources().supporters(&bank, id));
+    // A merge may build on several removed rules, and is learned again only once.
+    let lines = removals.iter().map(|it| ingest.catalogue().later_versions(&bank, &it.lesson));
+    let versions = lines.filter(|later| later.contains(&rewrite)).flatten();
+    let supporters = versions.flat_map(|id| ingest.sources().supporters(&bank, &id));
     let runs = BTreeSet::from_iter(supporters.flat_map(|(_, ids)| ids));
     reflections.intake.queue_relearning(bank, &[rewrite], &Vec::from_iter(runs))
 }
