@@ -35,7 +35,7 @@ pub(super) fn end_rewrites(services: &Services) -> Answer<()> {
                 end(services, removal, *rewrite, &later, &removed)?;
             }
             reinstate_if_approved(services, &removal.bank, *rewrite)?;
-            relearn_if_ended(services, removal.bank, *rewrite, &removals)?;
+            relearn_if_ended(services, removal.bank, *rewrite, &later, &removals)?;
         }
     }
     Ok(())
@@ -134,8 +134,15 @@ fn reinstate_if_approved(Services { ingest, .. }: &Services, bank: &BankId, rewr
 }
 
 /// Goes by the stored withdrawal, so that a later round makes up for a crash or a full queue. The rewrite may be
-/// another site's, and have replaced one of this node's.
-fn relearn_if_ended(services: &Services, bank: BankId, rewrite: LessonId, removals: &[Removal]) -> Answer<()> {
+/// another site's, and have replaced one of this node's. `later` is from before the withdrawal, which takes a proposal
+/// out of the history.
+fn relearn_if_ended(
+    services: &Services,
+    bank: BankId,
+    rewrite: LessonId,
+    later: &[LessonId],
+    removals: &[Removal],
+) -> Answer<()> {
     let Services { ingest, reflections, .. } = services;
     let records = ingest.catalogue().claims(&bank, &rewrite)?;
     let withdrawal = ending(rewrite);
@@ -148,7 +155,7 @@ fn relearn_if_ended(services: &Services, bank: BankId, rewrite: LessonId, remova
     let _paused = reflections.pause();
     // A merge may build on several removed rules, and is learned again only once.
     let lines = removals.iter().map(|it| ingest.catalogue().later_versions(&bank, &it.lesson));
-    let versions = lines.filter(|later| later.contains(&rewrite)).flatten();
+    let versions = lines.filter(|line| line.contains(&rewrite)).flatten().chain(later.iter().copied());
     let supporters = versions.flat_map(|id| ingest.sources().supporters(&bank, &id));
     let runs = BTreeSet::from_iter(supporters.flat_map(|(_, ids)| ids));
     reflections.intake.queue_relearning(bank, &[rewrite], &Vec::from_iter(runs))
