@@ -253,12 +253,27 @@ impl Teacher {
         }
         let old_tags = || old_texts.iter().flat_map(|lesson| &lesson.tags);
         let mut tags: Vec<String> = old.iter().map(|it| History::tag(&it.id)).collect();
-        tags.extend(old_tags().filter(|tag| History::is_tag(tag)).take(INHERITED_TAGS).cloned());
+        tags.extend(self.inherited_tags(bank, old, old_texts));
         let folded = lookalikes.len().min(room.saturating_sub(tags.len()));
         tags.extend(lookalikes.iter().map(|lesson| folds_tag(&lesson.id())));
         tags.extend(old_tags().filter(|tag| tag.starts_with(FOLDS_PREFIX)).cloned());
         fields.tags.extend(tags.into_iter().take(room));
         Ok(folded)
+    }
+
+    /// The tags for earlier versions that a successor repeats. A site's exception holds only through its tags for the
+    /// shared rules. So those come first, and all stay unless the successor names a shared rule itself.
+    fn inherited_tags(&self, bank: &BankId, old: &[Replaced], old_texts: &[Lesson]) -> Vec<String> {
+        let exceptions = self.0.ingest.library().site_exceptions();
+        let rules = old.iter().flat_map(|it| exceptions.replaced_by(&it.id));
+        let rule_tags = Vec::from_iter(rules.map(|(_, id)| History::tag(id)));
+        let history = old_texts.iter().flat_map(|lesson| &lesson.tags).filter(|tag| History::is_tag(tag));
+        let (mut tags, others): (Vec<String>, Vec<String>) = history.cloned().partition(|tag| rule_tags.contains(tag));
+        let names_shared_rule = old.iter().any(|it| it.bank != *bank);
+        let count = if names_shared_rule { INHERITED_TAGS } else { INHERITED_TAGS.max(tags.len()) };
+        tags.extend(others);
+        tags.truncate(count);
+        tags
     }
 
     fn related(&self, bank: &BankId, new: &LessonDraft, old_texts: &[Lesson]) -> Related {
