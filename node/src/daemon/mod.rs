@@ -429,10 +429,27 @@ fn random<const N: usize>() -> Result<[u8; N], DaemonError> {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
+    use std::path::Path;
+
     use serde_json::{Value, json};
 
     use super::*;
+    use crate::memory::Services;
+
+    async fn open_new_node(dir: &Path) -> Node {
+        let (home, _) = Home::create(dir, "home").unwrap();
+        let plan = Plan::new(&home, UpOptions::default()).unwrap();
+        Node::open(&home, home.lock().unwrap(), plan, ([127, 0, 0, 1], 1).into()).await.unwrap()
+    }
+
+    /// Runs a blocking test on a new node that has no background tasks.
+    pub(crate) async fn with_services(test: impl FnOnce(&Services)) {
+        let dir = tempfile::tempdir().unwrap();
+        let node = open_new_node(dir.path()).await;
+        tokio::task::block_in_place(|| test(node.memory.services()));
+        node.close().await;
+    }
 
     fn request<T: serde::de::DeserializeOwned>(fields: Value) -> T {
         serde_json::from_value(fields).unwrap()
@@ -445,9 +462,7 @@ mod tests {
         use crate::api::MemoryApi;
 
         let dir = tempfile::tempdir().unwrap();
-        let (home, _) = Home::create(dir.path(), "home").unwrap();
-        let plan = Plan::new(&home, UpOptions::default()).unwrap();
-        let node = Node::open(&home, home.lock().unwrap(), plan, ([127, 0, 0, 1], 1).into()).await.unwrap();
+        let node = open_new_node(dir.path()).await;
         let memory = &node.memory;
 
         let lesson = json!({"kind": "strategy", "title": "Rotate the nginx logs", "content": "Send USR1 afterwards."});

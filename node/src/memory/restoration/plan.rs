@@ -148,9 +148,14 @@ impl Planner<'_> {
                 parts.insert(*id);
             }
         }
-        let goes_on = |later: &LessonId| parts.contains(later) || (self.is_current(later) && !ended.contains(later));
-        let latest = parts.iter().filter(|id| !self.catalogue().later_versions(&self.bank, id).iter().any(goes_on));
-        Ok(latest.copied().collect())
+        let is_latest =
+            |id: &LessonId| !self.catalogue().later_versions(&self.bank, id).iter().any(|it| parts.contains(it));
+        Ok(parts.iter().copied().filter(|id| is_latest(id) && !self.lives_on(id, ended)).collect())
+    }
+
+    /// Whether a version has a current successor besides the `ended` ones.
+    pub fn lives_on(&self, id: &LessonId, ended: &[LessonId]) -> bool {
+        self.catalogue().later_versions(&self.bank, id).iter().any(|it| self.is_current(it) && !ended.contains(it))
     }
 
     /// One step for each group of versions that common ancestors connect.

@@ -47,6 +47,9 @@ impl Change {
             }
         }
         if is_overruling {
+            // Another site may be ending the same merge. If its copy has arrived since the step was planned, this one
+            // has got the next number, and would stand beside it. So this check must follow the choice of numbers.
+            copies.retain(|copy| !planner.lives_on(&copy.original.id(), &ended));
             return Ok(Some(Self { bank, copies, ended, successor: winner }));
         }
         let mut current = Vec::new();
@@ -190,4 +193,34 @@ fn without_history(lesson: &Lesson) -> LessonDraft {
         .retain(|tag| !History::is_tag(tag) && !tag.starts_with(PROPOSES_PREFIX) && !tag.starts_with(COPY_PREFIX));
     fields.tags.retain(|tag| tag != MERGED_TAG && !is_dispute_tag(tag));
     fields
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::daemon::tests::with_services;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_part_does_not_come_back_twice_if_a_copy_arrives_after_the_plan() {
+        with_services(|services| {
+            let bank = services.banks.resolve(None).unwrap();
+            let lesson = json!({"kind": "strategy", "title": "Shipping", "content": "Ship parcels by rail."});
+            let taught = services.lessons.commit(&bank, serde_json::from_value(lesson).unwrap()).unwrap();
+            let part = services.lessons.resolve(&taught.id).unwrap();
+            let follow_plan = || {
+                let step =
+                    Step { bank: bank.id, restored: vec![part], ended: Vec::new(), winner: None, is_overruling: true };
+                let change = Change::of(services, step, &mut Vec::new()).unwrap().unwrap();
+                commit(services, &[change], Vec::new()).unwrap();
+                services.banks.catalogue.current_versions(&bank.id, &part)
+            };
+
+            let other_sites_copy = follow_plan();
+            assert_eq!(other_sites_copy.len(), 1);
+            assert_eq!(follow_plan(), other_sites_copy);
+        })
+        .await;
+    }
 }
