@@ -191,11 +191,13 @@ fn about_rules(learned: &Learned, arms: &[ArmResult]) -> Option<String> {
 /// Why precedents may have gained nothing.
 fn about_precedents(Study { forecast, .. }: &Study) -> Option<String> {
     const REASON: &str = "because among the older cases they predict no better than the commonest answer";
+    const LATER: &str =
+        "A site checks that again as it gets more cases, such as the test cases, and may then give them";
     let fields = Vec::from_iter(forecast.stopped.iter().map(String::as_str).filter(|field| !field.is_empty()));
     if !fields.is_empty() {
-        Some(format!("Precedents have stopped for {}, {REASON}.", fields.join(", ")))
+        Some(format!("Precedents have stopped for {}, {REASON}. {LATER}.", fields.join(", ")))
     } else if !forecast.stopped.is_empty() {
-        Some(format!("Precedents have stopped, {REASON}."))
+        Some(format!("Precedents have stopped, {REASON}. {LATER}."))
     } else if !forecast.has_precedents() {
         Some(
             "No test case has a precedent: none shares telling words with an older case whose answer is a label."

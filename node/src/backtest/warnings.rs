@@ -14,6 +14,8 @@ use crate::precedents::is_prose;
 const FEW_TEST_CASES: usize = 50;
 /// A table counts as sorted if its answer changes this many times less often than in a random order.
 const SORTED_FACTOR: f64 = 4.0;
+/// Test cases with fewer changes of answer in a random order may have hardly any by chance.
+const MIN_CHANGES_IN_TEST: f64 = 20.0;
 
 pub(super) fn about(split: &Split) -> Vec<String> {
     let checks = [undated, sorted_by_answer, repeats, untestable, several_projects, few_cases];
@@ -64,17 +66,22 @@ fn sorted_by_answer(split: &Split) -> Option<String> {
     let answers: Vec<&str> = split.training.iter().filter_map(right_answer).chain(test_answers).collect();
     let warning = "the rows seem to be sorted by their answer, so the last ones are no fair test: shuffle them, or \
                    name a column with --date";
-    is_grouped(&answers).then(|| warning.to_owned())
+    is_grouped(&answers, split.test.len()).then(|| warning.to_owned())
 }
 
-/// Whether equal answers stand together far more often than by chance.
-fn is_grouped(answers: &[&str]) -> bool {
+/// Whether equal answers stand together far more often than by chance, in the whole table or in its last rows.
+fn is_grouped(answers: &[&str], test_cases: usize) -> bool {
     let mut sorted = answers.to_vec();
     sorted.sort_unstable();
     let squares: usize = sorted.chunk_by(|a, b| a == b).map(|equal| equal.len().pow(2)).sum();
-    let changes_by_chance = answers.len() as f64 - squares as f64 / answers.len() as f64;
-    let changes = answers.windows(2).filter(|pair| pair[0] != pair[1]).count();
-    SORTED_FACTOR * (changes as f64) < changes_by_chance
+    let chance_of_change = 1.0 - squares as f64 / (answers.len() as f64).powi(2);
+    let changes_by_chance = |rows: &[&str]| chance_of_change * rows.len() as f64;
+    let changes_rarely = |rows: &[&str]| {
+        let changes = rows.windows(2).filter(|pair| pair[0] != pair[1]).count();
+        SORTED_FACTOR * (changes as f64) < changes_by_chance(rows)
+    };
+    let test = &answers[answers.len() - test_cases..];
+    changes_rarely(answers) || (changes_by_chance(test) >= MIN_CHANGES_IN_TEST && changes_rarely(test))
 }
 
 fn repeats(split: &Split) -> Option<String> {
@@ -116,9 +123,18 @@ mod tests {
 
     #[test]
     fn only_long_stretches_of_equal_answers_count_as_sorted() {
-        assert!(is_grouped(&[["a"; 10], ["c"; 10], ["b"; 10]].concat()));
-        assert!(!is_grouped(&["a", "a", "b", "c", "b"].repeat(6)));
-        assert!(!is_grouped(&["a"; 30]));
-        assert!(!is_grouped(&["a", "b", "c", "d", "e"]));
+        assert!(is_grouped(&[["a"; 10], ["c"; 10], ["b"; 10]].concat(), 6));
+        assert!(!is_grouped(&["a", "a", "b", "c", "b"].repeat(6), 6));
+        assert!(!is_grouped(&["a"; 30], 6));
+        assert!(!is_grouped(&["a", "b", "c", "d", "e"], 1));
+    }
+
+    #[test]
+    fn a_stretch_of_equal_test_cases_counts_as_sorted_unless_chance_explains_it() {
+        let mixed = ["a", "b", "c"].repeat(100);
+        assert!(is_grouped(&[&mixed[..], &["d"; 60]].concat(), 60));
+        assert!(!is_grouped(&[&mixed[..], &["a"; 4]].concat(), 4));
+        let rarely_b = [&["a"; 29][..], &["b"]].concat().repeat(10);
+        assert!(!is_grouped(&[&rarely_b[..], &["a"; 60]].concat(), 60));
     }
 }

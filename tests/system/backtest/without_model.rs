@@ -33,6 +33,7 @@ fn the_first_precedent_is_compared_with_the_commonest_answer() {
 
     let text = bench.run_without_model(&[]).ok().stdout;
     assert!(text.contains("counts as answered by the commonest answer") && text.contains("--model NAME"), "{text}");
+    assert!(text.contains("'folklore gateway --upstream URL'") && text.contains("header Folklore-Run"), "{text}");
     assert!(text.ends_with("folklore fleet init\nfolklore import 'past cases.csv'\n"), "{text}");
     assert_eq!(bench.model.heard(), "");
     assert!(bench.run_without_model(&["--grader", "true"]).code(2).stderr.contains("--model"));
@@ -45,7 +46,8 @@ fn precedents_stop_for_shuffled_answers() {
     let report = bench.run_without_model(&["--json"]).ok().json();
     assert_eq!(report["verdict"], "no_clear_gain");
     assert_eq!(report["arms"][1]["cases_with_precedents"], 0);
-    assert!(report["summary"].as_str().unwrap().contains("Precedents have stopped"), "{}", report["summary"]);
+    let summary = report["summary"].as_str().unwrap();
+    assert!(summary.contains("Precedents have stopped") && summary.contains("checks that again"), "{summary}");
 
     let text = bench.run_without_model(&["--sites", "3"]).ok().stdout;
     for warning in ["no better than always giving the commonest answer", "too weak to be given", "a site may not help"]

@@ -10,8 +10,6 @@ use crate::{
 
 const WITH_MODEL: &str = "No model was called. To test rules, and how your model uses precedents, add --model NAME.";
 const WITHOUT_GAIN: &str = "This test has shown no gain, so a site may not help your agents.";
-const USE_OF_SITE: &str =
-    "At a site, 'folklore gateway' is your agent's base URL, and 'folklore why' shows what a run got.";
 
 pub(super) fn plan(plan: &Plan, models: &Models) -> String {
     let mut lines = Vec::new();
@@ -64,11 +62,18 @@ pub(super) fn report(report: &Report, site_command: &str) -> String {
     if report.verdict != Verdict::Gain {
         parts.push(WITHOUT_GAIN.to_owned());
     }
-    parts.push(format!(
-        "{USE_OF_SITE}\nTo start a site from these cases:\n{site_command}\n{}",
-        report.setup.import_command
-    ));
+    parts.push(use_of_site(report));
+    parts.push(format!("To start a site from these cases:\n{site_command}\n{}", report.setup.import_command));
     format!("\n{}", parts.join("\n\n"))
+}
+
+fn use_of_site(report: &Report) -> String {
+    // With a model, the site's first command saves the upstream.
+    let options = if report.setup.model.is_some() { "" } else { " --upstream URL" };
+    format!(
+        "At a site, 'folklore gateway{options}' is your agent's base URL. An agent without tools gets memory only\n\
+         if it names each run in the header Folklore-Run. 'folklore why' shows what a run got."
+    )
 }
 
 fn rules(report: &Report, writer: &Writer) -> String {
