@@ -45,6 +45,11 @@ def test_only_an_agents_task_gets_text(url: str, upstream: Upstream, daemon: Dae
     assert HTTP.get(f"{url}/folklore/health").json()["calls"] == {"tasks": 6, "plain": 4, "unread": {}}
 
 
+def test_the_first_call_without_tools_or_a_run_is_warned_of(url: str, daemon: Daemon) -> None:
+    HTTP.post(url + CHAT, json={"messages": turns("Book an invoice for diesel")})
+    wait_for(lambda: "must send the header Folklore-Run" in log_of(daemon).read_text(), "the warning")
+
+
 def test_a_grade_of_a_run_under_way_is_no_part_of_it(url: str, upstream: Upstream, daemon: Daemon) -> None:
     def ask(messages: list[Json], **more: list[Json]) -> Json:
         response = HTTP.post(url + CHAT, json={"messages": messages, **more}, headers={"Folklore-Run": "r"})

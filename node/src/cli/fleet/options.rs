@@ -102,7 +102,7 @@ impl SiteArgs {
         let has_model = home_config(&context.data()?)?.induction.is_ok_and(|it| it.options.provider.is_some());
         if self.model.is_none() && self.upstream.is_some() && !has_model {
             let question = "Which of its models should write lessons? It reads finished runs, at your cost. Without \
-                one, corrections teach nothing. [none]";
+                one, grades and corrections become no rules. [none]";
             self.model = prompt::ask_for(context, question, model_name)?;
         }
         Ok(())

@@ -121,7 +121,7 @@ impl Report {
         };
         let server = if self.upstream.is_some() { "" } else { " --upstream URL" };
         let no_model =
-            format!("none, so corrections teach nothing: add one with 'folklore fleet set --model NAME{server}'");
+            format!("none, so this site writes no rules: add one with 'folklore fleet set --model NAME{server}'");
         fields(&[
             ("bank", &bank),
             ("address", &self.address()),

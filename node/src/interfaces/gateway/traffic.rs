@@ -54,10 +54,10 @@ impl Traffic {
             return;
         }
         counts.plain += 1;
-        if counts.tasks == 0 && counts.plain >= 10 && is_power_of_ten(counts.plain) {
+        if counts.tasks == 0 && is_power_of_ten(counts.plain) {
             tracing::warn!(
-                "none of {} calls looked like an agent's task, so nothing was learned or added: if they are, send \
-                 the header Folklore-Task: true, or start the gateway with --assume-task",
+                "no call has looked like an agent's task ({} so far), so nothing was learned or added: an agent \
+                 without tools must send the header Folklore-Run, unless the gateway runs with --assume-task",
                 counts.plain
             );
         }
