@@ -5,6 +5,8 @@ on:
   push:
     branches: [main]
   pull_request:
+  # A release waits for this workflow.
+  workflow_call:
 
 permissions:
   contents: read
@@ -49,14 +51,24 @@ jobs:
       fail-fast: false
       matrix:
         include:
+          # Pinned, because a newer Rust brings new lints and may change rustdoc's JSON, which the API listing reads.
           - name: lint
+            toolchain: "1.95.0"
             command: .ci/lint
+          # The rust-version of Cargo.toml.
+          - name: oldest Rust
+            toolchain: "1.89.0"
+            command: cargo check --locked --workspace --all-targets --all-features
           - name: releases
+            toolchain: stable
             command: tests/check-release.sh
           - name: local embedder
+            toolchain: stable
             command: cargo test --locked --features local-embedder --test node local_embedder -- --include-ignored
     runs-on: ubuntu-24.04
     timeout-minutes: 90
+    env:
+      RUSTUP_TOOLCHAIN: ${{ matrix.toolchain }}
     steps:
       - uses: actions/checkout@v6
         with:
@@ -68,8 +80,17 @@ jobs:
       - uses: actions/setup-node@v6
         with:
           node-version: 22
-      - run: rustup update stable
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
       - uses: Swatinem/rust-cache@v2
         with:
           key: ${{ matrix.name }}
       - run: ${{ matrix.command }}
+
+  dependencies:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v6
+      - uses: EmbarkStudios/cargo-deny-action@v2
+        with:
+          command: check
