@@ -1,5 +1,5 @@
 # Builds the wheels, archives, install scripts, source distribution and npm package.
-# A tag drafts a release with those that were built; a manual run only keeps them.
+# A tag drafts a release with those that were built, once the tests have passed; a manual run only keeps them.
 # Publishing the draft uploads its Python packages to PyPI, if the repository's variable PUBLISH_TO_PYPI is "true".
 name: Release
 
@@ -14,6 +14,10 @@ permissions:
   contents: read
 
 jobs:
+  tests:
+    if: github.event_name == 'push'
+    uses: ./.github/workflows/ci.yml
+
   build:
     if: github.event_name != 'release'
     strategy:
@@ -129,10 +133,10 @@ jobs:
           path: release
           if-no-files-found: error
 
-  # Runs after failed builds too. Each job uploads its files last, so a failed one contributes none.
+  # Runs after failed builds too, but not after failed tests. A build uploads its files last, so a failed one adds none.
   draft:
-    if: ${{ !cancelled() && github.event_name == 'push' }}
-    needs: [build, sdist, npm]
+    if: ${{ !cancelled() && needs.tests.result == 'success' }}
+    needs: [tests, build, sdist, npm]
     runs-on: ubuntu-24.04
     permissions:
       contents: write
