@@ -86,6 +86,14 @@ jobs:
           key: ${{ matrix.name }}
       - run: ${{ matrix.command }}
 
+  book:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v6
+      - uses: mamba-org/setup-micromamba@v2
+      - run: .ci/book
+
   dependencies:
     runs-on: ubuntu-24.04
     timeout-minutes: 15
