@@ -3,7 +3,8 @@
 //! A page's `console` blocks form one `bash -eu` session. A line starting with `$ ` is a command, and the lines below it
 //! are its stdout. `…` matches any text, or any number of lines when alone. A command without lines may print anything.
 //!
-//! A page that uses `folklore team` starts in a git checkout. A `console teammate` block moves to a second user's clone.
+//! A `console fresh` block begins another session, with an empty home. A session that uses `folklore team` starts in a git
+//! checkout, and a `console teammate` block moves to a second user's clone.
 
 use std::{
     fs,
@@ -44,7 +45,14 @@ struct Step {
     printed: Vec<String>,
 }
 
-/// The commands of a document, in order.
+/// The commands of each of a document's sessions.
+fn sessions(document: &str) -> Vec<Vec<Step>> {
+    let starts = document.match_indices("```console fresh").map(|(start, _)| start);
+    let bounds: Vec<usize> = [0].into_iter().chain(starts).chain([document.len()]).collect();
+    bounds.windows(2).map(|bound| steps(&document[bound[0]..bound[1]])).filter(|steps| !steps.is_empty()).collect()
+}
+
+/// The commands in a part of a document, in order.
 fn steps(document: &str) -> Vec<Step> {
     let mut steps: Vec<Step> = Vec::new();
     let (mut is_block, mut is_console) = (false, false);
@@ -148,14 +156,16 @@ fn a_broken_reference_is_noticed() {
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix")]
 fn documented_commands_print_what_the_pages_show() {
-    let mut sessions: Vec<_> = pages().into_iter().map(|(page, text)| (page, steps(&text))).collect();
-    sessions.retain(|(_, steps)| !steps.is_empty());
+    let mut pages: Vec<_> = pages().into_iter().map(|(page, text)| (page, sessions(&text))).collect();
+    pages.retain(|(_, sessions)| !sessions.is_empty());
     for required in ["README.md", "tutorial.md"] {
-        assert!(sessions.iter().any(|(page, _)| page.ends_with(required)), "{required} has no commands");
+        assert!(pages.iter().any(|(page, _)| page.ends_with(required)), "{required} has no commands");
     }
-    for (page, steps) in sessions {
-        println!("{}: {} commands", page.display(), steps.len());
-        run_session(&steps);
+    for (page, sessions) in pages {
+        for steps in sessions {
+            println!("{}: {} commands", page.display(), steps.len());
+            run_session(&steps);
+        }
     }
 }
 
@@ -166,7 +176,7 @@ fn python_interpreter() -> PathBuf {
     finish(python, None).ok().stdout.trim().into()
 }
 
-/// Runs one page's commands with a temporary `HOME` and compares their output.
+/// Runs one session's commands with a temporary `HOME` and compares their output.
 fn run_session(steps: &[Step]) {
     let dir = tempfile::Builder::new().prefix("folklore-readme-").tempdir().expect("a temporary directory");
     for made in ["bin", "home", "tmp", "docs", "node/data"] {
@@ -229,4 +239,11 @@ fn a_document_that_says_something_else_is_noticed() {
     let steps = steps("```sh\n$ no\n```\n```console\n$ yes\nout\n$ and\n```\nprose\n```console\n$ more\n```\n");
     let seen: Vec<_> = steps.iter().map(|step| (step.command.as_str(), step.printed.len())).collect();
     assert_eq!(seen, [("yes", 1), ("and", 0), ("more", 0)]);
+}
+
+#[test]
+fn a_fresh_block_begins_another_session() {
+    let page = "```console fresh\n$ a\n```\n```console\n$ b\n```\nprose\n```console fresh\n$ c\n```\n";
+    let commands = |steps: Vec<Step>| steps.into_iter().map(|step| step.command).collect::<Vec<_>>();
+    assert_eq!(sessions(page).into_iter().map(commands).collect::<Vec<_>>(), [vec!["a", "b"], vec!["c"]]);
 }
