@@ -1,4 +1,4 @@
-# Three sites that share the bank "team", a relay, Prometheus and Grafana. See docs/reference/deployment.md.
+# Three sites that share the bank "team", a relay, Prometheus and Grafana. See docs/guides/deployment.md.
 name: folklore
 
 x-folklore: &folklore
