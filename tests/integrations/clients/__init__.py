@@ -1,1 +1,1 @@
-"""Runs real coding-agent clients against Folklore and a scripted model. See docs/reference/clients.md."""
+"""Runs real coding-agent clients against Folklore and a scripted model. See docs/guides/install.md."""
