@@ -14,7 +14,7 @@ from daemons import ROOT, TIMEOUT, Daemon
 EXPECTED = {
     "README.md": "add `-lm` to the command",
     "python.md": "| Refund each card separately.",
-    "langgraph.md": "{'order': 7, 'approved': True}",
+    "runs.md": "{'order': 7, 'approved': True}",
     "langchain_agent.py": "first call `request_review`",
     "llama_index_agent.py": "| Refund each card separately.",
     "mini_agent.py": "first run `chmod +x build.sh`",
@@ -23,7 +23,7 @@ EXPECTED = {
 # These run in test_reasoning_memory.py and test_typescript.py.
 NEED_A_MODEL_SERVER = ("reasoning_memory.py", "refund_agent.py")
 EXAMPLES = [path for path in sorted(ROOT.glob("node/python/examples/*.py")) if path.name not in NEED_A_MODEL_SERVER]
-SOURCES = [ROOT / "README.md", ROOT / "docs/guides/python.md", ROOT / "docs/guides/langgraph.md", *EXAMPLES]
+SOURCES = [ROOT / "README.md", ROOT / "docs/guides/python.md", ROOT / "docs/guides/runs.md", *EXAMPLES]
 LOOPBACK_ONLY = "import pytest_socket; pytest_socket.socket_allow_hosts(['127.0.0.1'])\n"
 
 
