@@ -1,5 +1,5 @@
 #!/bin/sh
-# Records graded runs until a lesson is stopped, for docs/guides/trials.md.
+# Records graded runs until a lesson is stopped, for docs/guides/control-group.md.
 #
 # The shop has dropped its reserve account, so a run fails exactly if it gets the lesson that names it.
 set -eu
