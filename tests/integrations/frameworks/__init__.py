@@ -1,1 +1,1 @@
-"""Runs real agent frameworks behind the gateway, with a scripted model. See docs/internals/frameworks.md."""
+"""Runs real agent frameworks behind the gateway, with a scripted model. See docs/guides/gateway.md."""
