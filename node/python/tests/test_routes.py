@@ -1,4 +1,4 @@
-"""The same jobs on every route. They may differ only as docs/reference/routes.md says. Names are invented."""
+"""The same jobs on every route. They may differ only as docs/reference/grades.md says. Names are invented."""
 
 import json
 import re
@@ -59,7 +59,7 @@ USUAL = Observed(
 
 
 def documented(route: str) -> Observed:
-    page = (ROOT / "docs/reference/routes.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs/reference/grades.md").read_text(encoding="utf-8")
     [row] = re.findall(rf"^\| \[{route}\]\S+ \| (.+) \|$", page, re.MULTILINE)
     lessons, customers, calls, _unsampled_calls, _project = row.split(" | ")
     given = set() if lessons == "none" else USUAL.given
