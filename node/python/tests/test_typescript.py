@@ -69,8 +69,8 @@ def test_the_package_passes_its_own_tests(project: Path, name: str) -> None:
 
 
 def test_the_typescript_guide_prints_its_fix(project: Path, daemon: Daemon) -> None:
-    page = (ROOT / "docs/guides/typescript.md").read_text(encoding="utf-8")
-    [code] = re.findall(r"## Record a run\n\n```ts\n(.*?)```", page, re.DOTALL)
+    page = (ROOT / "docs/guides/python.md").read_text(encoding="utf-8")
+    [code] = re.findall(r"## Record a run in TypeScript\n\n```ts\n(.*?)```", page, re.DOTALL)
     printed = run(project, "node", "--input-type=module", "--eval", code, FOLKLORE_DATA=str(daemon.home))
     assert "add `-lm` to the command" in printed
 
