@@ -1,1 +1,1 @@
-"""Runs the files in deploy/ as processes in network namespaces. See docs/internals/checks.md."""
+"""Runs the files in deploy/ as processes in network namespaces. See tests/README.md."""

@@ -151,7 +151,7 @@ def main() -> None:
     tools = Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target"), "deploy-tools")
     os.environ["PATH"] += f":{tools}/conda/bin:{tools}/usr/bin"
     if missing := [tool for tool in TOOLS if not shutil.which(tool)]:
-        sys.exit(f"install {', '.join(missing)}: see docs/internals/checks.md")
+        sys.exit(f"install {', '.join(missing)}: see tests/README.md")
     for stop in (signal.SIGALRM, signal.SIGHUP, signal.SIGTERM):
         signal.signal(stop, lambda number, _: sys.exit(f"stopped by {signal.Signals(number).name}"))
     signal.alarm(TIME_LIMIT_SECONDS)
