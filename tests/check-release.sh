@@ -66,7 +66,7 @@ if (($# < 2)); then
     [[ -z ${FOLKLORE_RELEASED_PROGRAM:-} ]] || { echo "name the release of FOLKLORE_RELEASED_PROGRAM" >&2; exit 2; }
     [[ $part != api && $part != all ]] || document current "$shared/api-current"
     status=0
-    for release in "$first_release" e15f5ba 624cd1d 054bd1e 657bd4d 1c6277c afba5ee a364124 8ea12d7; do
+    for release in "$first_release" e15f5ba 624cd1d 054bd1e 657bd4d 1c6277c afba5ee a364124 8ea12d7 25a9932; do
         CURRENT_IS_DOCUMENTED=1 tests/check-release.sh "$part" "$release" || status=1
     done
     exit $status

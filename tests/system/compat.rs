@@ -7,7 +7,9 @@ mod examples;
 mod fleet;
 mod jobs;
 mod library;
+mod modes;
 mod owners;
+mod precedents;
 mod rules;
 mod schemas;
 mod shards;
@@ -41,8 +43,10 @@ const EXAMPLES_RELEASE: &str = "afba5ee";
 const SCORES_RELEASE: &str = "a364124";
 /// The first release that has rules, verdicts and approvals.
 const RULES_RELEASE: &str = "8ea12d7";
+/// The first release that has precedents, pooled cases, imported cases, sites' exceptions and backtests.
+const PRECEDENTS_RELEASE: &str = "25a9932";
 const FIRST_RELEASE: &str = "7ebee13";
-const RELEASES: [&str; 9] = [
+const RELEASES: [&str; 10] = [
     FIRST_RELEASE,
     HOOKS_RELEASE,
     TEAM_RELEASE,
@@ -52,8 +56,9 @@ const RELEASES: [&str; 9] = [
     EXAMPLES_RELEASE,
     SCORES_RELEASE,
     RULES_RELEASE,
+    PRECEDENTS_RELEASE,
 ];
-const RELEASES_WITH_HOOKS: [&str; 8] = [
+const RELEASES_WITH_HOOKS: [&str; 9] = [
     HOOKS_RELEASE,
     TEAM_RELEASE,
     OWNERS_RELEASE,
@@ -62,16 +67,35 @@ const RELEASES_WITH_HOOKS: [&str; 8] = [
     EXAMPLES_RELEASE,
     SCORES_RELEASE,
     RULES_RELEASE,
+    PRECEDENTS_RELEASE,
 ];
-const RELEASES_WITH_TEAMS: [&str; 7] =
-    [TEAM_RELEASE, OWNERS_RELEASE, ADVICE_RELEASE, FLEET_RELEASE, EXAMPLES_RELEASE, SCORES_RELEASE, RULES_RELEASE];
-const RELEASES_WITH_OWNERS: [&str; 6] =
-    [OWNERS_RELEASE, ADVICE_RELEASE, FLEET_RELEASE, EXAMPLES_RELEASE, SCORES_RELEASE, RULES_RELEASE];
-const RELEASES_WITH_ADVICE: [&str; 5] =
-    [ADVICE_RELEASE, FLEET_RELEASE, EXAMPLES_RELEASE, SCORES_RELEASE, RULES_RELEASE];
-const RELEASES_WITH_FLEETS: [&str; 4] = [FLEET_RELEASE, EXAMPLES_RELEASE, SCORES_RELEASE, RULES_RELEASE];
-const RELEASES_WITH_EXAMPLES: [&str; 3] = [EXAMPLES_RELEASE, SCORES_RELEASE, RULES_RELEASE];
-const RELEASES_WITH_SCORES: [&str; 2] = [SCORES_RELEASE, RULES_RELEASE];
+const RELEASES_WITH_TEAMS: [&str; 8] = [
+    TEAM_RELEASE,
+    OWNERS_RELEASE,
+    ADVICE_RELEASE,
+    FLEET_RELEASE,
+    EXAMPLES_RELEASE,
+    SCORES_RELEASE,
+    RULES_RELEASE,
+    PRECEDENTS_RELEASE,
+];
+const RELEASES_WITH_OWNERS: [&str; 7] = [
+    OWNERS_RELEASE,
+    ADVICE_RELEASE,
+    FLEET_RELEASE,
+    EXAMPLES_RELEASE,
+    SCORES_RELEASE,
+    RULES_RELEASE,
+    PRECEDENTS_RELEASE,
+];
+const RELEASES_WITH_ADVICE: [&str; 6] =
+    [ADVICE_RELEASE, FLEET_RELEASE, EXAMPLES_RELEASE, SCORES_RELEASE, RULES_RELEASE, PRECEDENTS_RELEASE];
+const RELEASES_WITH_FLEETS: [&str; 5] =
+    [FLEET_RELEASE, EXAMPLES_RELEASE, SCORES_RELEASE, RULES_RELEASE, PRECEDENTS_RELEASE];
+const RELEASES_WITH_EXAMPLES: [&str; 4] = [EXAMPLES_RELEASE, SCORES_RELEASE, RULES_RELEASE, PRECEDENTS_RELEASE];
+const RELEASES_WITH_SCORES: [&str; 3] = [SCORES_RELEASE, RULES_RELEASE, PRECEDENTS_RELEASE];
+const RELEASES_WITH_RULES: [&str; 2] = [RULES_RELEASE, PRECEDENTS_RELEASE];
+const RELEASES_WITH_PRECEDENTS: [&str; 1] = [PRECEDENTS_RELEASE];
 
 fn fixtures() -> PathBuf {
     workspace().join("tests/fixtures/compat")
@@ -236,28 +260,43 @@ fn unpack(release: &str, archive: &str, folder: &Path) {
     finish(tar, None).ok();
 }
 
+fn now_ms() -> u64 {
+    u64::try_from(SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis()).unwrap()
+}
+
 /// Moves the grades in a stopped home forward in time, so that the latest is from now.
 ///
 /// The writer's evidence expires by the time inside its files, so a fixture would lose it 7 or 30 days after it was
 /// recorded. The rewritten files lose their checksums, which a test in [`stored`] checks on the originals.
 fn refresh_grades(node: &Node) {
+    refresh_grades_in(node, &["episodes/attempts", "episodes/digests", "episodes/cases"]);
+}
+
+/// Like [`refresh_grades`], for the files in `folders`. Each of their lines is a record, or blank after an erasure.
+fn refresh_grades_in(node: &Node, folders: &[&str]) {
     const GRADE_TIMES: [&str; 3] = ["/graded_ms", "/run/digest/source/graded_ms", "/source/graded_ms"];
-    let mut records = Vec::new();
-    for folder in ["episodes/attempts", "episodes/digests"] {
+    let mut records_by_file = BTreeMap::<PathBuf, Vec<Value>>::new();
+    for folder in folders {
         for (path, bytes) in files::contents(&node.data().join(folder)).unwrap_or_default() {
-            records.push((path, serde_json::from_slice::<Value>(&bytes).unwrap()));
+            let records = serde_json::Deserializer::from_slice(&bytes).into_iter().map(Result::unwrap);
+            records_by_file.insert(path, records.collect());
         }
     }
-    let Some(latest_ms) = records.iter().filter_map(|(_, record)| record["graded_ms"].as_u64()).max() else { return };
-    let now_ms = u64::try_from(SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis()).unwrap();
-    for (path, mut record) in records {
-        for pointer in GRADE_TIMES {
-            // Zero marks a run that is not kept as evidence.
-            if let Some(time) = record.pointer_mut(pointer).filter(|time| **time != 0) {
-                *time = json!(time.as_u64().unwrap() + now_ms - latest_ms);
+    let times = records_by_file.values().flatten().filter_map(|record| record["graded_ms"].as_u64());
+    let Some(latest_ms) = times.max() else { return };
+    let now_ms = now_ms();
+    for (path, records) in records_by_file {
+        let mut lines = String::new();
+        for mut record in records {
+            for pointer in GRADE_TIMES {
+                // Zero marks a run that is not kept as evidence.
+                if let Some(time) = record.pointer_mut(pointer).filter(|time| **time != 0) {
+                    *time = json!(time.as_u64().unwrap() + now_ms - latest_ms);
+                }
             }
+            lines += &format!("{record}\n");
         }
-        fs::write(path, record.to_string()).unwrap();
+        fs::write(path, lines).unwrap();
     }
 }
 

@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-RELEASES = ["e15f5ba", "624cd1d", "054bd1e", "657bd4d", "1c6277c", "afba5ee", "a364124", "8ea12d7"]
+RELEASES = ["e15f5ba", "624cd1d", "054bd1e", "657bd4d", "1c6277c", "afba5ee", "a364124", "8ea12d7", "25a9932"]
 FIXTURES = Path(__file__).resolve().parents[3] / "tests/fixtures/compat"
 MODULES = ["", ".langchain", ".langgraph", ".llama_index", ".mini_swe_agent", ".reasoning_bank", ".reasoning_memory"]
 

@@ -6,7 +6,7 @@ use folklore_tests::{Node, PATIENCE, model::Model, node::text, until};
 use serde_json::{Value, json};
 
 use super::{
-    RULES_RELEASE, assert_same_answers, dial, fixtures, fleet::start_with_model, jobs::label_of, recorded,
+    RELEASES_WITH_RULES, assert_same_answers, dial, fixtures, fleet::start_with_model, jobs::label_of, recorded,
     refresh_grades, unpack,
 };
 
@@ -64,20 +64,20 @@ const IMPORT: Evidence = Evidence {
 const GATEWAY_RULE: &str = "For a warranty claim about a juicer, ask for a photo first.";
 const IMPORT_RULE: &str = "Route a delivery of wax to a cooled van.";
 
-fn lesson_id(name: &str) -> String {
-    text(&recorded(RULES_RELEASE, "rules.jsonl")[0][name])
+fn lesson_id(release: &str, name: &str) -> String {
+    text(&recorded(release, "rules.jsonl")[0][name])
 }
 
-fn site() -> Node {
+fn site(release: &str) -> Node {
     let node = Node::unmade("site");
-    unpack(RULES_RELEASE, "rules.tar.gz", node.scratch());
+    unpack(release, "rules.tar.gz", node.scratch());
     refresh_grades(&node);
     node
 }
 
-fn restored_site() -> Node {
+fn restored_site(release: &str) -> Node {
     let node = Node::unmade("restored");
-    node.json(["restore", fixtures().join(RULES_RELEASE).join("rules.backup").to_str().unwrap()]);
+    node.json(["restore", fixtures().join(release).join("rules.backup").to_str().unwrap()]);
     refresh_grades(&node);
     node
 }
@@ -122,7 +122,7 @@ fn write_rules(request: &Value) -> String {
     json!({"operations": operations}).to_string()
 }
 
-fn finish_jobs(node: &Node) {
+pub(super) fn finish_jobs(node: &Node) {
     let jobs = until("the model's jobs", PATIENCE, || Some(node.jobs()).filter(|jobs| jobs["waiting"] == 0));
     assert_eq!(jobs["jobs"], json!([]));
 }
@@ -135,106 +135,119 @@ fn assert_shows(prompt: &str, GradedRun { task, grade }: &GradedRun) {
 
 #[test]
 fn the_site_and_its_backup_open_whole() {
-    for mut node in [site(), restored_site()] {
-        // The second start reads what this build wrote when it closed the home.
-        for _ in 0..2 {
-            node.up();
-            assert_same_answers(RULES_RELEASE, "rules-site.jsonl", &node, |_| true);
-            assert_released_advice(&node);
-            assert!(context(&node, "desk", "Where is my parcel?").contains("Answer: shipping"));
-            node.stop();
+    for release in RELEASES_WITH_RULES {
+        for mut node in [site(release), restored_site(release)] {
+            // The second start reads what this build wrote when it closed the home.
+            for _ in 0..2 {
+                node.up();
+                assert_same_answers(release, "rules-site.jsonl", &node, |_| true);
+                assert_released_advice(&node);
+                assert!(context(&node, "desk", "Where is my parcel?").contains("Answer: shipping"));
+                node.stop();
+            }
         }
     }
 }
 
 #[test]
 fn a_new_member_applies_the_released_verdicts_and_approvals() {
-    let mut owner = site();
-    owner.reserve_peer_port();
-    owner.up();
-    let mut member = Node::new("member");
-    dial(&mut member, &owner);
-    member.up();
-    let bank = text(&member.json(["bank", "join", &text(&owner.json(["bank", "invite", "fleet"])["ticket"])])["bank"]);
-    member.json(["sync", "--wait"]);
-    until("the member's copy", PATIENCE, || (member.held_root(&bank) == owner.held_root(&bank)).then_some(()));
-    assert_released_advice(&member);
+    for release in RELEASES_WITH_RULES {
+        let mut owner = site(release);
+        owner.reserve_peer_port();
+        owner.up();
+        let mut member = Node::new("member");
+        dial(&mut member, &owner);
+        member.up();
+        let bank =
+            text(&member.json(["bank", "join", &text(&owner.json(["bank", "invite", "fleet"])["ticket"])])["bank"]);
+        member.json(["sync", "--wait"]);
+        until("the member's copy", PATIENCE, || (member.held_root(&bank) == owner.held_root(&bank)).then_some(()));
+        assert_released_advice(&member);
+    }
 }
 
 #[test]
 fn a_curator_can_decide_on_the_released_proposals_and_revoke_a_released_approval() {
-    let mut node = site();
-    node.up();
-    node.json(["approve", "--revoke", &lesson_id("approved")]);
-    assert!(advice(&node, "desk").contains("about a grill"));
-    node.json(["approve", &lesson_id("proposed")]);
-    assert!(advice(&node, "desk").contains(PROPOSED));
-    node.json(["withdraw", &lesson_id("retired")]);
-    assert!(!advice(&node, "outlet").contains(RETIRED));
+    for release in RELEASES_WITH_RULES {
+        let mut node = site(release);
+        node.up();
+        node.json(["approve", "--revoke", &lesson_id(release, "approved")]);
+        assert!(advice(&node, "desk").contains("about a grill"));
+        node.json(["approve", &lesson_id(release, "proposed")]);
+        assert!(advice(&node, "desk").contains(PROPOSED));
+        node.json(["withdraw", &lesson_id(release, "retired")]);
+        assert!(!advice(&node, "outlet").contains(RETIRED));
+    }
 }
 
 #[test]
 fn queued_jobs_are_answered_with_the_released_evidence_in_their_prompts() {
-    // The last site is opened and closed by this build while its model is away.
-    let mut reopened = site();
-    reopened.up();
-    reopened.stop();
-    for mut node in [site(), restored_site(), reopened] {
-        let model = Model::scripted(write_rules);
-        start_with_model(&mut node, &model);
-        finish_jobs(&node);
+    for release in RELEASES_WITH_RULES {
+        // The last site is opened and closed by this build while its model is away.
+        let mut reopened = site(release);
+        reopened.up();
+        reopened.stop();
+        for mut node in [site(release), restored_site(release), reopened] {
+            let model = Model::scripted(write_rules);
+            start_with_model(&mut node, &model);
+            finish_jobs(&node);
 
-        let prompts = model.prompts();
-        let first_prompt_with = |run: &GradedRun| {
-            let prompt = prompts.iter().find(|prompt| prompt.contains(run.task));
-            prompt.unwrap_or_else(|| panic!("{} is not in {prompts:#?}", run.task))
-        };
-        for Evidence { read, queued } in [GATEWAY, IMPORT] {
-            for run in queued {
-                let prompt = first_prompt_with(run);
-                assert_shows(prompt, run);
-                read.iter().for_each(|earlier| assert_shows(prompt, earlier));
+            let prompts = model.prompts();
+            let first_prompt_with = |run: &GradedRun| {
+                let prompt = prompts.iter().find(|prompt| prompt.contains(run.task));
+                prompt.unwrap_or_else(|| panic!("{} is not in {prompts:#?}", run.task))
+            };
+            for Evidence { read, queued } in [GATEWAY, IMPORT] {
+                for run in queued {
+                    let prompt = first_prompt_with(run);
+                    assert_shows(prompt, run);
+                    read.iter().for_each(|earlier| assert_shows(prompt, earlier));
+                }
             }
-        }
-        assert!(first_prompt_with(&GATEWAY.queued[0]).contains(SYSTEM_PROMPT), "{prompts:#?}");
+            assert!(first_prompt_with(&GATEWAY.queued[0]).contains(SYSTEM_PROMPT), "{prompts:#?}");
 
-        let review = node.json(["review"]);
-        let proposal = |rule: &str| {
-            let found = review["lessons"].as_array().unwrap().iter().find(|it| text(&it["text"]).contains(rule));
-            text(&found.unwrap_or_else(|| panic!("{rule} is not in {review}"))["id"])
-        };
-        assert_released_advice(&node);
-        node.json(["approve", &proposal(GATEWAY_RULE)]);
-        node.json(["approve", &proposal(IMPORT_RULE)]);
-        let advice = advice(&node, "desk");
-        assert!(advice.contains(GATEWAY_RULE) && !advice.contains(APPROVED), "{advice}");
+            let review = node.json(["review"]);
+            let proposal = |rule: &str| {
+                let found = review["lessons"].as_array().unwrap().iter().find(|it| text(&it["text"]).contains(rule));
+                text(&found.unwrap_or_else(|| panic!("{rule} is not in {review}"))["id"])
+            };
+            assert_released_advice(&node);
+            node.json(["approve", &proposal(GATEWAY_RULE)]);
+            node.json(["approve", &proposal(IMPORT_RULE)]);
+            let advice = advice(&node, "desk");
+            assert!(advice.contains(GATEWAY_RULE) && !advice.contains(APPROVED), "{advice}");
+        }
     }
 }
 
 #[test]
 fn a_new_grade_is_read_beside_the_released_evidence() {
-    let model = Model::scripted(|_| json!({"operations": []}).to_string());
-    let mut node = site();
-    start_with_model(&mut node, &model);
-    finish_jobs(&node);
-    let task = "Decide this warranty claim. Part: teapot.";
-    let begin = json!({"task": task, "tags": ["project:desk"], "system_prompt": SYSTEM_PROMPT});
-    let run = text(&node.http().post("begin", &begin).1["run"]);
-    node.run_with(["step", &run], r#"{"n": 1, "action": "respond: replace"}"#).ok();
-    node.json(["end", &run, "--outcome", "failure", "--correction", "A teapot is never replaced."]);
-    finish_jobs(&node);
+    for release in RELEASES_WITH_RULES {
+        let model = Model::scripted(|_| json!({"operations": []}).to_string());
+        let mut node = site(release);
+        start_with_model(&mut node, &model);
+        finish_jobs(&node);
+        let task = "Decide this warranty claim. Part: teapot.";
+        let begin = json!({"task": task, "tags": ["project:desk"], "system_prompt": SYSTEM_PROMPT});
+        let run = text(&node.http().post("begin", &begin).1["run"]);
+        node.run_with(["step", &run], r#"{"n": 1, "action": "respond: replace"}"#).ok();
+        node.json(["end", &run, "--outcome", "failure", "--correction", "A teapot is never replaced."]);
+        finish_jobs(&node);
 
-    let prompt = model.prompts().pop().unwrap();
-    assert!(prompt.contains(task), "{prompt}");
-    GATEWAY.read.iter().chain(GATEWAY.queued).for_each(|run| assert_shows(&prompt, run));
+        let prompt = model.prompts().pop().unwrap();
+        assert!(prompt.contains(task), "{prompt}");
+        GATEWAY.read.iter().chain(GATEWAY.queued).for_each(|run| assert_shows(&prompt, run));
+    }
 }
 
 #[test]
 fn undoing_the_released_imports_removes_their_jobs_and_examples() {
-    let mut node = site();
-    node.up();
-    node.json(["import", "--undo"]);
-    assert_eq!(node.jobs()["waiting"], GATEWAY.queued.len());
-    assert_eq!(node.json(["import", "--undo"])["withdrawn"], 2);
-    assert_eq!(node.json(["list", "--examples", "parcel"])["total"], 0);
+    for release in RELEASES_WITH_RULES {
+        let mut node = site(release);
+        node.up();
+        node.json(["import", "--undo"]);
+        assert_eq!(node.jobs()["waiting"], GATEWAY.queued.len());
+        assert_eq!(node.json(["import", "--undo"])["withdrawn"], 2);
+        assert_eq!(node.json(["list", "--examples", "parcel"])["total"], 0);
+    }
 }
