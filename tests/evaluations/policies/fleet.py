@@ -7,11 +7,11 @@ from contextlib import ExitStack
 from functools import cached_property
 from pathlib import Path
 
+from ..common.calls import RecordedWriter
 from ..common.chat import Chat, Json, serve
 from ..common.jobs import write_whole
 from ..common.nodes import SiteError
 from ..common.runner import Runner
-from .calls import RecordedWriter
 from .program import DRIVER_VARIABLE
 from .project import Project
 from .scenario import ARMS_OF_FLEET, HEALED, SITES, write_scenario

@@ -4,10 +4,10 @@ import json
 import time
 from pathlib import Path
 
-from ..common.chat import Chat, Json, text_of
-from ..common.jobs import write_whole
-from ..common.report import CHARS_PER_TOKEN
-from ..common.writer import is_model_check, is_objection, is_screening
+from .chat import Chat, Json, text_of
+from .jobs import write_whole
+from .report import CHARS_PER_TOKEN
+from .writer import is_model_check, is_objection, is_screening
 
 
 class RecordedWriter:
