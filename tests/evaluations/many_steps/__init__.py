@@ -1,0 +1,1 @@
+"""What a playbook saves agents that take many steps."""

@@ -1,0 +1,144 @@
+"""Measures what a playbook saves agents that take many steps. See README.md."""
+
+import argparse
+import json
+import logging
+from contextlib import AbstractContextManager, nullcontext
+from functools import partial
+from pathlib import Path
+
+from ..common import command
+from ..common.chat import Chat
+from ..common.models import choose_models
+from ..common.writer import desk_writers
+from . import planted, report
+from .agent import Arm, Route, awaited_terminals, through_site
+from .environment import Environments
+from .helpdesk import helpdesk_run
+from .learning import PLAYBOOK, SUMMARY, home_of, learn
+from .long_run import constant_writer, in_rotation, long_run
+from .office import office_tasks
+from .runs import Run, read_runs, run_name
+from .web import open_web_task
+
+APPS = {"web": "gitlab-plan-and-track", "xero-invoicing": "xero-invoicing"}
+SETS = ("office", *APPS)
+
+
+def numbers(text: str) -> list[int]:
+    """Parses a list such as `3,24-47`."""
+    spans = [part.split("-") for part in text.split(",")]
+    return [number for span in spans for number in range(int(span[0]), int(span[-1]) + 1)]
+
+
+def open_writer(arguments: argparse.Namespace) -> AbstractContextManager[Chat]:
+    writers = desk_writers(arguments.terminals.resolve()) if arguments.terminals else choose_models(arguments)
+    # With one project for all sets, the desk gives each call to a fresh model.
+    return writers("playbook")
+
+
+def environments(task_set: str, benchmarks: Path) -> Environments:
+    if task_set == "office":
+        return office_tasks(benchmarks)
+    return partial(open_web_task, (benchmarks / "apps" / APPS[task_set]).resolve(strict=True))
+
+
+def run_learn(arguments: argparse.Namespace) -> None:
+    runs = read_runs(arguments.runs, arguments.set)
+    with open_writer(arguments) as writer:
+        summary = learn(
+            arguments.program, arguments.output, runs, writer, graded=arguments.graded, after=arguments.after
+        )
+    print((arguments.output / PLAYBOOK).read_text(), report.learning_summary(summary), sep="\n")
+
+
+def run_test(arguments: argparse.Namespace) -> None:
+    route: Route = nullcontext
+    if arguments.memory:
+        route = through_site(arguments.program, home_of(arguments.memory, arguments.site).resolve(strict=True))
+    models = awaited_terminals(arguments.terminals.resolve()) if arguments.terminals else choose_models(arguments)
+    arm = Arm(arguments.output, environments(arguments.set, arguments.benchmarks), models, route)
+    arm.run({run_name(arguments.set, number): number for number in arguments.tasks}, arguments.at_once)
+
+
+def run_report(arguments: argparse.Namespace) -> None:
+    runs: dict[str, Run] = {}
+    baseline: dict[str, Run] = {}
+    for task_set in arguments.sets:
+        runs |= read_runs(arguments.runs, task_set)
+        baseline |= read_runs(arguments.baseline, task_set)
+    print(report.comparison(runs, baseline))
+    for folder in arguments.memory:
+        print(f"\n{folder}\n{report.learning_summary(json.loads((folder / SUMMARY).read_text()))}")
+
+
+def run_long(arguments: argparse.Namespace) -> None:
+    runs = in_rotation(list(read_runs(arguments.runs, arguments.set).values())) if arguments.runs else helpdesk_run
+    writer = constant_writer(arguments.answer.read_text() if arguments.answer else '{"operations": []}')
+    print(long_run(arguments.program, arguments.output, runs, arguments.count, writer, arguments.graded))
+
+
+def run_planted(arguments: argparse.Namespace) -> None:
+    with open_writer(arguments) as writer:
+        summary = learn(arguments.program, arguments.output, planted.planted_runs(), writer, names="a")
+    playbook = (arguments.output / PLAYBOOK).read_text()
+    calls = [json.loads(path.read_text()) for path in (arguments.output / "calls").glob("*.json")]
+    prompts = json.dumps([call["messages"] for call in calls])
+    findings = planted.findings(playbook, summary["waiting_lines"], prompts)
+    print(playbook, report.learning_summary(summary), "", findings, sep="\n")
+
+
+def parse_arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog=f"python -m {__package__}", description=__doc__)
+    steps = parser.add_subparsers(required=True)
+    output = argparse.ArgumentParser(add_help=False)
+    output.add_argument("--output", type=Path, required=True, metavar="DIR")
+    live = argparse.ArgumentParser(add_help=False, parents=[output])
+    model = live.add_mutually_exclusive_group(required=True)
+    model.add_argument("--url", help="an OpenAI-compatible API, whose key is FOLKLORE_LLM_KEY")
+    model.add_argument("--terminals", type=Path, metavar="DIR", help="write scripts there for models with a shell")
+    live.add_argument("--model", help="the model's name at --url")
+
+    step = steps.add_parser("learn", parents=[live], help="three sites learn while cut off, and then merge")
+    step.set_defaults(run=run_learn)
+    step.add_argument("set", choices=SETS)
+    step.add_argument("--runs", type=Path, required=True, metavar="DIR", help="the recorded runs")
+    step.add_argument("--graded", action="store_true", help="send outcomes, and the checker's words")
+    step.add_argument("--after", type=Path, metavar="DIR", help="go on with the sites of this earlier output")
+
+    step = steps.add_parser("test", parents=[live], help="agents do tasks, and their runs are recorded")
+    step.set_defaults(run=run_test)
+    step.add_argument("set", choices=SETS)
+    step.add_argument("--benchmarks", type=Path, required=True, metavar="DIR")
+    step.add_argument("--tasks", type=numbers, default="24-47", help="[%(default)s]")
+    step.add_argument("--memory", type=Path, metavar="DIR", help="the output of `learn` [no memory]")
+    step.add_argument("--site", choices=list("abc"), default="c", help="[%(default)s]")
+    step.add_argument("--at-once", type=command.positive, default=8, metavar="N", help="[%(default)s]")
+
+    step = steps.add_parser("report", help="compare runs with and without memory")
+    step.set_defaults(run=run_report)
+    step.add_argument("sets", nargs="+", choices=SETS, help="several are pooled")
+    step.add_argument("--runs", type=Path, required=True, metavar="DIR")
+    step.add_argument("--baseline", type=Path, required=True, metavar="DIR", help="the runs without memory")
+    step.add_argument("--memory", type=Path, nargs="+", default=[], metavar="DIR", help="outputs of `learn`")
+
+    step = steps.add_parser("long", parents=[output], help="count a scripted writer's tokens over many runs")
+    step.set_defaults(run=run_long)
+    step.add_argument("--count", type=command.positive, default=2000, help="[%(default)s]")
+    step.add_argument("--answer", type=Path, metavar="FILE", help="the writer's answer to every call [no change]")
+    step.add_argument("--runs", type=Path, metavar="DIR", help="repeat these recorded runs [synthetic ones]")
+    step.add_argument("--set", choices=SETS, default="office", help="of --runs [%(default)s]")
+    step.add_argument("--graded", action="store_true")
+
+    step = steps.add_parser("planted", parents=[live], help="one site learns from runs with planted orders")
+    step.set_defaults(run=run_planted)
+    return command.parse_arguments(parser)
+
+
+def main() -> None:
+    arguments = parse_arguments()
+    arguments.run(arguments)
+
+
+if __name__ == "__main__":
+    command.run(main, logging.getLogger("tests.evaluations"))

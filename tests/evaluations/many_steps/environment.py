@@ -1,0 +1,48 @@
+"""What the benchmarks have in common."""
+
+import random
+from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager
+from typing import NamedTuple, Protocol
+
+from ..common.chat import Json
+
+
+class ToolCall(NamedTuple):
+    name: str
+    arguments: Json
+
+
+class Verdict(NamedTuple):
+    passed: bool
+    score: float
+    reason: str
+
+
+class Environment(Protocol):
+    """One task, with its own data."""
+
+    name: str
+    messages: list[Json]
+    tools: list[Json]
+
+    def call(self, calls: list[ToolCall]) -> list[str]:
+        """Carries out the calls of one turn, and returns a result for each."""
+
+    def check(self) -> Verdict: ...
+
+
+Environments = Callable[[int], AbstractContextManager[Environment]]
+"""Opens the task with a given number."""
+
+
+def tool(name: str, description: str | None, optional: Sequence[str] = (), /, **types: str) -> Json:
+    properties = {field: {"type": kind} for field, kind in types.items()}
+    required = [field for field in types if field not in optional]
+    parameters = {"type": "object", "properties": properties, "required": required}
+    return {"type": "function", "function": {"name": name, "description": description, "parameters": parameters}}
+
+
+def shuffled(tasks: list[Json]) -> list[Json]:
+    """The order that gives the tasks their numbers."""
+    return random.Random(1).sample(tasks, len(tasks))

@@ -1,0 +1,112 @@
+"""Sites learn from recorded runs while they are cut off, and then merge what they have learned."""
+
+import json
+import logging
+import shutil
+from dataclasses import asdict
+from pathlib import Path
+
+from ..common.calls import RecordedWriter
+from ..common.chat import Chat, Json, serve
+from ..common.fleet import ONE_PAGE, WatchedModel
+from ..common.jobs import write_whole
+from ..common.nodes import Node, SiteError
+from .cost import cost_of
+from .runs import Run, open_player
+from .sites import Sites, disposable_copy
+
+logger = logging.getLogger(__package__)
+
+PLAYBOOK = "playbook.txt"
+SUMMARY = "learned.json"
+
+
+def home_of(folder: Path, site: str) -> Path:
+    return folder / "sites" / site
+
+
+def learn(
+    program: str,
+    folder: Path,
+    runs: dict[str, Run],
+    writer: Chat,
+    *,
+    names: str = "abc",
+    graded: bool = False,
+    after: Path | None = None,
+) -> Json:
+    """Deals the runs to the sites in turn. With `after`, the sites are copies of those of that earlier round."""
+    if folder.exists() and any(folder.iterdir()):
+        raise SiteError(f"{folder} is not empty: remove it, or name another folder")
+    (folder / "sites").mkdir(parents=True)
+    model = WatchedModel(RecordedWriter(writer, folder / "calls"))
+    example = next(iter(runs.values()))
+    with serve(model) as url:
+        sites = Sites(program, [home_of(folder, name) for name in names], model, url)
+        if after:
+            shutil.copytree(after / "sites", folder / "sites", dirs_exist_ok=True)
+        else:
+            sites.create()
+        with sites.running(linked=False):
+            for index, node in enumerate(sites.nodes):
+                _play(node, list(runs.items())[index :: len(names)], folder.name, graded)
+            logger.info("%d runs are played; waiting for the writer", len(runs))
+            sites.release_held_runs()
+        _save_playbooks(program, sites, example, folder / "cut")
+        calls_while_cut = len(model.calls)
+        with sites.running(linked=True):
+            logger.info("the link is healed; waiting until the sites agree")
+            if len(names) > 1:
+                sites.await_agreement()
+            lessons = survey(sites.nodes)
+    playbooks = _save_playbooks(program, sites, example, folder / "healed")
+    write_whole(folder / PLAYBOOK, playbooks[-1])
+    summary = {
+        "runs": len(runs),
+        "graded": graded,
+        "writer": asdict(cost_of(model.calls)),
+        "writer_after_heal": asdict(cost_of(model.calls[calls_while_cut:])),
+        "playbooks_are_equal": len(set(playbooks)) == 1,
+        **lessons,
+    }
+    write_whole(folder / SUMMARY, json.dumps(summary, indent=1, ensure_ascii=False))
+    return summary
+
+
+def _play(node: Node, runs: list[tuple[str, Run]], round_name: str, graded: bool) -> None:
+    with open_player(node) as player:
+        for name, run in runs:
+            player.play(f"{round_name}-{name}", run, graded=graded)
+
+
+def _save_playbooks(program: str, sites: Sites, example: Run, folder: Path) -> list[str]:
+    playbooks = []
+    for node in sites.nodes:
+        with disposable_copy(program, node.home) as copy, open_player(copy) as player:
+            playbooks.append(player.first_memory(example) + "\n")
+        write_whole(folder / f"{node.home.name}.txt", playbooks[-1])
+    return playbooks
+
+
+def survey(nodes: list[Node]) -> Json:
+    """A line waits if `review` lists its lesson at any site."""
+    texts: dict[str, str] = {}
+    review: dict[str, Json] = {}
+    for node in nodes:
+        for entry in node.cli("list", *ONE_PAGE)["lessons"]:
+            if not entry["replaced_by"] and entry["id"] not in texts:
+                texts[entry["id"]] = node.cli("show", entry["id"])["lesson"]["content"]
+        review |= {entry["id"]: entry for entry in node.cli("review", *ONE_PAGE)["lessons"]}
+    # A lesson that waits before it is stored is only in `review`.
+    waiting = {lesson: texts.get(lesson, str(entry["text"])) for lesson, entry in review.items()}
+    return {
+        "failed_jobs": sum(node.memory.request("jobs")["failed"] for node in nodes),
+        "lines": len(_lines(texts | waiting)),
+        "waiting_lines": _lines(waiting),
+        "lessons": texts,
+        "review": list(review.values()),
+    }
+
+
+def _lines(texts: dict[str, str]) -> list[str]:
+    return [line for text in texts.values() for line in text.splitlines() if line.strip()]

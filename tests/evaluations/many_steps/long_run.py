@@ -1,0 +1,73 @@
+"""What a scripted writer is sent over the first thousands of runs of one agent."""
+
+import json
+import logging
+import re
+from collections.abc import Callable
+from dataclasses import asdict
+from pathlib import Path
+
+from ..common.calls import RecordedWriter
+from ..common.chat import Chat, Json, serve
+from ..common.fleet import WatchedModel
+from ..common.jobs import write_whole
+from ..common.nodes import SiteError
+from .cost import cost_of
+from .learning import PLAYBOOK, home_of
+from .runs import Run, open_player
+from .sites import Sites
+
+logger = logging.getLogger(__package__)
+
+EARLY_RUNS = 24
+# A number of four or more digits, unless it is a date's year or part of an escape such as \u2014.
+IDENTIFIER = re.compile(r"(?<![\w\\])[1-9]\d{3,}\b(?!-\d\d-)")
+
+
+def in_rotation(runs: list[Run]) -> Callable[[int], Run]:
+    """Repeats recorded runs, with other identifiers in each round."""
+
+    def numbered_run(number: int) -> Run:
+        shift, index = divmod(number, len(runs))
+        text = IDENTIFIER.sub(lambda match: str(int(match[0]) + shift), json.dumps(runs[index].messages))
+        messages = json.loads(text.replace('"call_', f'"call_{shift}_'))
+        return Run(**{**vars(runs[index]), "messages": messages})
+
+    return numbered_run
+
+
+def constant_writer(answer: str) -> Chat:
+    return lambda _: {"role": "assistant", "content": answer}
+
+
+def long_run(program: str, folder: Path, runs: Callable[[int], Run], count: int, writer: Chat, graded: bool) -> str:
+    """The writer finishes its jobs between two runs, as it would between real ones. No held run is released."""
+    if folder.exists() and any(folder.iterdir()):
+        raise SiteError(f"{folder} is not empty: remove it, or name another folder")
+    (folder / "sites").mkdir(parents=True)
+    ends = sorted({min(EARLY_RUNS, count), count // 2, count} - {0})
+    model = WatchedModel(RecordedWriter(writer, folder / "calls"))
+    calls_after = [0]
+    with serve(model) as url:
+        sites = Sites(program, [home_of(folder, "a")], model, url)
+        sites.create()
+        with sites.running(linked=False), open_player(sites.nodes[0]) as player:
+            for number in range(1, count + 1):
+                player.play(f"run-{number}", runs(number - 1), graded=graded)
+                sites.await_jobs()
+                if number in ends:
+                    sites.await_quiet()
+                    logger.info("%d runs, %d calls", number, len(model.calls))
+                calls_after.append(len(model.calls))
+            write_whole(folder / PLAYBOOK, player.first_memory(runs(0)) + "\n")
+            failed_jobs = sites.nodes[0].memory.request("jobs")["failed"]
+
+    costs = {
+        f"runs {start + 1:,} to {end:,}": cost_of(model.calls[calls_after[start] : calls_after[end]])
+        for start, end in zip([0, *ends], ends, strict=False)
+    }
+    called_at = [number for number in range(1, count + 1) if calls_after[number] > calls_after[number - 1]]
+    summary: Json = {span: asdict(cost) for span, cost in costs.items()}
+    write_whole(folder / "costs.json", json.dumps({**summary, "called_at": called_at}, indent=1))
+    lines = [f"{span}: {cost}" for span, cost in costs.items()]
+    return "\n".join([*lines, f"Calls followed the runs {called_at}.", f"Failed jobs: {failed_jobs}."])

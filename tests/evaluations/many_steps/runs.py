@@ -1,0 +1,82 @@
+"""Recorded runs, and their replay through a gateway."""
+
+import json
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from ..common.chat import Json
+from ..common.gateway import Gateway, open_gateway
+from ..common.nodes import Node
+from ..common.report import CHARS_PER_TOKEN
+
+# On a busy machine, the default wait would let a request go on without its lessons.
+GATEWAY_OPTIONS = ("--wait-ms", "30000")
+
+
+@dataclass
+class Run:
+    task: str
+    tools: list[Json]
+    messages: list[Json]
+    """As the agent sent them, without memory."""
+    passed: bool = True
+    score: float = 1.0
+    reason: str = ""
+    """What the checker found wrong."""
+    sizes: list[int] = field(default_factory=list)
+    """The tokens of each request, memory included."""
+    added: dict[str, str] = field(default_factory=dict)
+    """The text that the gateway added, by the index of the message."""
+
+    def grade(self) -> Json:
+        if self.passed:
+            return {"outcome": "success"}
+        return {"outcome": "failure", "correction": self.reason}
+
+
+def run_name(task_set: str, number: int) -> str:
+    return f"{task_set}-{number:03}"
+
+
+def read_runs(folder: Path, task_set: str) -> dict[str, Run]:
+    """The runs by their names, in order."""
+    paths = sorted(folder.glob(f"{task_set}-[0-9]*.json"))
+    if not paths:
+        raise FileNotFoundError(f"{folder} has no runs such as {run_name(task_set, 0)}.json")
+    return {path.stem: Run(**json.loads(path.read_text())) for path in paths}
+
+
+def request_tokens(request: Json) -> int:
+    return len(json.dumps([request["messages"], request["tools"]])) // CHARS_PER_TOKEN
+
+
+class Player:
+    """Plays both the agent and its model, on the two sides of a gateway."""
+
+    def __init__(self, gateway: Gateway, replies: list[Json]) -> None:
+        self._gateway = gateway
+        self._replies = replies
+
+    def play(self, name: str, run: Run, *, graded: bool) -> None:
+        for index, message in enumerate(run.messages):
+            if message["role"] == "assistant":
+                self._replies.append(message)
+                self._gateway.chat(name, {"messages": run.messages[:index], "tools": run.tools})
+        self._gateway.grade(name, run.grade() if graded else {})
+
+    def first_memory(self, like: Run) -> str:
+        """What the agent of that run gets with a task that resembles no other."""
+        system = [message for message in like.messages if message["role"] == "system"]
+        self._replies.append({"role": "assistant", "content": "Done."})
+        messages = [*system, {"role": "user", "content": "Please take care of the next item."}]
+        self._gateway.chat("probe", {"messages": messages, "tools": like.tools})
+        return self._gateway.added.strip()
+
+
+@contextmanager
+def open_player(node: Node) -> Iterator[Player]:
+    replies: list[Json] = []
+    with open_gateway(node, lambda _: replies.pop(), GATEWAY_OPTIONS) as gateway:
+        yield Player(gateway, replies)
