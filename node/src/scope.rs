@@ -1,4 +1,4 @@
-//! Where a lesson applies, as its author says. See `docs/concepts/scope.md`.
+//! Where a lesson applies, as its author says. See `docs/concepts/delivery.md`.
 //!
 //! | part | tag | line in `not_when` |
 //! | --- | --- | --- |

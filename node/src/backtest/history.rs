@@ -103,7 +103,7 @@ impl History {
         let convert = |(position, row): (usize, &CaseRow)| {
             let Instructions { listing, work } = &*instructions[system.of_older(row)];
             let (mut graded, _) = case_of_row(row, BANK, Vec::new(), now_ms, STRICTNESS);
-            graded.digest.source.work.extend(work.clone());
+            graded.input.source.work.extend(work.clone());
             let case = graded.for_precedents(listing, !system.is_from_rows(), now_ms, position as u64);
             OlderCase { indexed: IndexedCase::of(&case), answer: right_answer(row).map(Known::new) }
         };

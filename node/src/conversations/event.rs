@@ -13,6 +13,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
+    learning::job_plan::JobPlan,
     privacy::{
         run_policy::{CODING, RunKind},
         sanitize::{OperatorText, altered, redact_name, redact_prompt, redact_step, strip_injected},
@@ -70,6 +71,9 @@ pub(crate) struct Event {
     /// Another prompt or result follows before the agent acts, so the reply has no examples.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) not_latest: bool,
+    /// The call came in the same reply of the model as the call before it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) parallel: bool,
     /// The agent may not write now, as in plan mode, so the reply does not ask it to teach or rate.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) read_only: bool,
@@ -119,6 +123,9 @@ pub(crate) struct Event {
     /// When the client stops waiting for the reply. It travels in [`Event::WAIT_HEADER`], which older daemons ignore.
     #[serde(skip)]
     pub(crate) deadline: Option<Instant>,
+    /// For an end whose jobs the daemon has planned, those that are left to queue once the extractor has learned.
+    #[serde(skip)]
+    pub(crate) plan: Option<JobPlan>,
 }
 
 /// A checkout that a call works in from a folder above it.
@@ -260,10 +267,12 @@ impl Event {
             earlier_work: Vec::new(),
             has_tools: false,
             not_latest: false,
+            parallel: false,
             files: Vec::new(),
             checkouts: Vec::new(),
             dropped: None,
             deadline: None,
+            plan: None,
         }
     }
 
@@ -334,6 +343,7 @@ impl Event {
         plain.attachments = None;
         plain.read_only = false;
         plain.not_latest = false;
+        plain.parallel = false;
         plain.origin.os = None;
         plain
     }

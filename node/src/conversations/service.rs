@@ -62,8 +62,8 @@ use crate::{
     learning::{
         episodes::{Episodes, trial::ToolCall},
         ingest::Ingest,
-        reflections::Reflections,
         teaching::Teacher,
+        writer::Reflections,
     },
     recall::{Approvals, redacted},
     sharing::mailbox::Mailboxes,

@@ -138,6 +138,9 @@ struct OwnedStep {
     step: Step,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     subagent: Option<String>,
+    /// See [`Event::parallel`](super::event::Event::parallel).
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_parallel: bool,
 }
 
 /// A lesson that was injected, or reported to the user as held.
@@ -203,6 +206,8 @@ pub(super) enum Entry {
         n: u32,
         action: String,
         observation: String,
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        is_parallel: bool,
     },
     Briefed {
         event: String,
@@ -378,7 +383,7 @@ impl Session {
                 self.task = text;
                 self.note_recorded(event, at_ms);
             }
-            Entry::Step { event, at_ms, n, action, observation } => {
+            Entry::Step { event, at_ms, n, action, observation, is_parallel } => {
                 self.steps = n;
                 self.answer = None;
                 let context = self.context_mut(subagent);
@@ -390,7 +395,8 @@ impl Session {
                     counts.add_step(&action);
                 }
                 let step = Step { think: String::new(), action, observation };
-                push_bounded(&mut self.window, OwnedStep { step, subagent: subagent.map(String::from) }, WINDOW_STEPS);
+                let step = OwnedStep { step, subagent: subagent.map(String::from), is_parallel };
+                push_bounded(&mut self.window, step, WINDOW_STEPS);
                 self.note_recorded(event, at_ms);
             }
             Entry::Briefed { event, loaded } => {

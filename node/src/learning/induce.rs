@@ -10,7 +10,7 @@ use folklore_protocol::{
 use folklore_store::run::{Run, RunStatus};
 
 use super::{
-    induction::{AGENT, Ask, EXTRACTIVE, Induction, Plan, answer, check, prompt, trace, worker::read_lessons},
+    induction::{AGENT, Ask, EXTRACTIVE, Induction, Plan, answer, check, prompt, trace},
     ingest::{Backend, Ingest, Report, prompt_view},
     run_finder::{RunFinder, is_id},
 };
@@ -139,7 +139,7 @@ impl Inducer {
             ));
         }
         let runs: Vec<&Run> = group.iter().map(|it| &it.run).collect();
-        let checked = read_lessons(&request.answer, request.ask, &runs, &by, &|id| self.ingest.injected_lesson(id));
+        let checked = check::answer(&request.answer, request.ask, &runs, &by, &|id| self.ingest.injected_lesson(id));
         let mut problems = checked.problems;
         let mut pipeline = self.ingest.pipeline(first.bank.id);
         pipeline.add_drafts(checked.drafts, runs);

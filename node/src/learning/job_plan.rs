@@ -85,7 +85,7 @@ pub(crate) enum ReflectionKind {
     Selective,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct JobPlan {
     pub reflection: Option<(ReflectionKind, Plan)>,
     /// The induction jobs about the stored run.
@@ -99,6 +99,17 @@ pub(crate) struct JobPlan {
 }
 
 impl JobPlan {
+    /// For a grade that an import brings for a run that it has stored and planned already.
+    pub fn of_imported_grade(model: &Plan, is_corrected: bool) -> Self {
+        let kind = if is_corrected { ReflectionKind::Correction } else { ReflectionKind::Selective };
+        Self { reflection: Some((kind, model.clone())), keeps_evidence: true, ..Self::default() }
+    }
+
+    /// For a run that turns out to be stored with another grade. Induction has read it then.
+    pub fn without_inductions(&self) -> Self {
+        Self { inductions: Vec::new(), ..self.clone() }
+    }
+
     /// The induction jobs for the run that is stored under `digest`.
     pub fn works(&self, bank: BankId, digest: RunDigest) -> impl Iterator<Item = Work> {
         self.inductions.iter().map(move |(ask, model)| model.work(bank, *ask, vec![digest]))

@@ -29,9 +29,9 @@ use crate::{
     conversations::Conversations,
     learning::{
         episodes::Episodes,
-        reflections::Reflections,
         run_finder::{RunFinder, is_id},
         teaching::Teacher,
+        writer::Reflections,
     },
 };
 

@@ -126,7 +126,7 @@ impl Importer {
         check_paths(request)?;
         self.ingest.check_may_write(&bank)?;
         let has_examples = self.ingest.library().has_examples(&bank);
-        let only_tables = is_only_tables(request, options, self.jobs.reflections.writes_rules(), has_examples)?;
+        let only_tables = is_only_tables(request, options, self.jobs.reflections.has_wide_window(), has_examples)?;
         let format = if only_tables { None } else { request.format.as_deref() };
         let format = format.map(formats::by_name).transpose();
         let format = format.map_err(|error| ApiError::bad_request(error.to_string()))?;
@@ -143,7 +143,7 @@ impl Importer {
         let cases = self
             .jobs
             .reflections
-            .writes_rules()
+            .has_wide_window()
             .then(|| ImportedCases::new(&self.jobs, &ingest, &log, bank, plan.clone(), request.dry_run, options));
         let conversations =
             plan.map(|plan| ImportedConversations::new(&self.jobs, &ingest, &log, bank, plan, request.dry_run));

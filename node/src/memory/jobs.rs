@@ -1,37 +1,27 @@
-//! The job service: lists, retries and drops model jobs, and gives the worker access to runs and ingest.
+//! The job service: lists, retries and drops model jobs.
 
 mod conversations;
+mod end_report;
 mod revisions;
 
-use std::{path::PathBuf, sync::Arc};
+use std::sync::Arc;
 
-use folklore_protocol::{BankId, LessonDraft, RunDigest};
 use folklore_store::{
     jobs::{Job, JobId},
-    learn::Draft,
-    run::{Run, digest_hex},
+    run::digest_hex,
 };
 
 use crate::{
     api::{self, Answer, ApiError, MIN_ID_PREFIX},
-    banks::{
-        archive,
-        blocking::BlockingPool,
-        remote_runs::{BankRun, RemoteRuns},
-        service::Banks,
-    },
+    banks::{blocking::BlockingPool, remote_runs::RemoteRuns, service::Banks},
     learning::{
         episodes::Episodes,
-        induction::{
-            Ask, Induction, Plan, Subject, Work,
-            worker::{Completion, JobHost, JobOutput, LessonChecks, ModelCalls, ModelError, ReflectionOutput, or_none},
-        },
         ingest::{Backend, Ingest},
-        job_plan::rewords_callers_data,
-        reflections::{Digest, JobAnswer, JobQuestion, Operation, Reflections},
         teaching::Teacher,
+        worker::{Induction, Plan, Subject, Work},
+        writer::Reflections,
     },
-    privacy::sanitize::{Caller, Supplied, brief},
+    privacy::sanitize::brief,
 };
 
 pub(crate) struct Jobs {
@@ -178,38 +168,6 @@ impl Jobs {
         Ok(())
     }
 
-    /// The run for each digest, or `None` if this node does not store it.
-    fn stored_runs(&self, digests: &[RunDigest]) -> Answer<Vec<Option<Run>>> {
-        let mut runs = Vec::new();
-        for digest in digests {
-            if self.banks.store.run_outcome(digest).is_some() {
-                let (run, _) = archive::load(&self.banks.store, digest)?;
-                runs.push(Some(run));
-            } else {
-                runs.push(None);
-            }
-        }
-        Ok(runs)
-    }
-
-    fn extract_by_rules(&self, work: &Work, runs: &[Run]) -> Answer<usize> {
-        let relabelled = |(digest, run): (_, &Run)| {
-            self.banks.store.run_outcome(digest).is_some_and(|now| now != run.outcome.status.into())
-        };
-        // The rules in the runs' prompts were dealt with when the job was queued, and its caller is not known now.
-        let ingest = self.ingest.without_personal();
-        let mut pipeline = ingest.pipeline(work.bank);
-        if work.runs.iter().zip(runs).any(relabelled) {
-            return Ok(0);
-        }
-        match work.ask {
-            Ask::Lessons => pipeline.extract(runs),
-            Ask::Contrast => pipeline.contrast(runs),
-            Ask::Procedures | Ask::Judge => return Ok(0),
-        }
-        Ok(pipeline.finish()?.lesson_ids().len())
-    }
-
     pub fn remove(&self, request: &api::JobRequest) -> Answer<api::JobResponse> {
         let ids = self.resolve(&request.id)?;
         for id in &ids {
@@ -219,125 +177,6 @@ impl Jobs {
         }
         self.reflections.sweep()?;
         Ok(api::JobResponse { jobs: ids.iter().map(ToString::to_string).collect() })
-    }
-}
-
-impl LessonChecks for Arc<Jobs> {
-    fn injected_lesson(&self, id: &str) -> Option<LessonDraft> {
-        self.ingest.injected_lesson(id)
-    }
-
-    async fn damaged_drafts(&self, bank: BankId, runs: Vec<Run>, drafts: Vec<Draft>) -> Answer<Vec<String>> {
-        let find = move |this: &Jobs| {
-            let mut supplied = Supplied::default();
-            if rewords_callers_data(&runs, this.ingest.library().strictness(&bank)) {
-                supplied = this.ingest.supplied(&bank, &runs);
-            } else {
-                runs.iter().for_each(|run| supplied.read(Caller::Team, &run.task, &run.steps));
-            }
-            let supplied = supplied.induced_from(&runs);
-            Ok(drafts.iter().filter_map(|draft| Some(this.ingest.damage(&bank, draft, &supplied)?.text)).collect())
-        };
-        self.pool.run(self, find).await
-    }
-}
-
-impl JobHost for Arc<Jobs> {
-    type Reflection = JobQuestion;
-    type Answered = JobAnswer;
-
-    async fn check_may_write(&self, bank: BankId) -> Answer<()> {
-        self.pool.run(self, move |this| Ok(this.ingest.check_may_write(&bank)?)).await
-    }
-
-    async fn load_runs(&self, work: &Work) -> Answer<(Vec<Run>, bool)> {
-        let bank = work.bank;
-        let digests = work.runs.clone();
-        let mut runs = self.pool.run(self, move |this| this.stored_runs(&digests)).await?;
-        let any_remote = runs.contains(&None);
-        if any_remote {
-            let bank = self.pool.run(self, move |this| this.banks.resolve(Some(&bank.to_string()))).await?;
-            let missing = work.runs.iter().zip(&runs).filter(|(_, run)| run.is_none());
-            let missing = missing.map(|(digest, _)| (*digest, Vec::new())).collect();
-            for BankRun { digest, run, .. } in self.remote.fetch_runs(&bank, missing).await? {
-                let slot = work.runs.iter().position(|wanted| *wanted == digest);
-                if let Some(slot) = slot.and_then(|at| runs.get_mut(at)) {
-                    *slot = Some(run);
-                }
-            }
-        }
-        let require = |(run, digest): (Option<Run>, &RunDigest)| {
-            run.ok_or_else(|| {
-                let id = digest_hex(digest);
-                ApiError::unavailable(format!("run {id} is at another node, which is not serving it now"))
-            })
-        };
-        let runs = runs.into_iter().zip(&work.runs).map(require).collect::<Answer<_>>()?;
-        Ok((runs, any_remote))
-    }
-
-    async fn reflect(&self, question: &JobQuestion, calls: &ModelCalls<'_>) -> Result<JobAnswer, ModelError> {
-        let reflection = match question {
-            JobQuestion::Reflection(reflection) => reflection,
-            JobQuestion::Test(test) => return Ok(JobAnswer::Test(Box::new(test.ask(calls).await?))),
-        };
-        let damaged = |digest: Digest, operations: Vec<Operation>| async move {
-            let find = move |this: &Jobs| {
-                operations.iter().filter_map(|it| this.reflections.committer.damage(&digest, it).transpose()).collect()
-            };
-            or_none(self.pool.run(self, find).await)
-        };
-        let answer = reflection.ask(calls, damaged).await;
-        if matches!(answer, Err(ModelError::NoLesson(_))) {
-            let reflection = reflection.clone();
-            let bytes = calls.work.prompt_bytes as usize;
-            if let Err(error) =
-                self.pool.run(self, move |this| this.reflections.fail_together(&reflection, bytes)).await
-            {
-                tracing::warn!(%error, "cannot drop the jobs that have shared a failed call");
-            }
-        }
-        Ok(JobAnswer::Reflection(Box::new(answer?)))
-    }
-
-    async fn complete(&self, id: JobId, output: JobOutput) -> Answer<Completion> {
-        self.pool.run(self, move |this| Ok(this.ingest.complete_job(&id, output)?)).await
-    }
-
-    async fn load_reflection(&self, subject: Subject) -> Answer<Option<JobQuestion>> {
-        loop {
-            let subject = subject.clone();
-            let delay = self.pool.run(self, move |this| this.reflections.delay(&subject)).await?;
-            if delay.is_zero() {
-                break;
-            }
-            tokio::time::sleep(delay).await;
-        }
-        self.pool.run(self, move |this| this.reflections.load(&subject)).await
-    }
-
-    async fn complete_reflection(&self, id: JobId, output: ReflectionOutput<JobAnswer>) -> Answer<Completion> {
-        self.pool.run(self, move |this| this.reflections.complete(&id, &output)).await
-    }
-
-    async fn fall_back(&self, work: Work, runs: Vec<Run>) -> Answer<usize> {
-        self.pool.run(self, move |this| this.extract_by_rules(&work, &runs)).await
-    }
-
-    async fn fail(&self, id: JobId, reason: String) -> Answer<()> {
-        self.pool.run(self, move |this| Ok(this.induction.jobs.fail(&id, &reason)?)).await?;
-        self.save_budget().await;
-        Ok(())
-    }
-
-    fn scratch_dir(&self) -> PathBuf {
-        self.banks.home.dir().join(crate::learning::ingest::upload::DIR)
-    }
-
-    async fn save_budget(&self) {
-        if let Err(error) = self.pool.run(self, |this| Ok(this.induction.keep_spending()?)).await {
-            tracing::warn!(%error, "cannot save this hour's model usage");
-        }
     }
 }
 
@@ -358,7 +197,7 @@ fn to_job(induction: &Induction, job: &Job, running: bool, held: &[u64]) -> api:
     let (ask, runs, service) = match &work {
         Ok(work) => {
             let ask = match Work::subject(&job.work) {
-                Some(Subject::Digest(_)) => "reflection",
+                Some(Subject::Input(_)) => "reflection",
                 Some(Subject::Episode(_)) => "episode",
                 None => work.ask.as_str(),
             };

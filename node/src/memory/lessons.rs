@@ -41,7 +41,7 @@ use crate::{
         views::{to_author, to_claim, to_standing, to_summary, to_view},
     },
     config::home::files::{self, Eraser},
-    learning::{episodes::Episodes, ingest::Ingest, reflections::Reflections, teaching::Teacher},
+    learning::{episodes::Episodes, ingest::Ingest, teaching::Teacher, writer::Reflections},
     privacy::sanitize::Redactions,
     recall::review::Review,
     sharing::mailbox::Mailboxes,

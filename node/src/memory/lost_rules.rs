@@ -20,7 +20,7 @@ use crate::{
     banks::shards::Shards,
     learning::{
         ingest::{Ingest, Placement, SourceId},
-        reflections::Reflections,
+        writer::Reflections,
     },
     privacy::sanitize::is_automatic,
     recall::{

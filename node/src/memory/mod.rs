@@ -52,7 +52,11 @@ use crate::{
     api::{self, Answer, ApiError, ticket::Ticket},
     banks::{service::Banks, visibility::View},
     config::home::Home,
-    learning::{induction::Induction, ingest::Ingest},
+    learning::{
+        ingest::Ingest,
+        worker::{self, Induction},
+        writer::Loader,
+    },
     sharing::joining::Joining,
 };
 
@@ -159,6 +163,8 @@ impl Memory {
 impl Induction {
     /// Processes the job queue until `stop` is cancelled. Interrupted jobs stay queued.
     pub async fn work(self: Arc<Self>, memory: Memory, stop: CancellationToken) {
-        crate::learning::induction::worker::run(self, memory.0.jobs.clone(), stop).await;
+        let jobs = &memory.0.jobs;
+        let loader = Loader::new(jobs.reflections.clone(), jobs.banks.clone(), jobs.remote.clone(), jobs.pool.clone());
+        worker::run(self, loader, jobs.pool.clone(), stop).await;
     }
 }

@@ -20,7 +20,7 @@ use crate::{
     api::{Answer, ApiError, RetentionPolicy, RetentionReport, RetentionRequest},
     banks::archive,
     conversations::Conversations,
-    learning::{ingest::Ingest, reflections::Reflections},
+    learning::{ingest::Ingest, writer::Reflections},
     precedents::CaseId,
 };
 

@@ -15,7 +15,7 @@ use crate::{
     activity::Pacer,
     api::Answer,
     banks::blocking::wait,
-    learning::reflections::Merges,
+    learning::writer::Merges,
     recall::rules::{RULE_TAG, copy_tag},
     timing,
 };
@@ -76,7 +76,7 @@ impl Upkeep {
             self.settled = revision;
         }
         let rules = banks.catalogue.tagged_ids(&[RULE_TAG]);
-        let has_evidence = reflections.writes_rules() && reflections.intake.has_evidence();
+        let has_evidence = reflections.has_wide_window() && reflections.intake.has_evidence();
         let has_copies = banks.catalogue.has_tagged(&[&copy_tag(1)]);
         let has_past = has_evidence || has_copies || reflections.intake.has_had_loss();
         if rules.is_empty() && !has_past && self.scanned.is_none() {
@@ -97,7 +97,7 @@ impl Upkeep {
             reflections.follow_restorations()?;
             self.relearning = LostRules { review, ingest, lessons, reflections }.follow()?;
             overrule_rewrites(services)?;
-            if reflections.writes_rules() && reflections.correction_plan().is_some() {
+            if reflections.has_wide_window() && reflections.correction_plan().is_some() {
                 self.merges.scan()?;
             }
         }

@@ -43,7 +43,7 @@ use crate::{
     learning::{
         ingest::{Ingest, Report},
         job_plan::{JobPlan, RunFacts, plan_jobs},
-        reflections::{GradedCase, Reflections},
+        writer::{CapturedRun, Reflections},
     },
     privacy::sanitize::{OperatorText, Redactions, altered, brief, placeholder, redacted},
     recall::{Recipients, deliveries::Deliveries, results::TrialRun},
@@ -256,20 +256,24 @@ impl Runs {
     }
 
     pub fn end(&self, request: api::EndRequest) -> Answer<api::InBank<api::EndResponse>> {
-        self.end_with(&request, &request.outcome.into())
+        self.end_with(&request, &request.outcome.into()).map(|(ended, _)| ended)
     }
 
-    /// No model job is queued if `grade` corrects the run, because the correction gets one.
-    fn end_with(&self, request: &api::EndRequest, grade: &api::Grade) -> Answer<api::InBank<api::EndResponse>> {
+    /// Also returns the run's plan. If `grade` corrects the run, its one job is left to [`Self::queue_correction`].
+    fn end_with(
+        &self,
+        request: &api::EndRequest,
+        grade: &api::Grade,
+    ) -> Answer<(api::InBank<api::EndResponse>, JobPlan)> {
         let label = self.banks.of_run(&request.run).ok().as_ref().map(Into::into);
         let lease = self.banks.lease(&request.run)?;
         let checkpoint = self.banks.store.checkpoint(&lease.name)?;
         let (bank, task_key) = (checkpoint.info.bank, checkpoint.info.task_key.clone());
-        let library = self.ingest.library();
-        let unrelated = library.ledger.unrelated(&TrialRun::of(&checkpoint.info).key);
-        let follows_exception = library.follows_exception(&checkpoint.info.given, &unrelated);
-        let mut response = match checkpoint.info.ended {
-            Some(_) => repeated_end(&checkpoint.info, &lease, request.outcome)?,
+        let (mut response, plan) = match checkpoint.info.ended {
+            Some(_) => (
+                repeated_end(&checkpoint.info, &lease, request.outcome)?,
+                self.plan_again(&checkpoint.info, request, grade),
+            ),
             None => self.end_open_run(checkpoint, lease.clone(), request, grade)?,
         };
         // Also on a repeated request: the node may have stopped between these commits.
@@ -277,16 +281,23 @@ impl Runs {
             self.index_ended(&ended, self.given_examples(&ended), &self.given_precedents(&ended))?;
             self.failover.publish_end(&ended)?;
         }
+        if plan.contrasts && self.ingest.check_may_write(&bank).is_ok() {
+            add_report(&mut response, self.ingest.contrast_task(&bank, &task_key)?);
+        }
+        Ok((api::InBank { response, bank: label }, plan))
+    }
+
+    /// The plan for a repeated end, whose steps are no longer in the run's log.
+    fn plan_again(&self, info: &RunInfo, request: &api::EndRequest, grade: &api::Grade) -> JobPlan {
+        let library = self.ingest.library();
         let facts = RunFacts {
             outcome: Some(request.outcome),
             is_corrected: grade.corrects(),
-            follows_exception,
+            follows_exception: library
+                .follows_exception(&info.given, &library.ledger.unrelated(&TrialRun::of(info).key)),
             ..RunFacts::default()
         };
-        if self.plan(&bank, facts).contrasts && self.ingest.check_may_write(&bank).is_ok() {
-            add_report(&mut response, self.ingest.contrast_task(&bank, &task_key)?);
-        }
-        Ok(api::InBank { response, bank: label })
+        self.plan(&info.bank, facts)
     }
 
     fn end_open_run(
@@ -295,7 +306,7 @@ impl Runs {
         lease: Lease,
         request: &api::EndRequest,
         grade: &api::Grade,
-    ) -> Answer<api::EndResponse> {
+    ) -> Answer<(api::EndResponse, JobPlan)> {
         let (bank, state) = (checkpoint.info.bank, checkpoint.info.state);
         let info = self.deliveries.leased_run(&lease)?;
         let (run, redactions) = finished(checkpoint, request);
@@ -314,7 +325,7 @@ impl Runs {
         });
         self.deliveries.announce(&ending.lease.name)?;
         self.deliveries.forget(&ending.lease.name);
-        Ok(api::EndResponse {
+        let response = api::EndResponse {
             name: ending.lease.name,
             outcome: request.outcome,
             digest: digest_hex(&ending.digest),
@@ -326,10 +337,11 @@ impl Runs {
             queued: report.jobs.len() as u64 + reflections,
             no_lesson: report.no_lesson,
             redacted: redactions.report(),
-        })
+        };
+        Ok((response, plan))
     }
 
-    /// Stores the new grade of an ended run, with its jobs. `response` has the grade before.
+    /// Stores the new grade of an ended run, with its jobs, and returns their plan. `response` has the grade before.
     fn regrade(
         &self,
         bank: &BankId,
@@ -337,7 +349,7 @@ impl Runs {
         run: &Run,
         grade: &api::Grade,
         response: &mut api::EndResponse,
-    ) -> Answer<()> {
+    ) -> Answer<JobPlan> {
         let is_corrected = grade.corrects();
         let is_regraded = response.outcome != Outcome::Unknown;
         let plan = self.plan(bank, RunFacts { is_corrected, is_regraded, is_late: true, ..self.facts(bank, run) });
@@ -348,7 +360,7 @@ impl Runs {
         response.queued += self.queue_late_reflection(&plan, bank, &response.name, run, grade)?;
         response.outcome = run.outcome.status.into();
         response.known = false;
-        Ok(())
+        Ok(plan)
     }
 
     /// Queues the reflection on a run that had ended before its grade came.
@@ -395,12 +407,12 @@ impl Runs {
             return Ok(0);
         }
         let mut case = self.uncorrected_case(info.bank, run, &info.name, grade);
-        case.digest.source.began_ms = info.began_ms;
+        case.input.source.began_ms = info.began_ms;
         Ok(self.reflections.intake.take(plan, case, Some(&TrialRun::of(info)))?.jobs)
     }
 
-    fn uncorrected_case(&self, bank: BankId, run: &Run, name: &str, grade: &api::Grade) -> GradedCase {
-        let mut case = GradedCase::of_recorded(bank, run, Some(name), &self.ingest);
+    fn uncorrected_case(&self, bank: BankId, run: &Run, name: &str, grade: &api::Grade) -> CapturedRun {
+        let mut case = CapturedRun::of_recorded(bank, run, Some(name), &self.ingest);
         // The stored run has the reason already, and has it shortened.
         let grade = api::Grade { reason: None, ..grade.clone() };
         case.attach_grade(&grade, Vec::new(), self.ingest.library().strictness(&bank));

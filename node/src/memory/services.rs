@@ -36,8 +36,8 @@ use crate::{
     config::home::{Home, HomeLock},
     embedding::{Embedding, reranker::Reranker},
     learning::{
-        episodes::Episodes, induce::Inducer, induction::Induction, ingest::Ingest, reflections::Reflections,
-        run_finder::RunFinder, teaching::Teacher,
+        episodes::Episodes, induce::Inducer, induction::Induction, ingest::Ingest, run_finder::RunFinder,
+        teaching::Teacher, writer::Reflections,
     },
     network::NetworkHandle,
     recall::{

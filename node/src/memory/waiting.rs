@@ -10,8 +10,8 @@ use crate::{
     banks::{service::Banks, shards::is_within},
     learning::{
         ingest::{Ingest, WaitingLesson},
-        reflections::Reflections,
         teaching::Teacher,
+        writer::Reflections,
     },
     privacy::sanitize::{Strictness, placeholder},
     recall::{Approval, ApproveRequest, HeldLesson, given_text, results::wording::bank_argument, triggers},

@@ -1,4 +1,4 @@
-//! A public bank whose source is a folder of Markdown files. See `docs/reference/library-banks.md`.
+//! A public bank whose source is a folder of Markdown files. See `docs/guides/community.md`.
 //!
 //! Unlike `import`, which makes the best of any note, this reader refuses what would not reach followers as written.
 

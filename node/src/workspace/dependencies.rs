@@ -1,4 +1,4 @@
-//! Reads which packages a project uses, and which banks they name. See `docs/reference/library-banks.md`.
+//! Reads which packages a project uses, and which banks they name. See `docs/guides/community.md`.
 //!
 //! Only files are read. A package manager could run the project's code or contact a registry.
 

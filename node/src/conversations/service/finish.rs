@@ -15,7 +15,7 @@ use crate::{
     learning::ingest::LiveRun,
     learning::{
         job_plan::{JobPlan, Models, ReflectionKind, RunFacts, plan_jobs},
-        reflections::GradedCase,
+        writer::CapturedRun,
     },
     precedents,
     privacy::readers::PRIVATE_TAG,
@@ -34,7 +34,7 @@ pub(crate) struct Finished {
     /// The same with the agent's messages, from which its examples are made.
     pub dialogue: Run,
     /// The case of a corrected conversation. It is taken in once its run is stored, because it cites that.
-    pub corrected: Option<GradedCase>,
+    pub corrected: Option<CapturedRun>,
     pub facts: RunFacts,
     /// The jobs that follow from `facts`.
     pub plan: JobPlan,
@@ -74,17 +74,18 @@ impl Conversations {
         let facts = RunFacts { is_corrected: grade.corrects(), ..self.learner.facts(&conversation, Some(&event))? };
         let plan = plan_jobs(&facts, models);
         let mut corrected = None;
-        match plan.reflection {
+        event.plan = match plan.reflection {
             Some((ReflectionKind::Correction, _)) => {
-                corrected = self.learner.take_for_correction(&conversation, &event)?
+                corrected = self.learner.take_for_correction(&conversation, &event)?;
+                Some(JobPlan::default())
             }
-            // The end itself queues it, after the extractor has learned.
-            Some((ReflectionKind::Routine, _)) if !models.is_requested => {}
-            _ => logged(
-                "queue a model job",
-                self.learner.queue_planned_reflection(&plan, &conversation, Some(&event), Some(grade)),
-            ),
-        }
+            Some((ReflectionKind::Routine, _)) if !models.is_requested => Some(plan.clone()),
+            _ => {
+                let queued = self.learner.queue_planned_reflection(&plan, &conversation, Some(&event), Some(grade));
+                // After an error the end tries again, as it would after an idle timeout.
+                logged("queue a model job", queued.map(|()| Some(JobPlan::default())))
+            }
+        };
         self.handle(event)?;
         let finished = self.journals.read(&conversation, |session| {
             let bank = self.routing.target_bank(&session.origin)?;

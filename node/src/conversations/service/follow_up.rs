@@ -20,6 +20,7 @@ use crate::{
     conversations::{files, journal::Journals},
     learning::{
         episodes::{Deferred, Episodes},
+        job_plan::JobPlan,
         teaching::Teacher,
     },
     timing,
@@ -37,6 +38,8 @@ pub(super) struct FollowUp {
     pub conversation: Option<String>,
     pub writes: Deferred,
     pub learning: Option<Learning>,
+    /// See [`Event::plan`](crate::conversations::Event::plan).
+    pub plan: Option<JobPlan>,
     /// The event's file in the spool, which stays until the journal is synced.
     pub spooled: Option<PathBuf>,
     /// Dropped once the writes are done.
@@ -169,14 +172,14 @@ impl Backlog {
     /// Learns and announces once the journal is synced, and then removes the event from the spool.
     fn conclude<T>(
         &self,
-        FollowUp { conversation, learning, spooled, .. }: FollowUp,
+        FollowUp { conversation, learning, plan, spooled, .. }: FollowUp,
         synced: Answer<()>,
         announce: impl FnOnce(Vec<LessonId>) -> Answer<T>,
     ) -> Answer<T> {
         let result = synced.and_then(|()| match conversation.zip(learning) {
             None => announce(Vec::new()),
             Some((id, learning)) => {
-                self.journals.learning(&id, || announce(logged("learn", self.learner.teach(&id, learning))))
+                self.journals.learning(&id, || announce(logged("learn", self.learner.teach(&id, learning, plan))))
             }
         });
         let Some(path) = spooled else { return result };

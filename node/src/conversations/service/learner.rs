@@ -21,8 +21,8 @@ use crate::{
         episodes::Episodes,
         ingest::{Ingest, unattended},
         job_plan::{JobPlan, ReflectionKind, RunFacts, plan_jobs},
-        reflections::{Digest, GradedCase, Reflections, Source},
         teaching::Teacher,
+        writer::{CapturedRun, JobInput, Reflections, Source},
     },
     privacy::run_policy::RunPolicy,
     recall::results::TrialRun,
@@ -61,7 +61,8 @@ pub(crate) struct Learner {
 }
 
 impl Learner {
-    pub(super) fn teach(&self, id: &str, learning: Learning) -> Answer<Vec<LessonId>> {
+    /// `plan` has the jobs of an end that was planned before it was recorded.
+    pub(super) fn teach(&self, id: &str, learning: Learning, plan: Option<JobPlan>) -> Answer<Vec<LessonId>> {
         match learning {
             // An earlier follow-up has done it.
             Learning::Window if !self.journals.with(id, |journal| Ok(journal.session().is_window_due()))? => {
@@ -74,7 +75,7 @@ impl Learner {
                 logged("queue a reflection", self.reflect_at(id, false));
                 learned
             }
-            Learning::End => self.expire(id, Expiry::End).map(|()| Vec::new()),
+            Learning::End => self.conclude(id, Expiry::End, plan).map(|()| Vec::new()),
         }
     }
 
@@ -133,11 +134,18 @@ impl Learner {
     }
 
     pub(super) fn expire(&self, id: &str, expiry: Expiry) -> Answer<()> {
+        self.conclude(id, expiry, None)
+    }
+
+    fn conclude(&self, id: &str, expiry: Expiry, plan: Option<JobPlan>) -> Answer<()> {
         let learned = self.learn(id).and_then(|lessons| self.teacher.announce_later(&lessons));
         // After an error the conversation stays open, and the idle timeout tries again.
         let learned = learned.and(self.counters.count_results(id, expiry));
-        // A conversation that expires has had its guess, or ended while its bank had no trials.
-        let learned = learned.and(self.reflect_at(id, expiry == Expiry::End));
+        let learned = learned.and(match plan {
+            Some(plan) => self.queue_planned_reflection(&plan, id, None, None),
+            // A conversation that expires has had its guess, or ended while its bank had no trials.
+            None => self.reflect_at(id, expiry == Expiry::End),
+        });
         match expiry {
             Expiry::End => {
                 learned.and(self.counters.save_final_counts(id))?;
@@ -215,7 +223,7 @@ impl Learner {
             Ok(Some((self.to_reflect_on(id, session, end)?, self.routing.run_key(session), session.given())))
         })?;
         let Some((mut case, key, given)) = found else { return Ok(()) };
-        let bank = case.digest.source.bank;
+        let bank = case.input.source.bank;
         if let Some(grade) = grade {
             case.attach_grade(grade, Vec::new(), self.ingest.library().strictness(&bank));
         }
@@ -225,16 +233,16 @@ impl Learner {
     }
 
     /// The whole conversation, even if it has ended. It gets no ordinary reflection after this call.
-    pub(super) fn take_for_correction(&self, id: &str, end: &Event) -> Answer<Option<GradedCase>> {
+    pub(super) fn take_for_correction(&self, id: &str, end: &Event) -> Answer<Option<CapturedRun>> {
         let found = self.journals.read(id, |session| self.to_reflect_on(id, session, Some(end)))?.transpose()?;
         if let Some(case) = &found {
-            self.routing.creation_of(case.digest.source.bank).map_or(Ok(()), |create| create())?;
+            self.routing.creation_of(case.input.source.bank).map_or(Ok(()), |create| create())?;
             self.reflections.intake.skip(case)?;
         }
         Ok(found)
     }
 
-    fn to_reflect_on(&self, id: &str, session: &Session, end: Option<&Event>) -> Answer<GradedCase> {
+    fn to_reflect_on(&self, id: &str, session: &Session, end: Option<&Event>) -> Answer<CapturedRun> {
         let reported = end.and_then(|event| event.outcome).or(session.outcome);
         // The prompts may be about any of its projects.
         let is_private = self.journals.has_left_its_project(&session.origin)?;
@@ -254,11 +262,11 @@ impl Learner {
         let transcript = session.transcript(end.map_or(&[], |event| &event.said));
         // A session that is resumed after its journal was deleted counts its steps from the start.
         let identity = format!("{id} {}", session.began_ms);
-        Ok(GradedCase {
+        Ok(CapturedRun {
             identity,
             task_key: None,
             steps: session.steps as usize,
-            digest: Digest::new(source, reported.unwrap_or(Outcome::Unknown).into(), transcript),
+            input: JobInput::new(source, reported.unwrap_or(Outcome::Unknown).into(), transcript),
         })
     }
 

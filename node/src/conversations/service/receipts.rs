@@ -16,7 +16,7 @@ use crate::{
         receipts::{MAX_CALL_BYTES, MAX_CALLS, MAX_KEYS, ModelReply, Quotation, Receipt, ReceiptLog, ReceiptSearch},
         session::{Entry, parts::Overtaken},
     },
-    learning::{ingest::Ingest, reflections::Reflections},
+    learning::{ingest::Ingest, writer::Reflections},
     privacy::{run_policy::RunKind, sanitize::GATEWAY_AGENT},
 };
 

@@ -25,8 +25,8 @@ use crate::{
     learning::{
         episodes::{Deferred, Episodes, MAX_REQUESTS, Scene, Watch, trial::ToolCall},
         ingest::Ingest,
-        reflections::Reflections,
         teaching::Teacher,
+        writer::Reflections,
     },
     recall::{
         Audience,
@@ -75,7 +75,10 @@ impl Recorder {
         }
         match &event.kind {
             Kind::TurnEnd => follow_up.learning = Some(Learning::Turn),
-            Kind::SessionEnd => follow_up.learning = Some(Learning::End),
+            Kind::SessionEnd => {
+                follow_up.learning = Some(Learning::End);
+                follow_up.plan.clone_from(&event.plan);
+            }
             _ if journal.session().has_recorded(&event.id) => {}
             Kind::SessionStart | Kind::SubagentStart { .. } => {}
             Kind::Compacted => append(journal, event, vec![Entry::Compacted])?,
@@ -202,8 +205,9 @@ impl Recorder {
         let at_ms = self.ingest.now_ms();
         let n = session.steps.saturating_add(1);
         let Step { action, observation, .. } = step;
+        let is_parallel = event.parallel;
         if let Some(call) = call {
-            let mut entries = vec![Entry::Step { event: id, at_ms, n, action, observation }];
+            let mut entries = vec![Entry::Step { event: id, at_ms, n, action, observation, is_parallel }];
             entries.extend(self.rate(session, event, n, call, writes));
             return entries;
         }
@@ -215,7 +219,7 @@ impl Recorder {
         let mut entries = vec![if is_task {
             Entry::Task { event: id, at_ms, text: observation }
         } else {
-            Entry::Step { event: id, at_ms, n, action, observation }
+            Entry::Step { event: id, at_ms, n, action, observation, is_parallel }
         }];
         if is_main && !session.origin.unattended && !rules.is_empty() {
             entries.push(Entry::Rules { rules });

@@ -358,7 +358,7 @@ mod tests {
                 Kind::Tool { action, observation } => {
                     results.push(observation.clone());
                     let n = session.steps + 1;
-                    session.apply(Entry::Step { event: id, at_ms: 0, n, action, observation });
+                    session.apply(Entry::Step { event: id, at_ms: 0, n, action, observation, is_parallel: false });
                 }
                 _ => {}
             }

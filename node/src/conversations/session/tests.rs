@@ -13,7 +13,14 @@ fn session_after(entries: impl IntoIterator<Item = Entry>) -> Session {
 }
 
 fn step(n: u32) -> Entry {
-    Entry::Step { event: format!("step {n}"), at_ms: n.into(), n, action: "make".into(), observation: String::new() }
+    Entry::Step {
+        event: format!("step {n}"),
+        at_ms: n.into(),
+        n,
+        action: "make".into(),
+        observation: String::new(),
+        is_parallel: false,
+    }
 }
 
 fn offer(trial: Option<Trial>) -> Offer {

@@ -3,7 +3,7 @@
 use folklore_store::run::Step;
 
 use super::{OwnedStep, PROMPT_ACTION, Session};
-use crate::learning::reflections::Transcript;
+use crate::learning::render::Transcript;
 
 impl Session {
     /// Whether the assistant said this since the step before the last.
@@ -24,7 +24,7 @@ impl Session {
             said.map(|(_, text)| text.as_str()).collect::<Vec<_>>()
         };
         let mut steps = Vec::new();
-        for (OwnedStep { step, subagent }, before) in self.window.iter().zip(earlier_steps..) {
+        for (OwnedStep { step, subagent, .. }, before) in self.window.iter().zip(earlier_steps..) {
             let think = said_after(before).join("\n");
             if subagent.is_some() && !self.origin.unattended && step.action == PROMPT_ACTION {
                 // A model wrote that prompt, not the user.
@@ -38,6 +38,7 @@ impl Session {
         if !closing.is_empty() {
             steps.push(Step { think: closing.join("\n"), ..Step::default() });
         }
-        Transcript { task: self.task.clone(), earlier_steps, steps }
+        let parallel_calls = self.window.iter().zip(earlier_steps..).filter(|(it, _)| it.is_parallel).map(|(_, at)| at);
+        Transcript { task: self.task.clone(), earlier_steps, steps, parallel_calls: parallel_calls.collect() }
     }
 }

@@ -34,6 +34,8 @@ pub(super) struct Batch {
     said: Vec<String>,
     /// The hash of the media that came with the next event.
     pub attachments: Option<u32>,
+    /// Whether the next event is a call from the same reply as the one before.
+    pub is_parallel: bool,
     /// Releases the next batches when this one is dropped.
     holds: Vec<oneshot::Sender<()>>,
 }
@@ -88,6 +90,7 @@ impl Channel {
             events: Vec::new(),
             said: Vec::new(),
             attachments: None,
+            is_parallel: false,
             previous,
             holds: vec![self.hold()],
         }
@@ -144,6 +147,7 @@ impl Batch {
         event.subagent.clone_from(&self.subagent);
         event.said = std::mem::take(&mut self.said);
         event.attachments = self.attachments.take();
+        event.parallel = std::mem::take(&mut self.is_parallel);
         event.bound();
         event
     }

@@ -120,6 +120,7 @@ pub(super) fn send(
         if let (Some(Turn::Prompt(_, place)), [Kind::Prompt { .. }]) = (call.turn(at), &events[..]) {
             batch.attachments = call.request.attachments(*place);
         }
+        batch.is_parallel = reader.is_further_result(at);
         for (kind, suffix) in events.into_iter().zip(["", "-page"]) {
             let id = call.event_id(at) + suffix;
             if is_branch && !is_first && at < new_from {
@@ -171,6 +172,12 @@ impl TurnReader<'_> {
             Turn::Reply(reply) => Some(reply),
             Turn::Prompt(..) | Turn::Result(..) => None,
         }
+    }
+
+    /// Whether a turn is the result of a call, and so is the turn before it.
+    fn is_further_result(&self, at: usize) -> bool {
+        let is_result = |at| matches!(self.call.turn(at), Some(Turn::Result(..)));
+        is_result(at) && at.checked_sub(1).is_some_and(is_result)
     }
 
     /// One event, or none. A prompt that shows a page has a second one for the page.

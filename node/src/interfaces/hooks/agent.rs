@@ -1,4 +1,4 @@
-//! The hook dialects of the supported coding agents. See `docs/reference/clients.md`.
+//! The hook dialects of the supported coding agents. See `docs/guides/install.md#clients`.
 //!
 //! [`Input`] reads the fields that the dialects share, and `translation` turns them into neutral events. What a client
 //! leaves out of its payloads, its own module recovers from its `transcript`, with `state` kept between hook calls.

@@ -71,6 +71,14 @@ pub fn lessons(told: ToldLessons, ask: Ask, runs: &[&Run], by: &str, given: Give
     out
 }
 
+/// Parses a model's answer and checks its lessons against the runs.
+pub(crate) fn answer(text: &str, ask: Ask, runs: &[&Run], by: &str, injected: Given<'_>) -> Checked {
+    match super::answer::lessons(text) {
+        Ok(parsed) => lessons(parsed, ask, runs, by, injected),
+        Err(problem) => Checked { problems: vec![problem], ..Checked::default() },
+    }
+}
+
 fn draft(told: ToldLesson, ask: Ask, runs: &[&Run], by: &str) -> Result<Draft, String> {
     let first = runs.first().ok_or("there is no run")?;
     // Normalising comes first, because invisible characters could hide a secret from redaction.

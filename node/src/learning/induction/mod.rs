@@ -1,7 +1,7 @@
-//! Lesson extraction by a language model: prompts, reply validation and retries.
+//! Lesson extraction by a language model: the prompts and checks of ReasoningBank's induction.
 //!
-//! This module implements the `openai`, `gemini` and `anthropic` backends, and `agent`, in which the caller's own model
-//! answers the prompt. The rule-based `extractive` backend is [`folklore_store::learn`].
+//! They serve the `openai`, `gemini` and `anthropic` backends, and `agent`, in which the caller's own model answers the
+//! prompt. The rule-based `extractive` backend is [`folklore_store::learn`].
 //!
 //! ```text
 //! runs ─ render ─ prompt ─→ model ─→ answer ─ check ─→ lessons that quote their steps
@@ -12,194 +12,30 @@
 //! Ingest never waits for a model. Each request is a job in a durable queue ([`folklore_store::jobs`]) that [`worker`]
 //! processes. Replies are untrusted: they are size-limited, and a lesson must quote its run verbatim. Prompts are
 //! redacted before they are sent ([`crate::service::chat`]).
-//!
-//! The same queue serves reflection, which reads a finished conversation and needs no label.
 
 pub mod answer;
-pub(super) mod breaks;
-pub mod budget;
 pub mod check;
-pub mod compared;
-mod fetched;
-pub(crate) mod obstacle;
 mod placeholder;
 pub mod prompt;
 pub(crate) mod quotation;
-pub mod render;
 pub(super) mod schema;
 pub(crate) mod trace;
-pub mod worker;
 
-use folklore_protocol::{BankId, canonical, claim::RunDigest};
-use folklore_store::jobs::MAX_WORK_BYTES;
-use serde::{Deserialize, Serialize};
+/// Renders runs for a prompt. Every line is quoted, so that a run cannot pose as an instruction.
+pub mod render {
+    pub use crate::learning::render::{QUOTE, quoted, run};
+}
 
+/// The queue of model jobs, with its budget and retry state.
+pub mod worker {
+    pub use crate::learning::worker::{Induction, Meter, OpenImport, Progress, Used};
+}
+
+pub use super::worker::{Induction, Meter, Plan, Used, Work, budget, compared};
 pub use crate::config::induction::{self as config, InductionOptions, Target};
 pub use prompt::Ask;
-pub use worker::{Induction, Meter, Used};
 
 /// The backend without a model.
 pub const EXTRACTIVE: &str = "extractive";
 /// The backend whose model is the caller's own.
 pub const AGENT: &str = "agent";
-/// Tells a digest's id from an episode's in a job.
-const DIGEST_PREFIX: &str = "digest:";
-/// Ends the id of a digest that has a correction.
-pub(crate) const CORRECTION_SUFFIX: &str = "-correction";
-/// Ends the id of the digest of a routine run that is in the sample.
-pub(crate) const SAMPLE_SUFFIX: &str = "-sample";
-
-/// What a reflection reads, by its id.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Subject {
-    Digest(String),
-    /// Only queues that an earlier release wrote contain these.
-    Episode(String),
-}
-
-impl Subject {
-    /// Equal for the digests of one project.
-    fn project(&self) -> &str {
-        let (Self::Digest(id) | Self::Episode(id)) = self;
-        id.split('-').next().unwrap_or_default()
-    }
-}
-
-/// The description of a job. Its bytes determine the job's id, so it holds nothing that varies, such as a time.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Work {
-    /// The bank that gets the lessons.
-    pub bank: BankId,
-    /// The kind of induction.
-    pub ask: Ask,
-    /// The digests of the runs.
-    pub runs: Vec<RunDigest>,
-    /// The model to ask.
-    pub target: Target,
-    /// Whether a run without a label is judged first.
-    pub judge: bool,
-    /// Whether a success is also split into procedures.
-    pub procedures: bool,
-    /// Bytes of runs in the prompt.
-    pub prompt_bytes: u32,
-    /// The import whose budget the job is charged to, if any.
-    #[serde(skip)]
-    pub import: Option<u64>,
-}
-
-impl Work {
-    /// Encodes the job. An import is appended only if there is one, so that it does not affect the ids of other jobs.
-    #[must_use]
-    pub fn to_bytes(&self) -> Vec<u8> {
-        match self.import {
-            Some(import) => canonical::encode(&(self, import)),
-            None => canonical::encode(self),
-        }
-    }
-
-    /// The bytes of a job that reflects on `subject` instead of runs.
-    pub(crate) fn to_bytes_about(&self, subject: &Subject) -> Vec<u8> {
-        let name = match subject {
-            Subject::Digest(id) => format!("{DIGEST_PREFIX}{id}"),
-            Subject::Episode(id) => id.clone(),
-        };
-        canonical::encode(&(self, self.import, name))
-    }
-
-    /// What a job reflects on. `None` for a job about runs.
-    pub(crate) fn subject(bytes: &[u8]) -> Option<Subject> {
-        let (_, name) = Self::with_subject(bytes)?;
-        Some(match name.strip_prefix(DIGEST_PREFIX) {
-            Some(id) => Subject::Digest(id.into()),
-            None => Subject::Episode(name),
-        })
-    }
-
-    /// Whether a job reads a correction. Its subject is encoded last, so most jobs need not be decoded.
-    pub(crate) fn is_correction(bytes: &[u8]) -> bool {
-        bytes.ends_with(CORRECTION_SUFFIX.as_bytes()) && Self::subject(bytes).is_some()
-    }
-
-    /// Whether a job reads a routine run of the sample.
-    fn is_sample(bytes: &[u8]) -> bool {
-        bytes.ends_with(SAMPLE_SUFFIX.as_bytes()) && Self::subject(bytes).is_some()
-    }
-
-    fn with_subject(bytes: &[u8]) -> Option<(Self, String)> {
-        let (work, import, name) = canonical::decode::<(Self, Option<u64>, String), MAX_WORK_BYTES>(bytes).ok()?;
-        Some((Self { import, ..work }, name))
-    }
-
-    /// Reads the bytes of a job.
-    ///
-    /// # Errors
-    /// A message, if the bytes are in none of a job's encodings.
-    pub fn from_bytes(bytes: &[u8]) -> Result<Self, String> {
-        let error = match canonical::decode::<Self, MAX_WORK_BYTES>(bytes) {
-            Ok(work) => return Ok(work),
-            Err(error) => error,
-        };
-        if let Ok((work, import)) = canonical::decode::<(Self, u64), MAX_WORK_BYTES>(bytes) {
-            return Ok(Self { import: Some(import), ..work });
-        }
-        Self::with_subject(bytes).map(|(work, _)| work).ok_or_else(|| error.to_string())
-    }
-}
-
-/// How runs are to be given to a model.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Plan {
-    /// The model to ask.
-    pub target: Target,
-    /// Whether runs without a label are judged.
-    pub judge: bool,
-    /// Whether successes are split into procedures.
-    pub procedures: bool,
-    /// Bytes of runs in one prompt.
-    pub prompt_bytes: usize,
-    /// The import whose budget the jobs are charged to, if any.
-    pub import: Option<u64>,
-}
-
-impl Plan {
-    /// The plan for these options, with defaults for those that are unset.
-    ///
-    /// # Errors
-    /// A message for the user, if the options name no usable model.
-    pub fn of(options: &InductionOptions) -> Result<Self, String> {
-        Ok(Self {
-            target: options.target()?,
-            judge: options.judge.unwrap_or(config::DEFAULT_JUDGE),
-            procedures: options.procedures.unwrap_or(config::DEFAULT_PROCEDURES),
-            prompt_bytes: options.prompt_bytes(),
-            import: None,
-        })
-    }
-
-    /// A job about `runs` under this plan.
-    #[must_use]
-    pub fn work(&self, bank: BankId, ask: Ask, runs: Vec<RunDigest>) -> Work {
-        Work {
-            bank,
-            ask,
-            runs,
-            target: self.target.clone(),
-            judge: self.judge,
-            procedures: self.procedures,
-            prompt_bytes: u32::try_from(self.prompt_bytes).unwrap_or(u32::MAX),
-            import: self.import,
-        }
-    }
-}
-
-impl From<&Work> for Plan {
-    fn from(work: &Work) -> Self {
-        Self {
-            target: work.target.clone(),
-            judge: work.judge,
-            procedures: work.procedures,
-            prompt_bytes: work.prompt_bytes as usize,
-            import: work.import,
-        }
-    }
-}

@@ -6,10 +6,17 @@
 
 use folklore_store::run::{Run, RunOutcome, RunStatus, Step};
 
-use super::{obstacle::has_obstacle, render, trace};
+use super::trace;
 pub use crate::api::Ask;
 pub use crate::banks::archive::MAX_GROUP;
-use crate::service::chat::Prompt;
+pub use crate::learning::worker::objection;
+use crate::{
+    learning::{
+        obstacle::has_obstacle,
+        render::{self, PromptBudget},
+    },
+    service::chat::Prompt,
+};
 
 /// The most lessons from one run.
 pub const MAX_LESSONS_A_RUN: usize = folklore_store::learn::MAX_LESSONS_A_RUN;
@@ -134,7 +141,7 @@ pub fn of(ask: Ask, runs: &[&Run], max: usize) -> Prompt {
 }
 
 /// A prompt about runs.
-pub(super) struct RunPrompt {
+pub(crate) struct RunPrompt {
     pub prompt: Prompt,
     /// The step that each line of the user's message shows.
     pub line_steps: Vec<Option<render::StepNumber>>,
@@ -169,9 +176,10 @@ fn with_steps(ask: Ask, runs: &[&Run], max: usize) -> RunPrompt {
     RunPrompt { prompt: Prompt { system, user: excerpt.text }, line_steps: excerpt.line_steps }
 }
 
-/// Like [`of`], with the runs shortened until the prompt has at most `tokens`. `None` if that is impossible.
+/// Like [`of`], with the runs shortened until the prompt fits the budget's tokens. `None` if that is impossible.
 /// A trace is never shortened, because its caller can send it in smaller parts.
-pub(super) fn fitted(ask: Ask, runs: &[&Run], mut max: usize, tokens: u64) -> Option<RunPrompt> {
+pub(crate) fn fitted(ask: Ask, runs: &[&Run], budget: PromptBudget) -> Option<RunPrompt> {
+    let PromptBudget { bytes: mut max, tokens } = budget;
     if trace::is_decomposition(ask, runs) {
         return Some(with_steps(ask, runs, render::WHOLE)).filter(|shown| shown.prompt.tokens() <= tokens);
     }
@@ -185,46 +193,6 @@ pub(super) fn fitted(ask: Ask, runs: &[&Run], mut max: usize, tokens: u64) -> Op
         max = max.min(prompt.user.len()) * percent / 100;
     }
     None
-}
-
-/// The message that asks a model to correct its answer.
-#[must_use]
-pub fn objection(problems: &[String]) -> String {
-    let list: Vec<String> = problems.iter().map(|problem| format!("- {problem}")).collect();
-    format!(
-        "Your answer cannot be used as it is:\n{}\nGive the whole JSON object again with this put right. Leave out a lesson \
-         that cannot be put right.",
-        list.join("\n")
-    )
-}
-
-/// The objection to an answer's `problems`, and to its lessons that redaction would leave as `damaged`.
-pub(crate) fn objections(problems: &[String], damaged: &[String]) -> String {
-    let mut parts = Vec::new();
-    if !problems.is_empty() {
-        parts.push(objection(problems));
-    }
-    if !damaged.is_empty() {
-        let texts: Vec<String> = damaged.iter().map(|text| render::quoted(text, usize::MAX)).collect();
-        parts.push(format!("Agents would get this, with holes:\n{}{DO_WITHOUT}", texts.join("and this:\n")));
-    }
-    parts.join("\n\n")
-}
-
-const DO_WITHOUT: &str = "Redaction removes what may be a secret or a customer's data, and it cannot tell such a word \
-    from a technical term. Give the whole JSON object again. If the lesson works as well without a removed word, say it \
-    in everyday words, or put <name> for a value that differs each time. Never disguise a removed word. If one is \
-    essential, and is no secret and says nothing about a customer, keep it: a person will then review the lesson before \
-    any agent gets it.";
-
-/// Follows [`DO_WITHOUT`] for a model that may clear a word.
-pub(crate) fn clear_terms(words: &[&String]) -> String {
-    format!(
-        " A word that you add to \"terms\" needs no review. Decide about each of these, which may be parts of words: {}. \
-         Copy it to \"terms\" as it stands here, unless it identifies a person or a customer. If it was under \"terms\" \
-         already, the conversation has it as a name, an id or a secret, so do without it.",
-        serde_json::json!(words)
-    )
 }
 
 /// The prompt with which an agent reviews its own run before its final answer (sequential test-time scaling).

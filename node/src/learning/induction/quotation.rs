@@ -3,8 +3,7 @@
 use folklore_protocol::canonical::shorten;
 use folklore_store::run::Run;
 
-use super::render::QUOTE;
-use crate::service::chat::without_hashes;
+use crate::{learning::render::QUOTE, service::chat::without_hashes};
 
 /// A quotation with fewer letters and digits occurs by chance.
 const MIN_QUOTE_CHARS: usize = 4;

@@ -10,21 +10,24 @@ use serde_json::{Map, Value, json};
 
 use super::{
     Ask,
-    breaks::pieces,
-    obstacle::has_obstacle,
     prompt::RunPrompt,
     quotation::{self, single_spaced},
-    render::{QUOTE, StepNumber},
     trace::{self, succeeded},
 };
-use crate::service::chat::Schemas;
+use crate::{
+    learning::{
+        obstacle::has_obstacle,
+        render::{QUOTE, StepNumber, breaks::pieces},
+    },
+    service::chat::Schemas,
+};
 
 /// With more quotations than this the grammar is slow, so quoting is left free.
 const MAX_LISTED_QUOTES: usize = 400;
 const MAX_QUOTE_CHARS: usize = 100;
 
 /// The schemas for the answer to `prompt`, which shows `runs`.
-pub(super) fn of(ask: Ask, prompt: &RunPrompt, runs: &[&Run]) -> Schemas {
+pub(crate) fn of(ask: Ask, prompt: &RunPrompt, runs: &[&Run]) -> Schemas {
     if trace::is_decomposition(ask, runs) {
         return Schemas { constrained: answer(ask, Value::Null, true), portable: answer(ask, Value::Null, false) };
     }

@@ -11,9 +11,12 @@ use folklore_store::{
 
 use crate::{
     api,
-    learning::induction::{
-        Ask, Work, prompt, render,
-        trace::{self, PartCursor},
+    learning::{
+        induction::{
+            Ask, Work, prompt,
+            trace::{self, PartCursor},
+        },
+        render,
     },
 };
 

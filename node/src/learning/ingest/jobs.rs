@@ -13,11 +13,21 @@ use super::{SourceId, error::Result, pipeline::Pipeline, waiting::WaitingLesson,
 use crate::{
     api,
     banks::archive,
-    learning::induction::{
-        Ask, Plan, Work,
-        worker::{Completion, JobOutput},
+    learning::{
+        induction::Ask,
+        worker::{Completion, Plan, Work},
     },
 };
+
+/// A model's output. A job on an unlabelled run yields a verdict first, and lessons on its second pass.
+#[derive(Clone)]
+pub(crate) struct JobOutput {
+    pub work: Work,
+    pub drafts: Vec<Draft>,
+    pub judged: Option<Run>,
+    /// The runs' outcomes at the time of the model call.
+    pub outcomes: Vec<Outcome>,
+}
 
 /// Commits nothing if the job was dropped while the model was answering.
 pub(super) fn complete(ingest: &Ingest, id: &JobId, output: JobOutput) -> Result<Completion> {

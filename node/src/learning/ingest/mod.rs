@@ -57,6 +57,7 @@ pub(crate) use self::{
     examples::{ExampleRow, GradedRun, LiveRun, OldExamples, Verdict},
     extract::{Backend, is_label_free},
     import_history::{DIR as IMPORTS_DIR, Entry, ImportHistory, ImportLog, Reflected},
+    jobs::JobOutput,
     left_out::{LeftOut, OmissionReason},
     personal::SharedRule,
     pipeline::{Pipeline, Report},
@@ -68,10 +69,7 @@ pub(crate) use self::{
     writer::Ingest,
 };
 pub(crate) use super::source_id::SourceId;
-use super::{
-    induction::worker::{Completion, JobOutput},
-    job_plan::JobPlan,
-};
+use super::{job_plan::JobPlan, worker::Completion};
 pub(crate) use crate::recall::retraction::{CORRECTED, OUTDATED, RETIRED, UNDONE, is_retraction};
 use crate::{
     api,

@@ -13,7 +13,7 @@ use folklore_store::{
 };
 
 use crate::{
-    learning::induction::obstacle::{is_bare_message, is_refusal, tool_of},
+    learning::obstacle::{is_bare_message, is_refusal, tool_of},
     privacy::sanitize::{
         placeholder, restore_proposed,
         words::{is_function_word, pieces},

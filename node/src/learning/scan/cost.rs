@@ -5,7 +5,7 @@ use serde::Serialize;
 
 use crate::{
     config::induction::DEFAULT_PROMPT_BYTES,
-    learning::reflections::transcript_of,
+    learning::writer::{estimated_tokens, is_trivial, transcript_of},
     privacy::run_policy::{BankUse, RunPolicy},
 };
 
@@ -20,11 +20,11 @@ pub(crate) struct Cost {
 impl Cost {
     pub(super) fn of(run: &Run) -> Self {
         let transcript = transcript_of(run);
-        if transcript.is_trivial(RunPolicy::of(run, BankUse::General).is_unattended) {
+        if is_trivial(&transcript, RunPolicy::of(run, BankUse::General).is_unattended) {
             return Self::default();
         }
         let parts = transcript.parts(DEFAULT_PROMPT_BYTES);
-        parts.iter().map(|part| Self { calls: 1, tokens: part.estimated_tokens(DEFAULT_PROMPT_BYTES) }).sum()
+        parts.iter().map(|part| Self { calls: 1, tokens: estimated_tokens(part, DEFAULT_PROMPT_BYTES) }).sum()
     }
 }
 

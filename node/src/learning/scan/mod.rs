@@ -1,4 +1,4 @@
-//! Finds the errors that recur in transcripts. It needs no daemon and writes nothing. See `docs/guides/scan.md`.
+//! Finds the errors that recur in transcripts. It needs no daemon and writes nothing. See `docs/guides/managing.md`.
 //!
 //! A first pass surveys each file, which settles its project and which sessions repeat others. A second pass reads the
 //! runs of the files that are not mere copies. Both run in parallel, and keep only hashes and counts.

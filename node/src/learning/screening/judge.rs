@@ -14,10 +14,7 @@ use tokio::task::spawn_blocking;
 use super::{IDLE_INTERVAL, INITIAL_BACKOFF, MAX_BACKOFF, ROUND_INTERVAL, Screening, check};
 use crate::{
     activity::Pacer,
-    learning::induction::{
-        Plan,
-        worker::{Priority, QuestionError},
-    },
+    learning::worker::{Plan, Priority, QuestionError},
     recall::{Approvals, Danger, Harm, decisions::Decision, shown_text},
 };
 

@@ -20,11 +20,8 @@ use self::{
     judge::Judge,
 };
 use super::{
-    induction::{
-        Induction, Plan,
-        worker::{Priority, QuestionError, ask},
-    },
     ingest::Ingest,
+    worker::{Induction, Plan, Priority, QuestionError, ask_directly},
 };
 use crate::{
     activity::{self, Pacer},
@@ -123,7 +120,8 @@ impl Screening {
     /// The harm in each note, if any.
     async fn ask(&self, plan: &Plan, notes: &[&str], priority: Priority) -> Result<Vec<Option<Harm>>, QuestionError> {
         let question = prompt::prompt(notes.iter().copied());
-        let answer = ask(&self.induction, plan, self.scratch.clone(), &question, &prompt::schemas(), priority).await?;
+        let answer =
+            ask_directly(&self.induction, plan, self.scratch.clone(), &question, &prompt::schemas(), priority).await?;
         prompt::read(&answer, notes.len()).map_err(QuestionError::Unanswered)
     }
 }

@@ -8,7 +8,7 @@ use crate::{
     api::{Answer, Check, Incidents, LoadHealth, NetworkHealth, TimeMs},
     config::induction::FLEET_WINDOW,
     conversations::{DropCause, Losses, Spool},
-    learning::reflections::{MAX_SAMPLE_INTERVAL, MIN_SAMPLE_INTERVAL},
+    learning::writer::{MAX_SAMPLE_INTERVAL, MIN_SAMPLE_INTERVAL},
 };
 
 /// A reply is late now and then on any machine, and the next call makes up for it.

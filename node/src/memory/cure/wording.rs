@@ -1,4 +1,4 @@
-//! The wording of a cure: a task for an agent, and a line for AGENTS.md. See `docs/guides/scan.md#cure-an-error`.
+//! The wording of a cure: a task for an agent, and a line for AGENTS.md. See `docs/guides/managing.md#cure-an-error`.
 
 use folklore_fixes::causes_in;
 use folklore_protocol::Lesson;

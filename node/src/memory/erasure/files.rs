@@ -10,7 +10,7 @@ use crate::{
     learning::{
         episodes,
         ingest::{IMPORTS_DIR, WAITING_DIR},
-        reflections::{ATTEMPTS_DIR, CASES_DIR, CORRECTIONS_DIR, DIGESTS_DIR},
+        writer::{ATTEMPTS_DIR, CASES_DIR, CORRECTIONS_DIR, INPUTS_DIR},
     },
     memory::{Services, grades::EVALUATIONS_DIR},
     precedents,
@@ -22,7 +22,7 @@ const SEARCHED: [&str; 5] = [HOOKS_DIR, episodes::DIR, IMPORTS_DIR, usage::FILE,
 const DELETED: [(&str, &str); 5] = [
     (ATTEMPTS_DIR, "scored attempt"),
     (CORRECTIONS_DIR, "corrections"),
-    (DIGESTS_DIR, "model job"),
+    (INPUTS_DIR, "model job"),
     (EVALUATIONS_DIR, "evaluation"),
     (WAITING_DIR, "waiting lesson"),
 ];

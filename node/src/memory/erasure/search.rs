@@ -17,7 +17,7 @@ use crate::{
         service::Banks,
     },
     conversations::Conversations,
-    learning::{ingest::SourceId, reflections::CASES_DIR},
+    learning::{ingest::SourceId, writer::CASES_DIR},
     memory::{Services, history::Selection},
     precedents::{self, pooled},
 };

@@ -12,7 +12,7 @@ use crate::{
     conversations::{Conversations, NamedConversation, Origin},
     learning::{
         ingest::{Relation, SourceId},
-        reflections::imported_conversation,
+        writer::imported_conversation,
     },
     memory::{
         run_erasure::{Cause, RunErasure},

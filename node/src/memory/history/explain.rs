@@ -15,7 +15,7 @@ use crate::{
     api::{self, Answer, ApiError, Check, JobState, LessonInBank, RunReport, RunSummary, short_id},
     banks::{archive, engine::local_bank},
     conversations::{Conversations, Origin, gateway_run_name},
-    learning::{ingest::SourceId, reflections::imported_conversation},
+    learning::{ingest::SourceId, writer::imported_conversation},
     memory::{briefings::main_tag, runs::to_summary},
     privacy::sanitize::{brief, redacted},
     recall::{

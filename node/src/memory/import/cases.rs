@@ -17,8 +17,8 @@ use crate::{
     learning::{
         induction::Plan,
         ingest::{ImportLog, Ingest},
-        reflections::{
-            Added, CaseImport, GradedCase, ImportedCase, MAX_IMPORTED_CASES, MAX_SAMPLE_CALLS, Reading, is_masked,
+        writer::{
+            Added, CapturedRun, CaseImport, ImportedCase, MAX_IMPORTED_CASES, MAX_SAMPLE_CALLS, Reading, is_masked,
         },
     },
     memory::jobs::Jobs,
@@ -105,10 +105,10 @@ impl<'a> ImportedCases<'a> {
     }
 
     /// Gives a run's case the project and the agent that a gateway would have given it.
-    pub fn of_run(&mut self, case: GradedCase, system_prompt: Option<&str>, tools: &[String]) -> ImportedCase {
+    pub fn of_run(&mut self, case: CapturedRun, system_prompt: Option<&str>, tools: &[String]) -> ImportedCase {
         let is_fleet = self.ingest.library().is_fleet_bank(&self.bank);
         if !self.runs_join_gateway && self.project.is_none() && self.system_prompt.is_none() {
-            self.has_runs_apart |= is_fleet && case.digest.source.projects.is_empty();
+            self.has_runs_apart |= is_fleet && case.input.source.projects.is_empty();
             return self.with_agent(case, None, &[]);
         }
         self.like_gateway(case, system_prompt, tools)
@@ -139,10 +139,10 @@ impl<'a> ImportedCases<'a> {
         self.import.add_precedents(cases, || Ok(self.log.prepare(self.bank, Vec::new())?))
     }
 
-    fn like_gateway(&mut self, mut case: GradedCase, system_prompt: Option<&str>, tools: &[String]) -> ImportedCase {
+    fn like_gateway(&mut self, mut case: CapturedRun, system_prompt: Option<&str>, tools: &[String]) -> ImportedCase {
         let is_fleet = self.ingest.library().is_fleet_bank(&self.bank);
-        if self.project.is_some() || (is_fleet && case.digest.source.projects.is_empty()) {
-            case.digest.source.projects = project::tags(self.project_of(None), &[]);
+        if self.project.is_some() || (is_fleet && case.input.source.projects.is_empty()) {
+            case.input.source.projects = project::tags(self.project_of(None), &[]);
         }
         self.with_agent(case, system_prompt.map(Arc::from), tools)
     }
@@ -159,17 +159,17 @@ impl<'a> ImportedCases<'a> {
         let converted: Vec<_> = rows.par_iter().map(convert).collect();
         let mut cases = Vec::new();
         for (row, (mut case, found)) in rows.iter().zip(converted) {
-            case.digest.source.table = Some(u32::from_le_bytes([a, b, c, d]));
+            case.input.source.table = Some(u32::from_le_bytes([a, b, c, d]));
             redactions.merge(found);
             cases.push(self.with_agent(case, row.system_prompt.clone(), &[]));
         }
         cases
     }
 
-    fn with_agent(&mut self, mut case: GradedCase, own_prompt: Option<Arc<str>>, tools: &[String]) -> ImportedCase {
+    fn with_agent(&mut self, mut case: CapturedRun, own_prompt: Option<Arc<str>>, tools: &[String]) -> ImportedCase {
         let system_prompt = self.system_prompt.clone().or(own_prompt);
         let work = self.work_tag(system_prompt.clone().unwrap_or_default(), tools);
-        let source = &mut case.digest.source;
+        let source = &mut case.input.source;
         if source.work.is_empty() {
             source.work.extend(work);
         }
@@ -217,7 +217,7 @@ impl<'a> ImportedCases<'a> {
             self.has_shown_case = true;
         }
         for ImportedCase { case, .. } in &cases {
-            if case.digest.grade.expected.as_deref().is_some_and(is_masked) {
+            if case.input.grade.expected.as_deref().is_some_and(is_masked) {
                 notes.add(NoteKind::MaskedAnswer, MASKED, file);
             }
         }
@@ -268,7 +268,7 @@ pub(crate) fn case_of_row(
     projects: Vec<String>,
     now_ms: u64,
     strictness: Strictness,
-) -> (GradedCase, Redactions) {
+) -> (CapturedRun, Redactions) {
     let mut run = Run { task: row.task.clone(), ..Run::default() };
     run.steps.extend(row.answer.as_deref().map(Step::message));
     run.outcome.status = row.status;
@@ -277,8 +277,8 @@ pub(crate) fn case_of_row(
     let mut redactions = Redactions::default();
     redactions.sanitize_run(&mut run, MAX_STEP_TEXT_BYTES);
     let key = blake3::hash(format!("{bank} {} {}", projects.join(" "), HEXLOWER.encode(&row.key)).as_bytes());
-    let mut case = GradedCase::of_row(format!("row:{}", &key.to_hex()[..32]), bank, projects, &run, now_ms);
-    case.digest.source.dated_ms = row.at_ms;
+    let mut case = CapturedRun::of_row(format!("row:{}", &key.to_hex()[..32]), bank, projects, &run, now_ms);
+    case.input.source.dated_ms = row.at_ms;
     case.mask(strictness);
     case.attach_grade(&grade_of(&run, None, row.expected.clone()), Vec::new(), strictness);
     (case, redactions)
@@ -291,16 +291,16 @@ pub(super) fn case_of_run(
     bank: BankId,
     ended_ms: u64,
     strictness: Strictness,
-) -> (RunDigest, GradedCase) {
+) -> (RunDigest, CapturedRun) {
     let mut run = run.clone();
     Redactions::default().sanitize_run(&mut run, MAX_STEP_TEXT_BYTES);
     let digest = run.digest();
-    let mut case = GradedCase::of_any_run(bank, &run, ended_ms);
+    let mut case = CapturedRun::of_any_run(bank, &run, ended_ms);
     let grade = grade_of(&run, details.corrections.last().cloned(), details.expected.clone());
     case.attach_grade(&grade, vec![digest], strictness);
     let earlier = &details.corrections[..details.corrections.len().saturating_sub(1)];
     case.attach_earlier_corrections(earlier, strictness);
-    case.digest.source.dated_ms = details.at_ms;
+    case.input.source.dated_ms = details.at_ms;
     (digest, case)
 }
 
@@ -311,16 +311,16 @@ fn grade_of(run: &Run, correction: Option<String>, expected: Option<String>) -> 
 }
 
 /// The parts of a case, so that the user notices a wrong column.
-fn describe(case: &GradedCase) -> String {
+fn describe(case: &CapturedRun) -> String {
     const SHOWN_TASK_BYTES: usize = 400;
-    let digest = &case.digest;
-    let task = shorten(&digest.transcript.task, SHOWN_TASK_BYTES);
+    let input = &case.input;
+    let task = shorten(&input.transcript.task, SHOWN_TASK_BYTES);
     let mut parts = vec![format!("task: {}", one_line(&task))];
-    if let Some(answer) = digest.transcript.steps.last().and_then(Step::words) {
-        parts.push(format!("the agent's answer: {} ({})", brief(answer), digest.grade.outcome));
+    if let Some(answer) = input.transcript.steps.last().and_then(Step::words) {
+        parts.push(format!("the agent's answer: {} ({})", brief(answer), input.grade.outcome));
     }
-    parts.extend(digest.grade.expected.as_deref().map(|expected| format!("right answer: {}", brief(expected))));
-    parts.extend(digest.source.dated_ms.map(|at_ms| format!("date: {}", TimeMs(at_ms))));
+    parts.extend(input.grade.expected.as_deref().map(|expected| format!("right answer: {}", brief(expected))));
+    parts.extend(input.source.dated_ms.map(|at_ms| format!("date: {}", TimeMs(at_ms))));
     parts.join(" | ")
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use folklore_protocol::BankId;
 
 use crate::{
-    learning::reflections::ImportedCase,
+    learning::writer::ImportedCase,
     precedents::{Agent, CaseId, Reader},
     recall::Library,
 };
@@ -31,8 +31,8 @@ pub(super) struct Offered {
 impl Offered {
     pub fn note(&mut self, cases: &[ImportedCase]) {
         for ImportedCase { case, system_prompt, .. } in cases {
-            self.ids.insert(case.digest.source.id().into());
-            self.agents.insert(case.digest.source.precedents_agent());
+            self.ids.insert(case.input.source.id().into());
+            self.agents.insert(case.input.source.precedents_agent());
             self.has_system_prompt |= system_prompt.is_some();
         }
     }

@@ -13,8 +13,9 @@ use crate::{
     learning::{
         induction::Plan,
         ingest::{ImportLog, Ingest, upload},
-        job_plan::{JobPlan, Models, ReflectionKind, RunFacts, plan_jobs},
-        reflections::{GradedCase, ImportedCase, prompt_view},
+        job_plan::{JobPlan, Models, RunFacts, plan_jobs},
+        render::PromptBudget,
+        writer::{CapturedRun, ImportedCase, estimated_tokens, prompt_view},
     },
     memory::jobs::Jobs,
     privacy::{
@@ -50,7 +51,7 @@ pub(super) struct ImportedConversations<'a> {
     keeps_personal: bool,
     file: FileContext,
     /// The conversations that the next flush queues.
-    batch: Vec<GradedCase>,
+    batch: Vec<CapturedRun>,
     /// The graded cases that it keeps for the writer to read together.
     cases: Vec<ImportedCase>,
     queued: u64,
@@ -133,7 +134,7 @@ impl<'a> ImportedConversations<'a> {
         let mut facts = RunFacts::of(&run);
         facts.has_project |= self.file.project.is_some();
         if plan_jobs(&facts, &Models::requested(&self.plan)).reflection.is_some() {
-            self.push(GradedCase::of_any_run(self.bank, &run, self.file.modified_ms));
+            self.push(CapturedRun::of_any_run(self.bank, &run, self.file.modified_ms));
         }
     }
 
@@ -157,11 +158,11 @@ impl<'a> ImportedConversations<'a> {
         digest
     }
 
-    fn graded(&self, run: &Run, details: &RunDetails) -> (RunDigest, GradedCase) {
+    fn graded(&self, run: &Run, details: &RunDetails) -> (RunDigest, CapturedRun) {
         case_of_run(run, details, self.bank, self.file.modified_ms, self.strictness())
     }
 
-    fn push(&mut self, mut conversation: GradedCase) {
+    fn push(&mut self, mut conversation: CapturedRun) {
         self.add_context(&mut conversation);
         if self.jobs.reflections.intake.pending(&self.plan, &conversation).is_empty() {
             return;
@@ -178,8 +179,8 @@ impl<'a> ImportedConversations<'a> {
         self.jobs.ingest.library().strictness(&self.bank)
     }
 
-    fn add_context(&self, conversation: &mut GradedCase) {
-        let source = &mut conversation.digest.source;
+    fn add_context(&self, conversation: &mut CapturedRun) {
+        let source = &mut conversation.input.source;
         if source.projects.is_empty() {
             source.projects.extend(self.file.project.clone());
         }
@@ -189,17 +190,17 @@ impl<'a> ImportedConversations<'a> {
         source.import_stamp_ms = Some(self.log.stamp_ms);
     }
 
-    fn estimate(&mut self, conversation: &GradedCase) {
+    fn estimate(&mut self, conversation: &CapturedRun) {
         if !self.estimated.insert(conversation.identity.clone()) {
             return;
         }
-        for digest in self.jobs.reflections.intake.pending(&self.plan, conversation) {
+        for input in self.jobs.reflections.intake.pending(&self.plan, conversation) {
             self.queued += 1;
-            self.tokens += digest.transcript.estimated_tokens(self.plan.prompt_bytes);
+            self.tokens += estimated_tokens(&input.transcript, self.plan.prompt_bytes);
             if self.first_prompt.is_some() {
                 continue;
             }
-            let prompt = self.jobs.reflections.preview(digest).fit(self.plan.prompt_bytes, u64::MAX);
+            let prompt = self.jobs.reflections.preview(input).fit(PromptBudget::of_bytes(self.plan.prompt_bytes));
             self.first_prompt = prompt.map(|(prompt, _)| prompt_view(&prompt, &self.plan));
         }
     }
@@ -214,7 +215,7 @@ impl<'a> ImportedConversations<'a> {
             self.log.prepare(self.bank, Vec::new())?;
             self.count_errors()?;
         }
-        let mut graded = Vec::from_iter(self.batch.extract_if(.., |it| it.digest.learns_from_grade()));
+        let mut graded = Vec::from_iter(self.batch.extract_if(.., |it| it.input.learns_from_grade()));
         if let Some(cases) = cases {
             graded.extend(cases.add(take(&mut self.cases), &self.file.name, notes)?.seen_runs);
         }
@@ -224,11 +225,8 @@ impl<'a> ImportedConversations<'a> {
         }
         let intake = &self.jobs.reflections.intake;
         for case in graded {
-            let task = brief(&case.digest.transcript.task);
-            let is_corrected = case.digest.grade.correction.is_some();
-            let kind = if is_corrected { ReflectionKind::Correction } else { ReflectionKind::Selective };
-            let plan =
-                JobPlan { reflection: Some((kind, self.plan.clone())), keeps_evidence: true, ..JobPlan::default() };
+            let task = brief(&case.input.transcript.task);
+            let plan = JobPlan::of_imported_grade(&self.plan, case.input.grade.correction.is_some());
             let taken = intake.take(&plan, case, None)?;
             self.queued += taken.jobs;
             if let Some(warning) = taken.warning {
@@ -241,9 +239,9 @@ impl<'a> ImportedConversations<'a> {
 
     fn count_errors(&self) -> Answer<()> {
         let episodes = &self.jobs.episodes;
-        for GradedCase { digest, .. } in self.batch.iter().chain(self.cases.iter().map(|it| &it.case)) {
-            let source = &digest.source;
-            episodes.count_errors(self.bank, &source.conversation, &source.projects, &digest.transcript.steps)?;
+        for CapturedRun { input, .. } in self.batch.iter().chain(self.cases.iter().map(|it| &it.case)) {
+            let source = &input.source;
+            episodes.count_errors(self.bank, &source.conversation, &source.projects, &input.transcript.steps)?;
         }
         self.jobs.teacher.save()
     }

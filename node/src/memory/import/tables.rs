@@ -18,7 +18,7 @@ use crate::{
     },
     learning::{
         ingest::{Bulk, ExampleRow, ImportLog, Ingest, Rejected},
-        reflections::MAX_IMPORTED_CASES,
+        writer::MAX_IMPORTED_CASES,
     },
     privacy::sanitize::{Redactions, brief, redacted},
     tables,

@@ -16,9 +16,9 @@ use crate::{
     formats::IMPORTED,
     learning::{
         episodes::{Episode, State},
-        induction::{Subject, Work},
         ingest::{Entry, ImportHistory, OUTDATED, Reflected, UNDONE},
-        reflections::imported_conversation,
+        worker::{Subject, Work},
+        writer::imported_conversation,
     },
     memory::{
         lost_rules,
@@ -180,7 +180,7 @@ impl Importer {
         for (job, _) in self.induction.jobs.list() {
             let is_ours = match Work::subject(&job.work) {
                 Some(Subject::Episode(id)) => episodes.iter().any(|episode| episode.id == id),
-                Some(Subject::Digest(_)) => false,
+                Some(Subject::Input(_)) => false,
                 None => Work::from_bytes(&job.work).is_ok_and(|work| work.runs.iter().any(|run| runs.contains(run))),
             };
             if is_ours && self.induction.jobs.drop_job(&job.id())? {

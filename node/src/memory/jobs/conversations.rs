@@ -1,102 +1,64 @@
 //! Stores a hook conversation as a finished run, and queues the model's jobs about it.
 
-use folklore_formats::page;
 use folklore_protocol::{BankId, Outcome, RunDigest};
-use folklore_store::run::{MAX_STEP_TEXT_BYTES, Run, RunOutcome, Step, digest_hex};
+use folklore_store::run::{Run, digest_hex};
 
-use super::Jobs;
+use super::{
+    Jobs,
+    end_report::{EndReport, complete},
+};
 use crate::{
-    api::{Answer, ApiError, FOLLOWS_EXCEPTION, Grade, ModelRequest, NO_AUTHOR},
+    api::{Answer, ApiError, Grade, ModelRequest},
     banks::archive,
     conversations::{Conversations, DropCause, Ended, Ending, Finished, GRADE_WITHOUT_RUN, Judge, Losses},
     learning::{
-        ingest::{Backend, GradedRun, unattended},
-        job_plan::{JobPlan, Models, RunFacts, plan_jobs},
+        ingest::{Backend, GradedRun},
+        job_plan::Models,
     },
-    privacy::sanitize::Redactions,
     service::{ChatProvider, Endpoint},
 };
 
 /// Thousands of runs may share a first prompt, and only a judge stores a conversation that has no outcome yet.
 const RECENT_ATTEMPTS: usize = 32;
-const EXPIRED: &str = "the correction was not kept, because its conversation is deleted: see hooks.keep_seconds";
 
 impl Jobs {
-    /// Without a judge, a labelled run goes to the configured model, or else to the rules for outcomes. Its fixes were
-    /// learned and counted while it ran.
+    /// Plans a conversation's jobs and ends it, stores its run, and queues its correction.
+    ///
+    /// Without a judge, a labelled run goes to the configured model, or else to the extractor. Its fixes were learned and
+    /// counted while it ran.
     pub fn end_conversation(&self, conversations: &Conversations, mut ending: Ending) -> Answer<Ended> {
         // A bare outcome comes from the header of a model call, whose sender never sees this reply.
         let is_sender_waiting = ending.grade.is_some() || ending.correction.is_some();
         let grade = ending.take_grade()?;
         let Ending { mut event, answer, judge, .. } = ending;
-        let models = match judge {
-            Some(judge) => self.backend_of(judge)?.plan().map(Models::requested).unwrap_or_default(),
-            None => self.reflections.models(),
-        };
-        let has_model = models.author().is_some();
-        let is_corrected = grade.correction.is_some();
-        let is_new_grade = grade.known_outcome().is_some() || grade.expected.is_some();
-        let Grade { reason, judged_by, reward_milli, score, .. } = grade.clone();
         let answer = conversations.receipts.last_answer(&event.origin)?.or(answer);
         event.said.extend(answer.clone());
-        let mut ended = Ended::default();
-        if is_corrected || (has_model && grade.corrects()) {
-            // Replaced once the correction is queued.
-            ended.warning = Some(if has_model { EXPIRED } else { NO_AUTHOR }.into());
-        }
-        let finished = conversations.finish(event, &models, &grade)?;
-        let Some(finished) = finished else {
-            let has_grade = is_new_grade || is_corrected;
-            return if has_grade { Err(self.refuse_grade(is_sender_waiting)) } else { Ok(ended) };
+        let report = EndReport { grade, answer, models: self.models_of(judge)? };
+
+        let Some(mut finished) = conversations.finish(event, &report.models, &report.grade)? else {
+            return self.end_unknown(&report, is_sender_waiting);
         };
-        let Finished { bank, key, live, mut run, dialogue, corrected, facts, plan, had_outcome } = finished;
-        if facts.follows_exception {
-            ended.warning = is_corrected.then(|| FOLLOWS_EXCEPTION.into());
-        }
-        let library = self.ingest.library();
-        let corrects_examples = is_corrected && (library.has_examples(&bank) || library.keeps_cases(&bank));
-        let is_stored = facts.is_graded()
-            || corrects_examples
-            || grade.expected.is_some()
-            || (models.is_requested && facts.has_steps && corrected.is_none());
-        if !is_stored && corrected.is_none() {
+        let is_stored =
+            report.has_run_stored(&finished.facts, finished.corrected.is_some(), self.keeps_answers(&finished.bank));
+        let mut ended =
+            Ended { warning: report.unread_correction(finished.facts.follows_exception), ..Ended::default() };
+        if !is_stored && finished.corrected.is_none() {
             return Ok(ended);
         }
-        let may_have_other_digest = corrected.is_some() || (had_outcome && answer.is_none());
-        run.outcome = RunOutcome { reason, judged_by, reward_milli, ..run.outcome };
-        complete(&mut run, answer);
-        let reason = run.outcome.reason.clone();
-        let outcome = run.outcome.clone();
-        let searched = if had_outcome { usize::MAX } else { RECENT_ATTEMPTS };
-        let mut versions = if may_have_other_digest { self.stored_versions(&bank, &run, searched) } else { Vec::new() };
-        if versions.iter().all(|(_, stored)| stored.steps.len() < run.steps.len()) {
-            versions.push((archive::run_in_bank(&bank, &run.digest()), run));
-        }
-        let runs = versions.iter().map(|(_, run)| run.digest()).collect();
+        let graded = report.graded_run(&finished.run);
+        let versions = self.versions_of(&finished, &graded, &report);
         let mut example_warning = None;
-        if is_stored && let Some((digest, run)) = versions.pop() {
-            let previous = self.ingest.usage().ended.digest_of(&key);
-            self.ingest.library().ledger.link(&key, digest)?;
-            self.ingest.usage().ended.link(&key, digest);
-            let run = Run { outcome, ..run };
-            if is_new_grade || corrects_examples {
-                let earlier = if had_outcome { self.ends_with_examples(&bank, &run, previous) } else { Vec::new() };
-                let outcome = run.outcome.status.into();
-                let graded =
-                    GradedRun { earlier: &earlier, ..GradedRun::new(digest, &dialogue, outcome, &grade, live) };
-                example_warning =
-                    self.ingest.grade_examples(&bank, &graded, None)?.and_then(|it| it.warning(has_model));
-            }
-            self.store_run(&bank, digest, &run, facts, &plan, &models)?;
-            if let Some(score) = score {
-                self.ingest.usage().ended.set_score(&digest, score)?;
-            }
-            ended.run = Some(digest_hex(&digest));
+        if is_stored && let Some((digest, latest)) = versions.last() {
+            let run = Run { outcome: graded.outcome.clone(), ..latest.clone() };
+            example_warning = self.store_conversation(&finished, *digest, &run, &report)?;
+            ended.run = Some(digest_hex(digest));
         }
-        if let Some(mut case) = corrected {
+        if let Some(mut case) = finished.corrected.take() {
             // The stored run has the reason shortened.
-            case.attach_grade(&Grade { reason, ..grade }, runs, self.ingest.library().strictness(&bank));
-            let taken = self.reflections.intake.take(&plan, case, None)?;
+            let grade = Grade { reason: graded.outcome.reason, ..report.grade };
+            let runs = versions.iter().map(|(_, run)| run.digest()).collect();
+            case.attach_grade(&grade, runs, self.ingest.library().strictness(&finished.bank));
+            let taken = self.reflections.intake.take(&finished.plan, case, None)?;
             ended.queued = Some(taken.jobs);
             ended.warning = taken.warning;
         }
@@ -104,30 +66,79 @@ impl Jobs {
         Ok(ended)
     }
 
-    /// The error for a grade without a run. `doctor` reports the grades whose senders cannot be told.
-    fn refuse_grade(&self, is_sender_waiting: bool) -> ApiError {
+    fn models_of(&self, judge: Option<Judge>) -> Answer<Models> {
+        Ok(match judge {
+            Some(judge) => self.backend_of(judge)?.plan().map(Models::requested).unwrap_or_default(),
+            None => self.reflections.models(),
+        })
+    }
+
+    /// Whether a bank makes examples or precedents of its runs' answers.
+    fn keeps_answers(&self, bank: &BankId) -> bool {
+        self.ingest.library().has_examples(bank) || self.ingest.library().keeps_cases(bank)
+    }
+
+    /// Refuses the grade of a conversation that was never recorded. `doctor` reports it if its sender cannot be told.
+    fn end_unknown(&self, report: &EndReport, is_sender_waiting: bool) -> Answer<Ended> {
+        if !report.has_grade() && report.grade.correction.is_none() {
+            return Ok(Ended { warning: report.unread_correction(false), ..Ended::default() });
+        }
         if !is_sender_waiting {
             Losses::new(self.banks.home.dir()).add_dropped(DropCause::Grade, 1);
         }
-        ApiError::not_found(GRADE_WITHOUT_RUN)
+        Err(ApiError::not_found(GRADE_WITHOUT_RUN))
     }
 
-    /// Stores a conversation's run with its jobs, unless it is stored and has no new grade.
-    fn store_run(
+    /// The runs that stand for a conversation, the longest last: `run`, unless an earlier end has stored as many steps.
+    fn versions_of(&self, finished: &Finished, run: &Run, report: &EndReport) -> Vec<(RunDigest, Run)> {
+        let Finished { bank, had_outcome, .. } = finished;
+        let mut versions = Vec::new();
+        if finished.corrected.is_some() || (*had_outcome && report.answer.is_none()) {
+            versions = self.stored_versions(bank, run, if *had_outcome { usize::MAX } else { RECENT_ATTEMPTS });
+        }
+        if versions.iter().all(|(_, stored)| stored.steps.len() < run.steps.len()) {
+            versions.push((archive::run_in_bank(bank, &run.digest()), run.clone()));
+        }
+        versions
+    }
+
+    /// Stores a conversation's run with its examples, its score and its jobs. Returns a warning about the examples.
+    ///
+    /// This copy outlasts the journal. It is what `runs` shows, and what a later grade or an erasure finds.
+    fn store_conversation(
         &self,
-        bank: &BankId,
+        finished: &Finished,
         digest: RunDigest,
         run: &Run,
-        facts: RunFacts,
-        plan: &JobPlan,
-        models: &Models,
-    ) -> Answer<()> {
-        let stored = self.banks.store.run_outcome(&digest);
-        if stored.is_some() && (stored == facts.outcome || !facts.is_graded()) {
-            return Ok(());
+        report: &EndReport,
+    ) -> Answer<Option<String>> {
+        let Finished { bank, key, dialogue, .. } = finished;
+        let grade = &report.grade;
+        let ended = &self.ingest.usage().ended;
+        let previous = ended.digest_of(key);
+        self.ingest.library().ledger.link(key, digest)?;
+        ended.link(key, digest);
+        let mut warning = None;
+        if report.has_grade() || (grade.correction.is_some() && self.keeps_answers(bank)) {
+            let earlier = if finished.had_outcome { self.ends_with_examples(bank, run, previous) } else { Vec::new() };
+            let graded = GradedRun::new(digest, dialogue, run.outcome.status.into(), grade, finished.live.clone());
+            let examples = self.ingest.grade_examples(bank, &GradedRun { earlier: &earlier, ..graded }, None)?;
+            warning = examples.and_then(|it| it.warning(report.has_model()));
         }
-        let is_regraded = stored.is_some_and(|outcome| outcome != Outcome::Unknown);
-        let plan = if is_regraded { &plan_jobs(&RunFacts { is_regraded, ..facts }, models) } else { plan };
+        self.store_run(finished, digest, run)?;
+        if let Some(score) = grade.score {
+            ended.set_score(&digest, score)?;
+        }
+        Ok(warning)
+    }
+
+    /// Stores a run with its induction jobs, unless it is stored and has no new grade.
+    fn store_run(&self, Finished { bank, facts, plan, .. }: &Finished, digest: RunDigest, run: &Run) -> Answer<()> {
+        let plan = match self.banks.store.run_outcome(&digest) {
+            Some(stored) if Some(stored) == facts.outcome || !facts.is_graded() => return Ok(()),
+            None | Some(Outcome::Unknown) => plan,
+            Some(_) => &plan.without_inductions(),
+        };
         self.ingest.relabel(bank, digest, run, plan)?;
         if plan.contrasts {
             self.ingest.contrast_task(bank, &run.task_key)?;
@@ -176,15 +187,4 @@ impl Jobs {
         let base_url = Some(same.map_or(url.clone(), String::from));
         Backend::named(&provider, &ModelRequest { model: Some(model), base_url, ..ModelRequest::default() }, configured)
     }
-}
-
-/// Adds the last answer to a conversation's run, and sanitizes it.
-fn complete(run: &mut Run, answer: Option<String>) {
-    run.steps.extend(answer.map(|text| Step::message(&text)));
-    // The rules for outcomes skip a coding run, whose patch decides it.
-    if unattended::has_only_tool_calls(run) || run.steps.iter().any(|step| page::is_described_in(&step.observation)) {
-        run.domain.clear();
-    }
-    run.tidy();
-    Redactions::default().sanitize_run(run, MAX_STEP_TEXT_BYTES);
 }

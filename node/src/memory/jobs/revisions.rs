@@ -78,7 +78,7 @@ impl Jobs {
 
     /// The other sites' writers get both versions with their next ordinary call.
     fn revise_worse_rules(&self) -> Answer<()> {
-        if !self.reflections.writes_rules() {
+        if !self.reflections.has_wide_window() {
             return Ok(());
         }
         let (library, intake) = (self.ingest.library(), &self.reflections.intake);
@@ -101,7 +101,7 @@ impl Jobs {
             for (id, evaluation) in library.troubled(&bank.id)? {
                 let standing = catalogue.standing(&id, Some(&bank.id));
                 let is_own = standing.is_some_and(|(.., standing)| standing.authors.first() == Some(&self.banks.me));
-                let is_rule = self.reflections.writes_rules() && library.rule(&bank.id, &id).is_some();
+                let is_rule = self.reflections.has_wide_window() && library.rule(&bank.id, &id).is_some();
                 if (is_own || is_rule)
                     && evaluation.finding.is_bad()
                     && !self.reflections.intake.was_revised(&bank.id, &id)
@@ -119,7 +119,7 @@ impl Jobs {
         let (library, me) = (self.ingest.library(), self.banks.me);
         let own = library.ledger.totals(&(bank.id, *lesson)).unwrap_or_default().failed_runs;
         let mut failures: Vec<_> = own.into_iter().map(|run| (run, me)).collect();
-        if self.reflections.writes_rules() {
+        if self.reflections.has_wide_window() {
             return Ok(failures);
         }
         let of_others = |view: BankView<'_>| {

@@ -7,7 +7,7 @@ use folklore_protocol::LessonId;
 use super::{Losses, LostRules};
 use crate::{
     api::Answer,
-    learning::{ingest::Ingest, reflections::Reflections},
+    learning::{ingest::Ingest, writer::Reflections},
     recall::coauthors::copy_request,
 };
 

@@ -10,7 +10,7 @@ use crate::{
     api::Answer,
     learning::{
         ingest::{Ingest, UNDONE, is_retraction},
-        reflections::{Reflections, was_removed},
+        writer::{Reflections, was_removed},
     },
     recall::{
         proposals::Proposal,

@@ -7,7 +7,7 @@ use folklore_protocol::{Claim, LessonId};
 use super::{Losses, LostRules, announce, may_be_rule};
 use crate::{
     api::Answer,
-    learning::reflections::was_removed,
+    learning::writer::was_removed,
     recall::rules::{Loss, evidence_in, restored_from, written_ms},
 };
 

@@ -13,8 +13,8 @@ use crate::{
     banks::archive,
     learning::{
         ingest::{GradedRun, LiveRun},
-        job_plan::RunFacts,
-        reflections::GradedCase,
+        job_plan::{JobPlan, RunFacts},
+        writer::CapturedRun,
     },
     precedents::Origin,
     privacy::{run_policy::recorded_name, sanitize::Redactions},
@@ -73,12 +73,14 @@ impl Runs {
     fn store_grade(&self, run: String, grade: &api::Grade) -> Answer<api::InBank<api::EndResponse>> {
         let request = grade.to_end_request(run);
         if !grade.corrects() && self.is_agents_own_end(&request)? {
-            return self.end_with(&request, grade);
+            return self.end_with(&request, grade).map(|(ended, _)| ended);
         }
+        let mut plan = None;
         let (digest, ended_now) = match self.ended_digest(&request.run)? {
             Some(digest) => (digest, None),
             None => {
-                let ended = self.end_with(&request, grade)?.response;
+                let (api::InBank { response: ended, .. }, planned) = self.end_with(&request, grade)?;
+                plan = Some(planned);
                 (archive::parse_digest(&ended.digest).ok_or_else(not_stored)?, Some(ended))
             }
         };
@@ -89,20 +91,21 @@ impl Runs {
             run.outcome = to_outcome(&request);
             run.tidy_to(MAX_STEP_BYTES);
             Redactions::default().sanitize_run(&mut run, MAX_STEP_BYTES);
-            self.regrade(&bank.id, digest, &run, grade, &mut response)?;
+            plan = Some(self.regrade(&bank.id, digest, &run, grade, &mut response)?);
         }
         if grade.corrects() {
-            self.queue_correction(bank.id, &run, grade, &mut response)?;
+            self.queue_correction(bank.id, &run, grade, plan, &mut response)?;
         }
         Ok(api::InBank { response, bank: Some((&bank).into()) })
     }
 
-    /// Queues the reflection on a stored run that `grade` corrects.
+    /// Queues the reflection on a stored run that `grade` corrects. It has a `plan` if this request has stored it.
     fn queue_correction(
         &self,
         bank: BankId,
         run: &Run,
         grade: &api::Grade,
+        plan: Option<JobPlan>,
         response: &mut api::EndResponse,
     ) -> Answer<()> {
         let no_lesson = |reason: String| api::NoLesson { run: run.source.clone(), reason };
@@ -113,18 +116,18 @@ impl Runs {
             }
             return Ok(());
         }
-        let plan = self.plan(&bank, RunFacts { is_corrected: true, ..facts });
+        let plan = plan.unwrap_or_else(|| self.plan(&bank, RunFacts { is_corrected: true, ..facts }));
         if plan.reflection.is_none() {
             tracing::warn!(run = response.name, "{NO_AUTHOR}");
             response.no_lesson.push(no_lesson(NO_AUTHOR.into()));
             return Ok(());
         }
-        let mut case = GradedCase::of_recorded(bank, run, recorded_name(run), &self.ingest);
+        let mut case = CapturedRun::of_recorded(bank, run, recorded_name(run), &self.ingest);
         let reason = grade.reason.as_deref().map(|reason| elide(reason, MAX_REASON_BYTES));
         let strictness = self.ingest.library().strictness(&bank);
         case.attach_grade(&api::Grade { reason, ..grade.clone() }, vec![run.digest()], strictness);
         // A model's verdict must not contradict the correction.
-        case.digest.grade.outcome = grade.outcome;
+        case.input.grade.outcome = grade.outcome;
         let taken = self.reflections.intake.take(&plan, case, None)?;
         response.queued += taken.jobs;
         response.no_lesson.extend(taken.warning.map(no_lesson));

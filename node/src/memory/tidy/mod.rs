@@ -1,4 +1,4 @@
-//! The tidy service: one pass over a project's lessons. See `docs/guides/tidy.md`.
+//! The tidy service: one pass over a project's lessons. See `docs/guides/managing.md`.
 //!
 //! Code nominates lessons ([`survey`]) and words a batch of them as a task ([`batch`]). The user's agent or the
 //! configured [`model`] answers with a plan, which is checked ([`plan`]) and, once confirmed, carried out ([`apply`]).

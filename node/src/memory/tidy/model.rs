@@ -17,11 +17,9 @@ use super::{
 use crate::{
     api::{Answer, ApiError, ModelPlan, TidyPlan, TidyRequest},
     learning::{
-        induction::{
-            Induction, Plan, answer,
-            worker::{Priority, QuestionError, ask},
-        },
+        induction::answer,
         ingest::upload,
+        worker::{Induction, Plan, Priority, QuestionError, ask_directly},
     },
     privacy::sanitize::brief,
     service::chat::{Prompt, Schemas},
@@ -61,7 +59,7 @@ impl Question {
             request: request.clone(),
             shown: batch.entries().map(|entry| entry.lesson.id()).collect(),
             call: tokio::spawn(async move {
-                ask(&induction, &settings, scratch, &prompt, &schemas(), Priority::AfterJobs).await
+                ask_directly(&induction, &settings, scratch, &prompt, &schemas(), Priority::AfterJobs).await
             }),
         })
     }

@@ -2,7 +2,7 @@
 
 use folklore_store::run::{Run, Step};
 
-use crate::learning::induction::breaks::word_start;
+use crate::learning::render::breaks::word_start;
 
 /// A smaller part shows too little of a method.
 const MIN_PART_BYTES: usize = 512;

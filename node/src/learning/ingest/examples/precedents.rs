@@ -29,6 +29,7 @@ use crate::{
 const MAX_DECISIONS: usize = 8;
 
 /// A run that was not imported.
+#[derive(Clone)]
 pub(crate) struct LiveRun {
     pub origin: Origin,
     /// The name under which its system prompt was noted.

@@ -1,0 +1,48 @@
+//! Turns runs into a prompt's text, for every mode of the writer.
+//!
+//! Every line of a run begins with `> `, so that it cannot pose as an instruction. A mode chooses a layout, numbered
+//! [`steps`] or labelled [`messages`], and shortens its runs until a [`PromptBudget`] holds the result.
+
+pub(super) mod breaks;
+mod detail;
+mod messages;
+mod quote;
+mod steps;
+mod transcript;
+
+pub(crate) use self::{
+    detail::{DETAILS, Detail, PASSED_DETAIL, corrected_details},
+    messages::{MIN_SHARED_BYTES, Section},
+    quote::{WHOLE, shortened},
+    steps::{Excerpt, StepNumber},
+    transcript::{Transcript, Voice},
+};
+pub use self::{
+    quote::{QUOTE, quoted},
+    steps::run,
+};
+use crate::service::chat::Prompt;
+
+/// The room for one prompt.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct PromptBudget {
+    /// For its runs and lessons, from `induction.prompt_bytes`.
+    pub bytes: usize,
+    /// For all of it, from the model's context window.
+    pub tokens: u64,
+}
+
+impl PromptBudget {
+    /// The budget of a model whose context window is unknown.
+    pub fn of_bytes(bytes: usize) -> Self {
+        Self { bytes, tokens: u64::MAX }
+    }
+
+    pub fn with_more_bytes(self, bytes: usize) -> Self {
+        Self { bytes: self.bytes.saturating_add(bytes), ..self }
+    }
+
+    pub fn holds(self, prompt: &Prompt) -> bool {
+        prompt.user.len() <= self.bytes && prompt.tokens() <= self.tokens
+    }
+}

@@ -1,0 +1,145 @@
+//! A reflection as a question to the model: which answers get an objection, and which of two is kept.
+
+use std::{borrow::Cow, collections::BTreeSet, sync::Arc};
+
+use super::{
+    commit::Committer,
+    reflection::{Answered, Checked, Reflection},
+};
+use crate::{
+    api::TimeMs,
+    banks::blocking::BlockingPool,
+    learning::{
+        ingest::Damage,
+        render::PromptBudget,
+        worker::{self, ModelCalls, ModelError, Question},
+    },
+    service::chat::{Prompt, Schemas},
+};
+
+struct ReflectionQuestion<'a> {
+    whole: &'a Reflection,
+    /// The part that the first prompt had room for. Every answer is checked against it.
+    shown: Cow<'a, Reflection>,
+    /// The budget of the first prompt, until that is answered.
+    first_budget: Option<PromptBudget>,
+    is_answered: bool,
+    /// The doubtful words that the model has been asked about.
+    asked_words: BTreeSet<String>,
+    calls: &'a ModelCalls<'a>,
+    committer: &'a Arc<Committer>,
+    pool: &'a BlockingPool,
+}
+
+/// Gets the operations that the model wants, as far as its runs support them.
+pub(super) async fn ask(
+    reflection: &Reflection,
+    calls: &ModelCalls<'_>,
+    committer: &Arc<Committer>,
+    pool: &BlockingPool,
+) -> Result<Answered, ModelError> {
+    let mut question = ReflectionQuestion {
+        whole: reflection,
+        shown: Cow::Borrowed(reflection),
+        first_budget: None,
+        is_answered: false,
+        asked_words: BTreeSet::new(),
+        calls,
+        committer,
+        pool,
+    };
+    let checked = worker::ask(calls, &mut question).await?;
+    let shown = question.shown.into_owned();
+    if !checked.is_usable() && !shown.input.is_sample() {
+        return Err(ModelError::NoLesson(checked.problems));
+    }
+    if !checked.problems.is_empty() {
+        tracing::warn!(invalid = checked.problems.len(), "leaving out operations that the runs do not support");
+    }
+    let author = calls.work.target.name();
+    let is_full = checked.is_full;
+    Ok(Answered { shown, operations: checked.into_operations(), is_full, author, answered_ms: TimeMs::now().0 })
+}
+
+impl Question for ReflectionQuestion<'_> {
+    type Checked = Checked;
+    /// The second is only about the doubtful words that the answer to the first has brought.
+    const MAX_OBJECTIONS: usize = 2;
+
+    fn render(&mut self, budget: PromptBudget) -> Option<(Prompt, Schemas)> {
+        if self.is_answered {
+            return self.shown.fit(budget).map(|(prompt, sent)| (prompt, sent.schemas()));
+        }
+        let (prompt, shown) = self.whole.fit(budget)?;
+        self.shown = Cow::Owned(shown);
+        self.first_budget = Some(budget);
+        Some((prompt, self.shown.schemas()))
+    }
+
+    fn check(&mut self, answer: &str) -> Checked {
+        self.is_answered = true;
+        if let Some(budget) = self.first_budget.take() {
+            self.note_lost_runs(budget);
+        }
+        self.shown.check(answer)
+    }
+
+    /// Objects if no operation is usable, if one is refused that no later run would teach again, or if redaction would
+    /// damage a lesson. A routine run of the sample gets no objection for these, because later runs will show the same.
+    async fn objection(&mut self, checked: &Checked, round: usize) -> Option<String> {
+        let objects_to_faults = round == 0 && !self.shown.input.is_sample();
+        if !objects_to_faults && !self.shown.form().asks_about_words {
+            return None;
+        }
+        let damages = self.damages(checked).await;
+        let words: BTreeSet<String> = damages.iter().flat_map(|damage| damage.words.clone()).collect();
+        let has_fault = !checked.is_usable() || checked.loses_statement || !damages.is_empty();
+        if !(objects_to_faults && has_fault) && words.is_subset(&self.asked_words) {
+            return None;
+        }
+        let texts = Vec::from_iter(damages.into_iter().map(|damage| damage.text));
+        let mut objection = worker::objections(&checked.problems, &texts);
+        if self.shown.input.job.judges_words && !words.is_empty() {
+            objection += &worker::clear_terms(&Vec::from_iter(&words));
+        }
+        self.asked_words.extend(words);
+        Some(objection)
+    }
+
+    fn is_usable(checked: &Checked) -> bool {
+        checked.is_usable()
+    }
+
+    fn keep_better(kept: &mut Checked, mut next: Checked) -> bool {
+        if next.operations.len() < kept.operations.len() {
+            kept.add_judgement(&next.judgement);
+            return false;
+        }
+        next.add_judgement(&kept.judgement);
+        kept.replace_by(next);
+        true
+    }
+}
+
+impl ReflectionQuestion<'_> {
+    /// What redaction would take from each lesson.
+    async fn damages(&self, checked: &Checked) -> Vec<Damage> {
+        let input = self.shown.input.clone();
+        let operations = checked.operations.clone();
+        let find = move |committer: &Committer| {
+            operations.iter().filter_map(|it| committer.damage(&input, it).transpose()).collect()
+        };
+        worker::damage_or_none(self.pool.run(self.committer, find).await)
+    }
+
+    /// Tells the worker how many runs the model's context window has cost.
+    fn note_lost_runs(&self, budget: PromptBudget) {
+        if !self.whole.prompts.loses_runs_that_do_not_fit(&self.whole.input) {
+            return;
+        }
+        let sent = self.shown.input.runs().len();
+        let unlimited =
+            if budget.tokens < u64::MAX { self.whole.fit(PromptBudget::of_bytes(budget.bytes)) } else { None };
+        self.calls.note_runs(sent, unlimited.map_or(sent, |(_, shown)| shown.input.runs().len()));
+    }
+}

@@ -1,0 +1,127 @@
+//! Finds the lessons of a reflection that redaction would ruin, and has them wait for a person.
+
+use folklore_fixes::tags::Tags;
+use folklore_protocol::LessonId;
+use folklore_store::learn::Draft;
+
+use super::Committer;
+use crate::{
+    api::Answer,
+    learning::{
+        ingest::{Damage, OmissionReason, Placement, SourceId},
+        teaching::ProjectLesson,
+        writer::{
+            input::JobInput,
+            reflection::{MASK, Operation},
+            source::Source,
+        },
+    },
+    privacy::sanitize::{Strictness, Supplied},
+    recall::{given_text, triggers},
+};
+
+impl Committer {
+    pub fn removes_only_identifiers(&self, source: &Source) -> bool {
+        source.serves_callers && self.ingest.library().strictness(&source.bank) == Strictness::Identifiers
+    }
+
+    /// What redaction would take from the lesson that an operation writes, if anything.
+    pub fn damage(&self, input: &JobInput, operation: &Operation) -> Answer<Option<Damage>> {
+        let Operation::Write(note) = operation else { return Ok(None) };
+        self.damage_of(input, &self.project_lesson(input, note, ""), &note.replaces)
+    }
+
+    /// The operations that take effect now.
+    pub(super) fn without_ruined(&self, input: &JobInput, operations: &[Operation]) -> Answer<Vec<Operation>> {
+        let mut whole = Vec::new();
+        for operation in operations {
+            if self.damage(input, operation)?.is_none_or(|damage| damage.words.is_empty()) {
+                whole.push(operation.clone());
+            }
+        }
+        Ok(whole)
+    }
+
+    /// Has a lesson wait if it would lose more than credentials, or its answer, or if it is a new version and would
+    /// lose anything. Returns whether it is kept out of the bank.
+    ///
+    /// The strict rule objects to so many lessons of routine runs that those are left out instead.
+    pub(super) fn hold_if_damaged(
+        &self,
+        input: &JobInput,
+        lesson: &ProjectLesson,
+        replaces: &[LessonId],
+    ) -> Answer<bool> {
+        let source = &input.source;
+        let words = self.damage_of(input, lesson, replaces)?.map(|damage| damage.words).unwrap_or_default();
+        if words.is_empty() {
+            return Ok(false);
+        }
+        if input.is_sample() && !self.removes_only_identifiers(source) {
+            self.leave_out(source, OmissionReason::PrivateWord, &lesson.fields.content)?;
+            return Ok(true);
+        }
+        let (mut draft, supplied) = self.draft_of(lesson, replaces)?;
+        triggers::set_phrases(&mut draft.fields, &lesson.when)?;
+        let mut waiting = self.ingest.waiting_lesson(lesson.bank, draft, supplied, words);
+        waiting.fields.tags.retain(|tag| !lesson.projects.contains(tag));
+        waiting.is_whole_if_declared &= !waiting.words.iter().any(|word| word == MASK);
+        let replaces = lesson.supersedes.first().map(|old| (old.id, old.bank));
+        let scope = lesson.stated.scope.clone();
+        let merges = lesson.supersedes.iter().skip(1).chain(&lesson.untagged).map(|old| old.id).collect();
+        waiting.placement = Some(Placement { projects: lesson.projects.clone(), scope, replaces, merges });
+        waiting.sources = input.ids();
+        let read = self.ids_of_runs(input).into_iter().flat_map(|(_, ids)| ids);
+        // A recorded run is also erased under its name.
+        for id in read.chain([SourceId::conversation(&source.conversation)]) {
+            if !waiting.sources.contains(&id) {
+                waiting.sources.push(id);
+            }
+        }
+        waiting.import_stamp_ms = source.import_stamp_ms;
+        self.ingest.waiting().put(&waiting)?;
+        self.mode.note_waiting(self, &waiting)?;
+        Ok(true)
+    }
+
+    fn damage_of(&self, input: &JobInput, lesson: &ProjectLesson, replaced: &[LessonId]) -> Answer<Option<Damage>> {
+        let text = &lesson.fields.content;
+        // The bank has these very words already, so the text only confirms that lesson.
+        let closest = self.teacher.closest(&lesson.bank, &lesson.projects, text, 1);
+        let copied = closest.iter().find(|known| known.lesson.content == *text).map(|known| known.lesson.id());
+        // With a new phrase it is stored again, which a bank without holes would refuse for a customer's name.
+        if replaced.is_empty() && copied.is_some() && !self.removes_only_identifiers(&input.source) {
+            return Ok(None);
+        }
+        let (draft, supplied) =
+            self.draft_of(lesson, if replaced.is_empty() { copied.as_slice() } else { replaced })?;
+        let mut damage = self.ingest.damage(&lesson.bank, &draft, &supplied);
+        let is_rewrite = !self.mode.earlier_versions(replaced).is_empty();
+        if let Some(damage) = damage.as_mut().filter(|damage| damage.words.is_empty())
+            && (is_rewrite || supplied.has_lost_answer(&given_text(&draft.fields), &damage.text))
+        {
+            damage.count_credentials();
+        }
+        // The model has copied the mask of a value that it was not shown.
+        let needs_every_word = is_rewrite || input.is_graders_case() || input.is_comparison();
+        if text.contains(MASK) && (needs_every_word || self.removes_only_identifiers(&input.source)) {
+            damage.get_or_insert_with(|| Damage { text: text.clone(), words: Vec::new() }).words.push(MASK.into());
+        }
+        Ok(damage)
+    }
+
+    /// The lesson with all that decides which of its words stay.
+    pub(super) fn draft_of(&self, lesson: &ProjectLesson, replaced: &[LessonId]) -> Answer<(Draft, Supplied)> {
+        let mut draft = Draft { fields: lesson.fields.clone(), evidence: lesson.evidence.clone() };
+        if !draft.fields.tags.has_project() {
+            draft.fields.tags.extend(lesson.projects.iter().take(2).cloned());
+        }
+        let mut supplied = lesson.supplied.clone();
+        for id in replaced {
+            let Some(old) = self.ingest.catalogue().lesson(id)? else { continue };
+            supplied.read_published(&old.content);
+            supplied.read_published(&old.applies_when);
+        }
+        Ok((draft, supplied))
+    }
+}

@@ -1,0 +1,396 @@
+//! The graded runs that a site keeps for its writer to compare.
+//!
+//! They are in private files outside the store, where no peer can reach: a live run in its own, and imported ones many
+//! to a file. They are copies, because a stored run lacks the correction and the system prompt, and a journal drops
+//! its old steps. The ledger has the state of those that are not read yet, so a restart loses none.
+//!
+//! With `induction.window = 1`, only scored attempts are kept.
+
+mod agent;
+mod case_log;
+mod entry;
+mod imported;
+mod removed;
+mod retries;
+mod system_prompts;
+mod undone;
+mod window;
+
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use folklore_protocol::Outcome;
+
+use self::{agent::Agent, imported::Imported};
+pub(crate) use self::{case_log::DIR as CASES_DIR, imported::MAX_IMPORTED_CASES};
+pub(super) use self::{
+    entry::{Entry, State},
+    imported::{CaseFile, ImportedEntry, NewCase, agent_key},
+    removed::RefusedChange,
+    system_prompts::{FixedText, SystemPrompts},
+    window::{MAX_COMPARED, MAX_READ_BYTES, by_relevance, read_window, take_attempts},
+};
+use super::{
+    case::CapturedRun,
+    input::JobInput,
+    job_context::MAX_ATTEMPTS,
+    kept_run::{self, DIR, Reference},
+    ledger::{self, Ledger},
+    queue::Queue,
+    source::Source,
+};
+use crate::{
+    api::Answer,
+    config::private_files as files,
+    learning::ingest::{Ingest, SourceId},
+};
+
+/// The settled live failures that are kept of one agent, and as many passes.
+pub(super) const MAX_RUNS_OF_AGENT: usize = 500;
+const MAX_RUNS: usize = 4_096;
+const MAX_BYTES: u64 = 256 * 1024 * 1024;
+pub(super) const DAY_MS: u64 = 24 * 3600 * 1000;
+/// The longest that a mode may hold a run.
+pub(super) const MAX_HOLD_MS: u64 = 3 * DAY_MS;
+
+/// How soon the writer needs a run.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Urgency {
+    /// It only serves for comparison.
+    Never,
+    Paced,
+    Now,
+}
+
+/// How long a run waits for others to share its call, given its agent's earlier runs. Zero means now.
+pub(super) type Hold<'a> = &'a dyn Fn(&Entry, &[Entry]) -> u64;
+
+pub(super) struct Evidence {
+    dir: PathBuf,
+    pub ingest: Ingest,
+    queue: Arc<Queue>,
+    /// The value of `induction.window`.
+    pub window: usize,
+    agents: Vec<Agent>,
+    pub imported: Imported,
+    /// The runs that were lately erased or graded again, and when. An answer that rests on one is discarded.
+    revoked: Vec<(SourceId, Instant)>,
+    last_graded_ms: u64,
+}
+
+impl Evidence {
+    pub fn open(home: &Path, ingest: Ingest, queue: Arc<Queue>, window: usize) -> Self {
+        let mut evidence = Self {
+            dir: home.join(DIR),
+            ingest,
+            queue,
+            window,
+            agents: Vec::new(),
+            imported: Imported::open(home),
+            revoked: Vec::new(),
+            last_graded_ms: 0,
+        };
+        let names =
+            files::list(&evidence.dir).inspect_err(|error| tracing::warn!(%error, "cannot list the graded runs"));
+        let mut runs = Vec::new();
+        for name in names.unwrap_or_default() {
+            match evidence.load(&name) {
+                Ok(run) => runs.extend(run),
+                Err(error) => tracing::warn!(%error, "leaving out a graded run"),
+            }
+        }
+        // A run with an edited system prompt names its agent's earlier tag, so the earlier runs must come first.
+        runs.sort_by_key(|(_, entry)| entry.graded_ms);
+        for (source, entry) in runs {
+            evidence.agent_mut(&source).runs.push(entry);
+        }
+        evidence.last_graded_ms = evidence.entries().map(|it| it.graded_ms).max().unwrap_or(0);
+        if let Err(error) = evidence.remove_replaced_imports() {
+            tracing::warn!(%error, "cannot delete the earlier versions of imported cases");
+        }
+        evidence
+    }
+
+    /// A crash may leave a case in two places, because its new version is written first.
+    fn remove_replaced_imports(&mut self) -> Answer<()> {
+        let mut versions = Vec::from_iter(self.entries().map(|it| (it.id, it.graded_ms)));
+        versions.sort_unstable();
+        let replaced = BTreeSet::from_iter(versions.windows(2).filter(|it| it[0].0 == it[1].0).map(|it| it[0]));
+        self.expire(|it| replaced.contains(&(it.id, it.graded_ms)))
+    }
+
+    fn load(&self, name: &str) -> Answer<Option<(Source, Entry)>> {
+        let path = self.dir.join(name);
+        let Some(run) = kept_run::read(&path)? else { return Ok(None) };
+        let mut entry = Entry::of_file(&path, &run);
+        let state = Ledger::new(self.ingest.store()).get(&entry.key());
+        let max_hold_ms = if self.window > 1 { MAX_HOLD_MS } else { retries::MAX_HOLD_MS };
+        entry.state = State::decode(state, self.ingest.now_ms() + max_hold_ms);
+        Ok(Some((run.input.source, entry)))
+    }
+
+    pub fn entries(&self) -> impl Iterator<Item = &Entry> {
+        self.live_entries().chain(self.imported.entries())
+    }
+
+    /// The runs that have come one by one. Only they can be held.
+    pub fn live_entries(&self) -> impl Iterator<Item = &Entry> {
+        self.agents.iter().flat_map(|agent| &agent.runs)
+    }
+
+    /// The other runs of the same task, if it has scores.
+    pub fn attempts_beside(&self, run: &CapturedRun) -> Vec<&Entry> {
+        let input = &run.input;
+        let task = kept_run::task_of(run);
+        let others = self.live_entries().filter(|it| it.task == task && it.id != input.source.id() && !it.is_corrected);
+        others.filter(|it| it.rank.score.or(input.grade.score).is_some()).collect()
+    }
+
+    /// Each agent that the configured model has any of these runs of.
+    pub fn agents_with(&self, runs: &[SourceId]) -> Vec<Source> {
+        let runs = BTreeSet::from_iter(runs);
+        let live = self.agents.iter().filter(|agent| agent.runs.iter().any(|it| runs.contains(&it.id)));
+        let mut agents = Vec::from_iter(live.map(|agent| agent.source.clone()));
+        for file in self.imported.files.iter().filter(|file| file.entries().any(|it| runs.contains(&it.id))) {
+            // A live agent's window has the imported cases too.
+            if agents.iter().all(|other| !agent::shares_lessons(other, &file.agent)) {
+                agents.push(file.agent.clone());
+            }
+        }
+        agents.retain(|source| source.model.is_none());
+        agents
+    }
+
+    /// Durably keeps a run in place of its earlier grade. The caller writes `ledger`, and queues the run if its state
+    /// says so. `prompt` is its system prompt without secrets.
+    pub fn add(
+        &mut self,
+        run: &mut CapturedRun,
+        prompt: Option<String>,
+        urgency: Urgency,
+        hold: Hold<'_>,
+        ledger: &mut Ledger<'_>,
+    ) -> Answer<State> {
+        let now_ms = self.ingest.now_ms();
+        let source = &mut run.input.source;
+        let id = source.id();
+        self.queue.copy_into_jobs(&self.references(|it| it.id == id))?;
+        self.last_graded_ms = self.next_graded_ms();
+        run.input.grade.graded_ms = self.last_graded_ms;
+        if let Some(prompt) = prompt {
+            source.instructions = self.agent_mut(source).note_prompt(&source.conversation, &prompt)?;
+        }
+        let mut entry = Entry::create(&self.dir, run)?;
+        let earlier = self.take(|it| it.id == entry.id);
+        for old in &earlier {
+            self.revoked.push((old.id, Instant::now()));
+            if old.path != entry.path {
+                files::remove(&old.path)?;
+            }
+        }
+        let imported = self.imported.remove(|it| it.id == entry.id)?;
+        self.revoke(imported);
+        let key = entry.key();
+        let agent = self.agent_mut(&run.input.source);
+        if earlier.is_empty() {
+            agent.note_attempt(&entry);
+        }
+        if urgency == Urgency::Now {
+            entry.state = State::Queued;
+        }
+        agent.runs.push(entry);
+        if urgency == Urgency::Paced {
+            agent.schedule(hold, now_ms);
+        }
+        let state = agent.runs.last().map_or(State::Settled, |it| it.state);
+        if ledger.get(&key) != state.encode() {
+            ledger.set(&key, state.encode());
+        }
+        Ok(state)
+    }
+
+    /// Durably keeps imported cases in place of their earlier versions.
+    pub fn add_imported(&mut self, cases: Vec<NewCase>, replaced: &BTreeSet<SourceId>) -> Answer<()> {
+        let first_ms = self.next_graded_ms();
+        self.last_graded_ms = first_ms + cases.len() as u64;
+        self.imported.add(cases, first_ms)?;
+        if !replaced.is_empty() {
+            let removed = self.imported.remove(|it| it.graded_ms < first_ms && replaced.contains(&it.id))?;
+            self.revoke(removed);
+        }
+        Ok(())
+    }
+
+    /// The time of the next grade. No two have the same.
+    pub fn next_graded_ms(&self) -> u64 {
+        self.ingest.now_ms().max(self.last_graded_ms + 1)
+    }
+
+    fn revoke(&mut self, ids: impl IntoIterator<Item = SourceId>) {
+        let now = Instant::now();
+        self.revoked.extend(ids.into_iter().map(|id| (id, now)));
+    }
+
+    /// Has `queue` durably queue each held run that `is_due`, and those that will share its call. `queue` also gets
+    /// the run's key in the ledger.
+    pub fn release(
+        &mut self,
+        is_due: impl Fn(&Entry) -> bool,
+        queue: impl Fn(CapturedRun, ledger::Key) -> Answer<()>,
+    ) -> Answer<()> {
+        /// When a release that has failed is tried again.
+        const RETRY_MS: u64 = 60_000;
+        let now_ms = self.ingest.now_ms();
+        for agent in &mut self.agents {
+            let tasks = BTreeSet::from_iter(agent.runs.iter().filter(|it| is_due(it)).map(|it| it.task.clone()));
+            let shares_call = |it: &Entry| if self.window > 1 { !tasks.is_empty() } else { tasks.contains(&it.task) };
+            let mut held =
+                Vec::from_iter(agent.runs.iter_mut().filter(|it| it.state.held_until().is_some() && shares_call(it)));
+            held.iter_mut().for_each(|it| it.state = State::Held { until_ms: now_ms + RETRY_MS });
+            for kept in held.into_iter().rev() {
+                if let Some(run) = kept.read()? {
+                    queue(run, kept.key())?;
+                }
+                kept.state = State::Queued;
+            }
+        }
+        Ok(())
+    }
+
+    /// Settles the new runs that the writer has read, and returns their keys in the ledger.
+    pub fn note_read(&mut self, input: &JobInput) -> Vec<ledger::Key> {
+        let grades = input.new_grades();
+        let mut keys = Vec::new();
+        let runs = self.agents.iter_mut().flat_map(|agent| &mut agent.runs);
+        for run in runs.filter(|it| grades.contains(&it.graded_ms)) {
+            run.state = State::Settled;
+            keys.push(run.key());
+        }
+        keys
+    }
+
+    /// Whether any of the other runs in a prompt has been erased or graded again since it was read.
+    pub fn has_revoked(&self, input: &JobInput, loaded_at: Instant) -> bool {
+        self.revoked.iter().any(|(id, at)| *at >= loaded_at && input.job.others.iter().any(|run| run.id == *id))
+    }
+
+    /// Deletes these runs, also if their files are damaged, and discards the answers that they are being read for.
+    pub fn erase(&mut self, ids: &[SourceId]) -> Answer<()> {
+        let endings = BTreeSet::from_iter(ids.iter().map(|id| format!("{id}.json")));
+        let is_erased = |name: &str| name.split_once('-').is_some_and(|(_, ending)| endings.contains(ending));
+        self.revoke(ids.iter().copied());
+        let ids = BTreeSet::from_iter(ids);
+        self.queue.drop_jobs_referring_to(&self.references(|it| ids.contains(&it.id)))?;
+        self.take(|it| ids.contains(&it.id));
+        self.imported.remove(|it| ids.contains(&it.id))?;
+        for name in files::list(&self.dir)?.iter().filter(|name| is_erased(name)) {
+            files::remove(&self.dir.join(name))?;
+        }
+        Ok(())
+    }
+
+    /// Erases the lines of a file of imported cases for which `has_words` holds, and returns the ids of their cases.
+    pub fn erase_lines(&mut self, path: &Path, has_words: impl Fn(&str) -> bool) -> Answer<Vec<SourceId>> {
+        let found = self.imported.lines_with(path, has_words)?;
+        let ids = Vec::from_iter(found.iter().filter_map(|(_, entry)| Some(entry.as_ref()?.id)));
+        let others = Vec::from_iter(found.into_iter().filter(|(_, entry)| entry.is_none()).map(|(line, _)| line));
+        files::blank_lines(path, &others)?;
+        self.erase(&ids).map(|()| ids)
+    }
+
+    /// Deletes runs that have expired. An answer that rests on one still counts.
+    pub fn expire(&mut self, is_expired: impl Fn(&Entry) -> bool) -> Answer<()> {
+        self.queue.copy_into_jobs(&self.references(&is_expired))?;
+        for run in self.live_entries().filter(|it| is_expired(it)) {
+            files::remove(&run.path)?;
+        }
+        self.take(&is_expired);
+        self.imported.remove(is_expired).map(drop)
+    }
+
+    /// Deletes the runs beyond the limits, and those whose bank or recorded run is gone. Unread ones expire only by age.
+    pub fn sweep(&mut self) -> Answer<()> {
+        let now_ms = self.ingest.now_ms();
+        let max_age_ms = if self.window > 1 { 30 * DAY_MS } else { 7 * DAY_MS };
+        let is_old = |at_ms: u64| now_ms.saturating_sub(at_ms) > max_age_ms;
+        let mut expired = BTreeSet::new();
+        let mut settled = Vec::new();
+        for agent in &self.agents {
+            let has_bank = self.ingest.library().bank_info(&agent.source.bank).is_some();
+            let mut counts = BTreeMap::<bool, usize>::new();
+            for run in agent.runs.iter().rev() {
+                if !has_bank || !self.is_stored(run) || is_old(run.graded_ms) {
+                    expired.insert(run.id);
+                } else if run.state == State::Settled {
+                    let newer = counts.entry(run.rank.outcome == Outcome::Success).or_default();
+                    settled.push((*newer, run));
+                    *newer += 1;
+                }
+            }
+        }
+        for file in &self.imported.files {
+            let has_bank = self.ingest.library().bank_info(&file.agent.bank).is_some();
+            let is_expired = |it: &&Entry| !has_bank || !self.is_stored(it) || is_old(it.graded_ms);
+            expired.extend(file.entries().filter(is_expired).map(|it| it.id));
+        }
+        // A busy agent's old runs go before a quiet one's.
+        settled.sort_by_key(|(newer, run)| (*newer, Reverse(run.graded_ms)));
+        let mut bytes = 0;
+        for (position, (newer, run)) in settled.into_iter().enumerate() {
+            bytes += run.bytes;
+            if position >= MAX_RUNS || bytes > MAX_BYTES || (self.window > 1 && newer >= MAX_RUNS_OF_AGENT) {
+                expired.insert(run.id);
+            }
+        }
+        self.revoked.retain(|(_, at)| at.elapsed() < Duration::from_millis(DAY_MS));
+        self.agents.retain(|agent| !agent.runs.is_empty());
+        self.expire(|it| expired.contains(&it.id))?;
+        self.imported.remove_damaged(is_old)
+    }
+
+    fn references(&self, is_wanted: impl Fn(&Entry) -> bool) -> Vec<(&str, Reference)> {
+        self.live_entries()
+            .filter(|it| is_wanted(it))
+            .map(|it| (it.conversation_hash.as_str(), it.reference()))
+            .collect()
+    }
+
+    /// Whether so many runs are kept that a sweep may have deleted some of any agent's latest.
+    pub fn is_crowded(&self) -> bool {
+        let bytes: u64 = self.live_entries().map(|it| it.bytes).sum();
+        self.live_entries().count() >= MAX_RUNS / 8 * 7 || bytes >= MAX_BYTES / 8 * 7
+    }
+
+    fn is_stored(&self, run: &Entry) -> bool {
+        match &run.id {
+            SourceId::Run(key) => self.ingest.store().run_outcome(key).is_some(),
+            SourceId::Conversation(_) => true,
+        }
+    }
+
+    fn take(&mut self, is_wanted: impl Fn(&Entry) -> bool) -> Vec<Entry> {
+        self.agents.iter_mut().flat_map(|agent| agent.runs.extract_if(.., |it| is_wanted(it))).collect()
+    }
+
+    fn agent_of(&self, source: &Source) -> Option<&Agent> {
+        let id = source.id();
+        let owner = self
+            .agents
+            .iter()
+            .find(|agent| agent.source.model == source.model && agent.runs.iter().any(|it| it.id == id));
+        owner.or_else(|| self.agents.iter().find(|agent| agent.has_done(source)))
+    }
+
+    fn agent_mut(&mut self, source: &Source) -> &mut Agent {
+        let position = self.agents.iter().position(|agent| agent.has_done(source)).unwrap_or_else(|| {
+            self.agents.push(Agent::new(source));
+            self.agents.len() - 1
+        });
+        &mut self.agents[position]
+    }
+}

@@ -1,0 +1,136 @@
+//! The grade of a case: how the agent did, and what would have been right.
+
+use std::cmp::Ordering;
+
+use folklore_protocol::{Outcome, RunDigest};
+use serde::{Deserialize, Serialize};
+
+use crate::api::{EXPECTED_ANSWER, is_same_score};
+
+/// What a grader has said about a case, without secrets.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(from = "StoredGrade")]
+pub(crate) struct CaseGrade {
+    pub outcome: Outcome,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub score: Option<f64>,
+    /// The grader's explanation of an outcome that has no correction. May be empty.
+    pub reason: String,
+    /// The right answer. Unless the case has passed, the correction states it too.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub expected: Option<String>,
+    pub correction: Option<Correction>,
+    /// Whether the latest correction says more than the right answer.
+    pub is_corrected_in_words: bool,
+    /// Orders the cases of the evidence, and tells a case's grades apart. Zero for a case that is not kept there.
+    pub graded_ms: u64,
+}
+
+impl CaseGrade {
+    pub fn rank(&self) -> Rank {
+        Rank { outcome: self.outcome, score: self.score }
+    }
+}
+
+impl From<Outcome> for CaseGrade {
+    fn from(outcome: Outcome) -> Self {
+        Self {
+            outcome,
+            score: None,
+            reason: String::new(),
+            expected: None,
+            correction: None,
+            is_corrected_in_words: false,
+            graded_ms: 0,
+        }
+    }
+}
+
+impl Default for CaseGrade {
+    fn default() -> Self {
+        Outcome::Unknown.into()
+    }
+}
+
+/// A grade as any release has written it.
+#[derive(Deserialize)]
+struct StoredGrade {
+    outcome: Outcome,
+    score: Option<f64>,
+    #[serde(default)]
+    reason: String,
+    expected: Option<String>,
+    correction: Option<Correction>,
+    /// Absent if the release had the expected answer only as the last sentence of the correction.
+    is_corrected_in_words: Option<bool>,
+    #[serde(default)]
+    graded_ms: u64,
+}
+
+impl From<StoredGrade> for CaseGrade {
+    fn from(stored: StoredGrade) -> Self {
+        let StoredGrade { outcome, score, reason, mut expected, correction, is_corrected_in_words, graded_ms } = stored;
+        let is_corrected_in_words = match (is_corrected_in_words, &correction) {
+            (Some(stated), _) => stated,
+            (None, None) => false,
+            (None, Some(correction)) => {
+                let text = &correction.latest.text;
+                expected = text.split_once(EXPECTED_ANSWER).map(|(_, answer)| answer.to_owned());
+                !text.starts_with(EXPECTED_ANSWER)
+            }
+        };
+        Self { outcome, score, reason, expected, correction, is_corrected_in_words, graded_ms }
+    }
+}
+
+/// A grade, as far as it orders the attempts at one task.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Rank {
+    pub outcome: Outcome,
+    pub score: Option<f64>,
+}
+
+impl Rank {
+    /// Greater if it is better. A pass outranks any failure.
+    pub fn compare(&self, other: &Self) -> Ordering {
+        let by_outcome = (self.outcome == Outcome::Success).cmp(&(other.outcome == Outcome::Success));
+        if is_same_score(self.score, other.score) {
+            return by_outcome;
+        }
+        by_outcome.then(self.score.partial_cmp(&other.score).unwrap_or(Ordering::Equal))
+    }
+}
+
+/// What would have been right, according to a grader or a reviewer.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct CorrectionText {
+    pub text: String,
+    /// The judge's explanation of the outcome. May be empty.
+    pub reason: String,
+}
+
+/// The corrections of one run.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Correction {
+    #[serde(flatten)]
+    pub latest: CorrectionText,
+    /// Oldest first.
+    #[serde(default)]
+    pub earlier: Vec<CorrectionText>,
+    /// Whether the run has had still earlier ones, which are no longer kept.
+    #[serde(default)]
+    pub is_incomplete: bool,
+    /// The digests by which lessons cite the run.
+    pub runs: Vec<RunDigest>,
+}
+
+impl Correction {
+    /// Oldest first.
+    pub fn remarks(&self) -> impl DoubleEndedIterator<Item = &CorrectionText> {
+        self.earlier.iter().chain([&self.latest])
+    }
+
+    pub fn texts(&self) -> Vec<&str> {
+        self.remarks().flat_map(|remark| [remark.text.as_str(), remark.reason.as_str()]).collect()
+    }
+}

@@ -1,0 +1,106 @@
+//! Shows imported cases to their jobs, to erasure and to retention. A table's row is stored nowhere else.
+
+use std::{path::Path, sync::Arc};
+
+use folklore_store::jobs::JobId;
+
+use super::{Reflections, evidence::Entry, input::JobInput, reflection::Answered, source::Inquiry};
+use crate::{
+    api::Answer,
+    learning::{ingest::SourceId, worker::Subject},
+};
+
+/// A file with the rows of a table.
+pub(crate) struct RowFile {
+    pub path: Arc<Path>,
+    pub rows: u64,
+    pub bytes: u64,
+    /// When it was imported.
+    pub arrived_ms: u64,
+}
+
+impl Reflections {
+    /// What a job about imported cases goes on with: those that the model's context had no room for, or else the test
+    /// of the rules, if it is the last job. `None` if there is nothing, or if the job was dropped.
+    pub(super) fn rest_of_history(
+        &self,
+        job: &JobId,
+        subject: &Subject,
+        answer: Option<&Answered>,
+    ) -> Option<JobInput> {
+        let Subject::Input(id) = subject else { return None };
+        if answer.is_some_and(|it| !it.shown.input.source.is_history()) {
+            return None;
+        }
+        let mut rest = self.queue.read(id).ok()?;
+        let Some(Inquiry::History { runs, .. }) = &mut rest.source.inquiry else { return None };
+        if runs.is_empty() || !self.queue.has_job(job) {
+            return None;
+        }
+        match answer {
+            Some(answer) => runs.retain(|id| answer.shown.input.job.others.iter().all(|run| run.id != *id)),
+            None => runs.clear(),
+        }
+        if !runs.is_empty() {
+            return Some(rest);
+        }
+        let held_out = rest.source.held_out()?;
+        if self.queue.has_open_job(job, |other| other.source.held_out() == Some(held_out)) { None } else { Some(rest) }
+    }
+
+    /// The id and the task of each case for which `has_words` holds, in the file at `path`.
+    pub fn imported_cases_with(
+        &self,
+        path: &Path,
+        has_words: impl Fn(&str) -> bool,
+    ) -> Answer<Vec<(SourceId, String)>> {
+        let evidence = self.intake.evidence.lock();
+        let mut found = Vec::new();
+        for entry in evidence.imported.lines_with(path, has_words)?.into_iter().filter_map(|(_, entry)| entry) {
+            found.extend(entry.read()?.map(|case| (entry.id, case.input.transcript.task)));
+        }
+        Ok(found)
+    }
+
+    /// Erases those cases, and any other line of the file for which `has_words` holds.
+    pub fn erase_imported_with(&self, path: &Path, has_words: impl Fn(&str) -> bool) -> Answer<()> {
+        let ids = self.intake.evidence.lock().erase_lines(path, has_words)?;
+        self.erase_sources(&ids)
+    }
+
+    /// The number of rows that the import with this timestamp has brought, and that are still kept.
+    pub fn rows_of_import(&self, stamp_ms: u64) -> u64 {
+        let evidence = self.intake.evidence.lock();
+        evidence.imported.entries().filter(|it| is_row(it) && it.import_stamp_ms == Some(stamp_ms)).count() as u64
+    }
+
+    pub fn row_files(&self) -> Vec<RowFile> {
+        let mut files = Vec::new();
+        for file in &self.intake.evidence.lock().imported.files {
+            let rows = || file.entries().filter(|it| is_row(it));
+            files.extend(rows().next().map(|first| RowFile {
+                path: file.path.clone(),
+                rows: rows().count() as u64,
+                bytes: rows().map(|it| it.bytes).sum(),
+                arrived_ms: first.import_stamp_ms.unwrap_or(first.graded_ms),
+            }));
+        }
+        files
+    }
+
+    pub fn rows_in(&self, path: &Arc<Path>) -> Vec<SourceId> {
+        let evidence = self.intake.evidence.lock();
+        evidence.entries().filter(|it| Arc::ptr_eq(&it.path, path) && is_row(it)).map(|it| it.id).collect()
+    }
+
+    /// Deletes the rows in a file, and returns their ids. Their rules stay.
+    pub fn expire_rows(&self, path: &Arc<Path>) -> Answer<Vec<SourceId>> {
+        let ids = self.rows_in(path);
+        self.intake.evidence.lock().expire(|it| Arc::ptr_eq(&it.path, path) && is_row(it)).map(|()| ids)
+    }
+}
+
+/// An imported run is stored as a run too, and goes with that.
+fn is_row(case: &Entry) -> bool {
+    matches!(case.id, SourceId::Conversation(_))
+}

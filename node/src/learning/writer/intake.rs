@@ -1,0 +1,220 @@
+//! Decides what becomes of a run that has ended or was graded: a job now, a job later, or only a place in the evidence.
+
+mod corrections;
+mod grades;
+mod imported_case;
+mod imports;
+mod inquiries;
+mod precedents;
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use folklore_protocol::BankId;
+use parking_lot::Mutex;
+
+pub(crate) use self::{
+    imported_case::ImportedCase,
+    imports::{Added, CaseImport, Reading},
+};
+use super::{
+    case::{CapturedRun, without_secrets},
+    evidence::{Entry, Evidence, State, SystemPrompts, Urgency},
+    input::JobInput,
+    interest::is_worth_reflection,
+    kept_corrections::KeptCorrections,
+    ledger::{self, Ledger},
+    modes,
+    queue::{Queue, input_id},
+    run_selection::RunSelection,
+    sample::Sample,
+    source::Source,
+    support,
+};
+use crate::{
+    api::Answer,
+    learning::{
+        induction::Plan,
+        ingest::{Ingest, Reflected, SourceId},
+        job_plan::{JobPlan, ReflectionKind},
+    },
+    recall::results::TrialRun,
+};
+
+pub(crate) struct Intake {
+    pub(super) ingest: Ingest,
+    pub(super) queue: Arc<Queue>,
+    /// Taken before [`Queue::updating`].
+    pub(super) evidence: Mutex<Evidence>,
+    pub(super) system_prompts: SystemPrompts,
+    pub(super) sample: Sample,
+    pub corrections: KeptCorrections,
+    /// The configured model.
+    pub(super) author: Option<Plan>,
+}
+
+/// What became of a case.
+#[derive(Default)]
+pub(crate) struct Taken {
+    pub jobs: u64,
+    /// Tells the sender that the model does not get all of the case's corrections.
+    pub warning: Option<String>,
+}
+
+impl Intake {
+    /// The way in for every case: durably keeps it and queues its reflection, as far as `plan` has one.
+    ///
+    /// `trial` says which lessons the run was given or denied. Only a guess needs it, and without it a failure gets a
+    /// selective reflection.
+    pub fn take(&self, plan: &JobPlan, case: CapturedRun, trial: Option<&TrialRun<'_>>) -> Answer<Taken> {
+        let Some((kind, model)) = &plan.reflection else { return Ok(Taken::default()) };
+        let jobs = match kind {
+            ReflectionKind::Correction => return self.queue_corrected(model, case),
+            ReflectionKind::Guess => self.queue_graded(model, case, trial, plan.keeps_evidence)?,
+            ReflectionKind::Selective => self.queue_graded(model, case, None, plan.keeps_evidence)?,
+            ReflectionKind::Routine => self.queue_routine(model, case.input.source.bank, vec![case])?,
+        };
+        Ok(Taken { jobs, warning: None })
+    }
+
+    /// Durably queues what is new and not trivial in each conversation. Returns the number of jobs.
+    pub fn queue_routine(&self, plan: &Plan, bank: BankId, conversations: Vec<CapturedRun>) -> Answer<u64> {
+        let _updating = self.queue.updating.lock();
+        let mut ledger = Ledger::new(self.ingest.store());
+        let mut jobs = Vec::new();
+        let is_import = conversations.iter().any(|it| it.input.source.import_stamp_ms.is_some());
+        for conversation in conversations {
+            let key = ledger::covered(&bank, &conversation.identity);
+            let before = ledger.get(&key);
+            let inputs = new_parts(&ledger, plan, &conversation);
+            if inputs.is_empty() {
+                continue;
+            }
+            support::note_reading(&mut ledger, &conversation);
+            let source = &conversation.input.source;
+            match source.import_stamp_ms {
+                Some(stamp_ms) => self.queue.import_history().note(stamp_ms, &Reflected::Ledger { key, before })?,
+                None => ledger.set(&ledger::followed(&bank, &source.session), 1),
+            }
+            ledger.set(&key, conversation.steps.max(1) as u64);
+            for input in inputs {
+                let id = input_id(plan, &conversation.identity, &input);
+                jobs.push(self.queue.save_input(plan, id, &input)?);
+            }
+        }
+        let count = jobs.len() as u64;
+        if count == 0 {
+            Ok(0)
+        } else if is_import {
+            self.queue.queue_jobs(bank, jobs, ledger.into_settings()).map(|()| count)
+        } else {
+            self.queue.queue_run_jobs(bank, jobs, ledger.into_settings())
+        }
+    }
+
+    /// The inputs that [`Self::queue_routine`] would queue.
+    pub fn pending(&self, plan: &Plan, conversation: &CapturedRun) -> Vec<JobInput> {
+        new_parts(&Ledger::new(self.ingest.store()), plan, conversation)
+    }
+
+    /// Adds a run to the evidence. Only the configured model's runs wait, because a release knows no other model.
+    fn keep(
+        &self,
+        evidence: &mut Evidence,
+        plan: &Plan,
+        run: &mut CapturedRun,
+        mut urgency: Urgency,
+        ledger: &mut Ledger<'_>,
+    ) -> Answer<State> {
+        let source = &mut run.input.source;
+        source.model = self.other_model(plan);
+        if urgency == Urgency::Paced && (source.model.is_some() || source.import_stamp_ms.is_some()) {
+            urgency = Urgency::Now;
+        }
+        let strictness = self.ingest.library().strictness(&source.bank);
+        let mode = self.mode_of(source);
+        let prompt = if mode.keeps_all_runs() { self.system_prompts.of(&source.conversation) } else { None };
+        let prompt = prompt.map(|it| without_secrets(&it, strictness));
+        evidence.add(run, prompt, urgency, &|run, before| mode.hold_ms(run, before), ledger)
+    }
+
+    fn mode_of(&self, source: &Source) -> &'static dyn RunSelection {
+        modes::of_run(&self.queue.induction, source).runs
+    }
+
+    /// The name of a plan's model, unless it is the configured one.
+    fn other_model(&self, plan: &Plan) -> Option<String> {
+        let is_configured = self.author.as_ref().is_some_and(|author| author.target == plan.target);
+        (!is_configured).then(|| format!("{} {}", plan.target.url, plan.target.name()))
+    }
+
+    /// The number of tasks whose runs are held.
+    pub fn held_tasks(&self) -> u64 {
+        let evidence = self.evidence.lock();
+        BTreeSet::from_iter(evidence.live_entries().filter(|it| it.state.held_until().is_some()).map(|it| &it.task))
+            .len() as u64
+    }
+
+    pub fn has_evidence(&self) -> bool {
+        self.evidence.lock().entries().next().is_some()
+    }
+
+    pub fn is_held(&self, ids: &[SourceId]) -> bool {
+        self.evidence.lock().live_entries().any(|it| it.state.held_until().is_some() && ids.contains(&it.id))
+    }
+
+    /// The time until [`Self::release_due`] may have work. Never blocks.
+    pub fn next_release(&self) -> Option<Duration> {
+        self.author.as_ref()?;
+        let Some(evidence) = self.evidence.try_lock() else { return Some(Duration::ZERO) };
+        let due_ms = evidence.live_entries().filter_map(|it| it.state.held_until()).min()?;
+        Some(Duration::from_millis(due_ms.saturating_sub(self.ingest.now_ms())))
+    }
+
+    /// Queues the held runs that have waited long enough.
+    pub fn release_due(&self) -> Answer<()> {
+        let now_ms = self.ingest.now_ms();
+        self.release(&mut self.evidence.lock(), |it| it.state.held_until().is_some_and(|until_ms| until_ms <= now_ms))
+    }
+
+    /// Queues all held runs, for a caller who knows that no further one comes.
+    pub fn release_all(&self) -> Answer<()> {
+        self.release(&mut self.evidence.lock(), |_| true)
+    }
+
+    /// Without a model, the runs stay held until the daemon starts with one again.
+    pub(super) fn release(&self, evidence: &mut Evidence, is_due: impl Fn(&Entry) -> bool) -> Answer<()> {
+        let Some(plan) = &self.author else { return Ok(()) };
+        evidence.release(is_due, |run, key| {
+            let _updating = self.queue.updating.lock();
+            let mut ledger = Ledger::new(self.ingest.store());
+            ledger.set(&key, State::Queued.encode());
+            self.queue.submit(plan, &run, ledger).map(drop)
+        })
+    }
+}
+
+/// A trivial remainder stays uncovered, and is part of the input if the conversation goes on.
+fn new_parts(ledger: &Ledger<'_>, plan: &Plan, conversation: &CapturedRun) -> Vec<JobInput> {
+    let input = &conversation.input;
+    let source = &input.source;
+    if let Some(correction) = &input.grade.correction {
+        let is_new = ledger.get(&ledger::corrected(&source.bank, &conversation.identity))
+            != corrections::fingerprint(correction);
+        return if is_new { vec![input.clone()] } else { Vec::new() };
+    }
+    let covered = ledger.get(&ledger::covered(&source.bank, &conversation.identity)) as usize;
+    let is_followed =
+        source.import_stamp_ms.is_some() && ledger.get(&ledger::followed(&source.bank, &source.session)) != 0;
+    if is_followed || covered >= conversation.steps.max(1) {
+        return Vec::new();
+    }
+    let mut new = input.transcript.clone().after(covered);
+    if !input.learns_from_grade() && !is_worth_reflection(source, &new) {
+        return Vec::new();
+    }
+    // All of a caller's data is needed to keep it out of the lessons.
+    if !source.serves_callers {
+        new.shorten_outputs();
+    }
+    new.parts(plan.prompt_bytes).into_iter().map(|part| input.for_part(part)).collect()
+}

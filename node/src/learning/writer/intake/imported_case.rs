@@ -1,0 +1,13 @@
+//! What an import hands to the intake.
+
+use std::sync::Arc;
+
+use crate::learning::writer::case::CapturedRun;
+
+/// A case as an import has found it.
+pub(crate) struct ImportedCase {
+    pub case: CapturedRun,
+    pub system_prompt: Option<Arc<str>>,
+    /// The operator has given the prompt. One from a file may be about a caller, so only its fixed text is kept.
+    pub is_prompt_fixed: bool,
+}

@@ -1,0 +1,279 @@
+//! The job of any reflection: chooses its runs and lessons, asks, and commits. Its [`Mode`] decides what differs.
+
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use folklore_protocol::{BankId, LessonId};
+use folklore_store::{
+    catalogue::RemoteHits,
+    jobs::{JobId, Settings},
+};
+use futures::future::BoxFuture;
+
+use super::{
+    Reflections, asking,
+    commit::Committer,
+    grade::CaseGrade,
+    input::JobInput,
+    modes::{self, Mode},
+    reflection::{Answered, Reflection},
+    source::{Inquiry, Source},
+    support,
+};
+use crate::{
+    api::{Answer, ErrorCode},
+    banks::blocking::BlockingPool,
+    config::private_files as files,
+    learning::{
+        episodes::{Episode, State},
+        render::{PromptBudget, Transcript},
+        worker::{Completion, LoadedJob, ModelCalls, ModelError, Subject, Work},
+    },
+    privacy::{run_policy::RunPolicy, sanitize::Caller},
+};
+
+struct ReflectionJob {
+    reflections: Reflections,
+    pool: BlockingPool,
+    subject: Subject,
+    work: Work,
+    /// `None` if the job has become pointless.
+    question: Option<(Reflection, Arc<Committer>)>,
+    answer: Option<Answered>,
+}
+
+impl LoadedJob for ReflectionJob {
+    fn has_question(&self) -> bool {
+        self.question.is_some()
+    }
+
+    fn ask<'a>(&'a mut self, calls: &'a ModelCalls<'_>) -> BoxFuture<'a, Result<(), ModelError>> {
+        Box::pin(async move {
+            if let Some((reflection, committer)) = &self.question {
+                self.answer = Some(asking::ask(reflection, calls, committer, &self.pool).await?);
+            }
+            Ok(())
+        })
+    }
+
+    /// Commits nothing if the job was dropped while the model was answering, or if what it has read is outdated.
+    fn commit(&self, id: &JobId) -> Answer<Completion> {
+        let Self { reflections, subject, .. } = self;
+        let _committing = reflections.committing();
+        let answer = self.answer.as_ref();
+        let answered = answer.zip(self.question.as_ref().map(|(_, committer)| committer));
+        if let Some((answer, committer)) = answered
+            && reflections.is_outdated(answer, committer)?
+        {
+            return Ok(Completion::Requeue);
+        }
+        let rest = reflections.rest_of_history(id, subject, answer);
+        let rest = rest.or_else(|| reflections.rest_of_relearning(id, subject, answer?));
+        let mut is_applied = false;
+        let completion = reflections.finish_job(id, subject, self.work.bank, rest, || {
+            let written =
+                answered.map_or(Ok(Vec::new()), |(answer, committer)| reflections.apply(answer, committer))?;
+            if let Subject::Episode(id) = subject
+                && let Some(episode) = reflections.open_episode(id)?
+            {
+                reflections.episodes.close(episode, written.first().copied())?;
+            }
+            is_applied = true;
+            Ok(())
+        })?;
+        if let Some(answer) = answer
+            && is_applied
+            && completion == Completion::Done
+        {
+            reflections.queue.drop_shared(&answer.shown.input)?;
+        }
+        Ok(completion)
+    }
+
+    /// A job without a usable answer stands for all runs of its call, whose own jobs would repeat that call. They stay
+    /// unread.
+    fn give_up(&self, error: &ModelError) -> String {
+        if let (ModelError::NoLesson(_), Some((reflection, _))) = (error, &self.question)
+            && let Some((_, shown)) = reflection.fit(PromptBudget::of_bytes(self.work.prompt_bytes as usize))
+            && let Err(error) = self.reflections.queue.drop_shared(&shown.input)
+        {
+            tracing::warn!(%error, "cannot drop the jobs that have shared a failed call");
+        }
+        error.to_string()
+    }
+}
+
+impl Reflections {
+    /// How long a job should still wait, so that a burst of runs shares its call.
+    pub(super) fn delay(&self, subject: &Subject) -> Answer<Duration> {
+        let Subject::Input(id) = subject else { return Ok(Duration::ZERO) };
+        let input = self.queue.read(id)?;
+        Ok(self.mode_of(&input).runs.delay(&self.intake.evidence.lock(), &input))
+    }
+
+    pub(super) fn load(&self, subject: Subject, work: Work, pool: BlockingPool) -> Answer<Box<dyn LoadedJob>> {
+        let erasing = self.erasing.read();
+        let loaded_at = Instant::now();
+        let mut input = match &subject {
+            Subject::Input(id) => Some(self.queue.read(id)?),
+            Subject::Episode(id) => self.open_episode(id)?.map(input_of_episode),
+        };
+        if let Some(read) = &input
+            && self.has_undone_grade(read)?
+        {
+            input = None;
+        }
+        if let Some(input) = &input
+            && let Some(test) = self.load_test(input, &subject)?
+        {
+            return Ok(Box::new(test));
+        }
+        let filled = input.map(|input| self.choose_runs(input)).transpose()?.flatten();
+        drop(erasing);
+        let question = filled.map(|(mode, input)| self.choose_lessons(mode, input, loaded_at)).transpose()?;
+        Ok(Box::new(ReflectionJob { reflections: self.clone(), pool, subject, work, question, answer: None }))
+    }
+
+    /// `None` if the job has nothing left to read.
+    fn choose_runs(&self, mut input: JobInput) -> Answer<Option<(&'static Mode, JobInput)>> {
+        if let Some(Inquiry::Verification { lessons }) = &mut input.source.inquiry {
+            *lessons = self.known.latest_of_others(&input.source.bank, lessons);
+            if lessons.is_empty() {
+                return Ok(None);
+            }
+        }
+        let mode = self.mode_of(&input);
+        if !mode.runs.fill_window(&self.intake.evidence.lock(), &mut input)? {
+            return Ok(None);
+        }
+        let has_subject = match input.source.inquiry {
+            _ if input.has_run() => true,
+            Some(Inquiry::Merge { .. }) => self.known.has_open_pair(&input.source),
+            Some(Inquiry::History { .. } | Inquiry::Relearning(_)) => input.new_runs().next().is_some(),
+            _ => !input.job.others.is_empty(),
+        };
+        Ok(has_subject.then_some((mode, input)))
+    }
+
+    fn choose_lessons(&self, mode: &Mode, input: JobInput, loaded_at: Instant) -> Answer<(Reflection, Arc<Committer>)> {
+        let committer = self.committer(mode);
+        let mut input = self.with_labels(support::with_earlier_lessons(&self.ingest, input)?);
+        committer.note_redaction(&mut input);
+        let known = self.known.with_holders(mode.lessons, &input);
+        let removed = mode.lessons.removed(&self.known, &input)?;
+        let Mode { prompts, checks, .. } = *mode;
+        Ok((Reflection { prompts, checks, input, known, removed, loaded_at }, Arc::new(committer)))
+    }
+
+    /// The reflection on one input by itself, for a dry run. It asks no other node.
+    pub fn preview(&self, mut input: JobInput) -> Reflection {
+        let mode = self.mode_of(&input);
+        self.committer(mode).note_redaction(&mut input);
+        let known = mode.lessons.choose(&self.known, &input, &RemoteHits::default());
+        let removed = mode.lessons.removed(&self.known, &input).unwrap_or_else(|error| {
+            tracing::warn!(%error, "the preview lacks the rules that people have removed");
+            Vec::new()
+        });
+        let Mode { prompts, checks, .. } = *mode;
+        Reflection { prompts, checks, input, known, removed, loaded_at: Instant::now() }
+    }
+
+    fn mode_of(&self, input: &JobInput) -> &'static Mode {
+        modes::of_job(&self.queue.induction, input)
+    }
+
+    fn committer(&self, mode: &Mode) -> Committer {
+        let Self { ingest, queue, known, .. } = self.clone();
+        Committer { mode: mode.commits, ingest, teacher: known.teacher.clone(), queue, known }
+    }
+
+    fn is_outdated(&self, answer: &Answered, committer: &Committer) -> Answer<bool> {
+        let shown = &answer.shown;
+        let has_revoked_run = self.intake.evidence.lock().has_revoked(&shown.input, shown.loaded_at);
+        Ok(has_revoked_run || committer.mode.is_outdated(&self.known, answer) || self.has_undone_grade(&shown.input)?)
+    }
+
+    /// Returns the lessons that were written.
+    fn apply(&self, answer: &Answered, committer: &Committer) -> Answer<Vec<LessonId>> {
+        let input = &answer.shown.input;
+        let written = committer.apply(answer)?;
+        if !written.is_empty() && input.is_sample() {
+            input.source.sampled_kinds.iter().for_each(|kinds| self.intake.sample.note_lesson(kinds));
+        }
+        let mut evidence = self.intake.evidence.lock();
+        let keys = evidence.note_read(input);
+        self.queue.update(input.source.bank, keys.into_iter().map(|key| (key, 0)))?;
+        Ok(written)
+    }
+
+    /// Has `apply` store a job's results, unless the job was dropped, and then removes the job. With a `rest`, the job
+    /// goes on with that input instead. `apply` must be safe to repeat.
+    pub(super) fn finish_job(
+        &self,
+        job: &JobId,
+        subject: &Subject,
+        bank: BankId,
+        rest: Option<JobInput>,
+        apply: impl FnOnce() -> Answer<()>,
+    ) -> Answer<Completion> {
+        let commit = |mut settings: Settings| {
+            apply()?;
+            settings.push(self.queue.induction.spending());
+            self.queue.write(bank, &settings)
+        };
+        let committed = match &rest {
+            Some(_) => commit(Settings::new()),
+            None => self.queue.induction.jobs.done(job, commit).map(drop),
+        };
+        match committed {
+            Err(error) if matches!(error.code, ErrorCode::BadRequest | ErrorCode::Refused) => {
+                return Ok(Completion::Fail(error.message));
+            }
+            committed => committed?,
+        }
+        if let Subject::Input(id) = subject {
+            if let Some(rest) = rest {
+                files::replace_json(&self.queue.path(id), &rest)?;
+                return Ok(Completion::Requeue);
+            }
+            files::remove(&self.queue.path(id))?;
+        }
+        Ok(Completion::Done)
+    }
+
+    /// Unmasks the labels in the corrections and in the agent's answers. What a user calls a password stays masked.
+    pub(super) fn with_labels(&self, mut input: JobInput) -> JobInput {
+        let JobInput { source, grade, transcript, job } = &mut input;
+        let others = job.others.iter_mut().map(|run| (&mut run.grade, &mut run.transcript));
+        for (grade, transcript) in others.chain([(grade, transcript)]) {
+            let remarks = grade.correction.iter_mut().flat_map(|it| it.earlier.iter_mut().chain([&mut it.latest]));
+            let corrections = remarks.flat_map(|remark| [&mut remark.text, &mut remark.reason]);
+            let answers = transcript.steps.iter_mut().filter(|step| !step.is_call()).map(|step| &mut step.action);
+            self.ingest.restore_labels(&source.bank, corrections.chain(&mut grade.expected).chain(answers));
+        }
+        self.ingest.restore_labels(&source.bank, std::iter::once(&mut source.instructions));
+        input
+    }
+
+    fn open_episode(&self, id: &str) -> Answer<Option<Episode>> {
+        match self.episodes.find(id) {
+            Err(error) if error.code == ErrorCode::NotFound => Ok(None),
+            found => Ok(Some(found?).filter(|episode| episode.state == State::Open)),
+        }
+    }
+}
+
+/// Earlier releases queued a job for each episode. Such a job reflects on the episode's steps.
+fn input_of_episode(episode: Episode) -> JobInput {
+    let has_caller = RunPolicy::caller(false, &episode.agent, &episode.steps) != Caller::Team;
+    let policy = RunPolicy::of_conversation(episode.projects, false, has_caller);
+    let source = Source {
+        // An episode does not say who its user was.
+        is_unattended: true,
+        drops_personal: true,
+        ..Source::new(episode.conversation, episode.agent, episode.bank, policy, episode.at_ms)
+    };
+    JobInput::new(source, CaseGrade::default(), Transcript { steps: episode.steps, ..Transcript::default() })
+}

@@ -1,0 +1,60 @@
+//! Finds the mode of each job that the worker takes.
+
+use std::{path::PathBuf, sync::Arc};
+
+use folklore_store::jobs::Job;
+
+use super::{Reflections, modes::induction::Inductions};
+use crate::{
+    api::Ask,
+    banks::{blocking::BlockingPool, remote_runs::RemoteRuns, service::Banks},
+    learning::{
+        ingest::upload,
+        worker::{JobLoader, LoadError, LoadedJob, Work},
+    },
+};
+
+pub(crate) struct Loader {
+    reflections: Arc<Reflections>,
+    inductions: Arc<Inductions>,
+    scratch_dir: PathBuf,
+    pool: BlockingPool,
+}
+
+impl Loader {
+    pub fn new(reflections: Reflections, banks: Arc<Banks>, remote: Arc<RemoteRuns>, pool: BlockingPool) -> Self {
+        let scratch_dir = banks.home.dir().join(upload::DIR);
+        let inductions = Arc::new(Inductions::new(reflections.ingest.clone(), banks, remote, pool.clone()));
+        Self { reflections: Arc::new(reflections), inductions, scratch_dir, pool }
+    }
+}
+
+impl JobLoader for Loader {
+    async fn load(&self, job: &Job, work: &Work) -> Result<Box<dyn LoadedJob>, LoadError> {
+        let work = work.clone();
+        // The policy may have changed while the job waited. A verdict is local and needs no write access.
+        if work.ask != Ask::Judge {
+            let bank = work.bank;
+            self.pool.run(&self.reflections, move |it| Ok(it.ingest.check_may_write(&bank)?)).await?;
+        }
+        let Some(subject) = Work::subject(&job.work) else { return self.inductions.load(job.id(), work).await };
+        loop {
+            let subject = subject.clone();
+            let delay = self.pool.run(&self.reflections, move |it| it.delay(&subject)).await?;
+            if delay.is_zero() {
+                break;
+            }
+            tokio::time::sleep(delay).await;
+        }
+        let pool = self.pool.clone();
+        Ok(self.pool.run(&self.reflections, move |it| it.load(subject, work, pool)).await?)
+    }
+
+    fn scratch_dir(&self) -> PathBuf {
+        self.scratch_dir.clone()
+    }
+
+    fn forget_old(&self) {
+        self.inductions.forget_old();
+    }
+}

@@ -1,0 +1,46 @@
+//! The writer's modes, one for each kind of learning.
+//!
+//! | mode | reads | writes |
+//! | --- | --- | --- |
+//! | [`conversation`] | one conversation, or the attempts at one task | short lessons |
+//! | [`rules`] | many graded runs of one agent | a rule for each subject |
+//! | [`induction`] | a stored run, or some of one task | ReasoningBank's lessons, verdicts and procedures |
+//!
+//! The worker runs any of them as a [`LoadedJob`](crate::learning::worker::LoadedJob). The first two are *reflections*:
+//! the writer also sees the current lessons, and changes them. They share that job, and a [`Mode`] has what differs.
+//!
+//! To add a mode, give it a folder here and a place in [`BY_PRECEDENCE`]. It may take any of its parts from another.
+
+pub(super) mod conversation;
+pub(super) mod induction;
+pub(super) mod rules;
+
+use super::{
+    commit::Commits,
+    input::JobInput,
+    known::LessonSelection,
+    reflection::{Checks, Prompts},
+    run_selection::RunSelection,
+    source::Source,
+};
+use crate::learning::worker::Induction;
+
+/// What a kind of reflection supplies for each step of its job.
+pub(super) struct Mode {
+    pub runs: &'static dyn RunSelection,
+    pub lessons: &'static dyn LessonSelection,
+    pub prompts: &'static dyn Prompts,
+    pub checks: &'static dyn Checks,
+    pub commits: &'static dyn Commits,
+}
+
+/// The modes that take only some runs. [`conversation`] gets the others.
+const BY_PRECEDENCE: [&Mode; 1] = [&rules::MODE];
+
+pub(super) fn of_run(settings: &Induction, source: &Source) -> &'static Mode {
+    BY_PRECEDENCE.into_iter().find(|mode| mode.runs.takes(settings, source)).unwrap_or(&conversation::MODE)
+}
+
+pub(super) fn of_job(settings: &Induction, input: &JobInput) -> &'static Mode {
+    BY_PRECEDENCE.into_iter().find(|mode| mode.runs.reads(settings, input)).unwrap_or(&conversation::MODE)
+}

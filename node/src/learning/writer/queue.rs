@@ -1,0 +1,299 @@
+//! The queued reflections. A job names an input, which is a private file until the job is done or dropped. Like
+//! conversations, inputs are outside the store, where no peer can reach.
+//!
+//! The file only [refers](references) to a run that the evidence keeps. Any other run is copied into it, because the
+//! job must not depend on the run's origin: a journal drops its old steps and expires, and a stored run lacks the
+//! correction, which no peer may fetch.
+
+mod overflow;
+mod references;
+
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use folklore_protocol::BankId;
+use folklore_store::jobs::{Job, JobId, Jobs, QueueError, Queued, Settings};
+use parking_lot::Mutex;
+
+use self::references::InputFile;
+use super::{
+    case::CapturedRun,
+    input::JobInput,
+    ledger::{self, Ledger},
+    short_hash,
+    source::Source,
+};
+use crate::{
+    api::{Answer, ApiError, Ask},
+    config::private_files as files,
+    learning::{
+        ingest::{ImportHistory, Ingest, IngestError, Reflected, SourceId},
+        worker::{CORRECTION_SUFFIX, Induction, Plan, SAMPLE_SUFFIX, Subject, Work},
+    },
+};
+
+/// The directory in a home.
+pub(crate) const DIR: &str = "episodes/digests";
+/// Release 0.1.4 ended the id of an input like this if it had several attempts.
+const COMPARISON_SUFFIX: &str = "-attempts";
+/// Comes before [`CORRECTION_SUFFIX`] in the id of a relearning. Like a correction, it is urgent and is never shed.
+const RELEARNING_MARK: &str = "-relearning";
+
+pub(crate) struct Queue {
+    home: PathBuf,
+    ingest: Ingest,
+    pub(super) induction: Arc<Induction>,
+    /// Held while the ledger is changed, and from an input's creation until its job is queued.
+    pub(super) updating: Mutex<()>,
+}
+
+impl Queue {
+    pub(super) fn new(home: &Path, ingest: Ingest, induction: Arc<Induction>) -> Self {
+        Self { home: home.to_owned(), ingest, induction, updating: Mutex::default() }
+    }
+
+    /// Durably queues a run, atomically with `ledger`. The caller holds `updating`.
+    ///
+    /// Returns the ids of its inputs: none if there is no room, and several for a user's long conversation.
+    pub(super) fn submit(&self, plan: &Plan, run: &CapturedRun, ledger: Ledger<'_>) -> Answer<Vec<String>> {
+        let JobInput { source, grade, transcript, .. } = &run.input;
+        let is_whole = source.is_unattended || run.input.is_graders_case();
+        let parts = if is_whole { vec![transcript.clone()] } else { transcript.parts(plan.prompt_bytes) };
+        // The job for a new grade must not get the answer to the job that it replaces.
+        let corrections = grade.correction.as_ref().map(|it| it.texts());
+        let name =
+            format!("{} {} {} {:?} {corrections:?}", run.identity, grade.outcome, grade.graded_ms, source.inquiry);
+        let suffix = match (&grade.correction, &source.sampled_kinds) {
+            _ if source.relearning().is_some() => format!("{RELEARNING_MARK}{CORRECTION_SUFFIX}"),
+            (Some(_), _) => CORRECTION_SUFFIX.to_owned(),
+            (None, Some(_)) => SAMPLE_SUFFIX.to_owned(),
+            (None, None) => String::new(),
+        };
+        let mut ids = Vec::new();
+        let mut jobs = Vec::new();
+        for part in parts {
+            let input = run.input.for_part(part);
+            let id = input_id(plan, &name, &input) + &suffix;
+            match self.reference_to(run) {
+                Some(reference) => files::replace_json(&self.path(&id), &reference)?,
+                None => files::replace_json(&self.path(&id), &input)?,
+            }
+            jobs.push(job_about(plan, source.bank, id.clone()));
+            ids.push(id);
+        }
+        let settings = self.undoable(source.import_stamp_ms, ledger)?;
+        if source.import_stamp_ms.is_some() {
+            self.queue_jobs(source.bank, jobs, settings)?;
+        } else if self.queue_run_jobs(source.bank, jobs, settings.clone())? == 0 {
+            ids.iter().try_for_each(|id| files::remove(&self.path(id)).map(drop))?;
+            let overflows = grade.correction.is_some() && self.put_overflow(run, &ids[0])?;
+            return if overflows { self.write(source.bank, &settings).map(|()| ids) } else { Ok(Vec::new()) };
+        }
+        if grade.correction.is_some() {
+            self.remove_overflow(run)?;
+        }
+        Ok(ids)
+    }
+
+    /// The settings of a changed ledger. For an import, their earlier values are saved, so that an undo can restore them.
+    pub(super) fn undoable(&self, import_stamp_ms: Option<u64>, ledger: Ledger<'_>) -> Answer<Settings> {
+        if let Some(stamp_ms) = import_stamp_ms {
+            let changes = Vec::from_iter(ledger.before.iter().map(|&(key, before)| Reflected::Ledger { key, before }));
+            self.import_history().note_all(stamp_ms, &changes)?;
+        }
+        Ok(ledger.into_settings())
+    }
+
+    /// Writes an input's file, and returns the job that reads it.
+    pub(super) fn save_input(&self, plan: &Plan, id: String, input: &JobInput) -> Answer<Vec<u8>> {
+        files::replace_json(&self.path(&id), input)?;
+        Ok(job_about(plan, input.source.bank, id))
+    }
+
+    /// Adds jobs to the queue, atomically with `settings`.
+    pub fn queue_jobs(&self, bank: BankId, jobs: Vec<Vec<u8>>, settings: Settings) -> Answer<()> {
+        let queue = if jobs.iter().all(|job| Work::is_correction(job)) { Jobs::queue_urgent } else { Jobs::queue };
+        let queued = queue(&self.induction.jobs, jobs, self.ingest.now_ms()).map_err(IngestError::from)?;
+        self.commit_queued(bank, queued, settings)
+    }
+
+    /// Like [`Self::queue_jobs`], for a run that has just ended: old routine jobs make room. Returns the number of
+    /// jobs, which is 0 if the queue is full of corrections. Nothing is written then.
+    pub(super) fn queue_run_jobs(&self, bank: BankId, jobs: Vec<Vec<u8>>, settings: Settings) -> Answer<u64> {
+        let count = jobs.len() as u64;
+        match self.induction.queue_making_room(jobs, self.ingest.now_ms()) {
+            Ok(queued) => self.commit_queued(bank, queued, settings).map(|()| count),
+            Err(QueueError::Full) => Ok(0),
+            Err(error) => Err(IngestError::from(error).into()),
+        }
+    }
+
+    fn commit_queued(&self, bank: BankId, queued: Queued, mut settings: Settings) -> Answer<()> {
+        settings.extend(queued.settings());
+        self.write(bank, &settings)?;
+        queued.keep();
+        self.induction.wake();
+        Ok(())
+    }
+
+    /// Whether [`Self::note_hastened`] was called for an episode.
+    pub fn was_hastened(&self, episode: &str) -> bool {
+        Ledger::new(self.ingest.store()).get(&ledger::hastened(episode)) != 0
+    }
+
+    /// Notes that an episode's conversation was queued before its end.
+    pub fn note_hastened(&self, bank: BankId, episode: &str) -> Answer<()> {
+        self.update(bank, [(ledger::hastened(episode), 1)])
+    }
+
+    /// The queued and failed jobs that read a conversation.
+    pub fn jobs_of(&self, conversation: &str) -> Vec<JobId> {
+        let name = short_hash(conversation);
+        self.input_jobs().into_iter().filter(|(_, id)| conversation_in(id) == name).map(|(job, _)| job).collect()
+    }
+
+    /// Whether a job reads a run or a conversation of this node, and not of an import.
+    pub fn is_about_own_run(&self, job: &Job) -> bool {
+        match Work::subject(&job.work) {
+            Some(Subject::Input(id)) => self.read(&id).is_ok_and(|input| input.source.import_stamp_ms.is_none()),
+            Some(Subject::Episode(_)) => true,
+            None => false,
+        }
+    }
+
+    /// The ids of the queued inputs of the same run.
+    pub(super) fn waiting_inputs(&self, input: &JobInput) -> Vec<String> {
+        let name = short_hash(&input.source.conversation);
+        // A session's subagents have its name, and other tasks.
+        let is_same =
+            |other: JobInput| other.source.bank == input.source.bank && other.transcript.task == input.transcript.task;
+        let ids = self.input_jobs().into_iter().map(|(_, id)| id);
+        ids.filter(|id| conversation_in(id) == name && self.read(id).is_ok_and(is_same)).collect()
+    }
+
+    /// Whether a job other than `except` is waiting or running whose input `is_wanted`.
+    pub(super) fn has_open_job(&self, except: &JobId, is_wanted: impl Fn(&JobInput) -> bool) -> bool {
+        let jobs = self.induction.jobs.list();
+        let mut open = jobs.iter().map(|(job, _)| job).filter(|job| !job.has_failed() && job.id() != *except);
+        open.any(|job| match Work::subject(&job.work) {
+            Some(Subject::Input(id)) => self.read(&id).is_ok_and(|input| is_wanted(&input)),
+            _ => false,
+        })
+    }
+
+    pub(super) fn has_job(&self, id: &JobId) -> bool {
+        self.induction.jobs.list().iter().any(|(job, _)| job.id() == *id)
+    }
+
+    /// The inputs of the queued and failed relearnings.
+    pub(super) fn relearning_inputs(&self) -> Vec<JobInput> {
+        let ids = self.input_jobs().into_iter().map(|(_, id)| id);
+        ids.filter(|id| id.contains(RELEARNING_MARK)).filter_map(|id| self.read(&id).ok()).collect()
+    }
+
+    /// Drops the jobs of the other runs that a call has read.
+    pub(super) fn drop_shared(&self, input: &JobInput) -> Answer<()> {
+        let grades = input.new_grades();
+        let new = input.job.others.iter().filter(|run| grades.contains(&run.grade.graded_ms));
+        let names = BTreeSet::from_iter(new.map(|run| short_hash(&run.conversation)));
+        if names.is_empty() {
+            return Ok(());
+        }
+        let is_read = |input: JobInput| grades.contains(&input.grade.graded_ms);
+        self.drop_inputs(|id| names.contains(conversation_in(id)) && self.read(id).is_ok_and(is_read)).map(drop)
+    }
+
+    /// Drops the jobs of a conversation, and its correction that waits for room.
+    pub(super) fn erase(&self, conversation: &str) -> Answer<()> {
+        self.erase_overflow(conversation)?;
+        let name = short_hash(conversation);
+        self.drop_inputs(|id| conversation_in(id) == name).map(drop)
+    }
+
+    /// Drops the comparisons that release 0.1.4 queued, if their inputs hold copies of these runs.
+    pub(super) fn erase_from_comparisons(&self, runs: &[SourceId]) -> Answer<()> {
+        let has_run = |input: JobInput| input.ids().iter().any(|id| runs.contains(id));
+        self.drop_inputs(|id| id.ends_with(COMPARISON_SUFFIX) && self.read(id).is_ok_and(has_run)).map(drop)
+    }
+
+    /// A drop or a crash leaves such inputs behind.
+    pub(super) fn delete_unused_inputs(&self) -> Answer<()> {
+        let _updating = self.updating.lock();
+        let stored = files::list(&self.home.join(DIR))?;
+        if stored.is_empty() {
+            return Ok(());
+        }
+        // A job that is requeued under another id is listed before its predecessor goes.
+        let named: BTreeSet<String> = self.input_jobs().into_iter().map(|(_, id)| id).collect();
+        for id in stored.iter().filter_map(|name| name.strip_suffix(".json")).filter(|id| !named.contains(*id)) {
+            files::remove(&self.path(id))?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn drop_inputs(&self, is_unwanted: impl Fn(&str) -> bool) -> Answer<u64> {
+        let mut dropped = 0;
+        for (job, id) in self.input_jobs().into_iter().filter(|(_, id)| is_unwanted(id)) {
+            dropped += u64::from(self.induction.jobs.drop_job(&job)?);
+            files::remove(&self.path(&id))?;
+        }
+        Ok(dropped)
+    }
+
+    fn input_jobs(&self) -> Vec<(JobId, String)> {
+        let jobs = self.induction.jobs.list().into_iter();
+        jobs.filter_map(|(job, _)| match Work::subject(&job.work)? {
+            Subject::Input(id) => Some((job.id(), id)),
+            Subject::Episode(_) => None,
+        })
+        .collect()
+    }
+
+    pub(super) fn read(&self, id: &str) -> Answer<JobInput> {
+        let read = || InputFile::read(&self.path(id))?.resolve(&self.home);
+        // The evidence may have copied the run into the job, and deleted its own file, between the two reads.
+        let read = read().or_else(|_| read());
+        read.map_err(|error| ApiError::failed(format!("the conversation's digest is lost, so drop this job: {error}")))
+    }
+
+    pub(super) fn update(&self, bank: BankId, changes: impl IntoIterator<Item = (ledger::Key, u64)>) -> Answer<()> {
+        let _updating = self.updating.lock();
+        let mut ledger = Ledger::new(self.ingest.store());
+        for (key, value) in changes {
+            ledger.set(&key, value);
+        }
+        let settings = ledger.into_settings();
+        if settings.is_empty() { Ok(()) } else { self.write(bank, &settings) }
+    }
+
+    pub(super) fn write(&self, bank: BankId, settings: &Settings) -> Answer<()> {
+        Ok(self.ingest.write_settings(&bank, settings)?)
+    }
+
+    pub(super) fn import_history(&self) -> ImportHistory<'_> {
+        ImportHistory::new(&self.ingest, &self.home)
+    }
+
+    pub(super) fn path(&self, id: &str) -> PathBuf {
+        self.home.join(DIR).join(format!("{id}.json"))
+    }
+}
+
+fn job_about(plan: &Plan, bank: BankId, input_id: String) -> Vec<u8> {
+    plan.work(bank, Ask::Lessons, Vec::new()).to_bytes_about(&Subject::Input(input_id))
+}
+
+/// The project, the conversation and the part. The worker runs one job of a project at a time.
+pub(super) fn input_id(plan: &Plan, identity: &str, input: &JobInput) -> String {
+    let Source { bank, projects, conversation, .. } = &input.source;
+    let project = format!("{bank} {}", projects.first().map_or("", String::as_str));
+    let part = format!("{identity} {} {}", input.transcript.earlier_steps, plan.target.describe());
+    [&project, conversation, &part].map(|text| short_hash(text)).join("-")
+}
+
+fn conversation_in(input_id: &str) -> &str {
+    input_id.split('-').nth(1).unwrap_or_default()
+}

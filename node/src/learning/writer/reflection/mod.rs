@@ -1,0 +1,189 @@
+//! What a reflection says to the model: its prompt, its schema, and the checks of the answer. A mode supplies
+//! [`Prompts`] and [`Checks`]. Nothing here touches the disk.
+
+mod check;
+mod instructions;
+mod prompt;
+pub(super) mod removed;
+pub(super) mod runs;
+pub(super) mod schema;
+
+use std::{collections::BTreeMap, time::Instant};
+
+use folklore_protocol::LessonId;
+use serde::Deserialize;
+
+pub(super) use self::{
+    check::{Action, Change, Checked, Checker, Checks, NOT_DISPUTABLE, NOT_RETIRABLE},
+    instructions::{PASSED, RECOVERED, REVISION},
+    prompt::{INSTRUCTIONS_BYTES, LESSONS_BYTES, Prompts, Sections},
+    schema::{AnswerForm, Limits},
+};
+pub(crate) use self::{prompt::prompt_view, removed::RemovedRule};
+use super::{
+    input::JobInput,
+    job_context::ShownRun,
+    source::{Inquiry, Source},
+};
+use crate::{api::ReportVerdict, privacy::sanitize::WordJudgement, scope::StatedScope};
+
+/// The length of a quotation, and of a lesson's task.
+const MAX_PASSAGE_CHARS: usize = 600;
+
+/// What a lesson has where its model copied a placeholder of the conversation.
+pub(crate) const MASK: &str = "<redacted>";
+
+/// The lists of an answer that report on lessons. For a lesson in several, the last one counts.
+const REPORT_LISTS: [(&str, ReportVerdict); 3] =
+    [("irrelevant", ReportVerdict::Irrelevant), ("helped", ReportVerdict::Helped), ("wrong", ReportVerdict::Wrong)];
+
+/// What a model reflects on.
+#[derive(Clone)]
+pub(crate) struct Reflection {
+    pub(super) prompts: &'static dyn Prompts,
+    pub(super) checks: &'static dyn Checks,
+    pub input: JobInput,
+    /// The most relevant first.
+    pub known: Vec<KnownLesson>,
+    /// The most relevant first.
+    pub removed: Vec<RemovedRule>,
+    /// When its runs and lessons were read.
+    pub loaded_at: Instant,
+}
+
+/// A model's answer, with what the model was shown.
+#[derive(Clone)]
+pub(crate) struct Answered {
+    pub shown: Reflection,
+    pub operations: Vec<Operation>,
+    /// The model has used all operations that an answer may have, and may have had more to say.
+    pub is_full: bool,
+    pub author: String,
+    pub answered_ms: u64,
+}
+
+/// An existing lesson that the model may confirm or replace.
+#[derive(Debug, Clone)]
+pub(crate) struct KnownLesson {
+    pub id: LessonId,
+    pub content: String,
+    pub replaceable: Replaceable,
+    /// The agent was given it, and the model is asked whether it mattered.
+    pub awaits_report: bool,
+    /// Its results, if they bear on the question.
+    pub record: Option<String>,
+    /// False if the prompt has no room for it. It keeps its label, so that a second call has the same ones.
+    pub is_shown: bool,
+    /// This node teaches it.
+    pub is_own: bool,
+    pub has_rivals: bool,
+    /// It is one site's version of a rule on which graders disagree.
+    pub is_disputed: bool,
+    /// A person has rejected a proposal to retire it.
+    pub is_kept_by_person: bool,
+    /// How often in a row its sites have undone each other's change.
+    pub reversals: u32,
+    /// A lower bound on the runs behind it.
+    pub support: u32,
+    pub phrases: Vec<String>,
+    pub former: Option<FormerVersion>,
+    pub better: Option<BetterVersion>,
+}
+
+/// An earlier version of a rule, under which clearly more runs passed.
+#[derive(Debug, Clone)]
+pub(crate) struct BetterVersion {
+    pub content: String,
+    /// Both pass rates, in words.
+    pub rates: String,
+}
+
+/// This node's last version of a rule that another site has replaced.
+#[derive(Debug, Clone)]
+pub(crate) struct FormerVersion {
+    pub id: LessonId,
+    pub content: String,
+}
+
+/// Whether a conversation may replace a lesson.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Replaceable {
+    Yes,
+    /// Only on the user's word.
+    ByUser,
+    /// The lesson is more recent than the conversation.
+    Newer,
+    No,
+}
+
+/// A validated part of a model's answer.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) enum Operation {
+    Write(Box<Note>),
+    Confirm(LessonId),
+    Retire(LessonId),
+    Report(BTreeMap<LessonId, ReportVerdict>),
+    /// A lesson that the checks refused, as the model wrote it. It is only counted.
+    Invalid(String),
+}
+
+impl Operation {
+    /// The existing lessons that it is about.
+    pub fn subjects(&self) -> &[LessonId] {
+        match self {
+            Self::Write(note) => &note.replaces,
+            Self::Confirm(id) | Self::Retire(id) => std::slice::from_ref(id),
+            Self::Report(_) | Self::Invalid(_) => &[],
+        }
+    }
+}
+
+/// A lesson as the model wrote it.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(crate) struct Note {
+    pub replaces: Vec<LessonId>,
+    /// It disputes another site's version. It replaces only this site's former one, and so becomes a rival.
+    pub disagrees: bool,
+    /// See [`KnownLesson::reversals`].
+    pub reversals: u32,
+    /// The numbers of the runs that support it, if the model has listed them. Only a merge may rest on none.
+    pub runs: Option<Vec<usize>>,
+    /// Empty if the model gave none.
+    pub title: String,
+    pub kind: NoteKind,
+    pub text: String,
+    pub when: Vec<String>,
+    /// The conversation's task in general words. Empty unless the model was asked for it.
+    pub task: String,
+    pub always: bool,
+    pub temporary: bool,
+    pub risky: bool,
+    /// It warns against something that does harm.
+    pub safety: bool,
+    pub personal: bool,
+    pub scope: StatedScope,
+    /// What the model says about its words, and about those of the run's correction.
+    pub judgement: WordJudgement,
+}
+
+impl Note {
+    /// Whether a run supports it. Unless the model names some, those do that the job was queued for.
+    pub fn rests_on(&self, source: &Source, run: &ShownRun) -> bool {
+        match (&self.runs, &source.inquiry) {
+            (Some(listed), _) => listed.contains(&run.place.number),
+            (None, Some(Inquiry::Relearning(relearning))) => relearning.runs.contains(&run.id),
+            (None, _) => !run.place.is_earlier,
+        }
+    }
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum NoteKind {
+    #[default]
+    Strategy,
+    #[serde(alias = "dead end", alias = "dead-end", alias = "dead_end")]
+    Pitfall,
+    Convention,
+    Decision,
+}

@@ -1,0 +1,48 @@
+//! The first thing that a mode decides: which runs it takes, and when.
+
+use std::time::Duration;
+
+use folklore_protocol::Lesson;
+use folklore_store::run::Run;
+
+use super::{
+    case::CapturedRun,
+    evidence::{Entry, Evidence},
+    input::JobInput,
+    source::Source,
+};
+use crate::{
+    api::Answer,
+    learning::{ingest::Ingest, worker::Induction},
+};
+
+pub(super) trait RunSelection: Sync {
+    /// Whether a site with these settings gives it the graded runs from `source`.
+    fn takes(&self, settings: &Induction, source: &Source) -> bool;
+
+    /// Whether a queued job is its own. The settings may have changed while the job was waiting.
+    fn reads(&self, settings: &Induction, input: &JobInput) -> bool {
+        self.takes(settings, &input.source)
+    }
+
+    /// Whether the evidence keeps all its runs, with their system prompt. It always keeps scored attempts.
+    fn keeps_all_runs(&self) -> bool {
+        false
+    }
+
+    /// How long a kept run waits for others to share its call. `before` has its agent's other runs, oldest first.
+    fn hold_ms(&self, _run: &Entry, _before: &[Entry]) -> u64 {
+        0
+    }
+
+    /// How long a job that could start should still wait for further runs.
+    fn delay(&self, _evidence: &Evidence, _input: &JobInput) -> Duration {
+        Duration::ZERO
+    }
+
+    /// Adds the other runs to a job's input, the most important first. Returns false if it cannot read the job.
+    fn fill_window(&self, evidence: &Evidence, input: &mut JobInput) -> Answer<bool>;
+
+    /// What the writer gets to revise a lesson. The sanitized `runs` have failed with it, and `first` is the first.
+    fn revision(&self, ingest: &Ingest, lesson: &Lesson, first: CapturedRun, runs: &[Run]) -> CapturedRun;
+}
