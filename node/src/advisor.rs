@@ -23,6 +23,8 @@ use crate::{
 };
 
 pub(crate) const CHARS_PER_TOKEN: usize = 4;
+/// The size of a playbook's block. It holds the playbooks of three sites, until those are merged.
+const PLAYBOOK_BUDGET: usize = 24_000;
 
 /// What has just happened in a run.
 #[derive(Default)]
@@ -86,7 +88,8 @@ pub(crate) struct Advisor<'a> {
 }
 
 impl<'a> Advisor<'a> {
-    pub fn new(teacher: &'a Teacher, ingest: &'a Ingest, audience: Audience<'a>) -> Self {
+    pub fn new(teacher: &'a Teacher, ingest: &'a Ingest, mut audience: Audience<'a>) -> Self {
+        audience.gets_playbook = audience.is_fleet && ingest.library().has_playbooks;
         let budget = BUDGET + if audience.is_fleet { ingest.library().extra_room } else { 0 };
         Self {
             teacher,
@@ -102,7 +105,8 @@ impl<'a> Advisor<'a> {
         }
     }
 
-    /// Gives the lessons for a call, the briefing, those for a later prompt and for files, and last the similar ones.
+    /// Gives the lessons for a call, the playbook, the briefing, those for a later prompt and for files, and last the
+    /// similar ones.
     pub fn advise(&mut self, occasion: &Occasion<'_>) -> Vec<Advice> {
         let mut advice = Vec::new();
         if let Some(Call { action, observation, failure, .. }) = occasion.call {
@@ -114,6 +118,9 @@ impl<'a> Advisor<'a> {
             }
         }
         if let Some((briefing, task)) = &occasion.briefing {
+            if self.audience.gets_playbook && *briefing == Briefing::Whole {
+                advice.push(self.give_within(self.selector().for_playbook(), PLAYBOOK_BUDGET));
+            }
             advice.push(self.brief(briefing, task));
         }
         if let Some(prompt) = occasion.prompt
@@ -159,16 +166,20 @@ impl<'a> Advisor<'a> {
     }
 
     /// Gives a selection, without the lessons that a trial denies to the run and those that do not fit.
-    pub fn give(&mut self, mut selection: Selection) -> Advice {
+    pub fn give(&mut self, selection: Selection) -> Advice {
+        self.give_within(selection, self.budget)
+    }
+
+    fn give_within(&mut self, mut selection: Selection, budget: usize) -> Advice {
         self.is_holder_silent |= selection.note.is_some();
         if !self.has_repository {
             selection.projects.clear();
         }
         let mut selected = selection.injected.len();
         if let Some(run) = &self.run {
-            selected -= selection.withhold(self.ingest.library(), run, self.budget);
+            selected -= selection.withhold(self.ingest.library(), run, budget);
         }
-        let text = selection.render(self.budget);
+        let text = selection.render(budget);
         if let Some(run) = &self.run {
             selection.note_subjects(self.ingest.library(), run);
         }

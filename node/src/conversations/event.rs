@@ -94,9 +94,14 @@ pub(crate) struct Event {
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(crate) instructions: String,
     /// The system prompt and the tools of a gateway's conversation. Lessons keep their words. A site that works out
-    /// rules stores the prompt's fixed text with each graded run, and sends it to its model. The rest is not recorded.
+    /// rules stores the prompt's fixed text with each graded run, and sends it to its model. One that keeps playbooks
+    /// does so for runs with tools, and adds their definitions. The rest is not recorded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) operator: Option<OperatorText>,
+    /// The system prompt or the tools have changed since the conversation's last request. A site that keeps playbooks
+    /// briefs the agent that has taken over.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) handoff: Option<Box<OperatorText>>,
     /// A hash of the images, recordings and files that came with a prompt. It is recorded only for examples.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) attachments: Option<u32>,
@@ -106,6 +111,9 @@ pub(crate) struct Event {
     /// The tags that its agent had before its system prompt was edited.
     #[serde(skip)]
     pub(crate) earlier_work: Vec<String>,
+    /// Whether the daemon has taken up its `handoff`.
+    #[serde(skip)]
+    pub(crate) has_new_agent: bool,
     /// Whether `operator` had any tools.
     #[serde(skip)]
     pub(crate) has_tools: bool,
@@ -262,9 +270,11 @@ impl Event {
             said: Vec::new(),
             instructions: String::new(),
             operator: None,
+            handoff: None,
             attachments: None,
             work: None,
             earlier_work: Vec::new(),
+            has_new_agent: false,
             has_tools: false,
             not_latest: false,
             parallel: false,
@@ -299,7 +309,7 @@ impl Event {
             Kind::Tool { action, observation } => action.len() + observation.len(),
             _ => 0,
         };
-        let operator = self.operator.as_ref().map_or(0, OperatorText::bytes);
+        let operator = self.operator.iter().chain(self.handoff.as_deref()).map(OperatorText::bytes).sum::<usize>();
         body + operator + self.said.iter().map(String::len).sum::<usize>()
     }
 
@@ -344,6 +354,7 @@ impl Event {
         plain.read_only = false;
         plain.not_latest = false;
         plain.parallel = false;
+        plain.handoff = None;
         plain.origin.os = None;
         plain
     }
@@ -376,7 +387,7 @@ impl Event {
 
     /// Normalises, redacts and shortens the texts, as they are written to disk.
     pub(crate) fn redact(&mut self) {
-        self.operator.iter_mut().for_each(OperatorText::redact);
+        self.operator.iter_mut().chain(self.handoff.as_deref_mut()).for_each(OperatorText::redact);
         for text in self.said.iter_mut().chain([&mut self.instructions]) {
             *text = clean(text);
         }

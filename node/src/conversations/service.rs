@@ -208,8 +208,15 @@ impl Conversations {
         if self.reflections.plan().is_none() && !self.routing.keeps_examples(&event.origin) {
             event.drop_context();
         }
+        if let Some(operator) = event.handoff.take()
+            && self.ingest.library().has_playbooks
+            && self.routing.is_fleet(&event.origin)
+        {
+            event.operator.get_or_insert(*operator);
+            event.has_new_agent = true;
+        }
         if let Some(operator) = event.operator.take() {
-            self.reflections.note_system_prompt(&event.origin.run_id(), operator.prompt());
+            self.reflections.note_operator(&event.origin.run_id(), &operator);
             self.ingest.library().note_listing(&event.origin.run_id(), &operator);
             event.has_tools = operator.has_tools();
             self.ingest.note_operator(self.routing.bank_of(&event.origin), &operator);

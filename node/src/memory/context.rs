@@ -82,6 +82,8 @@ impl Contexts {
         let run_id = run.as_ref().map(|run| run.key.id.clone());
         let mut advisor = Advisor::new(&self.teacher, &self.ingest, audience);
         advisor.budget = request.budget.unwrap_or(advisor.budget);
+        // A caller that limits the size gets the lessons for its task.
+        advisor.audience.gets_playbook &= request.budget.is_none() && request.k.is_none() && !request.matches_only;
         advisor.search_room = search_room;
         advisor.counts_usage = run.is_none() || request.candidates.is_none();
         advisor.run = if is_declaration { None } else { run };

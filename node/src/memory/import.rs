@@ -480,7 +480,8 @@ impl Reader<'_> {
             run.tidy();
         }
         let is_corrected = !details.corrections.is_empty();
-        let is_case = self.cases.is_some() && is_graded_case(&run, &details);
+        let is_claimed = || self.conversations.as_ref().is_some_and(|it| it.is_claimed(&run));
+        let is_case = self.cases.is_some() && (is_graded_case(&run, &details) || is_claimed());
         match (&mut self.conversations, &mut self.cases) {
             (Some(conversations), Some(cases)) if is_case => {
                 bulk.note_reflected(&conversations.add_case(&run, &details, cases));

@@ -78,7 +78,7 @@ impl Runs {
         if let Some(text) = operator {
             self.ingest.note_operator(bank.id, &text);
             self.ingest.library().note_listing(&begun.name, &text);
-            self.reflections.note_system_prompt(&begun.name, text.prompt());
+            self.reflections.note_operator(&begun.name, &text);
         }
         Ok(begun)
     }

@@ -62,6 +62,8 @@ pub(crate) struct Audience<'a> {
     pub is_fleet: bool,
     /// The maximum number of those.
     pub nearest: usize,
+    /// Its briefing begins with its whole playbook. Otherwise a search may find single lessons of that.
+    pub gets_playbook: bool,
     /// The tags of the agent's [kind of work](super::kind_of_work). Empty if that is unknown.
     pub work: Vec<String>,
     /// When the caller goes on without the lessons, if it has said so.
@@ -92,6 +94,7 @@ impl Audience<'_> {
             is_explicit: false,
             is_fleet: false,
             nearest: NEAREST_LESSONS,
+            gets_playbook: false,
             work: Vec::new(),
             deadline: None,
         }

@@ -71,6 +71,8 @@ pub(crate) struct Library {
     pub(super) shares_public_results: bool,
     /// The characters that a fleet's task has for lessons beyond a briefing's, so that it gets several rules whole.
     pub extra_room: usize,
+    /// The setting `induction.playbook`, where it takes effect.
+    pub has_playbooks: bool,
     /// Whether each lesson's text may be a warning about harm.
     pub(super) warnings: Arc<Memo<LessonId, bool>>,
     pub(super) answer_scans: AnswerScans,
@@ -102,6 +104,7 @@ impl Library {
             precedents,
             shares_public_results: home.config().bank.share_results,
             extra_room: if has_wide_window { RULES_EXTRA_CHARS } else { 0 },
+            has_playbooks: home.config().induction.as_ref().is_ok_and(|it| it.tuning.has_playbooks()),
             warnings: Arc::new(Memo::new(MAX_KNOWN_WARNINGS)),
             answer_scans: AnswerScans::default(),
             records: Arc::default(),

@@ -22,6 +22,7 @@ mod nearest;
 mod other_name;
 mod package_use;
 mod phrases;
+mod playbook;
 mod search;
 mod similar;
 mod source;

@@ -13,6 +13,8 @@ use super::{
 use crate::{banks::shards::Shards, privacy::sanitize::is_automatic};
 
 pub(crate) const RULE_TAG: &str = "from-runs";
+/// Marks a rule that is part of its agent's playbook.
+pub(crate) const PLAYBOOK_TAG: &str = "playbook";
 /// Marks a rule that replaces several.
 pub(crate) const MERGED_TAG: &str = "merged";
 /// Marks a rule whose site disputes another site's version.

@@ -48,6 +48,8 @@ pub(super) struct Report {
     /// The setting `precedents.enabled`, which a daemon reads when it starts.
     #[serde(skip)]
     wants_precedents: bool,
+    /// The setting `induction.playbook`.
+    playbook: bool,
     base_url: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     ticket: Option<String>,
@@ -88,6 +90,7 @@ impl Report {
             retention: runs.policy,
             cases: runs.cases.filter(|cases| cases.enabled),
             wants_precedents: config.precedents.is_enabled(),
+            playbook: config.induction.as_ref().is_ok_and(|it| it.tuning.has_playbooks()),
             base_url,
             ticket: None,
             join_options,
@@ -132,9 +135,21 @@ impl Report {
             ("corrections", self.corrections),
             ("examples", self.examples_text),
             ("precedents", &self.precedents_text()),
+            ("playbook", self.playbook_text()),
             ("runs", &retention::summary(self.retention)),
             ("base URL", &self.base_url),
         ])
+    }
+
+    fn playbook_text(&self) -> &'static str {
+        match (self.playbook, &self.model) {
+            (false, _) => "off",
+            (true, None) => "on: agents get the playbooks that other sites write",
+            (true, Some(_)) => {
+                "on: runs with tools are kept for up to 30 days, graded or not. The model is sent some of them without \
+                 their secrets, with the tools' definitions and the system prompt's fixed text"
+            }
+        }
     }
 
     fn precedents_text(&self) -> String {

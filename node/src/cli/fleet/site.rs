@@ -49,6 +49,9 @@ pub(super) async fn apply(args: &mut SiteArgs, is_new: bool, context: &mut Conte
     if widens_window(&config, is_new, names_model) {
         changes.push(Change::Set("induction.window", FLEET_WINDOW.into()));
     }
+    if is_new && !config.sources.is_set("induction.playbook") {
+        changes.push(Change::Set("induction.playbook", true.into()));
+    }
     if starts_sampling(&config, is_new, names_model) {
         changes.push(Change::Set("induction.sample", true.into()));
     }
@@ -84,7 +87,7 @@ pub(super) async fn apply(args: &mut SiteArgs, is_new: bool, context: &mut Conte
         }
         // A restart would change the addresses that its clients and peers may rely on.
         Some(daemon) if starts_precedents => context.out.note(&format!(
-            "folklore: warning: precedents stay off until the daemon (pid {}) is restarted, as with 'folklore down' \
+            "folklore: warning: precedents and playbooks stay off until the daemon (pid {}) is restarted, as with 'folklore down' \
              and 'folklore up --detach'",
             daemon.pid
         )),

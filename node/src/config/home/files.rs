@@ -326,7 +326,7 @@ pub(crate) const FILES: &[HomeFile] = &[
         &["episodes/attempts"],
         Document,
         ErasedBy(Eraser::Reflections),
-        "graded runs that the model compares, with the fixed text of their system prompts",
+        "runs that the model reads together, with their tools' definitions and the fixed text of their system prompts",
     )
     .erased_by("`runs drop`, `import --undo`")
     .expires("with their run, when full, or after 30 days (7 with `induction.window = 1`)"),

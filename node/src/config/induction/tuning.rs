@@ -47,7 +47,7 @@ impl InductionSettings {
         let tuning: Tuning = deserialize(&fields)?;
         tuning.check()?;
         // The `fleet` commands save these keys also where only the daemon's environment names the model.
-        if !fields.is_empty() && fields.keys().all(|key| key == "sample" || key == "window") {
+        if !fields.is_empty() && fields.keys().all(|key| ["playbook", "sample", "window"].contains(&key.as_str())) {
             return Ok(Self { options: InductionOptions::default(), tuning });
         }
         // Only unknown keys remain, which `InductionOptions` rejects by name.
@@ -104,6 +104,11 @@ section! {
         /// is on unless you set it. The `fleet` commands set 100 for a new site, and with a site's first model.
         #[setting(shown_default = 1)]
         pub(crate) window: Option<usize>,
+        /// Keep a [playbook](../concepts/playbook.md) for each of a fleet's agents with tools, and give it to every run.
+        /// The site then keeps such runs even without a grade, and the model is sent them with the tools' definitions.
+        /// It needs a `window` above 1. The `fleet` commands set it for a new site.
+        #[setting(shown_default = false)]
+        pub(crate) playbook: Option<bool>,
         /// After an unanswered request for a lesson, a conversation that is idle for this many seconds is reflected on
         /// at once.
         #[setting(shown_default = DEFAULT_EPISODE_WAIT_S)]
@@ -187,6 +192,10 @@ impl Tuning {
     /// Whether the writer may read different tasks together.
     pub(crate) fn has_wide_window(&self) -> bool {
         self.window > Some(1)
+    }
+
+    pub(crate) fn has_playbooks(&self) -> bool {
+        self.playbook == Some(true) && self.has_wide_window()
     }
 
     /// How long an episode is left to its agent. `None` if reflection is off.

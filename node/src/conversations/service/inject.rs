@@ -89,6 +89,10 @@ impl Injector {
         {
             self.note_briefing(&mut draft);
             briefing = Some((Briefing::Whole, task));
+        } else if event.has_new_agent {
+            // The conversation's own tags may have no room for this agent's.
+            audience.work.extend(event.work.iter().chain(&event.earlier_work).cloned());
+            briefing = Some((Briefing::Whole, if is_prompt { task.unwrap_or_default() } else { &session.task }));
         } else if let Some(team) = team
             && (is_prompt || is_sandbox)
         {

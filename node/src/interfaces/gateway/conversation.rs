@@ -37,6 +37,8 @@ pub(super) struct Conversation {
     pub model: (String, String),
     /// Whether any of its requests has offered tools.
     pub has_tools: bool,
+    /// See [`agent_hash`](super::report::agent_hash). `None` until this gateway has reported one of its requests.
+    pub agent: Option<blake3::Hash>,
     /// Whether a tool that the provider runs has failed.
     pub has_hosted_failure: bool,
     /// The latest reply, if it has no calls.
@@ -89,6 +91,7 @@ impl Conversation {
             touched: Instant::now(),
             model: Default::default(),
             has_tools: false,
+            agent: None,
             has_hosted_failure: false,
             answer: None,
             stored: VecDeque::new(),

@@ -310,6 +310,9 @@ impl Tracker {
         if call.is_followed {
             let is_first = !conversation.is_reported && !anchor.is_some_and(|it| it.found.receipt.is_reported);
             conversation.is_reported = true;
+            let agent = report::agent_hash(call);
+            // Another gateway may have had the earlier requests, and then a change is not known.
+            let is_handoff = conversation.agent.replace(agent) != Some(agent) && !is_first;
             let opening = conversation.opening.take();
             let batch = conversation.channel.batch();
             let referenced = referenced_reply(call, &conversation, anchor);
@@ -319,6 +322,7 @@ impl Tracker {
                 browser,
                 new_from,
                 is_first,
+                is_handoff,
                 opening,
                 is_branch,
                 is_compacted,

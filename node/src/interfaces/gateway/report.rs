@@ -22,6 +22,8 @@ use crate::{
 
 /// The earlier turns that are recorded when a conversation is first seen in its middle. Learning reads no more.
 const MAX_REPLAYED_TURNS: usize = 512;
+/// A system prompt says at its start which agent it is for.
+const AGENT_LETTERS: usize = 400;
 
 /// What the daemon does not know of a conversation.
 pub(super) struct Unreported {
@@ -31,6 +33,8 @@ pub(super) struct Unreported {
     pub new_from: usize,
     /// Whether the daemon has heard nothing of the conversation.
     pub is_first: bool,
+    /// Whether another agent may have made the request, or the same one with other tools.
+    pub is_handoff: bool,
     /// The first prompt, in case the request does not repeat it.
     pub opening: Option<String>,
     /// Whether the turns before `new_from` are known to the daemon, but under another conversation.
@@ -56,6 +60,7 @@ pub(super) fn send(
         browser,
         new_from,
         is_first,
+        is_handoff,
         opening,
         is_branch,
         is_compacted,
@@ -144,16 +149,33 @@ pub(super) fn send(
     }
     // A daemon that has restarted since the first call learns of the operator with the next prompt.
     let is_prompt = |kind: &Kind| matches!(kind, Kind::Prompt { .. });
-    if (is_first || batch.events.iter().any(|(event, _)| is_prompt(event.kind())))
-        && let Some((event, _)) = batch.events.first_mut()
-    {
+    let operator = || {
         // A task is a caller's data, wherever it stands.
         let instructions = reader.system_task.map_or_else(|| call.request.system_text(), |it| it.instructions.clone());
         let operator = OperatorText::new(&instructions, call.request.tools.definitions());
-        event.operator = OperatorText::with_answer_schema(operator, call.request.answer_schema());
+        OperatorText::with_answer_schema(operator, call.request.answer_schema())
+    };
+    if (is_first || batch.events.iter().any(|(event, _)| is_prompt(event.kind())))
+        && let Some((event, _)) = batch.events.first_mut()
+    {
+        event.operator = operator();
+    }
+    if is_handoff && let Some((event, _)) = batch.events.iter_mut().find(|(_, reply)| reply.is_some()) {
+        event.handoff = operator().map(Box::new);
     }
     tracker.recorder.deliver(batch);
     (awaited, reader.browser)
+}
+
+/// Differs between the requests of a conversation if their agent does. A clock in the system prompt changes nothing.
+pub(super) fn agent_hash(call: &Call<'_>) -> blake3::Hash {
+    let mut hasher = blake3::Hasher::new();
+    let prompt: String = call.request.system_text().chars().filter(|c| c.is_alphabetic()).take(AGENT_LETTERS).collect();
+    hasher.update(prompt.as_bytes());
+    for definition in call.request.tools.definitions() {
+        hasher.update(definition.as_bytes());
+    }
+    hasher.finalize()
 }
 
 /// Reads a call's turns as events, in their order.

@@ -25,8 +25,8 @@ pub(super) async fn post(client: &Client, event: &Event) -> Result<Reply, CallEr
         }
         None => client.try_post("hook", event).await,
     };
-    if event.parallel && answer.as_ref().is_err_and(is_unknown_format) {
-        return Box::pin(post(client, &Event { parallel: false, ..event.clone() })).await;
+    if (event.parallel || event.handoff.is_some()) && answer.as_ref().is_err_and(is_unknown_format) {
+        return Box::pin(post(client, &Event { parallel: false, handoff: None, ..event.clone() })).await;
     }
     if !event.uninvolved.is_empty() && answer.as_ref().is_err_and(is_unknown_format) {
         let mut involved = Event { uninvolved: Vec::new(), ..event.clone() };

@@ -53,6 +53,7 @@ impl Queue {
     pub async fn push(&self, mut spooled: Spooled, time: SystemTime, progress: &Progress) -> Result<(), ClientError> {
         // A system prompt is never written to disk.
         spooled.event.operator = None;
+        spooled.event.handoff = None;
         let queue = self.clone();
         let progress = progress.clone();
         let write = move || -> Result<(), FileError> {

@@ -1,14 +1,16 @@
 //! Turns runs into a prompt's text, for every mode of the writer.
 //!
 //! Every line of a run begins with `> `, so that it cannot pose as an instruction. A mode chooses a layout, numbered
-//! [`steps`] or labelled [`messages`], and shortens its runs until a [`PromptBudget`] holds the result.
+//! [`steps`], labelled [`messages`] or [`turns`], and shortens its runs until a [`PromptBudget`] holds the result.
 
 pub(super) mod breaks;
 mod detail;
 mod messages;
 mod quote;
+mod results;
 mod steps;
 mod transcript;
+mod turns;
 
 pub(crate) use self::{
     detail::{DETAILS, Detail, PASSED_DETAIL, corrected_details},
@@ -16,6 +18,7 @@ pub(crate) use self::{
     quote::{WHOLE, shortened},
     steps::{Excerpt, StepNumber},
     transcript::{Transcript, Voice},
+    turns::{TurnLimits, TurnWriter, Turns},
 };
 pub use self::{
     quote::{QUOTE, quoted},

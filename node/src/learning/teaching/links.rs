@@ -88,9 +88,3 @@ pub(crate) fn has_unused<'a>(text: &str, used: impl Iterator<Item = &'a String> 
     recommended(text).lines().flat_map(destinations).any(|link| !used.clone().any(|other| starts(&link, other)))
 }
 
-/// The tag that holds a lesson about a conversation, if it has a link that neither the user nor the agent used.
-pub(crate) fn tag_after(text: &str, task: &str, steps: &[Step]) -> Option<String> {
-    let task = Step { observation: task.to_owned(), ..Step::default() };
-    let used: Vec<String> = steps.iter().chain([&task]).flat_map(used_by).collect();
-    has_unused(text, used.iter()).then(|| UNVERIFIED_TAG.into())
-}

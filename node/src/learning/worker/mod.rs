@@ -253,6 +253,15 @@ impl Induction {
         self.tuning.has_wide_window()
     }
 
+    pub(crate) fn has_playbooks(&self) -> bool {
+        self.tuning.has_playbooks()
+    }
+
+    /// The value of `induction.playbook`.
+    pub(crate) fn playbook_setting(&self) -> Option<bool> {
+        self.tuning.playbook
+    }
+
     /// The tokens that `induction.context_tokens` leaves for a prompt to a model.
     pub(crate) fn prompt_room(&self, target: &Target) -> Option<u64> {
         self.tuning.context_tokens(target).map(calls::room_in_window)

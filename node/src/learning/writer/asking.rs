@@ -4,7 +4,7 @@ use std::{borrow::Cow, collections::BTreeSet, sync::Arc};
 
 use super::{
     commit::Committer,
-    reflection::{Answered, Checked, Reflection},
+    reflection::{Answered, Checked, LessonShape, Reflection},
 };
 use crate::{
     api::TimeMs,
@@ -91,7 +91,10 @@ impl Question for ReflectionQuestion<'_> {
         if !objects_to_faults && !self.shown.form().asks_about_words {
             return None;
         }
-        let damages = self.damages(checked).await;
+        let damages = match self.shown.form().lesson_shape {
+            LessonShape::Whole => self.damages(checked).await,
+            LessonShape::List => Vec::new(),
+        };
         let words: BTreeSet<String> = damages.iter().flat_map(|damage| damage.words.clone()).collect();
         let has_fault = !checked.is_usable() || checked.loses_statement || !damages.is_empty();
         if !(objects_to_faults && has_fault) && words.is_subset(&self.asked_words) {

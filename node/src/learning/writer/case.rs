@@ -106,6 +106,7 @@ impl CapturedRun {
         let policy = RunPolicy::of_conversation(like.projects.clone(), false, true);
         let source = Source {
             work: like.work.clone(),
+            track: like.track.clone(),
             inquiry: Some(inquiry),
             drops_personal: true,
             ..Source::new(identity.clone(), like.agent.clone(), like.bank, policy, now_ms)

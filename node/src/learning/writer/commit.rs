@@ -4,6 +4,7 @@ mod answers;
 mod damage;
 mod draft;
 mod fleet;
+mod lines;
 mod source_task;
 
 use std::{
@@ -13,6 +14,7 @@ use std::{
 
 use folklore_protocol::{BankId, Claim, LessonId};
 
+pub(super) use self::lines::take_lines;
 use super::{
     input::JobInput,
     job_context::ShownRun,
@@ -28,7 +30,7 @@ use crate::{
     banks::archive::run_in_bank,
     learning::{
         ingest::{Ingest, OmissionReason, RETIRED, Reflected, Relation, SourceId, WaitingLesson},
-        teaching::{ProjectLesson, Replaced, Teacher, links},
+        teaching::{ProjectLesson, Replaced, Teacher},
     },
     privacy::personal,
 };
@@ -137,9 +139,16 @@ impl Committer {
                     self.leave_out(source, OmissionReason::Invalid, text)?;
                 }
                 Operation::Write(note) => {
-                    let stored = self.add(answer, note)?;
+                    let (rest, doubtful_lines) = self.split_off_doubtful(answer, note)?;
+                    let stored = self.add(answer, &rest)?;
                     is_whole &= stored.is_some_and(|id| self.teacher.is_usable(&id, &source.bank));
                     written.extend(stored);
+                    for line in &doubtful_lines {
+                        self.add(answer, line)?;
+                    }
+                    for line in &note.refused_lines {
+                        self.leave_out(source, OmissionReason::Invalid, line)?;
+                    }
                 }
             }
         }
@@ -228,7 +237,7 @@ impl Committer {
         let source = &input.source;
         let mut lesson = self.project_lesson(input, note, &answer.author);
         lesson.fields.tags.extend(tags);
-        lesson.fields.tags.extend(links::tag_after(&note.text, &input.transcript.task, &input.transcript.steps));
+        lesson.fields.tags.extend(lines::unverified_tag(answer, note));
         let old_bank = answer.shown.input.source.bank;
         lesson.supersedes = note.replaces.iter().map(|id| Replaced { id: *id, bank: old_bank }).collect();
         self.mode.complete(self, &mut lesson, answer, note);

@@ -1,4 +1,4 @@
-//! The graded runs that a site keeps for its writer to compare.
+//! The runs that a site keeps for its writer to compare.
 //!
 //! They are in private files outside the store, where no peer can reach: a live run in its own, and imported ones many
 //! to a file. They are copies, because a stored run lacks the correction and the system prompt, and a journal drops
@@ -13,6 +13,7 @@ mod imported;
 mod removed;
 mod retries;
 mod system_prompts;
+mod tools;
 mod undone;
 mod window;
 
@@ -27,12 +28,13 @@ use std::{
 use folklore_protocol::Outcome;
 
 use self::{agent::Agent, imported::Imported};
-pub(crate) use self::{case_log::DIR as CASES_DIR, imported::MAX_IMPORTED_CASES};
+pub(crate) use self::{case_log::DIR as CASES_DIR, imported::MAX_IMPORTED_CASES, tools::RunTools};
 pub(super) use self::{
     entry::{Entry, State},
     imported::{CaseFile, ImportedEntry, NewCase, agent_key},
     removed::RefusedChange,
     system_prompts::{FixedText, SystemPrompts},
+    tools::OfferedTools,
     window::{MAX_COMPARED, MAX_READ_BYTES, by_relevance, read_window, take_attempts},
 };
 use super::{
@@ -47,7 +49,10 @@ use super::{
 use crate::{
     api::Answer,
     config::private_files as files,
-    learning::ingest::{Ingest, SourceId},
+    learning::{
+        ingest::{Ingest, SourceId},
+        worker::Induction,
+    },
 };
 
 /// The settled live failures that are kept of one agent, and as many passes.
@@ -67,8 +72,9 @@ pub(super) enum Urgency {
     Now,
 }
 
-/// How long a run waits for others to share its call, given its agent's earlier runs. Zero means now.
-pub(super) type Hold<'a> = &'a dyn Fn(&Entry, &[Entry]) -> u64;
+/// How long a run waits for others to share its call, given its agent's earlier runs. Zero means now,
+/// and `None` that no call needs it.
+pub(super) type Hold<'a> = &'a dyn Fn(&Entry, &[Entry]) -> Option<u64>;
 
 pub(super) struct Evidence {
     dir: PathBuf,
@@ -134,6 +140,10 @@ impl Evidence {
         Ok(Some((run.input.source, entry)))
     }
 
+    pub fn settings(&self) -> &Induction {
+        &self.queue.induction
+    }
+
     pub fn entries(&self) -> impl Iterator<Item = &Entry> {
         self.live_entries().chain(self.imported.entries())
     }
@@ -147,7 +157,8 @@ impl Evidence {
     pub fn attempts_beside(&self, run: &CapturedRun) -> Vec<&Entry> {
         let input = &run.input;
         let task = kept_run::task_of(run);
-        let others = self.live_entries().filter(|it| it.task == task && it.id != input.source.id() && !it.is_corrected);
+        let on_track = self.agents.iter().filter(|it| it.source.track == input.source.track).flat_map(|it| &it.runs);
+        let others = on_track.filter(|it| it.task == task && it.id != input.source.id() && !it.is_corrected);
         others.filter(|it| it.rank.score.or(input.grade.score).is_some()).collect()
     }
 
@@ -188,7 +199,10 @@ impl Evidence {
         let mut entry = Entry::create(&self.dir, run)?;
         let earlier = self.take(|it| it.id == entry.id);
         for old in &earlier {
-            self.revoked.push((old.id, Instant::now()));
+            // An answer that has read a run without a grade is not wrong for lacking the grade.
+            if old.is_graded() {
+                self.revoked.push((old.id, Instant::now()));
+            }
             if old.path != entry.path {
                 files::remove(&old.path)?;
             }
@@ -382,7 +396,7 @@ impl Evidence {
         let owner = self
             .agents
             .iter()
-            .find(|agent| agent.source.model == source.model && agent.runs.iter().any(|it| it.id == id));
+            .find(|agent| agent::has_same_reader(&agent.source, source) && agent.runs.iter().any(|it| it.id == id));
         owner.or_else(|| self.agents.iter().find(|agent| agent.has_done(source)))
     }
 

@@ -101,10 +101,11 @@ impl JobInput {
         self.source.sampled_kinds.is_some() && self.new_runs().next().is_none()
     }
 
-    /// The [grades](CaseGrade::graded_ms) of the kept runs that the writer reads as new.
+    /// The [grades](CaseGrade::graded_ms) of the kept runs that the writer reads as new, or passes over.
     pub fn new_grades(&self) -> Vec<u64> {
-        let new = self.new_runs().map(|other| &other.grade);
-        new.chain([&self.grade]).map(|grade| grade.graded_ms).filter(|graded_ms| *graded_ms != 0).collect()
+        let new = self.new_runs().map(|other| &other.grade).chain([&self.grade]).map(|grade| grade.graded_ms);
+        let passed_over = self.job.passed_over.iter().map(|run| run.graded_ms);
+        new.chain(passed_over).filter(|graded_ms| *graded_ms != 0).collect()
     }
 
     /// Whether the model is asked what a grader wanted, with or without the grader's correction.

@@ -6,6 +6,7 @@ mod imported_case;
 mod imports;
 mod inquiries;
 mod precedents;
+mod tracks;
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -18,7 +19,7 @@ pub(crate) use self::{
 };
 use super::{
     case::{CapturedRun, without_secrets},
-    evidence::{Entry, Evidence, State, SystemPrompts, Urgency},
+    evidence::{Entry, Evidence, OfferedTools, State, SystemPrompts, Urgency},
     input::JobInput,
     interest::is_worth_reflection,
     kept_corrections::KeptCorrections,
@@ -46,6 +47,7 @@ pub(crate) struct Intake {
     /// Taken before [`Queue::updating`].
     pub(super) evidence: Mutex<Evidence>,
     pub(super) system_prompts: SystemPrompts,
+    pub(super) offered_tools: OfferedTools,
     pub(super) sample: Sample,
     pub corrections: KeptCorrections,
     /// The configured model.
@@ -65,8 +67,12 @@ impl Intake {
     ///
     /// `trial` says which lessons the run was given or denied. Only a guess needs it, and without it a failure gets a
     /// selective reflection.
-    pub fn take(&self, plan: &JobPlan, case: CapturedRun, trial: Option<&TrialRun<'_>>) -> Answer<Taken> {
+    pub fn take(&self, plan: &JobPlan, mut case: CapturedRun, trial: Option<&TrialRun<'_>>) -> Answer<Taken> {
         let Some((kind, model)) = &plan.reflection else { return Ok(Taken::default()) };
+        let conversation = case.input.source.conversation.clone();
+        if self.assign_track(&mut case, || self.offered_tools.of(&conversation)) {
+            return Ok(Taken { jobs: self.queue_on_track(model, case)?, warning: None });
+        }
         let jobs = match kind {
             ReflectionKind::Correction => return self.queue_corrected(model, case),
             ReflectionKind::Guess => self.queue_graded(model, case, trial, plan.keeps_evidence)?,

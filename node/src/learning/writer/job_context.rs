@@ -17,6 +17,12 @@ pub(super) const MAX_ATTEMPTS: usize = 8;
 pub(crate) struct JobContext {
     /// The runs that are read with the job's own, the most important first.
     pub others: Vec<ShownRun>,
+    /// Unread runs that the call does without. They count as read once it is done.
+    pub passed_over: Vec<PassedOver>,
+    /// The bytes that its mode adds to the prompt's budget.
+    pub extra_bytes: usize,
+    /// Its lessons are for any task, so they name none.
+    pub omits_task: bool,
     /// Where the job's own run stands among them.
     pub place: Place,
     /// Many grades have come since the last call, so it reads several windows, and its answer may be longer.
@@ -36,6 +42,13 @@ pub(crate) struct JobContext {
     pub task_wording: TaskWording,
     /// Whether the model decides which rare words and numbers its lessons keep.
     pub judges_words: bool,
+}
+
+/// Names a kept run's grade, and its job.
+#[derive(Debug, Clone)]
+pub(crate) struct PassedOver {
+    pub graded_ms: u64,
+    pub conversation_hash: String,
 }
 
 /// A run in a prompt. Only the comparisons that release 0.1.4 queued have any on disk.

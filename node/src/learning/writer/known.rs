@@ -6,12 +6,13 @@ mod rules;
 use std::{cmp::Reverse, sync::Arc};
 
 use folklore_fixes::tags::{CORRECTION, DECISION, FACT, Tags};
-use folklore_protocol::{BankId, Claim, LessonId, canonical::shorten};
+use folklore_protocol::{BankId, Claim, LessonDraft, LessonId, canonical::shorten};
 use folklore_store::{catalogue::RemoteHits, sameness::Wording};
 
 use super::{
     input::JobInput,
     ledger::{self, Ledger},
+    modes,
     reflection::{KnownLesson, RemovedRule, Replaceable},
     source::{Inquiry, Source},
 };
@@ -143,9 +144,11 @@ impl KnownLessons {
         let Candidate { lesson, standing, bank } = candidate;
         // This site's graders follow its exception, also in the runs from before it was taught.
         let has_exception = self.ingest.library().has_exception_to(&lesson.id());
+        let LessonDraft { title, content, .. } = redacted(lesson);
         KnownLesson {
             id: lesson.id(),
-            content: redacted(lesson).content,
+            title,
+            content,
             replaceable: if has_exception { Replaceable::No } else { replaceable },
             awaits_report: self.awaits_report(&input.source, &lesson.id()),
             record: self.record_to_show(&input.source, candidate),
@@ -154,6 +157,7 @@ impl KnownLessons {
             has_rivals: !self.ingest.catalogue().rivals(bank, &lesson.id()).is_empty(),
             is_disputed: self.ingest.library().is_in_disagreement(bank, &lesson.id()),
             is_kept_by_person: standing.endorsed_by_curator && self.was_proposed_for_removal(bank, &lesson.id()),
+            track: modes::track_of(&lesson.tags),
             reversals: reversals_of(lesson),
             support: standing.evidence.iter().map(|it| it.attempts).fold(1, u32::max),
             phrases: triggers::phrases(lesson).map(str::to_owned).collect(),

@@ -18,6 +18,7 @@ use folklore_store::example::agent::may_be_same;
 use super::{
     Reflections,
     ledger::{self, Ledger},
+    modes,
     source::Inquiry,
     terms::{Frequencies, Terms},
 };
@@ -116,8 +117,7 @@ impl Merges {
             }
         }
         while let Some(first @ (rule, _)) = due.pop() {
-            let others =
-                due.extract_if(.., |(it, _)| may_be_same(&it.lesson.tags, &rule.lesson.tags)).take(MAX_VERIFIED - 1);
+            let others = due.extract_if(.., |(it, _)| may_share_call(it, rule)).take(MAX_VERIFIED - 1);
             let (lessons, keys): (Vec<_>, Vec<_>) =
                 others.chain([first]).map(|(it, key)| (it.lesson.id(), key)).unzip();
             intake.queue_about(rule, Inquiry::Verification { lessons }, &keys)?;
@@ -133,9 +133,7 @@ impl Merges {
         let mut pairs = BTreeMap::new();
         for (rule, own_terms) in rules.iter().zip(&terms) {
             let mut others = Vec::from_iter(rules.iter().zip(&terms));
-            others.retain(|(it, _)| {
-                it.standing.authors != rule.standing.authors && may_be_same(&it.lesson.tags, &rule.lesson.tags)
-            });
+            others.retain(|(it, _)| it.standing.authors != rule.standing.authors && may_share_call(it, rule));
             others.sort_by_cached_key(|(it, terms)| (frequencies.similarity(own_terms, terms), it.lesson.id()));
             // The last entry for an author stays, and that is the most similar.
             let nearest = BTreeMap::from_iter(others.into_iter().map(|(it, _)| (&it.standing.authors, it)));
@@ -184,6 +182,12 @@ impl Merges {
     }
 }
 
+/// Whether two rules are for one agent, and on one track.
+fn may_share_call(one: &Candidate, other: &Candidate) -> bool {
+    let (one, other) = (&one.lesson.tags, &other.lesson.tags);
+    may_be_same(one, other) && modes::track_of(one) == modes::track_of(other)
+}
+
 fn wait_for_turn(me: AuthorId, authors: &BTreeSet<AuthorId>, present: &[AuthorId], collisions: u32) -> Duration {
     let absent_turn = ABSENT_TURN * (1 << collisions);
     let turn = |site: &AuthorId| if present.contains(site) { PRESENT_TURN.max(absent_turn) } else { absent_turn };
@@ -200,8 +204,7 @@ fn take_batch(pairs: &mut Vec<Pair>, first: &Candidate) -> Vec<[LessonId; 2]> {
     let mut batch = Vec::new();
     loop {
         let linked = pairs.iter().position(|pair| pair.ids().iter().any(|id| sizes.contains_key(id)));
-        let is_for_agent =
-            |pair: &Pair| batch.is_empty() || may_be_same(&pair.rules[0].lesson.tags, &first.lesson.tags);
+        let is_for_agent = |pair: &Pair| batch.is_empty() || may_share_call(&pair.rules[0], first);
         let Some(next) = linked.or_else(|| pairs.iter().position(is_for_agent)) else { return batch };
         sizes.extend(pairs[next].rules.iter().map(|rule| (rule.lesson.id(), rule.lesson.content.len())));
         if !batch.is_empty() && (sizes.len() > MAX_MERGED || sizes.values().sum::<usize>() > MAX_MERGED_BYTES) {

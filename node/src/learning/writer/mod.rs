@@ -61,7 +61,7 @@ use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 pub(crate) use self::{
     case::{CapturedRun, imported_conversation, is_masked, transcript_of},
-    evidence::{CASES_DIR, MAX_IMPORTED_CASES},
+    evidence::{CASES_DIR, MAX_IMPORTED_CASES, RunTools},
     input::JobInput,
     intake::{Added, CaseImport, ImportedCase, Reading},
     interest::is_trivial,
@@ -78,7 +78,7 @@ pub(crate) use self::{
     support::was_removed,
 };
 use self::{
-    evidence::{Entry, Evidence, SystemPrompts},
+    evidence::{Entry, Evidence, OfferedTools, SystemPrompts},
     intake::Intake,
     kept_corrections::KeptCorrections,
     known::KnownLessons,
@@ -95,6 +95,7 @@ use super::{
 use crate::{
     api::Answer,
     precedents::{CaseId, Origin},
+    privacy::sanitize::OperatorText,
     recall::review::Lineage,
     stats::ended_runs::EndedKind,
 };
@@ -124,6 +125,7 @@ impl Reflections {
             queue: queue.clone(),
             evidence: Mutex::new(evidence),
             system_prompts: SystemPrompts::default(),
+            offered_tools: OfferedTools::default(),
             sample: Sample::open(home),
             corrections: KeptCorrections::new(home),
             author: models.author().cloned(),
@@ -162,10 +164,13 @@ impl Reflections {
         self.queue.induction.reflection_wait()
     }
 
-    /// Remembers the system prompt of the run or conversation with this name, until its grade comes.
-    pub fn note_system_prompt(&self, run: &str, prompt: &str) {
+    /// Remembers the system prompt and the tools of the run or conversation with this name, until it ends.
+    pub fn note_operator(&self, run: &str, operator: &OperatorText) {
         if self.has_wide_window() && self.models.author().is_some() {
-            self.intake.system_prompts.note(run, prompt);
+            self.intake.system_prompts.note(run, operator.prompt());
+            if self.queue.induction.has_playbooks() {
+                self.intake.offered_tools.note(run, operator);
+            }
         }
     }
 

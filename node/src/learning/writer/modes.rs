@@ -4,16 +4,20 @@
 //! | --- | --- | --- |
 //! | [`conversation`] | one conversation, or the attempts at one task | short lessons |
 //! | [`rules`] | many graded runs of one agent | a rule for each subject |
+//! | [`playbook`] | many runs of one agent with tools, graded or not | the rules of its playbook |
 //! | [`induction`] | a stored run, or some of one task | ReasoningBank's lessons, verdicts and procedures |
 //!
-//! The worker runs any of them as a [`LoadedJob`](crate::learning::worker::LoadedJob). The first two are *reflections*:
+//! The worker runs any of them as a [`LoadedJob`](crate::learning::worker::LoadedJob). The first three are *reflections*:
 //! the writer also sees the current lessons, and changes them. They share that job, and a [`Mode`] has what differs.
 //!
 //! To add a mode, give it a folder here and a place in [`BY_PRECEDENCE`]. It may take any of its parts from another.
 
 pub(super) mod conversation;
 pub(super) mod induction;
+mod playbook;
 pub(super) mod rules;
+
+use folklore_fixes::tags::Tags;
 
 use super::{
     commit::Commits,
@@ -35,7 +39,7 @@ pub(super) struct Mode {
 }
 
 /// The modes that take only some runs. [`conversation`] gets the others.
-const BY_PRECEDENCE: [&Mode; 1] = [&rules::MODE];
+const BY_PRECEDENCE: [&Mode; 2] = [&playbook::MODE, &rules::MODE];
 
 pub(super) fn of_run(settings: &Induction, source: &Source) -> &'static Mode {
     BY_PRECEDENCE.into_iter().find(|mode| mode.runs.takes(settings, source)).unwrap_or(&conversation::MODE)
@@ -43,4 +47,14 @@ pub(super) fn of_run(settings: &Induction, source: &Source) -> &'static Mode {
 
 pub(super) fn of_job(settings: &Induction, input: &JobInput) -> &'static Mode {
     BY_PRECEDENCE.into_iter().find(|mode| mode.runs.reads(settings, input)).unwrap_or(&conversation::MODE)
+}
+
+/// The mode that puts an uncorrected run on its own track, if any does.
+pub(super) fn claiming(settings: &Induction, run: &JobInput) -> Option<&'static Mode> {
+    BY_PRECEDENCE.into_iter().find(|mode| mode.runs.claims(settings, run))
+}
+
+/// The track of the lesson with these tags.
+pub(super) fn track_of(tags: &[String]) -> Option<&'static str> {
+    BY_PRECEDENCE.into_iter().filter_map(|mode| mode.runs.track()).find(|track| tags.has(track))
 }

@@ -194,11 +194,12 @@ impl Queue {
         ids.filter(|id| id.contains(RELEARNING_MARK)).filter_map(|id| self.read(&id).ok()).collect()
     }
 
-    /// Drops the jobs of the other runs that a call has read.
+    /// Drops the jobs of the other runs that a call has read or passed over.
     pub(super) fn drop_shared(&self, input: &JobInput) -> Answer<()> {
         let grades = input.new_grades();
         let new = input.job.others.iter().filter(|run| grades.contains(&run.grade.graded_ms));
-        let names = BTreeSet::from_iter(new.map(|run| short_hash(&run.conversation)));
+        let mut names = BTreeSet::from_iter(new.map(|run| short_hash(&run.conversation)));
+        names.extend(input.job.passed_over.iter().map(|run| run.conversation_hash.clone()));
         if names.is_empty() {
             return Ok(());
         }

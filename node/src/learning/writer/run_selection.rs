@@ -7,8 +7,9 @@ use folklore_store::run::Run;
 
 use super::{
     case::CapturedRun,
-    evidence::{Entry, Evidence},
+    evidence::{Entry, Evidence, RunTools},
     input::JobInput,
+    modes::rules,
     source::Source,
 };
 use crate::{
@@ -17,6 +18,20 @@ use crate::{
 };
 
 pub(super) trait RunSelection: Sync {
+    /// The name of its *track*, if it has one. The evidence keeps a track's runs apart from all others, and its
+    /// lessons have the name as a tag.
+    fn track(&self) -> Option<&'static str> {
+        None
+    }
+
+    /// Whether a fleet's site with these settings puts an uncorrected run on its track.
+    fn claims(&self, _settings: &Induction, _run: &JobInput) -> bool {
+        false
+    }
+
+    /// Adds what it needs to a run that it has claimed, before the run is kept.
+    fn prepare(&self, _run: &mut JobInput, _tools: RunTools) {}
+
     /// Whether a site with these settings gives it the graded runs from `source`.
     fn takes(&self, settings: &Induction, source: &Source) -> bool;
 
@@ -31,8 +46,9 @@ pub(super) trait RunSelection: Sync {
     }
 
     /// How long a kept run waits for others to share its call. `before` has its agent's other runs, oldest first.
-    fn hold_ms(&self, _run: &Entry, _before: &[Entry]) -> u64 {
-        0
+    /// `None` if no call needs it.
+    fn hold_ms(&self, _run: &Entry, _before: &[Entry]) -> Option<u64> {
+        Some(0)
     }
 
     /// How long a job that could start should still wait for further runs.
@@ -42,6 +58,17 @@ pub(super) trait RunSelection: Sync {
 
     /// Adds the other runs to a job's input, the most important first. Returns false if it cannot read the job.
     fn fill_window(&self, evidence: &Evidence, input: &mut JobInput) -> Answer<bool>;
+
+    /// For each call about an import, the positions of its `cases`. `None` leaves that to the
+    /// [reading plan](super::reading_plan).
+    fn plan_import(&self, _cases: &[&Entry]) -> Option<Vec<Vec<usize>>> {
+        None
+    }
+
+    /// Adds some imported cases to an input, as its new runs.
+    fn fill_from_import<'e>(&self, evidence: &'e Evidence, input: &mut JobInput, cases: Vec<&'e Entry>) -> Answer<()> {
+        rules::fill_history(evidence, input, cases)
+    }
 
     /// What the writer gets to revise a lesson. The sanitized `runs` have failed with it, and `first` is the first.
     fn revision(&self, ingest: &Ingest, lesson: &Lesson, first: CapturedRun, runs: &[Run]) -> CapturedRun;

@@ -1,5 +1,7 @@
 //! Where a case comes from, and why the writer is asked about it. All of it is stored with the case.
 
+use std::collections::BTreeMap;
+
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, LessonId, RunDigest};
 use folklore_store::example::agent::may_be_same;
@@ -62,6 +64,15 @@ pub(crate) struct Source {
     /// Present for a routine run that is read as one of a sample: its kinds of work, which the sample counts.
     #[serde(default)]
     pub sampled_kinds: Option<Vec<String>>,
+    /// The [track](super::run_selection::RunSelection::track) of the mode that has claimed it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub track: Option<String>,
+    /// The definitions of its agent's tools by their names, if its mode shows them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub tools: BTreeMap<String, String>,
+    /// What its mode has noted about it, to decide without reading its file.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub signals: Vec<String>,
 }
 
 impl Source {
@@ -91,6 +102,9 @@ impl Source {
             model: None,
             replaces_induction: false,
             sampled_kinds: None,
+            track: None,
+            tools: BTreeMap::new(),
+            signals: Vec::new(),
         }
     }
 

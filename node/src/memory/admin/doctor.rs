@@ -61,6 +61,7 @@ impl Admin {
         checks.extend(self.check_load());
         checks.extend(self.check_sampling());
         checks.extend(self.check_window());
+        checks.extend(self.check_playbook());
         checks.extend(self.induction.withheld_from_client().map(|detail| Check::new("client", true, detail)));
         checks.extend(self.check_shared_rules()?);
         checks.extend(self.review.check_leftovers()?);

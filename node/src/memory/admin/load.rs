@@ -81,10 +81,7 @@ impl Admin {
 
     /// Names `induction.window`, at a fleet's site that has a model and has not decided.
     pub(super) fn check_window(&self) -> Option<Check> {
-        let library = self.jobs.ingest.library();
-        let serves_fleet = self.banks.home.config().gateway.is_set_up()
-            || self.banks.all().iter().any(|bank| library.is_fleet_bank(&bank.id));
-        if !serves_fleet || self.induction.window_setting().is_some() || self.jobs.reflections.plan().is_none() {
+        if !self.serves_fleet() || self.induction.window_setting().is_some() || self.jobs.reflections.plan().is_none() {
             return None;
         }
         let detail = format!(
@@ -93,6 +90,30 @@ impl Admin {
              is then also sent earlier runs, and the fixed text of system prompts"
         );
         Some(Check::new("rules", true, detail))
+    }
+
+    /// Names `induction.playbook`, at a fleet's site that has not decided, or where the setting has no effect.
+    pub(super) fn check_playbook(&self) -> Option<Check> {
+        let needs_window = if self.induction.has_wide_window() { "" } else { ", induction.window above 1" };
+        match self.induction.playbook_setting() {
+            None if self.serves_fleet() => {
+                let detail = format!(
+                    "agents with many steps find the same things again in every run. With induction.playbook = \
+                     true{needs_window} and a restart, each run gets a playbook. A site with a model then keeps runs \
+                     with tools even without a grade, and sends some to the model with the tools' definitions"
+                );
+                Some(Check::new("playbook", true, detail))
+            }
+            Some(true) if !self.induction.has_wide_window() => {
+                Some(Check::new("playbook", true, "off, because induction.playbook needs induction.window above 1"))
+            }
+            _ => None,
+        }
+    }
+
+    fn serves_fleet(&self) -> bool {
+        let library = self.jobs.ingest.library();
+        self.banks.home.config().gateway.is_set_up() || self.banks.all().iter().any(|it| library.is_fleet_bank(&it.id))
     }
 
     fn losses(&self) -> Losses {

@@ -18,7 +18,8 @@ use crate::{
         induction::Plan,
         ingest::{ImportLog, Ingest},
         writer::{
-            Added, CapturedRun, CaseImport, ImportedCase, MAX_IMPORTED_CASES, MAX_SAMPLE_CALLS, Reading, is_masked,
+            Added, CapturedRun, CaseImport, ImportedCase, MAX_IMPORTED_CASES, MAX_SAMPLE_CALLS, Reading, RunTools,
+            is_masked,
         },
     },
     memory::jobs::Jobs,
@@ -53,6 +54,8 @@ pub(super) struct ImportedCases<'a> {
     system_prompt: Option<Arc<str>>,
     /// The latest system prompt and tools, with their work tag. Consecutive cases usually share them.
     latest_agent: Option<(Arc<str>, Vec<String>, Option<String>)>,
+    /// The tool definitions of the latest case, as its file has them and as they are kept.
+    latest_tools: (Vec<String>, Arc<RunTools>),
     /// The work tag of each agent so far.
     agents: Vec<String>,
     /// The setting `gateway.imported_runs`.
@@ -85,6 +88,7 @@ impl<'a> ImportedCases<'a> {
             project: options.project.as_deref(),
             system_prompt,
             latest_agent: None,
+            latest_tools: Default::default(),
             agents: Vec::new(),
             runs_join_gateway: jobs.banks.home.config().gateway.imported_runs == Some(true),
             has_runs_apart: false,
@@ -175,7 +179,24 @@ impl<'a> ImportedCases<'a> {
         }
         source.import_stamp_ms = Some(self.log.stamp_ms);
         source.drops_personal = !self.ingest.keeps_personal();
-        ImportedCase { case, system_prompt, is_prompt_fixed: self.system_prompt.is_some() }
+        ImportedCase {
+            case,
+            system_prompt,
+            tools: self.run_tools(tools),
+            is_prompt_fixed: self.system_prompt.is_some(),
+        }
+    }
+
+    /// Neighbouring runs mostly have the same tools, and then share one copy.
+    fn run_tools(&mut self, definitions: &[String]) -> Arc<RunTools> {
+        if self.latest_tools.0 != definitions {
+            let mut tools = RunTools::default();
+            if let Some(operator) = OperatorText::new("", definitions.iter().map(String::as_str)) {
+                tools.add(&operator);
+            }
+            self.latest_tools = (definitions.to_vec(), Arc::new(tools));
+        }
+        self.latest_tools.1.clone()
     }
 
     /// Also tells redaction the prompt's words and labels, as a gateway's request does.

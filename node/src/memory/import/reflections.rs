@@ -138,7 +138,15 @@ impl<'a> ImportedConversations<'a> {
         }
     }
 
-    /// For a run that [is a graded case](is_graded_case). Returns its digest as it is stored.
+    /// Whether the writer reads a run together with its agent's others, even without a grade.
+    pub fn is_claimed(&self, run: &Run) -> bool {
+        let reflections = &self.jobs.reflections;
+        self.jobs.ingest.library().has_playbooks
+            && !RunFacts::of(run).is_reasoning_trace
+            && reflections.intake.is_claimed(&CapturedRun::of_any_run(self.bank, run, self.file.modified_ms))
+    }
+
+    /// For a run that [is a graded case](is_graded_case), or [is claimed](Self::is_claimed). Returns its digest as it is stored.
     pub fn add_case(&mut self, run: &Run, details: &RunDetails, cases: &mut ImportedCases<'_>) -> RunDigest {
         let (digest, mut case) = self.graded(run, details);
         if !self.file.opted_out {

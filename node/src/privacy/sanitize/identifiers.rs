@@ -6,11 +6,13 @@
 //! 2. Any other rare word, proper name or number of the run goes, unless the writer has [cleared](WordJudgement) it.
 //! 3. Everything else stays.
 //!
-//! [`run_words`] collects what the run shows about its words. Secrets are found by [`mod@super::scan`], as in any bank.
+//! [`run_words`] collects what the run shows about its words. A word that unlike tasks have [`shared`] counts as no id
+//! or name, and is judged by the second step. Secrets are found by [`mod@super::scan`], as in any bank.
 
 mod caseless;
 mod records;
 mod run_words;
+mod shared;
 #[cfg(test)]
 mod tests;
 
@@ -115,8 +117,11 @@ impl Part<'_, '_> {
 impl Identifiers {
     /// `lesson` has all texts that will be judged.
     pub fn of(sources: &Sources, operator: &Operator, lesson: &str, has_writers_input: bool) -> Self {
+        let lesson = fold(lesson);
+        let mut run = RunWords::of(sources, operator, &lesson, Side::Program);
+        run.release(shared::SharedWords::of(sources, &lesson));
         Self {
-            run: RunWords::of(sources, operator, &fold(lesson), Side::Program),
+            run,
             labels: Labels::of_prompts(sources, operator),
             judgement: sources.judgement.clone(),
             has_writers_input,

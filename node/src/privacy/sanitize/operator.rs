@@ -91,6 +91,18 @@ impl OperatorText {
         parsed.filter_map(|json| tool_field(&json, "name").map(str::to_owned)).collect()
     }
 
+    /// The definition of each tool by its name, as compact JSON without an API's wrapper.
+    pub fn tool_definitions(&self) -> BTreeMap<String, String> {
+        let mut definitions = BTreeMap::new();
+        for text in within_limit(self.tools.iter().map(String::as_str)) {
+            let Ok(json) = serde_json::from_str::<Json>(text) else { continue };
+            if let Some(name) = tool_field(&json, "name") {
+                definitions.insert(name.to_owned(), json.get("function").unwrap_or(&json).to_string());
+            }
+        }
+        definitions
+    }
+
     pub fn bytes(&self) -> usize {
         self.prompt.len() + self.schemas().map(str::len).sum::<usize>()
     }

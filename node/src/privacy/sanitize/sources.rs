@@ -11,6 +11,10 @@ use super::{judgement::WordJudgement, placeholder, render::without_markers, text
 pub(super) struct Sources {
     pub tasks: Vec<String>,
     pub steps: Vec<Step>,
+    /// For each task, the number of steps up to the end of its run.
+    pub run_ends: Vec<usize>,
+    /// Whether a word that unlike tasks share may be the environment's, although it looks like an id or a name.
+    pub allows_shared_words: bool,
     pub correction: String,
     pub judgement: WordJudgement,
     /// Whether a grader has judged the run, with or without a correction.
@@ -22,6 +26,18 @@ pub(super) struct Sources {
 }
 
 impl Sources {
+    pub fn add_run(&mut self, task: &str, steps: impl IntoIterator<Item = Step>) {
+        self.tasks.push(task.to_owned());
+        self.steps.extend(steps);
+        self.run_ends.push(self.steps.len());
+    }
+
+    /// Each task with its steps.
+    pub fn runs(&self) -> impl Iterator<Item = (&str, &[Step])> {
+        let ranges = [&0].into_iter().chain(&self.run_ends).zip(&self.run_ends);
+        self.tasks.iter().zip(ranges).map(|(task, (start, end))| (task.as_str(), &self.steps[*start..*end]))
+    }
+
     /// What the agent said and did.
     pub fn agents_texts(&self) -> impl Iterator<Item = &str> {
         self.steps.iter().flat_map(|step| [&step.think, step.words().unwrap_or(&step.action)])

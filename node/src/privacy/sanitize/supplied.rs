@@ -140,6 +140,11 @@ impl Supplied {
         }
     }
 
+    /// Lets a new fleet's lesson keep the names that unlike tasks of its runs share.
+    pub fn allow_shared_words(&mut self) {
+        Arc::make_mut(&mut self.context_mut().vocabulary_sources).allows_shared_words = true;
+    }
+
     /// Notes a text of the lesson that the new one replaces in the same bank.
     pub fn read_published(&mut self, text: &str) {
         Arc::make_mut(&mut self.context_mut().vocabulary_sources).published.push(text.to_owned());
@@ -205,8 +210,7 @@ impl Supplied {
         } else if caller != Caller::Team {
             self.context_mut().caller.read(task, &steps);
             let sources = Arc::make_mut(&mut self.context_mut().vocabulary_sources);
-            sources.tasks.push(task.to_owned());
-            sources.steps.extend(steps.iter().copied().cloned());
+            sources.add_run(task, steps.iter().copied().cloned());
         }
         self.note(task, Syntax::Prose, false, Reason::Unfamiliar);
         let mut is_wary = false;

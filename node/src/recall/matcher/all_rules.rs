@@ -57,6 +57,7 @@ impl Selector<'_> {
         rules.extend(self.library.site_exceptions().ids().filter_map(|id| eligibility.load(id)));
         rules.retain(|Candidate { lesson, bank, .. }| {
             !eligibility.public.contains(bank)
+                && !self.comes_with_playbook(lesson)
                 && eligibility.is_in_scope(lesson)
                 && may_be_same(&eligibility.audience.work, &lesson.tags)
                 && eligibility.has_tool_of(lesson)

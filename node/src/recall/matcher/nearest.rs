@@ -157,6 +157,9 @@ impl Selector<'_> {
         if !self.is_ranked(&candidate) || !self.eligibility.has_tool_of(lesson) || !self.eligibility.applies(lesson) {
             return None;
         }
+        if self.comes_with_playbook(lesson) {
+            return None;
+        }
         let fit = self.eligibility.fit(lesson);
         let is_available = !self.eligibility.is_held(lesson) && !self.eligibility.is_stopped(&candidate);
         let id = lesson.id();

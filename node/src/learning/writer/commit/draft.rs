@@ -132,6 +132,9 @@ fn supplied(ingest: &Ingest, input: &JobInput, background: Background<'_>, mut c
             caller = theirs;
         }
     }
+    if ingest.library().has_playbooks {
+        supplied.allow_shared_words();
+    }
     if may_have_lost_prompt(ingest, input) {
         input.transcripts().for_each(|read| supplied.assume_prompted(&read.steps));
         if let Some(system_prompt) = background.system_prompt {
@@ -147,7 +150,7 @@ fn supplied(ingest: &Ingest, input: &JobInput, background: Background<'_>, mut c
     let steps = input.transcripts().flat_map(|read| &read.steps);
     let steps = steps.flat_map(|step| [&step.think, &step.action, &step.observation]);
     let tasks = input.transcripts().map(|read| &read.task);
-    let texts = steps.chain(tasks).chain([&source.instructions]).map(String::as_str);
+    let texts = steps.chain(tasks).chain([&source.instructions]).chain(source.tools.values()).map(String::as_str);
     supplied.set_writers_input(texts.chain(corrections).chain(background.reasons));
     supplied
 }

@@ -31,6 +31,9 @@ impl Committer {
     /// A coding agent's lessons are seldom about its task, and a revision keeps the task of the lesson that it replaces.
     fn task_wording(&self, input: &JobInput) -> TaskWording {
         let source = &input.source;
+        if input.job.omits_task {
+            return TaskWording::Omitted;
+        }
         if !self.mode.is_about_own_task(input) {
             return TaskWording::General;
         }

@@ -92,7 +92,7 @@ impl Agent {
     /// Sets the state of the latest run, which is worth a call.
     pub(super) fn schedule(&mut self, hold: Hold<'_>, now_ms: u64) {
         let Some((run, before)) = self.runs.split_last_mut() else { return };
-        let mut hold_ms = hold(run, before);
+        let Some(mut hold_ms) = hold(run, before) else { return };
         if !run.is_corrected && before.iter().chain([&*run]).any(|it| it.task == run.task && it.rank.score.is_some()) {
             hold_ms = hold_ms.max(self.retries.hold_ms(&run.task));
         }
@@ -121,12 +121,18 @@ pub(super) fn source_of(run: &Source) -> Source {
     Source {
         work: Vec::from_iter(run.work.first().cloned()),
         model: run.model.clone(),
+        track: run.track.clone(),
         ..Source::new(String::new(), run.agent.clone(), run.bank, policy, 0)
     }
 }
 
-/// Whether the lessons of one run's agent are for that of the other, and one model may read both.
+/// Whether the lessons of one run's agent are for that of the other, and one call may read both.
 pub(super) fn shares_lessons(one: &Source, other: &Source) -> bool {
     let is_same_project = one.bank == other.bank && one.projects.first() == other.projects.first();
-    is_same_project && one.model == other.model && may_be_same(&one.work, &other.work)
+    is_same_project && has_same_reader(one, other) && may_be_same(&one.work, &other.work)
+}
+
+/// Whether two runs are for the same model, and on the same track.
+pub(super) fn has_same_reader(one: &Source, other: &Source) -> bool {
+    one.model == other.model && one.track == other.track
 }

@@ -83,6 +83,9 @@ pub(in crate::learning::writer) struct Entry {
     /// It has failed, was corrected, or met an obstacle.
     pub is_failure: bool,
     pub terms: Terms,
+    pub steps: usize,
+    /// See [`Source::signals`](crate::learning::writer::Source::signals).
+    pub signals: Vec<String>,
     pub state: State,
 }
 
@@ -108,6 +111,8 @@ impl Entry {
             is_corrected_in_words: grade.is_corrected_in_words,
             is_failure: is_corrected || grade.outcome != Outcome::Success || has_obstacle(&transcript.steps),
             terms: Terms::of(queries.iter().map(String::as_str).chain(tools).chain(corrections)),
+            steps: run.steps,
+            signals: source.signals.clone(),
             state: State::Settled,
         }
     }
@@ -163,6 +168,10 @@ impl Entry {
     pub fn reference(&self) -> Reference {
         let kept_file = self.path.file_name().unwrap_or_default().to_string_lossy().into_owned();
         Reference { kept_file, graded_ms: self.graded_ms }
+    }
+
+    pub fn is_graded(&self) -> bool {
+        self.is_corrected || self.rank.outcome != Outcome::Unknown
     }
 
     /// Whether the same run now has another grade. Only a pass takes back the correction of a failure.

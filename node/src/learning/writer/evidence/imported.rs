@@ -183,12 +183,13 @@ impl CaseFile {
     }
 }
 
-/// The bank, the project, the work tag and the model that may read the cases. An imported run is often named after its
-/// model, so its agent's name tells nothing apart.
-pub(in crate::learning::writer) type AgentKey = (BankId, Option<String>, Option<String>, Option<String>);
+/// The bank, and then the project, the work tag, the model that may read the cases, and their track. An imported run is
+/// often named after its model, so its agent's name tells nothing apart.
+pub(in crate::learning::writer) type AgentKey = (BankId, [Option<String>; 4]);
 
 pub(in crate::learning::writer) fn agent_key(source: &Source) -> AgentKey {
-    (source.bank, source.projects.first().cloned(), source.work.first().cloned(), source.model.clone())
+    let names = [source.projects.first(), source.work.first(), source.model.as_ref(), source.track.as_ref()];
+    (source.bank, names.map(Option::<&String>::cloned))
 }
 
 /// All imported cases of a home.

@@ -80,7 +80,8 @@ impl Intake {
         let mut state = State::Queued;
         if self.mode_of(&conversation.input.source).keeps_all_runs() {
             // A correction in words that amends an earlier grade is never routine.
-            let is_amended = conversation.input.grade.is_corrected_in_words && evidence.entries().any(|it| it.id == id);
+            let was_graded = evidence.entries().any(|it| it.id == id && it.is_graded());
+            let is_amended = conversation.input.grade.is_corrected_in_words && was_graded;
             let is_urgent = is_amended || !self.ingest.sources().lessons_of(&id).is_empty();
             let urgency = if is_urgent { Urgency::Now } else { Urgency::Paced };
             state = self.keep(&mut evidence, plan, &mut conversation, urgency, &mut ledger)?;

@@ -49,7 +49,7 @@ impl GradeEffect {
             return Self::default();
         }
         let id = source.id();
-        let earlier = evidence.entries().find(|it| it.id == id);
+        let earlier = evidence.entries().find(|it| it.id == id && it.is_graded());
         let is_regraded = earlier.is_some_and(|it| it.is_regraded_by(&input.grade));
         // A correction says more than any other grade.
         if !is_regraded && ledger.get(&ledger::corrected(&source.bank, &run.identity)) != 0 {

@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use crate::learning::writer::case::CapturedRun;
+use crate::learning::writer::{case::CapturedRun, evidence::RunTools};
 
 /// A case as an import has found it.
 pub(crate) struct ImportedCase {
     pub case: CapturedRun,
     pub system_prompt: Option<Arc<str>>,
+    pub tools: Arc<RunTools>,
     /// The operator has given the prompt. One from a file may be about a caller, so only its fixed text is kept.
     pub is_prompt_fixed: bool,
 }

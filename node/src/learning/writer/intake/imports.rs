@@ -16,12 +16,11 @@ use crate::{
             Reflections,
             case::CapturedRun,
             case::without_secrets,
-            evidence::{CaseFile, Evidence, FixedText, ImportedEntry, NewCase, agent_key},
+            evidence::{CaseFile, Evidence, FixedText, ImportedEntry, NewCase, RunTools, agent_key},
             held_out,
             input::JobInput,
             kept_corrections::RunCorrections,
             ledger::{self, Ledger},
-            modes::rules,
             queue::input_id,
             reading_plan,
             reflection::prompt_view,
@@ -192,7 +191,10 @@ impl<'a> CaseImport<'a> {
         let mut cases =
             Vec::from_iter(cases.into_iter().enumerate().filter(|(at, _)| last.contains(at)).map(|it| it.1));
         let instructions = intake.fixed_texts(&cases);
-        for ImportedCase { case, .. } in &mut cases {
+        for ImportedCase { case, tools, .. } in &mut cases {
+            if self.plan.is_some() {
+                intake.assign_track(case, || RunTools::clone(tools));
+            }
             case.input.source.model = self.plan.as_ref().and_then(|plan| intake.other_model(plan));
             case.input.source.replaces_induction = true;
         }
@@ -257,12 +259,14 @@ impl<'a> CaseImport<'a> {
     ) -> Answer<Vec<JobInput>> {
         cases.sort_unstable_by_key(|case| case.entry.order());
         let total = cases.len();
-        let held_out = self.hold_out(plan, agent, &mut cases, reading)?;
+        let mode = self.reflections.intake.mode_of(agent);
+        let own_plan = mode.plan_import(&Vec::from_iter(cases.iter().map(|case| &case.entry)));
+        let held_out = if own_plan.is_some() { None } else { self.hold_out(plan, agent, &mut cases, reading)? };
         let candidates = Vec::from_iter(cases.iter().map(|case| case.candidate));
         let is_dated = candidates.iter().any(|it| it.is_dated);
         let mut inputs = Vec::new();
         let mut measured = Vec::new();
-        for call in reading_plan::plan(&candidates, self.room(plan)) {
+        for call in own_plan.unwrap_or_else(|| reading_plan::plan(&candidates, self.room(plan))) {
             let entries = Vec::from_iter(call.iter().map(|at| &cases[*at].entry));
             let runs = entries.iter().map(|it| it.id).collect();
             let inquiry = Inquiry::History { runs, total, is_dated, held_out: held_out.clone() };
@@ -270,7 +274,7 @@ impl<'a> CaseImport<'a> {
             reading.chosen += entries.len();
             if measured.len() < MAX_MEASURED_CALLS {
                 let mut filled = input.clone();
-                rules::fill_history(evidence, &mut filled, entries)?;
+                mode.fill_from_import(evidence, &mut filled, entries)?;
                 if let Some((prompt, _)) =
                     self.reflections.preview(filled).fit(PromptBudget::of_bytes(plan.prompt_bytes))
                 {

@@ -15,6 +15,7 @@ use crate::{
         writer::{
             case::CapturedRun,
             ledger::{self, Ledger},
+            modes,
             source::{Inquiry, Relearning, Source},
             support,
         },
@@ -48,7 +49,8 @@ impl Intake {
         let policy = RunPolicy::of_conversation(rule.lesson.tags.projects().cloned().collect(), false, true);
         let agent = rule.standing.evidence.first().map(|it| it.agent.clone()).unwrap_or_default();
         let work = work_tags(&rule.lesson.tags).cloned().collect();
-        let source = Source { work, ..Source::new(String::new(), agent, rule.bank, policy, 0) };
+        let track = modes::track_of(&rule.lesson.tags).map(String::from);
+        let source = Source { work, track, ..Source::new(String::new(), agent, rule.bank, policy, 0) };
         self.queue_once(self.without_run(&source, inquiry), keys)
     }
 

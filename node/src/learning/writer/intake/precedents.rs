@@ -22,7 +22,7 @@ impl Listings {
     pub fn of(cases: &[ImportedCase]) -> Self {
         let mut by_prompt = BTreeMap::<&str, Arc<Listing>>::new();
         let mut listings = BTreeMap::new();
-        for ImportedCase { case, system_prompt, is_prompt_fixed } in cases {
+        for ImportedCase { case, system_prompt, is_prompt_fixed, .. } in cases {
             let Some(prompt) = system_prompt else { continue };
             let listing = by_prompt.entry(prompt).or_insert_with(|| Arc::new(Listing::new(prompt, [])));
             listings.insert(case.identity.clone(), (listing.clone(), *is_prompt_fixed));

@@ -11,7 +11,8 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::{
-    AnswerForm, KnownLesson, MASK, MAX_PASSAGE_CHARS, Note, NoteKind, Operation, REPORT_LISTS, Reflection, Replaceable,
+    AnswerForm, KnownLesson, LessonShape, MASK, MAX_PASSAGE_CHARS, Note, NoteKind, Operation, REPORT_LISTS, Reflection,
+    Replaceable,
 };
 use crate::{
     learning::{
@@ -33,6 +34,7 @@ const MAX_PATHS: usize = 4;
 /// The operations beyond the limit that are counted as lost. Each costs a write.
 const MAX_COUNTED_EXCESS: usize = 16;
 
+const ONLY_MERGE: &str = "only merge: name further lessons under \"merges\"";
 pub(crate) const NOT_DISPUTABLE: &str = "dispute only a single lesson that has replaced this site's version";
 pub(crate) const NOT_RETIRABLE: &str = "that lesson cannot be retired here: replace it with what holds now";
 
@@ -42,6 +44,9 @@ pub(crate) trait Checks: Sync {
 
     /// Decides what a change amounts to. Its quote and the lessons that it names are valid.
     fn operation(&self, checker: &Checker<'_>, change: &Change<'_>) -> Result<Operation, String>;
+
+    /// Checks the valid operations of an answer together.
+    fn review(&self, _reflection: &Reflection, _checked: &mut Checked) {}
 }
 
 /// An operation that adds, replaces or retires.
@@ -97,6 +102,14 @@ impl Checked {
                 note.judgement.extend(other);
             }
         }
+    }
+
+    /// Takes back the valid operation at `position`. The model gets an objection.
+    pub fn refuse(&mut self, position: usize) {
+        if let Operation::Write(note) = self.operations.remove(position) {
+            self.lost.push(Operation::Invalid(note.text));
+        }
+        self.loses_statement = true;
     }
 
     fn lose(&mut self, operation: &Value) {
@@ -205,6 +218,7 @@ impl Reflection {
         for value in operations.iter().skip(self.max_operations()).take(MAX_COUNTED_EXCESS) {
             checked.lose(value);
         }
+        self.checks.review(self, &mut checked);
         checked
     }
 
@@ -250,7 +264,11 @@ impl Checker<'_> {
             (Some(Inquiry::Revision { .. }), []) => Err("only replace the lesson marked (to revise)".into()),
             (Some(Inquiry::Verification { .. }), []) => Err("only replace a lesson marked (to verify)".into()),
             // Each merge leaves fewer lessons, so that the sites' calls come to an end.
-            (Some(Inquiry::Merge { .. }), [] | [_]) => Err("only merge: name further lessons under \"merges\"".into()),
+            (Some(Inquiry::Merge { .. }), []) => Err(ONLY_MERGE.into()),
+            // A list may also be cut, to make room for the merged ones.
+            (Some(Inquiry::Merge { .. }), [_]) if self.reflection.form().lesson_shape == LessonShape::Whole => {
+                Err(ONLY_MERGE.into())
+            }
             _ => self.reflection.checks.operation(self, &Change { action, value, voices, old }),
         }
     }
@@ -328,7 +346,7 @@ impl Checker<'_> {
         let input = &self.reflection.input;
         let source = &input.source;
         let text = masked_lines(&written.text);
-        let limits = self.reflection.form().limits;
+        let AnswerForm { limits, lesson_shape: shape, .. } = self.reflection.form();
         if text.is_empty() || text.chars().count() > limits.chars || text.len() > MAX_CONTENT_BYTES {
             return Err(format!("the text must have 1 to {} words", limits.words));
         }
@@ -342,7 +360,10 @@ impl Checker<'_> {
             let is_path = source.serves_callers && quote.contains('/') && !quote.contains([' ', ':']);
             is_path && quote.split(['/', '?', '&', '=']).all(is_shown)
         };
-        if let Some(invented) = quotations(&text).into_iter().find(|quote| !is_shown(quote) && !is_joined_path(quote)) {
+        // A list is checked line by line, by its mode.
+        if shape == LessonShape::Whole
+            && let Some(invented) = quotations(&text).into_iter().find(|it| !is_shown(it) && !is_joined_path(it))
+        {
             return Err(format!("`{invented}` does not occur in the conversation: quote only what it shows"));
         }
         // The rule behind a correction is inferred, and so are its numbers.
@@ -368,6 +389,9 @@ impl Checker<'_> {
             title: if title.contains(MASK) { String::new() } else { shorten(&title, MAX_TITLE_BYTES) },
             kind: written.kind,
             text,
+            shape,
+            refused_lines: Vec::new(),
+            track: None,
             when: reflected_phrases(when),
             task: shortened(&masked_line(&written.task.unwrap_or_default()), MAX_PASSAGE_CHARS),
             always: written.always.unwrap_or_default(),
@@ -425,7 +449,7 @@ fn numbers(text: &str) -> impl Iterator<Item = &str> {
 }
 
 /// The texts in backticks, and the long options outside them.
-fn quotations(lesson: &str) -> Vec<&str> {
+pub(crate) fn quotations(lesson: &str) -> Vec<&str> {
     static QUOTATION: LazyLock<Regex> =
         LazyLock::new(|| Regex::new(r"`[^`]+`|\B--[a-z][a-z0-9-]*[a-z0-9]").expect("the pattern is valid"));
     QUOTATION.find_iter(lesson).map(|found| found.as_str().trim_matches('`')).collect()

@@ -14,10 +14,10 @@ use folklore_protocol::LessonId;
 use serde::Deserialize;
 
 pub(super) use self::{
-    check::{Action, Change, Checked, Checker, Checks, NOT_DISPUTABLE, NOT_RETIRABLE},
+    check::{Action, Change, Checked, Checker, Checks, NOT_DISPUTABLE, NOT_RETIRABLE, quotations},
     instructions::{PASSED, RECOVERED, REVISION},
     prompt::{INSTRUCTIONS_BYTES, LESSONS_BYTES, Prompts, Sections},
-    schema::{AnswerForm, Limits},
+    schema::{AnswerForm, LessonShape, Limits},
 };
 pub(crate) use self::{prompt::prompt_view, removed::RemovedRule};
 use super::{
@@ -66,6 +66,7 @@ pub(crate) struct Answered {
 #[derive(Debug, Clone)]
 pub(crate) struct KnownLesson {
     pub id: LessonId,
+    pub title: String,
     pub content: String,
     pub replaceable: Replaceable,
     /// The agent was given it, and the model is asked whether it mattered.
@@ -81,6 +82,8 @@ pub(crate) struct KnownLesson {
     pub is_disputed: bool,
     /// A person has rejected a proposal to retire it.
     pub is_kept_by_person: bool,
+    /// See [`RunSelection::track`](super::run_selection::RunSelection::track).
+    pub track: Option<&'static str>,
     /// How often in a row its sites have undone each other's change.
     pub reversals: u32,
     /// A lower bound on the runs behind it.
@@ -152,6 +155,11 @@ pub(crate) struct Note {
     pub title: String,
     pub kind: NoteKind,
     pub text: String,
+    pub shape: LessonShape,
+    /// The lines that the checks have taken out of a list.
+    pub refused_lines: Vec<String>,
+    /// `None` for that of the lessons that it replaces.
+    pub track: Option<&'static str>,
     pub when: Vec<String>,
     /// The conversation's task in general words. Empty unless the model was asked for it.
     pub task: String,

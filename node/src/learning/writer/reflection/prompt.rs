@@ -93,7 +93,8 @@ impl Reflection {
         None
     }
 
-    fn limit_lessons(&mut self, divisor: usize) {
+    /// Hides the lessons beyond their room, which `divisor` reduces.
+    pub fn limit_lessons(&mut self, divisor: usize) {
         let count = self.known.len().div_ceil(divisor);
         let mut room = LESSONS_BYTES / divisor;
         for (position, known) in self.known.iter_mut().enumerate() {

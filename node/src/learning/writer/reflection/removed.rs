@@ -27,7 +27,7 @@ pub(crate) struct RemovedRule {
 }
 
 /// Those of `rules` that fit `room`. The first is shortened if need be, and a later one is whole or left out.
-pub(super) fn fitting(rules: &[RemovedRule], mut room: usize) -> Vec<RemovedRule> {
+pub(crate) fn fitting(rules: &[RemovedRule], mut room: usize) -> Vec<RemovedRule> {
     let mut chosen = Vec::new();
     for rule in rules {
         let reason = shortened(&rule.reason, REASON_BYTES);

@@ -18,6 +18,15 @@ pub(crate) struct Limits {
     pub chars: usize,
 }
 
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum LessonShape {
+    /// A fault in any part affects the whole lesson, and is worth a further call.
+    #[default]
+    Whole,
+    /// Each line stands by itself, so a faulty one is left out, or waits for a person alone.
+    List,
+}
+
 /// What a mode lets an answer hold, and what is worth a further call.
 pub(crate) struct AnswerForm {
     pub limits: Limits,
@@ -27,6 +36,7 @@ pub(crate) struct AnswerForm {
     pub fields: Vec<(&'static str, Value)>,
     /// Any refused operation gets an objection, and not only one that no later conversation would teach again.
     pub objects_to_every_refusal: bool,
+    pub lesson_shape: LessonShape,
     /// The model is asked about each word for which a lesson would wait, whatever the run.
     pub asks_about_words: bool,
 }

@@ -11,6 +11,7 @@ use unicode_normalization::char::is_combining_mark;
 use super::{
     caseless::{CaselessWords, units},
     records::{self, ValueKind},
+    shared::SharedWords,
 };
 use crate::privacy::sanitize::{
     calls::is_shell_command,
@@ -116,6 +117,17 @@ impl RunWords {
             }
         }
         reader.finish()
+    }
+
+    /// Takes words out of the ids and names. A part of a person's id stays.
+    pub fn release(&mut self, shared: SharedWords) {
+        for address in shared.addresses.difference(&self.personal_parts) {
+            self.ids.remove(address);
+        }
+        for word in shared.common {
+            self.lower_case.insert(word.clone());
+            self.nouns.insert(word);
+        }
     }
 
     /// Whether a word is a field, a value of one, a choice or a code.

@@ -4,7 +4,8 @@ use super::Conversation;
 use crate::learning::writer::{
     input::JobInput,
     reflection::{
-        Action, AnswerForm, Change, Checker, Checks, Limits, NOT_DISPUTABLE, NOT_RETIRABLE, NoteKind, Operation,
+        Action, AnswerForm, Change, Checker, Checks, LessonShape, Limits, NOT_DISPUTABLE, NOT_RETIRABLE, NoteKind,
+        Operation,
     },
 };
 
@@ -18,6 +19,7 @@ impl Checks for Conversation {
             kinds: &["strategy", "pitfall", "convention", "decision"],
             fields: Vec::new(),
             objects_to_every_refusal: false,
+            lesson_shape: LessonShape::Whole,
             asks_about_words: false,
         }
     }

@@ -6,8 +6,8 @@ use super::Rules;
 use crate::learning::writer::{
     input::JobInput,
     reflection::{
-        Action, AnswerForm, Change, Checker, Checks, KnownLesson, Limits, NOT_DISPUTABLE, NOT_RETIRABLE, Note,
-        NoteKind, Operation, schema::list_of,
+        Action, AnswerForm, Change, Checker, Checks, KnownLesson, LessonShape, Limits, NOT_DISPUTABLE, NOT_RETIRABLE,
+        Note, NoteKind, Operation, schema::list_of,
     },
     rewrites,
 };
@@ -30,6 +30,7 @@ impl Checks for Rules {
                 ("runs", list_of("integer")),
             ],
             objects_to_every_refusal: true,
+            lesson_shape: LessonShape::Whole,
             asks_about_words: input.job.judges_words,
         }
     }

@@ -92,6 +92,8 @@ fn make_rule(committer: &Committer, lesson: &mut ProjectLesson, answer: &Answere
     lesson.stated.role = Some(Role::of(&lesson.fields.tags).unwrap_or(Role::Fact));
     let tags = &mut lesson.fields.tags;
     tags.push(RULE_TAG.into());
+    let mut replaced = answer.shown.known.iter().filter(|known| note.replaces.contains(&known.id));
+    tags.extend(note.track.or_else(|| replaced.find_map(|known| known.track)).map(String::from));
     // The site of a held version verifies the rewrite, as after any merge.
     let is_others = |held: &Replaced| {
         library

@@ -49,7 +49,11 @@ impl LessonSelection for Rules {
     }
 }
 
-fn may_rewrite(known: &KnownLessons, input: &JobInput, candidate: &Candidate) -> bool {
+pub(in crate::learning::writer::modes) fn may_rewrite(
+    known: &KnownLessons,
+    input: &JobInput,
+    candidate: &Candidate,
+) -> bool {
     let source = &input.source;
     let Candidate { lesson, standing, bank } = candidate;
     let library = known.ingest.library();

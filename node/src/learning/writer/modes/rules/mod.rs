@@ -17,6 +17,10 @@ mod rule_test;
 mod runs;
 
 pub(in crate::learning::writer) use self::runs::fill_history;
+pub(super) use self::{
+    lessons::may_rewrite,
+    runs::{attach, readable},
+};
 use super::Mode;
 
 struct Rules;

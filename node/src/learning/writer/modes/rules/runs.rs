@@ -58,8 +58,8 @@ impl RunSelection for Rules {
         true
     }
 
-    fn hold_ms(&self, run: &Entry, before: &[Entry]) -> u64 {
-        pace::hold_ms(PacedRun::of(run), &Vec::from_iter(before.iter().map(PacedRun::of)))
+    fn hold_ms(&self, run: &Entry, before: &[Entry]) -> Option<u64> {
+        Some(pace::hold_ms(PacedRun::of(run), &Vec::from_iter(before.iter().map(PacedRun::of))))
     }
 
     /// A burst of grades shares one call. A correction in words does not wait for it.
@@ -158,7 +158,9 @@ pub(in crate::learning::writer) fn fill_history<'e>(
 }
 
 /// The first of some runs whose files are not too large to read together.
-fn readable<'e>(runs: impl Iterator<Item = &'e Entry>) -> impl Iterator<Item = &'e Entry> {
+pub(in crate::learning::writer::modes) fn readable<'e>(
+    runs: impl Iterator<Item = &'e Entry>,
+) -> impl Iterator<Item = &'e Entry> {
     let mut bytes = 0;
     runs.take_while(move |run| {
         bytes += run.bytes;
@@ -166,8 +168,9 @@ fn readable<'e>(runs: impl Iterator<Item = &'e Entry>) -> impl Iterator<Item = &
     })
 }
 
-/// Reads the chosen runs into `input`, with the lessons that the new ones were given and the latest system prompt.
-fn attach(
+/// Reads the chosen runs into `input`, with the lessons that the new ones were given their tools, and the
+/// latest system prompt.
+pub(in crate::learning::writer::modes) fn attach(
     evidence: &Evidence,
     input: &mut JobInput,
     own: Option<&Entry>,
@@ -188,6 +191,9 @@ fn attach(
         other.job.place.kinship = kinship(other.job.place.task);
         if !other.job.place.is_earlier {
             job.given_lessons.extend(given_to(&other.source));
+            for (name, definition) in std::mem::take(&mut other.source.tools) {
+                source.tools.entry(name).or_insert(definition);
+            }
         }
         if !other.source.instructions.is_empty() && other.grade.graded_ms > instructions_ms {
             source.instructions.clone_from(&other.source.instructions);

@@ -1,0 +1,193 @@
+//! Shows many runs turn by turn. A turn is one request to the model, with all calls of its reply.
+
+use std::collections::HashSet;
+
+use folklore_fixes::failure;
+use folklore_store::run::Step;
+
+use super::{
+    quote::{WHOLE, quoted, shortened},
+    results::{self, Parts, Shown},
+    transcript::Transcript,
+};
+
+const TASK_BYTES: usize = 1_500;
+const MIN_CALL_BYTES: usize = 240;
+const MAX_CALL_BYTES: usize = 1_000;
+const ERROR_BYTES: usize = 400;
+const OUTLINE_TEXT_BYTES: usize = 120;
+const OUTLINE_STEPS: usize = 12;
+
+/// How much of a run is shown.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct TurnLimits {
+    /// For the new parts of one result. The limits on other texts follow from it.
+    pub result_bytes: usize,
+    /// A longer run loses its middle.
+    pub steps: usize,
+}
+
+struct PreparedStep<'t> {
+    step: &'t Step,
+    /// Counts from 1.
+    turn: usize,
+    /// How often it came in a row, with the same result.
+    repeats: usize,
+    has_failed: bool,
+    result: Parts<'t>,
+}
+
+/// A run that can be rendered at any size.
+pub(crate) struct Turns<'t> {
+    task: &'t str,
+    steps: Vec<PreparedStep<'t>>,
+    /// The number of its turns, as far as its steps are kept.
+    pub count: usize,
+}
+
+/// Renders runs one after another, and remembers what it has shown of their results.
+#[derive(Default)]
+pub(crate) struct TurnWriter {
+    shown: Shown,
+}
+
+impl<'t> Turns<'t> {
+    pub fn of(transcript: &'t Transcript) -> Self {
+        let mut unexplained: HashSet<&str> = transcript.steps.iter().flat_map(values_of_call).collect();
+        for value in results::values(&transcript.task) {
+            unexplained.remove(value);
+        }
+        let mut steps: Vec<PreparedStep<'t>> = Vec::new();
+        let mut count = 0;
+        for (step, position) in transcript.steps.iter().zip(transcript.earlier_steps..) {
+            if count == 0 || !transcript.parallel_calls.contains(&position) {
+                count += 1;
+            }
+            // A later result only echoes what the agent has sent.
+            for value in values_of_call(step) {
+                unexplained.remove(value);
+            }
+            match steps.last_mut() {
+                Some(last) if last.step.action == step.action && last.step.observation == step.observation => {
+                    last.repeats += 1;
+                }
+                _ => steps.push(PreparedStep {
+                    step,
+                    turn: count,
+                    repeats: 1,
+                    has_failed: failure(&step.action, &step.observation).is_some(),
+                    result: Parts::new(&step.observation, &mut unexplained),
+                }),
+            }
+        }
+        Self { task: &transcript.task, steps, count }
+    }
+
+    /// The task and the first calls, without their results.
+    pub fn outline(&self) -> String {
+        let calls = self.steps.iter().filter(|it| it.step.is_call());
+        let mut text = format!("task:\n{}calls:\n", quoted(&shortened(self.task, 2 * OUTLINE_TEXT_BYTES), WHOLE));
+        for call in calls.take(OUTLINE_STEPS) {
+            text += &quoted(&shortened(&call.step.action, OUTLINE_TEXT_BYTES), WHOLE);
+        }
+        text
+    }
+}
+
+fn values_of_call(step: &Step) -> impl Iterator<Item = &str> {
+    results::values(if step.is_call() { &step.action } else { "" })
+}
+
+impl TurnWriter {
+    pub fn render(&mut self, run: &Turns<'_>, limits: TurnLimits) -> String {
+        let mut text = labelled("task", &shortened(run.task, TASK_BYTES.max(limits.result_bytes)));
+        let omitted = run.steps.len().saturating_sub(limits.steps);
+        let gap_at = limits.steps.div_ceil(2);
+        let mut turn = 0;
+        for (at, step) in run.steps.iter().enumerate() {
+            if omitted > 0 && at == gap_at {
+                text += &format!("[{omitted} steps left out here]\n");
+            }
+            if (gap_at..gap_at + omitted).contains(&at) {
+                continue;
+            }
+            if step.turn != turn {
+                turn = step.turn;
+                text += &format!("turn {turn}\n");
+            }
+            text += &self.render_step(step, limits.result_bytes);
+        }
+        text
+    }
+
+    fn render_step(&mut self, prepared: &PreparedStep<'_>, limit: usize) -> String {
+        let step = prepared.step;
+        let call_bytes = limit.clamp(MIN_CALL_BYTES, MAX_CALL_BYTES);
+        let mut text = labelled("assistant", &shortened(&step.think, limit.min(MAX_CALL_BYTES) / 2));
+        if step.is_message() {
+            text += &labelled("assistant", &shortened(step.words().unwrap_or_default(), call_bytes));
+            return text + &labelled("user", &shortened(&step.observation, call_bytes));
+        }
+        text += &labelled("call", &shortened(&step.action, call_bytes));
+        let result = if prepared.has_failed && step.observation.len() <= ERROR_BYTES {
+            step.observation.clone()
+        } else {
+            let limit = if prepared.has_failed { limit.max(ERROR_BYTES) } else { limit };
+            prepared.result.render(limit, &mut self.shown)
+        };
+        text += &labelled("result", &result);
+        if prepared.repeats > 1 {
+            text += &format!("[the same call and result, {} times in a row]\n", prepared.repeats);
+        }
+        text
+    }
+}
+
+fn labelled(label: &str, text: &str) -> String {
+    if text.trim().is_empty() { String::new() } else { format!("{label}:\n{}", quoted(text, WHOLE)) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const ALL: TurnLimits = TurnLimits { result_bytes: 10_000, steps: usize::MAX };
+
+    fn transcript(calls: &[(&str, &str)]) -> Transcript {
+        let step = |(action, result): &(&str, &str)| Step {
+            action: format!("{action} {{}}"),
+            observation: (*result).into(),
+            ..Step::default()
+        };
+        Transcript { task: "Launch it.".into(), steps: calls.iter().map(step).collect(), ..Transcript::default() }
+    }
+
+    #[test]
+    fn parallel_calls_share_a_turn() {
+        let mut run = transcript(&[("tide", "high"), ("crane", "free"), ("launch", "done")]);
+        run.parallel_calls.insert(1);
+        let turns = Turns::of(&run);
+        assert_eq!(turns.count, 2);
+        assert_eq!(
+            TurnWriter::default().render(&turns, ALL),
+            "task:\n> Launch it.\nturn 1\ncall:\n> tide {}\nresult:\n> high\ncall:\n> crane {}\nresult:\n> free\n\
+             turn 2\ncall:\n> launch {}\nresult:\n> done\n"
+        );
+    }
+
+    #[test]
+    fn a_loop_is_shown_once_and_counts_all_its_turns() {
+        let run = transcript(&[("search", "[]"); 15]);
+        let turns = Turns::of(&run);
+        let text = TurnWriter::default().render(&turns, ALL);
+        assert_eq!((turns.count, text.matches("search").count()), (15, 1));
+        assert!(text.ends_with("15 times in a row]\n"), "{text}");
+    }
+
+    #[test]
+    fn a_long_run_keeps_both_ends() {
+        let run = transcript(&[("first", "1"), ("second", "2"), ("third", "3"), ("last", "4")]);
+        let text = TurnWriter::default().render(&Turns::of(&run), TurnLimits { steps: 2, ..ALL });
+        assert!(text.contains("first") && text.contains("[2 steps left out here]\nturn 4\ncall:\n> last"), "{text}");
+    }
+}

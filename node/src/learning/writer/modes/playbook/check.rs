@@ -1,0 +1,165 @@
+//! The limits and checks of an answer about a playbook. A faulty line is left out, and its lesson stays.
+
+use std::{collections::HashSet, sync::LazyLock};
+
+use regex::Regex;
+use serde_json::json;
+
+use super::{MAX_CHARS, Playbook, lessons::has_grades};
+use crate::{
+    learning::writer::{
+        commit::take_lines,
+        input::JobInput,
+        modes::rules,
+        reflection::{
+            Action, AnswerForm, Change, Checked, Checker, Checks, KnownLesson, LessonShape, Limits, NOT_RETIRABLE,
+            Note, Operation, Reflection, quotations,
+        },
+    },
+    recall::rules::PLAYBOOK_TAG,
+};
+
+const LIMITS: Limits = Limits { operations: 16, words: 400, chars: 3_000 };
+/// A model counts characters badly, so a playbook is refused only well above the size that it is told.
+const REFUSED_CHARS: usize = MAX_CHARS + MAX_CHARS / 4;
+
+impl Checks for Playbook {
+    fn form(&self, input: &JobInput) -> AnswerForm {
+        let mut fields = rules::MODE.checks.form(input).fields;
+        if has_grades(input) {
+            fields.push(("from_grades", json!({"type": "boolean"})));
+        }
+        AnswerForm {
+            limits: LIMITS,
+            actions: &["add", "confirm", "replace", "retire"],
+            kinds: &["strategy", "pitfall"],
+            fields,
+            objects_to_every_refusal: true,
+            lesson_shape: LessonShape::List,
+            asks_about_words: false,
+        }
+    }
+
+    fn operation(&self, checker: &Checker<'_>, change: &Change<'_>) -> Result<Operation, String> {
+        // Making room takes no runs that contradict a lesson.
+        if let (Action::Retire, [old]) = (&change.action, &change.old[..])
+            && old.track.is_some()
+        {
+            return if old.is_own { Ok(Operation::Retire(old.id)) } else { Err(NOT_RETIRABLE.into()) };
+        }
+        let mut operation = rules::MODE.checks.operation(checker, change)?;
+        if let Operation::Write(note) = &mut operation {
+            let is_from_grades = change.value["from_grades"] == true && has_grades(&checker.reflection.input);
+            let replaces_other = !change.old.is_empty() && change.old.iter().all(|old| old.track.is_none());
+            if !is_from_grades && !replaces_other {
+                note.track = Some(PLAYBOOK_TAG);
+            }
+            refuse_faulty_lines(note, checker.reflection)?;
+        }
+        Ok(operation)
+    }
+
+    /// Refuses the last additions until the playbook fits, or is at least no larger than before.
+    fn review(&self, reflection: &Reflection, checked: &mut Checked) {
+        let known = &reflection.known;
+        let size = size_of(known, &checked.operations);
+        if size <= REFUSED_CHARS {
+            return;
+        }
+        checked.problems.push(format!("the playbook would have {size} characters: merge and cut it to {MAX_CHARS}"));
+        checked.loses_statement = true;
+        let before = size_of(known, &[]);
+        while size_of(known, &checked.operations) > REFUSED_CHARS.max(before) {
+            let grows = |operation: &Operation| size_of(known, std::slice::from_ref(operation)) > before;
+            let Some(position) = checked.operations.iter().rposition(grows) else { break };
+            checked.refuse(position);
+        }
+    }
+}
+
+/// The characters of the playbook among `known`, after some operations.
+pub(super) fn size_of(known: &[KnownLesson], operations: &[Operation]) -> usize {
+    let mut playbook = Vec::from_iter(known.iter().filter(|it| it.track.is_some()));
+    let mut size = 0;
+    for operation in operations.iter().filter(|it| matches!(it, Operation::Write(_) | Operation::Retire(_))) {
+        let replaced = playbook.extract_if(.., |it| operation.subjects().contains(&it.id)).count();
+        if let Operation::Write(note) = operation
+            && (note.track.is_some() || replaced > 0)
+        {
+            size += note.text.chars().count();
+        }
+    }
+    size + playbook.iter().map(|it| it.content.chars().count()).sum::<usize>()
+}
+
+fn refuse_faulty_lines(note: &mut Note, shown: &Reflection) -> Result<(), String> {
+    let source = &shown.input.source;
+    let runs = shown.input.transcripts().flat_map(|run| run.texts()).map(|(_, text)| text);
+    let context = shown.known.iter().map(|it| &it.content).chain(source.tools.values()).chain([&source.instructions]);
+    let seen: HashSet<String> = runs.chain(context.map(String::as_str)).flat_map(words).collect();
+    note.refused_lines = take_lines(note, |line| names_element_by_number(line) || has_invented_code(line, &seen));
+    if note.text.is_empty() {
+        return Err("name a page's elements by their labels, and put only words of the runs in backticks".into());
+    }
+    Ok(())
+}
+
+/// A browser numbers a page's elements anew each time.
+fn names_element_by_number(line: &str) -> bool {
+    static NUMBERED: LazyLock<Regex> = LazyLock::new(|| {
+        let argument = r#"\b(?:ref|bid|uid|element(?:[_ ]?(?:id|index|number))?)\b["'` ]*[:=#]?["'` \[]*[a-z]?[0-9]"#;
+        let operand =
+            r#"\b(?:click|fill|hover|select_option|type|button|link|field)s?(?: on)?[ (]["'`]?\[[a-z]?[0-9]+\]"#;
+        let call = r#"\b(?:click|fill|hover|select_option)\(["']?[a-z]?[0-9]+["']?[,)]"#;
+        Regex::new(&format!("(?i){argument}|{operand}|{call}")).expect("the pattern is valid")
+    });
+    NUMBERED.is_match(line)
+}
+
+/// Whether text in backticks has a word that the writer was not shown. A call is written as a pattern, with
+/// placeholders and without its escapes, so the order of its words proves nothing.
+fn has_invented_code(line: &str, seen: &HashSet<String>) -> bool {
+    static PLACEHOLDER: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(r"<[^<>]*>|\{[\w ]*\}").expect("the pattern is valid"));
+    quotations(line)
+        .into_iter()
+        .any(|code| words(&PLACEHOLDER.replace_all(code, " ")).any(|word| !seen.contains(&word)))
+}
+
+/// The words of a text in lower case. Short ones and formats such as `YYYY` stand for any value.
+fn words(text: &str) -> impl Iterator<Item = String> {
+    let is_format = |word: &str| word.chars().all(|c| word.starts_with(c));
+    let words = text.split("\\n").flat_map(|line| line.split(|c: char| !c.is_alphabetic()));
+    words.filter(move |word| word.chars().count() > 3 && !is_format(word)).map(str::to_lowercase)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_element_is_not_named_by_its_number() {
+        for line in [
+            "Click ref 12.",
+            r#"`browser_click {"ref": "e7"}`"#,
+            "Press the button [31].",
+            "`click('a51')`",
+            "Use element #4.",
+        ] {
+            assert!(names_element_by_number(line), "{line}");
+        }
+        for line in
+            ["Read `rows[0]`.", "Each page has 20 rows.", "Click the link Issues.", "Prefer 2 calls.", "`ref` changes."]
+        {
+            assert!(!names_element_by_number(line), "{line}");
+        }
+    }
+
+    #[test]
+    fn code_may_be_a_pattern_but_has_no_invented_word() {
+        let seen =
+            words(r#"fetch {"url":"https://tides.test/ports/17","body":"{\"after\":\"2026-01-02\"}"}"#).collect();
+        assert!(!has_invented_code(r#"Call `fetch` with `/ports/<port id>` and `{"after": "YYYY-MM-DD"}`."#, &seen));
+        assert!(has_invented_code("Call `https://tides.test/harbours`.", &seen));
+    }
+}

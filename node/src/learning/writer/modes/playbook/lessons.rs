@@ -1,0 +1,50 @@
+//! Shows the writer the whole playbook, and after it the agent's other lessons, which the playbook must not contradict.
+
+use folklore_fixes::tags::Tags;
+use folklore_protocol::Outcome;
+use folklore_store::catalogue::RemoteHits;
+
+use super::Playbook;
+use crate::{
+    api::Answer,
+    learning::writer::{
+        input::JobInput,
+        known::{KnownLessons, LessonSelection},
+        modes::rules,
+        reflection::{KnownLesson, RemovedRule, Replaceable},
+    },
+    recall::{Candidate, rules::PLAYBOOK_TAG},
+};
+
+const MAX_OTHER_LESSONS: usize = 8;
+
+impl LessonSelection for Playbook {
+    fn choose(&self, known: &KnownLessons, input: &JobInput, remote: &RemoteHits) -> Vec<KnownLesson> {
+        let is_playbook = |it: &Candidate| it.lesson.tags.has(PLAYBOOK_TAG);
+        let (mut lessons, other_rules): (Vec<_>, Vec<_>) =
+            known.rules_of_agent(input).into_iter().partition(is_playbook);
+        lessons.sort_by(|one, other| one.lesson.title.cmp(&other.lesson.title));
+        if !input.source.is_merge() {
+            let others = known.candidates(input, remote, other_rules).into_iter().filter(|it| !is_playbook(it));
+            lessons.extend(others.take(MAX_OTHER_LESSONS));
+        }
+        // Only grades can change what grades have taught.
+        let has_grades = has_grades(input);
+        let describe = |it: &Candidate| {
+            let may_replace = (has_grades || is_playbook(it))
+                && input.source.shares_project(&it.lesson.tags)
+                && rules::may_rewrite(known, input, it);
+            known.describe(input, it, if may_replace { Replaceable::Yes } else { Replaceable::No })
+        };
+        lessons.iter().map(describe).collect()
+    }
+
+    fn removed(&self, known: &KnownLessons, input: &JobInput) -> Answer<Vec<RemovedRule>> {
+        known.removed(input)
+    }
+}
+
+/// Whether any of a job's new runs has a grade.
+pub(super) fn has_grades(input: &JobInput) -> bool {
+    input.new_runs().map(|run| &run.grade).chain([&input.grade]).any(|grade| grade.outcome != Outcome::Unknown)
+}

@@ -1,0 +1,170 @@
+//! The prompt about an agent's runs, turn by turn. All results share one limit, which is as high as the room allows.
+
+use folklore_protocol::Outcome;
+
+use super::{MAX_CHARS, Playbook, RUN_BYTES, check::size_of, lessons::has_grades, runs::EARLIER_RUNS};
+use crate::{
+    learning::{
+        render::{PromptBudget, TurnLimits, TurnWriter, Turns, WHOLE, quoted, shortened},
+        writer::{
+            input::JobInput,
+            job_context::ShownRun,
+            reflection::{
+                INSTRUCTIONS_BYTES, KnownLesson, Prompts, Reflection, Sections, removed, runs::describe_grade,
+            },
+            source::Inquiry,
+        },
+    },
+    service::chat::Prompt,
+};
+
+/// Even one or two runs may have this room.
+const MIN_ROOM: usize = 2 * RUN_BYTES;
+const MAX_RESULT_BYTES: usize = 16_000;
+/// The search for the results' limit ends at this precision.
+const LIMIT_STEP: usize = 16;
+const REASON_BYTES: usize = 600;
+
+impl Prompts for Playbook {
+    /// The budget's bytes are for the new runs. In a small context, all else shrinks with them.
+    fn fit(&self, reflection: &Reflection, budget: PromptBudget) -> Option<(Prompt, Reflection)> {
+        let room = budget.bytes.saturating_add(reflection.input.job.extra_bytes);
+        for divisor in [1, 2, 4, 8, 16, 32] {
+            let mut shown = reflection.clone();
+            // Half of the runs go before any lesson does, because the writer would add that lesson again.
+            let context_divisor = (divisor / 2).max(1);
+            shown.limit_lessons(context_divisor);
+            shown.removed = removed::fitting(&reflection.removed, removed::MAX_BYTES / context_divisor);
+            choose_runs(&mut shown.input, room / divisor, if divisor == 1 { EARLIER_RUNS } else { 0 });
+            let prompt = render(&shown, room / divisor, context_divisor);
+            if prompt.tokens() <= budget.tokens {
+                return Some((prompt, shown));
+            }
+        }
+        None
+    }
+
+    fn loses_runs_that_do_not_fit(&self, input: &JobInput) -> bool {
+        !input.job.passed_over.is_empty()
+    }
+}
+
+/// Keeps the first new runs that have room for their share, at least one, and some `earlier` ones.
+fn choose_runs(input: &mut JobInput, room: usize, earlier: usize) {
+    let (mut read, mut new): (Vec<_>, Vec<_>) =
+        std::mem::take(&mut input.job.others).into_iter().partition(|run| run.place.is_earlier);
+    let share = |texts: Vec<(_, &str)>| texts.iter().map(|(_, text)| text.len()).sum::<usize>().min(RUN_BYTES);
+    let mut used = share(input.transcript.texts());
+    let fitting = new.iter().take_while(|run| {
+        used += share(run.transcript.texts());
+        used <= room
+    });
+    let count = fitting.count().max(usize::from(!input.has_run()));
+    new.truncate(count);
+    read.truncate(earlier);
+    input.job.others = new.into_iter().chain(read).collect();
+}
+
+fn render(shown: &Reflection, room: usize, context_divisor: usize) -> Prompt {
+    let mut runs = shown.input.runs();
+    runs.sort_by_key(|run| run.place.number);
+    let mut background = tools(&shown.input, context_divisor) + &removed::render(&shown.removed, &runs);
+    let (earlier, new): (Vec<_>, Vec<_>) = runs.iter().partition(|run| run.place.is_earlier);
+    if !earlier.is_empty() {
+        background += "EARLIER RUNS, IN OUTLINE\n";
+        for run in earlier {
+            let turns = Turns::of(&run.transcript);
+            background += &format!("{}{}\n", heading(run, &turns), turns.outline());
+        }
+    }
+    shown.assemble(Sections {
+        role: prompt!("playbook"),
+        instructions_heading: "THE AGENT'S SYSTEM PROMPT",
+        instructions_bytes: INSTRUCTIONS_BYTES / context_divisor,
+        background,
+        about_lesson,
+        new_runs: render_new(&new, room.min(MIN_ROOM.max(new.len() * RUN_BYTES))),
+        question: question(shown),
+    })
+}
+
+fn tools(input: &JobInput, divisor: usize) -> String {
+    let definitions = input.source.tools.values().map(|it| quoted(&shortened(it, it.len() / divisor), WHOLE));
+    let text: String = definitions.collect();
+    if text.is_empty() { text } else { format!("THE AGENT'S TOOLS\n{text}\n") }
+}
+
+fn render_new(runs: &[&ShownRun], room: usize) -> String {
+    if runs.is_empty() {
+        return "There is no new run.\n\n".into();
+    }
+    let turns = Vec::from_iter(runs.iter().map(|run| Turns::of(&run.transcript)));
+    let render = |limits: TurnLimits| {
+        let mut writer = TurnWriter::default();
+        let mut text = String::new();
+        for (run, turns) in runs.iter().zip(&turns) {
+            text += &format!("{}{}{}\n", heading(run, turns), writer.render(turns, limits), reason(run));
+        }
+        text
+    };
+    let longest = runs.iter().map(|run| run.transcript.steps.len()).max().unwrap_or(0);
+    let mut limits = TurnLimits { result_bytes: 0, steps: longest };
+    while limits.steps > 2 && render(limits).len() > room {
+        limits.steps = limits.steps * 3 / 4;
+    }
+    let mut too_large = MAX_RESULT_BYTES;
+    while too_large - limits.result_bytes > LIMIT_STEP {
+        let tried = TurnLimits { result_bytes: limits.result_bytes.midpoint(too_large), ..limits };
+        if render(tried).len() <= room {
+            limits = tried;
+        } else {
+            too_large = tried.result_bytes;
+        }
+    }
+    render(limits)
+}
+
+fn heading(run: &ShownRun, turns: &Turns<'_>) -> String {
+    let grade = if run.grade.outcome == Outcome::Unknown { "no grade".into() } else { describe_grade(run) };
+    let mut text = format!("RUN {}: {} turns, {grade}", run.place.number, turns.count);
+    if run.transcript.earlier_steps > 0 {
+        text += &format!(", after {} steps that are not kept", run.transcript.earlier_steps);
+    }
+    if run.transcript.steps.last().is_some_and(|step| !step.is_message()) {
+        text += ", ends without an answer";
+    }
+    text + "\n"
+}
+
+fn reason(run: &ShownRun) -> String {
+    match run.grade.reason.as_str() {
+        "" => String::new(),
+        reason => format!("the grader's reason:\n{}", quoted(&shortened(reason, REASON_BYTES), WHOLE)),
+    }
+}
+
+fn about_lesson(known: &KnownLesson) -> String {
+    match known.track {
+        Some(_) => format!("Title: {:?}. {} characters.\n", known.title, known.content.chars().count()),
+        None => "It is no part of the playbook.\n".into(),
+    }
+}
+
+fn question(shown: &Reflection) -> String {
+    let input = &shown.input;
+    let size = size_of(&shown.known, &[]);
+    let sizes = format!("The playbook has {size} characters now. After your changes it may have {MAX_CHARS}.\n");
+    let mut about_runs = vec![sizes.as_str()];
+    about_runs.extend(match input.source.inquiry {
+        Some(Inquiry::Merge { .. }) => Some(prompt!("merge")),
+        Some(Inquiry::Revision { .. }) => Some(prompt!("revision")),
+        Some(Inquiry::Relearning(_)) => Some(prompt!("relearning")),
+        _ if size > 0 => Some(prompt!("update")),
+        _ => None,
+    });
+    if has_grades(input) {
+        about_runs.push(prompt!("grades"));
+    }
+    let about_lessons = if shown.removed.is_empty() { Vec::new() } else { vec![prompt!("removed")] };
+    shown.question(about_runs, about_lessons)
+}

@@ -1,0 +1,210 @@
+//! Claims an agent's runs with tools, and fills a window with the unread ones that have most to teach.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use folklore_protocol::{Lesson, Outcome};
+use folklore_store::run::Run;
+
+use super::{
+    Playbook, RUN_BYTES, RUNS_OF_CALL,
+    pace::{self, History, PacedRun, YOUNG_RUNS},
+    signals,
+};
+use crate::{
+    api::Answer,
+    config::induction::DEFAULT_PROMPT_BYTES,
+    learning::{
+        ingest::Ingest,
+        obstacle::tool_of,
+        render::shortened,
+        worker::Induction,
+        writer::{
+            case::CapturedRun,
+            evidence::{Entry, Evidence, RunTools, State},
+            input::JobInput,
+            interest::is_worth_reflection,
+            job_context::PassedOver,
+            modes::rules,
+            run_selection::RunSelection,
+            source::{Inquiry, Source},
+        },
+    },
+    recall::rules::PLAYBOOK_TAG,
+    timing,
+};
+
+/// With fewer calls, a run that went well has no way to shorten.
+const MIN_CALLS: usize = 2;
+/// A graded run with fewer calls, or within [`RUN_BYTES`], is a decision. The rules mode compares dozens of those.
+const MIN_CALLS_OF_GRADED_RUN: usize = 5;
+/// The new runs of a call, if they are short, and the earlier ones of which it shows an outline.
+const MAX_NEW_RUNS: usize = 12;
+pub(super) const EARLIER_RUNS: usize = 4;
+const CALLS_OF_IMPORT: usize = 3;
+/// The room for one tool's definition, and for all that are kept with a run.
+const TOOL_BYTES: usize = 2_000;
+const TOOLS_BYTES: usize = 12_000;
+/// A burst of runs has ended after this gap. Its first run waits no longer than the limit.
+const BURST_GAP: Duration = Duration::from_secs(2);
+const MAX_BURST: Duration = Duration::from_secs(15);
+
+impl RunSelection for Playbook {
+    fn track(&self) -> Option<&'static str> {
+        Some(PLAYBOOK_TAG)
+    }
+
+    fn claims(&self, settings: &Induction, run: &JobInput) -> bool {
+        if !settings.has_playbooks() || !run.source.is_comparable() || run.grade.expected.is_some() {
+            return false;
+        }
+        let calls = run.transcript.steps.iter().filter(|step| step.is_call()).count();
+        if run.grade.outcome == Outcome::Unknown {
+            return calls >= MIN_CALLS || (calls > 0 && is_worth_reflection(&run.source, &run.transcript));
+        }
+        let bytes: usize = run.transcript.texts().iter().map(|(_, text)| text.len()).sum();
+        calls >= MIN_CALLS_OF_GRADED_RUN && bytes > RUN_BYTES
+    }
+
+    /// After a handoff, a run belongs to the agent that has made most of its calls.
+    fn prepare(&self, run: &mut JobInput, tools: RunTools) {
+        run.source.signals = signals::of(run, &tools.definitions);
+        // The writer is not asked to rate a playbook that it rewrites.
+        run.source.unreported.clear();
+        let called = Vec::from_iter(run.transcript.steps.iter().filter_map(tool_of));
+        if let Some(successor) = tools.successor {
+            let own = called.iter().filter(|tool| successor.tool_names.iter().any(|name| name == **tool));
+            if 2 * own.count() >= called.len() {
+                run.source.work = vec![successor.work_tag];
+            }
+        }
+        run.source.tools = kept_definitions(tools.definitions, &called);
+    }
+
+    fn takes(&self, _: &Induction, source: &Source) -> bool {
+        source.track.as_deref() == self.track()
+    }
+
+    fn keeps_all_runs(&self) -> bool {
+        true
+    }
+
+    fn hold_ms(&self, run: &Entry, before: &[Entry]) -> Option<u64> {
+        pace::hold_ms(PacedRun::of(run), &Vec::from_iter(before.iter().map(PacedRun::of)))
+    }
+
+    /// A burst of runs shares one call, until that is full.
+    fn delay(&self, evidence: &Evidence, input: &JobInput) -> Duration {
+        let runs = evidence.live_runs_for(&input.source, true);
+        let unread = runs.iter().filter(|it| it.state != State::Settled).count();
+        let Some(latest) = runs.last().filter(|_| unread < RUNS_OF_CALL) else { return Duration::ZERO };
+        // A clock that was set back must not hold up the job.
+        let left = |span: Duration, since_ms: u64| {
+            timing::interval(span).saturating_sub(Duration::from_millis(evidence.ingest.now_ms().abs_diff(since_ms)))
+        };
+        left(BURST_GAP, latest.graded_ms).min(left(MAX_BURST, input.grade.graded_ms))
+    }
+
+    fn fill_window(&self, evidence: &Evidence, input: &mut JobInput) -> Answer<bool> {
+        set_up_job(evidence, input);
+        match input.source.inquiry {
+            // Sites share their agent's environment, so another site's merge needs no second reading of the runs.
+            Some(Inquiry::Verification { .. }) => Ok(false),
+            Some(Inquiry::Merge { .. }) => Ok(true),
+            Some(Inquiry::History { .. } | Inquiry::Relearning(_)) => rules::MODE.runs.fill_window(evidence, input),
+            Some(Inquiry::Revision { .. } | Inquiry::Guess { .. }) | None => {
+                fill_from_live_runs(evidence, input).map(|()| true)
+            }
+        }
+    }
+
+    /// A few calls show an environment, however many runs a log has. The latest runs are read last.
+    fn plan_import(&self, cases: &[&Entry]) -> Option<Vec<Vec<usize>>> {
+        let all = Vec::from_iter(cases.iter().map(|it| PacedRun::of(it)));
+        let history = History::new(&all, 0);
+        let wanted = CALLS_OF_IMPORT * RUNS_OF_CALL;
+        let (notable, routine): (Vec<usize>, Vec<usize>) = (0..all.len()).partition(|at| history.is_notable(all[*at]));
+        let mut chosen = in_turn(spread(notable, wanted), spread(routine, wanted));
+        chosen.truncate(wanted);
+        chosen.sort_unstable();
+        let size = chosen.len().div_ceil(chosen.len().div_ceil(RUNS_OF_CALL).max(1)).max(1);
+        Some(chosen.chunks(size).map(<[usize]>::to_vec).collect())
+    }
+
+    fn fill_from_import<'e>(&self, evidence: &'e Evidence, input: &mut JobInput, cases: Vec<&'e Entry>) -> Answer<()> {
+        set_up_job(evidence, input);
+        rules::fill_history(evidence, input, cases)
+    }
+
+    fn revision(&self, ingest: &Ingest, lesson: &Lesson, first: CapturedRun, runs: &[Run]) -> CapturedRun {
+        rules::MODE.runs.revision(ingest, lesson, first, runs)
+    }
+}
+
+fn set_up_job(evidence: &Evidence, input: &mut JobInput) {
+    input.job.omits_task = true;
+    if evidence.settings().configured.prompt_bytes.is_none() {
+        input.job.extra_bytes = (RUNS_OF_CALL * RUN_BYTES).saturating_sub(DEFAULT_PROMPT_BYTES);
+    }
+}
+
+/// Adds the unread runs, and then the latest of the others. Once the playbook is no longer young, one call stands for
+/// all unread runs, whether they fit or not.
+fn fill_from_live_runs(evidence: &Evidence, input: &mut JobInput) -> Answer<()> {
+    let (own, others) = evidence.own_and_others(input);
+    let (mut read, mut unread): (Vec<&Entry>, Vec<&Entry>) = others.iter().partition(|it| it.state == State::Settled);
+    if !input.has_run() {
+        // A revision reads the latest runs again.
+        unread.extend(read.split_off(read.len().saturating_sub(RUNS_OF_CALL)));
+    }
+    if read.len() >= YOUNG_RUNS {
+        let name =
+            |it: &&Entry| PassedOver { graded_ms: it.graded_ms, conversation_hash: it.conversation_hash.clone() };
+        input.job.passed_over = unread.iter().map(name).collect();
+    }
+    let all = Vec::from_iter(read.iter().chain(&unread).map(|it| PacedRun::of(it)));
+    let history = History::new(&all, read.len());
+    let (notable, routine) = unread.into_iter().rev().partition(|it| history.is_notable(PacedRun::of(it)));
+    let new = Vec::from_iter(in_turn(notable, routine).into_iter().take(MAX_NEW_RUNS - 1));
+    let ids = BTreeSet::from_iter(new.iter().map(|it| it.id));
+    let chosen = new.into_iter().chain(read.into_iter().rev().take(EARLIER_RUNS));
+    rules::attach(evidence, input, own, &Vec::from_iter(rules::readable(chosen)), &ids)
+}
+
+/// Two notable runs, then a routine one, and so on. A stuck run teaches most beside one that went well.
+fn in_turn<T>(notable: Vec<T>, routine: Vec<T>) -> Vec<T> {
+    let mut ordered = Vec::new();
+    let mut routine = routine.into_iter();
+    for (run, number) in notable.into_iter().zip(1_usize..) {
+        ordered.push(run);
+        if number.is_multiple_of(2) {
+            ordered.extend(routine.next());
+        }
+    }
+    ordered.extend(routine);
+    ordered
+}
+
+/// Up to `count` positions at equal distances, the latest first.
+fn spread(positions: Vec<usize>, count: usize) -> Vec<usize> {
+    let distance = (positions.len() / count).max(1);
+    positions.into_iter().rev().step_by(distance).take(count).collect()
+}
+
+/// The definitions that fit their room, those of the `called` tools first.
+fn kept_definitions(definitions: BTreeMap<String, String>, called: &[&str]) -> BTreeMap<String, String> {
+    let mut definitions = Vec::from_iter(definitions);
+    definitions.sort_by_key(|(name, _)| !called.contains(&name.as_str()));
+    let mut kept = BTreeMap::new();
+    let mut room = TOOLS_BYTES;
+    for (name, definition) in definitions {
+        let definition = shortened(&definition, TOOL_BYTES);
+        if definition.len() <= room {
+            room -= definition.len();
+            kept.insert(name, definition);
+        }
+    }
+    kept
+}
