@@ -22,6 +22,10 @@ def lessons_in(prompt: str) -> dict[str, str]:
     return {label: re.sub(r"(?m)^> ", "", text) for label, marks, text in found if "cannot" not in marks}
 
 
+def is_about_playbook(prompt: str) -> bool:
+    return "\nThe playbook has " in prompt
+
+
 def answers_in(text: str) -> dict[str, str]:
     return dict(re.findall(r"- (\w+): (\w+)", text))
 
@@ -77,6 +81,9 @@ class Site:
 
     def learn(self, part: str, expected: str | None = None, **run: str) -> None:
         self.decide(part, expected, **run)
+        self.read_held_runs()
+
+    def read_held_runs(self) -> None:
         self.post("jobs/retry", id="attempts")
         self.settle()
 

@@ -7,7 +7,7 @@ from functools import partial
 
 from claims import Fleet, Site, answers_in
 from daemons import T, wait_for
-from departments import DEPARTMENT_OF, note, rule_for_each_department
+from departments import DEPARTMENT_OF, WORKSHOP, file_claim, note, rule_for_each_department
 from expectations import Expectations
 from gateways import Json
 
@@ -76,15 +76,22 @@ class Operators:
         self.fleet.split(self.sites)
         return True
 
-    def learn(self, site: Site | None = None) -> bool:
+    def learn(self, site: Site | None = None, department: str | None = None) -> bool:
         site = site or self.rng.choice(self.sites)
-        part = self.unused_parts.pop()
+        part = next(part for part in self.unused_parts if department in (None, DEPARTMENT_OF[part]))
+        self.unused_parts.remove(part)
         answer = self.rng.choice(["repair", "refund"])
         self.log(site, f"learns {part} ({DEPARTMENT_OF[part]})")
-        site.learn(part, answer, note=note(DEPARTMENT_OF[part]))
+        if DEPARTMENT_OF[part] == WORKSHOP:
+            file_claim(site, part, answer)
+        else:
+            site.learn(part, answer, note=note(DEPARTMENT_OF[part]))
         self.runs[part] = site
         self.expected.learned(site, part, answer)
         return True
+
+    def extend_playbook(self) -> bool:
+        return self.learn(department=WORKSHOP)
 
     def succeed(self) -> bool:
         site = self.rng.choice(self.sites)

@@ -1,4 +1,7 @@
-"""Operators' decisions hold at five sites, whatever the cuts between them. `RULE_SEEDS="$(seq 50)"` runs more seeds."""
+"""Operators' decisions about rules and a playbook hold at five sites, whatever the cuts between them.
+
+`RULE_SEEDS="$(seq 50)"` runs more seeds.
+"""
 
 import os
 import re
@@ -60,7 +63,7 @@ def heal_and_check(ops: Operators) -> None:
 
 def play(ops: Operators) -> None:
     ops.appoint_curators()
-    ops.play([ops.learn] * 5 + [ops.succeed, ops.cut])
+    ops.play([ops.learn] * 4 + [ops.extend_playbook] * 3 + [ops.succeed, ops.cut])
     ops.play([ops.learn] * 3 + [ops.erase, ops.erase, ops.remove, ops.roll_back, ops.cut, ops.cut, ops.heal])
     heal_and_check(ops)
 
