@@ -18,6 +18,7 @@ use crate::{
         Activity, Audience, BUDGET, Candidate, Seen, Selection, Selector, compact,
         examples::{ExampleAdvice, ExampleRequest},
         results::TrialRun,
+        rules::PLAYBOOK_TAG,
     },
     scope::PATHS_TAG,
 };
@@ -25,6 +26,7 @@ use crate::{
 pub(crate) const CHARS_PER_TOKEN: usize = 4;
 /// The size of a playbook's block. It holds the playbooks of three sites, until those are merged.
 const PLAYBOOK_BUDGET: usize = 24_000;
+const MIN_BUDGET_WITH_PLAYBOOK: usize = 12_000;
 
 /// What has just happened in a run.
 #[derive(Default)]
@@ -66,6 +68,12 @@ pub(crate) struct Advice {
     pub is_for_failure: bool,
 }
 
+impl Advice {
+    pub fn has_playbook(&self) -> bool {
+        self.selection.injected.iter().any(|it| it.lesson.tags.has(PLAYBOOK_TAG))
+    }
+}
+
 /// Advises one run, and gives no lesson twice.
 pub(crate) struct Advisor<'a> {
     teacher: &'a Teacher,
@@ -75,6 +83,8 @@ pub(crate) struct Advisor<'a> {
     pub run: Option<TrialRun<'a>>,
     /// The size of one block in characters.
     pub budget: usize,
+    /// The size that the caller has asked for.
+    total_budget: Option<usize>,
     /// The characters that the run has left for lessons that are merely similar.
     pub search_room: usize,
     /// False if the project is only a name.
@@ -97,6 +107,7 @@ impl<'a> Advisor<'a> {
             audience,
             run: None,
             budget,
+            total_budget: None,
             search_room: 0,
             has_repository: true,
             counts_usage: true,
@@ -118,8 +129,8 @@ impl<'a> Advisor<'a> {
             }
         }
         if let Some((briefing, task)) = &occasion.briefing {
-            if self.audience.gets_playbook && *briefing == Briefing::Whole {
-                advice.push(self.give_within(self.selector().for_playbook(), PLAYBOOK_BUDGET));
+            if *briefing == Briefing::Whole {
+                advice.extend(self.playbook());
             }
             advice.push(self.brief(briefing, task));
         }
@@ -141,6 +152,26 @@ impl<'a> Advisor<'a> {
             advice.push(self.give_unless_own(self.selector().for_activity(&activity, self.search_room)));
         }
         advice
+    }
+
+    /// What the run lacks of its agent's playbook, if it [gets one](Audience::gets_playbook).
+    pub fn playbook(&mut self) -> Option<Advice> {
+        if !self.audience.gets_playbook {
+            return None;
+        }
+        let room = self.total_budget.map_or(PLAYBOOK_BUDGET, |total| total.saturating_sub(BUDGET));
+        let advice = self.give_within(self.selector().for_playbook(), room);
+        if let (Some(total), Some(text)) = (self.total_budget, &advice.text) {
+            self.budget = total.saturating_sub(text.chars().count() + 1);
+        }
+        Some(advice)
+    }
+
+    /// Limits the playbook and the task's block together. A size that may not hold both gets only the task's block.
+    pub fn limit_to(&mut self, budget: usize) {
+        self.budget = budget;
+        self.total_budget = Some(budget);
+        self.audience.gets_playbook &= budget >= MIN_BUDGET_WITH_PLAYBOOK;
     }
 
     /// Whether the run gets examples or precedents. A query-only member learns that its bank has examples on from its

@@ -78,7 +78,8 @@ pub struct ContextRequest {
     pub(crate) upcoming_run: Option<UpcomingRun>,
     /// Maximum number of matches for the query, 1 to 100. Defaults to 1, but a run gets what a conversation would.
     pub k: Option<usize>,
-    /// Maximum length of the block in characters, at least 200. Defaults to 4,000.
+    /// Maximum length of the block in characters, at least 200. Defaults to 4,000, and a playbook then comes on top.
+    /// Below 12,000, the answer has no whole playbook.
     pub budget: Option<usize>,
 }
 

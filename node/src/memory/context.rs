@@ -81,13 +81,18 @@ impl Contexts {
         let bank = audience.bank;
         let run_id = run.as_ref().map(|run| run.key.id.clone());
         let mut advisor = Advisor::new(&self.teacher, &self.ingest, audience);
-        advisor.budget = request.budget.unwrap_or(advisor.budget);
-        // A caller that limits the size gets the lessons for its task.
-        advisor.audience.gets_playbook &= request.budget.is_none() && request.k.is_none() && !request.matches_only;
+        if let Some(budget) = request.budget {
+            advisor.limit_to(budget);
+        }
+        // A new run needs its playbook, even if its client has had the project's briefing.
+        let is_new_run = info.as_ref().is_some_and(|run| run.steps == 0);
+        advisor.audience.gets_playbook &= request.k.is_none() && (is_new_run || !request.matches_only);
         advisor.search_room = search_room;
         advisor.counts_usage = run.is_none() || request.candidates.is_none();
         advisor.run = if is_declaration { None } else { run };
-        let advice = self.consult(&mut advisor, request);
+        let mut advice = self.consult(&mut advisor, request);
+        advice.extend(self.playbook_for_prompt(&mut advisor, request, progress.has_playbook));
+        progress.has_playbook |= advice.iter().any(Advice::has_playbook);
         progress.searched_chars += search_room - advisor.search_room;
 
         if let Some(lease) = &lease {
@@ -128,7 +133,11 @@ impl Contexts {
             // No user has replied to the agent's last words, so it would never read a lesson.
             Some(_) if query.trim().is_empty() => Vec::new(),
             Some(_) => advisor.advise(&Occasion { prompt: Some(query), ..Occasion::default() }),
-            None if request.matches_only => vec![advisor.give(advisor.selector().for_query(query))],
+            None if request.matches_only => {
+                let mut advice = Vec::from_iter(advisor.playbook());
+                advice.push(advisor.give(advisor.selector().for_query(query)));
+                advice
+            }
             None => {
                 let task = folklore_formats::task::unescaped(query);
                 if (advisor.audience.is_fleet || advisor.gives_examples())
@@ -140,6 +149,21 @@ impl Contexts {
                 advisor.advise(&Occasion { briefing, prompt: Some(&task), ..Occasion::default() })
             }
         }
+    }
+
+    /// In a project with several agents, a run that is not recorded yet gets its playbook once it names its prompt.
+    fn playbook_for_prompt(
+        &self,
+        advisor: &mut Advisor<'_>,
+        request: &ContextRequest,
+        has_one: bool,
+    ) -> Option<Advice> {
+        if has_one || !advisor.audience.gets_playbook {
+            return None;
+        }
+        let operator = request.upcoming_run.as_ref().and_then(examples::operator_of)?;
+        advisor.audience.work = self.ingest.library().note_agent(&operator);
+        advisor.playbook()
     }
 
     fn audience<'a>(&self, request: &'a ContextRequest, run: Option<&RunInfo>) -> Answer<Audience<'a>> {

@@ -35,6 +35,7 @@ pub(crate) struct Progress {
     pub situation: Situation,
     /// The work tags of such a run, once its system prompt is known.
     pub work: Option<Vec<String>>,
+    pub has_playbook: bool,
 }
 
 pub(crate) struct Deliveries {

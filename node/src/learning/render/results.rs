@@ -11,6 +11,8 @@ const SHORT_RESULT_BYTES: usize = 120;
 /// A longer line is split after an object, a sentence or a list item.
 const MAX_PART_BYTES: usize = 240;
 const MIN_VALUE_BYTES: usize = 5;
+/// Marking a shorter gap would save next to nothing.
+const SHORT_GAP_BYTES: usize = 16;
 const GAP: &str = "[…]";
 const SHOWN_BEFORE: &str = "[as shown before]";
 
@@ -49,8 +51,8 @@ impl<'t> Parts<'t> {
             return self.whole.to_owned();
         }
         let mut own = HashSet::new();
-        let is_new = |part: &Part<'_>| !shown.0.contains(&part.key) && own.insert(part.key);
-        let new = positions(&self.parts, is_new);
+        let mut new = Vec::from_iter(0..self.parts.len());
+        new.retain(|at| !shown.0.contains(&self.parts[*at].key) && own.insert(self.parts[*at].key));
         if new.is_empty() {
             return SHOWN_BEFORE.into();
         }
@@ -59,11 +61,13 @@ impl<'t> Parts<'t> {
             return if limit == 0 { GAP.into() } else { shortened(self.parts[new[0]].text, limit) };
         }
         let mut text = String::new();
-        for (part, is_chosen) in self.parts.iter().zip(chosen) {
-            if is_chosen {
-                text += part.text;
-                shown.0.insert(part.key);
-            } else if !text.trim_end().ends_with(GAP) {
+        let parts = Vec::from_iter(self.parts.iter().zip(chosen));
+        for stretch in parts.chunk_by(|(_, one), (_, next)| one == next) {
+            let (_, is_chosen) = stretch[0];
+            if is_chosen || stretch.iter().map(|(part, _)| part.text.len()).sum::<usize>() <= SHORT_GAP_BYTES {
+                text.extend(stretch.iter().map(|(part, _)| part.text));
+                shown.0.extend(stretch.iter().map(|(part, _)| part.key));
+            } else {
                 text += GAP;
                 text.push(' ');
             }
@@ -87,16 +91,17 @@ impl<'t> Parts<'t> {
         for at in new.iter().filter(|at| self.parts[**at].is_used) {
             take(*at, limit / 2);
         }
-        // Each loop ends at the first part that does not fit, so that an end has no holes.
-        new.iter().all(|at| take(*at, limit - limit / 4));
-        new.iter().rev().all(|at| take(*at, limit));
-        new.iter().all(|at| take(*at, limit));
+        let from_end = Vec::from_iter(new.iter().rev().copied());
+        for (order, limit) in [(new, limit - limit / 4), (&from_end, limit), (new, limit)] {
+            for at in order {
+                // An end has no holes.
+                if !take(*at, limit) {
+                    break;
+                }
+            }
+        }
         chosen
     }
-}
-
-fn positions<'t>(parts: &[Part<'t>], mut is_wanted: impl FnMut(&Part<'t>) -> bool) -> Vec<usize> {
-    (0..parts.len()).filter(|at| is_wanted(&parts[*at])).collect()
 }
 
 /// The words and addresses of a text that are long enough to be traced from a call back to a result.

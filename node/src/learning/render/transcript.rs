@@ -53,6 +53,13 @@ impl Transcript {
         self.steps.iter().any(Step::is_call)
     }
 
+    /// What the agent said at the end. `None` if it ends with a call.
+    pub fn last_words(&self) -> Option<&str> {
+        let last = self.steps.last()?;
+        let is_only_said = last.action.is_empty() && last.observation.is_empty();
+        if is_only_said { Some(&last.think) } else { last.words() }
+    }
+
     /// What the user asked for before the first call, in about `limit` bytes. A first prompt may be just a greeting.
     /// `task_in` takes the fixed text from a prompt.
     pub fn request(&self, limit: usize, task_in: impl Fn(&str) -> String) -> String {

@@ -123,7 +123,9 @@ impl TurnWriter {
     fn render_step(&mut self, prepared: &PreparedStep<'_>, limit: usize) -> String {
         let step = prepared.step;
         let call_bytes = limit.clamp(MIN_CALL_BYTES, MAX_CALL_BYTES);
-        let mut text = labelled("assistant", &shortened(&step.think, limit.min(MAX_CALL_BYTES) / 2));
+        // Words that no call follows are the answer.
+        let prose_bytes = if step.action.is_empty() { call_bytes } else { limit.min(MAX_CALL_BYTES) / 2 };
+        let mut text = labelled("assistant", &shortened(&step.think, prose_bytes));
         if step.is_message() {
             text += &labelled("assistant", &shortened(step.words().unwrap_or_default(), call_bytes));
             return text + &labelled("user", &shortened(&step.observation, call_bytes));

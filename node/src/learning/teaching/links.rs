@@ -87,4 +87,3 @@ pub(crate) fn has_unused<'a>(text: &str, used: impl Iterator<Item = &'a String> 
     };
     recommended(text).lines().flat_map(destinations).any(|link| !used.clone().any(|other| starts(&link, other)))
 }
-

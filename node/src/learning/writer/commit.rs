@@ -32,7 +32,7 @@ use crate::{
         ingest::{Ingest, OmissionReason, RETIRED, Reflected, Relation, SourceId, WaitingLesson},
         teaching::{ProjectLesson, Replaced, Teacher},
     },
-    privacy::personal,
+    privacy::{personal, sanitize::RunMemo},
 };
 
 /// The lessons that a new one may turn out to repeat.
@@ -108,6 +108,7 @@ pub(super) struct Committer {
     pub(super) teacher: Teacher,
     pub(super) queue: Arc<Queue>,
     pub(super) known: Arc<KnownLessons>,
+    pub(super) memo: RunMemo,
 }
 
 impl Committer {

@@ -31,7 +31,10 @@ use crate::{
         render::{PromptBudget, Transcript},
         worker::{Completion, LoadedJob, ModelCalls, ModelError, Subject, Work},
     },
-    privacy::{run_policy::RunPolicy, sanitize::Caller},
+    privacy::{
+        run_policy::RunPolicy,
+        sanitize::{Caller, RunMemo},
+    },
 };
 
 struct ReflectionJob {
@@ -186,7 +189,7 @@ impl Reflections {
 
     fn committer(&self, mode: &Mode) -> Committer {
         let Self { ingest, queue, known, .. } = self.clone();
-        Committer { mode: mode.commits, ingest, teacher: known.teacher.clone(), queue, known }
+        Committer { mode: mode.commits, ingest, teacher: known.teacher.clone(), queue, known, memo: RunMemo::default() }
     }
 
     fn is_outdated(&self, answer: &Answered, committer: &Committer) -> Answer<bool> {

@@ -66,9 +66,7 @@ impl Contexts {
 
     /// An agent that names its system prompt again has lost the precedents that it had.
     fn note_prompt(&self, name: &str, upcoming: &UpcomingRun, progress: &mut Progress) {
-        let Some(prompt) = &upcoming.system_prompt else { return };
-        let tools = Vec::from_iter(upcoming.tools.iter().map(|tool| serde_json::json!(tool).to_string()));
-        let operator = OperatorText::new(prompt, tools.iter().map(String::as_str)).unwrap_or_default();
+        let Some(operator) = operator_of(upcoming) else { return };
         self.ingest.library().note_listing(name, &operator);
         progress.work = Some(self.ingest.library().note_agent(&operator));
         progress.examples.clear();
@@ -96,4 +94,11 @@ impl Contexts {
         let recorded = to_run(self.banks.store.checkpoint(&run.name)?);
         Ok(Some(Situation::at_end(&recorded.task, &recorded.steps)))
     }
+}
+
+/// `None` unless the run names its system prompt.
+pub(super) fn operator_of(upcoming: &UpcomingRun) -> Option<OperatorText> {
+    let prompt = upcoming.system_prompt.as_ref()?;
+    let tools = Vec::from_iter(upcoming.tools.iter().map(|tool| serde_json::json!(tool).to_string()));
+    Some(OperatorText::new(prompt, tools.iter().map(String::as_str)).unwrap_or_default())
 }

@@ -10,6 +10,7 @@
 //! or name, and is judged by the second step. Secrets are found by [`mod@super::scan`], as in any bank.
 
 mod caseless;
+mod memo;
 mod records;
 mod run_words;
 mod shared;
@@ -18,7 +19,8 @@ mod tests;
 
 use std::{collections::HashSet, ops::Range};
 
-use self::run_words::{RunWords, is_among_upper_case, key_of, may_begin_with_name, significant_digits};
+pub(crate) use self::memo::RunMemo;
+use self::run_words::{Reader, RunWords, is_among_upper_case, key_of, may_begin_with_name, significant_digits};
 pub(super) use self::{records::identifying_fields, run_words::Side};
 use super::{
     amounts::UNIT_FACTORS,
@@ -116,10 +118,14 @@ impl Part<'_, '_> {
 
 impl Identifiers {
     /// `lesson` has all texts that will be judged.
-    pub fn of(sources: &Sources, operator: &Operator, lesson: &str, has_writers_input: bool) -> Self {
+    pub fn of(sources: &Sources, operator: &Operator, lesson: &str, has_writers_input: bool, memo: &RunMemo) -> Self {
         let lesson = fold(lesson);
-        let mut run = RunWords::of(sources, operator, &lesson, Side::Program);
-        run.release(shared::SharedWords::of(sources, &lesson));
+        let reading = memo.read(sources, operator);
+        let mut run = RunWords::of(reading.reader.clone(), sources, operator, &lesson);
+        run.release(reading.uses.shared_in(&lesson, &sources.judgement));
+        if sources.is_for_any_task {
+            run.ids.extend(reading.uses.customers_numbers_in(&lesson));
+        }
         Self {
             run,
             labels: Labels::of_prompts(sources, operator),
@@ -130,7 +136,8 @@ impl Identifiers {
 
     /// For the strict rule, which decides itself what the writer may clear.
     pub fn for_correction(sources: &Sources, operator: &Operator, correction: &str) -> Self {
-        let mut run = RunWords::of(sources, operator, &fold(correction), Side::Customer);
+        let reader = Reader::of_runs(sources, operator, Side::Customer);
+        let mut run = RunWords::of(reader, sources, operator, &fold(correction));
         let listed: HashSet<String> = sources.judgement.names().flat_map(segments).map(key_of).collect();
         for words in [&mut run.names, &mut run.name_stems, &mut run.personal_parts] {
             words.retain(|word| listed.contains(word) || !operator.defines(word));

@@ -49,7 +49,7 @@ pub(super) enum WordClass {
 }
 
 /// Classifies each distinct word of a run once.
-#[derive(Default)]
+#[derive(Debug, Default, Clone)]
 pub(super) struct Lexicon(HashMap<String, WordClass>);
 
 impl Lexicon {

@@ -63,6 +63,7 @@ pub(crate) use self::{
     caller_details::{about_shared_caller, personal_values},
     calls::{is_local_work, is_shell_command},
     conversation::{mask_message, mask_prompt, mask_step, redact_name, redact_prompt, redact_step, restore_proposed},
+    identifiers::RunMemo,
     injected::{BLOCK_START, INVITATION_START, REQUEST_START, RETRACTION_START, strip_injected},
     judgement::WordJudgement,
     marker::{find as find_markers, id_markers, markers_of},

@@ -15,6 +15,8 @@ pub(super) struct Sources {
     pub run_ends: Vec<usize>,
     /// Whether a word that unlike tasks share may be the environment's, although it looks like an id or a name.
     pub allows_shared_words: bool,
+    /// Whether the lesson is given for any task. No clearance then covers a number that has stood for an account.
+    pub is_for_any_task: bool,
     pub correction: String,
     pub judgement: WordJudgement,
     /// Whether a grader has judged the run, with or without a correction.

@@ -21,7 +21,7 @@ pub(crate) use self::{
 use super::{
     caller::{Caller, CallerData},
     calls::is_local_work,
-    identifiers::Identifiers,
+    identifiers::{Identifiers, RunMemo},
     marker::{self, Fingerprint},
     names::mentions_credential,
     operator::Operator,
@@ -57,6 +57,7 @@ struct Context {
     caller: CallerData,
     /// Takes effect with [`Supplied::keep_vocabulary`].
     vocabulary_sources: Arc<Sources>,
+    memo: RunMemo,
     /// Values that were given to a shell command or written to a file. Any of them may be a password.
     commanded: BTreeSet<Fingerprint>,
     strictness: Strictness,
@@ -140,6 +141,16 @@ impl Supplied {
         }
     }
 
+    /// For a lesson that every caller's run will get. Follows [`Self::allow_shared_words`].
+    pub fn set_for_any_task(&mut self) {
+        Arc::make_mut(&mut self.context_mut().vocabulary_sources).is_for_any_task = true;
+    }
+
+    /// Shares the reading of its runs with the other lessons that have this `memo`.
+    pub fn set_memo(&mut self, memo: RunMemo) {
+        self.context_mut().memo = memo;
+    }
+
     /// Lets a new fleet's lesson keep the names that unlike tasks of its runs share.
     pub fn allow_shared_words(&mut self) {
         Arc::make_mut(&mut self.context_mut().vocabulary_sources).allows_shared_words = true;
@@ -155,8 +166,9 @@ impl Supplied {
     /// `lesson` has all texts of the lesson that is about to be redacted.
     pub fn keep_vocabulary(&mut self, lesson: &str) {
         if self.allows_no_holes() {
-            let Context { vocabulary_sources, caller, writers_input, .. } = &*self.context;
-            let identifiers = Identifiers::of(vocabulary_sources, &caller.operator, lesson, writers_input.is_some());
+            let Context { vocabulary_sources, caller, writers_input, memo, .. } = &*self.context;
+            let identifiers =
+                Identifiers::of(vocabulary_sources, &caller.operator, lesson, writers_input.is_some(), memo);
             self.context_mut().caller.identifiers = Some(Arc::new(identifiers));
         } else if self.context.caller.has_caller {
             let Context { vocabulary_sources, caller, strictness, .. } = &*self.context;

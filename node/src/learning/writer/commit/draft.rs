@@ -92,6 +92,10 @@ impl Committer {
         lesson.when = note.when.clone();
         lesson.stated.scope = note.scope.clone();
         lesson.supplied = supplied(ingest, input, self.mode.background(input), caller);
+        if note.track.is_some() {
+            lesson.supplied.set_for_any_task();
+        }
+        lesson.supplied.set_memo(self.memo.clone());
         lesson.supplied.set_judgement(note.judgement.clone());
         lesson.supplied.set_answers(answers_for(ingest, input, earlier_versions));
         lesson

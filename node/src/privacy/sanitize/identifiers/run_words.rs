@@ -89,16 +89,8 @@ pub(super) struct RunWords {
 }
 
 impl RunWords {
-    /// `shell` is the side that a shell's output counts for.
-    pub fn of(sources: &Sources, operator: &Operator, lesson: &str, shell: Side) -> Self {
-        let mut reader = Reader::default();
-        for task in &sources.tasks {
-            reader.read(task, Side::Customer);
-            reader.words.offered.extend(records::choices(&plain(task)).map(key_of));
-        }
-        for step in &sources.steps {
-            reader.read_step(step, operator, shell);
-        }
+    /// `reader` has read the runs of `sources`.
+    pub fn of(mut reader: Reader, sources: &Sources, operator: &Operator, lesson: &str) -> Self {
         reader.read_operator(operator, lesson);
         reader.words.said_as_names = &reader.words.proper_names | &reader.words.suspects;
         reader.read(&sources.correction, Side::Grader);
@@ -124,6 +116,11 @@ impl RunWords {
         for address in shared.addresses.difference(&self.personal_parts) {
             self.ids.remove(address);
         }
+        for field in &shared.fields {
+            self.ids.remove(field);
+            self.name_pairs.remove(field);
+        }
+        self.offered.extend(shared.paths);
         for word in shared.common {
             self.lower_case.insert(word.clone());
             self.nouns.insert(word);
@@ -151,8 +148,8 @@ pub(super) fn significant_digits(number: &str) -> usize {
     if number.ends_with("000") { number.trim_end_matches('0').len() } else { number.len() }
 }
 
-#[derive(Default)]
-struct Reader {
+#[derive(Debug, Default, Clone)]
+pub(super) struct Reader {
     lexicon: Lexicon,
     words: RunWords,
     /// The labels of a page's elements.
@@ -162,6 +159,19 @@ struct Reader {
 }
 
 impl Reader {
+    /// `shell` is the side that a shell's output counts for.
+    pub fn of_runs(sources: &Sources, operator: &Operator, shell: Side) -> Self {
+        let mut reader = Self::default();
+        for task in &sources.tasks {
+            reader.read(task, Side::Customer);
+            reader.words.offered.extend(records::choices(&plain(task)).map(key_of));
+        }
+        for step in &sources.steps {
+            reader.read_step(step, operator, shell);
+        }
+        reader
+    }
+
     fn finish(mut self) -> RunWords {
         // A choice such as `"owner": "billing_team"` identifies no customer.
         self.words.ids.retain(|id| id.contains(char::is_numeric) || !self.words.offered.contains(id));

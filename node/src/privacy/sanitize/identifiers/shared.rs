@@ -14,7 +14,8 @@ use regex::Regex;
 use super::run_words::key_of;
 use crate::privacy::sanitize::{
     codes::RECORDS,
-    fields::{CONTACTS, IDS},
+    fields::{CONTACTS, FieldKind, IDS},
+    judgement::WordJudgement,
     lexicon::{Lexicon, WordClass},
     sentence::{PERSONS, tokens},
     sources::{Sources, plain},
@@ -24,95 +25,138 @@ use crate::privacy::sanitize::{
 const MIN_TASKS: usize = 3;
 /// A value with more digits may be an account's number, whatever its field is called.
 const MAX_DIGITS: usize = 3;
+/// A shorter number after "account" may be a ledger's code.
+const MIN_ACCOUNT_DIGITS: usize = 5;
 /// Beside people and their records, these have values that are one customer's.
 const OWNERS: &str = "account acct org organization organisation company workspace household iban policy contract \
     subscription wallet login handle username author assignee";
 
-/// Each set holds [keys](key_of).
+/// The words of a lesson that are the environment's. Each set holds [keys](key_of).
 #[derive(Default)]
 pub(super) struct SharedWords {
     /// Channels, tables and parts of paths, which results have shown and calls have used.
     pub addresses: HashSet<String>,
+    /// URLs and paths of which no part may be a customer's.
+    pub paths: HashSet<String>,
+    /// The names of fields such as `ContactID`, which a manual may list where an id would stand.
+    pub fields: HashSet<String>,
     /// Words that some record has in a name, and that the runs also write in lower case.
     pub common: HashSet<String>,
 }
 
-impl SharedWords {
-    /// Judges only the words of `lesson`.
-    pub fn of(sources: &Sources, lesson: &str) -> Self {
-        let judgement = &sources.judgement;
+/// How some runs use each of their words.
+#[derive(Debug, Default)]
+pub(super) struct WordUses(HashMap<String, Uses>);
+
+/// Tasks that differ only in their numbers count as one.
+#[derive(Debug, Default)]
+struct Uses {
+    /// The tasks whose calls have it as the value of an argument, or in a path.
+    in_calls: BTreeSet<usize>,
+    /// The tasks whose runs have it in lower case between other words.
+    in_prose: BTreeSet<usize>,
+    is_in_result: bool,
+    is_field: bool,
+    /// It has stood for a person, an account or a record.
+    is_customers_value: bool,
+    is_said_by_user: bool,
+}
+
+impl WordUses {
+    /// Empty unless `sources` allow shared words.
+    pub fn of(sources: &Sources) -> Self {
+        let mut uses = Self::default();
+        let mut numbers = HashMap::new();
+        for (task, steps) in sources.runs().filter(|_| sources.allows_shared_words) {
+            let letters: String = task.chars().filter(|c| c.is_alphabetic()).collect();
+            let next = numbers.len();
+            uses.note_run(*numbers.entry(letters).or_insert(next), task, steps);
+        }
+        uses
+    }
+
+    pub fn shared_in(&self, lesson: &str, judgement: &WordJudgement) -> SharedWords {
         let named: HashSet<String> = judgement.names().flat_map(segments).map(key_of).collect();
-        let words = tokens(lesson).chain(segments(lesson)).filter(|word| judgement.clears(word));
-        let cleared: HashSet<String> = words.map(key_of).filter(|key| !named.contains(key)).collect();
-        if !sources.allows_shared_words || cleared.is_empty() || sources.tasks.len() < MIN_TASKS {
-            return Self::default();
-        }
-        let mut uses: HashMap<String, Uses> = cleared.into_iter().map(|key| (key, Uses::default())).collect();
-        for (task, steps) in sources.runs() {
-            note_run(&mut uses, task, steps);
-        }
+        let is_cleared = |word: &str| judgement.clears(word) && !named.contains(&key_of(word));
         let mut lexicon = Lexicon::default();
-        let mut shared = Self::default();
-        for (key, uses) in uses {
-            let digits = key.chars().filter(|c| c.is_numeric()).count();
-            let is_possible = uses.is_in_result && !uses.may_be_customers && digits <= MAX_DIGITS;
-            if is_possible && uses.in_calls.len() >= MIN_TASKS {
+        let mut shared = SharedWords::default();
+        for word in tokens(lesson).chain(segments(lesson)).filter(|word| is_cleared(word)) {
+            let key = key_of(word);
+            let Some(uses) = self.0.get(&key) else { continue };
+            let is_listed = uses.is_in_result && !uses.is_customers_value && !uses.is_said_by_user;
+            if is_listed && uses.in_calls.len() >= MIN_TASKS && digits(word) <= MAX_DIGITS {
                 shared.addresses.insert(key.clone());
             }
-            if digits == 0 && uses.in_prose.len() >= MIN_TASKS && lexicon.class(&key) != WordClass::Name {
+            if uses.is_field && digits(word) == 0 && FieldKind::of(word).is_some() {
+                shared.fields.insert(key.clone());
+            }
+            if uses.in_prose.len() >= MIN_TASKS && digits(word) == 0 && lexicon.class(&key) != WordClass::Name {
                 shared.common.insert(key);
+            }
+        }
+        let mut is_plain_part = |part: &str| {
+            let Some(uses) = self.0.get(&key_of(part)) else { return false };
+            let is_word = part == part.to_lowercase() && lexicon.class(part) == WordClass::Common;
+            let is_harmless =
+                is_cleared(part) || is_word || uses.in_calls.len() >= MIN_TASKS && part.len() <= MAX_DIGITS;
+            is_harmless && !uses.is_customers_value && digits(part) <= MAX_DIGITS
+        };
+        for path in tokens(lesson).filter(|token| token.contains('/')) {
+            if path.split('/').filter(|part| !part.is_empty()).all(&mut is_plain_part) {
+                shared.paths.insert(key_of(path));
             }
         }
         shared
     }
-}
 
-/// How the runs use one word. A task counts by its letters, so that tasks which differ only in numbers are one.
-#[derive(Default)]
-struct Uses {
-    /// The tasks whose calls have it as the value of an argument, or in a path.
-    in_calls: BTreeSet<String>,
-    /// The tasks whose runs have it in lower case between other words.
-    in_prose: BTreeSet<String>,
-    is_in_result: bool,
-    /// A user has said it, or it has stood for a person, an account or a record.
-    may_be_customers: bool,
-}
+    /// The keys of the values with many digits that have stood for a person, an account or a record.
+    pub fn customers_numbers_in<'s>(&'s self, lesson: &'s str) -> impl Iterator<Item = String> + 's {
+        let numbers = tokens(lesson).chain(segments(lesson)).filter(|word| digits(word) >= MIN_ACCOUNT_DIGITS);
+        numbers.map(key_of).filter(|key| self.0.get(key).is_some_and(|uses| uses.is_customers_value))
+    }
 
-fn note_run(uses: &mut HashMap<String, Uses>, task: &str, steps: &[Step]) {
-    let letters: String = task.chars().filter(|c| c.is_alphabetic()).collect();
-    let mut note = |word: &str, change: &dyn Fn(&mut Uses)| {
-        if let Some(uses) = uses.get_mut(&key_of(word)) {
-            change(uses);
+    fn note_run(&mut self, task_number: usize, task: &str, steps: &[Step]) {
+        let replies = steps.iter().filter(|step| !step.is_call()).map(|step| step.observation.as_str());
+        for message in replies.chain([task]) {
+            tokens(message).chain(segments(message)).for_each(|word| self.word(word).is_said_by_user = true);
+            self.note_prose(task_number, message);
         }
-    };
-    let replies = steps.iter().filter(|step| !step.is_call()).map(|step| step.observation.as_str());
-    for message in replies.chain([task]) {
-        tokens(message).chain(segments(message)).for_each(|word| note(word, &|it| it.may_be_customers = true));
-    }
-    for text in steps.iter().map(|step| plain(&step.observation)).chain([task.to_owned()]) {
-        for word in text.split(' ').filter(|word| word.trim_end_matches(['.', ',']).chars().all(char::is_lowercase)) {
-            note(word, &|it| it.in_prose.extend([letters.clone()]));
-        }
-    }
-    for call in steps.iter().filter(|step| step.is_call()) {
-        let result = plain(&call.observation);
-        tokens(&result).chain(segments(&result)).for_each(|word| note(word, &|it| it.is_in_result = true));
-        for (_, value) in labelled_values(&result).filter(|(label, _)| names_customer(label)) {
-            note(value, &|it| it.may_be_customers = true);
-        }
-        let tool = call.action.split([' ', '(']).next().unwrap_or_default();
-        for (label, value) in labelled_values(&plain(&call.action)) {
-            // A bare id is that of whatever its tool handles.
-            let label =
-                if pieces(label).all(|word| among(word, IDS) || among(word, "name key")) { tool } else { label };
-            if names_customer(label) {
-                note(value, &|it| it.may_be_customers = true);
-            } else {
-                note(value, &|it| it.in_calls.extend([letters.clone()]));
+        for call in steps.iter().filter(|step| step.is_call()) {
+            let result = plain(&call.observation);
+            self.note_prose(task_number, &result);
+            tokens(&result).chain(segments(&result)).for_each(|word| self.word(word).is_in_result = true);
+            for (label, value) in labelled_values(&result) {
+                self.word(value).is_customers_value |= names_customer(label);
+                segments(label).chain([label]).for_each(|field| self.word(field).is_field = true);
             }
+            self.note_call(task_number, &plain(&call.action));
         }
     }
+
+    fn note_prose(&mut self, task_number: usize, text: &str) {
+        for word in text.split(' ').filter(|word| word.trim_end_matches(['.', ',']).chars().all(char::is_lowercase)) {
+            self.word(word).in_prose.insert(task_number);
+        }
+    }
+
+    fn note_call(&mut self, task_number: usize, call: &str) {
+        let tool = call.split([' ', '(']).next().unwrap_or_default();
+        for (label, value) in labelled_values(call) {
+            // A bare id is that of whatever its tool handles.
+            let is_bare = !label.is_empty() && pieces(label).all(|word| among(word, IDS) || among(word, "name key"));
+            let uses = self.word(value);
+            uses.is_customers_value |= names_customer(if is_bare { tool } else { label });
+            uses.in_calls.insert(task_number);
+        }
+    }
+
+    fn word(&mut self, word: &str) -> &mut Uses {
+        self.0.entry(key_of(word)).or_default()
+    }
+}
+
+fn digits(word: &str) -> usize {
+    word.chars().filter(|c| c.is_numeric()).count()
 }
 
 /// Each value of a field with the field's name, and each part of a path with the part before it.
@@ -135,20 +179,19 @@ fn names_customer(label: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::privacy::sanitize::WordJudgement;
 
     const TASKS: [&str; 3] = ["Report the tide.", "Announce the storm.", "Say that fuel has come."];
 
     /// What runs share that each look something up, and then make one call.
     fn shared(tasks: &[&str], result: &str, call: &str, cleared: &str) -> SharedWords {
         let mut sources = Sources { allows_shared_words: true, ..Sources::default() };
-        sources.judgement = WordJudgement::new(&[""; 0], &[cleared]);
         let step =
             |action: &str, result: &str| Step { action: action.into(), observation: result.into(), ..Step::default() };
         for task in tasks {
             sources.add_run(task, [step("look_up {}", result), step(call, "ok")]);
         }
-        SharedWords::of(&sources, "Use `yardnews`, `ss_fleet`, 4471882 and jelly.")
+        let lesson = "Use `yardnews`, `ss_fleet`, 4471882, jelly, ContactID, api.tides.test/v3/files and /users/rose.";
+        WordUses::of(&sources).shared_in(lesson, &WordJudgement::new(&[""; 0], &[cleared]))
     }
 
     #[test]
@@ -176,6 +219,18 @@ mod tests {
         ] {
             assert!(shared(tasks, result, call, cleared).addresses.is_empty(), "{tasks:?} {result} {call}");
         }
+    }
+
+    #[test]
+    fn a_url_passes_by_its_parts_unless_one_stands_for_a_customer() {
+        let call = r#"get {"url": "https://api.tides.test/v3/files", "next": "/users/rose"}"#;
+        assert_eq!(shared(&TASKS, "[]", call, "api.tides.test").paths, HashSet::from(["apitidestestv3files".into()]));
+    }
+
+    #[test]
+    fn the_name_of_an_id_field_is_no_id() {
+        assert!(shared(&TASKS, r#"{"ContactID": "c7"}"#, "pay {}", "ContactID").fields.contains("contactid"));
+        assert!(shared(&TASKS, r#"{"yardnews": "c7"}"#, "pay {}", "yardnews").fields.is_empty());
     }
 
     #[test]

@@ -29,6 +29,8 @@ const RUNS_PER_DOUBLING: usize = 4;
 const SURGE_RUNS: usize = 5;
 const SURGE_ERRORS: usize = 3;
 const RUNS_BEFORE_SURGE: usize = 32;
+/// A rare error is in one of so many runs at most.
+const RARE_RUNS: usize = 16;
 /// Where new signals keep coming, as with a caller's name in each error, one must recur more often to be a change.
 const NEW_SIGNALS_PER_OCCURRENCE: usize = 4;
 const RECENT_RUNS: usize = 128;
@@ -106,7 +108,9 @@ impl<'r, 'a> History<'r, 'a> {
         let start = self.read.max(self.all.len().saturating_sub(SURGE_RUNS - 1));
         let (before, latest) = self.all.split_at(start);
         let before = &before[before.len().saturating_sub(RUNS_BEFORE_SURGE)..];
-        let surges = |signal| count(latest, signal) + 1 >= SURGE_ERRORS && 16 * count(before, signal) <= before.len();
+        let last_read = &self.all[self.read.saturating_sub(SURGE_RUNS)..self.read];
+        let was_rare = |signal| RARE_RUNS * count(before, signal) <= before.len() && count(last_read, signal) < 2;
+        let surges = |signal| count(latest, signal) + 1 >= SURGE_ERRORS && was_rare(signal);
         before.len() >= RUNS_OF_CALL && Kind::Error.among(run.signals).any(surges)
     }
 

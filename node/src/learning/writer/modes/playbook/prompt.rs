@@ -130,7 +130,7 @@ fn heading(run: &ShownRun, turns: &Turns<'_>) -> String {
     if run.transcript.earlier_steps > 0 {
         text += &format!(", after {} steps that are not kept", run.transcript.earlier_steps);
     }
-    if run.transcript.steps.last().is_some_and(|step| !step.is_message()) {
+    if run.transcript.last_words().is_none() {
         text += ", ends without an answer";
     }
     text + "\n"

@@ -79,7 +79,7 @@ pub(super) fn of(run: &JobInput, tools: &BTreeMap<String, String>) -> Vec<String
     if matches!(run.grade.outcome, Outcome::Failure | Outcome::Partial) {
         signals.push(failed_grade());
     }
-    if run.grade.outcome != Outcome::Success && steps.last().is_some_and(gives_up) {
+    if run.grade.outcome != Outcome::Success && run.transcript.last_words().is_none_or(gives_up) {
         signals.push(Kind::Stuck.signal("the end"));
     }
     if !tools.is_empty() {
@@ -98,11 +98,9 @@ fn error_of(call: &Step, has_obstacle: bool) -> Option<String> {
     (has_obstacle && is_refused).then(|| without_numbers(&call.observation))
 }
 
-fn gives_up(last: &Step) -> bool {
-    last.words().is_none_or(|words| {
-        let words = words.to_lowercase();
-        GIVING_UP.iter().any(|phrase| words.contains(phrase))
-    })
+fn gives_up(last_words: &str) -> bool {
+    let words = last_words.to_lowercase();
+    GIVING_UP.iter().any(|phrase| words.contains(phrase))
 }
 
 /// The words of a text that have no digit.

@@ -40,10 +40,14 @@ fn a_call_that_starts_to_fail_is_read_at_its_second_failure() {
 }
 
 #[test]
+fn an_error_that_every_run_has_from_some_time_on_gets_one_call() {
+    assert_eq!(calls(400, |run| error_if(run > 300, "gone"))[5..], [208, 302]);
+}
+
+#[test]
 fn a_known_error_that_becomes_common_is_read_again() {
     let calls = calls(400, |run| error_if(run % 40 == 20 || run > 300, "404"));
-    assert!(calls.contains(&302), "{calls:?}");
-    assert!(calls.iter().filter(|run| **run > 300).count() <= 2, "{calls:?}");
+    assert_eq!(Vec::from_iter(calls.into_iter().filter(|run| *run > 300)), [302]);
 }
 
 #[test]
