@@ -87,6 +87,7 @@ class Yard:
         self.site = site
         self.url = url
         self.model = model
+        self.headers: dict[str, str] = {}
 
     def work(self, task: str, turns: Sequence[Turn] = (), agent: Agent = CLERK, **grade: Any) -> Run:
         run = Run(f"run-{uuid.uuid4().hex[:8]}")
@@ -118,7 +119,8 @@ class Yard:
         run.requests.append("\n".join(message.get("content") or "" for message in sent))
 
     def post(self, run: Run, route: str, body: Json) -> None:
-        response = self.site.client.post(f"{self.url}/{route}", json=body, headers={"Folklore-Run": run.name})
+        headers = self.headers | {"Folklore-Run": run.name}
+        response = self.site.client.post(f"{self.url}/{route}", json=body, headers=headers)
         assert response.is_success, response.text
 
 

@@ -23,7 +23,7 @@ def lessons_in(prompt: str) -> dict[str, str]:
 
 
 def is_about_playbook(prompt: str) -> bool:
-    return "\nThe playbook has " in prompt
+    return "\nThe playbook's texts have " in prompt
 
 
 def answers_in(text: str) -> dict[str, str]:

@@ -111,8 +111,12 @@ def test_the_gateway_and_the_library_give_the_whole_playbook_at_once(fleet: Flee
 
 async def test_mcp_gives_the_whole_playbook_to_each_run(fleet: Fleet, site: Site, yard: Yard, tmp_path: Path) -> None:
     fleet.write = writes(*large_playbook(), terms=SUBJECTS)
+    # A server on stdio takes its project from its folder's remote.
+    yard.headers["Folklore-Project"] = "example.com/acme/yard"
     learn_tables(yard)
-    (folder := tmp_path / PROJECT).mkdir()
+    (folder := tmp_path / "yard").mkdir()
+    (folder / ".git").mkdir()
+    (folder / ".git/config").write_text('[remote "origin"]\nurl = https://example.com/acme/yard.git\n')
     for connection in (http(site.daemon), stdio(site.daemon, "--project", str(folder))):
         async with connection as client:
             for task in ("Hello!", "Hello again!"):

@@ -87,7 +87,7 @@ pub(super) async fn apply(args: &mut SiteArgs, is_new: bool, context: &mut Conte
         }
         // A restart would change the addresses that its clients and peers may rely on.
         Some(daemon) if starts_precedents => context.out.note(&format!(
-            "folklore: warning: precedents and playbooks stay off until the daemon (pid {}) is restarted, as with 'folklore down' \
+            "folklore: warning: playbooks and precedents stay off until the daemon (pid {}) is restarted, as with 'folklore down' \
              and 'folklore up --detach'",
             daemon.pid
         )),

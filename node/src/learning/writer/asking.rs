@@ -1,5 +1,7 @@
 //! A reflection as a question to the model: which answers get an objection, and which of two is kept.
 
+mod doubtful_words;
+
 use std::{borrow::Cow, collections::BTreeSet, sync::Arc};
 
 use super::{
@@ -48,7 +50,11 @@ pub(super) async fn ask(
         committer,
         pool,
     };
-    let checked = worker::ask(calls, &mut question).await?;
+    let mut checked = worker::ask(calls, &mut question).await?;
+    if question.shown.form().lesson_shape == LessonShape::List && question.shown.input.job.judges_words {
+        let words = question.damages(&checked).await.into_iter().flat_map(|damage| damage.words).collect();
+        doubtful_words::ask(calls, &mut checked, words).await;
+    }
     let shown = question.shown.into_owned();
     if !checked.is_usable() && !shown.input.is_sample() {
         return Err(ModelError::NoLesson(checked.problems));

@@ -41,7 +41,7 @@ impl WordJudgement {
     }
 
     /// Whether the writer says that a word or a number identifies no customer. Singular and plural are alike.
-    pub(super) fn clears(&self, word: &str) -> bool {
+    pub fn clears(&self, word: &str) -> bool {
         let lower = word.to_lowercase();
         let other_form =
             lower.strip_suffix('s').filter(|it| !it.is_empty()).map_or_else(|| format!("{lower}s"), String::from);

@@ -58,9 +58,19 @@ fn used_links(Answered { shown, .. }: &Answered, note: &Note) -> Vec<String> {
         used.extend(run.steps.iter().chain([&Step::prompt(&run.task)]).flat_map(links::used_by));
     }
     if is_list {
+        // A pattern's link ends where its placeholder begins, as in `/refunds?order=<id>`.
+        let starts = used.iter().flat_map(|link| starts_before_values(link)).map(String::from).collect::<Vec<_>>();
+        used.extend(starts);
         used.extend(shown.known.iter().flat_map(|known| links::used_by(&Step::prompt(&known.content))));
     }
     used
+}
+
+/// The starts of a link that end within its path or its query, where a value may begin.
+fn starts_before_values(link: &str) -> impl Iterator<Item = &str> {
+    let host_bytes = link.find(['/', '?']).unwrap_or(link.len());
+    let ends = link.match_indices(['=', '_', '-']).map(|(at, mark)| at + mark.len());
+    ends.filter(move |end| *end > host_bytes).map(|end| &link[..end])
 }
 
 /// Takes the lines for which `is_wanted` holds out of a note's text.

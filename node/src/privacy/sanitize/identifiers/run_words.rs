@@ -122,6 +122,7 @@ impl RunWords {
         }
         self.offered.extend(shared.paths);
         for word in shared.common {
+            self.names.remove(&word);
             self.lower_case.insert(word.clone());
             self.nouns.insert(word);
         }

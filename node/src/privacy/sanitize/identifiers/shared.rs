@@ -90,7 +90,7 @@ impl WordUses {
             if uses.is_field && digits(word) == 0 && FieldKind::of(word).is_some() {
                 shared.fields.insert(key.clone());
             }
-            if uses.in_prose.len() >= MIN_TASKS && digits(word) == 0 && lexicon.class(&key) != WordClass::Name {
+            if uses.in_prose.len() >= MIN_TASKS && word.chars().all(char::is_lowercase) && !uses.is_customers_value {
                 shared.common.insert(key);
             }
         }
@@ -236,6 +236,8 @@ mod tests {
     #[test]
     fn a_word_that_many_runs_write_in_lower_case_is_common() {
         assert!(shared(&TASKS, "These are jelly cups.", "recall {}", "jelly cups").common.contains("jelly"));
-        assert!(shared(&TASKS, "Ask Jelly first.", "recall {}", "jelly cups").common.is_empty());
+        for result in ["Ask Jelly first.", "customer: jelly"] {
+            assert!(shared(&TASKS, result, "recall {}", "jelly cups").common.is_empty(), "{result}");
+        }
     }
 }

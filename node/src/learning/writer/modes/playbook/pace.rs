@@ -111,7 +111,8 @@ impl<'r, 'a> History<'r, 'a> {
         let last_read = &self.all[self.read.saturating_sub(SURGE_RUNS)..self.read];
         let was_rare = |signal| RARE_RUNS * count(before, signal) <= before.len() && count(last_read, signal) < 2;
         let surges = |signal| count(latest, signal) + 1 >= SURGE_ERRORS && was_rare(signal);
-        before.len() >= RUNS_OF_CALL && Kind::Error.among(run.signals).any(surges)
+        let mut known_errors = Kind::Error.among(run.signals).filter(|signal| self.known.contains(signal));
+        before.len() >= RUNS_OF_CALL && known_errors.any(surges)
     }
 
     /// How long a young playbook waits with an error that it does not know. Each further one waits for more runs.

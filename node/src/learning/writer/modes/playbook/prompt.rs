@@ -23,6 +23,7 @@ const MIN_ROOM: usize = 2 * RUN_BYTES;
 const MAX_RESULT_BYTES: usize = 16_000;
 /// The search for the results' limit ends at this precision.
 const LIMIT_STEP: usize = 16;
+const CHARS_PER_WORD: usize = 6;
 const REASON_BYTES: usize = 600;
 
 impl Prompts for Playbook {
@@ -153,7 +154,11 @@ fn about_lesson(known: &KnownLesson) -> String {
 fn question(shown: &Reflection) -> String {
     let input = &shown.input;
     let size = size_of(&shown.known, &[]);
-    let sizes = format!("The playbook has {size} characters now. After your changes it may have {MAX_CHARS}.\n");
+    let sizes = format!(
+        "The playbook's texts have {size} characters now. After your changes they may have {MAX_CHARS} together, which \
+         is about {} words. The other fields of your answer do not count.\n",
+        MAX_CHARS / CHARS_PER_WORD
+    );
     let mut about_runs = vec![sizes.as_str()];
     about_runs.extend(match input.source.inquiry {
         Some(Inquiry::Merge { .. }) => Some(prompt!("merge")),
