@@ -112,6 +112,8 @@ class Fleet:
         self.url = upstream.url
         self.sites: list[Site] = []
         self.write: Callable[[str], list[Json] | str] = one_rule
+        # What the writer clears when it is asked about doubtful words.
+        self.general_words: list[str] = []
         self.may_answer = threading.Event()
         self.may_answer.set()
         upstream.respond = self.respond
@@ -125,6 +127,8 @@ class Fleet:
             self.sites[int(request.path.split("/")[1])].prompts.append(prompt)
             self.may_answer.wait(TIMEOUT)
             answer = self.write(prompt)
+        elif "\nWORDS\n" in prompt:
+            answer = json.dumps({"terms": self.general_words})
         text = (
             answer
             if isinstance(answer, str)

@@ -302,12 +302,44 @@ def test_a_channel_that_unlike_tasks_share_needs_no_review(fleet: Fleet, site: S
     assert site.daemon.cli("review")["total"] == 0
 
 
+def test_a_customer_who_is_called_like_the_playbooks_tag_does_not_take_it(fleet: Fleet, site: Site, yard: Yard) -> None:
+    fleet.write = writes(lesson(TABLES))
+    lookup = Call("run_query", {"sql": "select * from owners"}, '{"customer_name": "Playbook", "id": "playbook"}')
+    yard.work("Count the repairs of anchors.", [*counting("anchors"), [lookup]])
+    site.read_held_runs()
+    [listed] = site.daemon.cli("list")["lessons"]
+    assert "playbook" in site.daemon.cli("show", listed["id"])["lesson"]["tags"]
+
+
+def test_a_rare_word_passes_if_the_writer_clears_it_when_asked(fleet: Fleet, site: Site, yard: Yard) -> None:
+    cleared, doubted = (f"Count {part} in a second table." for part in ("zorbleflange", "quixtrode"))
+    fleet.write = writes(lesson(TABLES, cleared, doubted))
+    fleet.general_words = ["zorbleflange"]
+    lookup = Call("run_query", {"sql": "select * from parts"}, '[["zorbleflange", 2], ["quixtrode", 1]]')
+    yard.work("Count the repairs of anchors.", [*counting("anchors"), [lookup]])
+    site.read_held_runs()
+    briefing = yard.briefing()
+    assert cleared in briefing
+    assert doubted not in briefing
+    assert len(site.prompts) == 1
+
+
 def test_a_line_that_names_an_element_by_its_number_is_left_out(fleet: Fleet, site: Site, yard: Yard) -> None:
     fleet.write = writes(lesson("To see the repairs, click [31].", TABLES))
     learn_tables(yard)
     briefing = yard.briefing()
     assert TABLES in briefing
     assert "[31]" not in briefing
+    assert len(site.prompts) == 1
+
+
+def test_a_quote_without_the_escapes_of_nested_json_needs_no_second_call(fleet: Fleet, site: Site, yard: Yard) -> None:
+    answer = json.dumps({"operations": [lesson(TABLES, quote='{"part": "anchors"}')]})
+    fleet.write = lambda _: answer
+    nested = Call("run_query", {"filter": '{"part": "anchors"}'}, "[[7]]")
+    yard.work("Count the repairs of anchors.", [*counting("anchors"), [nested]])
+    site.read_held_runs()
+    assert TABLES in yard.briefing()
     assert len(site.prompts) == 1
 
 

@@ -10,11 +10,10 @@ use super::{
     Candidate, Library, Recipients,
     results::{TIDY_AUTHOR, may_be_persons_word},
 };
+pub(crate) use crate::privacy::sanitize::PLAYBOOK_TAG;
 use crate::{banks::shards::Shards, privacy::sanitize::is_automatic};
 
 pub(crate) const RULE_TAG: &str = "from-runs";
-/// Marks a rule that is part of its agent's playbook.
-pub(crate) const PLAYBOOK_TAG: &str = "playbook";
 /// Marks a rule that replaces several.
 pub(crate) const MERGED_TAG: &str = "merged";
 /// Marks a rule whose site disputes another site's version.

@@ -98,7 +98,7 @@ def survey(nodes: list[Node]) -> Json:
                 texts[entry["id"]] = node.cli("show", entry["id"])["lesson"]["content"]
         review |= {entry["id"]: entry for entry in node.cli("review", *ONE_PAGE)["lessons"]}
     # A lesson that waits before it is stored is only in `review`.
-    waiting = {lesson: texts.get(lesson, str(entry["text"])) for lesson, entry in review.items()}
+    waiting = {lesson: texts.get(lesson, _without_title(str(entry["text"]))) for lesson, entry in review.items()}
     return {
         "failed_jobs": sum(node.memory.request("jobs")["failed"] for node in nodes),
         "lines": len(_lines(texts | waiting)),
@@ -106,6 +106,11 @@ def survey(nodes: list[Node]) -> Json:
         "lessons": texts,
         "review": list(review.values()),
     }
+
+
+def _without_title(text: str) -> str:
+    """`review` shows a lesson's title above its text."""
+    return text.partition("\n")[2] or text
 
 
 def _lines(texts: dict[str, str]) -> list[str]:

@@ -17,6 +17,7 @@ use self::values::{MIN_REPEATED_BYTES, Values, is_vocabulary};
 pub(crate) use self::{
     answers::{AnsweredCase, Answers},
     recent::{RecentValue, RecentValues},
+    withhold::PLAYBOOK_TAG,
 };
 use super::{
     caller::{Caller, CallerData},

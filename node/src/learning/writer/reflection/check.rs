@@ -328,7 +328,12 @@ impl Checker<'_> {
         if quote.chars().filter(|c| c.is_alphanumeric()).count() < MIN_QUOTE_CHARS {
             return Err("the quote is too short to prove anything".into());
         }
+        // A list is about calls, whose arguments may be JSON within JSON. A model copies those without their escapes.
+        let is_list = self.reflection.form().lesson_shape == LessonShape::List;
+        let unescaped = |text: &str| if is_list { text.replace('\\', "") } else { text.to_owned() };
+        let quote = unescaped(&quote);
         let has_quote = |text: &str| {
+            let text = &*unescaped(text);
             let rest = quote.split('…').map(str::trim).try_fold(text, |rest, piece| Some(rest.split_once(piece)?.1));
             rest.is_some()
         };

@@ -118,6 +118,7 @@ impl RunWords {
         }
         for field in &shared.fields {
             self.ids.remove(field);
+            self.names.remove(field);
             self.name_pairs.remove(field);
         }
         self.offered.extend(shared.paths);

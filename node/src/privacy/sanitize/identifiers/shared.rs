@@ -38,7 +38,7 @@ pub(super) struct SharedWords {
     pub addresses: HashSet<String>,
     /// URLs and paths of which no part may be a customer's.
     pub paths: HashSet<String>,
-    /// The names of fields such as `ContactID`, which a manual may list where an id would stand.
+    /// The names of fields and tables such as `ContactID` and `User`, which a manual may list where a value would stand.
     pub fields: HashSet<String>,
     /// Words that some record has in a name, and that the runs also write in lower case.
     pub common: HashSet<String>,
@@ -57,6 +57,8 @@ struct Uses {
     in_prose: BTreeSet<usize>,
     is_in_result: bool,
     is_field: bool,
+    /// A query has selected from it.
+    is_table: bool,
     /// It has stood for a person, an account or a record.
     is_customers_value: bool,
     is_said_by_user: bool,
@@ -87,7 +89,7 @@ impl WordUses {
             if is_listed && uses.in_calls.len() >= MIN_TASKS && digits(word) <= MAX_DIGITS {
                 shared.addresses.insert(key.clone());
             }
-            if uses.is_field && digits(word) == 0 && FieldKind::of(word).is_some() {
+            if (uses.is_field || uses.is_table) && digits(word) == 0 && FieldKind::of(word).is_some() {
                 shared.fields.insert(key.clone());
             }
             if uses.in_prose.len() >= MIN_TASKS && word.chars().all(char::is_lowercase) && !uses.is_customers_value {
@@ -146,6 +148,7 @@ impl WordUses {
             let is_bare = !label.is_empty() && pieces(label).all(|word| among(word, IDS) || among(word, "name key"));
             let uses = self.word(value);
             uses.is_customers_value |= names_customer(if is_bare { tool } else { label });
+            uses.is_table |= label.eq_ignore_ascii_case("from");
             uses.in_calls.insert(task_number);
         }
     }

@@ -28,6 +28,8 @@ use crate::privacy::sanitize::{
     span::{Reason, Span, disjoint, is_within},
 };
 
+/// Marks a rule that is part of its agent's playbook. A run may have the same word as a value, and the tag still stays.
+pub(crate) const PLAYBOOK_TAG: &str = "playbook";
 /// So many words in a row identify a message.
 const MIN_MESSAGE_WORDS: usize = 5;
 
@@ -80,7 +82,9 @@ impl Supplied {
         // A tag is compared whole, so one with a placeholder would be useless.
         let is_structural =
             |tag: &str| [ERROR_PREFIX, FIX_PREFIX, PROJECT_PREFIX, SCOPE_PREFIX].iter().any(|it| tag.starts_with(it));
-        draft.tags.retain(|tag| is_structural(tag) || all.withhold_from_label(&mut tag.clone(), MAX_TAG_BYTES) == 0);
+        draft.tags.retain(|tag| {
+            is_structural(tag) || tag == PLAYBOOK_TAG || all.withhold_from_label(&mut tag.clone(), MAX_TAG_BYTES) == 0
+        });
         // The hash of the original fix would let a reader test guesses, and would differ with each user's value.
         let fix = reference::without_references(fix_clause(&draft.content)).into_owned();
         if fix != fix_before {
