@@ -37,6 +37,11 @@ pub(crate) const COPY_WANTED: &str =
 /// Numbers the restored copies of one version, because a replaced id never becomes current again.
 pub(crate) const COPY_PREFIX: &str = "restored:";
 
+/// The writer's track that the rule with these tags is on. Rules on different tracks are never merged.
+pub(crate) fn track_of(tags: &[String]) -> Option<&'static str> {
+    tags.has(PLAYBOOK_TAG).then_some(PLAYBOOK_TAG)
+}
+
 pub(crate) fn copy_tag(number: u32) -> String {
     format!("{COPY_PREFIX}{number}")
 }

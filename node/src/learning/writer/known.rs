@@ -12,7 +12,6 @@ use folklore_store::{catalogue::RemoteHits, sameness::Wording};
 use super::{
     input::JobInput,
     ledger::{self, Ledger},
-    modes,
     reflection::{KnownLesson, RemovedRule, Replaceable},
     source::{Inquiry, Source},
 };
@@ -24,7 +23,7 @@ use crate::{
     recall::{
         Audience, Candidate, redacted,
         review::Lineage,
-        rules::{RULE_TAG, reversals_of},
+        rules::{RULE_TAG, reversals_of, track_of},
         support, triggers,
     },
 };
@@ -157,7 +156,7 @@ impl KnownLessons {
             has_rivals: !self.ingest.catalogue().rivals(bank, &lesson.id()).is_empty(),
             is_disputed: self.ingest.library().is_in_disagreement(bank, &lesson.id()),
             is_kept_by_person: standing.endorsed_by_curator && self.was_proposed_for_removal(bank, &lesson.id()),
-            track: modes::track_of(&lesson.tags),
+            track: track_of(&lesson.tags),
             reversals: reversals_of(lesson),
             support: standing.evidence.iter().map(|it| it.attempts).fold(1, u32::max),
             phrases: triggers::phrases(lesson).map(str::to_owned).collect(),

@@ -18,13 +18,15 @@ use folklore_store::example::agent::may_be_same;
 use super::{
     Reflections,
     ledger::{self, Ledger},
-    modes,
     source::Inquiry,
     terms::{Frequencies, Terms},
 };
 use crate::{
     api::Answer,
-    recall::{Candidate, rules::MERGED_TAG},
+    recall::{
+        Candidate,
+        rules::{MERGED_TAG, track_of},
+    },
     timing,
 };
 
@@ -185,7 +187,7 @@ impl Merges {
 /// Whether two rules are for one agent, and on one track.
 fn may_share_call(one: &Candidate, other: &Candidate) -> bool {
     let (one, other) = (&one.lesson.tags, &other.lesson.tags);
-    may_be_same(one, other) && modes::track_of(one) == modes::track_of(other)
+    may_be_same(one, other) && track_of(one) == track_of(other)
 }
 
 fn wait_for_turn(me: AuthorId, authors: &BTreeSet<AuthorId>, present: &[AuthorId], collisions: u32) -> Duration {

@@ -17,8 +17,6 @@ pub(super) mod induction;
 mod playbook;
 pub(super) mod rules;
 
-use folklore_fixes::tags::Tags;
-
 use super::{
     commit::Commits,
     input::JobInput,
@@ -52,9 +50,4 @@ pub(super) fn of_job(settings: &Induction, input: &JobInput) -> &'static Mode {
 /// The mode that puts an uncorrected run on its own track, if any does.
 pub(super) fn claiming(settings: &Induction, run: &JobInput) -> Option<&'static Mode> {
     BY_PRECEDENCE.into_iter().find(|mode| mode.runs.claims(settings, run))
-}
-
-/// The track of the lesson with these tags.
-pub(super) fn track_of(tags: &[String]) -> Option<&'static str> {
-    BY_PRECEDENCE.into_iter().filter_map(|mode| mode.runs.track()).find(|track| tags.has(track))
 }

@@ -9,7 +9,6 @@ use super::{
     case::CapturedRun,
     evidence::{Entry, Evidence, RunTools},
     input::JobInput,
-    modes::rules,
     source::Source,
 };
 use crate::{
@@ -19,7 +18,7 @@ use crate::{
 
 pub(super) trait RunSelection: Sync {
     /// The name of its *track*, if it has one. The evidence keeps a track's runs apart from all others, and its
-    /// lessons have the name as a tag.
+    /// lessons have the name as a [tag](crate::recall::rules::track_of).
     fn track(&self) -> Option<&'static str> {
         None
     }
@@ -66,9 +65,7 @@ pub(super) trait RunSelection: Sync {
     }
 
     /// Adds some imported cases to an input, as its new runs.
-    fn fill_from_import<'e>(&self, evidence: &'e Evidence, input: &mut JobInput, cases: Vec<&'e Entry>) -> Answer<()> {
-        rules::fill_history(evidence, input, cases)
-    }
+    fn fill_from_import<'e>(&self, evidence: &'e Evidence, input: &mut JobInput, cases: Vec<&'e Entry>) -> Answer<()>;
 
     /// What the writer gets to revise a lesson. The sanitized `runs` have failed with it, and `first` is the first.
     fn revision(&self, ingest: &Ingest, lesson: &Lesson, first: CapturedRun, runs: &[Run]) -> CapturedRun;

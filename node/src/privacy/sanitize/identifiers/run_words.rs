@@ -11,7 +11,6 @@ use unicode_normalization::char::is_combining_mark;
 use super::{
     caseless::{CaselessWords, units},
     records::{self, ValueKind},
-    shared::SharedWords,
 };
 use crate::privacy::sanitize::{
     calls::is_shell_command,
@@ -109,24 +108,6 @@ impl RunWords {
             }
         }
         reader.finish()
-    }
-
-    /// Takes words out of the ids and names. A part of a person's id stays.
-    pub fn release(&mut self, shared: SharedWords) {
-        for address in shared.addresses.difference(&self.personal_parts) {
-            self.ids.remove(address);
-        }
-        for field in &shared.fields {
-            self.ids.remove(field);
-            self.names.remove(field);
-            self.name_pairs.remove(field);
-        }
-        self.offered.extend(shared.paths);
-        for word in shared.common {
-            self.names.remove(&word);
-            self.lower_case.insert(word.clone());
-            self.nouns.insert(word);
-        }
     }
 
     /// Whether a word is a field, a value of one, a choice or a code.

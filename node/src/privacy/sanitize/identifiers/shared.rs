@@ -11,7 +11,7 @@ use std::{
 use folklore_store::run::Step;
 use regex::Regex;
 
-use super::run_words::key_of;
+use super::run_words::{RunWords, key_of};
 use crate::privacy::sanitize::{
     codes::RECORDS,
     fields::{CONTACTS, FieldKind, IDS},
@@ -42,6 +42,26 @@ pub(super) struct SharedWords {
     pub fields: HashSet<String>,
     /// Words that some record has in a name, and that the runs also write in lower case.
     pub common: HashSet<String>,
+}
+
+impl SharedWords {
+    /// Takes them out of a run's ids and names. A part of a person's id stays.
+    pub fn release_from(self, run: &mut RunWords) {
+        for address in self.addresses.difference(&run.personal_parts) {
+            run.ids.remove(address);
+        }
+        for field in &self.fields {
+            run.ids.remove(field);
+            run.names.remove(field);
+            run.name_pairs.remove(field);
+        }
+        run.offered.extend(self.paths);
+        for word in self.common {
+            run.names.remove(&word);
+            run.lower_case.insert(word.clone());
+            run.nouns.insert(word);
+        }
+    }
 }
 
 /// How some runs use each of their words.

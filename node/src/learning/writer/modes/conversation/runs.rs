@@ -17,6 +17,7 @@ use crate::{
             case::CapturedRun,
             evidence::{Entry, Evidence, State, read_window, take_attempts},
             input::JobInput,
+            modes::rules,
             run_selection::RunSelection,
             source::{Inquiry, Source},
         },
@@ -42,6 +43,11 @@ impl RunSelection for Conversation {
         }
         note_attempts_lessons(&evidence.ingest, input);
         Ok(input.has_run())
+    }
+
+    /// An import's cases are always read together.
+    fn fill_from_import<'e>(&self, evidence: &'e Evidence, input: &mut JobInput, cases: Vec<&'e Entry>) -> Answer<()> {
+        rules::fill_history(evidence, input, cases)
     }
 
     fn revision(&self, ingest: &Ingest, lesson: &Lesson, mut revision: CapturedRun, runs: &[Run]) -> CapturedRun {

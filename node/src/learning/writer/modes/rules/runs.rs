@@ -93,6 +93,10 @@ impl RunSelection for Rules {
         Ok(true)
     }
 
+    fn fill_from_import<'e>(&self, evidence: &'e Evidence, input: &mut JobInput, cases: Vec<&'e Entry>) -> Answer<()> {
+        fill_history(evidence, input, cases)
+    }
+
     /// The job finds the failures in the evidence, with their corrections and with passes beside them.
     fn revision(&self, ingest: &Ingest, lesson: &Lesson, first: CapturedRun, _: &[Run]) -> CapturedRun {
         let source = Source { work: work_tags(&lesson.tags).cloned().collect(), ..first.input.source };
