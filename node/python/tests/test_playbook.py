@@ -324,6 +324,16 @@ def test_a_rare_word_passes_if_the_writer_clears_it_when_asked(fleet: Fleet, sit
     assert len(site.prompts) == 1
 
 
+def test_a_used_link_with_a_placeholder_in_its_query_needs_no_review(fleet: Fleet, site: Site, yard: Yard) -> None:
+    line = "Fetch repairs from https://yard.example.com/api/repairs?boat=<id> at once."
+    fleet.write = writes(lesson(TABLES, line), terms=["yard.example.com/api/repairs"])
+    fetch = Call("run_query", {"url": "https://yard.example.com/api/repairs?boat=7"}, "[[7]]")
+    yard.work("Count the repairs of anchors.", [*counting("anchors"), [fetch]])
+    site.read_held_runs()
+    assert line in yard.briefing()
+    assert site.daemon.cli("review")["total"] == 0
+
+
 def test_a_line_that_names_an_element_by_its_number_is_left_out(fleet: Fleet, site: Site, yard: Yard) -> None:
     fleet.write = writes(lesson("To see the repairs, click [31].", TABLES))
     learn_tables(yard)
