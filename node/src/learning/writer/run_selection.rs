@@ -14,6 +14,7 @@ use super::{
 use crate::{
     api::Answer,
     learning::{ingest::Ingest, worker::Induction},
+    timing,
 };
 
 pub(super) trait RunSelection: Sync {
@@ -69,4 +70,22 @@ pub(super) trait RunSelection: Sync {
 
     /// What the writer gets to revise a lesson. The sanitized `runs` have failed with it, and `first` is the first.
     fn revision(&self, ingest: &Ingest, lesson: &Lesson, first: CapturedRun, runs: &[Run]) -> CapturedRun;
+}
+
+/// Runs that end in quick succession, and so share one call.
+pub(super) struct Burst {
+    /// A longer pause between two runs ends the burst.
+    pub max_gap: Duration,
+    pub max_length: Duration,
+}
+
+impl Burst {
+    /// How long the job for the grade at `graded_ms` still waits for the rest of a burst, whose latest grade is given.
+    pub fn rest(&self, graded_ms: u64, latest_ms: u64, now_ms: u64) -> Duration {
+        // A clock that was set back must not hold up the job.
+        let left = |span: Duration, since_ms: u64| {
+            timing::interval(span).saturating_sub(Duration::from_millis(now_ms.abs_diff(since_ms)))
+        };
+        left(self.max_gap, latest_ms).min(left(self.max_length, graded_ms))
+    }
 }

@@ -28,12 +28,11 @@ use crate::{
             interest::is_worth_reflection,
             job_context::PassedOver,
             modes::rules,
-            run_selection::RunSelection,
+            run_selection::{Burst, RunSelection},
             source::{Inquiry, Source},
         },
     },
     recall::rules::PLAYBOOK_TAG,
-    timing,
 };
 
 /// With fewer calls, a run that went well has no way to shorten.
@@ -48,8 +47,7 @@ const CALLS_OF_IMPORT: usize = 3;
 const TOOL_BYTES: usize = 2_000;
 const TOOLS_BYTES: usize = 12_000;
 /// A burst of runs has ended after this gap. Its first run waits no longer than the limit.
-const BURST_GAP: Duration = Duration::from_secs(2);
-const MAX_BURST: Duration = Duration::from_secs(15);
+const BURST: Burst = Burst { max_gap: Duration::from_secs(2), max_length: Duration::from_secs(15) };
 
 impl RunSelection for Playbook {
     fn track(&self) -> Option<&'static str> {
@@ -100,11 +98,7 @@ impl RunSelection for Playbook {
         let runs = evidence.live_runs_for(&input.source, true);
         let unread = runs.iter().filter(|it| it.state != State::Settled).count();
         let Some(latest) = runs.last().filter(|_| unread < RUNS_OF_CALL) else { return Duration::ZERO };
-        // A clock that was set back must not hold up the job.
-        let left = |span: Duration, since_ms: u64| {
-            timing::interval(span).saturating_sub(Duration::from_millis(evidence.ingest.now_ms().abs_diff(since_ms)))
-        };
-        left(BURST_GAP, latest.graded_ms).min(left(MAX_BURST, input.grade.graded_ms))
+        BURST.rest(input.grade.graded_ms, latest.graded_ms, evidence.ingest.now_ms())
     }
 
     fn fill_window(&self, evidence: &Evidence, input: &mut JobInput) -> Answer<bool> {

@@ -15,6 +15,7 @@ use crate::{
     learning::writer::{
         evidence::{DAY_MS, Entry, MAX_HOLD_MS, MAX_RUNS_OF_AGENT},
         reading_plan::MAX_CASES_OF_CALL,
+        run_selection::Burst,
         terms::Terms,
     },
     timing,
@@ -34,8 +35,7 @@ const RECENT_FAILURES: usize = 8;
 /// The first failures on a new subject have a pace of their own.
 const FIRST_FAILURES_OF_SUBJECT: usize = 5;
 /// A burst of grades has ended after this gap. Its first grade waits no longer than the limit.
-const BURST_GAP: Duration = Duration::from_secs(1);
-const MAX_BURST: Duration = Duration::from_secs(5);
+pub(super) const BURST: Burst = Burst { max_gap: Duration::from_secs(1), max_length: Duration::from_secs(5) };
 
 /// What the pace needs to know of a kept run.
 #[derive(Clone, Copy)]
@@ -178,13 +178,4 @@ fn opens_subject(novelties: &[f64]) -> bool {
 
 fn scaled(span_ms: u64) -> u64 {
     timing::interval(Duration::from_millis(span_ms)).as_millis() as u64
-}
-
-/// How long the job for the grade at `graded_ms` still waits for the rest of a burst, whose latest grade is given.
-pub(super) fn rest_of_burst(graded_ms: u64, latest_ms: u64, now_ms: u64) -> Duration {
-    // A clock that was set back must not hold up the job.
-    let left = |span: Duration, since_ms: u64| {
-        timing::interval(span).saturating_sub(Duration::from_millis(now_ms.abs_diff(since_ms)))
-    };
-    left(BURST_GAP, latest_ms).min(left(MAX_BURST, graded_ms))
 }

@@ -66,7 +66,7 @@ impl RunSelection for Rules {
     fn delay(&self, evidence: &Evidence, input: &JobInput) -> Duration {
         match evidence.live_runs_for(&input.source, true).last() {
             Some(latest) if !input.grade.is_corrected_in_words => {
-                pace::rest_of_burst(input.grade.graded_ms, latest.graded_ms, evidence.ingest.now_ms())
+                pace::BURST.rest(input.grade.graded_ms, latest.graded_ms, evidence.ingest.now_ms())
             }
             _ => Duration::ZERO,
         }
