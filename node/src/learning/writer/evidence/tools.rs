@@ -1,4 +1,4 @@
-//! Remembers which tools the latest runs were offered, until those runs end.
+//! Remembers which tools the latest runs were offered.
 
 use std::collections::{BTreeMap, VecDeque};
 

@@ -104,7 +104,7 @@ fn refuse_faulty_lines(note: &mut Note, shown: &Reflection) -> Result<(), String
     Ok(())
 }
 
-/// A browser numbers a page's elements anew each time.
+/// A page's element numbers change each time that a browser loads it.
 fn names_element_by_number(line: &str) -> bool {
     static NUMBERED: LazyLock<Regex> = LazyLock::new(|| {
         let argument = r#"\b(?:ref|bid|uid|element(?:[_ ]?(?:id|index|number))?)\b["'` ]*[:=#]?["'` \[]*[a-z]?[0-9]"#;
