@@ -92,6 +92,8 @@ mod timestamp;
 mod traces;
 #[doc(hidden)]
 pub mod turns;
+#[doc(hidden)]
+pub mod usage;
 mod value;
 mod verdict;
 mod vscode_chat;

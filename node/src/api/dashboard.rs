@@ -6,7 +6,7 @@ use folklore_protocol::Outcome;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{GivenPrecedent, RunSummary, Span, TimeMs, TokenScope, schema};
+use super::{GivenPrecedent, ModelTurn, RunCost, RunSummary, Span, TimeMs, TokenScope, schema};
 
 /// Runs or steps per page.
 pub(crate) const RUN_PAGE: usize = 25;
@@ -141,6 +141,12 @@ pub(crate) struct RunDetail {
     /// `answer` against the right one. Null unless both are known.
     #[serde(default)]
     pub comparison: Option<AnswerComparison>,
+    /// Null if it was not measured, as for the copy of another node's run.
+    #[serde(default)]
+    pub cost: Option<RunCost>,
+    /// Its latest 256 calls of the model, oldest first.
+    #[serde(default)]
+    pub turns: Vec<ModelTurn>,
 }
 
 /// How a run's answer differs from the right one, after redaction.

@@ -4,7 +4,7 @@ use folklore_protocol::Outcome;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{BankLabel, GivenPrecedent, JobView, PrecedentCase, RunSummary, TimeMs, schema};
+use super::{BankLabel, GivenPrecedent, JobView, PrecedentCase, RunCost, RunSummary, TimeMs, schema};
 
 /// Request body of `hook/why`.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
@@ -40,6 +40,9 @@ pub(crate) struct RunReport {
     /// The name that its agent gave it, or else the start of its id.
     pub name: String,
     pub summary: RunSummary,
+    /// Its turns, time and tokens. Null if they were not measured.
+    #[serde(default)]
+    pub cost: Option<RunCost>,
     /// The bank that gets its lessons. Null if they stay on this node.
     pub bank: Option<BankLabel>,
     /// The daemon's model for ended runs, if it has one.

@@ -232,7 +232,10 @@ fn head(report: &ConversationReport) -> String {
 fn conversation(report: &ConversationReport, whole: &Report) -> Vec<String> {
     // A daemon of an earlier release does not report on the run.
     let gateway_run = whole.run.as_ref().filter(|_| RunKind::of_agent(&report.agent) == RunKind::Gateway);
-    let head = gateway_run.map_or_else(|| head(report), |run| run::head(run, Some(&report.project)));
+    let head = match gateway_run {
+        Some(run) => run::head(run, Some(&report.project)),
+        None => with_lines(head(report), whole.run.iter().flat_map(|run| &run.cost).map(run::cost)),
+    };
     let mut parts = vec![head, section("Given", &given(report))];
     parts.extend(whole.run.iter().flat_map(examples));
     if !report.withheld.is_empty() {

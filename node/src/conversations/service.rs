@@ -65,6 +65,7 @@ use crate::{
         teaching::Teacher,
         writer::Reflections,
     },
+    privacy::run_policy::RunKind,
     recall::{Approvals, redacted},
     sharing::mailbox::Mailboxes,
 };
@@ -297,6 +298,12 @@ impl Conversations {
         append(journal, event, entries)?;
         if has_text && reply.context.is_none() {
             self.recorder.take_back_reply(journal, event)?;
+        }
+        if let Some(text) = &reply.context
+            && event.origin.kind() != RunKind::Gateway
+            && !event.replaces_reply()
+        {
+            append(journal, event, vec![Entry::Added { bytes: text.len() }])?;
         }
         self.counters.count_request(event, &reply);
         Ok(reply)

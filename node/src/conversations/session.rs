@@ -14,10 +14,13 @@ use serde::{Deserialize, Serialize};
 
 use super::{event::Origin, traces::MAX_TRACE_TURNS, verdicts::Verdicts};
 use crate::{
-    api::Reason,
+    api::{ModelTurn, Reason, TimeMs},
     learning::episodes::trial::Trial,
     recall::{Seen, examples::GivenExamples},
-    stats::usage::ConversationCounts,
+    stats::{
+        cost::{CostMeter, MeteredStep},
+        usage::ConversationCounts,
+    },
 };
 
 /// The number of recent steps that lessons are extracted from.
@@ -53,6 +56,7 @@ pub(super) struct Session {
     /// `None` if the control group was off when the conversation began.
     #[serde(rename = "tally")]
     pub counts: Option<ConversationCounts>,
+    pub meter: CostMeter,
     /// What the main agent was told.
     #[serde(flatten)]
     main: Context,
@@ -231,6 +235,19 @@ pub(super) enum Entry {
     ReplyLost {
         event: String,
     },
+    /// A call of the model. See [`CostMeter::add_turn`].
+    Turn {
+        id: u64,
+        turn: ModelTurn,
+    },
+    /// A hook's reply has added text to the agent's context.
+    Added {
+        bytes: usize,
+    },
+    /// The step before failed. See [`CostMeter::add_error`].
+    Failed {
+        causes: Vec<String>,
+    },
     /// The step before had an error that an earlier conversation had.
     RepeatedError,
     Outcome {
@@ -380,10 +397,14 @@ impl Session {
             Entry::Snapshot(session) => *self = *session,
             Entry::Subagent { id, entry } => self.apply_to(Some(&id), *entry),
             Entry::Task { event, at_ms, text } => {
+                self.meter.add_step(&MeteredStep::prompt(subagent, 0, TimeMs(at_ms), &text));
                 self.task = text;
                 self.note_recorded(event, at_ms);
             }
             Entry::Step { event, at_ms, n, action, observation, is_parallel } => {
+                let written_bytes = if action == PROMPT_ACTION { 0 } else { action.len() };
+                let prompt = MeteredStep::prompt(subagent, n, TimeMs(at_ms), &observation);
+                self.meter.add_step(&MeteredStep { written_bytes, is_parallel, ..prompt });
                 self.steps = n;
                 self.answer = None;
                 let context = self.context_mut(subagent);
@@ -442,6 +463,9 @@ impl Session {
             Entry::Instructions { text } => self.instructions = text,
             Entry::Work { tag } => self.work.push(tag),
             Entry::OutageReported => self.outage_reported = true,
+            Entry::Turn { id, turn } => self.meter.add_turn(id, ModelTurn { after_step: self.steps, ..turn }),
+            Entry::Added { bytes } => self.meter.add_text(subagent, bytes),
+            Entry::Failed { causes } => self.meter.add_error(causes),
             Entry::RepeatedError => {
                 if let Some(counts) = &mut self.counts {
                     counts.repeated_errors += 1;
@@ -463,7 +487,10 @@ impl Session {
                 self.new_rules.drain(..rules.min(self.new_rules.len()));
             }
             Entry::Rules { rules } => self.new_rules.extend(rules),
-            Entry::Compacted => self.context_mut(subagent).compact(),
+            Entry::Compacted => {
+                self.meter.clear_context(subagent);
+                self.context_mut(subagent).compact();
+            }
             Entry::Request { note } => {
                 self.requests += 1;
                 let request = PendingRequest { note, step: self.steps, delivered_by: None };

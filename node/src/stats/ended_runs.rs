@@ -24,7 +24,7 @@ use super::{
     run_ledger::{RunKey, encoding},
 };
 use crate::{
-    api::{Answer, GradeCounts, MAX_STATS_DAYS, TimeMs, is_same_score},
+    api::{Answer, GradeCounts, MAX_STATS_DAYS, RunCost, TimeMs, is_same_score},
     config::private_files::{FileError, HOOKS_DIR},
 };
 
@@ -71,6 +71,15 @@ pub(crate) struct EndedRun {
     /// Likewise, the counts of each of its first precedents.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub given_precedents: Vec<Vec<GivenCount>>,
+    /// In a fleet, the tag of the [kind of work](crate::recall::kind_of_work) of the agent that began it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub work: Option<String>,
+    /// `None` for a run of an earlier release.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cost: Option<RunCost>,
+    /// See [`CostMeter::error_causes`](super::cost::CostMeter::error_causes).
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub error_causes: Vec<String>,
 }
 
 impl EndedRun {

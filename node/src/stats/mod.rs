@@ -1,6 +1,8 @@
 //! Bounded counters: [`errors`] counts what agents run into, [`usage`] is saved for `folklore stats`, [`run_ledger`] has
-//! the outcomes of runs with their lessons, [`ended_runs`] gives pass rates, and [`metrics`] is served to Prometheus.
+//! the outcomes of runs with their lessons, [`cost`] adds up one run, [`ended_runs`] gives pass rates and costs, and
+//! [`metrics`] is served to Prometheus.
 
+pub(crate) mod cost;
 pub(crate) mod counts_file;
 mod days;
 pub(crate) mod ended_runs;

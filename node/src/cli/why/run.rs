@@ -3,7 +3,8 @@
 use folklore_protocol::Outcome;
 
 use crate::{
-    api::{JobState, JobView, RunReport},
+    api::{JobState, JobView, RunCost, RunReport},
+    backtest::wording::grouped,
     cli::words::{bank_label, count, indent, short_hash, with_lines},
 };
 
@@ -21,6 +22,7 @@ pub(super) fn head(run: &RunReport, project: Option<&str>) -> String {
         Some(Outcome::Unknown) => "Outcome: none was reported".to_owned(),
         Some(outcome) => format!("Outcome: {outcome}"),
     });
+    lines.extend(run.cost.as_ref().map(cost));
     lines.push(match &run.bank {
         Some(bank) => format!("Its lessons go to {}.", bank_label(bank)),
         None => "Its lessons stay on this machine. To share later ones, run 'folklore fleet init', or start the \
@@ -28,6 +30,25 @@ pub(super) fn head(run: &RunReport, project: Option<&str>) -> String {
             .to_owned(),
     });
     with_lines(format!("Run {}{place}: {steps}, the last at {}", run.name, summary.touched), lines)
+}
+
+/// As in "Cost: 2 turns in 1.4 s; 80,711 tokens read (39,936 from the cache) and 717 written; 1 error".
+pub(super) fn cost(cost: &RunCost) -> String {
+    let tokens = &cost.tokens;
+    let turns = count(cost.turns.into(), "turn");
+    let seconds = cost.duration_ms as f64 / 1e3;
+    let mut text = format!("Cost: {turns} in {seconds:.1} s; {} tokens read", grouped(tokens.input_tokens));
+    if tokens.cached_input_tokens > 0 {
+        text += &format!(" ({} from the cache)", grouped(tokens.cached_input_tokens));
+    }
+    text += &format!(" and {} written", grouped(tokens.output_tokens));
+    if tokens.estimated {
+        text += ", estimated where no usage was reported";
+    }
+    if cost.errors > 0 {
+        text += &format!("; {}", count(cost.errors.into(), "error"));
+    }
+    text
 }
 
 pub(super) fn model(run: &RunReport) -> String {

@@ -41,6 +41,9 @@ impl Counters {
             digest: None,
             given_examples: Vec::new(),
             given_precedents: Vec::new(),
+            work: session.work.first().cloned(),
+            cost: session.meter.cost(),
+            error_causes: session.meter.error_causes().to_vec(),
         };
         self.ingest.usage().ended.note(&self.routing.run_key(session), run);
     }

@@ -21,6 +21,7 @@ use crate::{
     privacy::run_policy::RunKind,
     recall::Audience,
     recall::Library,
+    stats::cost::CostMeter,
     workspace::project,
 };
 
@@ -40,6 +41,7 @@ pub(crate) struct ShownConversation {
     pub given_examples: Vec<LessonId>,
     pub given_precedents: Vec<Precedent>,
     pub is_control: bool,
+    pub meter: CostMeter,
 }
 
 /// The conversation that a lesson about a project most likely comes from.
@@ -225,6 +227,7 @@ fn shown(session: &Session) -> ShownConversation {
         given_examples: session.given_examples(),
         given_precedents: session.given_precedents(),
         is_control: session.is_control(),
+        meter: session.meter.clone(),
     }
 }
 

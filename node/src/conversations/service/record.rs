@@ -32,6 +32,7 @@ use crate::{
         Audience,
         kind_of_work::{MAX_WORK_TAGS, adds_work},
     },
+    stats::errors::counted_causes,
 };
 
 pub(crate) struct Recorder {
@@ -124,6 +125,10 @@ impl Recorder {
         let mut entries = self.entries(session, event, step, call, writes);
         if session.counts.is_some() && self.episodes.is_repeat(&session.projects(), &event.origin.run_id(), &progress) {
             entries.push(Entry::RepeatedError);
+        }
+        let causes = call.map(|call| counted_causes(&call.analysis)).unwrap_or_default();
+        if !causes.is_empty() {
+            entries.push(Entry::Failed { causes });
         }
         append(journal, event, entries)?;
         if let Some(call) = call {

@@ -55,6 +55,7 @@ impl History {
         let mut detail = page(summary, &run, offset);
         if let Some(row) = row {
             detail.run.touched = TimeMs(row.at_ms);
+            detail.cost = row.cost;
             detail.given_examples = self.shown_examples(&row.given_examples)?;
             detail.given_precedents = self.restored_precedents(&row, may_read_cases)?;
             // Lessons may name the conversation that it was made from.
@@ -88,6 +89,8 @@ impl History {
     fn show_conversation(&self, summary: RunSummary, shown: ShownConversation, offset: usize) -> Answer<RunDetail> {
         let row = self.finder.ingest.usage().ended.find(|row| row.id == summary.id && row.at_ms >= summary.began.0);
         let mut detail = page(summary, &shown.run, offset);
+        detail.cost = shown.meter.cost();
+        detail.turns = shown.meter.turns();
         detail.answer = shown.answer.as_deref().map(shown_text);
         detail.given_examples = self.shown_examples(&shown.given_examples)?;
         detail.given_precedents = self.given_precedents(&shown.given_precedents, true)?;
@@ -159,6 +162,8 @@ fn page(summary: RunSummary, run: &Run, offset: usize) -> RunDetail {
         given_precedents: Vec::new(),
         examples: Vec::new(),
         comparison: None,
+        cost: None,
+        turns: Vec::new(),
     }
 }
 

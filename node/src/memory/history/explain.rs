@@ -136,7 +136,8 @@ impl History {
         let teach = origin.unattended.then(|| self.teach_command(bank.as_ref(), &origin.project));
         let report = self.report(conversations, summary, &[id.to_owned(), origin.session.clone()], &stored, lessons)?;
         let given_examples = shown.given_examples.iter().map(|id| conversations.explainer.lesson_name(id)).collect();
-        Ok(Some(RunReport { name, teach, given_examples, given_precedents, no_precedents, ..report }))
+        let cost = shown.meter.cost();
+        Ok(Some(RunReport { name, cost, teach, given_examples, given_precedents, no_precedents, ..report }))
     }
 
     fn report_recorded(&self, conversations: &Conversations, info: RunInfo) -> Answer<RunReport> {
@@ -231,6 +232,7 @@ impl History {
             waiting_lessons: waiting.count(),
             left_out: left_out.into_iter().map(|reason| reason.explanation().to_owned()).collect(),
             teach: None,
+            cost: None,
             summary,
         })
     }

@@ -57,6 +57,9 @@ impl Runs {
             digest: Some(ended.digest),
             given_examples,
             given_precedents: GivenCount::of_all(precedents),
+            work: None,
+            cost: None,
+            error_causes: Vec::new(),
         };
         self.ingest.usage().ended.note(&TrialRun::of(info).key, run);
         Ok(())

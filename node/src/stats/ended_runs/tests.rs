@@ -21,6 +21,9 @@ fn run(age_ms: u64, outcome: Outcome) -> EndedRun {
         digest: None,
         given_examples: vec![LessonId([3; 32])],
         given_precedents: Vec::new(),
+        work: None,
+        cost: None,
+        error_causes: Vec::new(),
     }
 }
 

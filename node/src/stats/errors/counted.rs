@@ -31,6 +31,11 @@ impl Occurrence {
     }
 }
 
+/// The keys under which the errors of a step are counted. Empty if the step did not fail.
+pub(crate) fn counted_causes(analysis: &Analysis) -> Vec<String> {
+    Occurrence::of_step(analysis).into_iter().map(|occurrence| occurrence.cause).collect()
+}
+
 /// The first cause and all lint rules. Further error lines mostly follow from the first.
 pub(crate) fn independent(causes: &[Cause]) -> impl Iterator<Item = &Cause> {
     causes.iter().enumerate().filter(|(n, cause)| *n == 0 || cause.kind == CauseKind::LintRule).map(|(_, cause)| cause)

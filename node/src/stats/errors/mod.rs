@@ -19,7 +19,7 @@ pub(super) use self::{
     occurrences::{ErrorOccurrences, Place, Scope},
 };
 pub(crate) use self::{
-    counted::{independent, learnable_tags},
+    counted::{counted_causes, independent, learnable_tags},
     example::tool_name,
     history::{ErrorHistory, Recurrence},
     occurrences::{CountedError, Source},

@@ -1,0 +1,40 @@
+//! Types for what a run has cost: its turns, its time and its tokens.
+
+pub(crate) use folklore_formats::usage::TokenUsage;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::TimeMs;
+
+/// What a run has cost so far, with its subagents.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct RunCost {
+    /// The calls of its model. If none was reported, they are inferred from its prompts and steps.
+    pub turns: u32,
+    /// From the start of its first turn to the end of its last.
+    pub duration_ms: u64,
+    #[serde(flatten)]
+    pub tokens: TokenUsage,
+    /// The steps that failed.
+    pub errors: u32,
+}
+
+/// One call of a run's model.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct ModelTurn {
+    /// The number of steps before it.
+    #[serde(default)]
+    pub after_step: u32,
+    /// When it began, by the clock of whoever reported it.
+    pub began: TimeMs,
+    /// How long the model took. Null if that is not known.
+    pub duration_ms: Option<u64>,
+    #[serde(flatten)]
+    pub tokens: TokenUsage,
+}
+
+impl ModelTurn {
+    pub fn ended_ms(&self) -> u64 {
+        self.began.0.saturating_add(self.duration_ms.unwrap_or(0))
+    }
+}
