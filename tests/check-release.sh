@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Checks this checkout against the releases: check-release.sh [sync|upgrade|examples|clients|api|all] [RELEASE].
-# All run by default. See docs/reference/compatibility.md.
+# All run by default. See docs/guides/upgrade.md.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 export HF_HUB_OFFLINE=1

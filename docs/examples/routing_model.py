@@ -1,4 +1,4 @@
-"""A stand-in for a model server, for docs/guides/own-agent.md. Usage: routing_model.py PORT.
+"""A stand-in for a model server, for docs/guides/simulator.md. Usage: routing_model.py PORT.
 
 As the agent's model, it sends a ticket to the general desk, unless a lesson names another for the ticket's topic.
 As the model that writes lessons, it copies a run's correction. With port 0, it prints the port that it has got.

@@ -98,10 +98,28 @@ fn fits(shown: &[String], lines: &[&str]) -> bool {
     }
 }
 
-/// The path and text of each page of the manual.
+/// The folders with the notes that the manual's index lists beside the code.
+const NOTES: &[&str] = &[
+    "node",
+    "node/src/banks",
+    "node/src/interfaces",
+    "node/src/learning",
+    "node/src/memory",
+    "node/src/privacy",
+    "node/src/recall",
+    "node/src/sharing",
+    "protocol",
+    "sim",
+    "store",
+    "store/benches/recall",
+    "store/fixes",
+];
+
+/// The path and text of each page of the manual, and of the notes beside the code.
 fn pages() -> Vec<(PathBuf, String)> {
     [".", "docs", "docs/guides", "docs/concepts", "docs/reference", "docs/internals", "deploy", "tests"]
         .iter()
+        .chain(NOTES)
         .flat_map(|dir| fs::read_dir(workspace().join(dir)).expect("a directory of pages"))
         .map(|entry| entry.expect("a directory entry").path())
         .filter(|path| path.extension().is_some_and(|extension| extension == "md"))

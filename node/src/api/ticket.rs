@@ -221,8 +221,8 @@ mod tests {
 
     #[test]
     fn the_ticket_that_the_format_page_works_out_is_this_one() {
-        let page = std::fs::read_to_string(folklore_tests::program::workspace().join("docs/internals/wire-format.md"))
-            .unwrap();
+        let page =
+            std::fs::read_to_string(folklore_tests::program::workspace().join("protocol/WIRE-FORMAT.md")).unwrap();
         let text = page.lines().find_map(|line| line.strip_prefix("→ ").filter(|t| t.starts_with(PREFIX))).unwrap();
         let owner = Keypair::from_seed(&[1; 32]).author();
         let worked = Ticket::new(owner, [7; 16], "home", vec!["/ip4/192.0.2.7/tcp/4001".parse().unwrap()]).unwrap();

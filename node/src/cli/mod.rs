@@ -179,7 +179,7 @@ enum Command {
     /// right. With one, that model answers with no memory, rules, precedents and both. It needs no set-up, and works
     /// in a private folder. It states its calls before it makes them, and the same command resumes it.
     ///
-    /// Each case is one model call. For an agent with many steps, see docs/guides/own-agent.md.
+    /// Each case is one model call. For an agent with many steps, see docs/guides/simulator.md.
     Backtest(Box<backtest::BacktestArgs>),
     /// Show the node's identity, banks and peers
     Status,

@@ -1,4 +1,4 @@
-//! Decides what a lesson may say, and who may read it. See `docs/reference/redaction.md`.
+//! Decides what a lesson may say, and who may read it. See `docs/concepts/security.md`.
 //!
 //! # Vocabulary
 //!

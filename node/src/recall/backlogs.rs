@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use folklore_protocol::{AuthorId, Claim, Extension, Record, RecordId, Roster, canonical};
 use serde::{Deserialize, Serialize};
 
-/// Assigned in `docs/internals/wire-format.md`.
+/// Assigned in `protocol/WIRE-FORMAT.md`.
 const EXTENSION_KIND: u32 = 6;
 const MAX_PAYLOAD_BYTES: usize = 16;
 

@@ -39,7 +39,7 @@ use self::{
 use super::danger::Harm;
 use crate::banks::engine::local_bank;
 
-/// Assigned in `docs/internals/wire-format.md`.
+/// Assigned in `protocol/WIRE-FORMAT.md`.
 const EXTENSION_KIND: u32 = 2;
 const MAX_PAYLOAD_BYTES: usize = 512;
 pub(crate) const MAX_DESCRIPTION_BYTES: usize = 480;

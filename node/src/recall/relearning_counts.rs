@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use folklore_protocol::{AuthorId, BankId, Claim, Extension, Record, canonical};
 
-/// Assigned in `docs/internals/wire-format.md`.
+/// Assigned in `protocol/WIRE-FORMAT.md`.
 const EXTENSION_KIND: u32 = 7;
 const MAX_PAYLOAD_BYTES: usize = 8;
 

@@ -9,7 +9,7 @@ use folklore_protocol::{AuthorId, Claim, Extension, LessonId, Record, RecordId, 
 
 use crate::api::ReportCounts;
 
-/// Assigned in `docs/internals/wire-format.md`.
+/// Assigned in `protocol/WIRE-FORMAT.md`.
 const EXTENSION_KIND: u32 = 3;
 const MAX_PAYLOAD_BYTES: usize = 512;
 const LESSONS_PER_RECORD: usize = 10;

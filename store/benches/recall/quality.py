@@ -1,4 +1,4 @@
-"""Measures recall through a daemon with default settings. See docs/internals/recall-quality.md."""
+"""Measures recall through a daemon with default settings. See store/benches/recall/README.md."""
 
 import argparse
 import json

@@ -1,4 +1,4 @@
-"""Builds the recall benchmark's sets from checkouts of public data. docs/internals/recall-quality.md lists the sources.
+"""Builds the recall benchmark's sets from checkouts of public data. store/benches/recall/README.md lists the sources.
 
 A hash assigns each topic, with its lessons and queries, to the tuning or the held-out split. Each split has its own
 languages and its own model-written chat wrappers (chat.json). The COVID questions and the abstracts are held out

@@ -1,1 +1,1 @@
-"""Generates docs/reference/commands.md from the program, and checks that it is up to date."""
+"""Generates the pages of commands, limits and metrics from the code, and checks that they are up to date."""

@@ -19,11 +19,15 @@ class Program:
     path: Path
     home: Path  # an empty scratch folder
 
-    def run(self, *args: str) -> subprocess.CompletedProcess[str]:
+    def env(self) -> dict[str, str]:
         kept = {name: os.environ[name] for name in ("SYSTEMROOT", "LD_LIBRARY_PATH") if name in os.environ}
+        home = str(self.home)
+        return kept | {"HOME": home, "USERPROFILE": home, "LOCALAPPDATA": home, "HF_HUB_OFFLINE": "1"}
+
+    def run(self, *args: str) -> subprocess.CompletedProcess[str]:
         return subprocess.run(
             [self.path, *args],
-            env=kept | {"HOME": str(self.home), "USERPROFILE": str(self.home)},
+            env=self.env(),
             stdin=subprocess.DEVNULL,
             capture_output=True,
             encoding="utf-8",

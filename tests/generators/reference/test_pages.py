@@ -1,12 +1,12 @@
-"""The reference of commands says what the program says, and the index names every page."""
+"""The generated pages say what the code says, and the index names every page."""
 
 import re
 from pathlib import Path
 
 import pytest
 
-from . import commands
-from .__main__ import PAGE
+from . import commands, limits
+from .__main__ import PAGE, PAGES
 from .program import ROOT, Program, default_path
 
 
@@ -15,11 +15,12 @@ def program(tmp_path: Path) -> Program:
     return Program(default_path(), tmp_path)
 
 
-def test_the_committed_page_is_up_to_date(program: Program) -> None:
-    committed = (ROOT / PAGE).read_text(encoding="utf-8")
-    generated = commands.render(program)
+@pytest.mark.parametrize("page", PAGES)
+def test_the_committed_page_is_up_to_date(program: Program, page: str) -> None:
+    committed = (ROOT / page).read_text(encoding="utf-8")
+    generated = PAGES[page](program)
     assert committed.splitlines() == generated.splitlines(), (
-        f"{PAGE} is out of date: run python3 -m tests.generators.reference"
+        f"{page} is out of date: run python3 -m tests.generators.reference"
     )
 
 
@@ -86,6 +87,37 @@ def test_options_from_two_tables_link_to_both() -> None:
 def test_a_usage_is_shown_only_if_it_adds_to_the_table(usage: str, is_repeated: bool) -> None:
     described = commands.Help("Reword", usage, {"Arguments": {"<ID>": "The lesson", "[TEXT]...": "The wording"}})
     assert commands.repeats_table(described, "edit") == is_repeated
+
+
+@pytest.mark.parametrize(
+    ("expression", "text"),
+    [
+        ("MAX_RULES - 1", "1,023"),
+        ("MAX_BYTES", "16 MiB"),
+        ("QUOTE_BYTES", "1,500 bytes"),
+        ("HOLD_MS", "3 days"),
+        ("DEADLINE + GRACE", "1.7 s"),
+        ("LIMITS.chars", "1,400"),
+    ],
+)
+def test_a_limit_is_written_in_its_constants_unit(expression: str, text: str) -> None:
+    source = """
+pub(crate) const MAX_RULES: usize = 1_024;
+const MAX_BYTES: usize = 16 * 1024 * 1024;
+const QUOTE_BYTES: usize = 1500;
+const DAY_MS: u64 = 24 * 3600 * 1000;
+const HOLD_MS: u64 = 3 * DAY_MS;
+const DEADLINE: Duration = Duration::from_millis(700);
+const GRACE: Duration = Duration::from_secs(1);
+const LIMITS: Limits = Limits { words: 120, chars: 1_400 };
+"""
+    assert limits.Constants(source).text(expression) == text
+
+
+@pytest.mark.parametrize("placeholder", ["{api/mod: NO_SUCH_LIMIT}", "{api/gone: MAX_K}"])
+def test_a_limit_that_the_code_has_lost_is_an_error(placeholder: str) -> None:
+    with pytest.raises(LookupError, match="correct it in"):
+        limits.PLACEHOLDER.sub(limits.fill, placeholder)
 
 
 def test_the_index_links_to_every_page() -> None:

@@ -45,7 +45,7 @@ def publish(machine, text):
 
 def recipe(heading):
     """The arguments of each `folklore` command in a section of the guide."""
-    section = (ROOT / "docs/guides/sandboxes.md").read_text().split(f"### {heading}\n")[1].split("\n##")[0]
+    section = (ROOT / "docs/guides/team.md").read_text().split(f"### {heading}\n")[1].split("\n##")[0]
     return [arguments.split() for arguments in re.findall(r"\bfolklore ([\w -]+)", section)]
 
 

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::{BankPeers, Command, Engine, EngineHandle, Stopped};
 use crate::activity;
 
-/// The node keeps proposals from agents. It adds no message. Assigned in `docs/internals/wire-format.md`.
+/// The node keeps proposals from agents. It adds no message. Assigned in `protocol/WIRE-FORMAT.md`.
 pub(super) const APPROVAL: Capabilities = Capabilities(1 << 11);
 /// The node's write tokens cannot skip approval. It adds no message either.
 pub(super) const BOUND_TOKENS: Capabilities = Capabilities(1 << 12);

@@ -71,15 +71,15 @@ impl InductionOptions {
 }
 
 section! {
-    /// The model that [reflects on conversations and learns from runs](../concepts/induction.md). A server counts as
-    /// *self-hosted* if its URL is `http://` or on loopback.
+    /// The model that [reflects on conversations and learns from runs](../concepts/learning.md#lessons-from-a-model). A
+    /// server counts as *self-hosted* if its URL is `http://` or on loopback.
     #[derive(Debug, Clone, Deserialize)]
     #[serde(default)]
     pub(crate) struct Tuning {
         /// The client or API that writes lessons. Without one, the daemon calls no model by itself.
         #[setting(kind = Kind::Choice(&PROVIDERS), needs = &["model"], when = &["openai", "anthropic"])]
         provider: Option<String>,
-        /// The base URL of the [server](models.md#servers). The default is the provider's.
+        /// The base URL of the [server](../guides/models.md#servers). The default is the provider's.
         #[setting(kind = Kind::Url, tied_to = &["provider"])]
         url: Option<String>,
         /// The model's name. `openai` and `anthropic` need it, and a client does not.
@@ -94,7 +94,7 @@ section! {
         ended: Option<bool>,
         /// Reflect on this node's conversations and runs. The default is the value of `ended`.
         episodes: Option<bool>,
-        /// Read each run once at most, and only a [sample](../concepts/induction.md#which-runs-are-read) of the routine
+        /// Read each run once at most, and only a [sample](../concepts/learning.md#which-runs-are-read) of the routine
         /// ones. It needs reflection. The `fleet` commands set it for a new site, and with a site's first model.
         #[setting(shown_default = false)]
         pub(crate) sample: Option<bool>,
@@ -116,7 +116,7 @@ section! {
         /// Let a client use the API key in the daemon's environment instead of its own login.
         #[setting(shown_default = false)]
         client_key: Option<bool>,
-        /// Variables that choose the client's [server or account](models.md#its-server-and-account),
+        /// Variables that choose the client's [server or account](../guides/models.md#its-server-and-account),
         /// which it does not inherit otherwise. `NAME=VALUE` sets one, and `NAME` passes the daemon's on.
         #[setting(tied_to = &["provider"])]
         client_env: Vec<String>,

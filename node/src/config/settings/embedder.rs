@@ -13,7 +13,7 @@ use crate::{
 pub(crate) const EMBEDDERS: [&str; 4] = ["builtin", "local", "openai", "gemini"];
 
 section! {
-    /// The [embedder](../guides/embedders.md) turns texts into vectors for search.
+    /// The [embedder](../guides/models.md#embedders) turns texts into vectors for search.
     pub(crate) struct EmbedderKeys {
         /// The built-in embedder, a local transformer or a service. `openai` means any server with `/v1/embeddings`.
         #[setting(kind = Kind::Choice(&EMBEDDERS), needs = &["model"], when = &["openai", "gemini"])]

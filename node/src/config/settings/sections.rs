@@ -34,8 +34,8 @@ section! {
         pub ticket_file: Option<PathBuf>,
         /// Join that bank as a [query-only member](../guides/query-only.md), without copying it.
         pub query_only: bool,
-        /// The copies that each [shard](../guides/shards.md#replace-a-holder) should have. With fewer, `doctor` fails
-        /// on the bank's holders.
+        /// The copies that each [shard](../guides/query-only.md#replace-a-holder) should have. With fewer, `doctor`
+        /// fails on the bank's holders.
         pub shard_copies: u64 = 2,
         /// Give agents the held lessons that a [curator has approved](../concepts/banks.md#pins-and-approvals), in every
         /// private bank of this node. The `fleet` commands set it in a home that they create.
@@ -138,7 +138,7 @@ section! {
 }
 
 section! {
-    /// How the daemon stores what agents teach through [MCP](mcp.md).
+    /// How the daemon stores what agents teach through [MCP](api.md#mcp).
     #[derive(Deserialize)]
     #[serde(default)]
     pub(crate) struct McpSettings {
@@ -185,7 +185,7 @@ section! {
     #[derive(Deserialize)]
     #[serde(default)]
     pub(crate) struct RecallSettings {
-        /// [Re-rank](../guides/embedders.md#re-ranking) the best hits with a small transformer, which is downloaded
+        /// [Re-rank](../guides/models.md#re-ranking) the best hits with a small transformer, which is downloaded
         /// once. By default this is on, except in a home that release 0.1.1 or an earlier one made.
         pub rerank: Option<bool>,
         /// A bank with more lessons is not embedded for re-ranking, and keeps the built-in embedder's order.
@@ -204,8 +204,8 @@ section! {
         pub enabled: Option<bool>,
         /// Do so also for agents that write prose, whose users could make them repeat a count.
         pub prose: bool,
-        /// [Pool](../guides/pooling.md) the cases with other sites, in each bank whose owner allows it. Every member can
-        /// then read their users' messages, short answers and tool arguments.
+        /// [Pool](../concepts/precedents.md#pool-cases-across-sites) the cases with other sites, in each bank whose
+        /// owner allows it. Every member can then read their users' messages, short answers and tool arguments.
         pub pool: bool,
     }
 }

@@ -1,4 +1,4 @@
-//! What a hook does differently in a home that joined its team with `--ci`. See `docs/guides/sandboxes.md`.
+//! What a hook does differently in a home that joined its team with `--ci`. See `docs/guides/team.md`.
 //!
 //! Such a machine may start from an old disk image, and vanish as soon as its agent stops. Its hooks therefore wait for
 //! the mailbox at both ends of a conversation. A sync that outlasts the wait goes on in the daemon.

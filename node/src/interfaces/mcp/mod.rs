@@ -1,4 +1,4 @@
-//! The Model Context Protocol server. See `docs/reference/mcp.md`.
+//! The Model Context Protocol server. See `docs/reference/api.md`.
 //!
 //! The tools (`lessons`, `runs`) turn arguments into API requests, and responses into short text. They keep no state
 //! and reach the API through a [`Backend`]: the route table in the daemon, and HTTP in `folklore mcp`.

@@ -1,4 +1,4 @@
-//! Lessons that travel with the code, for a sandbox that cannot push the mailbox. See `docs/guides/sandboxes.md`.
+//! Lessons that travel with the code, for a sandbox that cannot push the mailbox. See `docs/guides/team.md`.
 //!
 //! The sandbox puts each `file` into its `working_tree`. Members admit the files that are `merged`, and push their
 //! records to the mailbox. Both sides use only the repository that holds the mailbox, because its readers may read the
