@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs the Windows program under Wine beside a Linux node: check-wine.sh FOLKLORE.EXE FOLKLORE. See
-# docs/reference/configuration.md.
+# docs/reference/configuration.md#platforms.
 set -euo pipefail
 (($# == 2)) || { echo "usage: $0 FOLKLORE.EXE FOLKLORE" >&2; exit 2; }
 

@@ -1,1 +1,1 @@
-"""Generates the pages of commands, limits and metrics from the code, and checks that they are up to date."""
+"""Generates the reference's pages from the code, and checks that they are up to date."""

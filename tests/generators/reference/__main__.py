@@ -1,16 +1,17 @@
-"""Rewrites the reference of commands, limits and metrics: python3 -m tests.generators.reference [PROGRAM]."""
+"""Rewrites the generated pages of the reference: python3 -m tests.generators.reference [PROGRAM]."""
 
 import argparse
 import tempfile
 from collections.abc import Callable
 from pathlib import Path
 
-from . import commands, limits, metrics
+from . import commands, files, limits, metrics
 from .program import ROOT, Program, default_path
 
 PAGE = "docs/reference/commands.md"
 PAGES: dict[str, Callable[[Program], str]] = {
     PAGE: commands.render,
+    "docs/reference/files.md": files.render,
     "docs/reference/limits.md": lambda _: limits.render(),
     "docs/reference/metrics.md": metrics.render,
 }

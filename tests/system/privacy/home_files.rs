@@ -9,7 +9,6 @@ use folklore_tests::{
     inputs::hotel_file,
     model::Model,
     node::text,
-    program::workspace,
     until,
 };
 use serde_json::{Value, json};
@@ -211,18 +210,4 @@ fn every_file_of_a_well_used_home_is_listed_and_a_backup_restores_them() {
     restored.env.clone_from(&machine.node.env);
     restored.up();
     assert_eq!(restored.json(["import", "--undo"])["runs"], 3);
-}
-
-#[test]
-fn the_manual_has_the_table() {
-    let manual = fs::read_to_string(workspace().join("docs/reference/configuration.md")).unwrap();
-    let row = |file: &Value| {
-        let paths: Vec<_> = file["paths"].as_array().unwrap().iter().map(|path| format!("`{}`", text(path))).collect();
-        let backup = if file["backup"] == "left-out" { "no" } else { "yes" };
-        let [contents, erased, expires] = ["contents", "erased_by", "expires"].map(|field| text(&file[field]));
-        format!("| {} | {contents} | {backup} | {erased} | {expires} |\n", paths.join(", "))
-    };
-    let table: String =
-        Node::new("a").json(["backup", "--list"])["files"].as_array().unwrap().iter().map(row).collect();
-    assert!(manual.contains(&table), "docs/reference/configuration.md needs these rows:\n{table}");
 }
