@@ -395,6 +395,11 @@ impl Journal {
             return Ok(());
         }
         self.set_ended(false)?;
+        self.append_without_reopening(entries)
+    }
+
+    /// Like [`Self::append`], for facts that may arrive after the conversation's end.
+    pub fn append_without_reopening(&mut self, entries: Vec<Entry>) -> Result<(), FileError> {
         let path = self.path();
         self.bytes = files::at(&path, || files::write_lines(&path, self.bytes, &entries, false))?;
         for entry in entries {

@@ -13,6 +13,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 pub(super) use self::log::{Quotation, ReceiptLog};
+use crate::api::ModelTurn;
 
 /// The keys of one call.
 pub(crate) const MAX_KEYS: usize = 128;
@@ -64,6 +65,18 @@ pub(crate) struct Receipt {
     /// The size of the added text in all requests since the gateway's previous receipt. It is counted, and not stored.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sent_bytes: Option<usize>,
+    /// Calls of the model. They are recorded in the conversation, and are not stored with the receipt.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub turns: Vec<ReportedTurn>,
+}
+
+/// A call of the model.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "HookTurn")]
+pub(crate) struct ReportedTurn {
+    /// A later report with the same id replaces the call's tokens.
+    pub id: u64,
+    pub turn: ModelTurn,
 }
 
 /// What became of a request to the model.

@@ -153,7 +153,7 @@ impl Conversations {
             traces: WaitingTraces::open(dir.join(TRACES_DIR), settings.max_bytes),
             traces_without_content: 0.into(),
         );
-        let receipts = part!(Receipts: ingest, reflections, journals, routing, recorder;
+        let receipts = part!(Receipts: ingest, reflections, journals, routing, recorder, counters;
             log: ReceiptLog::new(dir.join(RECEIPTS_DIR), settings.max_bytes),
         );
         let notices = part!(Notices: ingest, teacher, mailboxes, routing;

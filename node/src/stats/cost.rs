@@ -54,7 +54,7 @@ impl<'a> MeteredStep<'a> {
 }
 
 impl CostMeter {
-    /// Adds a call of the model. One with the `id` of a recent call replaces that.
+    /// Adds a call of the model. One with the `id` of a recent call gives that its tokens and its end.
     pub fn add_turn(&mut self, id: u64, turn: ModelTurn) {
         if !self.is_reported {
             self.is_reported = true;
@@ -62,7 +62,10 @@ impl CostMeter {
             self.contexts.clear();
         }
         match self.turns.recent.iter_mut().rfind(|(known, _)| *known == id) {
-            Some((_, known)) => *known = ModelTurn { after_step: known.after_step, ..turn },
+            Some((_, known)) => {
+                known.tokens = turn.tokens;
+                known.duration_ms = turn.duration_ms.map(|_| turn.ended_ms().saturating_sub(known.began.0));
+            }
             None => self.turns.push(id, turn),
         }
     }

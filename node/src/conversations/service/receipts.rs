@@ -7,13 +7,16 @@ use folklore_store::{
     run::{MAX_LINE_BYTES, elide},
 };
 
-use super::{Recorder, Routing, logged, read_lesson, record::append};
+use super::{Counters, Recorder, Routing, logged, read_lesson, record::append};
 use crate::{
     api::{Answer, ApiError},
     conversations::{
         event::{Event, Kind, Origin, Reply},
         journal::Journals,
-        receipts::{MAX_CALL_BYTES, MAX_CALLS, MAX_KEYS, ModelReply, Quotation, Receipt, ReceiptLog, ReceiptSearch},
+        receipts::{
+            MAX_CALL_BYTES, MAX_CALLS, MAX_KEYS, ModelReply, Quotation, Receipt, ReceiptLog, ReceiptSearch,
+            ReportedTurn,
+        },
         session::{Entry, parts::Overtaken},
     },
     learning::{ingest::Ingest, writer::Reflections},
@@ -31,6 +34,7 @@ pub(crate) struct Receipts {
     pub(super) journals: Arc<Journals>,
     pub(super) routing: Arc<Routing>,
     pub(super) recorder: Arc<Recorder>,
+    pub(super) counters: Arc<Counters>,
 }
 
 impl Receipts {
@@ -39,6 +43,10 @@ impl Receipts {
         let sent = receipt.sent_bytes.take().map(|bytes| (event_of(scope, &receipt).origin, bytes));
         if let Some(reply) = receipt.reply.take() {
             logged("record a model's reply", self.record_reply(scope, &receipt, reply));
+        }
+        let turns = std::mem::take(&mut receipt.turns);
+        if !turns.is_empty() {
+            logged("record a model's usage", self.record_turns(scope, &receipt, &turns));
         }
         receipt.after = None;
         let Receipt { session, branch, subagent, project, model: (provider, model), calls, .. } = &mut receipt;
@@ -52,7 +60,11 @@ impl Receipts {
                 *action = elide(&redacted_action(action), MAX_CALL_BYTES);
             }
         }
-        self.log.save(self.scoped(scope, keys)?, receipt)?;
+        let keys = self.scoped(scope, keys)?;
+        // Nothing could find a receipt without keys.
+        if !keys.is_empty() {
+            self.log.save(keys, receipt)?;
+        }
         // Only now, because a gateway repeats a request that has failed.
         if let Some((mut origin, bytes)) = sent {
             self.routing.route_to_team(&mut origin);
@@ -140,6 +152,23 @@ impl Receipts {
             }
             append(journal, &event, entries)
         })
+    }
+
+    /// A stream may report its tokens after the reply that has ended the run, which stays ended.
+    fn record_turns(&self, scope: &Event, receipt: &Receipt, turns: &[ReportedTurn]) -> Answer<()> {
+        let id = self.as_recorded(event_of(scope, receipt)).origin.run_id();
+        let has_ended = self.journals.with(&id, |journal| {
+            if !journal.exists() {
+                return Ok(false);
+            }
+            let entries = turns.iter().take(MAX_CALLS).map(|&ReportedTurn { id, turn }| Entry::Turn { id, turn });
+            journal.append_without_reopening(entries.collect())?;
+            if journal.is_ended() {
+                self.counters.index_ended(&id, journal.session());
+            }
+            Ok(journal.is_ended())
+        })?;
+        if has_ended { self.counters.save_final_counts(&id) } else { Ok(()) }
     }
 
     /// An event with the bank and the texts that its journal would have.

@@ -11,10 +11,11 @@ use super::{
     events::{Batch, Channel, Conclusion},
     history::{History, Mark, RequestState},
     labels::Labels,
+    metering::reply_bytes,
     rebuilt,
 };
 use crate::{
-    conversations::receipts::{Receipt, Scope},
+    conversations::receipts::{Receipt, ReportedTurn, Scope},
     formats::turns::Reply,
 };
 
@@ -54,6 +55,8 @@ pub(super) struct Conversation {
     pub is_reported: bool,
     /// The first prompt, until it is reported.
     pub opening: Option<String>,
+    /// The call that came before it was reported.
+    pub unreported_turn: Option<ReportedTurn>,
     /// Whether its end was sent to the daemon. A request with new turns opens it again.
     pub is_ended: bool,
     /// Whether the caller gave an outcome with that end.
@@ -100,6 +103,7 @@ impl Conversation {
             open_call: None,
             is_reported,
             opening: None,
+            unreported_turn: None,
             is_ended: false,
             has_outcome: false,
             is_closed: false,
@@ -181,8 +185,7 @@ impl Conversation {
     }
 
     pub fn size_bytes(&self) -> usize {
-        let of_reply = |it: &Reply| it.text.len() + it.calls.iter().map(|(_, action)| action.len()).sum::<usize>();
-        let stored: usize = self.stored.iter().map(|it| it.id.len() + it.reply.as_ref().map_or(0, of_reply)).sum();
+        let stored: usize = self.stored.iter().map(|it| it.id.len() + it.reply.as_ref().map_or(0, reply_bytes)).sum();
         let texts: usize = [&self.answer, &self.opening].into_iter().flatten().map(String::len).sum();
         let step = self.step.as_ref().map_or(0, rebuilt::Step::size_bytes);
         let open_call = self.open_call.as_ref().map_or(0, |it| it.action.len());

@@ -17,6 +17,7 @@ use super::{
     hosted::Output,
     keys::Keys,
     labels::Labels,
+    metering::{self, TurnMeter},
     rebuilt,
     receipts::Saving,
     reply_form::{ReplyForm, first_action},
@@ -24,7 +25,8 @@ use super::{
     tracker::{RECEIPT_WAIT, Tracker},
 };
 use crate::{
-    conversations::receipts::{AddedText, MAX_CALL_BYTES, MAX_CALLS, ModelReply, Receipt},
+    api::TokenUsage,
+    conversations::receipts::{AddedText, MAX_CALL_BYTES, MAX_CALLS, ModelReply, Receipt, ReportedTurn},
     formats::turns::{Reply, ToolResult},
 };
 
@@ -61,6 +63,7 @@ pub(super) struct Exchange {
     is_answer_sent: bool,
     /// See [`Conversation::lacks_texts`].
     lacks_texts: bool,
+    meter: TurnMeter,
 }
 
 impl Exchange {
@@ -89,6 +92,7 @@ impl Exchange {
             may_be_stored: call.request.api != Api::Messages || call.request.is_in_message_thread,
             is_answer_sent: false,
             lacks_texts: conversation.lacks_texts,
+            meter: TurnMeter::start(call),
         }
     }
 
@@ -126,7 +130,7 @@ impl Exchange {
     /// Saves the receipt as soon as thinking is signed, because a client may keep that from an interrupted answer.
     pub fn signed(&self, signature: &str) -> Option<Saving> {
         let key = Keys(&self.labels).signature(mark_of_signature(signature));
-        self.receipt.is_reported.then(|| self.save(vec![key], None, None))
+        self.receipt.is_reported.then(|| self.save(vec![key], None, None, Vec::new()))
     }
 
     /// Records the calls that the provider has run, and then the answer. The receiver closes when that is done.
@@ -166,7 +170,7 @@ impl Exchange {
 
     /// Notes the model's reply. `id` is the one by which a later request can continue it.
     pub fn answered(&mut self, whole: Reply, id: Option<&str>, output: &Output) -> Option<Saving> {
-        self.tracker.receipts.count_sent(std::mem::take(&mut self.added_bytes));
+        self.count_added_text();
         let mut reply = output.for_client(&whole);
         if let Some(prefill) = &self.prefill {
             reply.continue_from(prefill);
@@ -209,7 +213,8 @@ impl Exchange {
             Some(ReplyForm { notes, action }) => Some(ModelReply::Calls { text: action, notes }),
             None => Some(answer_of(&reply)),
         };
-        let saving = self.save(keys, calls, answer);
+        let turn = self.meter.answered(&whole);
+        let saving = self.save(keys, calls, answer, self.reportable(turn));
         let prompt = self.prompt.take();
         let open_call = match self.last_text {
             Some(before) if has_call => Some(OpenCall { before, action: shortened(&action) }),
@@ -236,6 +241,38 @@ impl Exchange {
         Some(saving)
     }
 
+    /// Notes the provider's counts. If they follow the reply, they need a receipt of their own.
+    pub fn set_usage(&mut self, usage: TokenUsage) -> Option<Saving> {
+        let turn = self.meter.set_usage(usage)?;
+        self.save_turn(turn)
+    }
+
+    fn save_turn(&self, turn: ReportedTurn) -> Option<Saving> {
+        let turns = self.reportable(turn);
+        let mut place = None;
+        self.update(|conversation| place = Some(conversation.channel.batch()));
+        let receipt = Receipt { turns, ..self.receipt.clone() };
+        self.receipt.is_reported.then(|| self.tracker.receipts.save_in_turn(Vec::new(), receipt, place))
+    }
+
+    /// The turns for the next receipt. Until the daemon knows of the conversation, the conversation keeps them.
+    fn reportable(&self, turn: ReportedTurn) -> Vec<ReportedTurn> {
+        let mut turns = Vec::new();
+        if self.receipt.is_reported {
+            self.update(|conversation| turns.extend(conversation.unreported_turn.take()));
+            turns.push(turn);
+        } else {
+            self.update(|conversation| conversation.unreported_turn = Some(turn));
+        }
+        turns
+    }
+
+    fn count_added_text(&mut self) {
+        let bytes = std::mem::take(&mut self.added_bytes);
+        self.tracker.receipts.count_sent(bytes);
+        self.meter.add_input(bytes);
+    }
+
     /// A browser agent's reply as its run's last step. `None` if it has no page or no action.
     fn answer_on_page(&self, ReplyForm { notes, action }: ReplyForm) -> Option<ReplyForm> {
         let page = self.prompt.as_ref()?.parts.page.as_ref()?;
@@ -244,13 +281,15 @@ impl Exchange {
 
     /// Notes a response that runs in the background. [`polled`] notes its reply.
     pub fn queued(&mut self, id: &str) -> Saving {
-        self.tracker.receipts.count_sent(std::mem::take(&mut self.added_bytes));
+        self.count_added_text();
         self.is_queued = true;
         self.update(|conversation| conversation.note_stored(id, None, false));
         let mut keys = vec![Keys(&self.labels).stored(id)];
         keys.extend(self.latest_keys());
         // An empty message takes back the report of an earlier attempt that failed.
-        let saving = self.save(keys, None, Some(answer_of(&Reply::default())));
+        self.meter.run_in_background(id);
+        let turn = self.meter.answered(&Reply::default());
+        let saving = self.save(keys, None, Some(answer_of(&Reply::default())), self.reportable(turn));
         self.end_if_graded();
         saving
     }
@@ -293,7 +332,13 @@ impl Exchange {
         keys
     }
 
-    fn save(&self, keys: Vec<u64>, calls: Option<Vec<(String, String)>>, reply: Option<ModelReply>) -> Saving {
+    fn save(
+        &self,
+        keys: Vec<u64>,
+        calls: Option<Vec<(String, String)>>,
+        reply: Option<ModelReply>,
+        turns: Vec<ReportedTurn>,
+    ) -> Saving {
         let mut added = Vec::new();
         for (at, texts) in &self.additions {
             let ids = texts.iter().filter_map(|text| text.id);
@@ -306,13 +351,17 @@ impl Exchange {
         let reply = reply.filter(|_| self.receipt.is_reported);
         // The next request must find an earlier receipt, which has the texts.
         let keys = if self.lacks_texts { self.latest_keys() } else { keys };
-        let receipt = Receipt { added, calls, reply, is_closed, after: Some(self.chain), ..self.receipt.clone() };
+        let receipt =
+            Receipt { added, calls, reply, turns, is_closed, after: Some(self.chain), ..self.receipt.clone() };
         self.tracker.receipts.save_in_turn(keys, receipt, turn)
     }
 }
 
 impl Drop for Exchange {
     fn drop(&mut self) {
+        if let Some(turn) = self.meter.interrupted() {
+            self.save_turn(turn);
+        }
         self.update(|conversation| {
             if conversation.history.state == RequestState::InFlight {
                 conversation.history.state = RequestState::Failed;
@@ -342,7 +391,14 @@ impl Tracker {
 }
 
 /// Notes the reply of a background response, which any gateway may have started.
-pub(super) async fn polled(tracker: Arc<Tracker>, labels: Labels, id: String, whole: Reply, output: Output) {
+pub(super) async fn polled(
+    tracker: Arc<Tracker>,
+    labels: Labels,
+    id: String,
+    whole: Reply,
+    output: Output,
+    usage: Option<TokenUsage>,
+) {
     let reply = output.for_client(&whole);
     for conversation in tracker.table.lock().open.values_mut().filter(|it| labels.is_caller_of(&it.labels)) {
         let Some(stored) = conversation.stored.iter_mut().rfind(|it| it.id == id && it.reply.is_none()) else {
@@ -361,7 +417,8 @@ pub(super) async fn polled(tracker: Arc<Tracker>, labels: Labels, id: String, wh
         && found.receipt.calls.is_none()
     {
         keys.extend(mark_of_item(&reply).map(|item| Keys(&labels).item(item)));
-        let receipt = Receipt { calls: Some(calls_of(&reply)), reply: Some(answer_of(&reply)), ..found.receipt };
+        let turns = Vec::from_iter(usage.map(|usage| metering::polled_turn(&id, usage)));
+        let receipt = Receipt { calls: Some(calls_of(&reply)), reply: Some(answer_of(&reply)), turns, ..found.receipt };
         let _ = tracker.receipts.save(keys, receipt).await;
     }
 }

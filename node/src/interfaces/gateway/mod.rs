@@ -56,6 +56,7 @@ mod keys;
 mod labels;
 mod message_cache;
 mod messages;
+mod metering;
 mod metrics;
 mod named_run;
 mod own_token;

@@ -8,9 +8,11 @@ use super::{
     api::Api,
     bedrock, gemini,
     hosted::{self, Output},
-    interactions, thinking,
+    interactions,
+    metering::UsageReader,
+    thinking,
 };
-use crate::formats::turns::Reply;
+use crate::{api::TokenUsage, formats::turns::Reply};
 
 /// A longer response, or a stream with a longer event, is not read.
 const MAX_BUFFERED_BYTES: usize = 16 * 1024 * 1024;
@@ -56,6 +58,7 @@ pub(super) struct ReplyParser {
     buffer: Vec<u8>,
     total_bytes: usize,
     deltas: Deltas,
+    usage: UsageReader,
     findings: Vec<Finding>,
     /// Whether the response has had its reply, or an error in its place.
     is_finished: bool,
@@ -90,6 +93,7 @@ impl ReplyParser {
             buffer: Vec::new(),
             total_bytes: 0,
             deltas: Deltas::default(),
+            usage: UsageReader::default(),
             findings: Vec::new(),
             is_finished: false,
         }
@@ -137,9 +141,15 @@ impl ReplyParser {
             && let Ok(response) = serde_json::from_slice(&self.buffer)
         {
             self.buffer = Vec::new();
+            self.usage.read(&response);
             self.whole(&response);
         }
         std::mem::take(&mut self.findings)
+    }
+
+    /// The tokens that the response has reported so far. A stream may report them after its reply.
+    pub fn usage(&self) -> Option<TokenUsage> {
+        self.usage.usage()
     }
 
     fn answered(&mut self, reply: Reply, id: Option<&str>) {
@@ -267,6 +277,7 @@ impl ReplyParser {
     }
 
     fn event(&mut self, mut event: Value) {
+        self.usage.read(&event);
         if event["error"].is_object() {
             self.is_finished = true;
             return;

@@ -106,21 +106,29 @@ struct Observer {
 
 impl Write for Observer {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        for finding in self.parser.push(bytes)? {
-            self.note(finding);
-        }
+        let findings = self.parser.push(bytes)?;
+        self.note_all(findings);
         Ok(bytes.len())
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        for finding in self.parser.flush() {
-            self.note(finding);
-        }
+        let findings = self.parser.flush();
+        self.note_all(findings);
         Ok(())
     }
 }
 
 impl Observer {
+    /// The usage comes first, so that one receipt has both it and the reply if they arrive together.
+    fn note_all(&mut self, findings: Vec<Finding>) {
+        if let ResponseTo::Call(_, exchange) = &mut self.response_to
+            && let Some(saving) = self.parser.usage().and_then(|usage| exchange.set_usage(usage))
+        {
+            self.pending.lock().push(saving.map(drop).boxed());
+        }
+        findings.into_iter().for_each(|finding| self.note(finding));
+    }
+
     fn note(&mut self, finding: Finding) {
         match &mut self.response_to {
             ResponseTo::Call(_, exchange) => {
@@ -140,7 +148,8 @@ impl Observer {
             }
             ResponseTo::Poll(_, labels) => {
                 if let Finding::Reply { reply, id: Some(id), output } = finding {
-                    let noted = exchange::polled(self.tracker.clone(), labels.clone(), id, reply, output);
+                    let usage = self.parser.usage();
+                    let noted = exchange::polled(self.tracker.clone(), labels.clone(), id, reply, output, usage);
                     self.pending.lock().push(tokio::spawn(noted).map(drop).boxed());
                 }
             }
