@@ -114,21 +114,26 @@ fn steps(node: &Node) -> Vec<u64> {
     steps
 }
 
-#[test]
-fn every_real_instrumentation_teaches_its_lessons_in_its_tokens_bank() {
-    let node = node();
-    let mut exporters = BTreeMap::new();
+/// Sends the requests of each instrumentation to a bank of its own, and waits until they are recorded.
+fn send_fixtures(node: &Node, exporters: &mut BTreeMap<String, Door>) {
     for path in files::files(&fixtures()).unwrap() {
         let name = path.file_name().unwrap().to_str().unwrap();
         let [row, signal, encoding, "gz"] = name.split('.').collect::<Vec<_>>()[..] else { panic!("{name}") };
-        let client = exporters.entry(row.to_owned()).or_insert_with(|| exporter(&node, row));
+        let client = exporters.entry(row.to_owned()).or_insert_with(|| exporter(node, row));
         let media_type = if encoding == "json" { JSON } else { PROTOBUF };
         let headers = format!("{media_type}Content-Encoding: gzip\r\n");
         let (status, response) = send(client, signal, &headers, &fs::read(&path).unwrap());
         assert!(status == 200 && response.contains(&media_type.to_lowercase()), "{name}: {response}");
     }
+    wait_until_recorded(node);
+}
+
+#[test]
+fn every_real_instrumentation_teaches_its_lessons_in_its_tokens_bank() {
+    let node = node();
+    let mut exporters = BTreeMap::new();
+    send_fixtures(&node, &mut exporters);
     assert_eq!(exporters.len(), 15);
-    wait_until_recorded(&node);
     for (row, client) in &exporters {
         let lessons = lessons(client);
         for word in ["`-lz`", "`print_label`"] {
@@ -138,6 +143,47 @@ fn every_real_instrumentation_teaches_its_lessons_in_its_tokens_bank() {
     // Two conversations each, also where every model call is a trace.
     assert_eq!(steps(&node), [[2; 15], [3; 15]].concat());
     assert_eq!(node.bank(&node.default_bank())["lessons"], 0);
+
+    let expected = [vec![(3, vec![0, 1, 2]); 15], vec![(4, vec![0, 1, 2, 3]); 15]].concat();
+    assert_eq!(reported_turns(&node), expected);
+    // Every exporter repeats its requests.
+    send_fixtures(&node, &mut exporters);
+    assert_eq!(reported_turns(&node), expected);
+}
+
+/// Each conversation's number of turns and the steps before each turn, in ascending order.
+fn reported_turns(node: &Node) -> Vec<(u64, Vec<u64>)> {
+    let runs = node.door().post("runs", &json!({"all": true})).1;
+    let turns_of = |run: &Value| {
+        let page = node.door().post("runs/show", &json!({"id": run["id"]})).1;
+        assert_eq!(page["cost"]["estimated"], false, "{page}");
+        let places = page["turns"].as_array().unwrap().iter().map(|turn| turn["after_step"].as_u64().unwrap());
+        (page["cost"]["turns"].as_u64().unwrap(), places.collect())
+    };
+    let mut turns: Vec<_> = runs["runs"].as_array().unwrap().iter().map(turns_of).collect();
+    turns.sort();
+    turns
+}
+
+#[test]
+fn an_agents_total_that_comes_after_its_calls_were_recorded_adds_nothing() {
+    let node = node();
+    let timed = |number, operation: &str, tokens: u64, [start, end]: [u64; 2]| {
+        let attributes =
+            [("gen_ai.operation.name", operation.to_owned()), ("gen_ai.usage.input_tokens", tokens.to_string())];
+        let mut span = span("a1", number, &attributes);
+        span["startTimeUnixNano"] = (start * 1_000_000_000).into();
+        span["endTimeUnixNano"] = (end * 1_000_000_000).into();
+        span
+    };
+    let calls = vec![timed(7, "chat", 100, [2, 3]), timed(8, "chat", 150, [4, 6])];
+    for spans in [calls, vec![timed(9, "invoke_agent", 250, [1, 7])]] {
+        send_spans(node.door(), &[spans, link_fix("a1"), vec![root("a1")]].concat());
+        wait_until_recorded(&node);
+    }
+    let id = text(&node.door().post("runs", &json!({"all": true})).1["runs"][0]["id"]);
+    let cost = &node.json(["why", &id])["run"]["cost"];
+    assert_eq!([&cost["turns"], &cost["input_tokens"], &cost["duration_ms"]], [2, 250, 4_000]);
 }
 
 #[test]

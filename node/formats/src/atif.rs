@@ -13,7 +13,7 @@ pub(super) const FORMAT: Format = Format {
     gives: Gives::Runs,
     from_description: false,
     detect: Detect::Fields(|item| item.all(&["schema_version", "steps", "agent"])),
-    read: Read::Run(parse),
+    read: Read::Metered(parse),
 };
 
 #[derive(Deserialize)]
@@ -23,14 +23,21 @@ struct Document {
     steps: Vec<Value>,
     #[serde(default)]
     extra: Value,
+    #[serde(default)]
+    final_metrics: Value,
 }
 
-fn parse(bytes: &[u8], _file: &str) -> Parsed<Run> {
+fn parse(bytes: &[u8], _file: &str, usage: &mut RunUsage) -> Parsed<Run> {
     let document: Document = decode(bytes)?;
     let mut chat = Chat::verbatim();
     for step in &document.steps {
         let text = |name: &str| step.get(name).map(text_of).unwrap_or_default();
         let message = text("message");
+        chat.usage.note_time(&step["timestamp"]);
+        // A continued trajectory repeats earlier steps, which were paid for there.
+        if step["is_copied_context"] != true {
+            chat.note_usage(step);
+        }
         match step.get("source").and_then(Value::as_str) {
             Some("user") => match task_description(&message) {
                 Some(task) if chat.is_empty() => chat.user(task),
@@ -46,7 +53,14 @@ fn parse(bytes: &[u8], _file: &str) -> Parsed<Run> {
         }
         read_calls(step, &mut chat);
     }
-    let (task, steps) = chat.finish();
+    let (task, steps) = chat.finish_into(usage);
+    if usage.is_empty() {
+        let total = |name: &str| &document.final_metrics[format!("total_{name}_tokens")];
+        let report = json!({
+            "prompt_tokens": total("prompt"), "cached_tokens": total("cached"), "completion_tokens": total("completion"),
+        });
+        usage.add_total(&report, None);
+    }
     if steps.is_empty() {
         return Err("none of its steps is the agent's".into());
     }
@@ -117,11 +131,16 @@ mod tests {
              "tool_calls": [{"tool_call_id": "c", "function_name": "write", "arguments": {"path": "a"}}],
              "observation": {"results": [{"source_call_id": "c", "content": "ok"}]}},
             {"step_id": 4, "source": "agent", "message": "Done."}]});
-        let run = parse(document.to_string().as_bytes(), "").unwrap();
+        let run = parse(document.to_string().as_bytes(), "", &mut RunUsage::default()).unwrap();
         let got: Vec<_> = run.steps.iter().map(|s| [s.think.as_str(), &s.action, &s.observation]).collect();
         assert_eq!(got, [["Hm.\nI do.", "write {\"path\":\"a\"}", "ok"], ["", "respond: Done.", ""]]);
         assert_eq!((run.task.as_str(), run.agent.as_str()), ("Create it.", "m"));
         let wrong = json!({"schema_version": "x", "agent": {}, "steps": [{"step_id": 1, "source": "moon"}]});
-        assert!(parse(wrong.to_string().as_bytes(), "").unwrap_err().to_string().contains("step 1"));
+        assert!(
+            parse(wrong.to_string().as_bytes(), "", &mut RunUsage::default())
+                .unwrap_err()
+                .to_string()
+                .contains("step 1")
+        );
     }
 }

@@ -12,6 +12,7 @@ pub(super) use tool_call::{CALL_IDS, ToolCall};
 
 use super::{
     steps::{Status, ToolOutput, action, polled_process},
+    usage::RunUsage,
     value::join,
 };
 use folklore_store::run::Step;
@@ -62,6 +63,7 @@ pub(super) struct Chat {
     pub marks_unanswered: bool,
     has_inline_calls: bool,
     unmatched_results: usize,
+    pub usage: RunUsage,
 }
 
 impl Chat {
@@ -72,6 +74,10 @@ impl Chat {
     /// Whether nothing was said or done yet.
     pub(super) fn is_empty(&self) -> bool {
         self.task.is_empty() && self.steps.is_empty() && self.said.is_empty() && self.thought.is_empty()
+    }
+
+    pub(super) fn step_count(&self) -> usize {
+        self.steps.len()
     }
 
     /// The task so far.
@@ -266,6 +272,22 @@ impl Chat {
         } else if !think.is_empty() {
             self.steps.push(Step { think, ..Step::default() });
         }
+    }
+
+    /// Notes the usage of the model's next message, if it has one.
+    pub(super) fn note_usage(&mut self, message: &Value) {
+        self.usage.add_message(message, self.steps.len());
+    }
+
+    /// Notes the usage of the model's call that wrote the latest steps.
+    pub(super) fn note_finished_call(&mut self, id: Option<u64>, report: &Value) {
+        self.usage.add_finished(id, report, self.steps.len());
+    }
+
+    /// Like [`Self::finish`], and hands over the usage.
+    pub(super) fn finish_into(mut self, usage: &mut RunUsage) -> (String, Vec<Step>) {
+        *usage = std::mem::take(&mut self.usage);
+        self.finish()
     }
 
     /// The task and the steps.

@@ -80,6 +80,7 @@ impl Assembler for Lines {
             false => format!("session {id}"),
         };
         let session = self.0.of(key.trim_end(), bytes.len(), parts);
+        session.chat.usage.note_time(&line["timestamp"]);
         if let Some(model) = message.get("model").and_then(Value::as_str).filter(|model| *model != "<synthetic>") {
             session.agent = model.to_owned();
         }
@@ -104,6 +105,8 @@ impl Assembler for Lines {
 fn read_event(line: &Value, session: &mut Session) {
     match string(line, &["type"]) {
         "assistant" if line["message"]["model"] != "<synthetic>" => _ = session.chat.message(&line["message"]),
+        // The messages have only the counts from the start of their streams.
+        "result" => session.chat.usage.add_total(&line["usage"], None),
         "user" => {
             for block in list(&line["message"]["content"]) {
                 let id = string(block, &["tool_use_id"]);

@@ -10,6 +10,7 @@ use super::{
     script::{self, SCRIPT_TOOL},
     session::{SIDECHAIN, Sessions},
     steps::user_text,
+    usage::call_id,
 };
 use serde_json::json;
 use std::collections::VecDeque;
@@ -117,6 +118,13 @@ impl Assembler for Rollout {
             return Ok(());
         }
         let session = self.sessions.of(&self.key, bytes.len(), parts);
+        session.chat.usage.note_time(&line["timestamp"]);
+        if text("type") == "token_count" {
+            // The event is repeated when only the rate limits change.
+            let id = payload["info"].get("total_token_usage").map(|total| call_id(&total.to_string()));
+            session.chat.note_finished_call(id, &payload["info"]["last_token_usage"]);
+            return Ok(());
+        }
         if kind == "turn_context" {
             session.agent = text("model").to_owned();
             return Ok(());

@@ -16,6 +16,11 @@ pub(super) const FORMAT: Format = Format {
 };
 
 fn read(line: &Value, Session { chat, .. }: &mut Session) {
+    if line["type"] == "turn.completed" {
+        // It counts from the start of the thread.
+        chat.usage.total = None;
+        chat.usage.add_total(&line["usage"], None);
+    }
     if line["type"] != "item.completed" {
         return;
     }

@@ -5,7 +5,7 @@ mod request;
 use folklore_store::run::Run;
 use serde_json::Value;
 
-use crate::{NoteKind, scores::Score, timestamp::epoch_ms};
+use crate::{NoteKind, scores::Score, timestamp::epoch_ms, usage::RunUsage};
 
 const UNREAD_DATE: &str = "a run's date was not understood, so it keeps its place in the file: write dates like \
                            2026-06-01 or 2026-06-01T10:00:00Z";
@@ -25,6 +25,8 @@ pub struct RunDetails {
     pub corrections: Vec<String>,
     /// When the run took place, in milliseconds since 1970.
     pub at_ms: Option<u64>,
+    /// The calls of its model, as far as the file reports them.
+    pub usage: RunUsage,
 }
 
 impl RunDetails {

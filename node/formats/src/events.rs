@@ -14,6 +14,7 @@ use super::{
     prelude::*,
     session::{SIDECHAIN, Session, Sessions},
     steps::user_text,
+    usage::TokenUsage,
 };
 
 pub(super) const FORMAT: Format = Format {
@@ -83,6 +84,7 @@ impl Assembler for Log {
         }
         (session.chat.is_verbatim, session.chat.marks_unanswered) = (true, true);
         let unmatched = session.chat.unmatched_results();
+        session.chat.usage.note_time(&line["timestamp"]);
         (self.dialect)(&line, session);
         match session.chat.unmatched_results() > unmatched {
             true => Err("it answers a tool call that is missing or has an unknown shape".into()),
@@ -177,7 +179,13 @@ pub(super) fn read(line: &Value, session: &mut Session) {
             }
         }
         Some(Content::Reply(message)) if message["delta"] == true => chat.continue_saying(string(message, &CONTENTS)),
-        Some(Content::Reply(message)) => chat.message_from(Role::Assistant, message),
+        Some(Content::Reply(message)) => {
+            // Qwen Code has the usage on the envelope.
+            if !std::ptr::eq(line, message) && TokenUsage::of_response(message).is_none() {
+                chat.note_usage(line);
+            }
+            chat.message_from(Role::Assistant, message);
+        }
         Some(Content::Text(text)) => chat.say(text),
         Some(Content::Thought(text)) => chat.think(text),
         Some(Content::Call(call)) => {
@@ -187,7 +195,16 @@ pub(super) fn read(line: &Value, session: &mut Session) {
         }
         Some(Content::Result(result)) => read_result(result, chat),
         Some(Content::Finished(part)) => opencode::read_call(part, chat),
-        None => {}
+        None => read_usage(line, chat),
+    }
+}
+
+/// Reads the events that hold only usage: opencode's after each call, and Gemini CLI's at the end.
+fn read_usage(line: &Value, chat: &mut Chat) {
+    match kind(line, "type").as_str() {
+        "stepfinish" => chat.note_finished_call(None, &line["part"]["tokens"]),
+        "result" => chat.usage.add_total(field(line, &["stats", "usage"]), None),
+        _ => {}
     }
 }
 

@@ -66,6 +66,8 @@ impl Recording {
         for message in self.recent.drain(..self.recent.len().saturating_sub(kept)) {
             let session = self.sessions.of(&self.key, message.to_string().len(), parts);
             let chat = &mut session.chat;
+            chat.usage.note_time(&message["timestamp"]);
+            chat.note_usage(&message);
             match string(&message, &["type"]) {
                 "user" => {
                     let typed = &typed_text(&text(field(&message, &["displayContent", "content"])));

@@ -5,7 +5,13 @@
 //! from 0 to 1), unless scorers disagree. References to `attachments` are inlined. A zipped `.eval` log has the header
 //! and each sample in files of their own.
 
-use super::{json::repair_surrogates, prelude::*, verdict::from_reward};
+use super::{
+    json::repair_surrogates,
+    prelude::*,
+    timestamp::epoch_ms,
+    usage::{ModelCall, TokenUsage},
+    verdict::from_reward,
+};
 use serde_json::{Map, value::RawValue};
 use std::collections::BTreeMap;
 
@@ -42,8 +48,8 @@ impl Eval {
         Self::deserialize(header.get("eval")?).ok()
     }
 
-    pub(super) fn sample(&self, bytes: &[u8]) -> Parsed<Run> {
-        read(decode(&repair_surrogates(bytes))?, self)
+    pub(super) fn sample(&self, bytes: &[u8], usage: &mut RunUsage) -> Parsed<Run> {
+        read(decode(&repair_surrogates(bytes))?, self, usage)
     }
 }
 
@@ -58,6 +64,16 @@ struct Sample {
     score: Option<Score>,
     attachments: Option<Map<String, Value>>,
     error: Option<Value>,
+    events: Option<Vec<Event>>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Event {
+    event: Value,
+    timestamp: Value,
+    completed: Value,
+    output: Value,
 }
 
 #[derive(Default, Deserialize)]
@@ -74,16 +90,21 @@ fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Parsed {
         return Err("it holds no samples: they were not logged, or this is only the header of a log".into());
     }
     for (at, sample) in samples.into_iter().enumerate() {
-        parts.add(format!("sample {}", at + 1), log.eval.sample(sample.get().as_bytes()));
+        parts.add_metered(format!("sample {}", at + 1), |usage| log.eval.sample(sample.get().as_bytes(), usage));
     }
     Ok(())
 }
 
-fn read(mut sample: Sample, eval: &Eval) -> Parsed<Run> {
+fn read(mut sample: Sample, eval: &Eval, usage: &mut RunUsage) -> Parsed<Run> {
     let sample_id = id(&sample.id).ok_or("its id is neither a text nor a number")?;
     let attachments = sample.attachments.take().unwrap_or_default();
     let mut chat = Chat::default();
+    // A scorer's calls wrote none of the sample's messages, and so are left out.
+    let mut calls = model_calls(sample.events.iter().flatten());
     for message in &mut sample.messages {
+        if let Some(call) = calls.remove(string(message, &["id"])) {
+            usage.add(ModelCall { after_step: chat.step_count().try_into().unwrap_or(u32::MAX), ..call });
+        }
         inline_attachments(message, &attachments, 0);
         chat.message(message);
     }
@@ -117,6 +138,18 @@ fn read(mut sample: Sample, eval: &Eval) -> Parsed<Run> {
         outcome,
         ..Run::default()
     })
+}
+
+/// By the id of the message that each wrote.
+fn model_calls<'a>(events: impl Iterator<Item = &'a Event>) -> BTreeMap<&'a str, ModelCall> {
+    let call = |event: &'a Event| {
+        let message = event.output["choices"][0]["message"]["id"].as_str()?;
+        let tokens = TokenUsage::of_response(&event.output)?;
+        let began_ms = epoch_ms(&event.timestamp);
+        let duration_ms = epoch_ms(&event.completed).zip(began_ms).and_then(|(end, start)| end.checked_sub(start));
+        Some((message, ModelCall { began_ms, duration_ms, tokens, ..ModelCall::default() }))
+    };
+    events.filter(|event| event.event == "model").filter_map(call).collect()
 }
 
 fn failure(error: &Value) -> String {

@@ -19,8 +19,9 @@ use super::{
     },
     steps::Status,
     timestamp::epoch_ms,
+    usage::{CallSpan, CallSpans, TokenUsage, call_id},
 };
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const FORMAT: Format = Format {
     name: "langfuse",
@@ -66,6 +67,12 @@ pub(super) struct Observation {
     pub start_time: Value,
     /// `status` in snake case.
     pub status_message: Value,
+    #[serde(rename = "endTime", alias = "end_time")]
+    pub end: Value,
+    #[serde(rename = "usageDetails", alias = "usage_details")]
+    pub usage_details: Value,
+    /// The older form of `usage_details`.
+    pub usage: Value,
 }
 
 impl Observation {
@@ -152,7 +159,37 @@ pub(super) fn to_run(trace: &Value, observations: &[Observation]) -> Parsed<Deta
     for call in observations.iter().filter(|one| one.kind == "GENERATION") {
         read.details.read_request(&unwrapped(&call.input));
     }
+    read.details.usage = usage_of(observations);
     Ok(read)
+}
+
+/// The generations that report their usage, each call once.
+fn usage_of(observations: &[Observation]) -> RunUsage {
+    let key = |value: &Value| id(value).map(|id| call_id(&id));
+    let nanoseconds = |at_ms: Option<u64>| at_ms.unwrap_or(0).saturating_mul(1_000_000);
+    let mut spans = CallSpans::default();
+    let mut parents = BTreeMap::new();
+    let mut tools = BTreeSet::new();
+    let mut steps_before = BTreeMap::new();
+    for (position, one) in (0..).zip(observations) {
+        let id = key(&one.id).unwrap_or(position);
+        parents.extend(key(&one.parent).or_else(|| key(&one.parent_observation_id)).map(|parent| (id, parent)));
+        if one.kind == "TOOL" {
+            tools.insert(id);
+        } else if one.kind == "GENERATION"
+            && let Some(tokens) = [&one.usage_details, &one.usage].into_iter().find_map(TokenUsage::of_report)
+        {
+            let name = call_id(one.name.as_deref().unwrap_or_default());
+            let start = nanoseconds(one.start_ms());
+            let end = nanoseconds(epoch_ms(&one.end));
+            spans.add(id, CallSpan { id, name, start, end, tokens, ..CallSpan::default() });
+            steps_before.insert(id, tools.len());
+        }
+    }
+    let calls = spans.distinct(&parents, &tools, &BTreeSet::new()).into_iter();
+    let mut calls: Vec<_> = calls.map(|span| span.to_call(steps_before.get(&span.id).copied().unwrap_or(0))).collect();
+    calls.sort_by_key(|call| call.after_step);
+    RunUsage::of_calls(calls)
 }
 
 /// What an input asks for: the user's messages, a prompt, or the words.

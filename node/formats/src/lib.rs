@@ -172,6 +172,8 @@ enum Detect {
 enum Read {
     /// One item is one run.
     Run(fn(&[u8], &str) -> Parsed<Run>),
+    /// One item is one run, with the calls of its model.
+    Metered(fn(&[u8], &str, &mut usage::RunUsage) -> Parsed<Run>),
     /// One item holds several runs or lessons.
     Several(fn(&[u8], &str, &mut Parts) -> Parsed),
     /// Items that belong together, such as the lines of one session.

@@ -10,6 +10,7 @@ use super::{
     scores::{Meaning, Score},
     session::Sessions,
     timestamp::epoch_ms,
+    usage::TokenUsage,
 };
 use serde_json::json;
 
@@ -58,14 +59,20 @@ fn parse(bytes: &[u8], file: &str, parts: &mut Parts) -> Parsed {
     let Some(Value::Array(messages)) = found else { return Err("it has no list of messages".into()) };
     let reports_code =
         |message: &Value| message["role"] == "user" && text_of(&message["content"]).starts_with("<returncode>");
+    let mut usage = RunUsage::default();
     let (task, steps) = if messages.iter().any(reports_code) {
         // The commands are in code fences.
-        let run = mini_swe_agent::parse(json!({"messages": messages}).to_string().as_bytes(), file)?;
+        let run = mini_swe_agent::parse(json!({"messages": messages}).to_string().as_bytes(), file, &mut usage)?;
         (run.task, run.steps)
     } else {
-        read(&messages, parts)
+        read(&messages, parts, &mut usage)
     };
     let levels = [&row, &row["info"], &row["metadata"]];
+    if usage.is_empty()
+        && let Some(report) = levels.into_iter().flat_map(TokenUsage::reports_in).next()
+    {
+        usage.add_total(report, None);
+    }
     let scores = scores_in(&levels, steps.is_empty());
     let has_expected = scores.iter().any(|score| score.meaning == Meaning::Expected);
     if steps.is_empty() && (task.is_empty() || !has_expected) {
@@ -80,6 +87,7 @@ fn parse(bytes: &[u8], file: &str, parts: &mut Parts) -> Parsed {
         Err(error) => parts.skip("label", ItemError::BadLabel(error)),
     }
     let mut read = DetailedRun { run, scores, ..DetailedRun::default() };
+    read.details.usage = usage;
     if !has_expected && has_other_answer(&row, &read.run) {
         read.notes.push((NoteKind::UnreadGrade, OTHER_ANSWER.to_owned()));
     }
@@ -121,7 +129,7 @@ fn scores_in(levels: &[&Value], lacks_answer: bool) -> Vec<Score> {
 }
 
 /// Reads a conversation and reports the first message that it cannot read in full.
-fn read(messages: &[Value], parts: &mut Parts) -> (String, Vec<Step>) {
+fn read(messages: &[Value], parts: &mut Parts, usage: &mut RunUsage) -> (String, Vec<Step>) {
     let mut chat = Chat::verbatim();
     let mut errors = messages.iter().zip(1..).filter_map(|(message, at)| Some((at, add(&mut chat, message).err()?)));
     if let Some((at, reason)) = errors.next() {
@@ -130,11 +138,12 @@ fn read(messages: &[Value], parts: &mut Parts) -> (String, Vec<Step>) {
             more => parts.skip(format!("message {at} and {more} more"), reason),
         }
     }
-    chat.finish()
+    chat.finish_into(usage)
 }
 
 fn add(chat: &mut Chat, message: &Value) -> Parsed {
     let unmatched = chat.unmatched_results();
+    chat.usage.note_time(field(message, &DATES));
     if !chat.message(message) {
         return Err("its role is not system, user, assistant or tool".into());
     }

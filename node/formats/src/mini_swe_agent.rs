@@ -18,7 +18,7 @@ pub(super) const FORMAT: Format = Format {
     gives: Gives::Runs,
     from_description: false,
     detect: Detect::Fields(detect),
-    read: Read::Run(parse),
+    read: Read::Metered(parse),
 };
 
 #[derive(Deserialize)]
@@ -48,6 +48,10 @@ struct Message {
     tool_call_id: Option<String>,
     /// Responses API: the items of a response, or the result of a call.
     output: Value,
+    /// Responses API: the message is the response.
+    usage: Value,
+    /// It has the provider's response.
+    extra: Value,
 }
 
 impl Message {
@@ -72,14 +76,14 @@ fn detect(fields: &Fields<'_>) -> bool {
     fields.all(&["messages"]) && (fields.all(&["trajectory_format"]) || fields.raw("info").is_some_and(is_own))
 }
 
-pub(super) fn parse(bytes: &[u8], _file: &str) -> Parsed<Run> {
+pub(super) fn parse(bytes: &[u8], _file: &str, usage: &mut RunUsage) -> Parsed<Run> {
     let trajectory: Trajectory = decode(bytes)?;
     let info = trajectory.info.unwrap_or_default();
     let messages = trajectory.messages;
     let (prompts, turns) = messages.split_at(messages.iter().position(Message::is_assistant).unwrap_or(messages.len()));
     let mut tasks = prompts.iter().filter(|m| m.role == "user").map(|m| issue(&text(&m.content)).to_owned());
     let task = tasks.find(|task| !task.is_empty()).unwrap_or_default();
-    let mut steps = read_steps(turns);
+    let mut steps = read_steps(turns, usage);
     if task.is_empty() && steps.is_empty() {
         return Err("it has no messages".into());
     }
@@ -111,15 +115,20 @@ pub(super) fn parse(bytes: &[u8], _file: &str) -> Parsed<Run> {
     })
 }
 
-fn read_steps(messages: &[Message]) -> Vec<Step> {
+fn read_steps(messages: &[Message], usage: &mut RunUsage) -> Vec<Step> {
     let mut steps: Vec<Step> = Vec::new();
     let mut step_of_call = BTreeMap::new();
     // For each step that got a reply: whether the first reply has a return code.
     let mut has_code = BTreeMap::new();
     for message in messages {
         let words = text(if message.content.is_null() { &message.output } else { &message.content });
+        usage.note_time(&message.extra["timestamp"]);
         if message.is_assistant() {
             let first = steps.len();
+            match message.extra.get("response") {
+                Some(response) => usage.add_message(response, first),
+                None => usage.add_message(&serde_json::json!({"usage": message.usage}), first),
+            }
             for (id, action) in message.calls() {
                 let think = if steps.len() == first { strip_label(&words) } else { String::new() };
                 step_of_call.insert(id, steps.len());
@@ -214,7 +223,7 @@ mod tests {
     use super::*;
 
     fn read(document: &str) -> Parsed<Run> {
-        parse(document.as_bytes(), "x.traj.json")
+        parse(document.as_bytes(), "x.traj.json", &mut RunUsage::default())
     }
 
     #[test]

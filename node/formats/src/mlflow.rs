@@ -76,6 +76,11 @@ fn observation(span: &Value) -> Option<Observation> {
     let status = [string(&span["status"], &["code", "status_code"]), string(span, &["status_code"])];
     let message = [string(&span["status"], &["message", "description"]), string(span, &["status_message"])].concat();
     Some(Observation {
+        id: span["span_id"].clone(),
+        parent: field(span, &["parent_span_id", "parent_id"]).clone(),
+        start_time: field(span, &["start_time_unix_nano", "start_time"]).clone(),
+        end: field(span, &["end_time_unix_nano", "end_time"]).clone(),
+        usage: attribute(span, "mlflow.chat.tokenUsage"),
         kind: kind.into(),
         name: span["name"].as_str().map(str::to_owned),
         input,

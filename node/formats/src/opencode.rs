@@ -39,6 +39,10 @@ fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Parsed {
     let mut agent = "OpenCode";
     for message in list(&export["messages"]).iter().filter(|message| message["info"]["summary"] != true) {
         agent = message["info"]["modelID"].as_str().or(message["model"]["id"].as_str()).unwrap_or(agent);
+        let info = message.get("info").unwrap_or(message);
+        chat.usage.note_time(&info["time"]["created"]);
+        chat.note_usage(info);
+        chat.usage.note_time(&info["time"]["completed"]);
         // Only the messages of version 2 have a type, and only those of version 1 have parts.
         match string(message, &["type"]) {
             "user" if is_subagent => chat.delegated(string(message, &["text"])),
@@ -58,12 +62,13 @@ fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Parsed {
             }
         }
     }
-    let (task, steps) = chat.finish();
+    let mut usage = RunUsage::default();
+    let (task, steps) = chat.finish_into(&mut usage);
     if steps.is_empty() {
         return Err("nothing was done in it".into());
     }
     let key = format!("session {}{}", string(&export["info"], &["id"]), if is_subagent { SIDECHAIN } else { "" });
-    parts.run(&key, coding_run(&key, agent.to_owned(), task, steps));
+    parts.metered(&key, coding_run(&key, agent.to_owned(), task, steps), usage);
     Ok(())
 }
 

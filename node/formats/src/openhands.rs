@@ -31,7 +31,7 @@ pub(super) const OUTPUT: Format = Format {
     detect: Detect::Fields(|item| {
         item.all(&["history", "instruction"]) && item.any(&["git_patch", "test_result", "issue", "metadata"])
     }),
-    read: Read::Run(output),
+    read: Read::Metered(output),
 };
 
 /// Steps kept while a list is read; a run keeps [`MAX_STEPS`] of them.
@@ -68,9 +68,11 @@ struct Output {
     test_result: Option<Value>,
     metadata: Option<Value>,
     error: Option<Value>,
+    #[serde(default)]
+    metrics: Value,
 }
 
-fn output(bytes: &[u8], _file: &str) -> Parsed<Run> {
+fn output(bytes: &[u8], _file: &str, usage: &mut RunUsage) -> Parsed<Run> {
     let output: Output = decode(bytes)?;
     let mut events = Events::default();
     for event in &output.history {
@@ -80,6 +82,10 @@ fn output(bytes: &[u8], _file: &str) -> Parsed<Run> {
             event => events.event(event),
         }
     }
+    *usage = events.usage;
+    // Only the events of tool calls have their own usage.
+    let calls = output.metrics["token_usages"].as_array().map(|calls| calls.len() as u64);
+    usage.add_total(&output.metrics["accumulated_token_usage"], calls);
     let first_message = events.task;
     let steps = events.steps;
     if steps.is_empty() {
@@ -132,6 +138,7 @@ struct Events {
     ids: Vec<Option<i64>>,
     /// Steps left out of the middle.
     dropped: usize,
+    usage: RunUsage,
 }
 
 impl Events {
@@ -140,6 +147,10 @@ impl Events {
         if self.model.is_empty() {
             let model = event.pointer("/tool_call_metadata/model_response/model").and_then(Value::as_str);
             self.model = model.unwrap_or_default().to_owned();
+        }
+        self.usage.note_time(&event["timestamp"]);
+        if !text("action").is_empty() {
+            self.usage.add_message(event, self.steps.len() + self.dropped);
         }
         match (text("action"), text("observation")) {
             ("", "") => {}
@@ -246,7 +257,7 @@ impl Assembler for Events {
             events.steps.insert(MAX_STEPS / 2, Step { observation: note, ..Step::default() });
         }
         let agent = if events.model.is_empty() { "OpenHands".to_owned() } else { events.model };
-        parts.run("", Run { domain: "coding".into(), agent, ..new_run(events.task, events.steps) });
+        parts.metered("", Run { domain: "coding".into(), agent, ..new_run(events.task, events.steps) }, events.usage);
     }
 }
 
@@ -282,7 +293,7 @@ mod tests {
         let old = json!({"instance_id": "acme__tiny-7", "instruction": "rename it", "git_patch": "", "history": [
             [{"action": "run", "command": "mv a b", "thought": "I rename."}, {"observation": "run", "content": "mv: no", "exit_code": 1}]],
             "report": {"resolved": false}, "success": true});
-        let run = output(old.to_string().as_bytes(), "").unwrap();
+        let run = output(old.to_string().as_bytes(), "", &mut RunUsage::default()).unwrap();
         assert_eq!((run.task_key.as_str(), run.steps[0].observation.as_str()), ("acme__tiny-7", failed));
         assert_eq!(run.outcome.status, RunStatus::Failure, "tests win over the agent's own judge");
     }
@@ -291,12 +302,17 @@ mod tests {
     fn a_run_without_a_verdict_stays_unknown_and_an_empty_one_says_why() {
         let line = json!({"instruction": "x", "issue": {"owner": "o", "repo": "r", "number": 5, "title": "T", "body": "B"},
             "history": [{"action": "run", "command": "ls"}], "success": null});
-        let run = output(line.to_string().as_bytes(), "").unwrap();
+        let run = output(line.to_string().as_bytes(), "", &mut RunUsage::default()).unwrap();
         assert_eq!(
             (run.task_key.as_str(), run.task.as_str(), run.outcome.status),
             ("o/r#5", "T\nB", RunStatus::Unknown)
         );
         let line = json!({"instruction": "x", "history": [], "git_patch": "", "error": "no container"});
-        assert!(output(line.to_string().as_bytes(), "").unwrap_err().to_string().contains("no container"));
+        assert!(
+            output(line.to_string().as_bytes(), "", &mut RunUsage::default())
+                .unwrap_err()
+                .to_string()
+                .contains("no container")
+        );
     }
 }

@@ -10,6 +10,7 @@ use crate::{
     details::DetailedRun,
     dropped_characters,
     error::{ItemError, Parsed},
+    usage::RunUsage,
 };
 
 /// What a lesson that came from another system's bank carries as `induced_by`: it was not drawn here.
@@ -53,6 +54,25 @@ impl Parts {
     pub(super) fn add(&mut self, name: impl Into<String>, run: Parsed<Run>) {
         match run {
             Ok(run) => self.run(name, run),
+            Err(reason) => self.skip(name, reason),
+        }
+    }
+
+    /// A run with what its file says about the calls of its model.
+    pub(super) fn metered(&mut self, name: impl Into<String>, run: Run, usage: RunUsage) {
+        if usage.is_empty() {
+            return self.run(name, run);
+        }
+        let mut read = DetailedRun::from(run);
+        read.details.usage = usage;
+        self.detailed(name, read);
+    }
+
+    /// Like [`Self::add`], for a reader that also fills in the run's usage.
+    pub(super) fn add_metered(&mut self, name: impl Into<String>, read: impl FnOnce(&mut RunUsage) -> Parsed<Run>) {
+        let mut usage = RunUsage::default();
+        match read(&mut usage) {
+            Ok(run) => self.metered(name, run, usage),
             Err(reason) => self.skip(name, reason),
         }
     }

@@ -12,6 +12,7 @@ pub(super) use super::{
     decode,
     error::{ItemError, Parsed},
     parts::{Assembler, Parts, RawLesson, new_run},
+    usage::RunUsage,
     value::{Fields, field, id, integer, join, list, string, text_of, unwrapped},
     verdict::{judged, rewarded, unlabelled},
 };

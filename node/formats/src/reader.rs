@@ -16,6 +16,7 @@ use super::{
 use crate::{
     ImportNotes, NoteKind,
     json::{repair_surrogates, strip_bom},
+    usage::RunUsage,
 };
 use folklore_protocol::lesson::Lesson;
 use folklore_store::run::one_line;
@@ -60,7 +61,7 @@ impl<'a> Reader<'a> {
     ) -> Self {
         let assembler = match format.read {
             Read::Grouped(new) | Read::Text(new) => Some(new()),
-            Read::Run(_) | Read::Several(_) => None,
+            Read::Run(_) | Read::Metered(_) | Read::Several(_) => None,
         };
         let summary = FileSummary { format: format.name, runs: 0, lessons: 0, skipped: 0, labelled: 0 };
         Self {
@@ -194,6 +195,10 @@ impl<'a> Reader<'a> {
         let mut parts = Parts::default();
         let read = match (self.format.read, &mut self.assembler) {
             (Read::Run(parse), _) => parse(bytes, self.file).map(|run| parts.run("", run)),
+            (Read::Metered(parse), _) => {
+                let mut usage = RunUsage::default();
+                parse(bytes, self.file, &mut usage).map(|run| parts.metered("", run, usage))
+            }
             (Read::Several(parse), _) => parse(bytes, self.file, &mut parts),
             (Read::Grouped(_) | Read::Text(_), Some(assembler)) => assembler.take(bytes, &mut parts),
             (Read::Grouped(_) | Read::Text(_), None) => Ok(()),

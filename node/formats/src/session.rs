@@ -4,6 +4,7 @@ use super::{
     chat::Chat,
     details::{DetailedRun, RunDetails},
     parts::{Parts, new_run},
+    usage::RunUsage,
 };
 use folklore_store::run::{Run, Step};
 
@@ -120,18 +121,22 @@ impl Sessions {
         if session.chat.is_empty() {
             return;
         }
-        let (task, steps) = session.chat.finish();
+        let mut usage = RunUsage::default();
+        let (task, steps) = session.chat.finish_into(&mut usage);
         let task = if task.is_empty() { session.default_task } else { task };
         if steps.is_empty() {
             parts.skip(name, "nothing was done in it");
         } else if let Some(client) = self.client {
             let agent = if session.agent.is_empty() { client.to_owned() } else { session.agent };
-            parts.run(name, coding_run(&session.key, agent, task, steps));
+            parts.metered(name, coding_run(&session.key, agent, task, steps), usage);
         } else {
             let run = Run { agent: session.agent, ..new_run(task, steps) };
             match session.details {
-                Some(details) => parts.detailed(name, DetailedRun { run, details, ..DetailedRun::default() }),
-                None => parts.run(name, run),
+                Some(details) => {
+                    let details = RunDetails { usage, ..details };
+                    parts.detailed(name, DetailedRun { run, details, ..DetailedRun::default() });
+                }
+                None => parts.metered(name, run, usage),
             }
         }
     }

@@ -14,7 +14,7 @@ pub(super) const FORMAT: Format = Format {
     gives: Gives::Runs,
     from_description: false,
     detect: Detect::Fields(|item| item.all(&["trajectory"]) && item.any(&["history", "environment"])),
-    read: Read::Run(parse),
+    read: Read::Metered(parse),
 };
 
 #[derive(Deserialize)]
@@ -47,11 +47,13 @@ struct Message {
 struct Info {
     exit_status: Option<String>,
     submission: Option<String>,
+    model_stats: Value,
 }
 
-fn parse(bytes: &[u8], file: &str) -> Parsed<Run> {
+fn parse(bytes: &[u8], file: &str, usage: &mut RunUsage) -> Parsed<Run> {
     let document: Document = decode(bytes)?;
     let info = document.info.unwrap_or_default();
+    usage.add_total(&info.model_stats, info.model_stats["api_calls"].as_u64());
     let config = document.replay_config.map(|config| unwrapped(&config)).unwrap_or_default();
     let problem = config.get("problem_statement");
     let text = |name: &str| problem.and_then(|p| p.get(name)).and_then(Value::as_str).filter(|t| !t.trim().is_empty());
@@ -134,7 +136,7 @@ mod tests {
     use serde_json::json;
 
     fn read(document: &Value, file: &str) -> Parsed<Run> {
-        parse(document.to_string().as_bytes(), file)
+        parse(document.to_string().as_bytes(), file, &mut RunUsage::default())
     }
 
     #[test]

@@ -44,14 +44,18 @@ fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Parsed {
     }
     let tasks = results.tasks.iter().filter_map(|task| Some((id(&task["id"])?, task))).collect();
     for (simulation, number) in results.simulations.iter().zip(1..) {
-        let run =
-            decode(&repair_surrogates(simulation.get().as_bytes())).and_then(|one| read(one, &results.info, &tasks));
-        parts.add(format!("simulation {number}"), run);
+        let simulation = decode(&repair_surrogates(simulation.get().as_bytes()));
+        parts.add_metered(format!("simulation {number}"), |usage| read(simulation?, &results.info, &tasks, usage));
     }
     Ok(())
 }
 
-fn read(mut simulation: Simulation, info: &Value, tasks: &BTreeMap<String, &Value>) -> Parsed<Run> {
+fn read(
+    mut simulation: Simulation,
+    info: &Value,
+    tasks: &BTreeMap<String, &Value>,
+    usage: &mut RunUsage,
+) -> Parsed<Run> {
     let task_id = id(&simulation.task_id).ok_or("its task_id is neither a number nor a text")?;
     let task = tasks.get(&task_id).copied().unwrap_or(&Value::Null);
     let mut messages = simulation.messages.take().ok_or("it has no messages")?;
@@ -63,7 +67,7 @@ fn read(mut simulation: Simulation, info: &Value, tasks: &BTreeMap<String, &Valu
     let instructions = &task["user_scenario"]["instructions"];
     let request = instructions.as_str().or(instructions["reason_for_call"].as_str());
     let domain = string(&info["environment_info"], &["domain_name"]);
-    let steps = tau_bench::steps(&messages)?;
+    let steps = tau_bench::metered_steps(&messages, usage)?;
     let mut run = Run {
         task_key: format!("tau2/{domain}/{task_id}"),
         task: request.map_or_else(|| tau_bench::first_text(&messages, "user"), str::to_owned),

@@ -110,10 +110,16 @@ fn missing_answers(status: RunStatus, reward: Option<RewardInfo>) -> Vec<String>
     outputs.into_iter().filter(|(_, said)| said == &Value::Bool(false)).map(|(answer, _)| answer).collect()
 }
 
-pub(super) fn steps(messages: &[Value]) -> Parsed<Vec<Step>> {
+fn steps(messages: &[Value]) -> Parsed<Vec<Step>> {
+    metered_steps(messages, &mut RunUsage::default())
+}
+
+/// Like [`steps`], with the usage of the agent's messages. The simulated user's is left out.
+pub(super) fn metered_steps(messages: &[Value], usage: &mut RunUsage) -> Parsed<Vec<Step>> {
     let mut chat = Chat::verbatim();
     for (message, number) in messages.iter().zip(1..) {
         let role = message["role"].as_str().ok_or(ItemError::NoRole(number))?;
+        chat.usage.note_time(&message["timestamp"]);
         if role == "assistant" {
             chat.flush();
             chat.abandon_open_calls();
@@ -122,7 +128,7 @@ pub(super) fn steps(messages: &[Value]) -> Parsed<Vec<Step>> {
             chat.observe(&text_of(&message["content"]));
         }
     }
-    Ok(chat.finish().1)
+    Ok(chat.finish_into(usage).1)
 }
 
 /// The text of the first message in this role.

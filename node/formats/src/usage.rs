@@ -3,11 +3,17 @@
 //! They disagree on whether the input includes the cached tokens, and whether the output includes reasoning. The names
 //! of a report's fields tell which convention it follows.
 
+mod nested;
+mod run;
+
 use std::ops::AddAssign;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+
+pub(crate) use self::nested::{CallSpan, CallSpans};
+pub use self::run::{ModelCall, RunUsage, UsageTotal, call_id};
 
 const BYTES_PER_TOKEN: u64 = 4;
 
@@ -67,14 +73,28 @@ impl TokenUsage {
         let read = |convention: &Convention| {
             let input = first_count(report, convention.input);
             let output = first_count(report, convention.output);
-            let usage = Self::reported(
-                input.unwrap_or(0).saturating_add(sum(report, convention.further_input)),
-                first_count(report, convention.cached).unwrap_or(0),
-                output.unwrap_or(0).saturating_add(sum(report, convention.further_output)),
-            );
+            let mut usage = Self::reported(input.unwrap_or(0), 0, output.unwrap_or(0));
+            let further_input = sum(report, convention.further_input);
+            // Some frameworks have changed their convention between versions, which only their total shows.
+            let is_whole = first_count(report, &TOTALS) == Some(usage.total()) && further_input <= usage.input_tokens;
+            if !is_whole {
+                usage += Self::reported(further_input, 0, sum(report, convention.further_output));
+            }
+            usage.cached_input_tokens = first_count(report, convention.cached).unwrap_or(0).min(usage.input_tokens);
             (input.or(output).is_some() && usage.total() > 0).then_some(usage)
         };
         CONVENTIONS.iter().find_map(read)
+    }
+
+    /// The usage in a span's attributes. `count` returns the first of some attributes that the span has.
+    pub(crate) fn of_attributes(count: impl Fn(&[&str]) -> Option<u64>) -> Option<Self> {
+        let [input, cache_read, cache_write, output] =
+            [&SPAN_INPUT[..], &SPAN_CACHE_READ, &SPAN_CACHE_WRITE, &SPAN_OUTPUT].map(|names| count(names).unwrap_or(0));
+        let cache = cache_read.saturating_add(cache_write);
+        // The input should include the cache's tokens, but some instrumentations pass Anthropic's count on as it is.
+        let input = if input < cache { input.saturating_add(cache) } else { input };
+        let usage = Self::reported(input, cache_read, output);
+        (usage.total() > 0).then_some(usage)
     }
 }
 
@@ -98,25 +118,72 @@ struct Convention {
     further_output: &'static [&'static str],
 }
 
-const CONVENTIONS: [Convention; 7] = [
+// The attributes of GenAI, of its older forms and OpenLLMetry, of OpenInference, and of the Vercel AI SDK.
+const SPAN_INPUT: [&str; 5] = [
+    "gen_ai.usage.input_tokens",
+    "gen_ai.usage.prompt_tokens",
+    "llm.token_count.prompt",
+    "ai.usage.inputTokens",
+    "ai.usage.promptTokens",
+];
+const SPAN_CACHE_READ: [&str; 7] = [
+    "gen_ai.usage.cache_read.input_tokens",
+    "gen_ai.usage.cache_read_input_tokens",
+    "gen_ai.usage.input_tokens.cached",
+    "gen_ai.usage.details.cache_read_tokens",
+    "llm.token_count.prompt_details.cache_read",
+    "ai.usage.inputTokenDetails.cacheReadTokens",
+    "ai.usage.cachedInputTokens",
+];
+const SPAN_CACHE_WRITE: [&str; 4] = [
+    "gen_ai.usage.cache_write.input_tokens",
+    "gen_ai.usage.cache_creation.input_tokens",
+    "gen_ai.usage.cache_creation_input_tokens",
+    "llm.token_count.prompt_details.cache_write",
+];
+const SPAN_OUTPUT: [&str; 5] = [
+    "gen_ai.usage.output_tokens",
+    "gen_ai.usage.completion_tokens",
+    "llm.token_count.completion",
+    "ai.usage.outputTokens",
+    "ai.usage.completionTokens",
+];
+
+/// Input and output together.
+const TOTALS: [&str; 2] = ["/total_tokens", "/total"];
+
+const CONVENTIONS: &[Convention] = &[
     // Chat Completions. A router may add Anthropic's fields, but its `prompt_tokens` includes them.
     Convention {
-        input: &["/prompt_tokens"],
+        input: &["/prompt_tokens", "/promptTokens"],
         further_input: &[],
-        cached: &["/prompt_tokens_details/cached_tokens", "/prompt_cache_hit_tokens", "/cache_read_input_tokens"],
-        output: &["/completion_tokens"],
+        cached: &[
+            "/prompt_tokens_details/cached_tokens",
+            "/prompt_cache_hit_tokens",
+            "/cache_read_input_tokens",
+            "/cached_tokens",
+            "/cache_read_tokens",
+        ],
+        output: &["/completion_tokens", "/completionTokens"],
         further_output: &[],
     },
     // Anthropic's Messages, OpenAI's Responses, and the frameworks that follow the latter.
     Convention {
         input: &["/input_tokens"],
-        further_input: &["/cache_read_input_tokens", "/cache_creation_input_tokens"],
+        further_input: &[
+            "/cache_read_input_tokens",
+            "/cache_creation_input_tokens",
+            "/input_tokens_cache_read",
+            "/input_tokens_cache_write",
+        ],
         cached: &[
             "/cache_read_input_tokens",
             "/input_tokens_details/cached_tokens",
             "/input_token_details/cache_read",
             "/cached_input_tokens",
             "/cache_read_tokens",
+            "/input_tokens_cache_read",
+            "/cached",
         ],
         output: &["/output_tokens"],
         further_output: &[],
@@ -161,6 +228,41 @@ const CONVENTIONS: [Convention; 7] = [
         output: &["/predicted_n"],
         further_output: &[],
     },
+    // Langfuse, opencode and pi count the cache apart. Gemini CLI's `cached` is a part of its input.
+    Convention {
+        input: &["/input"],
+        further_input: &[
+            "/input_cached_tokens",
+            "/input_cache_read",
+            "/input_cache_creation",
+            "/cache_read_input_tokens",
+            "/cache_creation_input_tokens",
+            "/cache/read",
+            "/cache/write",
+            "/cacheRead",
+            "/cacheWrite",
+            "/tool",
+        ],
+        cached: &[
+            "/input_cached_tokens",
+            "/input_cache_read",
+            "/cache_read_input_tokens",
+            "/prompt_details.cache_read",
+            "/cache/read",
+            "/cacheRead",
+            "/cached",
+        ],
+        output: &["/output"],
+        further_output: &["/output_reasoning", "/output_reasoning_tokens", "/reasoning", "/thoughts"],
+    },
+    // SWE-agent.
+    Convention {
+        input: &["/tokens_sent"],
+        further_input: &[],
+        cached: &[],
+        output: &["/tokens_received"],
+        further_output: &[],
+    },
 ];
 
 fn first_count(report: &Value, pointers: &[&str]) -> Option<u64> {
@@ -194,6 +296,10 @@ mod tests {
                 "total_input_tokens": 100, "total_cached_tokens": 60, "total_output_tokens": 2, "total_thought_tokens": 7,
             }}),
             json!({"usage": {"inputTokens": 10, "cacheReadInputTokens": 60, "cacheWriteInputTokens": 30, "outputTokens": 9}}),
+            json!({"usage": {"input_tokens": 40, "input_tokens_cache_read": 60, "output_tokens": 9, "total_tokens": 109}}),
+            json!({"usage": {"input_tokens": 100, "input_tokens_cache_read": 60, "output_tokens": 9, "total_tokens": 109}}),
+            json!({"usage": {"input": 10, "cache": {"read": 60, "write": 30}, "output": 2, "reasoning": 7}}),
+            json!({"usage": {"input": 95, "tool": 5, "cached": 60, "output": 2, "thoughts": 7, "total": 109}}),
             json!({"done": true, "prompt_eval_count": 100, "prompt_eval_cached_count": 60, "eval_count": 9}),
             json!({"usage": null, "timings": {"prompt_n": 40, "cache_n": 60, "predicted_n": 9}}),
         ];

@@ -103,7 +103,7 @@ impl Archive {
             let Some(sample) = name.strip_prefix("samples/") else { continue };
             let bytes = self.zip.by_index(*index).map_err(io::Error::from).and_then(read_item);
             let mut parts = Parts::default();
-            parts.add(sample, bytes.map_err(ItemError::Io).and_then(|bytes| eval.sample(&bytes)));
+            parts.add_metered(sample, |usage| eval.sample(&bytes.map_err(ItemError::Io)?, usage));
             reader.emit("", parts);
         }
         reader.end()

@@ -74,6 +74,7 @@ class AsyncRun:
     use = _threaded(Run.use)
     starting = _threaded(Run.starting)
     step = _threaded(Run.step)
+    add_usage = _threaded(Run.add_usage)
     user_turn = _threaded(Run.user_turn)
     rate = _threaded(Run.rate)
     lesson_request = _threaded(Run.lesson_request)

@@ -48,6 +48,11 @@ class Recorder:
         fix = self._guard.call(self.run.step, action, observation, returncode=returncode, think=think, recall=recall)
         return Context() if fix is None else fix
 
+    def add_usage(self, usage: object, *, seconds: float | None = None, began: float | None = None) -> None:
+        """See `Run.add_usage`."""
+        if self.run:
+            self._guard.call(self.run.add_usage, usage, seconds=seconds, began=began)
+
     def user_turn(self, text: str, *, after: str = "") -> None:
         """See `Run.user_turn`."""
         if self.run:

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import asdict, replace
 from types import TracebackType
 
-from ._errors import BadRequestError, ConflictError, FolkloreError, NotFoundError, RefusedError
+from ._errors import BadRequestError, ConflictError, FolkloreError, NotFoundError, RefusedError, UnavailableError
 from ._grades import expected_text, grader_text, outcome_name, score_field
 from ._model_errors import is_model_error
 from ._prompt import fill
@@ -15,6 +15,7 @@ from ._selection import select, step_query
 from ._text import MAX_TASK_BYTES, clip, describe, with_returncode
 from ._transport import Transport
 from ._types import Context, Json, LessonRequest, Outcome, RunResult, Step, Verdict, decode
+from ._usage import usage_fields
 
 logger = logging.getLogger("folklore_memory")
 
@@ -77,6 +78,9 @@ class Run:
         self._handle: str = opened["run"]
         self._scope = {"bank": opened["bank"], "project": project, "run": self._handle}
         self._acknowledged = len(opened.get("steps", []))
+        # Each with the number of steps before it.
+        self._unsent_usage: list[tuple[int, Json]] = []
+        self._has_warned_of_usage = False
         self._file_lock = file_lock
         self._reads_followed = reads_followed
         self._system_prompt = system_prompt
@@ -130,6 +134,16 @@ class Run:
             except FolkloreError as error:
                 logger.info("cannot look up a step's lessons: %s", error)
         return Context()
+
+    def add_usage(self, usage: object, *, seconds: float | None = None, began: float | None = None) -> None:
+        """Count one call of the model, by the usage object of its response. It is sent with the next step or the end.
+
+        `seconds` is how long the call took, and `began` its Unix time if it did not end just now. `None` counts
+        nothing. A usage that cannot be counted is logged as a warning.
+        """
+        if usage is not None:
+            with self._mutex:
+                self._unsent_usage.append((len(self.steps), usage_fields(usage, seconds, began)))
 
     def user_turn(self, text: str, *, after: str = "") -> None:
         """Record the user's own reply to the agent's message `after`. A standing correction in it becomes a lesson."""
@@ -237,12 +251,28 @@ class Run:
     def _flush(self) -> None:
         """Send queued steps in order. Each keeps its number, so the daemon recognises one that it already has."""
         while self._acknowledged < len(self.steps):
+            self._send_usage(self._acknowledged)
             try:
                 self._post("step", n=self._acknowledged + 1, **asdict(self.steps[self._acknowledged]))
             except (BadRequestError, ConflictError, NotFoundError, RefusedError):
                 del self.steps[self._acknowledged]
                 raise
             self._acknowledged += 1
+        if self._unsent_usage:
+            self._send_usage(self._unsent_usage[-1][0])
+
+    def _send_usage(self, max_steps_before: int) -> None:
+        """It goes apart from the steps, so that a daemon that refuses it, such as an older one, still gets those."""
+        while self._unsent_usage and self._unsent_usage[0][0] <= max_steps_before:
+            try:
+                self._post("step", n=self._acknowledged + 1, **self._unsent_usage[0][1])
+            except UnavailableError:
+                raise
+            except FolkloreError as error:
+                level = logging.DEBUG if self._has_warned_of_usage else logging.WARNING
+                logger.log(level, "run %s: a model call's usage is not counted: %s", self.name, error)
+                self._has_warned_of_usage = True
+            del self._unsent_usage[0]
 
     def _deliver(self, request: Json) -> Context:
         with self._mutex:

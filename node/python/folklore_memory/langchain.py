@@ -2,6 +2,7 @@
 
 import asyncio
 import threading
+import time
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import Annotated, Any, TypeVar
@@ -38,6 +39,8 @@ ToolResult = ToolMessage | Command[Any]
 LESSONS_KEY = "folklore_lessons"
 # Beside it, whether the result was a failure before they were appended.
 FAILED_KEY = "folklore_failed"
+# The key in a model's message that says when its call began, and how long it took.
+TIMING_KEY = "folklore_timing"
 # The invocations whose precedents the middleware remembers.
 MAX_REMEMBERED_BLOCKS = 1024
 AGENT = "langchain"
@@ -166,7 +169,9 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
         self, request: ModelRequest[Any], handler: Callable[[ModelRequest[Any]], ModelResponse[Any]]
     ) -> ModelResponse[Any]:
         try:
-            return handler(self._with_context(request))
+            advised = self._with_context(request)
+            began = time.time()
+            return _timed(handler(advised), began)
         except Exception as error:
             self._record_exception(request, error)
             raise
@@ -175,7 +180,9 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
         self, request: ModelRequest[Any], handler: Callable[[ModelRequest[Any]], Awaitable[ModelResponse[Any]]]
     ) -> ModelResponse[Any]:
         try:
-            return await handler(await asyncio.to_thread(self._with_context, request))
+            advised = await asyncio.to_thread(self._with_context, request)
+            began = time.time()
+            return _timed(await handler(advised), began)
         except Exception as error:
             await asyncio.to_thread(self._record_exception, request, error)
             raise
@@ -287,6 +294,7 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
         think = ""
         for message in messages:
             if isinstance(message, AIMessage):
+                recorder.add_usage(message.usage_metadata, **message.response_metadata.get(TIMING_KEY, {}))
                 actions = {call["id"]: tool_action(call["name"], call["args"]) for call in message.tool_calls}
                 think = message.text
                 if think and not actions:
@@ -296,6 +304,15 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
                 failed = metadata.get(FAILED_KEY, True) if LESSONS_KEY in metadata else self._is_failure(message)
                 recorder.step(action, message.text, returncode=int(failed), think=think, recall=False)
                 think = ""
+
+
+def _timed(response: ModelResponse[Any], began: float) -> ModelResponse[Any]:
+    """The run is recorded only at its end, so each reply keeps its own times."""
+    timing = {"began": began, "seconds": time.time() - began}
+    for message in response.result:
+        if isinstance(message, AIMessage) and message.usage_metadata:
+            message.response_metadata = message.response_metadata | {TIMING_KEY: timing}
+    return response
 
 
 def _append(message: M, block: str) -> M:

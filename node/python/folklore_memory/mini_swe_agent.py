@@ -1,6 +1,7 @@
 """An agent class for mini-swe-agent 2. Needs the `mini-swe-agent` extra."""
 
 import functools
+import time
 from collections.abc import Callable
 from typing import Any
 
@@ -73,7 +74,13 @@ class FolkloreAgent(DefaultAgent):
         if text := "\n\n".join(filter(None, self._notes)):
             self.add_messages(self.model.format_message(role="user", content=text))
         self._notes = []
-        return super().query()
+        began = time.monotonic()
+        message: Json = super().query()
+        # A message of the Responses API is the response itself.
+        response = message.get("extra", {}).get("response", message)
+        if self.recorder and isinstance(response, dict):
+            self.recorder.add_usage(response.get("usage"), seconds=time.monotonic() - began)
+        return message
 
     def execute_actions(self, message: Json) -> list[Json]:
         if not self.recorder:

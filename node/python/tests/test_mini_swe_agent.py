@@ -47,6 +47,15 @@ def solve(memory: Memory, model: DeterministicModel, directory: Path, task: str,
     return [message["content"] for message in agent.messages]
 
 
+def test_each_call_of_the_model_is_counted(daemon: Daemon, memory: Memory, tmp_path: Path) -> None:
+    model = script("true")
+    for output in model.config.outputs:
+        output["extra"]["response"] = {"usage": {"prompt_tokens": 100, "completion_tokens": 9}}
+    solve(memory, model, tmp_path, TASK, folklore_run_name="counted")
+    cost = daemon.cli("why", "counted")["run"]["cost"]
+    assert (cost["turns"], cost["input_tokens"], cost["output_tokens"]) == (2, 200, 18)
+
+
 def test_a_fix_learned_at_one_node_reaches_another(daemon: Daemon, peer: Daemon, tmp_path: Path) -> None:
     def build(node: Daemon, task: str) -> list[str]:
         memory = Memory(home=node.home, bank="team")

@@ -9,12 +9,13 @@ use super::{
     words::{removed, short_hash, with_lines},
 };
 use crate::{
-    api::{Answer, ApiError, ContextRequest, StepRequest, StepResponse, json},
+    api::{Answer, ApiError, ContextRequest, MeteredStepRequest, StepResponse, json},
     interfaces::{client::typed, http::MAX_STEP_BODY_BYTES},
 };
 
 /// Reads a step from stdin: {"n":1,"think":…,"action":…,"observation":…}. "started":true marks an action with side
-/// effects before it runs. "settles":[N] resolves the action that was marked as started in step N.
+/// effects before it runs. "settles":[N] resolves the action that was marked as started in step N. "usage":{…} is the
+/// usage object of the model's response before the step, and may also come without a step.
 #[derive(Debug, Args)]
 pub(super) struct StepArgs {
     /// Run handle from 'begin' or 'resume', as RUN@LEASE
@@ -36,10 +37,14 @@ pub(super) async fn run(args: StepArgs, context: &mut Context) -> Answer<u8> {
     step.insert("run".into(), Value::String(args.run));
     let answer = client.post("step", &step).await?;
     let done: StepResponse = typed(&answer)?;
+    let request = serde_json::from_value::<MeteredStepRequest>(step.into());
+    if request.as_ref().is_ok_and(MeteredStepRequest::has_only_usage) {
+        return context.show(&answer, |done: &StepResponse| format!("recorded the usage; next {}", done.next));
+    }
     if !args.recall || done.started {
         return context.show(&answer, shown);
     }
-    let step: StepRequest = serde_json::from_value(step.into()).map_err(|error| wrong(error.to_string()))?;
+    let step = request.map_err(|error| wrong(error.to_string()))?.step;
     let found: Value = typed(&client.post("context", &ContextRequest::for_step(&step)).await?)?;
     let text = format!("{}\n{}", shown(&done), found["text"].as_str().unwrap_or_default());
     let mut report: Map<String, Value> = typed(&answer)?;

@@ -240,6 +240,11 @@ pub(super) enum Entry {
         id: u64,
         turn: ModelTurn,
     },
+    /// A call of the model that is reported apart from its steps, and so knows its own place among them.
+    TracedTurn {
+        id: u64,
+        turn: ModelTurn,
+    },
     /// A hook's reply has added text to the agent's context.
     Added {
         bytes: usize,
@@ -464,6 +469,7 @@ impl Session {
             Entry::Work { tag } => self.work.push(tag),
             Entry::OutageReported => self.outage_reported = true,
             Entry::Turn { id, turn } => self.meter.add_turn(id, ModelTurn { after_step: self.steps, ..turn }),
+            Entry::TracedTurn { id, turn } => self.meter.add_turn(id, turn),
             Entry::Added { bytes } => self.meter.add_text(subagent, bytes),
             Entry::Failed { causes } => self.meter.add_error(causes),
             Entry::RepeatedError => {

@@ -9,6 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_formats::usage::ModelCall;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
@@ -64,11 +65,18 @@ impl WaitingTrace {
     }
 }
 
-/// The latest complete traces without a tool's result, each with its names and as JSON.
+/// The latest complete traces without a tool's result.
 #[derive(Default)]
 struct SetAside {
-    traces: VecDeque<(Vec<NameHash>, Vec<u8>)>,
+    traces: VecDeque<KeptTrace>,
     bytes: usize,
+}
+
+struct KeptTrace {
+    names: Vec<NameHash>,
+    /// The session that a later trace would share with it.
+    session: String,
+    json: Vec<u8>,
 }
 
 #[derive(Clone, Copy)]
@@ -160,18 +168,26 @@ impl WaitingTraces {
         Ok(Some(path))
     }
 
-    /// Keeps a complete trace in memory for a while, in case it gets a grade.
-    pub fn set_aside(&self, waiting: &WaitingTrace) {
+    /// Keeps a complete trace in memory for a while, in case it gets a grade or its `session` goes on.
+    pub fn set_aside(&self, waiting: &WaitingTrace, session: String) {
         let Ok(mut json) = serde_json::to_vec(waiting) else { return };
         json.shrink_to_fit();
         let mut kept = self.set_aside.lock();
         kept.bytes += json.len();
-        kept.traces.push_back((waiting.names(), json));
+        kept.traces.push_back(KeptTrace { names: waiting.names(), session, json });
         while kept.bytes > MAX_SET_ASIDE_BYTES
-            && let Some((_, oldest)) = kept.traces.pop_front()
+            && let Some(oldest) = kept.traces.pop_front()
         {
-            kept.bytes -= oldest.len();
+            kept.bytes -= oldest.json.len();
         }
+    }
+
+    /// The model calls of a session's traces that are set aside.
+    pub fn calls_set_aside(&self, session: &str) -> Vec<ModelCall> {
+        let kept = self.set_aside.lock();
+        let traces = kept.traces.iter().filter(|kept| kept.session == session);
+        let traces = traces.filter_map(|kept| serde_json::from_slice::<WaitingTrace>(&kept.json).ok());
+        traces.flat_map(|waiting| waiting.trace.model_calls()).collect()
     }
 
     /// The traces of this name that have messages, and that wait or are set aside.
@@ -182,7 +198,7 @@ impl WaitingTraces {
         for file in files {
             found.extend(self.read(&file)?.filter(|waiting| waiting.trace.has_content()));
         }
-        if let Some((_, json)) = self.set_aside.lock().traces.iter().rfind(|(names, _)| names.contains(name)) {
+        if let Some(KeptTrace { json, .. }) = self.set_aside.lock().traces.iter().rfind(|it| it.names.contains(name)) {
             found.extend(serde_json::from_slice(json).ok().map(|it| WaitingTrace { is_settled: true, ..it }));
         }
         Ok(found)
@@ -199,8 +215,8 @@ impl WaitingTraces {
             }
         }
         let mut kept = self.set_aside.lock();
-        kept.traces.retain(|(_, json)| serde_json::from_slice(json).is_ok_and(|waiting| !is_erased(&waiting)));
-        kept.bytes = kept.traces.iter().map(|(_, json)| json.len()).sum();
+        kept.traces.retain(|it| serde_json::from_slice(&it.json).is_ok_and(|waiting| !is_erased(&waiting)));
+        kept.bytes = kept.traces.iter().map(|it| it.json.len()).sum();
         Ok(())
     }
 

@@ -9,6 +9,7 @@ use folklore_fixes::{
     step::{StepKind, StepStatus},
     tags::Tags,
 };
+use folklore_formats::usage::call_id;
 use folklore_protocol::LessonId;
 use folklore_store::{bank::BankInfo, runs::log::RunInfo, sameness::identity};
 
@@ -25,7 +26,7 @@ use crate::{
     },
     recall::{self, Audience, Seen, compact, deliveries::Deliveries, results::TrialRun},
     sharing::mailbox::Mailboxes,
-    stats::metrics::Metrics,
+    stats::{metrics::Metrics, turn_files::Report},
     workspace::{project, touched},
 };
 
@@ -110,6 +111,12 @@ impl Contexts {
             && let Some(bank) = bank
         {
             usage.sent_to_model(bank, response.text.len());
+        }
+        if !response.text.is_empty()
+            && let Some(info) = &info
+        {
+            let text = Report::Text { id: call_id(&response.text), after_step: info.steps, bytes: response.text.len() };
+            usage.turns.add_report(&TrialRun::of(info).key, &text);
         }
         if !response.text.is_empty()
             && let Some(run_id) = run_id

@@ -423,7 +423,7 @@ impl Reader<'_> {
             }
             let added = match self.screen(&mut item, &workplace) {
                 Ok(()) => self.add_item(item, details, bulk),
-                Err(reason) => self.withhold(item, reason, path),
+                Err(reason) => self.withhold(item, &details, reason, path),
             };
             if let Err(rejected) = added {
                 // Earlier lessons first, so that items are reported in the file's order.
@@ -509,7 +509,7 @@ impl Reader<'_> {
         if let Some(expected) = details.expected {
             bulk.expect(expected);
         }
-        bulk.add_run(run, from_table)
+        bulk.add_run(run, &details.usage, from_table)
     }
 
     /// Names the flags with which rules could have been worked out from the runs.

@@ -10,6 +10,7 @@ mod correction;
 mod counting;
 mod failover;
 mod lookup;
+mod metering;
 mod states;
 
 use std::{collections::BTreeSet, sync::Arc};
@@ -309,8 +310,12 @@ impl Runs {
     ) -> Answer<(api::EndResponse, JobPlan)> {
         let (bank, state) = (checkpoint.info.bank, checkpoint.info.state);
         let info = self.deliveries.leased_run(&lease)?;
+        let measured = self.measure(&checkpoint);
         let (run, redactions) = finished(checkpoint, request);
         let ending = Ending { lease, state, outcome: request.outcome, digest: run_in_bank(&bank, &run.digest()) };
+        if let Some(measured) = &measured {
+            self.ingest.usage().turns.set_finished(&ending.digest, measured);
+        }
         // The branch that has replaced this one counts for the run.
         if self.failover.successor(&info)?.is_none() {
             let given = self.ingest.with_banks(&bank, &info.given);

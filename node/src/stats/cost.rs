@@ -9,6 +9,7 @@ mod tests;
 
 use std::collections::{BTreeMap, VecDeque};
 
+use folklore_formats::usage::{ModelCall, RunUsage};
 use serde::{Deserialize, Serialize};
 
 use crate::api::{ModelTurn, RunCost, TimeMs, TokenUsage};
@@ -30,6 +31,46 @@ pub(crate) struct CostMeter {
     contexts: BTreeMap<String, u64>,
     errors: u32,
     error_causes: Vec<String>,
+}
+
+/// What a meter has added up.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Measured {
+    pub cost: RunCost,
+    pub turns: Vec<ModelTurn>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub error_causes: Vec<String>,
+}
+
+impl Measured {
+    /// What a file reports about a run of this many `steps`. `None` if it has no usage.
+    pub fn of_import(usage: &RunUsage, steps: usize, errors: usize) -> Option<Self> {
+        if usage.is_empty() {
+            return None;
+        }
+        let count = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
+        let mut meter = CostMeter::default();
+        for (id, call) in (0..).zip(&usage.calls) {
+            meter.add_turn(id, reported_turn(call, TimeMs(0)));
+        }
+        let mut cost = meter.cost().unwrap_or(RunCost { turns: count(steps), ..RunCost::default() });
+        let mut turns = meter.turns();
+        if let Some(total) = usage.total.filter(|total| total.tokens != cost.tokens) {
+            cost.turns = total.calls.unwrap_or(cost.turns);
+            cost.tokens = total.tokens;
+            // They would not add up to the total.
+            turns.clear();
+        }
+        cost.duration_ms = usage.duration_ms();
+        cost.errors = count(errors);
+        Some(Self { cost, turns, error_causes: Vec::new() })
+    }
+}
+
+/// A call without a time of its own gets `otherwise`.
+pub(crate) fn reported_turn(call: &ModelCall, otherwise: TimeMs) -> ModelTurn {
+    let began = call.began_ms.map_or(otherwise, TimeMs);
+    ModelTurn { after_step: call.after_step, began, duration_ms: call.duration_ms, tokens: call.tokens }
 }
 
 /// A prompt, or a call with its result.
@@ -67,6 +108,32 @@ impl CostMeter {
                 known.duration_ms = turn.duration_ms.map(|_| turn.ended_ms().saturating_sub(known.began.0));
             }
             None => self.turns.push(id, turn),
+        }
+    }
+
+    /// Whether a call that may have been reported before adds anything. `is_total` says that it adds up the calls that
+    /// were made meanwhile.
+    pub fn lacks(&self, id: u64, turn: &ModelTurn, is_total: bool) -> bool {
+        if !self.is_reported {
+            return true;
+        }
+        let TurnLog { earlier, recent } = &self.turns;
+        if let Some((_, known)) = recent.iter().find(|(known, _)| *known == id) {
+            return known.tokens.estimated && !turn.tokens.estimated;
+        }
+        let covers = |other: &ModelTurn| (turn.began.0..turn.ended_ms()).contains(&other.began.0);
+        let is_covered = is_total && recent.iter().any(|(_, other)| covers(other));
+        // The ids of the earlier turns are no longer known.
+        let is_earlier = earlier.turns > 0 && turn.ended_ms() <= earlier.ended_ms;
+        !is_covered && !is_earlier
+    }
+
+    /// Adds what the latest inferred turn wrote, if no turn follows it.
+    pub fn add_answer(&mut self, bytes: usize) {
+        if !self.is_reported
+            && let Some((_, writer)) = self.turns.recent.back_mut()
+        {
+            writer.tokens += TokenUsage::estimate(0, bytes as u64);
         }
     }
 
@@ -127,7 +194,10 @@ impl CostMeter {
 
     /// The latest turns, oldest first.
     pub fn turns(&self) -> Vec<ModelTurn> {
-        self.turns.recent.iter().map(|(_, turn)| *turn).collect()
+        let mut turns: Vec<_> = self.turns.recent.iter().map(|(_, turn)| *turn).collect();
+        // Traces may come in any order.
+        turns.sort_by_key(|turn| turn.began);
+        turns
     }
 
     pub fn error_causes(&self) -> &[String] {

@@ -147,6 +147,10 @@ impl EndedRuns {
         let mut table = self.table.lock();
         if let Some(known) = table.row(key) {
             run.digest = run.digest.or(known.digest);
+            if run.cost.is_none() {
+                run.cost = known.cost;
+                run.error_causes.clone_from(&known.error_causes);
+            }
             run.given_examples.clone_from(&known.given_examples);
             run.given_precedents.clone_from(&known.given_precedents);
             if run.outcome == Outcome::Unknown {

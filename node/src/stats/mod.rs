@@ -11,4 +11,5 @@ pub(crate) mod given_counts;
 pub(crate) mod line_log;
 pub mod metrics;
 pub(crate) mod run_ledger;
+pub(crate) mod turn_files;
 pub(crate) mod usage;

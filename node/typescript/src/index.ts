@@ -4,3 +4,4 @@ export { Memory, type MemoryOptions, type RunOptions } from "./memory.js";
 export type { EndOptions, ModelStep, Run, StepOptions } from "./run.js";
 export { toolAction } from "./text.js";
 export type { Context, Outcome, RunResult } from "./types.js";
+export type { UsageOptions } from "./usage.js";

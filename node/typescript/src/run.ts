@@ -4,6 +4,7 @@ import { expectedText, gradeOptions, graderText, outcomeName, scoreOf } from "./
 import { asText, clip, MAX_TASK_BYTES, reportsFailure, toolAction, withReturncode } from "./text.js";
 import type { Transport } from "./transport.js";
 import type { Context, Outcome, RequestOf, RunResult } from "./types.js";
+import { counts, type UsageFields, usageFields, type UsageOptions } from "./usage.js";
 
 const PROMPT_REFERENCE = "[REDACTED:prompt-";
 
@@ -28,6 +29,7 @@ export interface EndOptions {
 /** What `Run.record` reads of a step of the Vercel AI SDK. */
 export interface ModelStep {
   text: string;
+  usage?: unknown;
   content: readonly { type: string; toolName?: string; input?: unknown; output?: unknown; error?: unknown }[];
 }
 
@@ -44,7 +46,8 @@ export class Run {
   readonly #transport: Transport;
   readonly #scope: RunScope;
   readonly #systemPrompt: string | undefined;
-  readonly #unsent: Step[] = [];
+  readonly #unsent: (Step | UsageFields)[] = [];
+  #hasWarnedOfUsage = false;
   #sentSteps = 0;
   #result: RunResult | undefined;
   #latestCall: Promise<unknown> = Promise.resolve();
@@ -94,8 +97,24 @@ export class Run {
     }
   }
 
+  /**
+   * Counts one call of the model, by the usage object of its response. It is sent with the next step, or by `end`.
+   *
+   * `null` and `undefined` count nothing. A usage that cannot be counted gives a warning.
+   */
+  addUsage(usage: unknown, options: UsageOptions = {}): void {
+    if (usage !== null && usage !== undefined) {
+      const fields = usageFields(usage, options);
+      void this.#inTurn(() => Promise.resolve(this.#unsent.push(fields)));
+    }
+  }
+
   /** Records a step of the Vercel AI SDK: pass `onStepEnd: (step) => run.record(step)`. It looks up no lessons. */
-  async record({ text, content }: ModelStep): Promise<void> {
+  async record({ text, content, usage }: ModelStep): Promise<void> {
+    // The SDK has a usage object even if the provider reports none.
+    if (Object.keys(counts(usage)).length > 0) {
+      this.addUsage(usage);
+    }
     const steps: Step[] = [];
     for (const part of content) {
       const action = toolAction(part.toolName ?? "", part.input);
@@ -166,9 +185,14 @@ export class Run {
 
   /** Sends the queued steps in order. Each keeps its number, so the daemon recognises one that it already has. */
   async #flush(): Promise<void> {
-    while (this.#unsent.length > 0) {
+    for (let next = this.#unsent[0]; next; next = this.#unsent[0]) {
+      if ("usage" in next) {
+        await this.#sendUsage(next);
+        this.#unsent.shift();
+        continue;
+      }
       try {
-        await this.#transport.call("/v1/step", { ...this.#unsent[0], run: this.#scope.run, n: this.#sentSteps + 1 });
+        await this.#transport.call("/v1/step", { ...next, run: this.#scope.run, n: this.#sentSteps + 1 });
       } catch (error) {
         // A step that the daemon refuses would otherwise block all later ones.
         if (!isUnavailable(error)) {
@@ -178,6 +202,21 @@ export class Run {
       }
       this.#unsent.shift();
       this.#sentSteps += 1;
+    }
+  }
+
+  /** It goes apart from the steps, so that a daemon that refuses it, such as an older one, still gets those. */
+  async #sendUsage(fields: UsageFields): Promise<void> {
+    try {
+      await this.#transport.call("/v1/step", { ...fields, run: this.#scope.run, n: this.#sentSteps + 1 });
+    } catch (error) {
+      if (isUnavailable(error)) {
+        throw error;
+      }
+      if (!this.#hasWarnedOfUsage) {
+        warn(`Run ${this.name} does not count a model call's usage: ${messageOf(error)}`);
+      }
+      this.#hasWarnedOfUsage = true;
     }
   }
 

@@ -76,6 +76,8 @@ test("an AI SDK agent's recovery gives a later run the fix, and that run's outco
   const result = await first.end();
   assert.equal(result.steps, 4);
   assert.equal(result.lessons.length, 1);
+  const { cost } = (await daemon.cli("why", first.name)).run;
+  assert.deepEqual([cost.turns, cost.input_tokens, cost.output_tokens, cost.estimated], [4, 4, 4, false]);
 
   const second = await memory.run("Empty the loading bay");
   const fix = await second.step(toolAction("ship_order", { order: 31 }), NO_LABEL, { returncode: 1 });
@@ -170,4 +172,18 @@ test("an ended run takes scores and new outcomes", async () => {
   assert.equal((await run.end(1, { passMark: 3 })).outcome, "failure");
   assert.equal((await memory.grade(run.name, 0.7, { passMark: 0.7 })).outcome, "success");
   await assert.rejects(memory.grade(run.name, 0.7), /passMark/);
+});
+
+test("a provider's usage is counted as it is, and an unreadable one only warns", async (context) => {
+  const warnings = collectWarnings(context);
+  const run = await memory.run("Count the pallets");
+  run.addUsage({ input_tokens: 10, cache_read_input_tokens: 90, output_tokens: 7 }, { durationMs: 1500 });
+  run.addUsage({ words: 12 });
+  await run.step("count_pallets {}", "12");
+  run.addUsage({ prompt_tokens: 120, completion_tokens: 3 });
+  assert.equal((await run.end("success")).steps, 1);
+  const { cost } = (await daemon.cli("why", run.name)).run;
+  assert.deepEqual([cost.turns, cost.input_tokens, cost.cached_input_tokens, cost.output_tokens], [2, 220, 90, 10]);
+  assert.ok(cost.duration_ms >= 1500);
+  assert.match(warnings(), /'usage' has no token counts/);
 });

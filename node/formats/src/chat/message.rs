@@ -76,6 +76,7 @@ impl Chat {
     }
 
     fn assistant_message(&mut self, message: &Value, content: &Value) {
+        self.note_usage(message);
         self.think(string(message, &["reasoning_content", "reasoning"]));
         let calls = [message, &message["additional_kwargs"]]
             .into_iter()

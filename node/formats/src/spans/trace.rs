@@ -12,12 +12,16 @@ use serde::{Deserialize, Serialize};
 use super::{
     conventions,
     evaluation::{RESPONSE_ID, response_name},
-    pairing,
+    model_call, pairing,
     span::Span,
     tree::SpanTree,
     turn::{Call, Key, Turn, key},
 };
-use crate::{chat::Chat, parts::new_run};
+use crate::{
+    chat::Chat,
+    parts::new_run,
+    usage::{CallSpans, ModelCall},
+};
 
 /// What the spans of one trace have said so far.
 #[derive(Default, Serialize, Deserialize)]
@@ -34,6 +38,8 @@ pub struct Trace {
     responses: BTreeMap<Key, (u64, String)>,
     #[serde(default)]
     tree: SpanTree,
+    #[serde(default)]
+    calls: CallSpans,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -63,7 +69,11 @@ impl Trace {
         self.responses.extend(span.key().zip(response.clone()));
         self.last_response = self.last_response.take().max(response);
         let mut occurrences: BTreeMap<Key, usize> = BTreeMap::new();
-        for (time, turn) in conventions::turns(span) {
+        let turns = conventions::turns(span);
+        if let Some((key, call)) = model_call::of(span, &turns) {
+            self.calls.add(key, call);
+        }
+        for (time, turn) in turns {
             // Equal turns within one span are different turns, such as a retry.
             let identity = identity(&turn, span);
             let count = occurrences.entry(identity).or_default();
@@ -90,6 +100,7 @@ impl Trace {
         self.last_response = self.last_response.take().max(other.last_response);
         self.responses.extend(other.responses);
         self.tree.merge(other.tree);
+        self.calls.merge(other.calls);
     }
 
     fn insert(&mut self, turn_key: Key, entry: Entry) {
@@ -151,6 +162,35 @@ impl Trace {
     /// The number of its messages, calls and tool spans.
     pub fn turn_count(&self) -> usize {
         self.entries.len()
+    }
+
+    /// The calls of the agent's model, each once and in the order in which they began.
+    pub fn model_calls(&self) -> Vec<ModelCall> {
+        let mut tools = BTreeSet::new();
+        // By when each had happened. A call in a model's output follows that model's start.
+        let [mut prompts, mut calls, mut executions] = [Vec::new(), Vec::new(), Vec::new()];
+        for Entry { position: (time, _), span, turn } in self.agent_entries() {
+            match turn {
+                Turn::User(_) => prompts.push(*time),
+                Turn::Call(call) => calls.push(time.saturating_add(call.is_output.into())),
+                Turn::Execution(_) => {
+                    executions.push(*time);
+                    tools.extend(span);
+                }
+                _ => {}
+            }
+        }
+        let times = [prompts, calls, executions].map(|mut times| {
+            times.sort_unstable();
+            times
+        });
+        let steps_before = |start: u64| {
+            let [prompts, calls, executions] = times.each_ref().map(|times| times.partition_point(|at| *at <= start));
+            // The first prompt is the task.
+            prompts.saturating_sub(1) + calls.max(executions)
+        };
+        let spans = self.calls.distinct(self.tree.parents(), &tools, &self.tree.evaluator_spans());
+        spans.into_iter().map(|span| span.to_call(steps_before(span.start))).collect()
     }
 
     pub(super) fn evaluator_spans(&self) -> BTreeSet<Key> {

@@ -31,6 +31,10 @@ impl SpanTree {
         }
     }
 
+    pub(super) fn parents(&self) -> &BTreeMap<Key, Key> {
+        &self.parents
+    }
+
     pub(super) fn merge(&mut self, other: Self) {
         other.parents.into_iter().for_each(|link| self.link(link));
         self.evaluators.extend(other.evaluators);

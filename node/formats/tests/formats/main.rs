@@ -25,6 +25,7 @@ mod table_workbooks;
 mod tables;
 mod telemetry;
 mod traps;
+mod usage;
 
 type Skips = Vec<(String, String)>;
 

@@ -29,7 +29,9 @@ pub(super) fn head(run: &RunReport, project: Option<&str>) -> String {
             gateway with --bank."
             .to_owned(),
     });
-    with_lines(format!("Run {}{place}: {steps}, the last at {}", run.name, summary.touched), lines)
+    // An imported run has no times.
+    let last = if summary.touched.0 == 0 { String::new() } else { format!(", the last at {}", summary.touched) };
+    with_lines(format!("Run {}{place}: {steps}{last}", run.name), lines)
 }
 
 /// As in "Cost: 2 turns in 1.4 s; 80,711 tokens read (39,936 from the cache) and 717 written; 1 error".
@@ -37,7 +39,8 @@ pub(super) fn cost(cost: &RunCost) -> String {
     let tokens = &cost.tokens;
     let turns = count(cost.turns.into(), "turn");
     let seconds = cost.duration_ms as f64 / 1e3;
-    let mut text = format!("Cost: {turns} in {seconds:.1} s; {} tokens read", grouped(tokens.input_tokens));
+    let time = if cost.duration_ms == 0 { String::new() } else { format!(" in {seconds:.1} s") };
+    let mut text = format!("Cost: {turns}{time}; {} tokens read", grouped(tokens.input_tokens));
     if tokens.cached_input_tokens > 0 {
         text += &format!(" ({} from the cache)", grouped(tokens.cached_input_tokens));
     }

@@ -276,6 +276,8 @@ pub(crate) const FILES: &[HomeFile] = &[
     copied(&["hooks/control.jsonl"], Log, Absent, "the control group's counts").expires("the oldest rows, when full"),
     copied(&["hooks/ended.jsonl"], Log, Absent, "the id, time, project, outcome and score of each ended run")
         .expires("the oldest rows, when full; their totals stay"),
+    copied(&["hooks/turns"], AppendedLog, Absent, "the times and token counts of recorded and imported runs")
+        .expires("the oldest runs, when full"),
     copied(
         &["hooks/results.jsonl"],
         Log,

@@ -11,13 +11,14 @@ use std::{
 };
 
 use folklore_fixes::step::StepStatus;
+use folklore_formats::usage::ModelCall;
 use folklore_store::run::{Run, Step};
 use tokio_util::sync::CancellationToken;
 
 use super::{Backlog, Recorder, Routing, blocking, logged, receipts::redacted_action, tool_call};
 use crate::{
     activity::Pacer,
-    api::{Answer, ApiError},
+    api::{Answer, ApiError, TimeMs},
     banks::grade_questions::NameHash,
     conversations::{
         aliases::{Alias, RunAliases},
@@ -29,6 +30,7 @@ use crate::{
     },
     formats::otlp::{Export, Trace},
     learning::{episodes::Episodes, ingest::Ingest},
+    stats::cost::reported_turn,
     timing,
 };
 
@@ -116,8 +118,11 @@ impl Telemetry {
         }
         // Like the gateway, leave out the model calls that are no agent's, unless a grade shows that they are.
         if !waiting.trace.has_results() {
-            self.traces.set_aside(&waiting);
-            return Ok(());
+            let mut origin = Origin { session: session_of(&waiting), ..waiting.origin.clone() };
+            self.traces.set_aside(&waiting, origin.session.clone());
+            // It may be a part of a conversation whose other traces came first.
+            self.routing.route_to_team(&mut origin);
+            return self.record_calls(&origin.run_id(), &waiting.trace.model_calls());
         }
         self.record_spans(waiting, true).map(drop)
     }
@@ -131,6 +136,8 @@ impl Telemetry {
         origin.session = session;
         self.routing.route_to_team(&mut origin);
         let conversation = origin.run_id();
+        let mut calls = self.traces.calls_set_aside(&origin.session);
+        calls.extend(trace.model_calls());
         let run = trace.into_run();
         // A run that is graded before its last call has a result has that call as its answer.
         let open_call = match run.steps.last() {
@@ -151,6 +158,7 @@ impl Telemetry {
             }
             Ok(new_events(&origin, journal.session(), run, has_conversation_key))
         })?;
+        self.record_calls(&conversation, &calls)?;
         for name in names {
             self.aliases.add(Alias { name, target: NameHash::of(&conversation), at_ms: self.ingest.now_ms() });
         }
@@ -178,6 +186,28 @@ impl Telemetry {
                 .with(&conversation, |journal| Ok(journal.append(vec![Entry::Answer { text, is_call: true }])?))?;
         }
         Ok(origin)
+    }
+
+    /// Adds the model calls that a conversation lacks, if it exists. One that has ended stays so.
+    fn record_calls(&self, conversation: &str, calls: &[ModelCall]) -> Answer<()> {
+        self.journals.with(conversation, |journal| {
+            let now = TimeMs(self.ingest.now_ms());
+            let mut entries = Vec::new();
+            for call in calls {
+                let id = call.id.unwrap_or_default();
+                let turn = reported_turn(call, now);
+                if journal.exists() && journal.session().meter.lacks(id, &turn, call.is_total) {
+                    entries.push(Entry::TracedTurn { id, turn });
+                }
+            }
+            let changes_ended_run = journal.is_ended() && !entries.is_empty();
+            journal.append(entries)?;
+            if changes_ended_run {
+                journal.set_ended(true)?;
+                self.recorder.counters.index_ended(conversation, journal.session());
+            }
+            Ok(())
+        })
     }
 
     /// A grade may come later, and its correction is read with the answer.

@@ -8,6 +8,7 @@ use std::{
     mem::take,
 };
 
+use folklore_formats::usage::RunUsage;
 use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonDraft, Outcome, RunDigest};
 use folklore_store::{
     error::ReadError,
@@ -38,6 +39,7 @@ use crate::{
         job_plan::{JobPlan, Models, RunFacts, plan_jobs},
     },
     privacy::sanitize::{Redactions, Supplied},
+    stats::cost::Measured,
 };
 
 /// A batch is full at this many items, or at [`BATCH_BYTES`] of runs.
@@ -224,7 +226,7 @@ impl<'a> Bulk<'a> {
     }
 
     /// Adds a tidy run. A label `from_table` replaces any earlier one; other labels replace only a model's verdict.
-    pub fn add_run(&mut self, mut run: Run, from_table: bool) -> Result<(), Rejected> {
+    pub fn add_run(&mut self, mut run: Run, usage: &RunUsage, from_table: bool) -> Result<(), Rejected> {
         self.offered += 1;
         self.redactions.sanitize_run(&mut run, MAX_STEP_TEXT_BYTES);
         let digest = run_in_bank(&self.bank, &run.digest());
@@ -246,6 +248,8 @@ impl<'a> Bulk<'a> {
             self.pipeline.report.duplicates += 1;
             return Ok(());
         }
+        // Also for a run that an earlier release has stored.
+        self.save_usage(&digest, &run, usage);
         let stored = || archive::load(&self.ingest.store, &digest).ok().map(|(run, _)| run);
         let known = self.pipeline.outcome(&digest);
         let is_update = match known {
@@ -282,6 +286,16 @@ impl<'a> Bulk<'a> {
         }
         self.runs.push((row, run));
         Ok(())
+    }
+
+    fn save_usage(&self, digest: &RunDigest, run: &Run, usage: &RunUsage) {
+        if usage.is_empty() || self.pipeline.dry.is_some() {
+            return;
+        }
+        let failed = run.steps.iter().filter(|step| folklore_fixes::failure(&step.action, &step.observation).is_some());
+        if let Some(measured) = Measured::of_import(usage, run.steps.len(), failed.count()) {
+            self.ingest.usage().turns.set_finished(digest, &measured);
+        }
     }
 
     /// Registers a run's task and transcript. Returns false if a longer version of the run is stored.

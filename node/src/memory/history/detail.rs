@@ -15,7 +15,7 @@ use crate::{
     conversations::{Conversations, ShownConversation},
     memory::runs::{current_outcome, to_detail, to_run, to_summary},
     privacy::sanitize::redacted,
-    stats::ended_runs::EndedKind,
+    stats::{cost::Measured, ended_runs::EndedKind},
     workspace::project,
 };
 
@@ -53,9 +53,10 @@ impl History {
         }
         let (summary, run) = self.archived(key)?;
         let mut detail = page(summary, &run, offset);
+        add_cost(&mut detail, self.finder.ingest.usage().turns.finished(&key));
         if let Some(row) = row {
             detail.run.touched = TimeMs(row.at_ms);
-            detail.cost = row.cost;
+            detail.cost = detail.cost.or(row.cost);
             detail.given_examples = self.shown_examples(&row.given_examples)?;
             detail.given_precedents = self.restored_precedents(&row, may_read_cases)?;
             // Lessons may name the conversation that it was made from.
@@ -73,7 +74,9 @@ impl History {
         {
             let stored = self.finder.load(ended.digest)?;
             let mut detail = page(summary, &stored.run, offset);
+            add_cost(&mut detail, self.runs.measured(&info)?);
             if let Some(row) = self.finder.ingest.usage().ended.find(|row| row.id == detail.run.id) {
+                detail.cost = detail.cost.or(row.cost);
                 detail.given_examples = self.shown_examples(&row.given_examples)?;
             }
             self.add_stored(&mut detail, &stored)?;
@@ -82,6 +85,7 @@ impl History {
         let mut detail = page(summary, &to_run(store.checkpoint_of(&info.id)?), offset);
         detail.lessons = self.lessons_of(&detail.run, None)?;
         detail.given_examples = self.shown_examples(&self.runs.given_examples(&info))?;
+        add_cost(&mut detail, self.runs.measured(&info)?);
         detail.gradable = info.copy_of.is_none() && !info.is_state();
         Ok(detail)
     }
@@ -141,6 +145,13 @@ impl History {
             shown.push(api::RunExample { id: id.to_string(), prompt, answer: shown_text(example.answer_text()) });
         }
         Ok(shown)
+    }
+}
+
+fn add_cost(detail: &mut RunDetail, measured: Option<Measured>) {
+    if let Some(Measured { cost, turns, .. }) = measured {
+        detail.cost = Some(cost);
+        detail.turns = turns;
     }
 }
 

@@ -57,7 +57,11 @@ impl History {
         } else if let Some(name) = &request.conversation {
             let missing =
                 || ApiError::not_found("no run or conversation has this name: 'folklore runs --all' lists them");
-            response.case = Some(self.find_case(name)?.ok_or_else(missing)?);
+            response.case = self.find_case(name)?;
+            if response.case.is_none() {
+                let key = self.find_digest(name)?.ok_or_else(missing)?;
+                response.run = Some(self.report_stored(conversations, key)?);
+            }
         } else {
             response.latest_run = self.latest_fleet_run(conversations)?.map(|run| match run {
                 FleetRun::Gateway(summary) => summary.id,
@@ -153,7 +157,9 @@ impl History {
         }
         let key = info.ended.map(|ended| ended.digest).filter(|key| self.banks.store.run_outcome(key).is_some());
         let id = info.id.to_string();
-        let examples = match self.finder.ingest.usage().ended.find(|row| row.id == id) {
+        let row = self.finder.ingest.usage().ended.find(|row| row.id == id);
+        let cost = self.runs.measured(&info)?.map(|it| it.cost).or_else(|| row.as_ref()?.cost);
+        let examples = match row {
             Some(row) => row.given_examples.to_vec(),
             None => self.runs.given_examples(&info),
         };
@@ -186,7 +192,20 @@ impl History {
         let given = self.in_banks(conversations, given, &summary.bank);
         let withheld = self.in_banks(conversations, withheld, &summary.bank);
         let report = self.report(conversations, summary, &names, &stored, BTreeSet::new())?;
-        Ok(RunReport { given, withheld, set_aside, given_examples, given_precedents, no_precedents, ..report })
+        Ok(RunReport { cost, given, withheld, set_aside, given_examples, given_precedents, no_precedents, ..report })
+    }
+
+    /// A run that is known only by its digest, such as an imported one.
+    fn report_stored(&self, conversations: &Conversations, key: RunDigest) -> Answer<RunReport> {
+        let (summary, run) = self.archived(key)?;
+        let usage = self.finder.ingest.usage();
+        let indexed = || usage.ended.find(|row| row.digest == Some(key))?.cost;
+        let cost = usage.turns.finished(&key).map(|it| it.cost).or_else(indexed);
+        let given = run.injected.iter().filter_map(|id| id.parse().ok());
+        let given = self.in_banks(conversations, given, &summary.bank);
+        let names = [imported_conversation(&run, &digest_hex(&run.digest()))];
+        let report = self.report(conversations, summary, &names, &[(key, run)], BTreeSet::new())?;
+        Ok(RunReport { cost, given, ..report })
     }
 
     /// Reflection and the rules know the run under `names`, and induction as the `stored` runs. `lessons` are known to come from it.

@@ -5,6 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use folklore_formats::RunDetails;
 use folklore_store::run::Run;
 use serde_json::Value;
 
@@ -108,14 +109,20 @@ impl Reader<'_> {
     }
 
     /// Adds an item to the local bank. An upload's item is left out, because that bank is not the caller's.
-    pub(super) fn withhold(&mut self, item: Item, reason: Withheld, path: &Path) -> Result<(), Rejected> {
+    pub(super) fn withhold(
+        &mut self,
+        item: Item,
+        details: &RunDetails,
+        reason: Withheld,
+        path: &Path,
+    ) -> Result<(), Rejected> {
         let bank = self.note_files.personal_bank(self.options);
         self.note_withheld(reason, bank.is_some(), &file_name(path));
         let Some(bank) = bank else { return Ok(()) };
         let notes = &self.note_files;
         let local = self.withheld.get_or_insert_with(|| notes.bulk(bank, Backend::Extractive));
         match item {
-            Item::Run(run) => return local.add_run(*run, false),
+            Item::Run(run) => return local.add_run(*run, &details.usage, false),
             Item::Lesson(lesson) => local.add_lesson(lesson.source, lesson.fields, lesson.evidence),
             Item::Skipped { .. } => {}
         }

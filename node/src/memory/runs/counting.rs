@@ -9,7 +9,7 @@ use super::Runs;
 use crate::{
     api::Answer,
     precedents::Precedent,
-    recall::results::TrialRun,
+    recall::{kind_of_work::work_tags, results::TrialRun},
     stats::{
         ended_runs::{EndedKind, EndedRun},
         given_counts::GivenCount,
@@ -46,6 +46,7 @@ impl Runs {
         if info.copy_of.is_some() || info.is_state() {
             return Ok(());
         }
+        let measured = self.measured(info)?;
         let run = EndedRun {
             kind: if self.failover.successor(info)?.is_some() { EndedKind::Replaced } else { EndedKind::Recorded },
             id: info.id.to_string(),
@@ -57,9 +58,9 @@ impl Runs {
             digest: Some(ended.digest),
             given_examples,
             given_precedents: GivenCount::of_all(precedents),
-            work: None,
-            cost: None,
-            error_causes: Vec::new(),
+            work: work_tags(&info.tags).next().cloned(),
+            cost: measured.as_ref().map(|measured| measured.cost),
+            error_causes: measured.map(|measured| measured.error_causes).unwrap_or_default(),
         };
         self.ingest.usage().ended.note(&TrialRun::of(info).key, run);
         Ok(())

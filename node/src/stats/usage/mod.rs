@@ -35,6 +35,7 @@ use super::{
     counts_file::read_counts,
     ended_runs::EndedRuns,
     errors::{Occurrence, Place, Source},
+    turn_files::TurnFiles,
 };
 use crate::{
     activity::{self, Pacer},
@@ -69,6 +70,7 @@ pub(crate) struct Usage {
     saving: Mutex<()>,
     pub fixes: FixCache,
     pub ended: EndedRuns,
+    pub turns: TurnFiles,
     pub contexts: ContextSizes,
     added_tokens_since_start: AtomicU64,
     /// Set by [`Self::load`].
@@ -90,6 +92,7 @@ impl Usage {
         }
         self.ledger.lock().errors.upgrade();
         self.ended.load(home.dir());
+        self.turns.open(home.dir());
         // The daemon has refused damaged settings before this.
         let share = home.config().hooks.as_ref().map_or(0.0, |hooks| hooks.control_share);
         self.control.get_or_init(|| ControlGroup::open(home.dir(), share));
@@ -238,6 +241,12 @@ impl Usage {
         if let Some(error) = redacted_error(observation, |output| folklore_fixes::failure(action, output)) {
             self.failed(&Place { bank, source, project: "", task_key }, vec![Occurrence::of_signature(&error)]);
         }
+    }
+
+    /// The key under which [`Self::stepped`] counts a step's error, if it has one.
+    pub fn cause_of_step(action: &str, observation: &str) -> Option<String> {
+        let error = redacted_error(observation, |output| folklore_fixes::failure(action, output))?;
+        Some(Occurrence::of_signature(&error).cause)
     }
 
     /// Counts the errors of a conversation's tool call, which is already masked. `command` is kept as an example.
