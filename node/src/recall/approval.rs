@@ -9,7 +9,7 @@ mod verdicts;
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{Arc, LazyLock},
     time::Instant,
 };
 
@@ -43,6 +43,7 @@ use crate::{
     privacy::sanitize::{Reason, is_automatic, private_values_of, words::pieces},
 };
 
+const MAX_SCANNED_LESSONS: usize = 4_096;
 const SCAN_BATCH: usize = 256;
 /// The lessons whose danger is remembered. `tidy` reads up to 50,000 in a row, and would find none of them in a smaller cache.
 const MAX_JUDGED: usize = 65_536;
@@ -386,11 +387,17 @@ fn has_secret(lesson: &Lesson, is_automatic: bool) -> bool {
 
 /// A lesson as it is shown. A peer's lesson may hold personal data that this node would have removed.
 pub(crate) fn redacted(lesson: &Lesson) -> LessonDraft {
-    let mut view = lesson.fields().clone();
-    for field in [&mut view.title, &mut view.applies_when, &mut view.content, &mut view.not_when] {
-        *field = redact(field, Classes::ALL).text.into_owned();
-    }
-    view
+    // Nearly every lesson is clean, and each briefing shows the same ones.
+    static IS_CLEAN: LazyLock<Memo<LessonId, bool>> = LazyLock::new(|| Memo::new(MAX_SCANNED_LESSONS));
+    let scan = || {
+        let mut view = lesson.fields().clone();
+        for field in [&mut view.title, &mut view.applies_when, &mut view.content, &mut view.not_when] {
+            *field = redact(field, Classes::ALL).text.into_owned();
+        }
+        view
+    };
+    let is_clean = IS_CLEAN.get_or_compute(lesson.id(), || scan() == *lesson.fields());
+    if is_clean { lesson.fields().clone() } else { scan() }
 }
 
 /// All the text of a lesson that an agent may be given, without a title that only repeats it.

@@ -222,7 +222,7 @@ fn advice(lesson: &LessonDraft, context: bool) -> String {
 
 /// Whether a title or a condition is only a passage of `text`, perhaps cut short.
 pub(crate) fn repeats(field: &str, text: &str) -> bool {
-    normalise(text, Lines::One).contains(normalise(field, Lines::One).trim_end_matches(['.', '…']))
+    field.is_empty() || normalise(text, Lines::One).contains(normalise(field, Lines::One).trim_end_matches(['.', '…']))
 }
 
 /// Prefixes every non-blank line with the quote mark.

@@ -8,17 +8,18 @@
 //!
 //! "Later" follows each author's sequence numbers, and so is the same on every node.
 
-use std::{cmp::Reverse, collections::BTreeMap};
+use std::{cmp::Reverse, collections::BTreeMap, sync::LazyLock};
 
 use folklore_fixes::tags::{ALL_PROJECTS, CORRECTION, FOLDS_PREFIX, Tags};
 use folklore_protocol::{AuthorId, History, Lesson, LessonId};
-use folklore_store::sameness::Profile;
+use folklore_store::{memo::Memo, sameness::Profile};
 
 use super::{Candidate, Eligibility, support};
 use crate::{api::short_id, scope::Scope};
 
 /// Words cannot tell a new wording from different advice, so more than one is shown.
 const WORDINGS_SHOWN: usize = 2;
+const MAX_COMPARED_PAIRS: usize = 4_096;
 
 /// The tag of a correction under which `lesson` is folded.
 pub(crate) fn folds_tag(lesson: &LessonId) -> String {
@@ -45,6 +46,16 @@ impl Wordings {
     pub fn folded(&self) -> &[usize] {
         &self.0[self.0.len().min(WORDINGS_SHOWN)..]
     }
+}
+
+/// Whether two lessons seem to state one fact. Every briefing compares the same pairs, so the latest answers are kept.
+fn is_wording_of(latest: &Lesson, other: &Lesson) -> bool {
+    static COMPARED: LazyLock<Memo<(LessonId, LessonId), bool>> = LazyLock::new(|| Memo::new(MAX_COMPARED_PAIRS));
+    COMPARED.get_or_compute((latest.id(), other.id()), || {
+        let latest = Profile::of(latest);
+        let other = Profile::of(other);
+        latest.is_same_fact(&other) && !latest.may_contradict(&other)
+    })
 }
 
 impl Eligibility<'_> {
@@ -99,15 +110,11 @@ impl Eligibility<'_> {
 
     /// Groups lessons by the fact that they seem to state. The group with the latest lesson comes first.
     pub(super) fn wordings(&self, lessons: &[&Candidate]) -> Vec<Wordings> {
-        let profiles: Vec<_> = lessons.iter().map(|it| Profile::of(&it.lesson)).collect();
         let mut groups: Vec<Wordings> = Vec::new();
         for at in self.latest_first(lessons) {
             let stands_in = |group: &&mut Wordings| {
                 let latest = &lessons[group.latest()].lesson;
-                profiles[group.latest()].is_same_fact(&profiles[at])
-                    && !profiles[group.latest()].may_contradict(&profiles[at])
-                    && self.is_valid(latest)
-                    && !self.is_held(latest)
+                is_wording_of(latest, &lessons[at].lesson) && self.is_valid(latest) && !self.is_held(latest)
             };
             match groups.iter_mut().find(stands_in) {
                 Some(group) => group.0.push(at),

@@ -226,14 +226,18 @@ impl Selection {
     ///
     /// Only a lesson that fits enters its trial, so that the runs with and without it are alike.
     pub fn withhold(&mut self, library: &Library, run: &TrialRun<'_>, budget: usize) -> usize {
-        if self.in_trials.is_empty() && self.stopped.is_empty() && self.unrelated.is_empty() {
+        let mut denied_earlier = Vec::new();
+        if !self.unrelated.is_empty() {
+            let denied = library.ledger.withheld(&run.key).into_iter().map(|(_, id)| id);
+            denied_earlier.extend(denied.filter(|id| self.unrelated.contains(id)));
+        }
+        if self.in_trials.is_empty() && self.stopped.is_empty() && denied_earlier.is_empty() {
             return 0;
         }
         self.render(budget);
         let in_trials = self.injected.iter().filter(|it| self.in_trials.contains(&it.lesson.id()));
         let mut withheld = library.withhold(run, in_trials.chain(&self.stopped).map(|it| (it.bank, it.lesson.id())));
-        let denied_earlier = library.ledger.withheld(&run.key).into_iter().map(|(_, id)| id);
-        withheld.extend(denied_earlier.filter(|id| self.unrelated.contains(id)));
+        withheld.extend(denied_earlier);
         let selected = self.injected.len();
         self.injected.retain(|it| !withheld.contains(&it.lesson.id()));
         for label in withheld.iter().map(|id| format!(" [{}]", short_id(&id.to_string()))) {
