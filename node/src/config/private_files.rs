@@ -1,5 +1,7 @@
 //! File system helpers. Everything is created for the owner alone.
 
+mod durable_names;
+
 use std::{
     fs,
     io::{self, Write},
@@ -16,6 +18,7 @@ use folklore_os::{
 use folklore_protocol::LessonId;
 use serde::Serialize;
 
+use self::durable_names::DurableNames;
 use crate::{api::ApiError, integrity};
 
 /// The directory in a home that holds all state of the hooks.
@@ -66,7 +69,7 @@ pub(crate) fn stage(path: &Path, bytes: &[u8]) -> io::Result<Replacement> {
 pub(crate) fn replace(path: &Path, bytes: &[u8]) -> Result<(), FileError> {
     at(path, || {
         stage(path, bytes)?.commit()?;
-        path.ancestors().skip(2).take(2).try_for_each(file::sync)
+        path.parent().map_or(Ok(()), sync_name_once)
     })
 }
 
@@ -129,7 +132,15 @@ pub(crate) fn blank_lines(path: &Path, lines: &[Range<u64>]) -> Result<(), FileE
 
 /// Syncs the directories of `HOME/hooks/DIR/FILE`, two of which may be new.
 pub(crate) fn sync_parents(path: &Path) -> io::Result<()> {
-    path.ancestors().skip(1).take(3).try_for_each(file::sync)
+    let Some(dir) = path.parent() else { return Ok(()) };
+    file::sync(dir)?;
+    sync_name_once(dir)
+}
+
+/// Syncs the two directories above `dir`, unless this process has done so since `dir` was created.
+fn sync_name_once(dir: &Path) -> io::Result<()> {
+    static SYNCED: DurableNames = DurableNames::new();
+    SYNCED.ensure(dir, || dir.ancestors().skip(1).take(2).try_for_each(file::sync))
 }
 
 /// Makes a file that was written without a sync durable, with its name. It may have been deleted since.
