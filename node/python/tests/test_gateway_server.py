@@ -7,10 +7,12 @@ import signal
 import socket
 import ssl
 import subprocess
+import sys
 import threading
+import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
 import httpx
@@ -92,6 +94,37 @@ def test_an_outage_is_reported_and_only_a_valid_own_token_passes(
             await_state(early, "ready")
         else:
             assert call(early, "unknown") == call(refused, revoked) == 503
+
+
+def switches(pid: int) -> list[str]:
+    """The voluntary context switches of each thread."""
+    lines = []
+    for thread in Path(f"/proc/{pid}/task").iterdir():
+        with suppress(FileNotFoundError, ProcessLookupError):
+            lines += [line for line in (thread / "status").read_text().splitlines() if line.startswith("voluntary")]
+    return lines
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="reads /proc")
+def test_an_unused_gateway_lets_its_daemon_sleep_and_still_reports_its_outage(
+    daemon: Daemon, upstream: Upstream
+) -> None:
+    latest = switches(daemon.pid)
+    since = time.monotonic()
+
+    def is_asleep() -> bool:
+        """A poll in every second prevents this. A slow machine does not."""
+        nonlocal latest, since
+        if (current := switches(daemon.pid)) != latest:
+            latest = current
+            since = time.monotonic()
+        return time.monotonic() - since > 3
+
+    with foreground(daemon, *gateway_args(upstream)) as (_, url):
+        assert call(url) == 200
+        wait_for(is_asleep, "the daemon to sleep")
+        os.kill(daemon.pid, signal.SIGKILL)
+        await_state(url, "unreachable")
 
 
 def test_metrics_count_calls_and_need_a_token(daemon: Daemon, upstream: Upstream) -> None:

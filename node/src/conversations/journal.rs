@@ -232,9 +232,8 @@ impl Journals {
         self.files_in(&[OPEN, ENDED])
     }
 
-    /// The ids of the open conversations that have been idle for at least `time`.
-    pub fn open_and_idle(&self, time: Duration) -> Result<Vec<String>, FileError> {
-        Ok(self.files_in(&[OPEN])?.into_iter().filter(|file| file.idle >= time).map(|file| file.id).collect())
+    pub fn open_files(&self) -> Result<Vec<JournalFile>, FileError> {
+        self.files_in(&[OPEN])
     }
 
     fn files_in(&self, states: &[&str]) -> Result<Vec<JournalFile>, FileError> {

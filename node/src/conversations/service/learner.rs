@@ -271,15 +271,17 @@ impl Learner {
     }
 
     /// Queues the conversations that left an episode unanswered, ended their turn, and have been idle for `wait`.
-    pub(super) fn reflect_on_unanswered(&self, wait: Duration) -> Answer<()> {
-        let idle = self.journals.open_and_idle(wait)?;
+    /// Returns whether any conversation is open.
+    pub(super) fn reflect_on_unanswered(&self, wait: Duration) -> Answer<bool> {
+        let open = self.journals.open_files()?;
+        let idle = Vec::from_iter(open.iter().filter(|file| file.idle >= wait).map(|file| &file.id));
         if idle.is_empty() {
-            return Ok(());
+            return Ok(!open.is_empty());
         }
         let before_ms = self.ingest.now_ms().saturating_sub(wait.as_millis() as u64);
         for episode in self.episodes.unanswered(before_ms)? {
             let id = &episode.conversation;
-            let is_due = idle.contains(id) && !self.reflections.queue.was_hastened(&episode.id);
+            let is_due = idle.contains(&id) && !self.reflections.queue.was_hastened(&episode.id);
             if is_due && self.journals.with(id, |journal| Ok(journal.is_examined()))? {
                 let queued = self
                     .reflect_at(id, false)
@@ -287,7 +289,7 @@ impl Learner {
                 logged("queue a reflection", queued);
             }
         }
-        Ok(())
+        Ok(true)
     }
 }
 

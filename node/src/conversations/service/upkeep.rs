@@ -23,6 +23,8 @@ struct Deadlines {
     outages: Instant,
     /// `None` if reflection is off.
     episodes: Option<Instant>,
+    /// Only an open conversation can have an unanswered episode, and only activity or a replay opens one.
+    may_have_open: bool,
     sweep: Instant,
     /// The catalogue's revision at the latest sweep of the receipts. Any other may have an erasure.
     swept_revision: Option<u64>,
@@ -31,7 +33,10 @@ struct Deadlines {
 impl Deadlines {
     /// Outages do not count, because they begin and end with activity.
     fn max_sleep(&self) -> Duration {
-        let next = self.episodes.map_or(self.sweep, |episodes| episodes.min(self.sweep));
+        let next = match self.episodes {
+            Some(episodes) if self.may_have_open => episodes.min(self.sweep),
+            _ => self.sweep,
+        };
         next.saturating_duration_since(Instant::now()).min(timing::interval(IDLE_REPLAY_INTERVAL))
     }
 }
@@ -41,7 +46,7 @@ impl Conversations {
         let mut pacer = Pacer::new(REPLAY_INTERVAL);
         let now = Instant::now();
         let episodes = self.reflections.episode_wait().map(|_| now);
-        let mut due = Deadlines { outages: now, episodes, sweep: now, swept_revision: None };
+        let mut due = Deadlines { outages: now, episodes, may_have_open: true, sweep: now, swept_revision: None };
         while !stop.is_cancelled() {
             let is_awake = pacer.is_awake();
             let until = stop.clone();
@@ -73,9 +78,12 @@ impl Conversations {
         if let Some(wait) = self.reflections.episode_wait()
             && due.episodes.is_some_and(|time| Instant::now() >= time)
         {
-            logged("find unanswered episodes", self.learner.reflect_on_unanswered(wait));
+            let has_open = self.learner.reflect_on_unanswered(wait);
+            due.may_have_open = !matches!(has_open, Ok(false));
+            logged("find unanswered episodes", has_open);
             due.episodes = Some(Instant::now() + (wait / 2).min(MAX_EPISODE_INTERVAL));
         }
+        due.may_have_open |= is_awake;
         if self.gateways.expire() {
             self.gateways.save();
         }

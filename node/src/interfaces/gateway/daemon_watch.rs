@@ -1,18 +1,27 @@
-//! Polls the daemon's state in the background, so that a probe of the gateway never waits for the daemon.
+//! Polls the daemon's state in the background, so that a slow daemon never holds up a probe of the gateway.
 //!
-//! It starts no daemon, and sends only `GET` requests, which leave an idle one asleep.
+//! It starts no daemon, and sends only `GET` requests, which leave the background tasks of an idle one asleep. Polls
+//! become rare while the daemon is local and ready, and the gateway gets neither calls nor probes.
 
 use std::{path::PathBuf, time::Duration};
 
 use parking_lot::Mutex;
 use reqwest::StatusCode;
 use serde::{Serialize, de::IgnoredAny};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, timeout};
 
 use super::own_token::OwnToken;
-use crate::interfaces::client::{CallError, Client};
+use crate::{
+    activity::Pacer,
+    interfaces::client::{CallError, Client},
+};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
+const IDLE_POLL_INTERVAL: Duration = Duration::from_secs(30);
+/// How long a probe keeps the polls frequent. Monitors come more often than this.
+const PROBE_LINGER: Duration = Duration::from_secs(10 * 60);
+/// How long the first probe after that waits for a current state.
+const FIRST_PROBE_WAIT: Duration = Duration::from_millis(50);
 const POLL_TIMEOUT: Duration = Duration::from_secs(3);
 /// A cheap route that needs the same rights as the daemon's metrics.
 const INSPECTION: &str = "peers";
@@ -34,21 +43,35 @@ pub(crate) struct DaemonWatch {
     remote: Option<Client>,
     pub(super) token: OwnToken,
     state: Mutex<DaemonState>,
+    probed: Mutex<Option<Instant>>,
 }
 
 impl DaemonWatch {
     pub fn new(home: PathBuf, remote: Option<Client>, token: OwnToken) -> Self {
-        Self { home, remote, token, state: Mutex::new(DaemonState::Unreachable) }
+        Self { home, remote, token, state: Mutex::new(DaemonState::Unreachable), probed: Mutex::default() }
     }
 
-    pub(super) fn state(&self) -> DaemonState {
+    /// The state for a probe of the gateway.
+    pub(super) async fn probe(&self) -> DaemonState {
+        let may_be_stale = self.may_sleep();
+        *self.probed.lock() = Some(Instant::now());
+        if may_be_stale && timeout(FIRST_PROBE_WAIT, self.refresh()).await.is_err() {
+            tracing::debug!("answering a probe with the daemon's last known state");
+        }
         *self.state.lock()
+    }
+
+    /// Secrets are checked at every interval, because they can be rotated or revoked at any time.
+    fn may_sleep(&self) -> bool {
+        let is_probed = self.probed.lock().is_some_and(|at| at.elapsed() < PROBE_LINGER);
+        !is_probed && self.token.secrets().is_empty() && *self.state.lock() == DaemonState::Ready
     }
 
     /// Never returns.
     pub(super) async fn run(&self) {
+        let mut pacer = Pacer::new(POLL_INTERVAL);
         loop {
-            sleep(POLL_INTERVAL).await;
+            pacer.next_round(if self.may_sleep() { IDLE_POLL_INTERVAL } else { POLL_INTERVAL }).await;
             self.token.reload().await;
             self.refresh().await;
         }

@@ -37,7 +37,10 @@ use super::{
     traffic::{Traffic, Unread},
     upstream::Upstream,
 };
-use crate::interfaces::{hooks::Relay, http::ProxyListener};
+use crate::{
+    activity,
+    interfaces::{hooks::Relay, http::ProxyListener},
+};
 
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 /// How much of the upstream's error the gateway quotes in its own.
@@ -131,6 +134,7 @@ pub(crate) async fn serve(
 }
 
 async fn handle(State(gateway): State<Arc<Gateway>>, request: Request) -> Response {
+    activity::note();
     let (mut head, body) = request.into_parts();
     let (token, path) = access::take_token(&mut head);
     let token = token.as_deref();
@@ -158,7 +162,7 @@ fn own_route(path: &str) -> Option<&str> {
 
 impl Gateway {
     async fn health(&self, token: Option<&str>) -> Response {
-        let daemon = self.daemon.state();
+        let daemon = self.daemon.probe().await;
         if let Some(access) = &self.access
             && access.admit(token).await.is_err()
         {
@@ -180,7 +184,8 @@ impl Gateway {
             access.admit(token).await?;
         }
         let queued = self.tracker.recorder.queue.waiting();
-        Ok(self.metrics.export(&self.traffic.counts(), self.daemon.state(), queued, self.stop.is_cancelled()))
+        let daemon = self.daemon.probe().await;
+        Ok(self.metrics.export(&self.traffic.counts(), daemon, queued, self.stop.is_cancelled()))
     }
 
     async fn respond(

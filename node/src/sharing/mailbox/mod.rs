@@ -51,7 +51,7 @@ pub(crate) use self::{
     versions::Version,
 };
 use crate::{
-    activity::Pacer,
+    activity::{self, Pacer},
     api::{Answer, GitEnvironment, ticket::Ticket},
     banks::engine::local_bank,
     config::home::Home,
@@ -68,6 +68,7 @@ const DIR: &str = "mailboxes";
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Timers stand still while a laptop is suspended, so the wall clock is read at least this often.
 const MAX_SLEEP: Duration = Duration::from_secs(30);
+const SLEEP_WITHOUT_MAILBOX: Duration = Duration::from_secs(3600);
 
 /// A node's mailboxes. Unless they are `async`, its methods block.
 pub(crate) struct Mailboxes {
@@ -106,6 +107,7 @@ impl Mailboxes {
         let banks = limited.filter_map(|it| Some((it.bank.parse().ok()?, it.packages.clone())));
         self.context.ingest.library().limit_to_packages(banks.collect());
         *self.links.lock() = links;
+        activity::note();
     }
 
     pub fn all(&self) -> Vec<Arc<Link>> {
@@ -262,8 +264,9 @@ impl Mailboxes {
         let mut running = JoinSet::new();
         let mut pacer = Pacer::new(CHECK_INTERVAL);
         loop {
-            let mut max_sleep = MAX_SLEEP;
-            for link in self.all() {
+            let links = self.all();
+            let mut max_sleep = if links.is_empty() { SLEEP_WITHOUT_MAILBOX } else { MAX_SLEEP };
+            for link in links {
                 if link.take_turn() {
                     running.spawn_blocking(move || link.sync_in_background());
                 } else if let Some(time_left) = link.time_left() {
