@@ -89,9 +89,9 @@ def prose(number: int) -> Json:
 
 
 @contextmanager
-def daemon(program: Path, home: Path) -> Iterator[int]:
+def daemon(program: Path, home: Path, listens: bool = False) -> Iterator[int]:
     """Runs a daemon, and gives its process id."""
-    command = [str(program), "--data", str(home), "up", "--no-listen", "--json"]
+    command = [str(program), "--data", str(home), "up", "--json", *([] if listens else ["--no-listen"])]
     with subprocess.Popen(command, stdout=subprocess.PIPE, env=QUIET) as process:
         try:
             if not (process.stdout and process.stdout.readline()):

@@ -6,6 +6,7 @@ gateway and the daemon together, with default settings. Exits with 1 if fewer th
 requests get their lessons.
 
 With --rules, the bank is a new fleet's with only so many rules, and the agent answers with a label and gets precedents.
+With --playbook too, it has a playbook of ten lessons.
 """
 
 import argparse
@@ -30,7 +31,7 @@ from typing import Any
 from events import Json, cpu_seconds, daemon, quantile
 from gateway import gateway, post, upstream
 from local_api import await_reranker, call
-from routing_desk import QUEUES, WRITER, RoutingDesk
+from routing_desk import QUEUES, WRITER, RoutingDesk, init_site
 from support_bank import RULE, make_home, tasks
 
 SYSTEM_PROMPT = "You answer the customers of a bank. Look up their account before you reply. " * 25
@@ -71,6 +72,10 @@ class MockModel(BaseHTTPRequestHandler):
         self.end_headers()
         self.wfile.write(body)
 
+    def do_GET(self) -> None:
+        """Lists no models."""
+        self.send_error(404)
+
     def log_message(self, *_: Any) -> None:
         """Requests are not logged."""
 
@@ -108,11 +113,7 @@ class RoutingModel(Model):
         return self.desk.answer(request["messages"][1]["content"])
 
     def is_briefed(self, request: str) -> bool:
-        return all(rule in request for rule in self.desk.rules.values())
-
-    def do_GET(self) -> None:
-        """Lists no models."""
-        self.send_error(404)
+        return all(line in request for line in self.desk.briefing_lines())
 
 
 @dataclass
@@ -218,9 +219,7 @@ def measure_folklore(
         await_reranker(home)
         proxy = Proxy("Folklore", address, [daemon_pid, pid], work, takes_grades=True)
         if desk:
-            desk.teach_rules(home, proxy.converse)
-            desk.import_cases(program, home)
-            await_reranker(home)
+            desk.teach(program, home, proxy.converse)
         proxy.play(WARM_UP_RUNS, agents=1)
         proxy.measure(options.runs, agents=1)
         briefed = proxy.measure(options.busy_runs, options.agents)
@@ -242,6 +241,7 @@ def main() -> int:
     bank = parser.add_mutually_exclusive_group(required=True)
     bank.add_argument("home", type=Path, nargs="?", help="made unless it exists; the runs go to a copy")
     bank.add_argument("--rules", type=int, choices=range(QUEUES + 1), metavar="N", help="in a new fleet")
+    parser.add_argument("--playbook", action="store_true", help="with --rules: the agent has a playbook too")
     parser.add_argument("--litellm", type=Path, help="the `litellm` program of litellm[proxy]")
     parser.add_argument("--lessons", type=int, default=2_000, help="in a new home [default: 2000]")
     parser.add_argument("--fleet", action="store_true", help="make the new home with `fleet init`")
@@ -252,13 +252,15 @@ def main() -> int:
     parser.add_argument("--after", type=int, nargs="+", default=[], help="measure again after so many runs")
     parser.add_argument("--wait-ms", type=int, help="replaces the gateway's default")
     options = parser.parse_args()
+    if options.playbook and (options.home or options.tool_calls < 2):
+        parser.error("--playbook needs --rules, and two or more --tool-calls")
     Model.tool_calls = options.tool_calls
     desk = None
     if options.home:
         make_home(options.program, options.home, options.data, options.lessons, options.fleet)
         work = Workload(tasks(options.data))
     else:
-        desk = RoutingModel.desk = RoutingDesk(options.data, options.rules)
+        desk = RoutingModel.desk = RoutingDesk(options.data, options.rules, options.playbook)
         work = Workload(list(desk.expected), desk.system_prompt, desk.grade)
     print("| proxy | agents | earlier runs | CPU for a request | first request, p50 / p99 | with lessons |")
     print("| --- | --- | --- | --- | --- | --- |")
@@ -271,7 +273,7 @@ def main() -> int:
                 proxy.measure(options.runs, options.agents)
         home = Path(scratch, "home")
         if desk:
-            desk.init_home(options.program, home, model)
+            init_site(options.program, home, model)
         else:
             shutil.copytree(options.home, home)
         briefed = measure_folklore(options, home, model, work, desk)

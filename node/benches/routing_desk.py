@@ -1,4 +1,4 @@
-"""A new fleet whose agent routes questions of Banking77 to queues, with a few rules and with precedents."""
+"""A new fleet whose agent routes questions of Banking77 to queues, with a few rules, a playbook and precedents."""
 
 import csv
 import json
@@ -8,7 +8,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from events import PROJECT, Json
-from local_api import POLL_SECONDS, call
+from local_api import POLL_SECONDS, await_reranker, call
 from support_bank import read_questions
 
 WRITER = "writer"
@@ -16,14 +16,38 @@ QUEUES = 10
 PAST_CASES = 1_000
 # The agent gives one answer in this many to the wrong queue.
 WRONG_EVERY = 5
+# The writer first reads an agent's runs without a grade when there are so many.
+PLAYBOOK_RUNS = 5
+
+# Takes a run's name, its task and its grade.
+Play = Callable[[str, str, Json], object]
 
 
 def subject(queue: str) -> str:
     return queue.replace("_", " ").lower()
 
 
+def init_site(program: Path, home: Path, model: str) -> None:
+    for words in ["init"], ["fleet", "init", "--upstream", f"http://{model}", "--model", WRITER], ["down"]:
+        subprocess.run([program, "--data", home, *words], check=True, input=b"", capture_output=True)
+
+
+def await_writer(home: Path) -> None:
+    while call(home, "jobs")["waiting"]:
+        time.sleep(POLL_SECONDS)
+
+
+def procedure(queue: str) -> str:
+    steps = [
+        "call `get_account` once, and read the status before the payments",
+        "take the latest payments from the first page, and ask for no further page unless that one is full",
+        "treat a payment as final only if its state is settled, whatever the customer says about it",
+    ]
+    return "\n".join(f"Before you choose the queue {queue}, {step}." for step in steps)
+
+
 class RoutingDesk:
-    def __init__(self, data: Path, rules: int) -> None:
+    def __init__(self, data: Path, rules: int, has_playbook: bool = False) -> None:
         past = read_questions(data / "train.csv")
         self.queues = list(dict.fromkeys(queue for _, queue in past))[:QUEUES]
         self.past_cases = [case for case in past if case[1] in self.queues][:PAST_CASES]
@@ -36,6 +60,7 @@ class RoutingDesk:
             queue: f"Whatever else the customer mentions, a message about {subject(queue)} goes to the queue {queue}."
             for queue in self.queues[:rules]
         }
+        self.playbook = {f"Checks for {queue}": procedure(queue) for queue in self.queues if has_playbook}
         self.operations: list[Json] = []
         self.prompts_with_precedents = 0
 
@@ -53,21 +78,40 @@ class RoutingDesk:
         """The writer notes each correction, and changes nothing after that."""
         return json.dumps({"operations": self.operations})
 
-    def init_home(self, program: Path, home: Path, model: str) -> None:
-        for words in ["init"], ["fleet", "init", "--upstream", f"http://{model}", "--model", WRITER], ["down"]:
-            subprocess.run([program, "--data", home, *words], check=True, input=b"", capture_output=True)
+    def teach(self, program: Path, home: Path, play: Play) -> None:
+        self.teach_rules(home, play)
+        self.teach_playbook(home, play)
+        self.import_cases(program, home)
+        await_reranker(home)
 
-    def teach_rules(self, home: Path, play: Callable[[str, str, Json], object]) -> None:
-        """Corrects one run for each rule. `play` takes a run's name, its task and its grade."""
+    def teach_rules(self, home: Path, play: Play) -> None:
+        """Corrects one run for each rule."""
         for queue, rule in self.rules.items():
             self.operations = [
                 {"action": "add", "kind": "convention", "quote": rule, "text": rule, "when": [subject(queue)]}
             ]
             task = next(task for task, expected in self.past_cases if expected == queue)
             play(queue, task, {"outcome": "failure", "correction": rule})
-            while call(home, "jobs")["waiting"]:
-                time.sleep(POLL_SECONDS)
+            await_writer(home)
         self.operations = []
+
+    def teach_playbook(self, home: Path, play: Play) -> None:
+        """Plays runs without a grade, from which the writer makes the playbook."""
+        if not self.playbook:
+            return
+        self.operations = [
+            {"action": "add", "kind": "strategy", "quote": "get_account", "title": title, "text": text, "when": []}
+            for title, text in self.playbook.items()
+        ]
+        for number, (task, _) in enumerate(self.past_cases[:PLAYBOOK_RUNS]):
+            play(f"ungraded-{number}", task, {})
+        call(home, "jobs/retry", {"id": "attempts"})
+        await_writer(home)
+        self.operations = []
+
+    def briefing_lines(self) -> list[str]:
+        """What every prompt of the agent must have."""
+        return [*self.rules.values(), *(line for text in self.playbook.values() for line in text.splitlines())]
 
     def import_cases(self, program: Path, home: Path) -> None:
         path = home.with_suffix(".csv")
