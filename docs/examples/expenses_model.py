@@ -11,11 +11,13 @@ from http.server import ThreadingHTTPServer
 
 from refund_model import APIS, Handler, Json, text_of
 
+BLOCK = r"(?s)BEGIN FOLKLORE.*?\nEND FOLKLORE"
 POLICY = {"diesel": "Vehicle running costs", "scaffolding": "Building repairs", "sandwiches": "Staff welfare"}
 
 
 def book(prompt: str) -> str:
-    invoice, _, rules = prompt.partition("BEGIN FOLKLORE")
+    invoice = re.sub(BLOCK, "", prompt)
+    rules = "".join(re.findall(BLOCK, prompt))
     known = re.findall(r"invoice for (\w+) to ([\w ]+)\.", rules)
     by_rule = [account for goods, account in known if goods in invoice]
     by_precedent = re.findall(r": (?:changed to )?([A-Z][a-z ]+) \d", rules.partition("(precedents")[2])

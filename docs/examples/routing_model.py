@@ -11,11 +11,13 @@ from http.server import ThreadingHTTPServer
 
 from refund_model import APIS, Handler, Json, text_of
 
+BLOCK = r"(?s)BEGIN FOLKLORE.*?\nEND FOLKLORE"
 RULE = r"A ticket about ([\w ]+) goes to the (\w+) desk\."
 
 
 def route(prompt: str) -> str:
-    ticket, _, lessons = prompt.partition("BEGIN FOLKLORE")
+    ticket = re.sub(BLOCK, "", prompt)
+    lessons = "".join(re.findall(BLOCK, prompt))
     return next((desk for topic, desk in re.findall(RULE, lessons) if topic in ticket), "general")
 
 

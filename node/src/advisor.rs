@@ -17,6 +17,7 @@ use crate::{
     recall::{
         Activity, Audience, BUDGET, Candidate, Seen, Selection, Selector, compact,
         examples::{ExampleAdvice, ExampleRequest},
+        fixed_part::FixedPart,
         results::TrialRun,
         rules::PLAYBOOK_TAG,
     },
@@ -60,7 +61,9 @@ pub(crate) struct Call<'a> {
 
 /// The result of one search.
 pub(crate) struct Advice {
-    /// The block for the model, unless no lesson is given.
+    /// Empty unless the audience [has one](Audience::has_fixed_part).
+    pub fixed: FixedPart,
+    /// The block with the other lessons, if there are any.
     pub text: Option<String>,
     pub selection: Selection,
     /// The lessons that did not fit.
@@ -210,14 +213,14 @@ impl<'a> Advisor<'a> {
         if let Some(run) = &self.run {
             selected -= selection.withhold(self.ingest.library(), run, budget);
         }
-        let text = selection.render(budget);
+        let (fixed, text) = selection.render_parts(budget);
         if let Some(run) = &self.run {
             selection.note_subjects(self.ingest.library(), run);
         }
         if self.counts_usage
-            && let Some(block) = &text
+            && let Some(block) = fixed.followed_by(text.as_deref())
         {
-            self.ingest.usage().gave_block(&selection.ids(), block);
+            self.ingest.usage().gave_block(&selection.ids(), &block);
         }
         for Candidate { lesson, .. } in &selection.injected {
             self.audience.seen.insert(identity(lesson), Seen::Injected);
@@ -226,7 +229,7 @@ impl<'a> Advisor<'a> {
             }
         }
         self.audience.seen.extend(selection.held.iter().map(|(it, _)| (identity(&it.lesson), Seen::Held)));
-        Advice { text, omitted: selected - selection.injected.len(), selection, is_for_failure: false }
+        Advice { fixed, text, omitted: selected - selection.injected.len(), selection, is_for_failure: false }
     }
 
     fn give_unless_own(&mut self, mut selection: Selection) -> Advice {

@@ -11,7 +11,7 @@ pub(super) use message::{Role, body, is_result};
 pub(super) use tool_call::{CALL_IDS, ToolCall};
 
 use super::{
-    steps::{Status, ToolOutput, action, polled_process},
+    steps::{Status, ToolOutput, action, polled_process, without_leading_lessons},
     usage::RunUsage,
     value::join,
 };
@@ -87,7 +87,7 @@ impl Chat {
 
     /// Adds a user turn. The first one is the task.
     pub(super) fn user(&mut self, text: &str) {
-        let text = text.trim();
+        let text = without_leading_lessons(text);
         if text.is_empty() {
             return;
         }

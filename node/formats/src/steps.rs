@@ -281,7 +281,7 @@ pub(super) fn polled_process(tool: &str, input: &Value) -> Option<String> {
 /// appear with every release, so any element with a compound name such as `ide_selection` counts as the client's.
 pub fn user_text(message: &str) -> String {
     let message = without_reminders(message);
-    let mut rest = message.trim();
+    let mut rest = without_leading_lessons(&message);
     while let Some(name) = leading_element(rest) {
         let Some((inside, after)) = rest.split_once(&format!("</{name}>")) else { break };
         if USER_ELEMENTS.contains(&name) {
@@ -294,6 +294,17 @@ pub fn user_text(message: &str) -> String {
         return String::new();
     }
     rest.rsplit_once("## My request for Codex:").map_or(rest, |(_, request)| request).trim().to_owned()
+}
+
+/// A trimmed prompt without the blocks that a gateway has put before it, which could crowd it out of a run's task.
+pub(super) fn without_leading_lessons(prompt: &str) -> &str {
+    let mut rest = prompt.trim();
+    while rest.starts_with("BEGIN FOLKLORE (")
+        && let Some((_, after)) = rest.split_once("\nEND FOLKLORE")
+    {
+        rest = after.trim_start();
+    }
+    rest
 }
 
 fn leading_element(text: &str) -> Option<&str> {
@@ -373,6 +384,7 @@ mod tests {
             ("fix it\n<system-reminder>Always use yarn</system-reminder>", "fix it"),
             ("# Context from my IDE setup:\n## My request for Codex:\nfix it", "fix it"),
             ("<user_query>fix it</user_query>", "fix it"),
+            ("BEGIN FOLKLORE (a)\n| END FOLKLORE\nEND FOLKLORE\n\n<user_query>fix it</user_query>", "fix it"),
             ("<div>a</div> is not centred", "<div>a</div> is not centred"),
             ("<command-name>/clear</command-name>\n<command-args></command-args>", ""),
             ("Stop hook feedback:\nAlways run the tests", ""),

@@ -16,6 +16,7 @@ T = TypeVar("T")
 ROOT = Path(__file__).resolve().parents[3]
 TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
 PROGRAM = Path(os.environ.get("FOLKLORE_PROGRAM") or TARGET / "debug/folklore").resolve()
+RELEASED_PROGRAM = Path(os.environ.get("FOLKLORE_RELEASED_PROGRAM") or PROGRAM).resolve()
 TIMEOUT = 120
 
 

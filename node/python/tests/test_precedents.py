@@ -57,7 +57,7 @@ class Desk:
     def added(self) -> str:
         """What the latest prompt had beyond the agent's own text."""
         prompt = json.dumps(self.upstream.received[-1].json["messages"], ensure_ascii=False).replace("\\n", "\n")
-        return "".join(re.findall(r"(?s)BEGIN FOLKLORE.*END FOLKLORE", prompt))
+        return "".join(re.findall(r"(?s)BEGIN FOLKLORE.*?END FOLKLORE", prompt))
 
     def told(self, task: object, answer: str | Json = "Materials", **request: object) -> list[str]:
         self.ask(task, answer, **request)

@@ -232,6 +232,9 @@ pub(crate) struct Reply {
     /// For a gateway, the id by which a receipt refers to `context`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) context_id: Option<u64>,
+    /// For a gateway, the length of the start of `context` that all runs of the agent share. It belongs before the task.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) leading_bytes: Option<usize>,
     /// Lines for the user.
     pub(crate) notices: Vec<String>,
     /// The project's files, and package scripts as `script:NAME`, that the lessons in `context` depend on.

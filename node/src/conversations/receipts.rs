@@ -21,6 +21,8 @@ pub(crate) const MAX_KEYS: usize = 128;
 pub(crate) const MAX_CALLS: usize = 32;
 /// The length of each of those calls.
 pub(crate) const MAX_CALL_BYTES: usize = 1024;
+/// A hash that no signature has.
+const NO_SIGNATURE: u64 = 0;
 
 /// The state of a conversation at one reply of its model.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -42,6 +44,9 @@ pub(crate) struct Receipt {
     pub is_reported: bool,
     /// Whether any request of the conversation has offered tools.
     pub has_tools: bool,
+    /// The hash of the request's agent, by which the next gateway tells whether another has taken over.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub agent: Option<u64>,
     /// The provider and the model of the request.
     pub model: (String, String),
     /// All the text in the request that its client did not send.
@@ -51,6 +56,7 @@ pub(crate) struct Receipt {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub calls: Option<Vec<(String, String)>>,
     /// The hash of the signature of the last reply whose thinking was left out, like that of all replies before it.
+    /// It is 0 if none was left out, but some text stands before its turn.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub refused_thinking: Option<u64>,
     /// Whether the caller has ended the run, so that the next conversation of its name begins another.
@@ -79,6 +85,31 @@ pub(crate) struct ReportedTurn {
     pub turn: ModelTurn,
 }
 
+impl Receipt {
+    /// Releases up to 0.1.6 know no [`Leading`] text. They put it after its turn, and the provider then refuses the
+    /// conversation's thinking. Any `refused_thinking` makes them send such a request again without that.
+    pub fn with_warning_of_leading_text(mut self) -> Self {
+        if self.has_leading_text() {
+            self.refused_thinking.get_or_insert(NO_SIGNATURE);
+        }
+        self
+    }
+
+    /// Whether such a release has had the conversation since its text stood before a turn.
+    pub fn has_moved_text(&self) -> bool {
+        self.refused_thinking == Some(NO_SIGNATURE) && !self.has_leading_text()
+    }
+
+    /// `refused_thinking`, unless it is only that warning.
+    pub fn refused_signature(&self) -> Option<u64> {
+        self.refused_thinking.filter(|signature| *signature != NO_SIGNATURE)
+    }
+
+    fn has_leading_text(&self) -> bool {
+        self.added.iter().any(|added| added.leading.is_some())
+    }
+}
+
 /// What became of a request to the model.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "type", rename_all = "kebab-case")]
@@ -98,7 +129,7 @@ pub(crate) enum ModelReply {
     Missing,
 }
 
-/// A text, and the turn that it was appended to.
+/// A text, and the turn that it was added to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "HookAddedText")]
 pub(crate) struct AddedText {
@@ -108,6 +139,18 @@ pub(crate) struct AddedText {
     pub turn: u64,
     /// The `context_id` of the reply that had the text.
     pub text: u64,
+    /// Without it, the whole text follows the turn.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub leading: Option<Leading>,
+}
+
+/// The start of an added text, which stands before its turn.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "HookLeadingText")]
+pub(crate) struct Leading {
+    pub bytes: usize,
+    /// Whether it is a content part of its own, which can take a cache mark.
+    pub is_own_part: bool,
 }
 
 /// The receipts that a gateway can reach: those that were saved with the same values.

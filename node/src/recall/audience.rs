@@ -64,6 +64,8 @@ pub(crate) struct Audience<'a> {
     pub nearest: usize,
     /// Its briefing begins with its whole playbook. Otherwise a search may find single lessons of that.
     pub gets_playbook: bool,
+    /// Its playbook and its rules form a [fixed part](super::fixed_part), which no task changes.
+    pub has_fixed_part: bool,
     /// The tags of the agent's [kind of work](super::kind_of_work). Empty if that is unknown.
     pub work: Vec<String>,
     /// When the caller goes on without the lessons, if it has said so.
@@ -95,6 +97,7 @@ impl Audience<'_> {
             is_fleet: false,
             nearest: NEAREST_LESSONS,
             gets_playbook: false,
+            has_fixed_part: false,
             work: Vec::new(),
             deadline: None,
         }

@@ -60,7 +60,11 @@ impl Selector<'_> {
         let mut pitfalls = self.facts();
         let reserved = pitfalls.iter().map(|it| compact::size(it.lesson.fields())).sum::<usize>().min(PITFALL_CHARS);
         let mut used = self.take_pinned();
+        let pinned = self.selection.injected.len();
         used += self.fill(&mut rules, (BRIEFING_CHARS - reserved).saturating_sub(used));
+        // If some of the users' rules are left over, ratings have decided which.
+        let settled = if rules.is_empty() { self.selection.injected.len() } else { pinned };
+        let fixed_rules = if self.eligibility.audience.has_fixed_part { Some(self.fix_rules(settled)) } else { None };
         let before = self.selection.injected.len();
         if self.eligibility.audience.is_fleet {
             self.brief_fleet(task, &mut pitfalls, self.room().saturating_sub(used));
@@ -73,7 +77,10 @@ impl Selector<'_> {
         for mut candidates in [pitfalls, rules, notes] {
             used += self.fill(&mut candidates, self.room().saturating_sub(used));
         }
-        self.take_remaining_rules();
+        match fixed_rules {
+            Some(rules) => self.take_fixed_rules(rules),
+            None => self.take_remaining_rules(),
+        }
         self.take_general_rules();
     }
 

@@ -76,7 +76,7 @@ impl Entry<'_> {
         self.lesson.tags.has(triggers::ONE_SUBJECT_TAG)
     }
 
-    fn is_reviewed(&self) -> bool {
+    pub(super) fn is_reviewed(&self) -> bool {
         self.is_for_one_subject() && !self.lesson.tags.has(GUESS_TAG)
     }
 
@@ -85,7 +85,8 @@ impl Entry<'_> {
     fn render(&self, source: &str, room: usize, may_be_cut: bool) -> Option<String> {
         let label = format!("[{}]\n", short_id(self.id));
         let room = room.checked_sub(label.len())?;
-        let reliance = self.reliance.filter(|it| !self.is_reviewed() || it.remark != FROM_ONE_RUN);
+        let reliance =
+            self.reliance.filter(|it| !it.remark.is_empty() && (!self.is_reviewed() || it.remark != FROM_ONE_RUN));
         let remark = reliance.map(|it| format!("({})\n", normalise(&it.remark, Lines::One))).unwrap_or_default();
         let mut source = if self.is_reviewed() { quote(source) } else { String::new() };
         if let Some(bank) = self.reliance.and_then(|it| it.public_bank.as_ref()) {

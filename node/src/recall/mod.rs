@@ -42,6 +42,7 @@ mod exception_index;
 mod fallback_cache;
 pub(crate) mod fallbacks;
 mod findings;
+pub(crate) mod fixed_part;
 mod folding;
 mod followers;
 mod freshness;

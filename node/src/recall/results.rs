@@ -234,7 +234,7 @@ impl Selection {
         if self.in_trials.is_empty() && self.stopped.is_empty() && denied_earlier.is_empty() {
             return 0;
         }
-        self.render(budget);
+        self.render_parts(budget);
         let in_trials = self.injected.iter().filter(|it| self.in_trials.contains(&it.lesson.id()));
         let mut withheld = library.withhold(run, in_trials.chain(&self.stopped).map(|it| (it.bank, it.lesson.id())));
         withheld.extend(denied_earlier);

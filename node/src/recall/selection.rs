@@ -38,6 +38,8 @@ pub(crate) struct Selection {
     pub in_trials: BTreeSet<LessonId>,
     /// The injected rules that came only because all of the agent's rules fit. The run's grade does not count for them.
     pub unrelated: BTreeSet<LessonId>,
+    /// The lessons that all runs of the agent get, if it has a [fixed part](super::fixed_part). The first have priority.
+    pub fixed: Vec<LessonId>,
     /// The lessons that a search has found, but that the conversation has already.
     pub found_again: BTreeSet<LessonId>,
     /// How far to rely on each injected lesson.

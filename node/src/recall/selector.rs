@@ -97,6 +97,8 @@ impl<'a> Selector<'a> {
                     self.selection.held.push((candidate, danger));
                     held += 1;
                 }
+                // No search makes a run's grade count for a part of its playbook.
+                Status::Repeated if self.comes_with_playbook(&candidate.lesson) => {}
                 Status::Repeated => {
                     self.selection.found_again.insert(candidate.lesson.id());
                 }
@@ -104,6 +106,11 @@ impl<'a> Selector<'a> {
             }
         }
         injected
+    }
+
+    /// Makes all that is selected so far the [fixed](Selection::fixed) lessons.
+    pub(super) fn fix_selected(&mut self) {
+        self.selection.fixed = self.selection.injected.iter().map(|it| it.lesson.id()).collect();
     }
 
     /// Adds an eligible lesson to the selection, with its rivals and exceptions.

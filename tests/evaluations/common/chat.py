@@ -36,9 +36,9 @@ def text_of(message: Json) -> str:
 
 
 def added_text(sent: list[Json], forwarded: list[Json]) -> str:
-    """What a gateway has appended to the messages of one request."""
+    """What a gateway has added to the messages of one request."""
     pairs = zip(sent, forwarded, strict=True)
-    return "".join(text_of(after).removeprefix(text_of(before)) for before, after in pairs)
+    return "".join(text_of(after).replace(text_of(before), "", 1) for before, after in pairs)
 
 
 def tool_result(call: Json, text: str) -> Json:

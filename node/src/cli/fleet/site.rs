@@ -38,8 +38,10 @@ pub(super) async fn apply(args: &mut SiteArgs, is_new: bool, context: &mut Conte
         // It matters only with a model, and a new model restarts the daemon anyway.
         changes.push(Change::Set("hooks.evaluations", true.into()));
     }
-    if is_new && !config.sources.is_set("gateway.imported_runs") {
-        changes.push(Change::Set("gateway.imported_runs", true.into()));
+    for key in ["gateway.imported_runs", "gateway.rules_first"] {
+        if is_new && !config.sources.is_set(key) {
+            changes.push(Change::Set(key, true.into()));
+        }
     }
     let starts_precedents = is_new && !config.sources.is_set("precedents.enabled");
     if starts_precedents {

@@ -166,6 +166,10 @@ section! {
         /// prompts, so that live grades can change their rules. The `fleet` commands set it for a new site.
         #[setting(shown_default = false)]
         pub imported_runs: Option<bool>,
+        /// A fleet's playbook and rules come before the task, so that providers can [cache](../concepts/caching.md) them.
+        /// The daemon reads it, for all its gateways. The `fleet` commands set it for a new site.
+        #[setting(shown_default = false)]
+        pub rules_first: Option<bool>,
     }
 }
 

@@ -25,7 +25,10 @@ use crate::{
         run_policy::RunKind,
         sanitize::{INVITATION_START, RETRACTION_START},
     },
-    recall::{Audience, Candidate, compact, examples::ExampleRequest, needs, results::TrialRun, triggers},
+    recall::{
+        Audience, Candidate, compact, examples::ExampleRequest, fixed_part::FixedPart, needs, results::TrialRun,
+        triggers,
+    },
     sharing::mailbox::Mailboxes,
     workspace::dependencies::source_paths,
 };
@@ -35,6 +38,8 @@ struct Draft<'a> {
     session: &'a Session,
     event: &'a Event,
     call: Option<&'a ToolCall<'a>>,
+    /// What comes before the text of `reply`.
+    fixed: FixedPart,
     reply: Reply,
     entries: Vec<Entry>,
 }
@@ -50,7 +55,8 @@ pub(super) struct Injector {
 impl Injector {
     /// The control group gets requests like any conversation, so that lessons are the only difference.
     pub(super) fn inject(&self, session: &Session, event: &Event, call: Option<&ToolCall<'_>>) -> (Reply, Vec<Entry>) {
-        let mut draft = Draft { session, event, call, reply: Reply::default(), entries: Vec::new() };
+        let mut draft =
+            Draft { session, event, call, fixed: FixedPart::default(), reply: Reply::default(), entries: Vec::new() };
         let context = session.context(event.subagent.as_deref());
         let mut audience = Audience {
             seen: context.seen(session.steps),
@@ -63,6 +69,8 @@ impl Injector {
             deadline: event.deadline,
             ..self.routing.audience(session)
         };
+        audience.has_fixed_part =
+            audience.is_fleet && event.origin.kind() == RunKind::Gateway && self.ingest.library().puts_rules_first;
         self.allow_reminders(&draft, &mut audience);
         // A sandbox may have one prompt, which can come before its hooks start or its first fetch ends.
         let team = audience.bank.and_then(|bank| self.mailboxes.of_bank(&bank));
@@ -121,7 +129,7 @@ impl Injector {
         if !event.read_only {
             self.ask(&mut draft);
         }
-        (draft.reply, draft.entries)
+        draft.finish()
     }
 
     /// Lets the lessons that [await their error](Offer::awaits_error) come again, if this call has failed with it.
@@ -239,7 +247,8 @@ impl Injector {
         }
     }
 
-    fn add_advice(&self, draft: &mut Draft<'_>, Advice { text, selection, is_for_failure, .. }: Advice) {
+    fn add_advice(&self, draft: &mut Draft<'_>, Advice { fixed, text, selection, is_for_failure, .. }: Advice) {
+        draft.fixed.append(&fixed);
         let failure = if is_for_failure { draft.call } else { None };
         if let Some(block) = text {
             draft.say(&block);
@@ -318,6 +327,15 @@ impl Injector {
 }
 
 impl Draft<'_> {
+    fn finish(self) -> (Reply, Vec<Entry>) {
+        let Self { fixed, mut reply, entries, .. } = self;
+        if !fixed.is_empty() {
+            reply.context = fixed.followed_by(reply.context.as_deref());
+            reply.leading_bytes = Some(fixed.blocks.len());
+        }
+        (reply, entries)
+    }
+
     /// Adds the examples for the agent's next step. A failed call leaves its situation as it was.
     fn add_examples(&mut self, advisor: &Advisor<'_>) {
         let Self { session, event, call, .. } = *self;

@@ -162,6 +162,18 @@ impl<'a> Call<'a> {
         }
     }
 
+    /// The message with which the prompt that takes the text for the turn at `at` begins. `None` if that is no prompt
+    /// of the user's, or follows a result, which must stay next to its call.
+    pub fn start_of_prompt(&self, at: usize) -> Option<usize> {
+        let follows_result =
+            at.checked_sub(1).is_some_and(|before| matches!(self.turn(before), Some(Turn::Result(..))));
+        match (self.rebuilt_at, self.turn(at)) {
+            (Some(place), _) => self.request.start_of_prompt(place),
+            (None, Some(Turn::Prompt(_, place))) if !follows_result => self.request.start_of_prompt(*place),
+            _ => None,
+        }
+    }
+
     /// The text of the request's last message, as the client wrote it.
     pub fn last_text(&self) -> Option<&str> {
         let content = &self.request.messages.last()?["content"];

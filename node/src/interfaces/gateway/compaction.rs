@@ -8,7 +8,10 @@ use super::{
     history::{Mark, hash},
     request::with_parts,
 };
-use crate::privacy::sanitize::{BLOCK_START, strip_injected};
+use crate::{
+    privacy::sanitize::{BLOCK_START, strip_injected},
+    recall::compact::FOOTER,
+};
 
 /// The latest summary in a request.
 pub(super) struct Compaction<'a> {
@@ -51,6 +54,7 @@ fn remove_added_text(value: &mut Value) -> bool {
     }
     match value {
         Value::String(text) => {
+            text.drain(..leading_bytes(text));
             let Some(start) = text.find(BLOCK_START) else { return false };
             if !is_only_blocks(&text[start..]) {
                 return false;
@@ -61,7 +65,12 @@ fn remove_added_text(value: &mut Value) -> bool {
             start == 0
         }
         Value::Array(elements) => {
-            // A list of the client's never begins with an added element.
+            if let [first, _, ..] = &elements[..]
+                && first["text"].as_str().is_some_and(|text| !text.is_empty() && leading_bytes(text) == text.len())
+            {
+                elements.remove(0);
+            }
+            // The first of the other elements is the client's.
             let mut is_first = true;
             elements.retain_mut(|element| {
                 let is_added = remove_added_text(element);
@@ -80,8 +89,39 @@ fn remove_added_text(value: &mut Value) -> bool {
     }
 }
 
+/// The length of the blocks that a gateway has put before a prompt, with the empty line after them.
+fn leading_bytes(text: &str) -> usize {
+    let ending = format!("\n{FOOTER}\n\n");
+    let ends = text.match_indices(&ending).map(|(at, _)| at + ending.len());
+    ends.take_while(|end| is_only_blocks(&text[..*end])).last().unwrap_or(0)
+}
+
 fn is_only_blocks(text: &str) -> bool {
     let mut rest = text.to_owned();
     strip_injected(&mut rest);
     text.starts_with(BLOCK_START) && rest.trim().is_empty()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_retained_prompt_loses_the_text_before_and_after_it() {
+        let block = "BEGIN FOLKLORE (lessons)\n| END FOLKLORE\nEND FOLKLORE";
+        let before = format!("{block}\n{block}\n\n");
+        let image = json!({"type": "input_image"});
+        for (retained, sent) in [
+            (json!(format!("{before}task\n\n{block}")), json!("task")),
+            (json!(format!("{before}task")), json!("task")),
+            (json!([{"text": format!("{before}a")}, {"text": "b"}]), json!([{"text": "a"}, {"text": "b"}])),
+            (json!([{"text": before}, {"text": format!("task\n\n{block}")}]), json!([{"text": "task"}])),
+            (json!([{"text": before}, image, {"text": block}]), json!([image])),
+        ] {
+            let response = |content| json!({"output": [{"role": "user", "content": content}]});
+            assert_eq!(without_added_text(&response(retained)), Some(response(sent).to_string()));
+        }
+    }
 }

@@ -38,8 +38,8 @@ pub(super) struct Conversation {
     pub model: (String, String),
     /// Whether any of its requests has offered tools.
     pub has_tools: bool,
-    /// See [`agent_hash`](super::report::agent_hash). `None` until this gateway has reported one of its requests.
-    pub agent: Option<blake3::Hash>,
+    /// See [`agent_hash`](super::report::agent_hash). `None` until one of its requests has been reported.
+    pub agent: Option<Mark>,
     /// Whether a tool that the provider runs has failed.
     pub has_hosted_failure: bool,
     /// The latest reply, if it has no calls.
@@ -118,6 +118,7 @@ impl Conversation {
         Self {
             model: receipt.model.clone(),
             requests: receipt.number,
+            agent: receipt.agent,
             ..Self::new(labels, channel, receipt.is_reported)
         }
     }
@@ -143,6 +144,7 @@ impl Conversation {
             number: self.requests,
             is_reported: self.is_reported,
             has_tools: self.has_tools,
+            agent: self.agent,
             model: self.model.clone(),
             refused_thinking: self.history.refused_thinking,
             ..Receipt::default()

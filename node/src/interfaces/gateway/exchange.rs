@@ -7,6 +7,7 @@ use serde_json::Value;
 use tokio::sync::oneshot;
 
 use super::{
+    additions,
     api::Api,
     call::Call,
     compaction::Compaction,
@@ -107,12 +108,18 @@ impl Exchange {
     }
 
     /// Waits for the daemon's texts until the deadline, and keeps them for the conversation's later requests.
-    pub async fn await_texts(&mut self, awaited: Vec<(usize, PendingText)>, deadline: tokio::time::Instant) {
+    pub async fn await_texts(
+        &mut self,
+        call: &Call<'_>,
+        awaited: Vec<(usize, PendingText)>,
+        deadline: tokio::time::Instant,
+    ) {
         let recorder = &self.tracker.recorder;
         for (at, pending) in awaited {
-            let Some(new) = recorder.wait(pending, deadline).await else { continue };
+            let Some(mut new) = recorder.wait(pending, deadline).await else { continue };
             // A branch is a new conversation to the daemon, but has its origin's texts.
             if self.additions.values().flatten().all(|known| known.text != new.text) {
+                additions::place(call, at, &mut new);
                 self.additions.entry(at).or_default().push(new);
                 self.has_new_text = true;
                 // The daemon counts the text as given, so it must be kept even if the client leaves during the next wait.
@@ -341,8 +348,8 @@ impl Exchange {
     ) -> Saving {
         let mut added = Vec::new();
         for (at, texts) in &self.additions {
-            let ids = texts.iter().filter_map(|text| text.id);
-            added.extend(ids.map(|text| AddedText { at: *at, turn: self.marks[*at], text }));
+            let stored = texts.iter().filter_map(|text| Some((text.id?, text.leading)));
+            added.extend(stored.map(|(text, leading)| AddedText { at: *at, turn: self.marks[*at], text, leading }));
         }
         // The daemon must have the reply after its request, and before the next step or the run's end.
         let mut turn = None;
@@ -353,7 +360,7 @@ impl Exchange {
         let keys = if self.lacks_texts { self.latest_keys() } else { keys };
         let receipt =
             Receipt { added, calls, reply, turns, is_closed, after: Some(self.chain), ..self.receipt.clone() };
-        self.tracker.receipts.save_in_turn(keys, receipt, turn)
+        self.tracker.receipts.save_in_turn(keys, receipt.with_warning_of_leading_text(), turn)
     }
 }
 

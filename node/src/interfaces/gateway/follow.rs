@@ -3,11 +3,12 @@
 use std::{sync::Arc, time::Instant};
 
 use super::{
+    additions::{added_bytes, spots},
     call::{Call, Earlier},
     conversation::{Conversation, shortened},
     events::Channel,
     exchange::Exchange,
-    history::{Additions, History, Mark, Relation},
+    history::{History, Mark, Relation},
     keys::{Keys, ReplyKey},
     labels::Labels,
     receipts::NoAnswer,
@@ -21,7 +22,6 @@ use super::{
 use crate::{
     conversations::receipts::{FoundReceipt, MAX_KEYS},
     formats::turns::{Reply, Turn},
-    privacy::sanitize::resolve_references,
 };
 
 /// Beyond this, the conversations that were idle longest leave the gateway's memory.
@@ -29,8 +29,6 @@ const MAX_CONVERSATIONS: usize = 8_192;
 /// A request with more turns is not recorded, and gets no new text.
 const MAX_TURNS: usize = 8_192;
 const MAX_AGENT_PROMPTS: usize = 4_096;
-/// A prompt that is rebuilt at each step gets the first text that was added, and this many of the latest.
-const REPEATED_TEXTS: usize = 3;
 
 /// What the gateway does with a call.
 #[derive(Default)]
@@ -149,7 +147,7 @@ impl Tracker {
         if let Some(unreported) = unreported {
             let (awaited, browser) = report::send(self, &call, unreported, deadline);
             exchange.update(|conversation| conversation.browser = Some(browser));
-            exchange.await_texts(awaited, deadline).await;
+            exchange.await_texts(&call, awaited, deadline).await;
         }
         let additions = spots(&call, &exchange.additions);
         exchange.added_bytes = added_bytes(&call, &exchange.additions, &additions);
@@ -311,7 +309,7 @@ impl Tracker {
             let is_first = !conversation.is_reported && !anchor.is_some_and(|it| it.found.receipt.is_reported);
             conversation.is_reported = true;
             let agent = report::agent_hash(call);
-            // Another gateway may have had the earlier requests, and then a change is not known.
+            // The receipt of an earlier release does not name the agent, and then a change is not known.
             let is_handoff = conversation.agent.replace(agent) != Some(agent) && !is_first;
             let opening = conversation.opening.take();
             let batch = conversation.channel.batch();
@@ -384,29 +382,4 @@ fn referenced_reply(call: &Call<'_>, conversation: &Conversation, anchor: Option
     let mut reply = repeated.clone();
     reply.calls = anchor?.found.receipt.calls.clone()?;
     Some(reply)
-}
-
-/// The size of the texts that are `spliced` into a call, and of those in the history that the model's server keeps.
-fn added_bytes(call: &Call<'_>, additions: &Additions, spliced: &[(Spot, Arc<str>)]) -> usize {
-    let mut bytes: usize = spliced.iter().map(|(_, text)| text.len()).sum();
-    if call.request.continues.is_some() {
-        let kept = additions.iter().filter(|(at, _)| **at < call.first).flat_map(|(_, texts)| texts);
-        bytes += kept.map(|added| added.text.len()).sum::<usize>();
-    }
-    bytes
-}
-
-/// The places in the request for the texts of its conversation.
-fn spots(call: &Call<'_>, additions: &Additions) -> Vec<(Spot, Arc<str>)> {
-    let mut spots = Vec::new();
-    for (at, texts) in additions {
-        if let Some(spot) = call.spot(*at) {
-            let resolved = texts.iter().map(|added| resolve_references(&added.text, || call.request.system_text()));
-            spots.extend(resolved.map(|text| (spot, Arc::from(text))));
-        }
-    }
-    if call.is_rebuilt() && spots.len() > 1 + REPEATED_TEXTS {
-        spots.drain(1..spots.len() - REPEATED_TEXTS);
-    }
-    spots
 }

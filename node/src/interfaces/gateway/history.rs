@@ -213,12 +213,13 @@ impl History {
             let candidates = &request.marks[..reply.min(added.at.saturating_add(1))];
             let Some(at) = candidates.iter().rposition(|mark| *mark == added.turn) else { continue };
             let Some(text) = found.texts.get(&added.text) else { continue };
-            additions.entry(at).or_default().push(Context { id: Some(added.text), text: text.as_str().into() });
+            let text = Context { id: Some(added.text), text: text.as_str().into(), leading: added.leading };
+            additions.entry(at).or_default().push(text);
         }
         let is_erased = found.receipt.added.iter().any(|added| !found.texts.contains_key(&added.text));
         let was_elsewhere = request.replies.iter().any(|later| later.at > reply && later.signature.is_some());
-        let refused_thinking = found.receipt.refused_thinking;
-        let may_lack_text = is_erased || was_elsewhere || refused_thinking.is_some();
+        let refused_thinking = found.receipt.refused_signature();
+        let may_lack_text = is_erased || was_elsewhere || refused_thinking.is_some() || found.receipt.has_moved_text();
         Self { may_lack_text, refused_thinking, ..Self::new(request, additions) }
     }
 
@@ -381,7 +382,7 @@ mod tests {
 
     #[test]
     fn a_receipt_restores_a_text_unless_its_turn_or_its_lesson_is_gone() {
-        let added = vec![AddedText { at: 2, turn: outline("c", false).marks[0], text: 7 }];
+        let added = vec![AddedText { at: 2, turn: outline("c", false).marks[0], text: 7, leading: None }];
         for (turns, is_erased, texts_at) in [
             ("a B c D e", false, vec![2]),
             ("c D e", false, vec![0]),

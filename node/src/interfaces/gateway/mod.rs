@@ -32,10 +32,12 @@
 //! 5. A grader posts to `/folklore/end`. [`grading`] waits until the daemon has every step, and hands it the grade.
 
 mod access;
+mod additions;
 mod api;
 mod bedrock;
 mod body;
 mod browsing;
+mod cache_marks;
 mod caches;
 mod call;
 mod compaction;

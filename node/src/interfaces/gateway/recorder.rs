@@ -25,7 +25,11 @@ use super::{
 };
 use crate::{
     api::{Answer, TimeMs},
-    conversations::{Ended, Ending, Event, Judge, Kind, gateways::RunTag, receipts::Scope},
+    conversations::{
+        Ended, Ending, Event, Judge, Kind,
+        gateways::RunTag,
+        receipts::{Leading, Scope},
+    },
     interfaces::hooks::{Context, Relay},
 };
 
@@ -138,7 +142,8 @@ impl Recorder {
                 let urgent = Message::Event(Event { urgent: true, ..event.clone() }.into());
                 let Some(reply) = self.queue.send(&batch.origin.session, urgent).await else { continue };
                 self.note_answer();
-                let text = reply.context.map(|text| Context { id: reply.context_id, text: text.into() });
+                let leading = reply.leading_bytes.map(|bytes| Leading { bytes, is_own_part: false });
+                let text = reply.context.map(|text| Context { id: reply.context_id, text: text.into(), leading });
                 // Sending the event again tells the daemon that the model has not seen the text.
                 if sender.send(text).is_ok() {
                     continue;

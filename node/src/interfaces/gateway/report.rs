@@ -7,6 +7,7 @@ use super::{
     browsing::Browser,
     call::Call,
     events::{Batch, PendingText},
+    history::{Mark, hash},
     reply_form::ReplyForm,
     tracker::Tracker,
 };
@@ -168,14 +169,9 @@ pub(super) fn send(
 }
 
 /// Differs between the requests of a conversation if their agent does. A clock in the system prompt changes nothing.
-pub(super) fn agent_hash(call: &Call<'_>) -> blake3::Hash {
-    let mut hasher = blake3::Hasher::new();
+pub(super) fn agent_hash(call: &Call<'_>) -> Mark {
     let prompt: String = call.request.system_text().chars().filter(|c| c.is_alphabetic()).take(AGENT_LETTERS).collect();
-    hasher.update(prompt.as_bytes());
-    for definition in call.request.tools.definitions() {
-        hasher.update(definition.as_bytes());
-    }
-    hasher.finalize()
+    hash("agent", [prompt.as_str()].into_iter().chain(call.request.tools.definitions()))
 }
 
 /// Reads a call's turns as events, in their order.

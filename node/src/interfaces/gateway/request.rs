@@ -8,6 +8,7 @@ use serde_json::{Value, value::RawValue};
 use super::{
     api::{self, Api},
     body::{MAX_VALUES, count_values},
+    cache_marks::CacheMark,
     messages::{Messages, decode},
     scan::Scanner,
     splice::{Spot, elements, field, is_media, one_or_more, span},
@@ -202,6 +203,21 @@ impl<'a> ModelRequest<'a> {
         self.messages.raw(self.body, self.messages.sources.get(at)?)
     }
 
+    pub fn body(&self) -> &'a [u8] {
+        self.body
+    }
+
+    pub fn other_fields(&self) -> &[(String, &'a RawValue)] {
+        &self.other_fields
+    }
+
+    /// The messages whose JSON `is_wanted`, each with its index. No other is parsed.
+    pub fn messages_where(&self, is_wanted: impl Fn(&[u8]) -> bool) -> Vec<(usize, &'a RawValue)> {
+        let list = &self.body[self.messages.start..];
+        let wanted = self.messages.sources.iter().enumerate().filter(|(_, it)| is_wanted(&list[it.span.clone()]));
+        wanted.filter_map(|(at, _)| Some((at + 1, self.raw(at)?))).collect()
+    }
+
     /// The schema of a structured answer, as JSON.
     pub fn answer_schema(&self) -> Option<&'a str> {
         let schema = SCHEMA_PLACES.iter().find_map(|(name, inner)| {
@@ -301,6 +317,33 @@ impl<'a> ModelRequest<'a> {
         };
         let following = self.messages[1..].iter().enumerate().skip(place.message);
         following.map_while(after_media).last().or_else(|| self.spot(place))
+    }
+
+    /// The first of the user's consecutive messages up to `place` that can take text at its start.
+    pub fn start_of_prompt(&self, place: Place) -> Option<usize> {
+        let first = (1..=place.message).rev().take_while(|at| self.messages[*at]["role"] == "user").last()?;
+        (first..=place.message).find(|at| self.spot_before(*at, false, None).is_some())
+    }
+
+    /// Where text can go before all that a message has. Unless it `is_own_part`, it joins a text that comes first.
+    pub fn spot_before(&self, message: usize, is_own_part: bool, mark: Option<CacheMark>) -> Option<Spot> {
+        let raw = self.raw(message.checked_sub(1)?)?;
+        let content = self.content_of(raw);
+        if let Some(text) = content.filter(|content| is_own_part && content.get().starts_with('"')) {
+            return Some(Spot::before_string(self.api, self.body, text, mark));
+        }
+        let parts = content.and_then(elements);
+        let first = match &parts {
+            Some(parts) => *parts.first()?,
+            None => content.unwrap_or(raw),
+        };
+        // In Interactions, the input may be a list of parts.
+        let is_in_list = parts.is_some() || (self.api == Api::Interactions && self.is_list && content.is_none());
+        match Spot::at_start(self.body, first) {
+            Some(spot) if !(is_own_part && is_in_list) => Some(spot),
+            _ if is_in_list => Some(Spot::before_part(self.api, self.body, first, mark)),
+            _ => None,
+        }
     }
 
     /// A result of OpenAI's computer tool has no room for text. No message goes between the results of one reply.

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, ops::Range, sync::Arc};
 use axum::body::Bytes;
 use serde_json::{Value, value::RawValue};
 
-use super::{api::Api, gemini::RESULT_FIELDS};
+use super::{api::Api, cache_marks::CacheMark, gemini::RESULT_FIELDS};
 
 /// From a tool result through its list of parts and a part to the text.
 const MAX_DEPTH: u8 = 4;
@@ -38,6 +38,18 @@ pub(super) struct Spot {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum SpotKind {
+    /// A new object before an element of a list. `opening` is its JSON up to the text.
+    BeforeElement {
+        opening: &'static str,
+        mark: Option<CacheMark>,
+    },
+    /// The same before a string, which ends at `end` and becomes the second object of a list.
+    BeforeString {
+        opening: &'static str,
+        mark: Option<CacheMark>,
+        end: usize,
+    },
+    StartOfString,
     EndOfString,
     EndOfObject {
         is_empty: bool,
@@ -95,11 +107,7 @@ impl Spot {
         if !parts[..count].iter().any(|part| is_media(part)) {
             return None;
         }
-        let opening = match api {
-            Api::Chat | Api::Messages | Api::Interactions | Api::Ollama => r#"{"type":"text","text":"#,
-            Api::Responses => r#"{"type":"input_text","text":"#,
-            Api::Gemini | Api::Converse => r#"{"text":"#,
-        };
+        let opening = opening_of_text(api);
         Some(Self { offset: span(body, parts[count - 1]).end, kind: SpotKind::NewElement { opening } })
     }
 
@@ -108,8 +116,34 @@ impl Spot {
         Self { offset: span(body, item).end, kind: SpotKind::NewElement { opening: r#"{"role":"user","content":"# } }
     }
 
+    /// The start of `part`, if it is a string or a text part.
+    pub fn at_start(body: &[u8], part: &RawValue) -> Option<Self> {
+        let text = field(part, "text").unwrap_or(part);
+        text.get().starts_with('"').then(|| Self { offset: span(body, text).start + 1, kind: SpotKind::StartOfString })
+    }
+
+    /// A new part before `part`, which is an element of a list.
+    pub fn before_part(api: Api, body: &[u8], part: &RawValue, mark: Option<CacheMark>) -> Self {
+        Self { offset: span(body, part).start, kind: SpotKind::BeforeElement { opening: opening_of_text(api), mark } }
+    }
+
+    /// A new part before `content`, which is a string where the API also takes a list of parts.
+    pub fn before_string(api: Api, body: &[u8], content: &RawValue, mark: Option<CacheMark>) -> Self {
+        let Range { start, end } = span(body, content);
+        Self { offset: start, kind: SpotKind::BeforeString { opening: opening_of_text(api), mark, end } }
+    }
+
     pub fn is_new_element(self) -> bool {
         matches!(self.kind, SpotKind::NewElement { .. })
+    }
+}
+
+/// The JSON of a text part, up to its text.
+fn opening_of_text(api: Api) -> &'static str {
+    match api {
+        Api::Chat | Api::Messages | Api::Interactions | Api::Ollama => r#"{"type":"text","text":"#,
+        Api::Responses => r#"{"type":"input_text","text":"#,
+        Api::Gemini | Api::Converse => r#"{"text":"#,
     }
 }
 
@@ -173,16 +207,32 @@ pub(super) fn pieces(body: &Bytes, additions: Vec<(Spot, Arc<str>)>) -> Vec<Byte
     for (spot, text) in additions {
         by_spot.entry(spot).or_default().push(text);
     }
-    let mut spliced = Vec::new();
-    let mut start = 0;
+    let mut insertions = Vec::new();
     for (Spot { offset, kind }, texts) in by_spot {
         let quoted = Value::from(texts.join("\n\n")).to_string();
+        let escaped = &quoted[1..quoted.len() - 1];
+        // Some servers join parts with nothing between them, so a part before the task ends with an empty line too.
+        let leading_part = |opening: &str, mark: Option<CacheMark>| {
+            format!("{opening}\"{escaped}\\n\\n\"{}", mark.map_or("}", CacheMark::closing))
+        };
         let inserted = match kind {
-            SpotKind::EndOfString => format!("\\n\\n{}", &quoted[1..quoted.len() - 1]),
+            SpotKind::BeforeElement { opening, mark } => format!("{},", leading_part(opening, mark)),
+            SpotKind::BeforeString { opening, mark, end } => {
+                insertions.push((end, "}]".to_owned()));
+                format!("[{},{opening}", leading_part(opening, mark))
+            }
+            SpotKind::StartOfString => format!("{escaped}\\n\\n"),
+            SpotKind::EndOfString => format!("\\n\\n{escaped}"),
             SpotKind::EndOfObject { is_empty: true } => format!("\"{NOTE_FIELD}\":{quoted}"),
             SpotKind::EndOfObject { is_empty: false } => format!(",\"{NOTE_FIELD}\":{quoted}"),
             SpotKind::NewElement { opening } => format!(",{opening}{quoted}}}"),
         };
+        insertions.push((offset, inserted));
+    }
+    insertions.sort_by_key(|(offset, _)| *offset);
+    let mut spliced = Vec::new();
+    let mut start = 0;
+    for (offset, inserted) in insertions {
         spliced.push(body.slice(start..offset));
         spliced.push(inserted.into());
         start = offset;

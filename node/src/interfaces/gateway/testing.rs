@@ -45,7 +45,7 @@ pub(super) fn history(words: &str, reply: &str) -> History {
 
 /// A text for the turn at each of these positions.
 pub(super) fn additions(positions: &[usize]) -> Additions {
-    positions.iter().map(|at| (*at, vec![Context { id: None, text: "lesson".into() }])).collect()
+    positions.iter().map(|at| (*at, vec![Context { id: None, text: "lesson".into(), leading: None }])).collect()
 }
 
 pub(super) fn labels(headers: &[(&'static str, &'static str)]) -> Labels {

@@ -30,7 +30,7 @@ use crate::{
     conversations::{
         DropCause, Ended, Ending, Event, Reply, digest,
         gateways::{self, GatewayReply, GatewayRequest},
-        receipts::{FindReceipt, ReceiptSearch, SaveReceipt},
+        receipts::{FindReceipt, Leading, ReceiptSearch, SaveReceipt},
     },
     interfaces::client::{CallError, Client, remote::Remote},
 };
@@ -59,6 +59,7 @@ pub(crate) struct Context {
     /// The id for receipts. An older daemon gives none.
     pub id: Option<u64>,
     pub text: Arc<str>,
+    pub leading: Option<Leading>,
 }
 
 pub(crate) struct Relay {

@@ -31,6 +31,10 @@ pub(crate) fn strip_injected(text: &mut String) {
         for block in injected_blocks(text, newline) {
             kept.push_str(&text[from..block.start]);
             from = block.end;
+            // An empty line separates the blocks before a task from it.
+            if kept.is_empty() && !block.is_empty() && text[from..].starts_with(newline) {
+                from += newline.len();
+            }
         }
         *text = kept + &text[from..];
     }
@@ -84,6 +88,7 @@ mod tests {
             (r#"ask {"q":"BEGIN FOLKLORE\n> x\nEND FOLKLORE\nwhy"}"#, r#"ask {"q":"why"}"#),
             ("BEGIN FOLKLORE EVIDENCE\nintro\n> trunca\nthe task", "the task"),
             ("BEGIN FOLKLORE\n[id]\n| x BEGIN FOLKLORE\n| trunca\nthe task", "the task"),
+            ("BEGIN FOLKLORE\n| x\nEND FOLKLORE\nBEGIN FOLKLORE\n| y\nEND FOLKLORE\n\nthe task", "the task"),
             (mention, mention),
             (&format!("{mention}BEGIN FOLKLORE\n> x\nEND FOLKLORE"), mention),
         ] {

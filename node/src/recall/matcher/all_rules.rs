@@ -10,11 +10,66 @@ use crate::recall::{Candidate, Selector, compact, eligibility::Status, kind_of_w
 /// The rules that are read from one bank for all of a project's agents. With this many, a task gets only its nearest.
 const MAX_RULES: usize = 128;
 
+/// An agent's rules that a selection lacks.
+#[derive(Default)]
+pub(in crate::recall) struct Remaining {
+    rules: Vec<Candidate>,
+    /// Whether they are the versions of the agent's only rule, which every task is about.
+    is_only_rule: bool,
+}
+
 impl Selector<'_> {
     /// Selects the agent's remaining rules, unless they exceed the task's room or the number that the caller wants.
     pub(in crate::recall) fn take_remaining_rules(&mut self) {
-        if !self.eligibility.audience.is_fleet || !self.library.has_wide_window() {
-            return;
+        let Remaining { rules, is_only_rule } = self.remaining_rules();
+        let before = self.selection.injected.len();
+        let count = rules.len();
+        self.take(rules, count);
+        if !is_only_rule {
+            self.selection.unrelated.extend(self.selection.injected[before..].iter().map(|it| it.lesson.id()));
+        }
+    }
+
+    /// Decides on the fixed lessons before any search has seen the task: the first `settled` of the selection, and the
+    /// agent's rules if all of them fit. Returns those rules for [`Self::take_fixed_rules`].
+    pub(in crate::recall) fn fix_rules(&mut self, settled: usize) -> Remaining {
+        let unsettled = self.selection.injected.split_off(settled);
+        let Remaining { rules, is_only_rule } = self.remaining_rules();
+        let stopped = self.selection.stopped.len();
+        let count = rules.len();
+        self.take(rules, count);
+        self.fix_selected();
+        // The search must still be able to find them, since that tells which are on the task's subject.
+        let mut rules = self.selection.injected.split_off(settled);
+        rules.extend(self.selection.stopped.split_off(stopped));
+        self.selection.injected.extend(unsettled);
+        Remaining { rules, is_only_rule }
+    }
+
+    /// Selects the fixed rules that the search has not found, whatever else it has.
+    pub(in crate::recall) fn take_fixed_rules(&mut self, Remaining { rules, is_only_rule }: Remaining) {
+        let selection = &mut self.selection;
+        for rule in rules {
+            let id = rule.lesson.id();
+            if selection.injected.iter().chain(&selection.stopped).any(|it| it.lesson.id() == id) {
+                continue;
+            }
+            if !selection.fixed.contains(&id) {
+                selection.stopped.push(rule);
+                continue;
+            }
+            selection.injected.push(rule);
+            if !is_only_rule {
+                selection.unrelated.insert(id);
+            }
+        }
+    }
+
+    /// None at all, unless they fit beside the selection.
+    fn remaining_rules(&self) -> Remaining {
+        let audience = &self.eligibility.audience;
+        if !audience.is_fleet || !self.library.has_wide_window() {
+            return Remaining::default();
         }
         let mut rules = self.possible_rules();
         let is_only_rule = self.are_one_rule(&rules);
@@ -25,18 +80,12 @@ impl Selector<'_> {
             Status::Stopped => is_only_rule,
             Status::Repeated | Status::Invalid | Status::Held(_) => false,
         });
-        let audience = &self.eligibility.audience;
-        let before = self.selection.injected.len();
-        let size: usize =
-            self.selection.injected.iter().chain(&rules).map(|it| compact::size(it.lesson.fields())).sum();
-        let count = rules.len();
-        if size > self.room() || (audience.is_limited && before + count > audience.nearest) {
-            return;
+        let selected = &self.selection.injected;
+        let size: usize = selected.iter().chain(&rules).map(|it| compact::size(it.lesson.fields())).sum();
+        if size > self.room() || (audience.is_limited && selected.len() + rules.len() > audience.nearest) {
+            return Remaining::default();
         }
-        self.take(rules, count);
-        if !is_only_rule {
-            self.selection.unrelated.extend(self.selection.injected[before..].iter().map(|it| it.lesson.id()));
-        }
+        Remaining { rules, is_only_rule }
     }
 
     /// The project's rules and exceptions that may be the agent's, stopped ones included, in the order of their ids.

@@ -28,11 +28,14 @@ impl Selector<'_> {
         self.selection.found_again.clear();
         self.selection.stopped.clear();
         self.selection.unrelated = self.selection.injected.iter().map(|it| it.lesson.id()).collect();
+        if self.eligibility.audience.has_fixed_part {
+            self.fix_selected();
+        }
         self.finish()
     }
 
     /// Whether a lesson comes with the playbook, and so must not take a place among the lessons for a task.
-    pub(super) fn comes_with_playbook(&self, lesson: &Lesson) -> bool {
+    pub(in crate::recall) fn comes_with_playbook(&self, lesson: &Lesson) -> bool {
         self.eligibility.audience.gets_playbook && lesson.tags.has(PLAYBOOK_TAG)
     }
 

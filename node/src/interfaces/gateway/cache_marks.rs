@@ -1,0 +1,210 @@
+//! Reads a client's cache marks, and decides whether the gateway may add one.
+//!
+//! Anthropic and Bedrock cache only up to a mark, and OpenAI only whole prompts without one. Writing a cache costs
+//! extra, and other servers may refuse the field, so the gateway sets only a kind of mark that the client sets too.
+
+use memchr::memmem;
+use serde_json::value::RawValue;
+
+use super::{
+    api::Api,
+    request::ModelRequest,
+    splice::{field, fields, one_or_more},
+};
+
+/// The providers refuse or ignore further marks.
+const MAX_MARKS: usize = 4;
+/// The fields through which a request leads to marks. A schema or a call's arguments may only look like one.
+const HOLDERS: [&str; 8] = ["system", "tools", "toolConfig", "function", "tool_calls", "content", "output", "source"];
+const MAX_DEPTH: u8 = 5;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum MarkKind {
+    /// Anthropic's, which routers also take in Chat Completions.
+    CacheControl,
+    /// Bedrock's. It is a block of its own.
+    CachePoint,
+    /// OpenAI's.
+    Breakpoint,
+}
+
+impl MarkKind {
+    fn of(api: Api) -> &'static [Self] {
+        match api {
+            Api::Messages => &[Self::CacheControl],
+            Api::Chat => &[Self::CacheControl, Self::Breakpoint],
+            Api::Responses => &[Self::Breakpoint],
+            Api::Converse => &[Self::CachePoint],
+            Api::Gemini | Api::Interactions | Api::Ollama => &[],
+        }
+    }
+
+    fn field(self) -> &'static str {
+        match self {
+            Self::CacheControl => "cache_control",
+            Self::CachePoint => "cachePoint",
+            Self::Breakpoint => "prompt_cache_breakpoint",
+        }
+    }
+
+    fn may_be_in(self, json: &[u8]) -> bool {
+        memmem::find(json, self.field().as_bytes()).is_some()
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct CacheMark {
+    kind: MarkKind,
+    lasts_an_hour: bool,
+}
+
+impl CacheMark {
+    /// The JSON that ends a text part and marks it.
+    pub fn closing(self) -> &'static str {
+        match (self.kind, self.lasts_an_hour) {
+            (MarkKind::CacheControl, false) => r#","cache_control":{"type":"ephemeral"}}"#,
+            (MarkKind::CacheControl, true) => r#","cache_control":{"type":"ephemeral","ttl":"1h"}}"#,
+            (MarkKind::CachePoint, false) => r#"},{"cachePoint":{"type":"default"}}"#,
+            (MarkKind::CachePoint, true) => r#"},{"cachePoint":{"type":"default","ttl":"1h"}}"#,
+            (MarkKind::Breakpoint, _) => r#","prompt_cache_breakpoint":{"mode":"explicit"}}"#,
+        }
+    }
+}
+
+/// The marks in a request.
+pub(super) struct ClientMarks {
+    /// Each with the index of its message. Those of the tools and the system prompt have 0.
+    marks: Vec<(usize, CacheMark)>,
+    /// How many the request may have. It is 0 if the gateway cannot see all of them.
+    limit: usize,
+}
+
+impl ClientMarks {
+    pub fn of(request: &ModelRequest<'_>) -> Self {
+        let mut found = Self { marks: Vec::new(), limit: MAX_MARKS };
+        for &kind in MarkKind::of(request.api).iter().filter(|kind| kind.may_be_in(request.body())) {
+            for (name, value) in request.other_fields() {
+                if name == kind.field() {
+                    // The provider puts this one on the last block.
+                    found.add(kind, usize::MAX, value);
+                } else if HOLDERS.contains(&name.as_str()) {
+                    found.search(kind, 0, value, MAX_DEPTH);
+                }
+            }
+            for (at, message) in request.messages_where(|json| kind.may_be_in(json)) {
+                found.search(kind, at, message, MAX_DEPTH);
+            }
+        }
+        if request.is_too_long || request.is_in_message_thread {
+            found.limit = 0;
+        } else if found.marks.iter().any(|(_, mark)| mark.kind == MarkKind::Breakpoint) && !is_explicit(request) {
+            // OpenAI's own mark on the latest message counts too.
+            found.limit -= 1;
+        }
+        found
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.marks.is_empty()
+    }
+
+    /// The mark for a part at the start of the message `at`, if the client sets marks and has one to spare.
+    ///
+    /// It lasts an hour only if a later one does, because the longer marks must come first.
+    pub fn spare(&self, at: usize) -> Option<CacheMark> {
+        let (_, CacheMark { kind, .. }) = *self.marks.first()?;
+        let lasts_an_hour = self.marks.iter().any(|(message, mark)| *message >= at && mark.lasts_an_hour);
+        (self.marks.len() < self.limit).then_some(CacheMark { kind, lasts_an_hour })
+    }
+
+    fn search(&mut self, kind: MarkKind, at: usize, value: &RawValue, depth: u8) {
+        let Some(depth) = depth.checked_sub(1) else { return };
+        for (name, inner) in one_or_more(value).into_iter().filter_map(fields).flatten() {
+            if name == kind.field() {
+                self.add(kind, at, inner);
+            } else if HOLDERS.contains(&name.as_str()) {
+                self.search(kind, at, inner, depth);
+            }
+        }
+    }
+
+    fn add(&mut self, kind: MarkKind, at: usize, mark: &RawValue) {
+        if let Some(mark) = fields(mark) {
+            let lasts_an_hour = mark.get("ttl").is_some_and(|ttl| ttl.get() == "\"1h\"");
+            self.marks.push((at, CacheMark { kind, lasts_an_hour }));
+        }
+    }
+}
+
+/// Whether a request to OpenAI asks for no marks but its own.
+fn is_explicit(request: &ModelRequest<'_>) -> bool {
+    let options = request.other_fields().iter().find(|(name, _)| name == "prompt_cache_options");
+    options.and_then(|(_, options)| field(options, "mode")).is_some_and(|mode| mode.get() == "\"explicit\"")
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn spare(api: Api, body: &Value) -> Option<(MarkKind, bool)> {
+        let body = body.to_string();
+        let request = ModelRequest::parse(api, "", body.as_bytes()).unwrap();
+        ClientMarks::of(&request).spare(1).map(|mark| (mark.kind, mark.lasts_an_hour))
+    }
+
+    fn user(content: Value) -> Value {
+        json!([{"role": "user", "content": content}])
+    }
+
+    #[test]
+    fn anthropics_marks_count_wherever_they_stand_and_the_longer_ones_stay_first() {
+        let short = json!({"type": "text", "text": "a", "cache_control": {"type": "ephemeral"}});
+        let long = json!({"type": "text", "text": "a", "cache_control": {"type": "ephemeral", "ttl": "1h"}});
+        let result = json!({"type": "tool_result", "content": [short]});
+        let plain = user(json!("Set cache_control."));
+        let lookalike = json!({"input_schema": {"cache_control": {}}, "cache_control": null});
+        for (body, lasts_an_hour) in [
+            (json!({"messages": plain}), None),
+            (json!({"messages": plain, "tools": [lookalike]}), None),
+            (json!({"messages": user(json!([{"type": "tool_use", "input": short}]))}), None),
+            (json!({"messages": plain, "system": [short]}), Some(false)),
+            (json!({"messages": plain, "system": [long]}), Some(false)),
+            (json!({"messages": plain, "cache_control": long["cache_control"]}), Some(true)),
+            (json!({"messages": user(json!([long, short])), "system": [long]}), Some(true)),
+            (json!({"messages": user(json!([result, short])), "system": [short], "tools": [short]}), None),
+            (json!({"messages": user(json!([short, short, short])), "cache_control": {"type": "ephemeral"}}), None),
+            (json!({"messages": user(json!([short])), "thread": {}}), None),
+        ] {
+            assert_eq!(spare(Api::Messages, &body), lasts_an_hour.map(|it| (MarkKind::CacheControl, it)), "{body}");
+        }
+    }
+
+    #[test]
+    fn each_api_gets_the_kind_of_mark_that_its_client_sets() {
+        let point = json!({"cachePoint": {"type": "default", "ttl": "1h"}});
+        let part = json!({"text": "a", "prompt_cache_breakpoint": {"mode": "explicit"}});
+        let three = user(json!([part, part, part]));
+        let routed = json!([{"role": "user", "content": "a", "cache_control": {"type": "ephemeral"}}]);
+        for (api, body, expected) in [
+            (Api::Chat, json!({"messages": routed}), Some((MarkKind::CacheControl, false))),
+            (Api::Ollama, json!({"messages": routed}), None),
+            (Api::Chat, json!({"messages": user(json!([part]))}), Some((MarkKind::Breakpoint, false))),
+            (Api::Responses, json!({"input": three}), None),
+            (
+                Api::Responses,
+                json!({"input": three, "prompt_cache_options": {"mode": "explicit"}}),
+                Some((MarkKind::Breakpoint, false)),
+            ),
+            (Api::Converse, json!({"messages": user(json!([point]))}), Some((MarkKind::CachePoint, true))),
+            (
+                Api::Converse,
+                json!({"messages": user(json!([point, point])), "system": [point], "toolConfig": {"tools": [point]}}),
+                None,
+            ),
+        ] {
+            assert_eq!(spare(api, &body), expected, "{body}");
+        }
+    }
+}

@@ -1,0 +1,1 @@
+"""Measures how much of a playbook a prompt cache reuses."""
