@@ -76,7 +76,9 @@ def measure(program: str, client: httpx.Client, rules_first: str) -> list[Measur
         settings.write_text(settings.read_text().replace("rules_first = true", f"rules_first = {rules_first}"))
         with node.running(), open_gateway(node, server) as gateway:
             for title, content in PLAYBOOK.items():
-                node.memory.request("teach", {"kind": "strategy", "title": title, "content": content, "tags": TAGS, "bank": BANK})
+                node.memory.request(
+                    "teach", {"kind": "strategy", "title": title, "content": content, "tags": TAGS, "bank": BANK}
+                )
             for number, task in enumerate(TASKS):
                 messages = [{"role": "system", "content": SYSTEM}, {"role": "user", "content": task}]
                 gateway.chat(f"task-{number}", {"messages": messages})
