@@ -284,7 +284,11 @@ mod tests {
     const BRIEFING: u64 = 7;
 
     fn receipt(number: u64) -> Receipt {
-        Receipt { number, added: vec![AddedText { at: 0, turn: 1, text: BRIEFING }], ..Receipt::default() }
+        Receipt {
+            number,
+            added: vec![AddedText { at: 0, turn: 1, text: BRIEFING, leading: None }],
+            ..Receipt::default()
+        }
     }
 
     fn quotation() -> Quotation {
