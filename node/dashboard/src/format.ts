@@ -7,6 +7,10 @@ export function number(value: number): string {
   return value.toLocaleString("en");
 }
 
+export function fixed(value: number, digits: number): string {
+  return value.toLocaleString("en", { minimumFractionDigits: digits, maximumFractionDigits: digits });
+}
+
 export function compact(value: number): string {
   return value.toLocaleString("en", { notation: "compact", maximumSignificantDigits: 3 });
 }

@@ -156,7 +156,7 @@ pub(crate) struct PassRateTrend {
 }
 
 /// The changes within one step of a trend.
-#[derive(Debug, Serialize, JsonSchema)]
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct ChangeMark {
     /// When the step begins.
     pub at: TimeMs,

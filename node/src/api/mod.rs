@@ -9,6 +9,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+mod agent_stats;
 mod banks;
 mod briefing;
 mod compat;
@@ -63,6 +64,7 @@ mod upload;
 pub(crate) mod version;
 mod why;
 
+pub(crate) use agent_stats::*;
 pub(crate) use banks::*;
 pub(crate) use briefing::*;
 #[allow(deprecated, reason = "keeps the released path")]

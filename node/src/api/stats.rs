@@ -5,7 +5,7 @@ use std::ops::AddAssign;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{LessonRanking, TimeMs};
+use super::{AgentStats, CostComparison, LessonRanking, TimeMs};
 
 pub(crate) const DEFAULT_STATS_DAYS: u64 = 30;
 /// The longest period that can be reported, and therefore how long counts are kept.
@@ -44,6 +44,9 @@ pub(crate) struct Stats {
     /// Null if `hooks.control_share` is 0 and the period has no conversation from a time when it was not.
     #[serde(default)]
     pub control: Option<ControlComparison>,
+    /// The 16 agents with the most ended runs in the period, in that order.
+    #[serde(default)]
+    pub agents: Vec<AgentStats>,
     /// Which lessons earn their tokens. Absent from a daemon of an earlier release.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ranking: Option<LessonRanking>,
@@ -286,9 +289,12 @@ pub(crate) struct ControlComparison {
     pub steps: Measure,
     /// The fraction that succeeded, among the conversations with a reported outcome.
     pub success: Measure,
+    /// Turns, time and tokens. Absent from a daemon of an earlier release.
+    #[serde(default)]
+    pub cost: Option<CostComparison>,
 }
 
-/// What the intervals say about lessons.
+/// What all measures together say about lessons. It is never `helps` while the net tokens have risen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum ControlVerdict {

@@ -60,7 +60,7 @@ pub(super) enum FleetCommand {
         #[command(flatten)]
         site: SiteArgs,
     },
-    /// Change this site's upstream, model or address, check its model, and show its set-up
+    /// Change this site's upstream, model, address or control group, check its model, and show its set-up
     Set(SiteArgs),
 }
 

@@ -1,34 +1,36 @@
 //! `folklore stats`: the figures of the dashboard's overview.
 
+mod agents;
+mod control;
 mod overview;
 
 use clap::Args;
 
 use super::{
     Context, trail,
-    words::{count, indent, len, short_id, table, with_lines},
+    words::{count, indent, len, short_id, table},
 };
-use crate::api::{
-    Answer, ControlComparison, DEFAULT_STATS_DAYS, Measure, RepeatedError, Stats, StatsRequest, UsageCounts,
-};
+use crate::api::{Answer, DEFAULT_STATS_DAYS, RepeatedError, Stats, StatsRequest, UsageCounts};
 
 const TREND_CAVEAT: &str = "A trend alone proves nothing, because tasks, models and graders change too.";
-const CONTROL_HINT: &str = "To measure whether lessons help, withhold them from a random share of conversations: add \
-    'control_share = 0.2' under [hooks] in the home's folklore.toml, and restart the daemon.";
+const CONTROL_HINT: &str = "To measure whether lessons help, withhold them from a random share of conversations:";
 
 /// The next steps, which depend on how agents reach the node.
 struct Advice {
     connect: &'static str,
     repeated_error: &'static str,
+    control_group: &'static str,
 }
 
 const FOR_FLEETS: Advice = Advice {
     connect: "run 'folklore gateway', and give your agents its base URL",
     repeated_error: "'folklore why RUN' says what a run's errors taught, and how to teach a fix yourself.",
+    control_group: "folklore fleet set --control-share 0.2",
 };
 const FOR_OTHERS: Advice = Advice {
     connect: "connect a coding agent with 'folklore install', or your own with 'folklore fleet init'",
     repeated_error: "To remove an error's cause from the repository: folklore cure 'ERROR'",
+    control_group: "add 'control_share = 0.2' under [hooks] in the home's folklore.toml, and restart the daemon.",
 };
 
 #[derive(Debug, Args)]
@@ -48,14 +50,17 @@ pub(super) async fn run(args: StatsArgs, context: &mut Context) -> Answer<u8> {
 
 fn text(stats: &Stats, advice: &Advice) -> String {
     let is_active = has_lesson_activity(stats.totals);
-    let mut sections = Vec::from_iter(stats.control.as_ref().map(control_text));
+    let mut sections = stats.control.as_ref().map_or_else(Vec::new, |it| control::sections(it, &stats.agents));
+    let control_hint = format!("{CONTROL_HINT} {}", advice.control_group);
     let period = count(len(&stats.days), "day");
     let has_grades = stats.grades.counts.graded > 0;
     if has_grades {
         sections.push(overview::grades_text(&stats.grades, &period));
-        if stats.control.is_none() {
-            sections.push(format!("{TREND_CAVEAT}\n{CONTROL_HINT}"));
-        }
+    }
+    sections.extend(agents::sections(&stats.agents, &period));
+    let has_trend = has_grades || stats.agents.iter().any(|agent| agent.trend.len() > 1);
+    if has_trend && stats.control.is_none() {
+        sections.push(format!("{TREND_CAVEAT}\n{control_hint}"));
     }
     if has_grades || stats.totals.added_tokens > 0 || stats.totals.writer_calls > 0 {
         sections.push(overview::cost_text(&stats.totals, &period));
@@ -73,46 +78,10 @@ fn text(stats: &Stats, advice: &Advice) -> String {
     {
         sections.extend(trail::ranking(ranking));
     }
-    if stats.control.is_none() && stats.totals.given > 0 && !has_grades {
-        sections.push(CONTROL_HINT.to_owned());
+    if stats.control.is_none() && stats.totals.given > 0 && !has_trend {
+        sections.push(control_hint);
     }
     sections.join("\n\n")
-}
-
-fn control_text(comparison: &ControlComparison) -> String {
-    let ControlComparison { share, with_lessons, without_lessons, repeated_errors, steps, success, .. } = comparison;
-    let rows = [
-        ["", "with lessons", "without", "difference", "95% interval"].map(String::from).to_vec(),
-        vec![
-            "ended conversations".into(),
-            with_lessons.conversations.to_string(),
-            without_lessons.conversations.to_string(),
-        ],
-        measure_row("repeated errors each", repeated_errors, 1.0, 2),
-        measure_row("steps each", steps, 1.0, 1),
-        measure_row(
-            &format!("success in % ({} outcomes)", success.compared_with + success.compared_without),
-            success,
-            100.0,
-            0,
-        ),
-    ];
-    let figures = with_lines(table(rows), comparison.notes.iter().cloned());
-    format!(
-        "{}\n\ncontrol group (this site, hooks.control_share = {share}):\n{}",
-        comparison.summary,
-        indent(&figures, "  ")
-    )
-}
-
-fn measure_row(label: &str, measure: &Measure, scale: f64, digits: usize) -> Vec<String> {
-    let mean = |mean: Option<f64>| mean.map_or("-".into(), |mean| format!("{:.digits$}", mean * scale));
-    let signed = |value: f64| format!("{:+.digits$}", value * scale);
-    let [difference, interval] = match measure.difference {
-        Some(it) => [signed(it.estimate), format!("{} to {}", signed(it.low), signed(it.high))],
-        None => ["-".into(), "too little data".into()],
-    };
-    vec![label.into(), mean(measure.with_lessons), mean(measure.without_lessons), difference, interval]
 }
 
 fn daily_text(stats: &Stats, advice: &Advice) -> String {

@@ -225,6 +225,7 @@ impl Conversations {
                 let mut tags = self.ingest.library().note_agent(&operator).into_iter();
                 event.work = tags.next();
                 event.earlier_work = tags.collect();
+                self.ingest.usage().note_agent(event.work.as_ref(), &operator);
             }
         }
         if let Some(events) = event.dropped.take() {

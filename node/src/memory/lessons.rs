@@ -6,6 +6,7 @@ mod erasure;
 mod feedback;
 mod handbook;
 mod listing;
+mod playbook_changes;
 mod ranking;
 mod readers;
 mod refusal;

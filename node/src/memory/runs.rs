@@ -75,6 +75,9 @@ impl Runs {
             Some(operator) if is_fleet => self.ingest.library().note_agent(operator),
             _ => Vec::new(),
         };
+        if let Some(operator) = &operator {
+            self.ingest.usage().note_agent(work.first(), operator);
+        }
         let begun = self.begin_tagged(begin, key, work)?;
         if let Some(text) = operator {
             self.ingest.note_operator(bank.id, &text);

@@ -35,6 +35,9 @@ impl Services {
             error.fix = Some(KnownFix { id: id.to_string(), title: redacted(&lesson.title) });
             error.fix_held = approvals.holds(&lesson).is_some();
         }
+        for agent in &mut stats.agents {
+            agent.playbook_changes = self.lessons.playbook_changes(&banks, agent)?;
+        }
         stats.examples = banks.iter().map(|bank| catalogue.example_count(bank) as u64).sum();
         stats.ranking = Some(self.lessons.ranking(request.bank.as_deref(), stats.grades.counts.graded > 0)?);
         Ok(stats)

@@ -216,6 +216,11 @@ impl EndedRuns {
         Ok(())
     }
 
+    /// The time of the newest run that has no row any more, or 0.
+    pub fn folded_through_ms(&self) -> u64 {
+        self.table.lock().folded_through_ms
+    }
+
     pub fn newest_first(&self) -> Vec<Arc<EndedRun>> {
         self.table.lock().rows.values().rev().cloned().collect()
     }

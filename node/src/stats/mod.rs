@@ -2,6 +2,7 @@
 //! the outcomes of runs with their lessons, [`cost`] adds up one run, [`ended_runs`] gives pass rates and costs, and
 //! [`metrics`] is served to Prometheus.
 
+pub(crate) mod agents;
 pub(crate) mod cost;
 pub(crate) mod counts_file;
 mod days;

@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -120,6 +121,11 @@ def check_dashboard(prometheus: Prometheus) -> None:
     text = (DEPLOY / "monitoring/dashboard.json").read_text()
     panels = json.loads(text.replace("$instance", ".*").replace("$__rate_interval", "1m"))["panels"]
     queries = [target["expr"] for panel in panels for target in panel["targets"]]
+    # This fleet has no gateway and no control group. Prometheus must accept their queries, and
+    # node/python/tests/test_control_costs.py finds their series at a site that has both.
+    for query in [it for it in queries if re.search("folklore_(agent|control|gateway)_", it)]:
+        prometheus.query(query)
+        queries.remove(query)
     wait_until(
         f"all {len(queries)} Grafana queries return data", lambda: queries and all(map(prometheus.query, queries))
     )

@@ -164,6 +164,9 @@ fn an_effect_is_reported_once_both_groups_are_large_enough() {
         assert_eq!([&control[name]["compared_without"], &control[name]["compared_with"]], sizes, "{name}");
     }
     let text = printed(&node);
-    assert!(text.starts_with("Lessons appear to help") && text.contains("95% interval"), "{text}");
+    // The lesson is longer than the error that it prevents.
+    assert!(text.starts_with("Memory costs more tokens than it saves") && text.contains("95% interval"), "{text}");
+    assert!(text.contains("1.0 fewer turns") && text.contains("net tokens each (estimate)"), "{text}");
+    assert_eq!([&control["verdict"], &control["cost"]["verdict"]], ["mixed", "costs-more"]);
     assert_eq!(node.json(["stats", "--bank", "home"])["control"]["with_lessons"]["conversations"], 0);
 }

@@ -22,6 +22,7 @@ export interface Routes extends DeclaredRoutes {
   review: [Schemas["ReviewRequest"], Omit<Schemas["ReviewQueue"], "lessons"> & { lessons: ReviewItem[] }];
 }
 
+export type AgentStats = Schemas["AgentStats"];
 export type Author = Schemas["Author"];
 export type Bank = Schemas["BankInfo"];
 export type BankHealth = Schemas["BankHealth"];
@@ -31,6 +32,9 @@ export type Change = Schemas["RuleChange"];
 export type ChangeMark = Schemas["ChangeMark"];
 export type ConflictKind = Schemas["ConflictKind"];
 export type ControlComparison = Schemas["ControlComparison"];
+export type CostComparison = Schemas["CostComparison"];
+export type CostPoint = Schemas["CostPoint"];
+export type CostTotals = Schemas["CostTotals"];
 export type Counts = Schemas["UsageCounts"];
 export type Day = Schemas["DailyUsage"];
 export type Episode = Schemas["EpisodeView"];

@@ -8,6 +8,7 @@ import { Empty } from "../ui/Empty";
 import { Loaded } from "../ui/Loaded";
 import { Page } from "../ui/Page";
 import { ActivityChart } from "./ActivityChart";
+import { AgentCosts } from "./AgentCosts";
 import { ControlGroup, ControlGroupOff, Gain } from "./ControlGroup";
 import { Cost } from "./Cost";
 import { DailyTable } from "./DailyTable";
@@ -33,8 +34,10 @@ export function OverviewPage() {
     <Page title="Is it helping?" lead="The figures are this site's, unless they say otherwise." actions={periods}>
       <ModelNotices {...health.data?.load} />
       <Loaded query={stats}>
-        {({ totals, days, grades, examples, top_errors, control, ranking }) => (
+        {({ totals, days, grades, examples, top_errors, control, agents = [], ranking }) => (
           <>
+            {control && <ControlGroup comparison={control} />}
+            <AgentCosts agents={agents} control={control} />
             <div class="columns uneven level">
               <PassRate grades={grades} />
               <div class="stack">
@@ -42,7 +45,6 @@ export function OverviewPage() {
                 <Cost totals={totals} />
               </div>
             </div>
-            {control && <ControlGroup comparison={control} />}
             <Totals totals={totals} examples={examples} />
             <Ranking ranking={ranking} />
             <Card title="Lessons per day">

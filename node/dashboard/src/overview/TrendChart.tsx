@@ -1,7 +1,7 @@
 import type { ChangeMark, TrendPoint } from "../api/types";
-import { dateTime, number, passRate, plural, shortDate } from "../format";
+import { number, passRate, plural } from "../format";
+import { ChangeMarks, describeMark, stepTime } from "./steps";
 
-const DAY_SECONDS = 86_400;
 /** The bars take this percentage of the chart's height, so that they stay below most of the line. */
 const BAR_HEIGHT = 22;
 
@@ -23,14 +23,8 @@ interface Props {
 export function TrendChart({ trend, stepSeconds, marks = [] }: Props) {
   const bottom = axisBottom(trend);
   const most = Math.max(...trend.map(({ graded }) => graded));
-  const time = ({ start }: TrendPoint) =>
-    shortDate(start) + (stepSeconds < DAY_SECONDS ? `, ${start.slice(11, stepSeconds < 60 ? 19 : 16)} UTC` : "");
+  const time = ({ start }: TrendPoint) => stepTime(start, stepSeconds);
   const summary = (point: TrendPoint) => `${time(point)}: ${passRate(point)} of ${plural(point.graded, "run")}`;
-  const stepOf = ({ at }: ChangeMark) =>
-    Math.floor((Date.parse(at) - Date.parse(trend[0]?.start ?? at)) / (1000 * stepSeconds));
-  // A change after the last graded run stands at the right edge.
-  const position = (mark: ChangeMark) => `${100 * Math.min(1, (stepOf(mark) + 0.5) / trend.length)}%`;
-  const describeMark = ({ at, changes }: ChangeMark) => `${dateTime(at)}: ${plural(changes, "change")}`;
   const description = [...trend.filter(({ graded }) => graded).map(summary), ...marks.map(describeMark)];
   const ticks = [...new Set([trend[0], trend.at(-1)])];
   return (
@@ -59,9 +53,7 @@ export function TrendChart({ trend, stepSeconds, marks = [] }: Props) {
             <i class="volume" style={{ height: `${(BAR_HEIGHT * point.graded) / most}%` }} />
           </div>
         ))}
-        {marks.map((mark) => (
-          <span key={mark.at} class="mark" title={describeMark(mark)} style={{ left: position(mark) }} />
-        ))}
+        <ChangeMarks marks={marks} trend={trend} stepSeconds={stepSeconds} />
         <TrendLine trend={trend} bottom={bottom} />
       </div>
       <div class="x-axis" aria-hidden>

@@ -54,6 +54,10 @@ pub(in crate::cli) struct SiteArgs {
     /// [default: off]
     #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
     pub pool_cases: Option<bool>,
+    /// Give a random share of this site's conversations no lessons, so that 'folklore stats' can say what memory saves.
+    /// From 0 to 1, such as 0.2 [default: 0, no control group]
+    #[arg(long, value_name = "SHARE", value_parser = share, allow_negative_numbers = true)]
+    control_share: Option<f64>,
 }
 
 #[derive(Debug, Clone, PartialEq)]
@@ -87,6 +91,11 @@ pub(in crate::cli) fn apis() -> impl TypedValueParser<Value = ChatProvider> {
 
 pub(in crate::cli) fn model_name(text: &str) -> Result<String, String> {
     check_model_name(text).map(|()| text.to_owned()).map_err(|error| error.to_string())
+}
+
+fn share(text: &str) -> Result<f64, &'static str> {
+    let share = text.parse().ok().filter(|share| (0.0..=1.0).contains(share));
+    share.ok_or("expected a number from 0 to 1, such as 0.2 for a fifth of the conversations")
 }
 
 fn server_url(text: &str) -> Result<String, String> {
@@ -137,6 +146,9 @@ impl SiteArgs {
             if on {
                 changes.push(Change::Set("precedents.enabled", true.into()));
             }
+        }
+        if let Some(share) = self.control_share {
+            changes.push(Change::Set("hooks.control_share", share.into()));
         }
         if let Some(options) = self.model_options(config)? {
             changes.extend(self.model_changes(&options)?);

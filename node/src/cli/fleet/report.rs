@@ -50,6 +50,8 @@ pub(super) struct Report {
     wants_precedents: bool,
     /// The setting `induction.playbook`.
     playbook: bool,
+    /// The setting `hooks.control_share`.
+    control_share: f64,
     base_url: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     ticket: Option<String>,
@@ -91,6 +93,7 @@ impl Report {
             cases: runs.cases.filter(|cases| cases.enabled),
             wants_precedents: config.precedents.is_enabled(),
             playbook: config.induction.as_ref().is_ok_and(|it| it.tuning.has_playbooks()),
+            control_share: config.hooks.as_ref().map_or(0.0, |hooks| hooks.control_share),
             base_url,
             ticket: None,
             join_options,
@@ -136,9 +139,18 @@ impl Report {
             ("examples", self.examples_text),
             ("precedents", &self.precedents_text()),
             ("playbook", self.playbook_text()),
+            ("control group", &self.control_text()),
             ("runs", &retention::summary(self.retention)),
             ("base URL", &self.base_url),
         ])
+    }
+
+    fn control_text(&self) -> String {
+        if self.control_share == 0.0 {
+            return String::new();
+        }
+        let percent = (self.control_share * 1e6).round() / 1e4;
+        format!("{percent}% of new conversations get no lessons, and 'folklore stats' compares them with the others")
     }
 
     fn playbook_text(&self) -> &'static str {

@@ -1,12 +1,12 @@
 //! The pass rates and the cost in `folklore stats`.
 
 use crate::{
-    api::{GradeCounts, GradeStats, ProjectGrades, TrendPoint, UsageCounts},
+    api::{GradeCounts, GradeStats, ProjectGrades, TimeMs, TrendPoint, UsageCounts},
     cli::words::{count, indent, table},
 };
 
 /// A longer trend has several steps in each row.
-const MAX_TREND_ROWS: usize = 10;
+pub(super) const MAX_TREND_ROWS: usize = 10;
 /// The largest projects get a column of their own.
 const MAX_TREND_PROJECTS: usize = 3;
 const DAY_SECONDS: u64 = 86_400;
@@ -34,12 +34,7 @@ fn trend_table(grades: &GradeStats) -> String {
     let steps_per_row = grades.trend.len().div_ceil(MAX_TREND_ROWS);
     let mut rows = vec![vec!["from (UTC)".to_owned()]];
     for point in grades.trend.iter().step_by(steps_per_row) {
-        let start = point.start.to_string().replace('T', " ");
-        rows.push(vec![if grades.step_seconds < DAY_SECONDS {
-            format!("{start:.16}")
-        } else {
-            format!("{start:.10}")
-        }]);
+        rows.push(vec![step_start(point.start, grades.step_seconds)]);
     }
     let mut columns = vec![("all projects".to_owned(), &grades.trend)];
     if grades.projects.len() > 1 {
@@ -52,6 +47,16 @@ fn trend_table(grades: &GradeStats) -> String {
         }
     }
     table(rows)
+}
+
+/// A time, as precise as the steps of its trend.
+pub(super) fn step_start(start: TimeMs, step_seconds: u64) -> String {
+    let length = match step_seconds {
+        ..60 => 19,
+        60..DAY_SECONDS => 16,
+        _ => 10,
+    };
+    format!("{:.length$}", start.to_string().replace('T', " "))
 }
 
 fn trend_cell(points: &[TrendPoint]) -> String {

@@ -202,7 +202,7 @@ pub(crate) const FILES: &[HomeFile] = &[
         &["stats.json"],
         Document,
         ErasedBy(Eraser::ErrorLines),
-        "usage counts, when lessons arrived, and the lines and commands of frequent errors",
+        "usage counts, agents' first tools, when lessons arrived, and the lines and commands of frequent errors",
     )
     .erased_by("`runs drop`, `import --undo`")
     .expires("after 90 days, or when full"),
@@ -273,7 +273,8 @@ pub(crate) const FILES: &[HomeFile] = &[
         "ids of the lessons that were held, or that a model has judged",
     ),
     copied(&["hooks/team-invitations"], Unchecked, Absent, "how often you were invited to each team"),
-    copied(&["hooks/control.jsonl"], Log, Absent, "the control group's counts").expires("the oldest rows, when full"),
+    copied(&["hooks/control.jsonl"], Log, Absent, "the control group's counts and costs")
+        .expires("the oldest rows, when full"),
     copied(&["hooks/ended.jsonl"], Log, Absent, "the id, time, project, outcome and score of each ended run")
         .expires("the oldest rows, when full; their totals stay"),
     copied(&["hooks/turns"], AppendedLog, Absent, "the times and token counts of recorded and imported runs")

@@ -1,6 +1,9 @@
 //! Tells the statistics how conversations have ended, and how much text their model requests have carried.
 
-use std::{collections::HashSet, sync::Arc};
+use std::{
+    collections::{BTreeMap, HashSet},
+    sync::Arc,
+};
 
 use folklore_protocol::Outcome;
 
@@ -16,6 +19,8 @@ use crate::{
     learning::{episodes::trial::ToolCall, ingest::Ingest},
     privacy::run_policy::RunKind,
     stats::{
+        agents::AgentKey,
+        counts_file::short_hash,
         ended_runs::{EndedKind, EndedRun},
         usage::Row,
     },
@@ -94,7 +99,12 @@ impl Counters {
     pub(super) fn save_counts(&self, session: &Session, ended: bool) -> Option<impl FnOnce() -> Answer<()> + use<>> {
         let counts = session.counts.clone()?;
         let bank = self.routing.bank_of(&session.origin).to_string();
-        let row = Row { bank, began_ms: session.began_ms, ended, counts };
+        let mut row = Row { bank, began_ms: session.began_ms, ended, counts, agent: None, costs: BTreeMap::new() };
+        if ended && let Some(cost) = session.meter.cost() {
+            let project = project::main_name(&session.projects());
+            row.agent = Some(AgentKey { project, work: session.work.first().cloned() });
+            row.costs.insert(short_hash(&format!("{} {}", session.origin.run_id(), session.began_ms)), cost);
+        }
         let usage = self.ingest.usage().clone();
         Some(move || Ok(usage.control().map_or(Ok(()), |group| group.record(row))?))
     }

@@ -13,6 +13,7 @@ use crate::{
         chat::{Asked, MAX_ANSWER_TOKENS, Prompt, Reply, Schemas, estimate_tokens},
         headless::{ClientError, ClientModel},
     },
+    stats::agents::AgentKey,
 };
 
 /// The statuses with which a proxy stops waiting for the model. 524 is Cloudflare's.
@@ -72,6 +73,8 @@ pub(crate) struct ModelCalls<'a> {
     pub(super) job: Option<JobId>,
     /// Whether the calls may use the part of the budget that is kept for corrections.
     pub is_correction: bool,
+    /// The agent that the statistics charge with the calls.
+    pub(super) agent: Option<AgentKey>,
 }
 
 impl ModelCalls<'_> {
@@ -166,7 +169,7 @@ impl ModelCalls<'_> {
         }
         state.used.tokens += used;
         drop(state);
-        self.induction.usage.called_writer(self.work.bank, used);
+        self.induction.usage.called_writer(self.work.bank, self.agent.as_ref(), used);
         // Other jobs may be waiting for the tokens that were reserved.
         self.induction.wake.notify_one();
         answer
@@ -196,7 +199,7 @@ impl ModelCalls<'_> {
             if may_retry {
                 state.used.calls += 1;
                 state.used.tokens += used;
-                self.induction.usage.called_writer(self.work.bank, used);
+                self.induction.usage.called_writer(self.work.bank, self.agent.as_ref(), used);
             }
             may_retry
         };

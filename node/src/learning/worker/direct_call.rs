@@ -55,6 +55,7 @@ pub(crate) async fn ask_directly(
         model: &model,
         work: &work,
         job: None,
+        agent: None,
         is_correction: priority == Priority::BesideJobs,
     };
     let answer = calls.call(prompt, schemas, &[], prompt.tokens()).await;

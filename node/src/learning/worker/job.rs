@@ -9,12 +9,20 @@ use super::{
     calls::{ModelCalls, ModelError},
     work::Work,
 };
-use crate::api::{Answer, ApiError};
+use crate::{
+    api::{Answer, ApiError},
+    stats::agents::AgentKey,
+};
 
 /// A job whose runs are chosen. The worker has it ask the model, and then commit.
 pub(crate) trait LoadedJob: Send + Sync {
     /// False if the job has become pointless, so that it only needs its commit.
     fn has_question(&self) -> bool;
+
+    /// The agent that the statistics charge with its calls.
+    fn agent(&self) -> Option<AgentKey> {
+        None
+    }
 
     /// Gets the model's checked answer, and keeps it for the commit.
     fn ask<'a>(&'a mut self, calls: &'a ModelCalls<'_>) -> BoxFuture<'a, Result<(), ModelError>>;

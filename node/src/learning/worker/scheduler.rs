@@ -326,7 +326,14 @@ impl<L: JobLoader> Scheduler<L> {
             }
         };
         let is_correction = Work::is_correction(&job.work);
-        let calls = ModelCalls { induction: &self.induction, model: &model, work: &work, job: Some(id), is_correction };
+        let calls = ModelCalls {
+            induction: &self.induction,
+            model: &model,
+            work: &work,
+            job: Some(id),
+            is_correction,
+            agent: loaded.agent(),
+        };
         let started = Instant::now();
         let Err(error) = loaded.ask(&calls).await else {
             if loaded.sets_pace() {

@@ -35,6 +35,8 @@ use crate::{
         run_policy::RunPolicy,
         sanitize::{Caller, RunMemo},
     },
+    stats::agents::AgentKey,
+    workspace::project,
 };
 
 struct ReflectionJob {
@@ -50,6 +52,12 @@ struct ReflectionJob {
 impl LoadedJob for ReflectionJob {
     fn has_question(&self) -> bool {
         self.question.is_some()
+    }
+
+    fn agent(&self) -> Option<AgentKey> {
+        let (reflection, _) = self.question.as_ref()?;
+        let source = &reflection.input.source;
+        Some(AgentKey { project: project::main_name(&source.projects), work: source.work.first().cloned() })
     }
 
     fn ask<'a>(&'a mut self, calls: &'a ModelCalls<'_>) -> BoxFuture<'a, Result<(), ModelError>> {

@@ -131,7 +131,7 @@ impl Lessons {
     }
 
     /// When each change took effect. For one that needed approval, that is when it got it.
-    fn times_in_force(&self, shards: &Shards, events: &[Event<'_>]) -> Answer<Vec<u64>> {
+    pub(super) fn times_in_force(&self, shards: &Shards, events: &[Event<'_>]) -> Answer<Vec<u64>> {
         let library = self.ingest.library();
         let mut times_ms = Vec::new();
         for shard in shards.ids().iter().filter_map(|shard| library.bank_info(shard)) {
@@ -275,9 +275,14 @@ fn left_out(reason: SetAsideReason, detail: &str) -> String {
 
 fn marks(times_ms: &[u64], grades: &api::PassRateTrend) -> Vec<api::ChangeMark> {
     let Some(first) = grades.trend.first() else { return Vec::new() };
-    let step_ms = grades.step_seconds * 1000;
+    marks_from(times_ms, first.start, grades.step_seconds)
+}
+
+/// Counts the changes in each step of a trend that begins at `start`.
+pub(super) fn marks_from(times_ms: &[u64], start: TimeMs, step_seconds: u64) -> Vec<api::ChangeMark> {
+    let step_ms = step_seconds * 1000;
     let mut steps: BTreeMap<u64, usize> = BTreeMap::new();
-    for at_ms in times_ms.iter().copied().filter(|at_ms| *at_ms >= first.start.0) {
+    for at_ms in times_ms.iter().copied().filter(|at_ms| *at_ms >= start.0) {
         *steps.entry(at_ms - at_ms % step_ms).or_default() += 1;
     }
     let older = steps.len().saturating_sub(MAX_MARKS);

@@ -7,7 +7,7 @@ use folklore_protocol::BankId;
 use super::{EndedRuns, OTHER_PROJECTS, Table};
 use crate::{
     api::{GradeCounts, GradeStats, MAX_STATS_DAYS, PassRateTrend, ProjectGrades, TimeMs, TrendPoint},
-    stats::days::{DAY_MS, first_ms},
+    stats::days::{DAY_MS, first_ms, step_for_runs},
 };
 
 /// The projects that are told apart. Those with the fewest graded runs are summed.
@@ -15,11 +15,6 @@ const MAX_PROJECTS: usize = 32;
 /// A fleet's first hours would be a single point in a chart of days.
 const SHORT_STEPS_MS: [u64; 3] = [60_000, 600_000, 3_600_000];
 const MAX_SHORT_STEPS: u64 = 72;
-/// The steps of one project's trend, which must tell apart changes that are seconds or weeks from each other.
-const PROJECT_STEPS_SECONDS: [u64; 10] = [1, 5, 15, 30, 60, 300, 900, 3_600, 10_800, 21_600];
-/// A point with fewer runs is mostly noise.
-const RUNS_PER_POINT: u64 = 8;
-const MIN_POINTS: u64 = 6;
 
 /// A graded run, or a total of them.
 struct Sample<'a> {
@@ -86,9 +81,8 @@ impl EndedRuns {
         let Some((oldest_ms, newest_ms)) = times.clone().min().zip(times.max()) else {
             return PassRateTrend::default();
         };
-        let points = (samples.len() as u64 / RUNS_PER_POINT).clamp(MIN_POINTS, MAX_SHORT_STEPS);
-        let fits = |step_ms: &u64| oldest_ms > table.folded_through_ms && (newest_ms - oldest_ms) / step_ms < points;
-        let step_ms = PROJECT_STEPS_SECONDS.into_iter().map(|seconds| seconds * 1000).find(fits).unwrap_or(DAY_MS);
+        let has_totals = oldest_ms <= table.folded_through_ms;
+        let step_ms = if has_totals { DAY_MS } else { step_for_runs(samples.len(), newest_ms - oldest_ms) };
         let mut counts = GradeCounts::default();
         let mut trend = empty_trend(oldest_ms, newest_ms, step_ms);
         for sample in samples {

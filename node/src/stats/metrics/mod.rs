@@ -4,6 +4,7 @@
 //! cardinality is bounded and not controlled by untrusted peers. At most [`MAX_BANK_LABELS`] banks are labelled, by
 //! name and a short hash, because a bank's id grants read access.
 
+mod agents;
 mod health;
 pub(crate) mod induction;
 mod overview;
@@ -468,7 +469,9 @@ mod tests {
         let families =
             text.lines().filter_map(|l| l.strip_prefix("# TYPE folklore_")).filter_map(|l| l.split(' ').next());
         let of_state = ["peers", "routes", "records", "records_wanted", "limit_hits", "frame_bytes"];
-        for family in families.filter(|f| !of_state.contains(f) && !f.starts_with("induction_")) {
+        // These need a whole node, and are tested with one.
+        let of_node = |family: &str| ["induction_", "agent_", "control_"].iter().any(|start| family.starts_with(start));
+        for family in families.filter(|f| !of_state.contains(f) && !of_node(f)) {
             assert!(acts.iter().any(|(series, _)| series.starts_with(&format!("folklore_{family}"))), "{family}");
         }
     }

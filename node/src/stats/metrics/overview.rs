@@ -9,8 +9,8 @@ use prometheus_client::{
 };
 
 use crate::{
-    api::GradeCounts,
-    stats::usage::{ControlGroup, Usage},
+    api::{DEFAULT_STATS_DAYS, GradeCounts},
+    stats::usage::{AgentReport, Usage},
 };
 
 #[derive(Debug)]
@@ -22,7 +22,9 @@ impl Collector for Overview {
         let added = encoder.encode_descriptor("folklore_added_tokens", help, None, MetricType::Counter)?;
         ConstCounter::new(self.0.added_tokens_since_start()).encode(added)?;
         self.encode_grades(&mut encoder)?;
-        self.encode_control(&mut encoder)
+        let report = self.0.agent_report(None, DEFAULT_STATS_DAYS);
+        Self::encode_gain(&report, &mut encoder)?;
+        super::agents::encode(&report, &mut encoder)
     }
 }
 
@@ -47,8 +49,8 @@ impl Overview {
         Ok(())
     }
 
-    fn encode_control(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
-        let Some(gain) = self.0.control().and_then(ControlGroup::pass_rate_gain) else { return Ok(()) };
+    fn encode_gain(report: &AgentReport, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
+        let Some(gain) = report.control.as_ref().and_then(|it| it.success.difference) else { return Ok(()) };
         let help = "This site's pass rate with lessons minus its control group's, over 30 days, with its 95% interval";
         let mut family = encoder.encode_descriptor("folklore_pass_rate_gain", help, None, MetricType::Gauge)?;
         for (kind, value) in [("estimate", gain.estimate), ("low", gain.low), ("high", gain.high)] {

@@ -6,25 +6,25 @@
 
 mod comparison;
 mod estimate;
+mod verdict;
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    path::Path,
-    sync::LazyLock,
-};
+use std::{collections::BTreeMap, path::Path, sync::LazyLock};
 
 use parking_lot::Mutex;
 use regex::Regex;
 use serde::{Deserialize, Serialize};
 
+pub(super) use self::comparison::Sample;
 use crate::{
-    api::{ControlComparison, DEFAULT_STATS_DAYS, Difference, MAX_STATS_DAYS, TimeMs},
+    api::{MAX_STATS_DAYS, RunCost, TimeMs},
     config::private_files::{FileError, HOOKS_DIR},
-    stats::{days::first_ms, line_log::LineLog},
+    stats::{agents::AgentKey, days::first_ms, line_log::LineLog},
 };
 
 const FILE: &str = "control.jsonl";
 const MAX_ROWS: usize = 20_000;
+/// The journals whose costs are summed for one conversation.
+const MAX_PARTS: usize = 32;
 /// Shares are stored in millionths, so that they compare exactly after a round trip through JSON.
 const MILLION: f64 = 1e6;
 
@@ -54,6 +54,23 @@ pub(crate) struct Row {
     pub ended: bool,
     #[serde(rename = "tally")]
     pub counts: ConversationCounts,
+    /// The agent that began it. `None` until it has ended, and in a row of an earlier release.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub agent: Option<AgentKey>,
+    /// The cost in each of its journals, by a hash. A branch has a journal of its own, and so has a late resumption.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub costs: BTreeMap<String, RunCost>,
+}
+
+/// The conversations of one period.
+pub(super) struct Experiment {
+    pub rows: Vec<Row>,
+    /// The current setting.
+    share: f64,
+    /// The conversations before the period.
+    older: usize,
+    /// Rows from before this time may have been dropped for lack of room.
+    pub dropped_before_ms: u64,
 }
 
 impl ConversationCounts {
@@ -114,9 +131,12 @@ impl ControlGroup {
     }
 
     /// Stores a conversation's counts, and syncs them if it has ended. Idempotent.
-    pub fn record(&self, row: Row) -> Result<(), FileError> {
+    pub fn record(&self, mut row: Row) -> Result<(), FileError> {
         let mut log = self.log.lock();
         let known = self.rows.lock().get(&row.key()).cloned();
+        if let Some(known) = &known {
+            row.inherit(known);
+        }
         // The row of a conversation's start is written in the background, and may come after that of its end.
         let is_stale = known.as_ref().is_some_and(|known| !row.ended && known.ended && known.began_ms == row.began_ms);
         if is_stale || known.as_ref() == Some(&row) && log.is_intact() {
@@ -139,27 +159,35 @@ impl ControlGroup {
         rows
     }
 
-    /// The difference in success over all banks and the default period, once both groups are large enough.
-    pub fn pass_rate_gain(&self) -> Option<Difference> {
-        let banks: BTreeSet<String> = self.rows.lock().values().map(|row| row.bank.clone()).collect();
-        self.compare(&Vec::from_iter(banks), DEFAULT_STATS_DAYS)?.success.difference
-    }
-
-    /// Compares the conversations of `banks` that began in the last `days` days. `None` if it is off and has none.
-    pub(super) fn compare(&self, banks: &[String], days: u64) -> Option<ControlComparison> {
+    /// The conversations of some banks that began in the last `days` days. `None` if it is off and has none.
+    pub(super) fn experiment(&self, has_bank: impl Fn(&String) -> bool, days: u64) -> Option<Experiment> {
         let now = TimeMs::now();
         let mut rows: Vec<Row> = self.rows.lock().values().cloned().collect();
-        rows.retain(|row| banks.contains(&row.bank) && row.began_ms >= first_ms(now, MAX_STATS_DAYS));
+        let oldest_ms = rows.iter().map(|row| row.began_ms).min().unwrap_or(0);
+        let dropped_before_ms = if rows.len() >= MAX_ROWS { oldest_ms } else { 0 };
+        rows.retain(|row| has_bank(&row.bank) && row.began_ms >= first_ms(now, MAX_STATS_DAYS));
         // Hooks for two banks record the same conversation twice. Of its rows, one that has ended is kept.
         rows.sort_by(|a, b| (&a.counts.conversation, b.ended).cmp(&(&b.counts.conversation, a.ended)));
         rows.dedup_by(|a, b| a.counts.conversation == b.counts.conversation);
         let (rows, older): (Vec<_>, Vec<_>) = rows.into_iter().partition(|row| row.began_ms >= first_ms(now, days));
         let share = f64::from(self.share_ppm) / MILLION;
-        (share > 0.0 || !rows.is_empty()).then(|| comparison::compare(&rows, share, older.len()))
+        (share > 0.0 || !rows.is_empty()).then_some(Experiment { rows, share, older: older.len(), dropped_before_ms })
     }
 }
 
 impl Row {
+    /// Keeps the agent and the other journals' costs from the conversation's earlier row.
+    fn inherit(&mut self, earlier: &Self) {
+        if earlier.agent.is_some() {
+            self.agent.clone_from(&earlier.agent);
+        }
+        for (part, cost) in std::mem::replace(&mut self.costs, earlier.costs.clone()) {
+            if self.costs.len() < MAX_PARTS || self.costs.contains_key(&part) {
+                self.costs.insert(part, cost);
+            }
+        }
+    }
+
     fn key(&self) -> (String, String) {
         (self.counts.conversation.clone(), self.bank.clone())
     }
@@ -174,7 +202,7 @@ mod tests {
 
     fn row(group: &ControlGroup, session: usize, bank: &str) -> Row {
         let counts = group.assign("node", "agent", &session.to_string()).unwrap();
-        Row { bank: bank.into(), began_ms: TimeMs::now().0, ended: true, counts }
+        Row { bank: bank.into(), began_ms: TimeMs::now().0, ended: true, counts, agent: None, costs: BTreeMap::new() }
     }
 
     #[test]
@@ -199,8 +227,27 @@ mod tests {
         let path = group.log.lock().path.clone();
         fs::write(&path, fs::read_to_string(&path).unwrap() + "damaged\n{\"bank\":\"a").unwrap();
         ControlGroup::open(home.path(), 1.0).record(row(&group, 4, "a")).unwrap();
-        let comparison = ControlGroup::open(home.path(), 0.0).compare(&["a".into(), "b".into()], 2).unwrap();
-        assert_eq!(comparison.without_lessons.conversations, 3);
+        let experiment = ControlGroup::open(home.path(), 0.0).experiment(|bank| bank != "other", 2).unwrap();
+        assert_eq!(experiment.rows.iter().filter(|row| row.ended && row.counts.withheld).count(), 3);
+    }
+
+    #[test]
+    fn a_row_of_an_earlier_release_loads_and_gains_the_cost_of_each_journal_once() {
+        let home = tempfile::tempdir().unwrap();
+        let group = ControlGroup::open(home.path(), 1.0);
+        let first = row(&group, 1, "a");
+        let released =
+            serde_json::json!({"bank": "a", "began_ms": first.began_ms, "ended": true, "tally": first.counts});
+        group.record(row(&group, 2, "a")).unwrap();
+        fs::write(&group.log.lock().path, format!("{released}\n")).unwrap();
+        let group = ControlGroup::open(home.path(), 1.0);
+        assert_eq!(group.experiment(|_| true, 2).unwrap().rows, std::slice::from_ref(&first));
+        for (part, turns) in [("trunk", 2), ("branch", 3), ("trunk", 4)] {
+            let costs = BTreeMap::from([(part.to_owned(), RunCost { turns, ..RunCost::default() })]);
+            group.record(Row { costs, ..first.clone() }).unwrap();
+        }
+        let rows = ControlGroup::open(home.path(), 1.0).experiment(|_| true, 2).unwrap().rows;
+        assert_eq!(Vec::from_iter(rows[0].costs.values().map(|cost| cost.turns)), [3, 4]);
     }
 
     #[test]

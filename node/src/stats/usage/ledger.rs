@@ -1,4 +1,4 @@
-//! The contents of `stats.json`: daily counts per bank, frequent errors, and given and received lessons, all bounded.
+//! The contents of `stats.json`: daily counts per bank, frequent errors, agents, and given and received lessons, all bounded.
 
 use std::{collections::BTreeMap, ops::RangeInclusive};
 
@@ -9,6 +9,7 @@ use super::{arrivals::Arrivals, given::GivenCounts};
 use crate::{
     api::{DailyUsage, MAX_STATS_DAYS, TimeMs, UsageCounts},
     stats::{
+        agents::AgentLedger,
         days::{DAY_MS, Day, day_of, period},
         errors::{ErrorOccurrences, Occurrence, Place},
     },
@@ -26,6 +27,8 @@ pub(in crate::stats) struct Ledger {
     pub(super) given: GivenCounts,
     #[serde(default)]
     pub(super) arrivals: Arrivals,
+    #[serde(default)]
+    pub(super) agents: AgentLedger,
 }
 
 impl Ledger {
@@ -48,6 +51,7 @@ impl Ledger {
     pub fn expire(&mut self, now: TimeMs) -> bool {
         let first = *period(now, MAX_STATS_DAYS).start();
         self.days.retain(|day, _| *day >= first);
+        self.agents.writer.retain(|row| row.day >= first);
         self.errors.expire(first)
     }
 

@@ -3,6 +3,7 @@
 //! Events update a bounded `Ledger` in memory, which is saved in the background. Counting therefore never waits for
 //! the disk, and reporting never scans a bank.
 
+mod agent_report;
 mod arrivals;
 mod context_sizes;
 mod control;
@@ -29,10 +30,15 @@ use folklore_store::{example, replica::Commit, run::Run};
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
-pub(crate) use self::control::{ControlGroup, ConversationCounts, Row};
+pub(crate) use self::{
+    agent_report::AgentReport,
+    control::{ControlGroup, ConversationCounts, Row},
+};
 use self::{context_sizes::ContextSizes, fix_cache::FixCache, ledger::Ledger};
 use super::{
+    agents::{AgentKey, WriterRow},
     counts_file::read_counts,
+    days::day_of,
     ended_runs::EndedRuns,
     errors::{Occurrence, Place, Source},
     turn_files::TurnFiles,
@@ -41,7 +47,7 @@ use crate::{
     activity::{self, Pacer},
     api::{Answer, ApiError, LessonView, MAX_TOP_ERRORS, ScannedError, TimeMs, UsageCounts},
     config::home::{Home, HomeError},
-    privacy::sanitize::redacted,
+    privacy::sanitize::{OperatorText, redacted},
 };
 
 pub(crate) const FILE: &str = "stats.json";
@@ -203,10 +209,26 @@ impl Usage {
         self.added_tokens_since_start.load(Ordering::Relaxed)
     }
 
-    /// Counts a call of this node's own model, unless it has cost nothing.
-    pub fn called_writer(&self, bank: BankId, tokens: u64) {
-        if tokens > 0 {
-            self.add(bank, UsageCounts { writer_calls: 1, writer_tokens: tokens, ..UsageCounts::default() });
+    /// Counts a call of this node's own model, unless it has cost nothing. `agent` is the one whose runs it has read.
+    pub fn called_writer(&self, bank: BankId, agent: Option<&AgentKey>, tokens: u64) {
+        if tokens == 0 {
+            return;
+        }
+        let now = TimeMs::now();
+        self.update(|ledger| {
+            ledger.add(now, bank, UsageCounts { writer_calls: 1, writer_tokens: tokens, ..UsageCounts::default() });
+            if let Some(agent) = agent {
+                ledger.agents.add_writer(WriterRow { day: day_of(now), bank, agent: agent.clone(), tokens });
+            }
+        });
+    }
+
+    /// Remembers the tools of the agent with this work tag, by which reports name it.
+    pub fn note_agent(&self, work: Option<&String>, operator: &OperatorText) {
+        let Some(work) = work else { return };
+        if self.ledger.lock().agents.tools_of(work).is_none() {
+            let names = operator.tool_names();
+            self.update(|ledger| ledger.agents.add_tools(work.clone(), &names));
         }
     }
 

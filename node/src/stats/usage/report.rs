@@ -2,7 +2,7 @@
 
 use folklore_protocol::BankId;
 
-use super::Usage;
+use super::{AgentReport, Usage};
 use crate::{
     api::{Answer, ApiError, DEFAULT_STATS_DAYS, MAX_STATS_DAYS, MAX_TOP_ERRORS, Stats, TimeMs, UsageCounts},
     stats::{
@@ -24,15 +24,15 @@ impl Usage {
         if !(1..=MAX_STATS_DAYS).contains(&days) {
             return Err(ApiError::bad_request(format!("days is 1 to {MAX_STATS_DAYS}")));
         }
+        let AgentReport { control, agents } = self.agent_report(Some(banks), days);
         let grades = self.ended.pass_rates(banks, TimeMs::now(), days);
         let banks: Vec<_> = banks.iter().map(ToString::to_string).collect();
-        let control = self.control().and_then(|group| group.compare(&banks, days));
         let period = period(TimeMs::now(), days);
         let ledger = self.ledger.lock();
         let days = ledger.daily(period.clone(), &banks);
         let errors = ledger.errors.ranking(&Scope { period, banks: &banks, sources, projects: &[] });
         let top_errors = errors.into_iter().take(MAX_TOP_ERRORS).map(|counted| counted.error).collect();
         let totals = days.iter().fold(UsageCounts::default(), |sum, day| sum.plus(day.counts));
-        Ok(Stats { totals, days, grades, examples: 0, top_errors, control, ranking: None })
+        Ok(Stats { totals, days, grades, examples: 0, top_errors, control, agents, ranking: None })
     }
 }

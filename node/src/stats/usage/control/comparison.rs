@@ -1,43 +1,94 @@
-//! Compares the two groups, and words the result for `stats` and the dashboard.
+//! Compares the two groups, for all agents together and for each.
+//!
+//! Every interval that is shown has 95 % confidence. A report has dozens of them, so a verdict needs more: by
+//! Bonferroni's method, all verdicts of one report share a 5 % risk of claiming a difference that does not exist.
+
+#[cfg(test)]
+mod tests;
 
 use std::collections::BTreeMap;
 
 use super::{
-    ConversationCounts, MAX_ROWS, Row,
-    estimate::{Estimate, Family, Stratum},
+    ConversationCounts, Experiment, Row,
+    estimate::{Estimate, Family, Stratum, z_for},
+    verdict::{self, Findings},
 };
-use crate::api::{ControlComparison, ControlVerdict, Difference, GroupSize, Measure};
+use crate::api::{
+    ControlComparison, ControlVerdict, CostComparison, CostTotals, Difference, GroupSize, Measure, TokenVerdict,
+};
 
 /// With fewer conversations in a group, the intervals are not reliable.
-const MIN_GROUP: u64 = 30;
+pub(super) const MIN_GROUP: u64 = 30;
 /// The change that the data should be able to reveal before "no difference" is reported.
 const RELEVANT_CHANGE: f64 = 1.0 / 3.0;
+const RISK: f64 = 0.05;
+/// Looking up lessons always takes a few milliseconds, which is no finding.
+const MIN_SECONDS: f64 = 0.1;
 
-/// `share` is the current setting, and `older` counts the conversations before the period.
-pub(super) fn compare(rows: &[Row], share: f64, older: usize) -> ControlComparison {
-    let ended: Vec<_> = rows.iter().filter(|row| row.ended).map(|row| &row.counts).collect();
-    let size = |withheld: bool| {
-        let group = || rows.iter().filter(move |row| row.counts.withheld == withheld);
-        GroupSize {
-            conversations: group().filter(|row| row.ended).count() as u64,
-            open: group().filter(|row| !row.ended).count() as u64,
-            recalled: group().filter(|row| row.ended && row.counts.recalled).count() as u64,
+/// A conversation as it is compared.
+#[derive(Clone, Copy)]
+pub(in crate::stats::usage) struct Sample<'a> {
+    counts: &'a ConversationCounts,
+    ended: bool,
+    cost: Option<CostTotals>,
+    /// What it bears of the writer's tokens, unless it is in the control group.
+    writer_tokens: f64,
+}
+
+impl<'a> Sample<'a> {
+    pub fn of(row: &'a Row, writer_tokens: f64) -> Self {
+        let mut cost = CostTotals::default();
+        row.costs.values().for_each(|part| cost.add_run(part));
+        Self { counts: &row.counts, ended: row.ended, cost: (cost.runs > 0).then_some(cost), writer_tokens }
+    }
+}
+
+impl Experiment {
+    /// Compares `all` conversations, and those of each named agent that has any.
+    pub fn compare(
+        &self,
+        all: &[Sample<'_>],
+        agents: &[(&str, &[Sample<'_>])],
+    ) -> (ControlComparison, Vec<Option<ControlComparison>>) {
+        // An agent with all the conversations repeats the overall comparison, and one with too few gets no verdict.
+        let ended = |samples: &[Sample<'_>]| samples.iter().filter(|it| it.ended).count() as u64;
+        let tested = agents.iter().filter(|(_, samples)| (2 * MIN_GROUP..ended(all)).contains(&ended(samples))).count();
+        let overall_risk = if tested == 0 { RISK } else { RISK / 2.0 };
+        let agent_risk = overall_risk / tested.max(1) as f64;
+
+        let mut overall = compare(all, self.share, self.older, overall_risk);
+        let mut comparisons = Vec::new();
+        let mut costly = Vec::new();
+        for (name, samples) in agents {
+            let comparison = (!samples.is_empty()).then(|| compare(samples, self.share, 0, agent_risk));
+            if comparison.as_ref().is_some_and(costs_more) {
+                costly.push((*name).to_owned());
+            }
+            comparisons.push(comparison);
         }
-    };
-    let (repeated_errors, by_errors) = measure(&ended, Family::Poisson, |it| Some(it.repeated_errors.into()));
-    let (steps, by_steps) = measure(&ended, Family::Gamma, |it| Some(it.steps.into()));
-    let (success, _) = measure(&ended, Family::Binomial, |it| it.succeeded.map(f64::from));
-    let (_, by_failures) = measure(&ended, Family::Binomial, |it| it.succeeded.map(|passed| f64::from(!passed)));
-    // Where most runs are graded, the question is whether fewer of them fail.
-    let is_graded = 2 * (success.compared_with + success.compared_without) > ended.len() as u64;
-    let (subject, planned) = match by_errors {
-        _ if is_graded && by_failures.is_some_and(|it| it.treated + it.control > 0.0) => ("failed runs", by_failures),
-        Some(it) if it.treated + it.control == 0.0 => ("steps", by_steps),
-        _ => ("repeated errors", by_errors),
-    };
-    let more = match planned {
-        Some(estimate) if steps.difference.is_some() => estimate.more_needed(RELEVANT_CHANGE, share),
-        _ => more_for_intervals(&steps, share),
+        if !costly.is_empty() && !costs_more(&overall) {
+            overall.summary += &format!(" Memory costs more tokens than it saves for {}.", verdict::listed(&costly));
+        }
+        (overall, comparisons)
+    }
+}
+
+fn costs_more(comparison: &ControlComparison) -> bool {
+    comparison.cost.as_ref().is_some_and(|cost| cost.verdict == TokenVerdict::CostsMore)
+}
+
+/// `share` is the current setting, `older` counts the conversations before the period, and `risk` is the accepted
+/// chance of a false verdict.
+fn compare(samples: &[Sample<'_>], share: f64, older: usize, risk: f64) -> ControlComparison {
+    let ended: Vec<_> = samples.iter().filter(|it| it.ended).collect();
+    let series = AllSeries::of(&ended);
+    let z = z_for(risk / series.tested().max(1) as f64);
+    let cost = series.cost(&ended, z);
+    let conclusion = verdict::conclude(&series.findings(&cost, z), &cost, share);
+    let (subject, planned) = series.planned(ended.len());
+    let more = match planned.estimate(z) {
+        Some(estimate) if series.steps.is_reliable() => estimate.more_needed(RELEVANT_CHANGE, share),
+        _ => more_for_intervals(&series.steps, share),
     };
     let mut comparison = ControlComparison {
         share,
@@ -45,49 +96,184 @@ pub(super) fn compare(rows: &[Row], share: f64, older: usize) -> ControlComparis
         summary: String::new(),
         notes: Vec::new(),
         more_conversations: more.map(rounded_up),
-        with_lessons: size(false),
-        without_lessons: size(true),
-        repeated_errors,
-        steps,
-        success,
+        with_lessons: group_size(samples, false),
+        without_lessons: group_size(samples, true),
+        repeated_errors: series.repeated_errors.measure(),
+        steps: series.steps.measure(),
+        success: series.success.measure(),
+        cost: Some(cost),
     };
-    (comparison.verdict, comparison.summary) = conclude(&comparison, subject);
-    comparison.notes = notes(&comparison, older);
+    (comparison.verdict, comparison.summary) = conclusion.unwrap_or_else(|| verdict::undecided(&comparison, subject));
+    comparison.notes = verdict::notes(&comparison, older);
     comparison
 }
 
-/// Stratifies by share: otherwise a change of the share would pass off a change in the work as an effect.
-fn measure(
-    ended: &[&ConversationCounts],
-    family: Family,
-    value: fn(&ConversationCounts) -> Option<f64>,
-) -> (Measure, Option<Estimate>) {
-    let mut strata = BTreeMap::<_, Stratum>::new();
-    for counts in ended {
-        let stratum = strata.entry(counts.share_ppm).or_default();
-        let group = if counts.withheld { &mut stratum.control } else { &mut stratum.treated };
-        group.extend(value(counts));
+fn group_size(samples: &[Sample<'_>], withheld: bool) -> GroupSize {
+    let group = || samples.iter().filter(move |it| it.counts.withheld == withheld);
+    GroupSize {
+        conversations: group().filter(|it| it.ended).count() as u64,
+        open: group().filter(|it| !it.ended).count() as u64,
+        recalled: group().filter(|it| it.ended && it.counts.recalled).count() as u64,
     }
-    let strata: Vec<_> = strata.into_values().filter(|it| !it.treated.is_empty() && !it.control.is_empty()).collect();
-    let compared_with = strata.iter().map(|it| it.treated.len() as u64).sum::<u64>();
-    let compared_without = strata.iter().map(|it| it.control.len() as u64).sum::<u64>();
-    let estimate = Estimate::of(family, &strata);
-    let reliable = if compared_with.min(compared_without) >= MIN_GROUP { estimate } else { None };
-    let measure = Measure {
-        with_lessons: estimate.map(|it| it.treated),
-        without_lessons: estimate.map(|it| it.control),
-        compared_with,
-        compared_without,
-        difference: reliable.map(|it| Difference { estimate: it.treated - it.control, low: it.low, high: it.high }),
-    };
-    (measure, estimate)
+}
+
+/// The values of one measure in both groups.
+struct Series {
+    family: Family,
+    strata: Vec<Stratum>,
+    /// A known amount that is added to the mean with lessons.
+    surcharge: f64,
+}
+
+impl Series {
+    /// Stratifies by share: otherwise a change of the share would pass off a change in the work as an effect.
+    fn of(ended: &[&Sample<'_>], family: Family, value: impl Fn(&Sample<'_>) -> Option<f64>) -> Self {
+        let mut strata = BTreeMap::<_, Stratum>::new();
+        for sample in ended {
+            let stratum = strata.entry(sample.counts.share_ppm).or_default();
+            let group = if sample.counts.withheld { &mut stratum.control } else { &mut stratum.treated };
+            group.extend(value(sample));
+        }
+        let strata = strata.into_values().filter(|it| !it.treated.is_empty() && !it.control.is_empty()).collect();
+        Self { family, strata, surcharge: 0.0 }
+    }
+
+    fn of_cost(ended: &[&Sample<'_>], value: fn(CostTotals) -> f64) -> Self {
+        Self::of(ended, Family::Gamma, |it| it.cost.map(value))
+    }
+
+    /// The number of values with lessons, and without.
+    fn sizes(&self) -> (u64, u64) {
+        let with = self.strata.iter().map(|it| it.treated.len() as u64).sum();
+        (with, self.strata.iter().map(|it| it.control.len() as u64).sum())
+    }
+
+    fn is_reliable(&self) -> bool {
+        let (with, without) = self.sizes();
+        with.min(without) >= MIN_GROUP
+    }
+
+    fn estimate(&self, z: f64) -> Option<Estimate> {
+        Estimate::at(z, self.family, &self.strata).map(|it| it.with_surcharge(self.surcharge))
+    }
+
+    fn has_events(&self) -> bool {
+        self.strata.iter().flat_map(|it| it.treated.iter().chain(&it.control)).any(|value| *value > 0.0)
+    }
+
+    /// The difference, if its interval of `z` standard errors excludes zero.
+    fn clear_change(&self, z: f64) -> Option<f64> {
+        let estimate = self.estimate(z)?;
+        let is_clear = self.is_reliable() && (estimate.low > 0.0 || estimate.high < 0.0);
+        is_clear.then_some(estimate.treated - estimate.control)
+    }
+
+    fn measure(&self) -> Measure {
+        let (compared_with, compared_without) = self.sizes();
+        let estimate = Estimate::of(self.family, &self.strata).map(|it| it.with_surcharge(self.surcharge));
+        let reliable = if self.is_reliable() { estimate } else { None };
+        Measure {
+            with_lessons: estimate.map(|it| it.treated),
+            without_lessons: estimate.map(|it| it.control),
+            compared_with,
+            compared_without,
+            difference: reliable.map(|it| Difference { estimate: it.treated - it.control, low: it.low, high: it.high }),
+        }
+    }
+}
+
+/// The measures that a verdict is based on.
+struct AllSeries {
+    net_tokens: Series,
+    turns: Series,
+    seconds: Series,
+    repeated_errors: Series,
+    steps: Series,
+    success: Series,
+    /// The complement of `success`.
+    failures: Series,
+}
+
+impl AllSeries {
+    fn of(ended: &[&Sample<'_>]) -> Self {
+        let served = || ended.iter().filter(|it| !it.counts.withheld && it.cost.is_some());
+        let surcharge = served().fold(0.0, |sum, it| sum + it.writer_tokens) / served().count().max(1) as f64;
+        Self {
+            net_tokens: Series { surcharge, ..Series::of_cost(ended, |it| it.tokens.total() as f64) },
+            turns: Series::of_cost(ended, |it| it.turns as f64),
+            seconds: Series::of_cost(ended, |it| it.duration_ms as f64 / 1000.0),
+            repeated_errors: Series::of(ended, Family::Poisson, |it| Some(it.counts.repeated_errors.into())),
+            steps: Series::of(ended, Family::Gamma, |it| Some(it.counts.steps.into())),
+            success: Series::of(ended, Family::Binomial, |it| it.counts.succeeded.map(f64::from)),
+            failures: Series::of(ended, Family::Binomial, |it| it.counts.succeeded.map(|passed| f64::from(!passed))),
+        }
+    }
+
+    /// The number of measures that could show a difference.
+    fn tested(&self) -> usize {
+        let all = [&self.net_tokens, &self.turns, &self.seconds, &self.repeated_errors, &self.steps, &self.success];
+        all.into_iter().filter(|series| series.is_reliable()).count()
+    }
+
+    fn cost(&self, ended: &[&Sample<'_>], z: f64) -> CostComparison {
+        let verdict = match self.net_tokens.clear_change(z) {
+            Some(change) if change > 0.0 => TokenVerdict::CostsMore,
+            Some(_) => TokenVerdict::Saves,
+            None if self.net_tokens.is_reliable() => TokenVerdict::Unclear,
+            None => TokenVerdict::Unknown,
+        };
+        CostComparison {
+            verdict,
+            turns: self.turns.measure(),
+            seconds: self.seconds.measure(),
+            tokens: Series::of_cost(ended, |it| it.tokens.total() as f64).measure(),
+            cached_input_tokens: Series::of_cost(ended, |it| it.tokens.cached_input_tokens as f64).measure(),
+            output_tokens: Series::of_cost(ended, |it| it.tokens.output_tokens as f64).measure(),
+            writer_tokens: self.net_tokens.surcharge,
+            net_tokens: self.net_tokens.measure(),
+            estimated: ended.iter().filter(|it| it.cost.is_some_and(|cost| cost.tokens.estimated)).count() as u64,
+        }
+    }
+
+    fn findings(&self, cost: &CostComparison, z: f64) -> Findings {
+        let mut findings = Findings::default();
+        findings.add_tokens(cost);
+        for (change, noun, digits) in [
+            (self.turns.clear_change(z), "turns", 1),
+            (self.seconds.clear_change(z).filter(|change| change.abs() >= MIN_SECONDS), "seconds", 1),
+            (self.repeated_errors.clear_change(z), "repeated errors", 2),
+            (self.steps.clear_change(z), "steps", 1),
+        ] {
+            if let Some(change) = change {
+                findings.add_amount(change, noun, digits);
+            }
+        }
+        if let Some(change) = self.success.clear_change(z) {
+            findings.add_success(change);
+        }
+        findings
+    }
+
+    /// The measure that decides how many conversations are needed, with its name.
+    fn planned(&self, conversations: usize) -> (&'static str, &Series) {
+        let (graded_with, graded_without) = self.success.sizes();
+        if 2 * (graded_with + graded_without) > conversations as u64 && self.failures.has_events() {
+            ("failed runs", &self.failures)
+        } else if self.net_tokens.is_reliable() {
+            ("tokens", &self.net_tokens)
+        } else if self.repeated_errors.has_events() {
+            ("repeated errors", &self.repeated_errors)
+        } else {
+            ("steps", &self.steps)
+        }
+    }
 }
 
 /// The conversations that are expected to fill both groups.
-fn more_for_intervals(measure: &Measure, share: f64) -> Option<f64> {
+fn more_for_intervals(series: &Series, share: f64) -> Option<f64> {
+    let (with, without) = series.sizes();
     let lacking = |count: u64, chance: f64| MIN_GROUP.saturating_sub(count) as f64 / chance;
-    (share > 0.0 && share < 1.0)
-        .then(|| lacking(measure.compared_with, 1.0 - share).max(lacking(measure.compared_without, share)))
+    (share > 0.0 && share < 1.0).then(|| lacking(with, 1.0 - share).max(lacking(without, share)))
 }
 
 /// Rounds up to two significant digits.
@@ -95,157 +281,4 @@ fn rounded_up(count: f64) -> u64 {
     let count = (count - 1e-6).ceil() as u64;
     let unit = 10_u64.pow(count.checked_ilog10().unwrap_or(0).saturating_sub(1));
     count.div_ceil(unit).saturating_mul(unit)
-}
-
-/// The differences whose intervals exclude zero: those in favour of lessons, and those against.
-fn findings(comparison: &ControlComparison) -> [Vec<String>; 2] {
-    let clear = |measure: &Measure| measure.difference.filter(|it| it.low > 0.0 || it.high < 0.0).map(|it| it.estimate);
-    let mut better = Vec::new();
-    let mut worse = Vec::new();
-    for (measure, noun, digits) in
-        [(&comparison.repeated_errors, "repeated errors", 2), (&comparison.steps, "steps", 1)]
-    {
-        if let Some(change) = clear(measure) {
-            let (list, word) = if change < 0.0 { (&mut better, "fewer") } else { (&mut worse, "more") };
-            list.push(format!("{:.digits$} {word} {noun}", change.abs()));
-        }
-    }
-    if let Some(change) = clear(&comparison.success) {
-        let (list, word) = if change > 0.0 { (&mut better, "higher") } else { (&mut worse, "lower") };
-        list.push(format!("a success rate {:.0} points {word}", 100.0 * change.abs()));
-    }
-    [better, worse]
-}
-
-/// `subject` is the measure that `more_conversations` was planned for.
-fn conclude(comparison: &ControlComparison, subject: &str) -> (ControlVerdict, String) {
-    use ControlVerdict::{Helps, Hurts, Mixed, NoDifference, TooLittleData};
-    let [better, worse] = findings(comparison).map(|list| list.join(" and "));
-    let had = "on average, a conversation with them had";
-    let review = "Withdraw the lessons that mislead your agents.";
-    let stop = if comparison.share > 0.0 { " Set `hooks.control_share` to 0 to give lessons to all." } else { "" };
-    let has_intervals = comparison.steps.difference.is_some();
-    let opening = if has_intervals { "No clear difference yet" } else { "Too little data to compare" };
-    match (better.is_empty(), worse.is_empty(), comparison.more_conversations) {
-        (false, true, _) => (Helps, format!("Lessons appear to help: {had} {better}.{stop}")),
-        (true, false, _) => (Hurts, format!("Lessons appear to hurt: {had} {worse}. {review}")),
-        (false, false, _) => (Mixed, format!("Lessons have mixed effects: {had} {better}, but {worse}. {review}")),
-        (.., Some(0)) => {
-            let finding = format!("there is enough data to reveal a change of a third in {subject}");
-            (NoDifference, format!("No clear difference, although {finding}. Teach fixes for the top errors."))
-        }
-        (.., Some(more)) => {
-            let goal = if has_intervals {
-                format!("to reveal a change of a third in {subject}")
-            } else {
-                format!("until each group has {MIN_GROUP}")
-            };
-            let plural = if more == 1 { "" } else { "s" };
-            (TooLittleData, format!("{opening}: keep going for about {more} more conversation{plural}, {goal}."))
-        }
-        (.., None) if comparison.share > 0.0 && comparison.share < 1.0 => {
-            (TooLittleData, format!("{opening}: no conversation has called a tool."))
-        }
-        (.., None) => {
-            (TooLittleData, format!("{opening}: set `hooks.control_share` above 0 and below 1, such as 0.2."))
-        }
-    }
-}
-
-fn notes(comparison: &ControlComparison, older: usize) -> Vec<String> {
-    let ControlComparison { with_lessons: with, without_lessons: without, steps, success, .. } = comparison;
-    let ended = with.conversations + without.conversations;
-    let open = with.open + without.open;
-    let unmatched = ended - steps.compared_with - steps.compared_without;
-    let is_waiting = comparison.verdict == ControlVerdict::TooLittleData;
-    let more = if is_waiting { comparison.more_conversations.unwrap_or(0) } else { 0 };
-    let mut notes = Vec::new();
-    if open > 0 {
-        notes.push(format!("Open conversations, which count once they end: {open}."));
-    }
-    if older > 0 {
-        notes.push(format!("Conversations before this period, which a longer one would add: {older}."));
-    }
-    if unmatched > 0 {
-        notes.push(format!("Conversations left out because their share has only one group so far: {unmatched}."));
-    }
-    if more > 0 && (comparison.share - 0.5).abs() > 0.15 {
-        notes.push("A share of 0.5 gives an answer soonest.".into());
-    }
-    if more > 0 && more + ended > MAX_ROWS as u64 {
-        notes.push(format!("Only the latest {MAX_ROWS} conversations are kept."));
-    }
-    if without.recalled > 0 {
-        notes.push(format!(
-            "Control conversations that called `recall` themselves, which can hide an effect: {}.",
-            without.recalled
-        ));
-    }
-    if ended > 0 && success.compared_with + success.compared_without < ended - unmatched {
-        notes.push(
-            "Success covers only conversations with a reported outcome. Coding agents' hooks report none.".into(),
-        );
-    }
-    notes
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// `count` ended conversations, whose repeated errors and steps cycle through `values`.
-    fn rows(count: usize, share_ppm: u32, withheld: bool, values: &[(u32, u32)]) -> Vec<Row> {
-        let row = |&(repeated_errors, steps): &(u32, u32)| {
-            let counts =
-                ConversationCounts { share_ppm, withheld, repeated_errors, steps, ..ConversationCounts::default() };
-            Row { bank: String::new(), began_ms: 0, ended: true, counts }
-        };
-        values.iter().cycle().take(count).map(row).collect()
-    }
-
-    fn halves(count: usize, with: &[(u32, u32)], without: &[(u32, u32)]) -> ControlComparison {
-        compare(&[rows(count, 500_000, false, with), rows(count, 500_000, true, without)].concat(), 0.5, 0)
-    }
-
-    #[test]
-    fn the_summary_says_what_was_found_or_how_much_is_missing() {
-        let (few, many, slow) = ([(0, 10), (1, 20)], [(1, 20), (3, 40)], [(0, 50), (1, 70)]);
-        for (comparison, expected) in [
-            (compare(&[], 0.2, 0), "Too little data to compare: keep going for about 150 more conversations"),
-            (halves(29, &few, &many), "about 2 more conversations, until each group has 30"),
-            (
-                halves(30, &few, &many),
-                "help: on average, a conversation with them had 1.50 fewer repeated errors and 15.0",
-            ),
-            (halves(30, &many, &few), "appear to hurt"),
-            (halves(30, &slow, &many), "1.50 fewer repeated errors, but 30.0 more steps"),
-            (halves(30, &few, &few), "No clear difference yet: keep going for about 230 more conversations"),
-            (halves(200, &few, &few), "enough data to reveal a change of a third in repeated errors"),
-            (halves(30, &[(0, 5)], &[(0, 5)]), "a third in steps"),
-            (halves(30, &[(0, 0)], &[(0, 0)]), "no conversation has called a tool"),
-            (compare(&rows(99, 1_000_000, true, &few), 1.0, 0), "above 0 and below 1"),
-        ] {
-            assert!(comparison.summary.contains(expected), "{}", comparison.summary);
-        }
-    }
-
-    #[test]
-    fn graded_runs_without_tools_are_judged_by_their_failures() {
-        let mut rows = [rows(40, 500_000, false, &[(0, 0)]), rows(40, 500_000, true, &[(0, 0)])].concat();
-        for (number, row) in rows.iter_mut().enumerate() {
-            row.counts.succeeded = Some(number % 4 > 0);
-        }
-        let summary = compare(&rows, 0.5, 0).summary;
-        assert!(summary.ends_with("more conversations, to reveal a change of a third in failed runs."), "{summary}");
-    }
-
-    #[test]
-    fn harder_work_under_a_larger_share_is_no_effect() {
-        let (easy, hard) = ([(0, 5), (1, 15)], [(3, 50), (5, 90)]);
-        let early = [rows(180, 100_000, false, &easy), rows(20, 100_000, true, &easy)];
-        let late = [rows(100, 500_000, false, &hard), rows(100, 500_000, true, &hard)];
-        let comparison = compare(&[early.concat(), late.concat()].concat(), 0.5, 0);
-        assert_eq!(comparison.verdict, ControlVerdict::NoDifference);
-        assert_eq!(comparison.steps.difference.unwrap().estimate, 0.0);
-    }
 }

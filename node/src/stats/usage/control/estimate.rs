@@ -8,6 +8,15 @@
 const Z_CONFIDENCE: f64 = 1.959_963_984_540_054;
 const Z_POWER: f64 = 0.841_621_233_572_914_3;
 
+/// The standard errors that chance exceeds, in either direction, with probability `risk`. It is formula 26.2.23 of
+/// Abramowitz and Stegun, which is off by less than 0.0005.
+pub(super) fn z_for(risk: f64) -> f64 {
+    let t = (-2.0 * (risk / 2.0).ln()).sqrt();
+    let numerator = 2.515_517 + t * (0.802_853 + t * 0.010_328);
+    let denominator = 1.0 + t * (1.432_788 + t * (0.189_269 + t * 0.001_308));
+    t - numerator / denominator
+}
+
 /// How a measure's variance depends on its mean.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Family {
@@ -43,21 +52,28 @@ pub(super) struct Estimate {
     /// The mean and variance of both groups together.
     pooled: (f64, f64),
     weight: f64,
+    /// The standard errors on each side of the interval.
+    z: f64,
 }
 
 impl Estimate {
     /// Compares the groups within each stratum, and averages. `None` if no stratum has both groups.
     pub fn of(family: Family, strata: &[Stratum]) -> Option<Self> {
+        Self::at(Z_CONFIDENCE, family, strata)
+    }
+
+    /// Likewise, with an interval of `z` standard errors.
+    pub fn at(z: f64, family: Family, strata: &[Stratum]) -> Option<Self> {
         let strata: Vec<_> = strata.iter().filter(|it| !it.treated.is_empty() && !it.control.is_empty()).collect();
         let weight: f64 = strata.iter().map(|it| it.weight()).sum();
-        let mut sum = Self { treated: 0.0, control: 0.0, low: 0.0, high: 0.0, pooled: (0.0, 0.0), weight };
+        let mut sum = Self { treated: 0.0, control: 0.0, low: 0.0, high: 0.0, pooled: (0.0, 0.0), weight, z };
         let mut below = 0.0_f64;
         let mut above = 0.0_f64;
         for stratum in &strata {
             let part = stratum.weight() / weight;
             let pooled = moments(&[&stratum.treated[..], &stratum.control].concat());
-            let [treated_low, treated, treated_high] = family.interval(&stratum.treated, pooled);
-            let [control_low, control, control_high] = family.interval(&stratum.control, pooled);
+            let [treated_low, treated, treated_high] = family.interval(z, &stratum.treated, pooled);
+            let [control_low, control, control_high] = family.interval(z, &stratum.control, pooled);
             sum.treated += part * treated;
             sum.control += part * control;
             sum.pooled = (sum.pooled.0 + part * pooled.0, sum.pooled.1 + part * pooled.1);
@@ -68,11 +84,16 @@ impl Estimate {
         (!strata.is_empty()).then_some(Self { low: difference - below, high: difference + above, ..sum })
     }
 
+    /// Adds an amount that is known exactly to the treated group.
+    pub fn with_surcharge(self, amount: f64) -> Self {
+        Self { treated: self.treated + amount, low: self.low + amount, high: self.high + amount, ..self }
+    }
+
     /// The further conversations, `share` of them in the control group, that give an 80 % chance of detecting a
     /// change by `fraction` of the mean. `None` if the mean is zero or one group cannot grow.
     pub fn more_needed(&self, fraction: f64, share: f64) -> Option<f64> {
         let (mean, variance) = self.pooled;
-        let lacking = variance * ((Z_CONFIDENCE + Z_POWER) / (fraction * mean)).powi(2) - self.weight;
+        let lacking = variance * ((self.z + Z_POWER) / (fraction * mean)).powi(2) - self.weight;
         if lacking <= 0.0 { Some(0.0) } else { Some(lacking / (share * (1.0 - share))).filter(|it| it.is_finite()) }
     }
 }
@@ -80,9 +101,9 @@ impl Estimate {
 impl Family {
     /// The lower end, the mean and the upper end. The dispersion comes from both groups, as in a score test, because
     /// a small group has usually not met the long tail yet.
-    fn interval(self, values: &[f64], (pooled_mean, pooled_variance): (f64, f64)) -> [f64; 3] {
+    fn interval(self, z: f64, values: &[f64], (pooled_mean, pooled_variance): (f64, f64)) -> [f64; 3] {
         let mean = mean(values);
-        let k = Z_CONFIDENCE.powi(2) / values.len() as f64;
+        let k = z.powi(2) / values.len() as f64;
         let dispersion = |power| if pooled_mean > 0.0 { pooled_variance / pooled_mean.powi(power) } else { 1.0 };
         match self {
             Self::Binomial => {
@@ -116,7 +137,7 @@ fn moments(values: &[f64]) -> (f64, f64) {
 
 /// The reference values are those of statsmodels 0.15 on SciPy 1.17.
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use super::*;
 
     fn proportions(treated: (usize, usize), control: (usize, usize)) -> Stratum {
@@ -160,7 +181,7 @@ mod tests {
         let (treated, control) = ([3., 10., 12., 25., 80.].repeat(12), [5., 18., 40., 130.].repeat(8));
         let pooled = moments(&[&treated[..], &control].concat());
         for (values, expected) in [(treated, [19.510_509_6, 34.647_992_9]), (control, [32.564_043_6, 71.491_812_5])] {
-            let [low, _, high] = Family::Gamma.interval(&values, pooled);
+            let [low, _, high] = Family::Gamma.interval(Z_CONFIDENCE, &values, pooled);
             assert_near([low, high], expected);
         }
     }
@@ -175,19 +196,31 @@ mod tests {
         assert!(Estimate::of(Family::Binomial, &strata[2..]).is_none());
     }
 
+    /// `norm.isf(risk / 2)`.
+    #[test]
+    fn a_risk_gives_its_normal_quantile() {
+        for (risk, expected) in [(0.05, Z_CONFIDENCE), (0.01, 2.575_829), (0.000_1, 3.890_592)] {
+            assert!((z_for(risk) - expected).abs() < 0.000_5, "{risk}");
+        }
+    }
+
     /// SplitMix64.
-    struct Random(u64);
+    pub struct Random(pub u64);
 
     impl Random {
-        fn uniform(&mut self) -> f64 {
+        pub fn uniform(&mut self) -> f64 {
             self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
             let bits = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
             let bits = (bits ^ (bits >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
             ((bits ^ (bits >> 31)) >> 11) as f64 / (1_u64 << 53) as f64
         }
 
+        pub fn normal(&mut self) -> f64 {
+            (-2.0 * (1.0 - self.uniform()).ln()).sqrt() * (std::f64::consts::TAU * self.uniform()).cos()
+        }
+
         /// A fair coin, a geometric count or a log-normal size. `level` raises the mean.
-        fn value(&mut self, family: Family, level: f64) -> f64 {
+        pub fn value(&mut self, family: Family, level: f64) -> f64 {
             let exponential = -(1.0 - self.uniform()).ln();
             let normal = (2.0 * exponential).sqrt() * (std::f64::consts::TAU * self.uniform()).cos();
             match family {

@@ -1,0 +1,106 @@
+import { useState } from "preact/hooks";
+import type { AgentStats, ControlComparison, CostTotals } from "../api/types";
+import { fixed, number } from "../format";
+import { Card } from "../ui/Card";
+import { Comparison } from "./Comparison";
+import { CostChart } from "./CostChart";
+
+const TOKEN_VERDICTS = {
+  saves: ["Saves tokens", "good"],
+  "costs-more": ["Costs more", "bad"],
+  unclear: ["No clear change", ""],
+  unknown: ["Too little data", ""],
+} as const;
+
+const tokensOf = ({ input_tokens = 0, output_tokens = 0 }: CostTotals) => input_tokens + output_tokens;
+const ended = (it: ControlComparison) => it.with_lessons.conversations + it.without_lessons.conversations;
+
+interface Props {
+  agents: AgentStats[];
+  /** The comparison of all agents together. */
+  control: ControlComparison | null | undefined;
+}
+
+export function AgentCosts({ agents, control }: Props) {
+  const [selected, setSelected] = useState("");
+  const shown = agents.find(({ name }) => name === selected) ?? agents[0];
+  if (!shown) return null;
+  return (
+    <Card title="Turns and tokens" aside={<span class="meta">An average run of each agent</span>}>
+      <div class="scroll" role="group" aria-label="Averages by agent" tabIndex={0}>
+        <table class="agents">
+          <thead>
+            <tr>
+              <th>Agent</th>
+              <th>Runs</th>
+              <th>Turns</th>
+              <th class="wide-only">Seconds</th>
+              <th>Tokens</th>
+              <th class="wide-only">Of them cached</th>
+              <th class="wide-only">Writer's tokens</th>
+              {control && <th>Memory</th>}
+            </tr>
+          </thead>
+          <tbody>
+            {agents.map((agent) => (
+              <tr key={agent.name}>
+                <td>
+                  {agents.length > 1 ? (
+                    <button aria-pressed={agent === shown} onClick={() => setSelected(agent.name)}>
+                      {agent.name}
+                    </button>
+                  ) : (
+                    agent.name
+                  )}
+                </td>
+                <Averages agent={agent} />
+                {control && <TokenVerdict agent={agent} />}
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      </div>
+      {agents.length > 1 && <h3>{shown.name}</h3>}
+      {shown.trend.length > 0 && (
+        <div class="columns">
+          <CostChart agent={shown} noun="Turns" sumOf={({ turns }) => turns} />
+          <CostChart agent={shown} noun="Tokens" sumOf={tokensOf} />
+        </div>
+      )}
+      <p class="meta">
+        Tasks and models change too, so only a control group shows what memory has caused.
+        {agents.some(({ totals }) => totals.estimated) && " Tokens with ~ include estimates."}
+      </p>
+      {control && shown.control && ended(shown.control) < ended(control) && (
+        <Comparison comparison={shown.control} label="Comparison of this agent's groups" />
+      )}
+    </Card>
+  );
+}
+
+function Averages({ agent: { totals, writer_tokens_per_run } }: { agent: AgentStats }) {
+  const mean = (sum: number, digits: number) => (totals.runs ? fixed(sum / totals.runs, digits) : "–");
+  return (
+    <>
+      <td>{number(totals.runs)}</td>
+      <td>{mean(totals.turns, 1)}</td>
+      <td class="wide-only">{mean(totals.duration_ms / 1000, 1)}</td>
+      <td>
+        {totals.estimated && "~"}
+        {mean(tokensOf(totals), 0)}
+      </td>
+      <td class="wide-only">{mean(totals.cached_input_tokens ?? 0, 0)}</td>
+      <td class="wide-only">{fixed(writer_tokens_per_run, 0)}</td>
+    </>
+  );
+}
+
+function TokenVerdict({ agent: { control } }: { agent: AgentStats }) {
+  if (!control?.cost) return <td>Not compared</td>;
+  const [text, tone] = TOKEN_VERDICTS[control.cost.verdict];
+  return (
+    <td>
+      <span class={`badge ${tone}`}>{text}</span>
+    </td>
+  );
+}

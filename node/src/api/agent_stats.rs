@@ -1,0 +1,103 @@
+//! Types for what each agent's runs cost, and for what memory changes in that.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{ChangeMark, ControlComparison, Measure, RunCost, TimeMs, TokenUsage};
+
+/// The ended runs of one agent. Agents differ by their project, and in a fleet by their system prompt and tools.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct AgentStats {
+    /// Its project and the first of its tools. Unique within a response.
+    pub name: String,
+    /// Empty if it has none.
+    pub project: String,
+    /// In a fleet, the tag that its lessons carry.
+    pub work: Option<String>,
+    /// The sum of `trend`.
+    pub totals: CostTotals,
+    /// The tokens of this node's own model for each run that could get lessons: its calls about this agent, and an
+    /// equal part of those about no agent.
+    pub writer_tokens_per_run: f64,
+    /// The time between two points of `trend`, from a second to a day. 0 if there are none.
+    pub step_seconds: u64,
+    /// From its first run of the period to its last. It includes the control group, and shows no cause.
+    pub trend: Vec<CostPoint>,
+    /// The steps since the start of `trend` in which its playbook changed, oldest first.
+    pub playbook_changes: Vec<ChangeMark>,
+    /// Null unless one of its ended conversations was assigned to a group.
+    pub control: Option<ControlComparison>,
+}
+
+/// Sums over the runs whose cost is known.
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct CostTotals {
+    /// Their number.
+    pub runs: u64,
+    /// The calls of their model.
+    pub turns: u64,
+    /// Their durations.
+    pub duration_ms: u64,
+    #[serde(flatten)]
+    pub tokens: TokenUsage,
+}
+
+impl CostTotals {
+    pub fn add_run(&mut self, cost: &RunCost) {
+        self.add(&Self { runs: 1, turns: cost.turns.into(), duration_ms: cost.duration_ms, tokens: cost.tokens });
+    }
+
+    pub fn add(&mut self, other: &Self) {
+        self.runs = self.runs.saturating_add(other.runs);
+        self.turns = self.turns.saturating_add(other.turns);
+        self.duration_ms = self.duration_ms.saturating_add(other.duration_ms);
+        self.tokens += other.tokens;
+    }
+
+    /// One of the sums, divided by the runs.
+    pub fn per_run(&self, sum: u64) -> f64 {
+        sum as f64 / self.runs.max(1) as f64
+    }
+}
+
+/// The runs that ended within one step of a trend.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct CostPoint {
+    /// When the step begins.
+    pub start: TimeMs,
+    #[serde(flatten)]
+    pub totals: CostTotals,
+}
+
+/// What a conversation costs with memory and without. Conversations of earlier releases are left out.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct CostComparison {
+    /// What `net_tokens` says.
+    pub verdict: TokenVerdict,
+    /// The calls of the agent's model.
+    pub turns: Measure,
+    /// The time from the start of the first turn to the end of the last.
+    pub seconds: Measure,
+    /// The input and output of the agent's model. Cached input counts in full.
+    pub tokens: Measure,
+    /// The part of `tokens` that was read from the provider's cache.
+    pub cached_input_tokens: Measure,
+    /// The part of `tokens` that the model wrote.
+    pub output_tokens: Measure,
+    /// The tokens of this node's own model, for each conversation with lessons.
+    pub writer_tokens: f64,
+    /// `tokens`, with `writer_tokens` added to the conversations with lessons.
+    pub net_tokens: Measure,
+    /// The conversations with estimated tokens.
+    pub estimated: u64,
+}
+
+/// Whether memory saves more tokens than it costs. It is `unknown` until each group has 30 conversations with a cost.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum TokenVerdict {
+    Unknown,
+    Unclear,
+    Saves,
+    CostsMore,
+}

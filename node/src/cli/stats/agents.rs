@@ -1,0 +1,65 @@
+//! What each agent's runs cost, in `folklore stats`.
+
+use super::overview::{MAX_TREND_ROWS, step_start};
+use crate::{
+    api::{AgentStats, CostTotals},
+    cli::words::{count, indent, table, with_lines},
+};
+
+/// The agents with the most runs get a table of their trend. The dashboard and the JSON have all.
+const MAX_TRENDS: usize = 3;
+const COLUMNS: [&str; 5] = ["runs", "turns", "seconds", "tokens", "of them cached"];
+
+pub(super) fn sections(agents: &[AgentStats], period: &str) -> Vec<String> {
+    let agents: Vec<_> = agents.iter().filter(|agent| agent.totals.runs > 0).collect();
+    if agents.is_empty() {
+        return Vec::new();
+    }
+    let mut rows = vec![header("agent", "writer's tokens")];
+    for agent in &agents {
+        rows.push(row(agent.name.clone(), &agent.totals, format!("{:.0}", agent.writer_tokens_per_run)));
+    }
+    let has_estimates = agents.iter().any(|agent| agent.totals.tokens.estimated);
+    let text = with_lines(table(rows), has_estimates.then(|| "~ includes estimates".to_owned()));
+    let mut sections = vec![format!("an average run (this site, {period}):\n{}", indent(&text, "  "))];
+    for agent in agents.iter().filter(|agent| agent.trend.len() > 1).take(MAX_TRENDS) {
+        sections.push(format!("an average run of {} over time:\n{}", agent.name, indent(&trend_table(agent), "  ")));
+    }
+    sections
+}
+
+fn trend_table(agent: &AgentStats) -> String {
+    let groups: Vec<_> = agent.trend.chunks(agent.trend.len().div_ceil(MAX_TREND_ROWS)).collect();
+    let mut rows = vec![header("from (UTC)", if agent.playbook_changes.is_empty() { "" } else { "playbook" })];
+    for (number, points) in groups.iter().enumerate() {
+        let mut totals = CostTotals::default();
+        points.iter().for_each(|point| totals.add(&point.totals));
+        // The last row also has the changes after the last run.
+        let times_ms = points[0].start.0..groups.get(number + 1).map_or(u64::MAX, |next| next[0].start.0);
+        let marks = agent.playbook_changes.iter().filter(|mark| times_ms.contains(&mark.at.0));
+        let changes: u64 = marks.map(|mark| mark.changes as u64).sum();
+        if totals.runs > 0 || changes > 0 {
+            let playbook = if changes > 0 { count(changes, "change") } else { String::new() };
+            rows.push(row(step_start(points[0].start, agent.step_seconds), &totals, playbook));
+        }
+    }
+    table(rows)
+}
+
+fn header(first: &str, last: &str) -> Vec<String> {
+    [first].into_iter().chain(COLUMNS).chain([last]).map(String::from).collect()
+}
+
+fn row(first: String, totals: &CostTotals, last: String) -> Vec<String> {
+    let mean = |mean: f64, digits: usize| if totals.runs == 0 { "-".into() } else { format!("{mean:.digits$}") };
+    let about = if totals.tokens.estimated { "~" } else { "" };
+    vec![
+        first,
+        totals.runs.to_string(),
+        mean(totals.per_run(totals.turns), 1),
+        mean(totals.per_run(totals.duration_ms) / 1000.0, 1),
+        format!("{about}{}", mean(totals.per_run(totals.tokens.total()), 0)),
+        mean(totals.per_run(totals.tokens.cached_input_tokens), 0),
+        last,
+    ]
+}

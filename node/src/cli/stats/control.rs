@@ -1,0 +1,74 @@
+//! The control group's comparisons in `folklore stats`.
+
+use crate::{
+    api::{AgentStats, ControlComparison, CostComparison, Measure},
+    cli::words::{indent, table, with_lines},
+};
+
+/// The comparison of all agents, and then those of single agents that differ from it.
+pub(super) fn sections(overall: &ControlComparison, agents: &[AgentStats]) -> Vec<String> {
+    let figures = with_lines(figures(overall), overall.notes.iter().cloned());
+    let mut sections = vec![
+        overall.summary.clone(),
+        format!("control group (this site, hooks.control_share = {}):\n{}", overall.share, indent(&figures, "  ")),
+    ];
+    for agent in agents {
+        let Some(comparison) = agent.control.as_ref().filter(|it| ended(it) < ended(overall)) else { continue };
+        let mut text = comparison.summary.clone();
+        if comparison.steps.difference.is_some() {
+            text = with_lines(text, [self::figures(comparison)]);
+        }
+        sections.push(format!("control group of {}:\n{}", agent.name, indent(&text, "  ")));
+    }
+    sections
+}
+
+fn ended(comparison: &ControlComparison) -> u64 {
+    comparison.with_lessons.conversations + comparison.without_lessons.conversations
+}
+
+fn figures(comparison: &ControlComparison) -> String {
+    let ControlComparison { with_lessons, without_lessons, repeated_errors, steps, success, cost, .. } = comparison;
+    let mut rows = vec![
+        ["", "with lessons", "without", "difference", "95% interval"].map(String::from).to_vec(),
+        vec![
+            "ended conversations".into(),
+            with_lessons.conversations.to_string(),
+            without_lessons.conversations.to_string(),
+        ],
+    ];
+    if let Some(cost) = cost.as_ref().filter(|cost| cost.tokens.with_lessons.is_some()) {
+        rows.extend(cost_rows(cost));
+    }
+    let outcomes = success.compared_with + success.compared_without;
+    rows.extend([
+        measure_row("repeated errors each", repeated_errors, 1.0, 2),
+        measure_row("steps each", steps, 1.0, 1),
+        measure_row(&format!("success in % ({outcomes} outcomes)"), success, 100.0, 0),
+    ]);
+    table(rows)
+}
+
+fn cost_rows(cost: &CostComparison) -> [Vec<String>; 7] {
+    let net = if cost.estimated > 0 { "net tokens each (estimate)" } else { "net tokens each" };
+    let writer = cost.writer_tokens;
+    [
+        measure_row(net, &cost.net_tokens, 1.0, 0),
+        vec!["  the writer's".into(), format!("{writer:.0}"), "0".into(), format!("{writer:+.0}")],
+        measure_row("  the agent's", &cost.tokens, 1.0, 0),
+        measure_row("    cached input", &cost.cached_input_tokens, 1.0, 0),
+        measure_row("    output", &cost.output_tokens, 1.0, 0),
+        measure_row("turns each", &cost.turns, 1.0, 1),
+        measure_row("seconds each", &cost.seconds, 1.0, 1),
+    ]
+}
+
+fn measure_row(label: &str, measure: &Measure, scale: f64, digits: usize) -> Vec<String> {
+    let mean = |mean: Option<f64>| mean.map_or("-".into(), |mean| format!("{:.digits$}", mean * scale));
+    let signed = |value: f64| format!("{:+.digits$}", value * scale);
+    let [difference, interval] = match measure.difference {
+        Some(it) => [signed(it.estimate), format!("{} to {}", signed(it.low), signed(it.high))],
+        None => ["-".into(), "too little data".into()],
+    };
+    vec![label.into(), mean(measure.with_lessons), mean(measure.without_lessons), difference, interval]
+}

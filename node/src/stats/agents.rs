@@ -1,0 +1,122 @@
+//! Tells agents apart in the statistics, names them, and keeps what the writer has spent on each.
+
+use std::collections::{HashMap, VecDeque};
+
+use folklore_protocol::BankId;
+use folklore_store::example::agent::may_be_same;
+use serde::{Deserialize, Serialize};
+
+use super::{counts_file::short_hash, days::Day, run_ledger::encoding};
+use crate::privacy::sanitize::redacted;
+
+/// The agents that are told apart in a report, and whose tools are remembered.
+const MAX_AGENTS: usize = 256;
+/// Triples of a day, a bank and an agent. The tokens of a dropped one count as spent on no agent.
+const MAX_WRITER_ROWS: usize = 2_000;
+const NAMED_TOOLS: usize = 3;
+const MAX_TOOL_NAME_BYTES: usize = 64;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) struct AgentKey {
+    /// Empty if it has none.
+    pub project: String,
+    /// In a fleet, the tag of its [kind of work](crate::recall::kind_of_work).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub work: Option<String>,
+}
+
+impl AgentKey {
+    /// An agent stays the same through small edits of its prompt, as it does for its playbook.
+    pub(super) fn is_same(&self, other: &Self) -> bool {
+        self.project == other.project
+            && self.work.is_some() == other.work.is_some()
+            && may_be_same(self.work.as_slice(), other.work.as_slice())
+    }
+
+    /// Tells it from another agent of the same name.
+    pub(super) fn short_id(&self) -> String {
+        short_hash(&format!("{}\0{}", self.project, self.work.as_deref().unwrap_or_default()))[..4].to_owned()
+    }
+}
+
+/// A value for each agent. The first key that was seen stands for those that resemble it.
+#[derive(Default)]
+pub(super) struct ByAgent<T> {
+    pub agents: Vec<(AgentKey, T)>,
+    positions: HashMap<AgentKey, Option<usize>>,
+}
+
+impl<T: Default> ByAgent<T> {
+    /// `None` for an agent beyond the limit.
+    pub fn entry(&mut self, key: AgentKey) -> Option<&mut T> {
+        let agents = &mut self.agents;
+        let position = *self.positions.entry(key).or_insert_with_key(|key| {
+            let known = agents.iter().position(|(known, _)| known.is_same(key));
+            if known.is_some() || agents.len() >= MAX_AGENTS {
+                return known;
+            }
+            agents.push((key.clone(), T::default()));
+            Some(agents.len() - 1)
+        });
+        Some(&mut agents[position?].1)
+    }
+}
+
+/// The part of `stats.json` that is about agents.
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct AgentLedger {
+    /// A work tag and its agent's first tools, oldest first. A system prompt may hold customers' data, so it is no name.
+    tools: VecDeque<(String, String)>,
+    /// Oldest first.
+    pub writer: VecDeque<WriterRow>,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct WriterRow {
+    pub day: Day,
+    #[serde(with = "encoding::bank")]
+    pub bank: BankId,
+    pub agent: AgentKey,
+    pub tokens: u64,
+}
+
+impl AgentLedger {
+    pub fn tools_of(&self, work: &String) -> Option<&str> {
+        let is_alike = |known: &String| may_be_same(std::slice::from_ref(known), std::slice::from_ref(work));
+        self.tools.iter().find(|(known, _)| is_alike(known)).map(|(_, tools)| tools.as_str())
+    }
+
+    pub fn add_tools(&mut self, work: String, names: &[String]) {
+        let is_plain = |name: &&String| {
+            name.len() <= MAX_TOOL_NAME_BYTES && name.chars().all(|c| c.is_alphanumeric() || "_-.:".contains(c))
+        };
+        let mut shown: Vec<String> = names.iter().filter(is_plain).take(NAMED_TOOLS).map(|it| redacted(it)).collect();
+        if !shown.is_empty() && shown.len() < names.len() {
+            shown.push("…".into());
+        }
+        self.tools.push_back((work, shown.join(", ")));
+        if self.tools.len() > MAX_AGENTS {
+            self.tools.pop_front();
+        }
+    }
+
+    pub fn name_of(&self, agent: &AgentKey) -> String {
+        let project = if agent.project.is_empty() { "no project" } else { &agent.project };
+        match agent.work.as_ref().and_then(|work| self.tools_of(work)) {
+            None | Some("") => project.to_owned(),
+            Some(tools) => format!("{project} ({tools})"),
+        }
+    }
+
+    pub fn add_writer(&mut self, row: WriterRow) {
+        let mut same_day = self.writer.iter_mut().rev().take_while(|known| known.day == row.day);
+        match same_day.find(|known| known.bank == row.bank && known.agent.is_same(&row.agent)) {
+            Some(known) => known.tokens = known.tokens.saturating_add(row.tokens),
+            None => self.writer.push_back(row),
+        }
+        if self.writer.len() > MAX_WRITER_ROWS {
+            self.writer.pop_front();
+        }
+    }
+}

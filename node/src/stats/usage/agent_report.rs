@@ -1,0 +1,189 @@
+//! Sorts a period's runs, control group and writer's tokens by agent.
+
+use std::{cmp::Reverse, sync::Arc};
+
+use folklore_protocol::BankId;
+
+use super::{
+    Usage,
+    control::{Experiment, Row, Sample},
+};
+use crate::{
+    api::{AgentStats, ControlComparison, CostPoint, CostTotals, TimeMs},
+    stats::{
+        agents::{AgentKey, ByAgent},
+        days::{DAY_MS, Day, day_of, first_ms, step_for_runs},
+        ended_runs::{EndedKind, EndedRun},
+    },
+};
+
+/// The agents that are reported: those with the most runs. It also bounds the labels of the metrics.
+const MAX_REPORTED_AGENTS: usize = 16;
+
+pub(crate) struct AgentReport {
+    /// For all agents together.
+    pub control: Option<ControlComparison>,
+    /// They lack their playbooks' changes, which the catalogue knows.
+    pub agents: Vec<AgentStats>,
+}
+
+#[derive(Default)]
+struct Activity<'a> {
+    /// Oldest first.
+    runs: Vec<&'a EndedRun>,
+    rows: Vec<&'a Row>,
+    writer_tokens: u64,
+}
+
+impl Activity<'_> {
+    /// The runs that could get lessons, from `first_day` on.
+    fn served_runs(&self, first_day: Day) -> usize {
+        let is_counted = |at_ms: u64| day_of(TimeMs(at_ms)) >= first_day;
+        let rows = || self.rows.iter().filter(|row| row.ended && is_counted(row.began_ms));
+        let withheld = rows().filter(|row| row.counts.withheld).count();
+        let runs = self.runs.iter().filter(|run| is_counted(run.at_ms)).count();
+        runs.saturating_sub(withheld).max(rows().count() - withheld)
+    }
+}
+
+impl Usage {
+    /// The last `days` days of `banks`, or else of all banks.
+    pub fn agent_report(&self, banks: Option<&[BankId]>, days: u64) -> AgentReport {
+        let now = TimeMs::now();
+        let since_ms = first_ms(now, days);
+        let bank_names: Option<Vec<String>> = banks.map(|banks| banks.iter().map(ToString::to_string).collect());
+        let has_bank = |bank: &BankId| banks.is_none_or(|banks| banks.contains(bank));
+        let has_bank_name = |bank: &String| bank_names.as_ref().is_none_or(|banks| banks.contains(bank));
+
+        let mut runs = self.ended.newest_first();
+        runs.retain(|run| run.at_ms >= since_ms && has_bank(&run.bank) && run.kind != EndedKind::Replaced);
+        let experiment = self.control().and_then(|group| group.experiment(has_bank_name, days));
+        let rows = experiment.as_ref().map_or(&[][..], |it| &it.rows);
+        let (mut by_agent, unknown) = sort_by_agent(&runs, rows);
+
+        // The writer's tokens are divided by runs, so they count only for the days whose runs are all still known.
+        let dropped_ms = self.ended.folded_through_ms().max(experiment.as_ref().map_or(0, |it| it.dropped_before_ms));
+        let first_day = day_of(TimeMs(since_ms)).max(dropped_ms.div_ceil(DAY_MS)).min(day_of(now));
+        let ledger = self.ledger.lock();
+        for row in ledger.agents.writer.iter().filter(|row| row.day >= first_day && has_bank(&row.bank)) {
+            if let Some((_, activity)) = by_agent.agents.iter_mut().find(|(key, _)| key.is_same(&row.agent)) {
+                activity.writer_tokens = activity.writer_tokens.saturating_add(row.tokens);
+            }
+        }
+        let counts = ledger.days.range(first_day..).flat_map(|(_, banks)| banks);
+        let writer_tokens = counts.filter(|(bank, _)| has_bank_name(bank)).map(|(_, it)| it.writer_tokens as f64).sum();
+        let names: Vec<String> = by_agent.agents.iter().map(|(key, _)| ledger.agents.name_of(key)).collect();
+        drop(ledger);
+
+        let (shared, own) = writer_tokens_per_run(writer_tokens, &by_agent, &unknown, first_day);
+        let mut all_samples = samples(&unknown, shared);
+        let mut agents = Vec::new();
+        for (((key, activity), name), own) in by_agent.agents.iter().zip(names).zip(own) {
+            let samples = samples(activity, shared + own);
+            all_samples.extend(&samples);
+            let stats = agent_stats(key, name, activity, shared + own, now);
+            if stats.totals.runs > 0 || !samples.is_empty() {
+                agents.push((stats, samples));
+            }
+        }
+        agents.sort_by_key(|(stats, samples)| Reverse(stats.totals.runs.max(samples.len() as u64)));
+        agents.truncate(MAX_REPORTED_AGENTS);
+        let (mut agents, samples_by_agent): (Vec<_>, Vec<_>) = agents.into_iter().unzip();
+        make_names_unique(&mut agents);
+        let control = experiment.as_ref().map(|it| compare(it, &all_samples, &samples_by_agent, &mut agents));
+        AgentReport { control, agents }
+    }
+}
+
+/// Also returns the activity of no known agent. `runs` come newest first.
+fn sort_by_agent<'a>(runs: &'a [Arc<EndedRun>], rows: &'a [Row]) -> (ByAgent<Activity<'a>>, Activity<'a>) {
+    let mut by_agent = ByAgent::<Activity<'_>>::default();
+    let mut unknown = Activity::default();
+    for run in runs.iter().rev() {
+        // A run of an earlier release names no agent.
+        let key = run.cost.map(|_| AgentKey { project: run.project.clone(), work: run.work.clone() });
+        key.and_then(|key| by_agent.entry(key)).unwrap_or(&mut unknown).runs.push(run);
+    }
+    for row in rows {
+        row.agent.clone().and_then(|key| by_agent.entry(key)).unwrap_or(&mut unknown).rows.push(row);
+    }
+    (by_agent, unknown)
+}
+
+/// The part of `total` that each run bears whatever its agent, and what a run of each agent bears besides.
+fn writer_tokens_per_run(
+    total: f64,
+    by_agent: &ByAgent<Activity<'_>>,
+    unknown: &Activity<'_>,
+    first_day: Day,
+) -> (f64, Vec<f64>) {
+    let mut shared_tokens = total;
+    let mut all_runs = unknown.served_runs(first_day);
+    let mut own = Vec::new();
+    for (_, activity) in &by_agent.agents {
+        let runs = activity.served_runs(first_day);
+        let tokens = if runs > 0 { activity.writer_tokens as f64 } else { 0.0 };
+        shared_tokens -= tokens;
+        all_runs += runs;
+        own.push(tokens / runs.max(1) as f64);
+    }
+    (if all_runs > 0 { shared_tokens.max(0.0) / all_runs as f64 } else { 0.0 }, own)
+}
+
+fn samples<'a>(activity: &Activity<'a>, writer_tokens: f64) -> Vec<Sample<'a>> {
+    activity.rows.iter().map(|row| Sample::of(row, writer_tokens)).collect()
+}
+
+fn agent_stats(key: &AgentKey, name: String, activity: &Activity<'_>, writer_tokens: f64, now: TimeMs) -> AgentStats {
+    let mut stats = AgentStats {
+        name,
+        project: key.project.clone(),
+        work: key.work.clone(),
+        totals: CostTotals::default(),
+        writer_tokens_per_run: writer_tokens,
+        step_seconds: 0,
+        trend: Vec::new(),
+        playbook_changes: Vec::new(),
+        control: None,
+    };
+    // The clock may have been set back.
+    let time_ms = |run: &&EndedRun| run.at_ms.min(now.0);
+    let Some((oldest_ms, newest_ms)) = activity.runs.first().map(time_ms).zip(activity.runs.last().map(time_ms)) else {
+        return stats;
+    };
+    let step_ms = step_for_runs(activity.runs.len(), newest_ms - oldest_ms);
+    let empty_point = |step: u64| CostPoint { start: TimeMs(step * step_ms), totals: CostTotals::default() };
+    stats.step_seconds = step_ms / 1000;
+    stats.trend = (oldest_ms / step_ms..=newest_ms / step_ms).map(empty_point).collect();
+    for run in &activity.runs {
+        let Some(cost) = &run.cost else { continue };
+        stats.totals.add_run(cost);
+        stats.trend[(time_ms(run) / step_ms - oldest_ms / step_ms) as usize].totals.add_run(cost);
+    }
+    stats
+}
+
+fn make_names_unique(agents: &mut [AgentStats]) {
+    let names: Vec<String> = agents.iter().map(|agent| agent.name.clone()).collect();
+    for agent in agents {
+        if names.iter().filter(|name| **name == agent.name).count() > 1 {
+            let key = AgentKey { project: agent.project.clone(), work: agent.work.clone() };
+            agent.name = format!("{} #{}", agent.name, key.short_id());
+        }
+    }
+}
+
+/// Gives each agent its comparison, and returns the one for all.
+fn compare(
+    experiment: &Experiment,
+    all: &[Sample<'_>],
+    by_agent: &[Vec<Sample<'_>>],
+    agents: &mut [AgentStats],
+) -> ControlComparison {
+    let named: Vec<_> = agents.iter().zip(by_agent).map(|(agent, samples)| (&*agent.name, &samples[..])).collect();
+    let (overall, comparisons) = experiment.compare(all, &named);
+    for (agent, comparison) in agents.iter_mut().zip(comparisons) {
+        agent.control = comparison;
+    }
+    overall
+}
