@@ -132,7 +132,7 @@ def test_an_imported_run_has_its_cost_and_the_same_digest(daemon: Daemon, memory
         (tmp_path / "chat.jsonl").write_text(json.dumps(row) + "\n")
         daemon.cli("import", str(tmp_path / "chat.jsonl"))
         (run,) = daemon.cli("attempts", "refund")["tasks"][0]["runs"]
-        return run["id"]
+        return run["run"]
 
     reply = {"role": "assistant", "content": "Refunded."}
     run = imported(reply)
