@@ -101,6 +101,8 @@ fn fits(shown: &[String], lines: &[&str]) -> bool {
 /// The folders with the notes that the manual's index lists beside the code.
 const NOTES: &[&str] = &[
     "node",
+    "node/formats",
+    "node/python",
     "node/src/banks",
     "node/src/interfaces",
     "node/src/learning",
@@ -108,6 +110,7 @@ const NOTES: &[&str] = &[
     "node/src/privacy",
     "node/src/recall",
     "node/src/sharing",
+    "node/src/stats",
     "protocol",
     "sim",
     "store",

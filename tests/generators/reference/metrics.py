@@ -15,7 +15,7 @@ from .program import TIMEOUT_SECONDS, Program
 INTRODUCTION = """\
 [Monitoring](../guides/monitoring.md#metrics-and-alerts) shows how to scrape these series.
 Most appear only once they have a value. The daemon also has libp2p's own series, and with a control group
-[`folklore_pass_rate_gain`](../guides/dashboard.md#metrics)."""
+[its differences](../guides/control-group.md#metrics)."""
 SERIES = re.compile(r"^# HELP (folklore_\w+) (.*?)\.?\n# TYPE \1 (\w+)$", re.MULTILINE)
 # The commands of `use` return before these are counted.
 LATE_SERIES = [

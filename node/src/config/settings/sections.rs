@@ -149,8 +149,8 @@ section! {
 }
 
 section! {
-    /// The defaults of `folklore gateway`, which [`folklore fleet`](fleet.md) writes. A gateway reads them when it
-    /// starts, unless it uses a remote daemon.
+    /// The defaults of `folklore gateway`, which [`folklore fleet`](../guides/gateway.md#set-up-a-fleet) writes. A
+    /// gateway reads them when it starts, unless it uses a remote daemon.
     #[derive(Deserialize)]
     #[serde(default)]
     pub(crate) struct GatewaySettings {
@@ -166,7 +166,7 @@ section! {
         /// prompts, so that live grades can change their rules. The `fleet` commands set it for a new site.
         #[setting(shown_default = false)]
         pub imported_runs: Option<bool>,
-        /// A fleet's playbook and rules come before the task, so that providers can [cache](../concepts/caching.md) them.
+        /// A fleet's playbook and rules come before the task, so that providers can [cache](gateway.md#prompt-caches) them.
         /// The daemon reads it, for all its gateways. The `fleet` commands set it for a new site.
         #[setting(shown_default = false)]
         pub rules_first: Option<bool>,
@@ -221,7 +221,7 @@ impl PrecedentSettings {
 }
 
 section! {
-    /// How long the [threads](threads.md) of checkpointers are kept.
+    /// How long the [threads](../guides/runs.md#threads) of checkpointers are kept.
     #[derive(Deserialize)]
     #[serde(default)]
     pub(crate) struct ThreadSettings {
