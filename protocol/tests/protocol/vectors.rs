@@ -1,4 +1,4 @@
-//! The byte format, pinned by the committed files in `tests/vectors`; `docs/internals/wire-format.md` says how to read
+//! The byte format, pinned by the committed files in `tests/vectors`; `protocol/WIRE-FORMAT.md` says how to read
 //! them.
 //!
 //! Each test makes its cases anew and compares them with the file, then reads the file as another implementation would:
@@ -61,7 +61,7 @@ fn committed(file: &str, made: &Value) -> Vec<Value> {
         assert_eq!(
             found, made,
             "{file} says another thing than this build. If the format is meant to change, raise its version, change \
-             docs/internals/wire-format.md, and write the files with UPDATE_VECTORS=1"
+             protocol/WIRE-FORMAT.md, and write the files with UPDATE_VECTORS=1"
         );
     }
     assert_eq!(found_cases.len(), made_cases.len(), "{file} has another number of cases than this build makes");
@@ -1203,7 +1203,7 @@ fn text_has_this_normal_form() {
     assert_eq!(
         unicode_normalization::UNICODE_VERSION,
         (18, 0, 0),
-        "docs/internals/wire-format.md names the version of the NFC tables"
+        "protocol/WIRE-FORMAT.md names the version of the NFC tables"
     );
     for case in committed("normalise.json", &cases.into()) {
         if case.get("characters").is_none() {

@@ -2,7 +2,7 @@
 //!
 //! The queries in `tests/data` are model-written and model-labelled: off-topic ones, and paraphrases of what the lessons in
 //! `own_lessons.jsonl` and the runs in the shared data are about. A hash splits them into halves.
-//! Both constrained the gate's fit; `docs/internals/recall-quality.md` has independent figures.
+//! Both constrained the gate's fit; `store/benches/recall/README.md` has independent figures.
 
 #![allow(dead_code, reason = "each test file that includes this uses a part of it")]
 
