@@ -32,7 +32,7 @@ export function AgentCosts({ agents, control }: Props) {
           <thead>
             <tr>
               <th>Agent</th>
-              <th>Runs</th>
+              <th class="wide-only">Runs</th>
               <th>Turns</th>
               <th class="wide-only">Seconds</th>
               <th>Tokens</th>
@@ -82,7 +82,7 @@ function Averages({ agent: { totals, writer_tokens_per_run } }: { agent: AgentSt
   const mean = (sum: number, digits: number) => (totals.runs ? fixed(sum / totals.runs, digits) : "–");
   return (
     <>
-      <td>{number(totals.runs)}</td>
+      <td class="wide-only">{number(totals.runs)}</td>
       <td>{mean(totals.turns, 1)}</td>
       <td class="wide-only">{mean(totals.duration_ms / 1000, 1)}</td>
       <td>
