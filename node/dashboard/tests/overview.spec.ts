@@ -49,7 +49,10 @@ test("a fix that is taught for an error reaches the next agent", async ({ ui, da
   await submit(ui, "Save", { Title: "Link the maths library", Advice: "Add `-lm`." });
   await expect(card(ui, "Advice")).toContainText(LINK_ERROR);
   await open(ui, "Overview");
-  await expect(card(ui, "Top errors with a known fix").getByRole("link")).toHaveText("Link the maths library");
+  await expect(card(ui, "Top errors with a known fix").getByRole("link")).toHaveText([
+    "Link the maths library",
+    "Its runs",
+  ]);
   expect((await daemon.post<{ text: string }>("context", { query: LINK_ERROR, error: true })).text).toContain("-lm");
 });
 

@@ -288,6 +288,35 @@ def test_a_doubtful_line_waits_alone(fleet: Fleet, site: Site, yard: Yard, line:
     assert "Repairs are in" not in review
     assert len(site.prompts) == 1
 
+    handbook = site.post("handbook", project=PROJECT)
+    [playbook] = handbook["playbooks"]
+    assert [section["text"] for section in playbook["sections"]] == [f"{TABLES}\n{last}"]
+    held = [rule for rule in handbook["rules"] if rule["id"] in playbook["left_out"]]
+    assert [(it["title"], it["text"]) for it in held + playbook["waiting"]] == [("Tables", line)]
+    reader = {"Authorization": f"Bearer {site.daemon.cli('token', 'create', 'reader', '--scope', 'read')['token']}"}
+    shown = site.client.post(f"{site.daemon.url}/v1/handbook", json={"project": PROJECT}, headers=reader).json()
+    assert shown["playbooks"][0]["waiting"] == []
+
+
+def test_the_handbook_has_each_agents_playbook_in_the_order_of_its_briefing(
+    fleet: Fleet, site: Site, yard: Yard
+) -> None:
+    tables = [lesson(f"Look for {subject} in `yard_jobs`.", title=f"About {subject}") for subject in SUBJECTS[:5]]
+    fleet.write = writes(*tables, CRANE_LESSON, terms=SUBJECTS)
+    yard.count(SUBJECTS[:5])
+    site.read_held_runs()
+    learn_launching(yard)
+    given = site.post("stats")["totals"]["given"]
+    playbooks = site.post("handbook", project=PROJECT)["playbooks"]
+    assert site.post("stats")["totals"]["given"] == given
+    playbooks.sort(key=lambda playbook: len(playbook["sections"]))
+    assert [len(playbook["sections"]) for playbook in playbooks] == [1, 5]
+    assert [site.post("runs/recent", finished=True, agent=it["agent"])["total"] for it in playbooks] == [2, 5]
+    for playbook, agent in zip(playbooks, (DOCKER, CLERK), strict=True):
+        briefing = yard.briefing(agent)
+        places = [briefing.index(f"| {it['title']}\n| {it['text']}") for it in playbook["sections"]]
+        assert places == sorted(places)
+
 
 def test_a_channel_that_unlike_tasks_share_needs_no_review(fleet: Fleet, site: Site, yard: Yard) -> None:
     text = "To tell the yard, skip `list_channels` and post to the channel `yardnews`."

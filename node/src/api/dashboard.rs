@@ -64,18 +64,47 @@ pub(crate) struct RecentRunsRequest {
     /// Only the runs that contain all these words, in any letter case. Names and listed tasks are searched, and the
     /// whole text of the finished runs that the caller may read.
     pub text: String,
+    /// Only the runs that had this error: the `cause` of one of `top_errors`, in `stats`. A run is found by its first
+    /// 16 distinct errors, and only by a caller who may read its steps.
+    pub error: Option<String>,
+    /// Only the runs of the fleet's agent with this tag, as in `playbooks` of `handbook`.
+    pub agent: Option<String>,
+    /// Only the runs with at least this many turns.
+    pub min_turns: u32,
+    /// Only the runs with at least this many tokens, input and output together.
+    pub min_tokens: u64,
+    /// Only the runs with at least this many failed steps.
+    pub min_errors: u32,
+    /// Defaults to `latest`.
+    pub order: RunOrder,
     /// The id of a run. The response then has `previous` and `next` in place of a page.
     pub around: Option<String>,
+}
+
+/// The order of a list of runs. The highest figure comes first, and among equals the latest run. Runs that were not
+/// measured come last.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum RunOrder {
+    #[default]
+    Latest,
+    Turns,
+    Tokens,
+    Errors,
+    Duration,
 }
 
 /// Response of `runs/recent`.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct RecentRuns {
-    /// Up to 25 runs, most recently written first.
+    /// Up to 25 runs, in the requested order.
     pub runs: Vec<RunSummary>,
     /// The scores of those that have one, by id.
     #[serde(default)]
     pub scores: std::collections::BTreeMap<String, f64>,
+    /// The costs of those that were measured, by id.
+    #[serde(default)]
+    pub costs: std::collections::BTreeMap<String, RunCost>,
     /// Total number of matching runs.
     pub total: usize,
     /// Up to 256 projects that have runs, whatever the other filters.
@@ -84,10 +113,10 @@ pub(crate) struct RecentRuns {
     /// Whether older runs have yet to be searched for `text`. Repeating the request continues the search.
     #[serde(default)]
     pub partial: bool,
-    /// The id of the nearest matching run that is newer than `around`.
+    /// The id of the nearest matching run that is listed before `around`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub previous: Option<String>,
-    /// The id of the nearest matching run that is older.
+    /// The id of the nearest matching run that is listed after it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<String>,
 }

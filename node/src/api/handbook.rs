@@ -67,6 +67,8 @@ pub(crate) struct Handbook {
     pub rules: Vec<HandbookRule>,
     /// The number of all of them.
     pub total_rules: usize,
+    /// The playbooks of up to 32 of the project's agents. Their lessons are also among `rules`.
+    pub playbooks: Vec<Playbook>,
     /// The project's graded runs on this node in the last 90 days.
     pub grades: PassRateTrend,
     /// The latest 200 steps with changes since the start of `grades`, oldest first. Unapproved ones are left out.
@@ -77,6 +79,53 @@ pub(crate) struct Handbook {
     pub total_changes: usize,
     /// Whether old lessons may be missing, because the bank is very large or this node only queries it.
     pub partial: bool,
+}
+
+/// One agent's playbook at this site.
+#[derive(Debug, Serialize, JsonSchema)]
+pub(crate) struct Playbook {
+    /// The agent's tag. Null if its runs name no system prompt and no tools.
+    pub agent: Option<String>,
+    /// The lessons that its next run gets, in that order.
+    pub sections: Vec<PlaybookSection>,
+    /// Their size as they are given, at four characters a token.
+    pub tokens: usize,
+    /// Ids of its other lessons among `rules`, such as lines that are held.
+    pub left_out: Vec<String>,
+    /// The lines that are in no bank yet. Only a caller who may approve lessons gets them.
+    pub waiting: Vec<WaitingLines>,
+    /// False if `induction.playbook` is off at this site, whose agents then get only what a search finds.
+    pub given_whole: bool,
+}
+
+/// One lesson of a playbook.
+#[derive(Debug, Serialize, JsonSchema)]
+pub(crate) struct PlaybookSection {
+    /// Lesson id.
+    pub id: String,
+    /// Its heading.
+    pub title: String,
+    /// Its lines.
+    pub text: String,
+    /// Its condition, without trigger phrases.
+    pub applies_when: String,
+    /// Its exceptions.
+    pub not_when: String,
+    /// Whether it is this site's exception to a shared lesson.
+    pub site_exception: bool,
+}
+
+/// Lines of a playbook that wait in `review`, because they have words that may be private.
+#[derive(Debug, Clone, Serialize, JsonSchema)]
+pub(crate) struct WaitingLines {
+    /// The id that `review` gives.
+    pub id: String,
+    /// The heading under which they were written.
+    pub title: String,
+    /// The lines.
+    pub text: String,
+    /// The words that redaction would take.
+    pub private_words: Vec<String>,
 }
 
 /// A current lesson in full.

@@ -185,8 +185,14 @@ pub(crate) struct TrendPoint {
 pub(crate) struct RepeatedError {
     /// The tag that marks a lesson as a fix for this error.
     pub tag: String,
+    /// The tag that all its occurrences share. As `error` of `runs/recent`, it lists their runs.
+    #[serde(default)]
+    pub cause: String,
     /// The latest error line, redacted. Untrusted.
     pub line: String,
+    /// Up to four tools that returned it, the latest first. A shell command names none. Untrusted.
+    #[serde(default)]
+    pub tools: Vec<String>,
     /// Id of the bank in which it last occurred.
     pub bank: String,
     /// The project in which it last occurred. Null if that is not known.

@@ -143,5 +143,9 @@ fn error_rows(error: &RepeatedError) -> impl Iterator<Item = Vec<String>> {
         let label = if error.fix_held { "held fix" } else { "fix" };
         vec![String::new(), format!("{label} [{}]: {}", short_id(&fix.id), fix.title)]
     });
-    [vec![format!("{}x", error.count), error.line.clone()]].into_iter().chain(fix)
+    let mut line = error.line.clone();
+    if !error.tools.is_empty() {
+        line = format!("{}: {line}", error.tools.join(", "));
+    }
+    [vec![format!("{}x", error.count), line]].into_iter().chain(fix)
 }

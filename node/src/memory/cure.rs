@@ -115,7 +115,7 @@ impl Search<'_> {
         }
         let given = self.problem(text, tag);
         if let Some(tag) = tag {
-            return Ok(match self.counted().into_iter().find(|it| it.cause == tag || it.error.tag == tag) {
+            return Ok(match self.counted().into_iter().find(|it| it.error.cause == tag || it.error.tag == tag) {
                 Some(counted) => given.with_statistics(counted),
                 None => given,
             });
@@ -185,7 +185,7 @@ impl Search<'_> {
     /// The errors in the statistics that belong to the project, without its slips and failing tests.
     fn of_statistics(&self) -> Vec<Problem> {
         let of_project = |counted: CountedError| {
-            let problem = self.problem(&counted.example.line, Some(&counted.cause));
+            let problem = self.problem(&counted.example.line, Some(&counted.error.cause));
             let is_projects = self.audience.projects.is_empty() || counted.is_scanned || problem.count > 0;
             is_projects.then(|| problem.with_statistics(counted))
         };

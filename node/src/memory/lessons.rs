@@ -7,6 +7,7 @@ mod feedback;
 mod handbook;
 mod listing;
 mod playbook_changes;
+mod playbooks;
 mod ranking;
 mod readers;
 mod refusal;

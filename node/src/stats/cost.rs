@@ -73,6 +73,15 @@ pub(crate) fn reported_turn(call: &ModelCall, otherwise: TimeMs) -> ModelTurn {
     ModelTurn { after_step: call.after_step, began, duration_ms: call.duration_ms, tokens: call.tokens }
 }
 
+/// What a list can filter and sort an open run by. An ended one has the same in its row of the index.
+#[derive(Clone, Default)]
+pub(crate) struct RunFigures {
+    pub cost: Option<RunCost>,
+    pub error_causes: Vec<String>,
+    /// The tag of its agent's kind of work.
+    pub work: Option<String>,
+}
+
 /// A prompt, or a call with its result.
 pub(crate) struct MeteredStep<'a> {
     pub subagent: Option<&'a str>,
@@ -202,6 +211,10 @@ impl CostMeter {
 
     pub fn error_causes(&self) -> &[String] {
         &self.error_causes
+    }
+
+    pub fn figures(&self, work: Option<&String>) -> RunFigures {
+        RunFigures { cost: self.cost(), error_causes: self.error_causes.clone(), work: work.cloned() }
     }
 
     fn grow_context(&mut self, subagent: Option<&str>, bytes: usize) -> u64 {

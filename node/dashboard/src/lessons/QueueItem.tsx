@@ -61,7 +61,7 @@ function choices({ private_words, proposal, actions }: ReviewItem): Choice[] {
 }
 
 /** The daemon reports a passage with single spaces, whatever the text has. */
-function markPassages(text: string, passages: string[]) {
+export function markPassages(text: string, passages: string[]) {
   const longestFirst = passages.toSorted((a, b) => b.length - a.length);
   const patterns = longestFirst.map((it) => it.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&").replace(/\s+/g, "\\s+"));
   const parts = text.split(new RegExp(`(${patterns.join("|")})`, "i"));

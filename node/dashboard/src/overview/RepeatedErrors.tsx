@@ -2,7 +2,7 @@ import { useNode } from "../api/node";
 import type { RepeatedError } from "../api/types";
 import { number } from "../format";
 import { TeachButton } from "../lessons/TeachButton";
-import { lessonHref } from "../router";
+import { href, lessonHref } from "../router";
 import { Ago } from "../ui/Ago";
 import { Badge } from "../ui/Badge";
 import { Card } from "../ui/Card";
@@ -48,12 +48,18 @@ function ErrorList({ title, errors, hint }: { title: string; errors: RepeatedErr
 
 function ErrorRow({ error }: { error: RepeatedError }) {
   const { bank } = useNode();
+  const { tools = [] } = error;
   return (
     <li class="row">
       <strong class="count">{number(error.count)}×</strong>
       <div class="grow">
         <samp>{error.line}</samp>
         <p class="meta">
+          {tools.length > 0 && (
+            <span>
+              from <samp>{tools.join(", ")}</samp>
+            </span>
+          )}
           {error.fix ? (
             <a href={lessonHref(error.fix.id, bank)}>
               {error.fix_held && <Badge state="held" />} <Prose text={error.fix.title} />
@@ -64,6 +70,7 @@ function ErrorRow({ error }: { error: RepeatedError }) {
             </span>
           )}
           {error.project && <span>{error.project}</span>}
+          <a href={href("runs", { error: error.cause, line: error.line })}>Its runs</a>
         </p>
       </div>
       <div class="row-actions">

@@ -13,32 +13,46 @@ import { Empty } from "../ui/Empty";
 import { Facts } from "../ui/Facts";
 import { Prose } from "../ui/Prose";
 import { RichText } from "../ui/RichText";
+import { PlaybookCard } from "./PlaybookCard";
+import { RuleNotices } from "./RuleNotices";
 
 const LISTED_SITES = 5;
 
 export function Rules({ handbook }: { handbook: Handbook }) {
-  const { project, bank, rules, total_rules } = handbook;
+  const { project, bank, rules, total_rules, playbooks } = handbook;
   const { banks } = useNode();
-  const given = rules.filter(({ left_out }) => !left_out);
-  const leftOut = rules.filter(({ left_out }) => left_out);
+  const inPlaybooks = new Set(playbooks.flatMap((it) => [...it.sections.map(({ id }) => id), ...it.left_out]));
+  const others = rules.filter(({ id }) => !inPlaybooks.has(id));
+  const given = others.filter(({ left_out }) => !left_out);
+  const leftOut = others.filter(({ left_out }) => left_out);
   const article = (rule: Rule) => <RuleArticle key={rule.id} rule={rule} handbook={handbook} />;
   const count = `${plural(given.length, "rule")} in bank ${bankName(banks, bank)}`;
   return (
     <div class="stack">
-      <Card title="Current rules" aside={<span class="meta">{count}</span>}>
-        {given.length === 0 && (
-          <Empty title="No rules in use">
-            Rules are written from failed and corrected runs, or taught in the view Lessons.
-          </Empty>
-        )}
-        {given.map(article)}
-        {total_rules > rules.length && (
-          <p class="notice info">
-            This page has {number(rules.length)} of {plural(total_rules, "rule")}.{" "}
-            <a href={href("lessons", { project: project || NO_PROJECT })}>List them all</a>
-          </p>
-        )}
-      </Card>
+      {playbooks.map((playbook, index) => (
+        <PlaybookCard
+          key={playbook.agent}
+          title={playbooks.length > 1 ? `Playbook ${index + 1} of ${playbooks.length}` : "Playbook"}
+          playbook={playbook}
+          handbook={handbook}
+        />
+      ))}
+      {(playbooks.length === 0 || given.length > 0 || total_rules > rules.length) && (
+        <Card title="Current rules" aside={<span class="meta">{count}</span>}>
+          {given.length === 0 && (
+            <Empty title="No rules in use">
+              Rules are written from failed and corrected runs, or taught in the view Lessons.
+            </Empty>
+          )}
+          {given.map(article)}
+          {total_rules > rules.length && (
+            <p class="notice info">
+              This page has {number(rules.length)} of {plural(total_rules, "rule")}.{" "}
+              <a href={href("lessons", { project: project || NO_PROJECT })}>List them all</a>
+            </p>
+          )}
+        </Card>
+      )}
       {leftOut.length > 0 && (
         <Card title="Not given to agents" aside={<a href={href("review")}>Open Review</a>}>
           {leftOut.map(article)}
@@ -48,8 +62,9 @@ export function Rules({ handbook }: { handbook: Handbook }) {
   );
 }
 
-function RuleArticle({ rule, handbook: { project, bank, rules } }: { rule: Rule; handbook: Handbook }) {
-  const { id, title, text, versions, left_out, conflicts } = rule;
+function RuleArticle({ rule, handbook }: { rule: Rule; handbook: Handbook }) {
+  const { project, bank } = handbook;
+  const { id, title, text, versions, left_out } = rule;
   return (
     <article class="rule stack tight">
       <div class="heading">
@@ -65,18 +80,7 @@ function RuleArticle({ rule, handbook: { project, bank, rules } }: { rule: Rule;
           <Prose text={sentence(left_out)} />
         </p>
       )}
-      {rule.warnings.map((warning) => (
-        <p key={warning} class="notice warn">
-          <Prose text={warning} />
-        </p>
-      ))}
-      {conflicts.map((other) => (
-        <p key={other} class="notice warn">
-          May conflict with{" "}
-          <a href={lessonHref(other, bank)}>{rules.find((it) => it.id === other)?.title ?? "another lesson"}</a>. Settle
-          it in <a href={href("review")}>Review</a>.
-        </p>
-      ))}
+      <RuleNotices rule={rule} handbook={handbook} />
       {text !== title && <RichText text={text} />}
       <Facts
         facts={{

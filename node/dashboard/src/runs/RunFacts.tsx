@@ -14,7 +14,15 @@ export function OutcomeBadge({ run }: { run: Pick<Run, "outcome"> }) {
   return <Badge state={run.outcome === "unknown" ? "not-graded" : (run.outcome ?? "active")} />;
 }
 
-export function RunFacts({ run, project, score }: { run: Run; project?: string; score?: number }) {
+interface Props {
+  run: Run;
+  project?: string;
+  score?: number;
+  /** Leaves out that a run is not shared, as most are not. */
+  isBrief?: boolean;
+}
+
+export function RunFacts({ run, project, score, isBrief }: Props) {
   const bank = bankName(useNode().banks, run.bank);
   return (
     <>
@@ -25,7 +33,11 @@ export function RunFacts({ run, project, score }: { run: Run; project?: string; 
       {run.copy_of && <span>on node {shortNode(run.copy_of)}</span>}
       <span>{plural(run.steps, "step")}</span>
       {run.uncertain > 0 && <span>{plural(run.uncertain, "action")} without a result</span>}
-      <span>{run.shared || run.copy_of ? `shared with bank ${bank}` : "stays on this machine"}</span>
+      {run.shared || run.copy_of ? (
+        <span>shared with bank {bank}</span>
+      ) : (
+        !isBrief && <span>stays on this machine</span>
+      )}
       {Date.parse(run.touched) ? <Ago time={run.touched} /> : <span>imported</span>}
     </>
   );

@@ -1,15 +1,17 @@
 import { useLayoutEffect, useState } from "preact/hooks";
 import { NO_PROJECT } from "../lessons/filters";
 import { href } from "../router";
-import type { RunFilters } from "./filters";
+import { ORDERS, type RunFilters } from "./filters";
 
 const OUTCOMES = {
-  "": "Any outcome",
+  "": "Any",
   failure: "Failure",
   success: "Success",
   partial: "Partial",
   unknown: "Not graded",
 };
+
+const MINIMUMS = { turns: "Min. turns", tokens: "Min. tokens", errors: "Min. errors" };
 
 export function RunFilterBar({ filters, projects }: { filters: RunFilters; projects: string[] }) {
   const { outcome = "", project = "" } = filters;
@@ -39,7 +41,7 @@ export function RunFilterBar({ filters, projects }: { filters: RunFilters; proje
           <option value={NO_PROJECT}>No project</option>
         </select>
       </label>
-      <label>
+      <label class="words">
         Contains
         <input
           type="search"
@@ -52,6 +54,68 @@ export function RunFilterBar({ filters, projects }: { filters: RunFilters; proje
           onChange={(event) => apply({ text: event.currentTarget.value.trim() })}
         />
       </label>
+      {(["turns", "tokens", "errors"] as const).map((name) => (
+        <Minimum
+          key={name}
+          label={MINIMUMS[name]}
+          value={filters[name] ?? ""}
+          onChange={(value) => apply({ [name]: value })}
+        />
+      ))}
+      <label>
+        Sort by
+        <select value={filters.order ?? "latest"} onChange={(event) => apply({ order: event.currentTarget.value })}>
+          {Object.entries(ORDERS).map(([value, label]) => (
+            <option key={value} value={value}>
+              {label}
+            </option>
+          ))}
+        </select>
+      </label>
+      {filters.error && (
+        <p class="notice info heading">
+          <span>
+            Only runs with{" "}
+            {filters.line ? (
+              <>
+                the error <samp>{filters.line}</samp>
+              </>
+            ) : (
+              "one error"
+            )}
+          </span>
+          <button class="link" onClick={() => apply({ error: "", line: "" })}>
+            Any error
+          </button>
+        </p>
+      )}
+      {filters.agent && (
+        <p class="notice info heading">
+          <span>Only the runs of one playbook's agent</span>
+          <button class="link" onClick={() => apply({ agent: "" })}>
+            All agents
+          </button>
+        </p>
+      )}
     </div>
+  );
+}
+
+function Minimum({ label, value, onChange }: { label: string; value: string; onChange: (value: string) => void }) {
+  // Each poll renders the bar again, which must not undo what is being typed.
+  const [typed, setTyped] = useState(value);
+  useLayoutEffect(() => setTyped(value), [value]);
+  return (
+    <label>
+      {label}
+      <input
+        type="number"
+        min={0}
+        max={1e9}
+        value={typed}
+        onInput={(event) => setTyped(event.currentTarget.value)}
+        onChange={({ currentTarget }) => currentTarget.reportValidity() && onChange(currentTarget.value)}
+      />
+    </label>
   );
 }

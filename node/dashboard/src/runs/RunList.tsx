@@ -1,7 +1,7 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { useNode } from "../api/node";
-import type { Run } from "../api/types";
+import type { Run, RunCost } from "../api/types";
 import { useQuery } from "../api/useQuery";
 import { plural } from "../format";
 import { href } from "../router";
@@ -9,8 +9,10 @@ import { Card } from "../ui/Card";
 import { Empty } from "../ui/Empty";
 import { Loaded } from "../ui/Loaded";
 import { Pager } from "../ui/Pager";
+import { EstimateNote, tokenCount, totalTokens } from "./cost";
 import { isFiltered, type RunFilters, toQuery } from "./filters";
 import { RunFacts } from "./RunFacts";
+import { RunTable } from "./RunTable";
 
 /** One page of the runs that pass `filters`. Other filters start at the first page. */
 export function useRunList(filters: RunFilters) {
@@ -39,15 +41,20 @@ export function RunList({ title, list: { filters, query, offset, setOffset }, ch
   return (
     <Card title={title} aside={count}>
       <Loaded query={query}>
-        {({ runs, scores, total, partial }) => (
+        {(page) => (
           <>
-            {total === 0 && !partial && empty}
-            <ul class="rows">
-              {runs.map((run) => (
-                <RunItem key={run.id} run={run} filters={filters} score={scores?.[run.id]} />
-              ))}
-            </ul>
-            <Pager offset={offset} total={total} onChange={setOffset} />
+            {page.total === 0 && !page.partial && empty}
+            {filters.active ? (
+              <ul class="rows">
+                {page.runs.map((run) => (
+                  <RunItem key={run.id} run={run} filters={filters} cost={page.costs?.[run.id]} />
+                ))}
+              </ul>
+            ) : (
+              page.runs.length > 0 && <RunTable page={page} filters={filters} />
+            )}
+            {Object.values(page.costs ?? {}).some((cost) => cost.estimated) && <EstimateNote />}
+            <Pager offset={offset} total={page.total} onChange={setOffset} />
           </>
         )}
       </Loaded>
@@ -55,13 +62,20 @@ export function RunList({ title, list: { filters, query, offset, setOffset }, ch
   );
 }
 
-export function RunItem({ run, filters, score }: { run: Run; filters?: RunFilters; score?: number }) {
+export function RunItem({ run, filters, cost }: { run: Run; filters?: RunFilters; cost?: RunCost }) {
   return (
     <li>
       <a href={href(`runs/${run.id}`, filters)}>{run.task || run.name}</a>
       <p class="meta">
-        <RunFacts run={run} score={score} />
+        <RunFacts run={run} />
       </p>
+      {cost && (
+        <p class="meta">
+          <span>{plural(cost.turns, "turn")}</span>
+          <span>{tokenCount(totalTokens(cost), cost)} tokens</span>
+          {cost.errors > 0 && <span class="bad">{plural(cost.errors, "error")}</span>}
+        </p>
+      )}
     </li>
   );
 }

@@ -3,21 +3,20 @@ import { bankName, useNode } from "../api/node";
 import type { RunDetail } from "../api/types";
 import { useQuery } from "../api/useQuery";
 import { Card } from "../ui/Card";
-import { Empty } from "../ui/Empty";
 import { Facts } from "../ui/Facts";
 import { Loaded } from "../ui/Loaded";
 import { LongText } from "../ui/LongText";
 import { Page } from "../ui/Page";
-import { Pager } from "../ui/Pager";
 import { Answer } from "./Answer";
 import { correctionText } from "./corrections";
+import { CostCard } from "./CostCard";
 import type { RunFilters } from "./filters";
 import { GradeForm } from "./GradeForm";
 import { gatewayName, OutcomeBadge, RunFacts } from "./RunFacts";
 import { RunLessons } from "./RunLessons";
 import { RunNavigation } from "./RunNavigation";
 import { RunPrecedents } from "./RunPrecedents";
-import { StepItem } from "./StepItem";
+import { Steps } from "./Steps";
 
 const MAX_TITLE_CHARS = 160;
 
@@ -38,6 +37,7 @@ export function RunPage({ id, filters }: { id: string; filters: RunFilters }) {
               <Card title="Task" aside={<samp class="meta">{gatewayName(detail.run) ?? detail.run.name}</samp>}>
                 <LongText text={detail.run.task || "No prompt was recorded."} />
               </Card>
+              {detail.cost && <CostCard cost={detail.cost} />}
               <Answer detail={detail} />
               <Steps detail={detail} offset={offset} onPage={setOffset} />
               <RunLessons title="What it was given" ids={detail.given} examples={detail.given_examples}>
@@ -77,27 +77,6 @@ function Grade({ detail: { run, grade, gradable, comparison } }: { detail: RunDe
     <Card title="Grade" aside={<OutcomeBadge run={run} />}>
       {Object.values(facts).some(Boolean) && <Facts facts={facts} />}
       {gradable ? <GradeForm run={run} /> : <p class="meta">A copy or a saved state cannot be graded.</p>}
-    </Card>
-  );
-}
-
-interface StepsProps {
-  detail: RunDetail;
-  offset: number;
-  onPage: (offset: number) => void;
-}
-
-function Steps({ detail: { run, steps, total }, offset, onPage }: StepsProps) {
-  if (total === 0 && run.outcome) return null;
-  return (
-    <Card title="Steps" aside={total < run.steps && <span class="meta">Only the latest {total} are shown</span>}>
-      {total === 0 && <Empty title="No steps">Steps appear here as the agent records them.</Empty>}
-      <ol class="rows">
-        {steps.map((step) => (
-          <StepItem key={step.n} step={step} />
-        ))}
-      </ol>
-      <Pager offset={offset} total={total} onChange={onPage} />
     </Card>
   );
 }

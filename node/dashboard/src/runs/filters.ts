@@ -1,19 +1,40 @@
-import type { RunQuery } from "../api/types";
+import type { RunOrder, RunQuery } from "../api/types";
 import { NO_PROJECT } from "../lessons/filters";
 
-/** The list's parameters as they stand in the URL. A run's page keeps them, to lead to the next run of that list. */
-export type RunFilters = Partial<Record<"outcome" | "project" | "text" | "active", string>>;
+/** The parameters that leave runs out. */
+const FILTERS = ["outcome", "project", "text", "error", "agent", "turns", "tokens", "errors"] as const;
+
+/**
+ * The list's parameters as they stand in the URL. A run's page keeps them, to lead to the next run of that list.
+ * `line` only names the error, whose tag means nothing to a reader.
+ */
+export type RunFilters = Partial<Record<(typeof FILTERS)[number] | "order" | "line" | "active", string>>;
+
+export const ORDERS: Record<RunOrder, string> = {
+  latest: "Latest",
+  turns: "Most turns",
+  tokens: "Most tokens",
+  errors: "Most errors",
+  duration: "Longest",
+};
 
 /** The daemon validates the values, which come from the URL. */
-export function toQuery({ outcome, project, text, active }: RunFilters): RunQuery {
+export function toQuery(filters: RunFilters): RunQuery {
+  const { outcome, project, text, active, error, agent, order } = filters;
   return {
     finished: !active,
     outcome: outcome as RunQuery["outcome"],
     project: project === NO_PROJECT ? "" : project,
     text,
+    error,
+    agent,
+    order: order as RunQuery["order"],
+    min_turns: Number(filters.turns ?? 0),
+    min_tokens: Number(filters.tokens ?? 0),
+    min_errors: Number(filters.errors ?? 0),
   };
 }
 
-export function isFiltered({ outcome, project, text }: RunFilters): boolean {
-  return [outcome, project, text].some(Boolean);
+export function isFiltered(filters: RunFilters): boolean {
+  return FILTERS.some((name) => filters[name]);
 }

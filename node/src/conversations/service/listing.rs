@@ -21,7 +21,7 @@ use crate::{
     privacy::run_policy::RunKind,
     recall::Audience,
     recall::Library,
-    stats::cost::CostMeter,
+    stats::cost::{CostMeter, RunFigures},
     workspace::project,
 };
 
@@ -31,7 +31,7 @@ const RECENT_JOURNALS: usize = 32;
 const ID_DIGITS: usize = 32;
 
 /// By journal id, each with its file's size, so that a listing reads only the journals that have changed.
-pub(super) type SummaryCache = HashMap<String, (u64, Origin, RunSummary)>;
+pub(super) type SummaryCache = HashMap<String, (u64, Origin, RunSummary, RunFigures)>;
 
 /// A conversation as a person reads it.
 pub(crate) struct ShownConversation {
@@ -161,6 +161,14 @@ impl Listing {
         only: Option<BankId>,
         is_wanted: impl Fn(&str, bool) -> bool,
     ) -> Answer<Vec<(Origin, RunSummary)>> {
+        Ok(self.list_with_figures(only, is_wanted)?.into_iter().map(|(origin, run, _)| (origin, run)).collect())
+    }
+
+    pub(crate) fn list_with_figures(
+        &self,
+        only: Option<BankId>,
+        is_wanted: impl Fn(&str, bool) -> bool,
+    ) -> Answer<Vec<(Origin, RunSummary, RunFigures)>> {
         logged("replay queued events", self.recorder.replay(None));
         // Held throughout, so that concurrent listings do not each read all journals.
         let mut cache = self.summaries.lock();
@@ -173,13 +181,14 @@ impl Listing {
             {
                 if entry.as_ref().is_none_or(|(cached_bytes, ..)| *cached_bytes != bytes) {
                     entry = self.journals.read(&id, |session| {
-                        (bytes, session.origin.clone(), summary(session, self.ingest.library()))
+                        let figures = session.meter.figures(session.work.first());
+                        (bytes, session.origin.clone(), summary(session, self.ingest.library()), figures)
                     })?;
                 }
-                if let Some((_, origin, run)) = &entry
+                if let Some((_, origin, run, figures)) = &entry
                     && let Some(run) = self.current_summary(origin, run, has_ended, only)
                 {
-                    runs.push((origin.clone(), run));
+                    runs.push((origin.clone(), run, figures.clone()));
                 }
             }
             if let Some(entry) = entry {

@@ -324,7 +324,7 @@ fn dashboard() -> Vec<Route> {
         }),
         post("/v1/handbook", ReadBank, "Show a project's rules, changes and pass rate", |s, q| {
             s.history.backfill_index(&s.conversations)?;
-            s.lessons.handbook(&q)
+            s.lessons.handbook(&q, s.require(Approve).is_ok())
         }),
         get("/v1/projects", InspectNode, "List the projects of this node", |s| s.briefings.projects(&s.conversations)),
         post("/v1/briefing", InspectNode, "Preview a project's briefing", |s, q| {

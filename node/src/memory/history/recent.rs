@@ -1,26 +1,28 @@
-//! Filters runs and pages through them. Finished runs come from their index, so only one page of them is read.
+//! Filters, sorts and pages through runs. Finished runs come from their index, so only one page of them is read.
+
+mod listed;
 
 use std::{
     cmp::Reverse,
     collections::{BTreeSet, HashMap},
-    hash::{DefaultHasher, Hash, Hasher},
-    sync::Arc,
     time::{Duration, Instant},
 };
 
-use folklore_protocol::{BankId, Outcome, RunDigest};
-use folklore_store::{run::digest_hex, runs::log::RunInfo};
+use folklore_protocol::BankId;
+use folklore_store::{example::agent::is_work_tag, runs::log::RunInfo};
 
+use self::listed::{Listed, needs_costs, sort};
 use super::{
     History,
     search::{Readable, Words},
 };
 use crate::{
-    api::{self, Answer, ErrorCode, RunSummary, TimeMs},
+    api::{self, Answer, ApiError, ErrorCode, RunCost, RunSummary, TimeMs},
     banks::{archive, shards::Shards},
     conversations::Conversations,
     memory::runs::to_summary,
-    stats::ended_runs::{EndedKind, EndedRun},
+    recall::kind_of_work::work_tags,
+    stats::cost::{Measured, RunFigures},
     workspace::project,
 };
 
@@ -30,68 +32,8 @@ const SEARCH_TIME: Duration = Duration::from_millis(300);
 const MAX_SEARCHED_RUNS: usize = 100_000;
 const MAX_LISTED_PROJECTS: usize = 256;
 
-/// A run, and where it can be read.
-enum Listed {
-    Open {
-        summary: Box<RunSummary>,
-        project: String,
-    },
-    Conversation(Arc<EndedRun>),
-    /// A stored run. It has its `RunInfo` if it is one of the latest recorded runs.
-    Stored(Arc<EndedRun>, RunDigest, Option<Box<RunInfo>>),
-}
-
-impl Listed {
-    fn id(&self) -> String {
-        match self {
-            Self::Open { summary, .. } => summary.id.clone(),
-            Self::Conversation(row) | Self::Stored(row, _, Some(_)) => row.id.clone(),
-            Self::Stored(_, digest, None) => digest_hex(digest),
-        }
-    }
-
-    fn has_id(&self, id: &str, as_digest: Option<RunDigest>) -> bool {
-        match self {
-            Self::Open { summary, .. } => summary.id == id,
-            Self::Conversation(row) => row.id == id,
-            Self::Stored(row, digest, _) => row.id == id || Some(*digest) == as_digest,
-        }
-    }
-
-    fn project(&self) -> &str {
-        match self {
-            Self::Open { project, .. } => project,
-            Self::Conversation(row) | Self::Stored(row, ..) => &row.project,
-        }
-    }
-
-    fn outcome(&self) -> Outcome {
-        match self {
-            Self::Open { .. } => Outcome::Unknown,
-            Self::Conversation(row) | Self::Stored(row, ..) => row.outcome,
-        }
-    }
-
-    fn score(&self) -> Option<f64> {
-        match self {
-            Self::Open { .. } => None,
-            Self::Conversation(row) | Self::Stored(row, ..) => row.score,
-        }
-    }
-
-    /// Changes when the run goes on.
-    fn version(&self) -> u64 {
-        let mut hasher = DefaultHasher::new();
-        match self {
-            Self::Open { summary, .. } => (&summary.id, &summary.task).hash(&mut hasher),
-            Self::Conversation(row) | Self::Stored(row, ..) => (&row.id, row.at_ms).hash(&mut hasher),
-        }
-        hasher.finish()
-    }
-}
-
 impl History {
-    /// One page of the open or of the finished runs, latest first.
+    /// One page of the open or of the finished runs.
     pub fn recent(
         &self,
         conversations: &Conversations,
@@ -99,14 +41,20 @@ impl History {
         readable: Readable,
     ) -> Answer<api::RecentRuns> {
         let words = Words::parse(&request.text)?;
+        if request.agent.as_deref().is_some_and(|agent| !is_work_tag(agent)) {
+            return Err(ApiError::bad_request("agent is the tag of a fleet's agent, as `handbook` gives it"));
+        }
         let only = self.banks.search_filter(request.bank.as_deref())?;
         self.runs.failover.delete_ended_copies()?;
-        let all =
-            if request.finished { self.ended_runs(conversations, only)? } else { self.open_runs(conversations, only)? };
+        let mut all = if request.finished {
+            self.ended_runs(conversations, only)?
+        } else {
+            self.open_runs(conversations, only, needs_costs(request))?
+        };
         let mut response = api::RecentRuns { projects: latest_projects(&all), ..Default::default() };
+        sort(&mut all, request.order);
         let mut matches: Vec<(usize, &Listed)> = all.iter().enumerate().collect();
-        matches.retain(|(_, run)| request.outcome.is_none_or(|outcome| outcome == run.outcome()));
-        matches.retain(|(_, run)| request.project.as_deref().is_none_or(|project| project == run.project()));
+        matches.retain(|(_, run)| run.passes(request, readable));
         if let Some(words) = &words {
             response.partial = !self.search(conversations, &mut matches, words, readable)?;
         }
@@ -125,6 +73,9 @@ impl History {
             if let Some(score) = run.score() {
                 response.scores.insert(summary.id.clone(), score);
             }
+            if let Some(cost) = self.listed_cost(run) {
+                response.costs.insert(summary.id.clone(), cost);
+            }
             response.runs.push(summary);
         }
         Ok(response)
@@ -138,19 +89,35 @@ impl History {
         })
     }
 
-    fn open_runs(&self, conversations: &Conversations, only: Option<BankId>) -> Answer<Vec<Listed>> {
+    /// Measuring a recorded run reads all its steps, so it is left to the page unless the list `needs_costs`.
+    fn open_runs(&self, conversations: &Conversations, only: Option<BankId>, needs_costs: bool) -> Answer<Vec<Listed>> {
         let shards = only.map(|bank| Shards::of(&self.banks.store, &bank));
         let mut runs = Vec::new();
         for info in self.banks.view.runs(&self.banks.store) {
             if info.ended.is_none() && shards.as_ref().is_none_or(|shards| shards.contains(&info.bank)) {
-                runs.push((project::main_name(&info.tags), to_summary(info)));
+                let mut figures = RunFigures { work: work_tags(&info.tags).next().cloned(), ..RunFigures::default() };
+                if needs_costs && let Some(measured) = self.measure_open(&info) {
+                    figures.cost = Some(measured.cost);
+                    figures.error_causes = measured.error_causes;
+                }
+                runs.push(Listed::Open {
+                    summary: Box::new(to_summary(info.clone())),
+                    project: project::main_name(&info.tags),
+                    figures: Box::new(figures),
+                    recorded: Some(Box::new(info)),
+                });
             }
         }
-        for (origin, summary) in conversations.listing.list(only, |_, has_ended| !has_ended)? {
-            runs.push((project::main_name(&origin.projects()), summary));
+        for (origin, summary, figures) in conversations.listing.list_with_figures(only, |_, has_ended| !has_ended)? {
+            runs.push(Listed::Open {
+                summary: Box::new(summary),
+                project: project::main_name(&origin.projects()),
+                figures: Box::new(figures),
+                recorded: None,
+            });
         }
-        runs.sort_by_key(|(_, summary)| Reverse(summary.touched));
-        Ok(runs.into_iter().map(|(project, summary)| Listed::Open { summary: Box::new(summary), project }).collect())
+        runs.sort_by_key(|run| Reverse(run.touched_ms()));
+        Ok(runs)
     }
 
     /// Leaves out the runs that were erased, and the conversations that have gone on.
@@ -177,6 +144,17 @@ impl History {
             }
         }
         Ok(runs)
+    }
+
+    fn listed_cost(&self, run: &Listed) -> Option<RunCost> {
+        match (run.cost(), run) {
+            (None, Listed::Open { recorded: Some(info), .. }) => Some(self.measure_open(info)?.cost),
+            (cost, _) => cost,
+        }
+    }
+
+    fn measure_open(&self, info: &RunInfo) -> Option<Measured> {
+        unless_unreadable(self.runs.measured(info)).flatten()
     }
 
     /// `None` if the run was erased meanwhile.
@@ -234,19 +212,15 @@ impl History {
         words: &Words,
         readable: Readable,
     ) -> Answer<bool> {
-        let may_read = |row: &EndedRun| match row.kind {
-            EndedKind::Conversation => readable.conversations,
-            EndedKind::Recorded | EndedKind::Replaced => readable.recorded_runs,
-        };
         match run {
-            Listed::Conversation(row) if may_read(row) => {
+            Listed::Conversation(row) if run.is_readable(readable) => {
                 if !words.may_be_in_json(&conversations.listing.ended_journal(&row.id)?) {
                     return Ok(false);
                 }
                 let Some((summary, shown)) = conversations.listing.get(&row.id, None)? else { return Ok(false) };
                 Ok(words.are_in_run(&shown.run, &[&summary.task_key, shown.answer.as_deref().unwrap_or_default()]))
             }
-            Listed::Stored(row, digest, _) if may_read(row) => {
+            Listed::Stored(_, digest, _) if run.is_readable(readable) => {
                 let stored = unless_unreadable(archive::load(&self.banks.store, digest).map_err(Into::into));
                 Ok(stored.is_some_and(|(run, _)| words.are_in_run(&run, &[&run.source])))
             }

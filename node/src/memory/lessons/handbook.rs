@@ -12,6 +12,7 @@ use folklore_store::{catalogue::Wish, phrases};
 use super::{
     Lessons,
     changes::ChangeReader,
+    playbooks::Project,
     timeline::{Event, Timeline},
 };
 use crate::{
@@ -78,13 +79,14 @@ impl Lessons {
         Ok(list)
     }
 
-    pub fn handbook(&self, request: &api::HandbookRequest) -> Answer<api::Handbook> {
+    /// `may_approve` shows the playbooks' lines that wait in `review`.
+    pub fn handbook(&self, request: &api::HandbookRequest, may_approve: bool) -> Answer<api::Handbook> {
         let catalogue = &*self.banks.catalogue;
         let bank = self.banks.resolve(request.bank.as_deref())?;
         let shards = Shards::of(&self.banks.store, &bank.id);
         let projects = if request.project.is_empty() { Vec::new() } else { project::tags(&request.project, &[]) };
-        let eligibility =
-            &self.teacher.eligibility(Audience { projects, ..Audience::new(Some(bank.id), OtherBanks::None) });
+        let audience = Audience { projects: projects.clone(), ..Audience::new(Some(bank.id), OtherBanks::None) };
+        let eligibility = &self.teacher.eligibility(audience);
         let tags = eligibility.projects();
 
         let (surveyed, is_partial) = self.survey(&shards);
@@ -112,6 +114,9 @@ impl Lessons {
             (it.left_out.is_some(), it.general, !it.pinned, Reverse(it.runs), it.title.clone())
         });
 
+        let of_project = Project { bank: bank.id, shards: &shards, tags: &projects };
+        let playbooks = self.playbooks(of_project, newest(&own.current, MAX_RULES), may_approve)?;
+
         let is_project = |name: &str| name == request.project || tags.iter().any(|tag| project::name_in(tag) == name);
         let grades = self.ingest.usage().ended.trend_of(shards.ids(), is_project, TimeMs(self.ingest.now_ms()));
         let events = timeline.events();
@@ -122,6 +127,7 @@ impl Lessons {
             fleet: self.mailboxes.is_fleet(&bank.id),
             total_rules: rules.len() + (own.current.len() + general.len()).saturating_sub(MAX_RULES),
             rules,
+            playbooks,
             marks: marks(&self.times_in_force(&shards, &events)?, &grades),
             grades,
             changes: page.map(|event| reader.change(event)).collect::<Answer<_>>()?,

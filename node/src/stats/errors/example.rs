@@ -10,6 +10,7 @@ use crate::{
 };
 
 const MAX_LINE_BYTES: usize = 300;
+const MAX_TOOL_BYTES: usize = 128;
 const MAX_COMMAND_BYTES: usize = 200;
 /// A longer fix is left out, because part of one would mislead.
 const MAX_FIX_BYTES: usize = 300;
@@ -17,6 +18,15 @@ const MAX_FIX_BYTES: usize = 300;
 /// The tool that an action calls. `None` for a shell command.
 pub(crate) fn tool_name(action: &str) -> Option<&str> {
     action.split_once(' ').filter(|(_, arguments)| arguments.starts_with("{\"")).map(|(tool, _)| tool)
+}
+
+/// Like [`tool_name`], redacted for the statistics. A call without arguments names its tool too.
+pub(in crate::stats) fn failed_tool(action: &str) -> Option<String> {
+    let name = tool_name(action).or(action.strip_suffix(" {}"))?;
+    // A message's action begins with a word and a colon.
+    let is_name =
+        !name.is_empty() && !name.ends_with(':') && name.chars().all(|c| c.is_alphanumeric() || "_-.:/".contains(c));
+    (is_name && name.len() <= MAX_TOOL_BYTES).then(|| redacted(name))
 }
 
 impl ErrorExample {
@@ -62,5 +72,24 @@ impl ErrorExample {
     /// Orders examples by how much they tell: a fix counts for more than a command.
     pub(crate) fn detail(&self) -> (bool, bool) {
         (self.fix.is_some(), self.command.is_some())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_call_names_its_tool_and_a_shell_command_does_not() {
+        for (action, tool) in [
+            (r#"crm.get_order {"id":7}"#, Some("crm.get_order")),
+            ("list_tables {}", Some("list_tables")),
+            ("cargo build", None),
+            ("ls | xargs -I {} wc {}", None),
+            ("mkdir {src,tests}", None),
+            (r#"respond: {"id":7} and more"#, None),
+        ] {
+            assert_eq!(failed_tool(action).as_deref(), tool, "{action}");
+        }
     }
 }

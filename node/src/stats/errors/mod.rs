@@ -16,6 +16,7 @@ mod occurrences;
 
 pub(super) use self::{
     counted::Occurrence,
+    example::failed_tool,
     occurrences::{ErrorOccurrences, Place, Scope},
 };
 pub(crate) use self::{

@@ -26,6 +26,8 @@ use crate::{
 };
 
 const MAX_ERRORS: usize = 256;
+/// The tools that are named for one error.
+const MAX_TOOLS: usize = 4;
 /// A query this soon after a step with the same error is about that step.
 const LOOKUP_MS: u64 = 60_000;
 
@@ -53,6 +55,8 @@ pub(in crate::stats) struct Place<'a> {
     pub project: &'a str,
     /// The key of the run, or a conversation's session. Empty for a query.
     pub task_key: &'a str,
+    /// The tool that was called, unless it was a shell.
+    pub tool: Option<String>,
 }
 
 /// The errors that a report covers.
@@ -68,8 +72,6 @@ pub(in crate::stats) struct Scope<'a> {
 pub(crate) struct CountedError {
     /// Without its fix.
     pub error: RepeatedError,
-    /// The tag that all its occurrences share.
-    pub cause: String,
     /// The latest of the most detailed occurrences.
     pub example: ErrorExample,
     /// Whether a scan found it, which leaves out slips and failing tests.
@@ -87,6 +89,9 @@ struct TrackedError {
     cause: String,
     #[serde(flatten)]
     example: ErrorExample,
+    /// The latest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    tools: Vec<String>,
     source: Source,
     /// A hash of the task key of the run that `example` came from.
     task: String,
@@ -140,7 +145,9 @@ impl CountedError {
         let counted: u64 = rows.iter().map(|row| row.count(period.clone())).sum();
         let error = RepeatedError {
             tag: latest.example.tag.clone(),
+            cause: latest.cause.clone(),
             line: latest.example.line.clone(),
+            tools: first_tools(rows.iter().flat_map(|row| &row.tools)),
             bank: latest.bank.clone(),
             project: latest.project.strip_prefix(PROJECT_PREFIX).map(str::to_owned),
             count: counted + missed_by_hooks(scanned, &live, live_total),
@@ -150,11 +157,15 @@ impl CountedError {
         };
         (error.count > 0).then(|| Self {
             error,
-            cause: latest.cause.clone(),
             example: most_detailed.example.clone(),
             is_scanned: rows.iter().any(|row| row.is_scanned()),
         })
     }
+}
+
+fn first_tools<'a>(tools: impl Iterator<Item = &'a String>) -> Vec<String> {
+    let mut seen = BTreeSet::new();
+    tools.filter(|tool| seen.insert(*tool)).take(MAX_TOOLS).cloned().collect()
 }
 
 fn task_hash(task_key: &str) -> String {
@@ -199,6 +210,7 @@ impl ErrorOccurrences {
         };
         let known = self.rows.iter().position(|it| is_same(it) && !it.is_scanned());
         let known = known.map(|position| self.rows.remove(position));
+        let tools = first_tools(place.tool.iter().chain(known.iter().flat_map(|it| &it.tools)));
         let (mut days, mut live) = known.map(|it| (it.days, it.live)).unwrap_or_default();
         let today = days.entry(day_of(now)).or_default();
         *today = today.saturating_add(1);
@@ -210,6 +222,7 @@ impl ErrorOccurrences {
             project: place.project.to_owned(),
             cause,
             example,
+            tools,
             source: place.source,
             task: task_hash(place.task_key),
             last_seen: now,
@@ -237,6 +250,7 @@ impl ErrorOccurrences {
             project: project.to_owned(),
             cause: error.tag,
             example: error.example,
+            tools: Vec::new(),
             source: Source::Conversation,
             task: task_hash(&error.task_key),
             last_seen: error.last_seen.min(now),
@@ -333,7 +347,7 @@ mod tests {
     }
 
     fn place(source: Source, task_key: &str) -> Place<'_> {
-        Place { bank: BANK, source, project: "", task_key }
+        Place { bank: BANK, source, project: "", task_key, tool: None }
     }
 
     /// An error that occurred once in each of the first `sessions` sessions.
@@ -348,6 +362,16 @@ mod tests {
         let sources = [Source::Query, Source::Run, Source::Conversation];
         let scope = Scope { period, banks: &[BANK.to_string()], sources: &sources, projects: &[] };
         ledger.errors.ranking(&scope).into_iter().map(|counted| counted.error).collect()
+    }
+
+    #[test]
+    fn an_error_names_its_latest_tools_once_each() {
+        let mut ledger = Ledger::default();
+        for tool in [Some("a"), Some("b"), Some("c"), Some("d"), Some("b"), Some("e"), None] {
+            let place = Place { tool: tool.map(String::from), ..place(Source::Run, "task") };
+            ledger.add_errors(day(0), &place, vec![missing_module(0)]);
+        }
+        assert_eq!(errors(&ledger, 0..=Day::MAX)[0].tools, ["e", "b", "d", "c"]);
     }
 
     #[test]

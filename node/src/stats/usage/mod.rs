@@ -40,7 +40,7 @@ use super::{
     counts_file::read_counts,
     days::day_of,
     ended_runs::EndedRuns,
-    errors::{Occurrence, Place, Source},
+    errors::{Occurrence, Place, Source, failed_tool},
     turn_files::TurnFiles,
 };
 use crate::{
@@ -261,7 +261,8 @@ impl Usage {
     /// Counts the error of a step, if it failed.
     pub fn stepped(&self, bank: BankId, source: Source, task_key: &str, action: &str, observation: &str) {
         if let Some(error) = redacted_error(observation, |output| folklore_fixes::failure(action, output)) {
-            self.failed(&Place { bank, source, project: "", task_key }, vec![Occurrence::of_signature(&error)]);
+            let place = Place { bank, source, project: "", task_key, tool: failed_tool(action) };
+            self.failed(&place, vec![Occurrence::of_signature(&error)]);
         }
     }
 
@@ -279,13 +280,14 @@ impl Usage {
                 occurrence.example = occurrence.example.clone().with_command(command);
             }
         }
-        self.failed(&Place { bank, source: Source::Conversation, project, task_key: session }, occurrences);
+        let tool = failed_tool(&analysis.command);
+        self.failed(&Place { bank, source: Source::Conversation, project, task_key: session, tool }, occurrences);
     }
 
     /// Counts the error in a query, for agents that record no steps.
     pub fn asked(&self, bank: BankId, query: &str) {
         if let Some(error) = redacted_error(query, ErrorSignature::of) {
-            let place = Place { bank, source: Source::Query, project: "", task_key: "" };
+            let place = Place { bank, source: Source::Query, project: "", task_key: "", tool: None };
             self.failed(&place, vec![Occurrence::of_signature(&error)]);
         }
     }

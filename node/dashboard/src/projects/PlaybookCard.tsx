@@ -1,0 +1,132 @@
+import type { ComponentChildren } from "preact";
+import type { Handbook, Playbook, PlaybookSection, Rule } from "../api/types";
+import { number, plural, sentence } from "../format";
+import { NO_PROJECT } from "../lessons/filters";
+import { markPassages } from "../lessons/QueueItem";
+import { href, lessonHref } from "../router";
+import { Ago } from "../ui/Ago";
+import { Badge } from "../ui/Badge";
+import { Card } from "../ui/Card";
+import { Facts } from "../ui/Facts";
+import { Prose } from "../ui/Prose";
+import { RichText } from "../ui/RichText";
+import { RuleNotices } from "./RuleNotices";
+
+const NO_PLACE = "Another part takes its place, or the playbook has no room for it";
+
+interface Props {
+  title: string;
+  playbook: Playbook;
+  handbook: Handbook;
+}
+
+/** Lines that the agent does not get, and the heading under which they were written. */
+interface Withheld {
+  title: string;
+  view: ComponentChildren;
+}
+
+/** A playbook in the order in which its agent gets it. Lines that it does not get follow those with their heading. */
+export function PlaybookCard({ title, playbook, handbook }: Props) {
+  const { agent, sections, tokens, given_whole } = playbook;
+  const withheld = withheldLines(playbook, handbook);
+  const under = (heading: string) => withheld.filter((it) => it.title === heading).map((it) => it.view);
+  const firstWith = (heading: string) => sections.find((it) => it.title === heading);
+  const otherHeadings = [...new Set(withheld.map((it) => it.title))].filter((heading) => !firstWith(heading));
+  const runs = href("runs", { project: handbook.project || NO_PROJECT, agent });
+  return (
+    <Card title={title} aside={<a href={runs}>This agent's runs</a>}>
+      {given_whole ? (
+        <p class="meta">
+          {sections.length > 0
+            ? `Each run gets this text, about ${number(tokens)} tokens.`
+            : "This agent gets none of it so far."}
+          {sections.length > 0 && withheld.length > 0 && " Shaded lines are left out."}
+        </p>
+      ) : (
+        <p class="notice info">
+          This site's agents get only the parts that match a task. To give them all of it, set{" "}
+          <code>induction.playbook</code>.
+        </p>
+      )}
+      {sections.map((section) => (
+        <Section key={section.id} section={section} handbook={handbook}>
+          {firstWith(section.title) === section && under(section.title)}
+        </Section>
+      ))}
+      {otherHeadings.map((heading) => (
+        <article key={heading} class="rule playbook stack tight">
+          <h3>
+            <Prose text={heading} />
+          </h3>
+          {under(heading)}
+        </article>
+      ))}
+    </Card>
+  );
+}
+
+interface SectionProps {
+  section: PlaybookSection;
+  handbook: Handbook;
+  children: ComponentChildren;
+}
+
+function Section({ section, handbook, children }: SectionProps) {
+  const { id, title, text, applies_when, not_when, site_exception } = section;
+  const rule = handbook.rules.find((it) => it.id === id);
+  return (
+    <article class="rule playbook stack tight">
+      <div class="heading">
+        <h3>
+          <Prose text={title} />
+        </h3>
+        {rule?.pinned && <Badge state="pinned" />}
+        {site_exception && <Badge state="this site's exception" like="pinned" />}
+        <p class="meta">
+          {rule && rule.runs > 0 && <span>from {plural(rule.runs, "run")}</span>}
+          {rule && <Ago time={rule.at} />}
+          <a href={lessonHref(id, site_exception ? null : handbook.bank)}>{versionsLabel(rule)}</a>
+        </p>
+      </div>
+      {rule && <RuleNotices rule={rule} handbook={handbook} />}
+      {text !== title && <RichText text={text} byLine />}
+      {(applies_when || not_when) && <Facts facts={{ "Applies when": applies_when, "Not when": not_when }} />}
+      {children}
+    </article>
+  );
+}
+
+function versionsLabel(rule?: Rule): string {
+  return rule && rule.versions > 1 ? plural(rule.versions, "version") : "Details";
+}
+
+function withheldLines({ left_out, waiting }: Playbook, { rules, bank }: Handbook): Withheld[] {
+  const stored = rules.filter((rule) => left_out.includes(rule.id));
+  const ofRule = (rule: Rule) => (
+    <div key={rule.id} class="withheld stack tight">
+      <RichText text={rule.text} byLine />
+      <p class="meta">
+        <Badge state="not given" like="held" />
+        <span>
+          <Prose text={sentence(rule.left_out ?? NO_PLACE)} />
+        </span>
+        <a href={lessonHref(rule.id, bank)}>{versionsLabel(rule)}</a>
+      </p>
+    </div>
+  );
+  const ofWaiting = ({ id, text, private_words }: Playbook["waiting"][number]) => (
+    <div key={id} class="withheld stack tight">
+      <p class="verbatim">{markPassages(text, private_words)}</p>
+      <p class="meta">
+        <Badge state="waiting" like="held" />
+        <span>The marked words may be private.</span>
+        <a href={href("review")}>Decide in Review</a>
+      </p>
+    </div>
+  );
+  return [
+    ...stored.map((rule) => ({ title: rule.title, view: ofRule(rule) })),
+    ...waiting.map((lines) => ({ title: lines.title, view: ofWaiting(lines) })),
+  ];
+}

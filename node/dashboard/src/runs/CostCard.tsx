@@ -1,0 +1,34 @@
+import type { RunCost } from "../api/types";
+import { number } from "../format";
+import { Card } from "../ui/Card";
+import { elapsed, EstimateNote, tokenCount } from "./cost";
+
+export function CostCard({ cost }: { cost: RunCost }) {
+  const { input_tokens = 0, cached_input_tokens = 0 } = cost;
+  const share = Math.floor((100 * cached_input_tokens) / input_tokens);
+  const figures = {
+    Turns: number(cost.turns),
+    Time: elapsed(cost.duration_ms),
+    Errors: number(cost.errors),
+    "Input tokens": tokenCount(input_tokens, cost),
+    // An estimate says nothing about a cache.
+    "Cached input": cached_input_tokens > 0 ? `${number(cached_input_tokens)} (${share}%)` : !cost.estimated && "0",
+    "Output tokens": tokenCount(cost.output_tokens, cost),
+  };
+  return (
+    <Card title="Cost">
+      <dl class="run-cost">
+        {Object.entries(figures).map(
+          ([label, figure]) =>
+            figure && (
+              <div key={label}>
+                <dt>{label}</dt>
+                <dd>{figure}</dd>
+              </div>
+            ),
+        )}
+      </dl>
+      {cost.estimated && <EstimateNote />}
+    </Card>
+  );
+}

@@ -1,0 +1,68 @@
+import type { Routes, RunCost, RunOrder } from "../api/types";
+import { number } from "../format";
+import { href } from "../router";
+import { elapsed, tokenCount, totalTokens } from "./cost";
+import type { RunFilters } from "./filters";
+import { RunFacts } from "./RunFacts";
+
+interface Column {
+  order: RunOrder;
+  label: string;
+  figure: (cost: RunCost) => string;
+}
+
+const COLUMNS: Column[] = [
+  { order: "turns", label: "Turns", figure: (cost) => number(cost.turns) },
+  { order: "tokens", label: "Tokens", figure: (cost) => tokenCount(totalTokens(cost), cost) },
+  { order: "errors", label: "Errors", figure: (cost) => number(cost.errors) },
+  { order: "duration", label: "Time", figure: (cost) => elapsed(cost.duration_ms) },
+];
+
+export function RunTable({ page, filters }: { page: Routes["runs/recent"][1]; filters: RunFilters }) {
+  const sortBy = (order: RunOrder) =>
+    location.assign(href("runs", { ...filters, order: order === filters.order ? null : order }));
+  return (
+    <table class="results run-table">
+      <thead>
+        <tr>
+          <th>Run</th>
+          {COLUMNS.map(({ order, label }) => (
+            <th key={order} class={order} aria-sort={order === filters.order ? "descending" : undefined}>
+              <button class="link" onClick={() => sortBy(order)}>
+                {label}
+                {order === filters.order && <span aria-hidden>&nbsp;↓</span>}
+              </button>
+            </th>
+          ))}
+        </tr>
+      </thead>
+      <tbody>
+        {page.runs.map((run) => (
+          <tr key={run.id}>
+            <td class="title">
+              <a href={href(`runs/${run.id}`, filters)}>{run.task || run.name}</a>
+              <p class="meta">
+                <RunFacts run={run} score={page.scores?.[run.id]} isBrief />
+              </p>
+            </td>
+            <Figures cost={page.costs?.[run.id]} />
+          </tr>
+        ))}
+      </tbody>
+    </table>
+  );
+}
+
+function Figures({ cost }: { cost?: RunCost }) {
+  if (!cost)
+    return (
+      <td class="aside" colSpan={COLUMNS.length}>
+        not measured
+      </td>
+    );
+  return COLUMNS.map(({ order, label, figure }) => (
+    <td key={order} data-label={label} class={order === "errors" && cost.errors > 0 ? "bad" : undefined}>
+      {figure(cost)}
+    </td>
+  ));
+}
