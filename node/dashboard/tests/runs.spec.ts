@@ -15,7 +15,7 @@ test("watching a run shows new steps and leaves its lease alone", async ({ ui, d
   await daemon.post("step", { run, n: 26, action: "cat total", observation: "175 parcels" });
   await button(ui, "Last").click();
   await expect(card(ui, "Steps")).toContainText("26cat total");
-  await ui.getByText("Output").click();
+  await ui.getByText("Output", { exact: true }).click();
   await expect(ui.getByText("175 parcels")).toBeVisible();
   await daemon.post("end", { run, outcome: "success" });
   await open(ui, "Agents");

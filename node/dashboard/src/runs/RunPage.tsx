@@ -37,8 +37,8 @@ export function RunPage({ id, filters }: { id: string; filters: RunFilters }) {
               <Card title="Task" aside={<samp class="meta">{gatewayName(detail.run) ?? detail.run.name}</samp>}>
                 <LongText text={detail.run.task || "No prompt was recorded."} />
               </Card>
-              {detail.cost && <CostCard cost={detail.cost} />}
               <Answer detail={detail} />
+              {detail.cost && <CostCard cost={detail.cost} />}
               <Steps detail={detail} offset={offset} onPage={setOffset} />
               <RunLessons title="What it was given" ids={detail.given} examples={detail.given_examples}>
                 {detail.given_precedents.length > 0 ? "No lesson." : "Nothing."}
