@@ -151,9 +151,10 @@ impl CostMeter {
         if self.is_reported {
             return;
         }
-        let written = step.written_bytes as u64;
-        if let Some((_, writer)) = self.turns.recent.back_mut() {
-            writer.tokens += TokenUsage::estimate(0, written);
+        // The first call of a reply has already added the turn that reads their results.
+        let later_turns = usize::from(step.is_parallel);
+        if let Some((_, writer)) = self.turns.recent.iter_mut().nth_back(later_turns) {
+            writer.tokens += TokenUsage::estimate(0, step.written_bytes as u64);
         }
         let bytes = step.written_bytes + step.read_bytes;
         if step.is_parallel {
