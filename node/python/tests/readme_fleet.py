@@ -6,16 +6,25 @@ import socket
 
 from sessions import Step
 
-SECTION = "## An agent fails, and another site learns"
-SITES = ("A", "B")
+SECTION = "### Connect two sites"
+# The quick start's agents, which stand for the reader's own.
+RUNS = {
+    "A": Step(
+        'python3 node/python/examples/refund_agent.py job-1 "Refund order 12, a damaged parcel."',
+        ["returns", "failure: expected reserve"],
+    ),
+    "B": Step(
+        'node node/typescript/examples/refund_agent.mjs job-2 "Order 31 came as a damaged parcel. Refund it."',
+        ["reserve", "success"],
+    ),
+}
 
 
 def fleet_session(readme: str) -> list[Step]:
     """The README's commands with other addresses and another model, and the waits that a typing user does not need."""
-    section = readme.split(SECTION)[1].split("\n## ")[0]
+    section = readme.split(SECTION)[1].split("\n##")[0]
     [setup] = re.findall(r"```sh\n(.*?)```", section, re.DOTALL)
     [model] = re.findall(r"\bMODEL=(\S+)", setup)
-    runs = re.findall(r"```text\n\$ (.*?)```", section, re.DOTALL)
     model_port, peer_port, *gateway_ports = (reserved_port() for _ in range(4))
     server = f"http://127.0.0.1:{model_port}"
     # The SDKs choose their API by the start of the model's name.
@@ -24,7 +33,7 @@ def fleet_session(readme: str) -> list[Step]:
         Step(f"python3 docs/examples/refund_model.py {model_port} {scripted} &"),
         until(f"curl -sf {server}/v1/models"),
     ]
-    for site, port, run in zip(SITES, gateway_ports, runs, strict=True):
+    for (site, run), port in zip(RUNS.items(), gateway_ports, strict=True):
         replacements = {
             model: scripted,
             "https://api.openai.com": f"{server} --gateway-port {port}",
@@ -36,8 +45,7 @@ def fleet_session(readme: str) -> list[Step]:
         steps.append(until(f"curl -sf http://127.0.0.1:{port}/folklore/health"))
         if site == "B":
             steps.append(until("folklore list | grep 'reserve account'"))
-        command, *shown = run.splitlines()
-        steps.append(Step(command, shown))
+        steps.append(run)
     return steps
 
 

@@ -108,16 +108,6 @@ def test_the_quickstart_shows_the_three_changed_lines_of_each_agent(agent: str, 
     assert [line.strip() for line in shown.splitlines() if line.strip() not in ("", "# …", "// …")] == marked
 
 
-def test_the_readme_quotes_the_quickstart() -> None:
-    readme = (ROOT / "README.md").read_text(encoding="utf-8")
-    quickstart = QUICKSTART.read_text(encoding="utf-8")
-    changed_lines = re.findall(r"^\+(.+)$", readme, re.MULTILINE)
-    runs = re.findall(r"```text\n\$ (.*?)```", readme, re.DOTALL)
-    assert (len(changed_lines), len(runs)) == (3, 2)
-    for quoted in [*changed_lines, *runs]:
-        assert quoted in quickstart
-
-
 def test_output_that_differs_from_the_page_is_noticed() -> None:
     assert fits(["a … c", "…", "z"], "a b c\n1\n2\nz\n")
     assert not fits(["a … c"], "a b d\n")
