@@ -28,15 +28,26 @@ pub fn by_policy(row: usize) -> String {
     ACCOUNTS[row % GOODS.len()].to_owned()
 }
 
+/// A prompt without the blocks that stand before and after its task.
+pub fn task_in(prompt: &str) -> &str {
+    let mut rest = prompt;
+    while rest.starts_with("BEGIN FOLKLORE")
+        && let Some((_, after)) = rest.split_once("\nEND FOLKLORE")
+    {
+        rest = after.trim_start();
+    }
+    rest.split_once("BEGIN FOLKLORE").map_or(rest, |(task, _)| task)
+}
+
 pub fn is_task(prompt: &str) -> bool {
-    prompt.starts_with("Invoice ")
+    task_in(prompt).starts_with("Invoice ")
 }
 
 /// The agent's answer. It follows a rule, or else the first precedent.
 pub fn follows_rules(prompt: &str) -> String {
-    let (task, rules) = prompt.split_once("BEGIN FOLKLORE").unwrap_or((prompt, ""));
+    let task = task_in(prompt);
     let has_rule =
-        |(goods, account): &(&&str, &str)| task.contains(**goods) && rules.contains(&format!("to {account}"));
+        |(goods, account): &(&&str, &str)| task.contains(**goods) && prompt.contains(&format!("to {account}"));
     let by_rule = GOODS.iter().zip(ACCOUNTS).find(has_rule).map(|(_, account)| account);
     let precedents = prompt.split_once(PRECEDENTS).map_or("", |(_, block)| block);
     let named = ACCOUNTS.into_iter().filter_map(|account| Some((precedents.find(account)?, account)));

@@ -4,7 +4,7 @@ use std::{fs, process::Stdio};
 
 use folklore_tests::{PATIENCE, command::KilledOnDrop, until};
 
-use super::bench::{ARMS, Bench, TEST_CASES, TEST_WORD, by_policy, follows_rules, is_task, rule};
+use super::bench::{ARMS, Bench, TEST_CASES, TEST_WORD, by_policy, follows_rules, is_task, rule, task_in};
 
 fn start(bench: &Bench, args: &[&str]) -> KilledOnDrop {
     KilledOnDrop(bench.command(args).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap())
@@ -45,7 +45,7 @@ fn a_grader_ends_with_a_killed_backtest() {
 fn a_failed_call_is_no_wrong_answer_and_is_asked_again() {
     let bench = Bench::new(by_policy);
     bench.model.follow(|prompt| match is_task(prompt) {
-        true if prompt.starts_with("Invoice 117 ") && prompt.contains("BEGIN FOLKLORE") => String::new(),
+        true if task_in(prompt).starts_with("Invoice 117 ") && prompt.contains("BEGIN FOLKLORE") => String::new(),
         true => follows_rules(prompt),
         false => rule(),
     });
@@ -63,7 +63,7 @@ fn a_failed_call_is_no_wrong_answer_and_is_asked_again() {
 fn a_server_that_keeps_failing_stops_the_backtest_early() {
     let bench = Bench::new(by_policy);
     bench.model.follow(|prompt| match is_task(prompt) {
-        true if prompt.starts_with("Invoice 96 ") => follows_rules(prompt),
+        true if task_in(prompt).starts_with("Invoice 96 ") => follows_rules(prompt),
         true => String::new(),
         false => rule(),
     });
