@@ -3,6 +3,7 @@
 //! The first user message is the task. Assistant text is the reasoning for the turn's tool call, or a message to the
 //! user if there is no call.
 
+mod bedrock;
 pub(super) mod inline;
 mod message;
 mod tool_call;
@@ -63,6 +64,9 @@ pub(super) struct Chat {
     pub marks_unanswered: bool,
     has_inline_calls: bool,
     unmatched_results: usize,
+    /// The results that the latest reply had inside its calls. A log may repeat them as messages.
+    results_in_calls: usize,
+    calls_and_results: usize,
     pub usage: RunUsage,
 }
 
@@ -140,6 +144,7 @@ impl Chat {
 
     /// A tool call.
     pub(super) fn call(&mut self, id: &str, name: &str, given: &Value) {
+        self.calls_and_results += 1;
         let done = action(name, given);
         if self.is_repeat(id, name, &done) {
             return;
@@ -182,6 +187,7 @@ impl Chat {
 
     /// Adds a result to its call, found by id, else by tool name, else the oldest open one.
     pub(super) fn result(&mut self, id: &str, name: &str, result: &Value, is_error: bool) {
+        self.calls_and_results += 1;
         let ToolOutput { text, status } = ToolOutput::parse(result, is_error);
         match self.close(id, name) {
             Some(at) => {
@@ -193,6 +199,7 @@ impl Chat {
             }
             // Left over from an earlier session.
             None if self.is_empty() => {}
+            None if self.results_in_calls > 0 => self.results_in_calls -= 1,
             None => {
                 self.unmatched_results += 1;
                 self.flush();
@@ -203,6 +210,7 @@ impl Chat {
 
     /// Records that a call was refused and never ran.
     pub(super) fn refused(&mut self, id: &str) {
+        self.calls_and_results += 1;
         if let Some(at) = self.close(id, "").filter(|at| !self.statuses.contains_key(at)) {
             mark_not_run(&mut self.steps[at]);
         }
@@ -248,6 +256,11 @@ impl Chat {
     /// The number of results so far that matched no call.
     pub(super) fn unmatched_results(&self) -> usize {
         self.unmatched_results
+    }
+
+    /// The number of calls and results that were read so far.
+    pub(super) fn calls_and_results(&self) -> usize {
+        self.calls_and_results
     }
 
     /// Stops waiting for results, so that a later one without an id is not given to an old call.

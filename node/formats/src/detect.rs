@@ -13,7 +13,7 @@ use super::{
 use folklore_store::run::one_line;
 use serde_json::value::RawValue;
 use std::{
-    io::{self, Read},
+    io::{self, BufRead, Read},
     iter,
 };
 
@@ -117,16 +117,21 @@ fn first_byte(head: &[u8]) -> Option<u8> {
     strip_bom(head).iter().copied().find(|byte| !byte.is_ascii_whitespace())
 }
 
+type Pieces<'a> = Box<dyn Iterator<Item = io::Result<Piece>> + 'a>;
+
+/// The items of a JSON file.
+pub(super) fn pieces<'a>(container: Container, mut input: impl BufRead + 'a) -> io::Result<Pieces<'a>> {
+    if container == Container::Lines {
+        return Ok(Box::new(iter::from_fn(move || split::next_line(&mut input).transpose())));
+    }
+    let (mut splitter, _) = Splitter::new(input)?;
+    Ok(Box::new(iter::from_fn(move || splitter.next().transpose())))
+}
+
 /// Finds the format of the first item that has a known one.
 pub(super) fn format(container: Container, source: &mut dyn Source, file: &str) -> Result<&'static Format, FileError> {
     let unreadable = |error| FileError::unreadable(file, error);
-    let mut input = source.text().map_err(unreadable)?;
-    let pieces: Box<dyn Iterator<Item = io::Result<Piece>>> = if container == Container::Lines {
-        Box::new(iter::from_fn(move || split::next_line(&mut input).transpose()))
-    } else {
-        let (mut splitter, _) = Splitter::new(input).map_err(unreadable)?;
-        Box::new(iter::from_fn(move || splitter.next().transpose()))
-    };
+    let pieces = pieces(container, source.text().map_err(unreadable)?).map_err(unreadable)?;
     let mut first_error = None;
     let mut has_header = false;
     for piece in pieces.take(SNIFF_ITEMS) {
@@ -165,6 +170,10 @@ fn identify(bytes: &[u8]) -> Parsed<Identity> {
         serde_json::from_slice::<&RawValue>(bytes).map_err(ItemError::NotJson)?;
         return Err("its items are not objects".into());
     };
+    // Strands keeps each message of a session in a file of its own, which would pass for a whole event log.
+    if fields.all(&["message", "message_id", "redact_message"]) {
+        return Ok(Identity::SideFile("one message of a Strands session; save json.dumps(agent.messages) instead"));
+    }
     if let Some(format) = formats().iter().find(|it| matches!(it.detect, Detect::Fields(detect) if detect(&fields))) {
         Ok(Identity::Format(format))
     } else if let Some((_, what)) = SIDE_FILES.iter().find(|(marks, _)| fields.any(marks)) {

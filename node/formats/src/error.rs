@@ -145,6 +145,11 @@ pub(crate) enum ItemError {
     BadLesson(serde_json::Error),
     #[error("step {0} has no source that is known")]
     UnknownSource(String),
+    #[error(
+        "{0} has a tool call or result in a shape that cannot be read, so the run is not imported; save its calls in \
+         OpenAI's, Anthropic's, Gemini's or Bedrock's shape"
+    )]
+    UnreadCall(String),
     #[error("message {0} has no role")]
     NoRole(usize),
     #[error("{0}: {1}")]

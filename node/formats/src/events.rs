@@ -172,9 +172,10 @@ pub(super) fn read(line: &Value, session: &mut Session) {
     match open(line) {
         Some(Content::Prompt(message, is_synthetic)) => {
             for part in list(field(message, &CONTENTS)) {
-                match is_tool_result(part) {
-                    true => read_result(part, &mut session.chat),
-                    false => prompt(session, &text_of(part), is_synthetic),
+                if is_tool_result(part) {
+                    read_result(part, &mut session.chat);
+                } else if !session.chat.bedrock_block(part, Role::User) {
+                    prompt(session, &text_of(part), is_synthetic);
                 }
             }
         }

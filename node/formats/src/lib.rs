@@ -9,6 +9,8 @@
 //!
 //! Items that are hidden from this documentation serve `folklore-node` alone, and may change in any release.
 
+mod adk;
+mod agent_log;
 mod aider;
 mod answers;
 mod any_agent;
@@ -16,6 +18,7 @@ mod arguments;
 mod atif;
 mod blobs;
 mod browser_use;
+mod call_marks;
 mod chat;
 mod checkout;
 mod claude_code;
@@ -55,6 +58,7 @@ mod messages;
 mod mini_swe_agent;
 mod mlflow;
 mod notes;
+mod openai_agents;
 mod opencode;
 mod openhands;
 #[doc(hidden)]
@@ -66,6 +70,7 @@ mod parts;
 mod paths;
 mod playbook;
 mod prelude;
+mod pydantic_ai;
 mod reader;
 mod reasoning_bank;
 mod reasoning_traces;
@@ -196,6 +201,9 @@ pub fn formats() -> &'static [Format] {
         lats::FORMAT,
         lats_log::FORMAT,
         who_and_when::FORMAT,
+        adk::FORMAT,
+        openai_agents::FORMAT,
+        pydantic_ai::FORMAT,
         claude_code::FORMAT,
         claude_code::STREAM,
         cursor::FORMAT,

@@ -1,7 +1,7 @@
 //! Plain chat logs and training sets: rows that each hold a conversation, or a file that is one list of messages.
 
 use super::{
-    NoteKind,
+    NoteKind, call_marks,
     chat::Role,
     details::DetailedRun,
     mini_swe_agent,
@@ -11,12 +11,13 @@ use super::{
     session::Sessions,
     timestamp::epoch_ms,
     usage::TokenUsage,
+    value::brief,
 };
 use serde_json::json;
 
 pub(super) const ROWS: Format = Format {
     name: "messages",
-    shape: "{messages | conversations | contents, reward?, expected?} in OpenAI, Anthropic, Gemini or ShareGPT form, a run each",
+    shape: "{messages | conversations | contents, reward?, expected?} in OpenAI, Anthropic, Gemini, Bedrock or ShareGPT form, a run each",
     gives: Gives::Runs,
     from_description: true,
     detect: Detect::Fields(|fields| {
@@ -53,7 +54,17 @@ fn has_messages(value: &Value) -> bool {
 }
 
 fn parse(bytes: &[u8], file: &str, parts: &mut Parts) -> Parsed {
-    let mut row: Value = decode(bytes)?;
+    read_row(decode(bytes)?, Chat::verbatim(), file, parts)
+}
+
+/// Reads a row that was made from a framework's saved run. Such a run may be paused at a call that has no result yet.
+pub(super) fn read_saved_run(row: Value, file: &str, parts: &mut Parts) -> Parsed {
+    let mut chat = Chat::verbatim();
+    chat.marks_unanswered = true;
+    read_row(row, chat, file, parts)
+}
+
+fn read_row(mut row: Value, mut chat: Chat, file: &str, parts: &mut Parts) -> Parsed {
     let lists = LISTS.iter().filter_map(|name| row.get_mut(name).map(Value::take));
     let found = lists.map(|list| if list.is_string() { unwrapped(&list) } else { list }).find(has_messages);
     let Some(Value::Array(messages)) = found else { return Err("it has no list of messages".into()) };
@@ -65,13 +76,19 @@ fn parse(bytes: &[u8], file: &str, parts: &mut Parts) -> Parsed {
         let run = mini_swe_agent::parse(json!({"messages": messages}).to_string().as_bytes(), file, &mut usage)?;
         (run.task, run.steps)
     } else {
-        read(&messages, parts, &mut usage)
+        read(&messages, &mut chat, parts)?;
+        if chat.calls_and_results() == 0
+            && let Some(name) = field_of_calls(&row)
+        {
+            return Err(ItemError::UnreadCall(format!("the field '{}'", brief(name))));
+        }
+        chat.finish_into(&mut usage)
     };
     let levels = [&row, &row["info"], &row["metadata"]];
     if usage.is_empty()
         && let Some(report) = levels.into_iter().flat_map(TokenUsage::reports_in).next()
     {
-        usage.add_total(report, None);
+        usage.add_total(report, report["requests"].as_u64());
     }
     let scores = scores_in(&levels, steps.is_empty());
     let has_expected = scores.iter().any(|score| score.meaning == Meaning::Expected);
@@ -103,6 +120,12 @@ fn parse(bytes: &[u8], file: &str, parts: &mut Parts) -> Parsed {
     Ok(())
 }
 
+/// The field in which a row lists calls beside its messages, which does not show when they were made.
+fn field_of_calls(row: &Value) -> Option<&str> {
+    let found = row.as_object()?.iter().find(|(name, value)| value.is_array() && call_marks::holds_calls(name, value));
+    found.map(|(name, _)| name.as_str())
+}
+
 /// Whether the row has an answer that is no copy of the assistant's.
 fn has_other_answer(row: &Value, run: &Run) -> bool {
     let answer = text_of(field(row, &SOLUTIONS));
@@ -129,22 +152,37 @@ fn scores_in(levels: &[&Value], lacks_answer: bool) -> Vec<Score> {
 }
 
 /// Reads a conversation and reports the first message that it cannot read in full.
-fn read(messages: &[Value], parts: &mut Parts, usage: &mut RunUsage) -> (String, Vec<Step>) {
-    let mut chat = Chat::verbatim();
-    let mut errors = messages.iter().zip(1..).filter_map(|(message, at)| Some((at, add(&mut chat, message).err()?)));
+///
+/// An unread call is an error, because the run would seem to have succeeded without it.
+fn read(messages: &[Value], chat: &mut Chat, parts: &mut Parts) -> Parsed {
+    let mut errors = Vec::new();
+    for (message, at) in messages.iter().zip(1_usize..) {
+        match add(chat, message) {
+            Ok(()) => {}
+            Err(ItemError::UnreadCall(_)) => return Err(ItemError::UnreadCall(format!("message {at}"))),
+            Err(reason) => errors.push((at, reason)),
+        }
+    }
+    let mut errors = errors.into_iter();
     if let Some((at, reason)) = errors.next() {
         match errors.count() {
             0 => parts.skip(format!("message {at}"), reason),
             more => parts.skip(format!("message {at} and {more} more"), reason),
         }
     }
-    chat.finish_into(usage)
+    Ok(())
 }
 
 fn add(chat: &mut Chat, message: &Value) -> Parsed {
     let unmatched = chat.unmatched_results();
     chat.usage.note_time(field(message, &DATES));
-    if !chat.message(message) {
+    let calls_and_results = chat.calls_and_results();
+    let has_role = chat.message(message);
+    let is_system = |message: &Value| Role::of(message) == Some(Role::System);
+    if chat.calls_and_results() == calls_and_results && call_marks::has_call(message, is_system) {
+        return Err(ItemError::UnreadCall("a message".to_owned()));
+    }
+    if !has_role {
         return Err("its role is not system, user, assistant or tool".into());
     }
     if chat.unmatched_results() > unmatched {
@@ -166,7 +204,13 @@ impl Assembler for MessageList {
             details.read_request(&json!([message]));
         }
         session.chat.is_verbatim = true;
-        add(&mut session.chat, &message)
+        match add(&mut session.chat, &message) {
+            Err(reason @ ItemError::UnreadCall(_)) => {
+                session.refusal = Some(reason);
+                Ok(())
+            }
+            other => other,
+        }
     }
 
     fn end(&mut self, parts: &mut Parts) {

@@ -3,6 +3,7 @@
 use super::{
     chat::Chat,
     details::{DetailedRun, RunDetails},
+    error::ItemError,
     parts::{Parts, new_run},
     usage::RunUsage,
 };
@@ -27,6 +28,8 @@ pub(super) struct Session {
     pub default_task: String,
     /// For a format that has them.
     pub details: Option<RunDetails>,
+    /// Why the session must not become a run.
+    pub refusal: Option<ItemError>,
     key: String,
     /// Bytes of the lines so far.
     held: usize,
@@ -118,6 +121,9 @@ impl Sessions {
             0 => session.key.clone(),
             piece => format!("{} piece {piece}", session.key),
         };
+        if let Some(reason) = session.refusal {
+            return parts.skip(name, reason);
+        }
         if session.chat.is_empty() {
             return;
         }

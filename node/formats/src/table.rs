@@ -47,7 +47,7 @@ pub use self::{
 };
 use self::{columns::Columns, error::Problem, grid::Grid};
 pub use crate::comparison::{is_comparable_answer, is_same_answer};
-use crate::{FileError, file_name, paths::has_extension, walk::uncompressed};
+use crate::{FileError, agent_log::AgentLog, file_name, paths::has_extension, walk::uncompressed};
 
 /// The word for `--format`.
 pub const NAME: &str = "examples";
@@ -116,14 +116,24 @@ fn examples_with_warnings(cases: CaseTable) -> Table {
 }
 
 fn read_named(path: &Path, request: Request<'_>) -> Result<CaseTable, FileError> {
-    open(path, request)
-        .and_then(|(grid, columns)| cases::read(grid, &columns, request.purpose))
-        .map_err(|problem| FileError::broken(&file_name(path), problem))
+    // A user who names the columns may make a table of anything.
+    let log = if request.mapping.is_empty() { AgentLog::of(path) } else { None };
+    if let Some(log @ AgentLog::Framework(_)) = &log {
+        return Err(log.not_a_table(path));
+    }
+    let table = open(path, request).and_then(|(grid, columns)| cases::read(grid, &columns, request.purpose));
+    table.map_err(|problem| match log {
+        Some(log) if !problem.follows_header() => log.not_a_table(path),
+        _ => FileError::broken(&file_name(path), problem),
+    })
 }
 
 fn read_unknown(path: &Path, refusal: FileError, purpose: Purpose) -> Result<CaseTable, FileError> {
     if !refusal.is_unknown() && !refusal.is_side_file() {
         return Err(refusal);
+    }
+    if AgentLog::of(path).is_some() {
+        return Err(if refusal.is_side_file() { refusal } else { AgentLog::unreadable(path) });
     }
     let table = match open(path, Request { mapping: &Mapping::default(), purpose }) {
         // One field such as `output` does not make a table of a settings file or of a label table.

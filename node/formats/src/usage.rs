@@ -179,6 +179,7 @@ const CONVENTIONS: &[Convention] = &[
         cached: &[
             "/cache_read_input_tokens",
             "/input_tokens_details/cached_tokens",
+            "/input_tokens_details/0/cached_tokens",
             "/input_token_details/cache_read",
             "/cached_input_tokens",
             "/cache_read_tokens",

@@ -1,12 +1,17 @@
-//! Decodes chat messages in the shapes of OpenAI (chat and Responses), Anthropic, Gemini, ShareGPT, LangChain,
-//! OpenTelemetry GenAI and inspect_ai.
+//! Decodes chat messages in the shapes of OpenAI (chat and Responses), Anthropic, Gemini, Bedrock, ShareGPT,
+//! LangChain, OpenTelemetry GenAI and inspect_ai.
 
 use super::{
-    Chat, inline,
+    Chat, bedrock, inline,
     tool_call::{CALL_IDS, ToolCall, has_call_type},
 };
 use crate::value::{field, join, list, string, text_of, unwrapped};
 use serde_json::Value;
+
+/// The fields in which a call may hold its own result.
+const OWN_RESULTS: [&str; 3] = ["result", "output", "error"];
+/// The result that the OpenAI Agents SDK gives a call that the user has rejected.
+const NOT_APPROVED: &str = "Tool execution was not approved.";
 
 /// The author of a message. ShareGPT gives tool calls a role of their own.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,6 +53,10 @@ fn function_response(part: &Value) -> &Value {
     field(part, &["functionResponse", "function_response"])
 }
 
+fn has_own_result(call: &Value) -> bool {
+    OWN_RESULTS.iter().map(|name| &call[name]).any(|result| !result.is_null() && *result != false && *result != "")
+}
+
 impl Chat {
     /// Reads a message or a list of messages. Returns false if it is neither.
     pub(crate) fn message(&mut self, message: &Value) -> bool {
@@ -70,20 +79,31 @@ impl Chat {
             Role::User => self.content(content, role),
             Role::Assistant => self.assistant_message(message, content),
             Role::Call => self.calls(content),
-            Role::Tool if list(content).iter().any(is_result) => self.content(content, role),
+            Role::Tool if list(content).iter().any(|part| is_result(part) || bedrock::is_result(part)) => {
+                self.content(content, role);
+            }
             Role::Tool => self.tool_message(message, content),
         }
     }
 
     fn assistant_message(&mut self, message: &Value, content: &Value) {
         self.note_usage(message);
+        self.results_in_calls = 0;
         self.think(string(message, &["reasoning_content", "reasoning"]));
         let calls = [message, &message["additional_kwargs"]]
             .into_iter()
             .flat_map(|level| ["tool_calls", "toolCalls", "function_call"].map(|name| &level[name]))
             .find(|calls| !list(calls).is_empty() && **calls != "");
-        match calls {
+        let decoded = calls.filter(|calls| calls.is_string()).map(unwrapped);
+        match decoded.as_ref().filter(|calls| calls.is_array()).or(calls) {
             None => self.content(content, Role::Assistant),
+            // The message is a whole turn, so its text is the reply that follows the results.
+            Some(calls) if list(calls).iter().any(has_own_result) => {
+                list(calls).iter().for_each(|call| self.finished_call(call));
+                for part in list(content).iter().filter(|part| !has_call_type(part)) {
+                    self.part(part, Role::Assistant);
+                }
+            }
             Some(calls) => {
                 // The content may repeat the calls.
                 for part in list(content).iter().filter(|part| !has_call_type(part)) {
@@ -93,6 +113,26 @@ impl Chat {
             }
         }
         self.calls(&message["invalid_tool_calls"]);
+    }
+
+    /// Reads a call that may hold its own result.
+    fn finished_call(&mut self, call: &Value) {
+        let open = self.open.len();
+        self.calls(call);
+        let is_repeat = !self.is_verbatim && self.open.len() == open;
+        if is_repeat || OWN_RESULTS.iter().all(|name| call.get(name).is_none()) {
+            return;
+        }
+        let error = &call["error"];
+        let has_message = error.is_object() || error.as_str().is_some_and(|text| !text.is_empty());
+        let failed = has_message || *error == true || call["is_error"] == true || call["status"] == "error";
+        let result = if has_message { error } else { field(call, &["result", "output"]) };
+        // Without ids, an earlier call of the same tool that has no result would take this one.
+        let mut earlier = std::mem::take(&mut self.open);
+        self.open.extend(earlier.pop());
+        self.result("", "", result, failed);
+        self.open = earlier;
+        self.results_in_calls += 1;
     }
 
     fn tool_message(&mut self, message: &Value, content: &Value) {
@@ -144,6 +184,12 @@ impl Chat {
         if is_result(part) {
             return self.result_part(part);
         }
+        if self.bedrock_block(part, role) {
+            return;
+        }
+        if part["type"] == "mcp_call" && has_own_result(part) {
+            return self.finished_call(part);
+        }
         if let Some(ToolCall { id, name, arguments }) = ToolCall::parse(part) {
             return self.call(id, name, arguments);
         }
@@ -155,15 +201,19 @@ impl Chat {
             };
         }
         let text = part["text"].as_str().map_or_else(|| text_of(part), str::to_owned);
+        self.words(&text, role);
+    }
+
+    pub(super) fn words(&mut self, text: &str, role: Role) {
         match role {
-            Role::Assistant => self.say(&text),
+            Role::Assistant => self.say(text),
             // Without function calling, results come back in the user's role.
             Role::User if self.has_inline_calls && !self.open.is_empty() => {
-                inline::results(&text).iter().for_each(|result| self.result("", "", result, false));
+                inline::results(text).iter().for_each(|result| self.result("", "", result, false));
                 self.abandon_open_calls();
             }
-            Role::User => self.user(&text),
-            _ => self.observe(&text),
+            Role::User => self.user(text),
+            _ => self.observe(text),
         }
     }
 
@@ -177,6 +227,9 @@ impl Chat {
         } else {
             (part, field(part, &["content", "output", "response", "result"]), part["is_error"] == true)
         };
+        if *result == NOT_APPROVED {
+            return self.refused(string(part, &CALL_IDS));
+        }
         self.result(string(part, &CALL_IDS), string(part, &["name"]), result, failed);
     }
 }

@@ -9,8 +9,9 @@ use crate::{timestamp::epoch_ms, value::string};
 const MAX_CALLS: usize = 16_384;
 /// The latest calls that another report may repeat.
 const MAX_REPEATED_CALLS: usize = 64;
-/// Where a message keeps the provider's response: in itself, in LangChain, in mini-swe-agent and in OpenHands.
-const RESPONSES: [&str; 4] = ["", "/response_metadata", "/extra/response", "/tool_call_metadata/model_response"];
+/// Where a message keeps the provider's response: in itself, in LangChain, in mini-swe-agent, in OpenHands and in Strands.
+const RESPONSES: [&str; 5] =
+    ["", "/response_metadata", "/extra/response", "/tool_call_metadata/model_response", "/metadata"];
 /// Where a response keeps its usage, if not as providers do: Gemini CLI and opencode, ATIF, and LangChain.
 const REPORTS: [&str; 3] = ["tokens", "metrics", "token_usage"];
 

@@ -11,6 +11,7 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
 mod every;
+mod frameworks;
 mod grades;
 mod labels;
 mod logs;

@@ -227,6 +227,30 @@ pub const SAMPLES: &[(&str, &str, usize, usize)] = &[
     ("reasoning-traces", r#"{"problem":"q","generations":["<think>r</think>a"],"answer":"1"}"#, 1, 0),
     ("message-list", r#"[{"from":"human","value":"q"},{"from":"gpt","value":"a"}]"#, 1, 0),
     (
+        "adk",
+        r#"{"id":"s","appName":"a","events":[{"author":"user","content":{"parts":[{"text":"q"}]},"timestamp":1799102964.2},{"author":"a","content":{"role":"model","parts":[{"functionCall":{"id":"c","name":"f","args":{}}},{"executableCode":{"code":"1"}},{"codeExecutionResult":{"outcome":"OUTCOME_OK","output":"1"}}]},"usageMetadata":{"promptTokenCount":1}},{"author":"a","actions":{},"content":{"role":"user","parts":[{"functionResponse":{"id":"c","name":"f","response":{"result":"o"}}}]}}]}"#,
+        1,
+        0,
+    ),
+    (
+        "openai-agents",
+        r#"{"original_input":"q","context":{"usage":{"requests":1,"input_tokens":1}},"generated_items":[{"type":"tool_call_item","raw_item":{"type":"function_call","call_id":"c","name":"f","arguments":"{}"}},{"type":"tool_call_output_item","raw_item":{"type":"function_call_output","call_id":"c","output":"o"}}]}"#,
+        1,
+        0,
+    ),
+    (
+        "pydantic-ai",
+        r#"[{"kind":"request","instructions":"i","parts":[{"part_kind":"user-prompt","content":["q",{"kind":"binary"}]}]},{"kind":"response","usage":{"input_tokens":1},"parts":[{"part_kind":"tool-call","tool_name":"f","tool_call_id":"c","args":"{}"}]},{"kind":"request","parts":[{"part_kind":"retry-prompt","tool_name":"f","tool_call_id":"c","content":"o"}]}]"#,
+        1,
+        0,
+    ),
+    (
+        "message-list",
+        r#"[{"role":"user","content":[{"text":"q"},{"image":{"format":"png"}}]},{"role":"assistant","content":[{"toolUse":{"toolUseId":"c","name":"f","input":{}}}]},{"role":"user","content":[{"toolResult":{"toolUseId":"c","content":[{"json":{"a":1}},{"text":"o"}]}}]},{"role":"assistant","content":"a","tool_calls":[{"name":"f","arguments":{},"result":"o"}]}]"#,
+        1,
+        0,
+    ),
+    (
         "browser-use",
         r#"{"history":[{"model_output":{"next_goal":"g","action":[{"click":{"index":3}}]},"result":[{"is_done":false,"extracted_content":"o"}],"state":{"url":"u","interacted_element":[{"node_name":"A","attributes":{},"ax_name":"Go"}]},"state_message":"<user_request>q</user_request>"}]}"#,
         1,
