@@ -160,13 +160,21 @@ impl ToolOutput {
         let code = CODES.iter().find_map(|path| integer(result.pointer(path)?));
         let process =
             || result.get("backgroundTaskId").or_else(|| result.get("chunk_id").and(result.get("session_id")));
+        let exception = if code.is_none() { Self::exception(result) } else { None };
         let status = code
             .map(Status::Exited)
             .or_else(|| process().and_then(id).map(Status::Running))
-            .or_else(|| result.get("stdout").map(|_| Status::Exited(0)))?;
+            .or_else(|| result.get("stdout").map(|_| Status::Exited(i64::from(exception.is_some()))))?;
         let mut text = String::new();
-        streams.for_each(|stream| join(&mut text, stream));
+        streams.chain(exception).for_each(|stream| join(&mut text, stream));
         Some(Self { text, status })
+    }
+
+    /// The exception that a code tool reports beside its output streams, in place of an exit code.
+    fn exception(result: &Value) -> Option<&str> {
+        const FIELDS: [&str; 5] = ["/traceback", "/error/traceback", "/error/message", "/error/value", "/error"];
+        // A single word, such as "None", is no message.
+        FIELDS.iter().filter_map(|path| result.pointer(path)?.as_str()).find(|text| text.trim().contains(' '))
     }
 
     /// Codex: header lines, then `Output:`.
@@ -367,6 +375,17 @@ mod tests {
             ("no rule\n\nFix the errors and try again.", "no rule"),
         ] {
             assert_eq!(observation(&json!(text), false), format!("<returncode>1</returncode>\n{error}"));
+        }
+    }
+
+    #[test]
+    fn a_code_tools_exception_beside_its_streams_is_a_failure() {
+        for error in [json!("KeyError: 'vat'"), json!({"name": "KeyError", "traceback": "KeyError: 'vat'"})] {
+            let result = json!({"stdout": "", "error": error});
+            assert_eq!(observation(&result, false), "<returncode>1</returncode>\nKeyError: 'vat'");
+        }
+        for error in [json!(null), json!(""), json!("None")] {
+            assert_eq!(observation(&json!({"stdout": "7", "error": error}), false), "7");
         }
     }
 

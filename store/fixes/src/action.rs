@@ -131,6 +131,17 @@ impl Call {
         !self.is_client_tool("") && !subwords(&self.name).any(|word| among(&word, "think thinking todo todos sleep"))
     }
 
+    /// Whether it runs a program, such as code that the agent wrote.
+    pub fn runs_code(&self) -> bool {
+        const NAMES: &str = "python ipython interpreter repl eval jupyter sandbox";
+        let is_named = subwords(&self.name).any(|word| among(&word, NAMES));
+        match ToolKind::of_tool(&self.name) {
+            ToolKind::Execute => true,
+            ToolKind::Other => is_named || self.text("code script").is_some(),
+            _ => false,
+        }
+    }
+
     /// The first of these space-separated arguments that is a string.
     pub fn text(&self, keys: &str) -> Option<&str> {
         keys.split(' ').find_map(|key| self.arguments.get(key)?.as_str())

@@ -11,7 +11,7 @@ use crate::goal::runs_program;
 use crate::lint;
 use crate::outcome::{
     Outcome, did_not_finish, has_failure_status, is_failed_check, is_launch_error, is_missing_dependency,
-    is_rejected_option, is_runtime_bug, is_syntax_error, is_unresolved, ran_tests,
+    is_rejected_option, is_runtime_bug, is_syntax_error, is_unresolved, ran_tests, shows_failure_of,
 };
 use crate::platform::restate;
 use crate::shell::Command;
@@ -130,6 +130,7 @@ pub(crate) fn of_step(action: &Action, raw: &Output<'_>, outcome: &Outcome) -> V
     let own_message = || program_message(action, &output);
     let errors = match outcome {
         Outcome::Failed(_) if has_status || hides_status || output.lines().nth(4).is_none() => errors_in(raw),
+        Outcome::Failed(_) if matches!(action, Action::Call(call) if shows_failure_of(call, raw)) => errors_in(raw),
         Outcome::Unknown if has_status && (runs || commands.is_empty()) => errors_in(raw),
         // A search fails when it finds nothing, so only a complaint about the command itself counts.
         _ if has_status => errors_in(raw).into_iter().filter(is_rejected_option).chain(own_message()).take(1).collect(),

@@ -77,6 +77,12 @@ pub(crate) fn error_lines(plain: &str) -> Vec<(Confidence, String)> {
     found.into_iter().take(MAX_LINES).map(|(confidence, at)| (confidence, with_details(&lines[at..]))).collect()
 }
 
+/// Whether [`plain`] output ends with a Python traceback. One that more output follows was caught, or is in a log.
+pub(crate) fn ends_with_traceback(plain: &str) -> bool {
+    let Some((_, frames)) = plain.rsplit_once("Traceback (most recent call last)") else { return false };
+    regex!(r"\n[\w.]*([A-Z][a-z]+[A-Z]\w+|Error|Exception)(:.*)?(\n[ \t].*)*$").is_match(frames.trim_end())
+}
+
 /// The first line, joined with the following ones while it ends in a colon.
 fn with_details(lines: &[&str]) -> String {
     let mut joined = String::new();

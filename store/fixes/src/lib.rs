@@ -44,6 +44,7 @@ mod error_tag;
 mod fix;
 mod goal;
 mod input;
+mod json_error;
 pub mod lesson_text;
 mod lint;
 mod outcome;

@@ -1,6 +1,7 @@
 //! Decides whether a step failed, and what kind of error it met.
 
-use crate::action::{Action, ToolKind};
+use crate::action::{Action, Call, ToolKind};
+use crate::error_line::{ends_with_traceback, plain};
 use crate::goal::runs_tests;
 use crate::shell::Command;
 use crate::signature::{ErrorSignature, Output};
@@ -46,7 +47,8 @@ impl Outcome {
             Action::Call(call) if starts_with_error(start) || announces_failure(start, &call.name) => {
                 output.likely().first().cloned()
             }
-            Action::Call(_) if action.kind() != ToolKind::Execute => None,
+            Action::Call(call) if shows_failure_of(call, output) => output.likely().first().cloned(),
+            Action::Call(_) if action.kind() != ToolKind::Execute || output.json_error().is_some() => None,
             _ if only_looks => regex!(r"^\S*sh: .*").find(start).and_then(|line| ErrorSignature::of(line.as_str())),
             _ if tests_passed(observation) || action.commands().iter().any(shows_files) => None,
             _ if action.commands().last().is_some_and(runs_tests) && ends_with_pass(observation) => None,
@@ -57,6 +59,14 @@ impl Outcome {
 
     pub fn error(self) -> Option<ErrorSignature> {
         if let Self::Failed(error) = self { Some(error) } else { None }
+    }
+}
+
+/// Whether a result that does not start with an error is one all the same: a JSON error, or a code tool's traceback.
+pub(crate) fn shows_failure_of(call: &Call, output: &Output<'_>) -> bool {
+    match output.json_error() {
+        Some(error) => error.is_failure_of(call),
+        None => call.runs_code() && ends_with_traceback(&plain(output.text)),
     }
 }
 
@@ -72,7 +82,7 @@ pub(crate) fn has_failure_status(start: &str) -> bool {
         .is_match(start)
 }
 
-fn starts_with_error(start: &str) -> bool {
+pub(crate) fn starts_with_error(start: &str) -> bool {
     regex!(
         r#"(?i)^(\w*(error|exception)\b|failed\b|traceback \(|http [45][0-9]{2}|\{\s*"error\w*"\s*:\s*("[^"]|\{|true)"#,
         r#"|\{\s*"?(ok|success)"?\s*:\s*false|\{\s*"status"\s*:\s*"(error|fail))"#,

@@ -7,8 +7,11 @@ use std::cell::OnceCell;
 
 use crate::error_line::{Confidence, MAX_LINE_CHARS, error_lines, plain};
 use crate::error_tag;
+use crate::json_error::JsonError;
 use crate::lesson_text::HIDDEN_ERROR;
+use crate::outcome::{has_failure_status, starts_with_error};
 use crate::platform::restate;
+use crate::step::without_exit_code;
 use crate::text::{among, basename, has_extension, head, mentions};
 use crate::wrapper::{below_call, hides_message, tool_key};
 
@@ -49,7 +52,7 @@ pub struct ErrorSignature {
     line: String,
     message: String,
     tokens: Vec<Token>,
-    /// The output's tags without [`restate`] and [`below_call`], under which earlier releases stored lessons.
+    /// The tags of the output's other form, as it was printed or as it is restated. They are only looked up.
     earlier_tags: Vec<String>,
     /// For a failure without a message, the tool that failed. Nothing else tells such failures apart.
     hidden_by: Option<String>,
@@ -60,11 +63,12 @@ pub(crate) struct Output<'a> {
     pub text: &'a str,
     /// The confidence of the best line, and the errors.
     parsed: OnceCell<(Confidence, Vec<ErrorSignature>)>,
+    json_error: OnceCell<Option<JsonError>>,
 }
 
 impl<'a> Output<'a> {
     pub fn new(text: &'a str) -> Self {
-        Self { text, parsed: OnceCell::new() }
+        Self { text, parsed: OnceCell::new(), json_error: OnceCell::new() }
     }
 
     /// The start of the output, where clients put the status.
@@ -87,20 +91,42 @@ impl<'a> Output<'a> {
         self.likely().iter().flat_map(ErrorSignature::tags).collect()
     }
 
+    /// The error of an output that is one JSON object.
+    pub fn json_error(&self) -> Option<&JsonError> {
+        self.json_error.get_or_init(|| JsonError::parse(without_exit_code(self.text))).as_ref()
+    }
+
     fn parse(&self) -> &(Confidence, Vec<ErrorSignature>) {
         self.parsed.get_or_init(|| {
-            let plain = plain(self.text);
-            let restated = below_call(&plain).map_or_else(|| restate(&plain), Cow::Owned);
-            let Cow::Owned(restated) = restated else { return best(&plain) };
-            let (confidence, mut errors) = best(&restated);
-            if let Some(main) = errors.first_mut() {
-                let own = main.tags();
-                main.earlier_tags =
-                    best(&plain).1.iter().flat_map(ErrorSignature::tags).filter(|tag| !own.contains(tag)).collect();
+            let (confidence, errors) = best_restated(&plain(self.text));
+            let Some(json) = self.json_error() else { return (confidence, errors) };
+            let (_, json_errors) = best(&plain(&json.text));
+            // Earlier releases took these outputs for failures too, and stored the tag of the whole line.
+            let was_tagged = has_failure_status(self.start()) || starts_with_error(self.start()) && !errors.is_empty();
+            if was_tagged || json_errors.is_empty() {
+                return (confidence, with_tags_of(errors, &json_errors));
             }
-            (confidence, errors)
+            let confidence = if json.is_stated() { Confidence::Diagnostic } else { Confidence::Possible };
+            (confidence, with_tags_of(json_errors, &errors))
         })
     }
+}
+
+/// Like [`best`], after the messages of platforms and frameworks are rewritten.
+fn best_restated(plain: &str) -> (Confidence, Vec<ErrorSignature>) {
+    let restated = below_call(plain).map_or_else(|| restate(plain), Cow::Owned);
+    let Cow::Owned(restated) = restated else { return best(plain) };
+    let (confidence, errors) = best(&restated);
+    (confidence, with_tags_of(errors, &best(plain).1))
+}
+
+/// Has the main error also looked up by the tags of `others`.
+fn with_tags_of(mut errors: Vec<ErrorSignature>, others: &[ErrorSignature]) -> Vec<ErrorSignature> {
+    if let Some(main) = errors.first_mut() {
+        let own = main.tags();
+        main.earlier_tags.extend(others.iter().flat_map(ErrorSignature::tags).filter(|tag| !own.contains(tag)));
+    }
+    errors
 }
 
 /// The confidence of the best error line, capped at that of a diagnostic, and the distinct errors that reach it.

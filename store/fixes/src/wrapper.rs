@@ -104,7 +104,7 @@ impl Wrapper {
 }
 
 /// The value of a string literal of JSON or Python. An unknown escape, or half a surrogate pair, stays as it is.
-fn unescape(literal: &str) -> String {
+pub(crate) fn unescape(literal: &str) -> String {
     // A run of `\u` escapes is decoded at once, because it may have surrogate pairs.
     let escapes = regex!(r"(?:\\u[[:xdigit:]]{4})+|\\x[[:xdigit:]]{2}|\\.");
     let decode = |found: &Captures<'_>| match &found[0] {

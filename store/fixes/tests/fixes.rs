@@ -92,6 +92,97 @@ fn prose_and_viewed_files_are_not_errors() {
     assert!(failure("cargo build 2>&1 | tail", "error: linker `cc` not found").is_some());
 }
 
+const TRACEBACK: &str = "Traceback (most recent call last):\n  File \"<cell>\", line 2, in <module>\nKeyError: 'vat'";
+
+#[test]
+fn a_json_error_is_a_failure_with_one_tag_whatever_its_order_and_layout() {
+    let first = r#"{"error": "the offer has no price"}"#;
+    let long = format!(r#"{{"meta": "{}", "error": "the offer has no price"}}"#, "a word ".repeat(200));
+    for result in [
+        r#"{"data": null, "error": "the offer has no price"}"#,
+        r#"{"status": 422, "requestId": "kqzt", "error": "the offer has no price"}"#,
+        "{\n  \"data\": {},\n  \"error\": {\n    \"message\": \"the offer has no price\"\n  }\n}",
+        r#"{"errors": [{"message": "the offer has no price", "path": ["offer"]}], "data": null}"#,
+        r#"{"data": {"offer": null}, "errors": [{"locations": [], "message": "the offer has no price"}]}"#,
+        r#"{"jsonrpc": "2.0", "id": 4, "error": {"code": -32000, "message": "the offer has no price"}}"#,
+        r#"{"message": "the offer has no price", "success": false}"#,
+        "{'data': None, 'error': 'the offer has no price'}",
+        &long,
+    ] {
+        for action in ["publish_offer {}", "get_offer {}", "curl localhost/offers"] {
+            let error = failure(action, result).unwrap_or_else(|| panic!("{action}: {result}"));
+            assert_eq!(error.line(), first, "{result}");
+        }
+        let steps = [
+            Step::new("", "publish_offer {}", result),
+            Step::new("", "set_price {}", "ok"),
+            Step::new("", "publish_offer {}", "ok"),
+        ];
+        let tag = &recoveries("Publish it", &steps)[0].error_tag;
+        let marked = format!("<returncode>1</returncode>\n{}", result.replace('\n', ""));
+        for met in [first, result, &marked] {
+            assert!(lookup_tags(met).contains(tag), "{met}");
+        }
+        assert!(!lookup_tags(&result.replace("price", "title")).contains(tag), "{result}");
+        assert!(!folklore_fixes::Analysis::of("publish_offer {}", result).succeeded, "{result}");
+    }
+    let indented = "{\n  \"error\": {\n    \"message\": \"the offer has no price\"\n  }\n}";
+    assert_eq!(failure("publish_offer {}", indented).unwrap().line(), first);
+    assert!(failure("publish_offer {}", r#"{"offer": 12, "error": "the offer has no price"}"#).is_some());
+}
+
+#[test]
+fn a_json_error_that_was_always_a_failure_keeps_its_whole_line() {
+    let line = r#"{"status": 422, "error": "the order is unpaid"}"#;
+    assert_eq!(failure("close_order {}", &format!("<returncode>1</returncode>\n{line}")).unwrap().line(), line);
+    let line = r#"{"error": "the order is unpaid", "data": null}"#;
+    assert_eq!(failure("close_order {}", line).unwrap().line(), line);
+}
+
+#[test]
+fn data_with_an_error_field_is_no_failure() {
+    for error in ["null", r#""""#, "[]", "{}", "false", "0", "3", "0.02", r#""0.5%""#, r#""None""#, r#"{"count": 2}"#] {
+        for key in ["error", "errors"] {
+            let result = format!(r#"{{"data": null, "{key}": {error}}}"#);
+            assert_eq!(failure("sync_orders {}", &result), None, "{result}");
+        }
+    }
+    let envelope = r#"{"data": null, "error": "the disk is full"}"#;
+    let record = r#"{"id": 7, "status": "failed", "error": "the disk is full"}"#;
+    for (action, result) in [
+        ("sync_orders {}", r#"{"job": {"id": 7, "error": "the disk is full"}}"#),
+        ("sync_orders {}", r#"[{"id": 7, "error": "the disk is full"}]"#),
+        ("sync_orders {}", r#"{"synced": 98, "errors": ["row 3 has no date"]}"#),
+        ("sync_orders {}", r#"{"ok": true, "error": "the disk was full"}"#),
+        ("validate_order {}", r#"{"errors": [{"message": "the date is missing"}]}"#),
+        ("list_errors {}", r#"{"errors": [{"message": "the disk is full"}]}"#),
+        (r#"create_incident {"error": "the disk is full"}"#, record),
+        ("get_job {}", record),
+        ("curl localhost/jobs/7", record),
+        (r#"Read {"file_path": "reply.json"}"#, envelope),
+        ("mcp__disk__read_file {}", envelope),
+        ("pod_logs {}", envelope),
+        ("cat reply.json", envelope),
+    ] {
+        assert_eq!(failure(action, result), None, "{action}: {result}");
+    }
+}
+
+#[test]
+fn a_traceback_is_a_failure_of_a_code_tool_and_not_of_a_reader() {
+    let printed = format!("12 rows\n{TRACEBACK}\n");
+    let in_field = |name: &str| serde_json::json!({"cell": 3, name: printed}).to_string();
+    for result in [printed.clone(), in_field("output"), in_field("error")] {
+        for action in ["python_repl {}", r#"analyse {"code": "total()"}"#, "execute_code {}"] {
+            assert_eq!(failure(action, &result).expect(&result).line(), "KeyError: 'vat'", "{action}");
+        }
+        for action in ["read_file {}", "pod_logs {}", "get_ticket {}"] {
+            assert_eq!(failure(action, &result), None, "{action}: {result}");
+        }
+    }
+    assert_eq!(failure("python_repl {}", &format!("{printed}INFO: restarted")), None);
+}
+
 #[test]
 fn tools_are_classified_in_any_naming_style() {
     for (names, kind) in [

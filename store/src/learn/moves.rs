@@ -1,8 +1,8 @@
 //! Classifies a step's action as a tool call, a message or a shell command.
 
 use crate::run::Step;
-use folklore_fixes::ToolKind;
 use folklore_fixes::step::{StepStatus, message_words};
+use folklore_fixes::{ErrorSignature, ToolKind};
 use serde_json::{Map, Value};
 
 /// A step's parsed action.
@@ -104,7 +104,7 @@ pub fn effect(tool: &str) -> Effect {
 /// A return code in front that is not zero, the first line beginning with an error word, or an exception's last line.
 ///
 /// Only the rules for labelled runs use this finder, on the results of API calls. [`folklore_fixes::Analysis`] cannot
-/// replace it: that reads "requires approval" as a coding client's interruption, and passes over `{"errors": […]}`.
+/// replace it: that reads "requires approval" as a coding client's interruption, and passes over `{"error_code": 403}`.
 /// Teaching it otherwise would change which steps get error tags.
 #[must_use]
 pub fn error_line(observation: &str) -> Option<&str> {
@@ -112,7 +112,8 @@ pub fn error_line(observation: &str) -> Option<&str> {
     let failed = StepStatus::of(text).is_failure();
     let first = text.lines().next().unwrap_or_default();
     let lower = first.get(..first.len().min(24)).unwrap_or_default().to_ascii_lowercase();
-    if lower.starts_with("error") || lower.starts_with("{\"error") || lower.starts_with("failed:") {
+    let is_json_error = lower.starts_with("{\"error") || lower.starts_with('{') && ErrorSignature::of(first).is_some();
+    if lower.starts_with("error") || is_json_error || lower.starts_with("failed:") {
         return Some(first.trim());
     }
     let body = text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('<'));
@@ -315,6 +316,8 @@ mod tests {
             ("Error: Something went wrong.", false),
             (r#"{"errors": [{"message": "the order is closed"}]}"#, false),
             (r#"{"error_code": 403}"#, false),
+            (r#"{"data": null, "error": "the order is closed"}"#, false),
+            (r#"{"data": 7, "error": null}"#, true),
         ] {
             let step = Step { action: "refund {}".into(), observation: observation.into(), ..Step::default() };
             assert_eq!(went_through(&step), expected, "{observation}");
