@@ -23,6 +23,10 @@ pub(crate) const QUEUE_FULL: &str = "the outcome is stored, but its correction i
 /// The warnings about a grade that is stored whole. The libraries know them by their first four words.
 pub(crate) const RUN_LACKS_STEPS: &str = "the grade is stored, but its run may lack steps, because a gateway has lost \
     some or no longer answers: see the gateways' logs";
+pub(crate) const CALL_TOO_LONG: &str = "the grade is stored, but its run may lack steps, because a call was too long to \
+    read (over 32 MiB, 8,192 turns or 250,000 JSON values): shorten the tools' results or the history";
+pub(crate) const CALL_NOT_DECODED: &str = "the grade is stored, but its run may lack steps, because a call's \
+    Content-Encoding could not be read: use gzip, deflate or zstd";
 pub(crate) const RUN_LACKS_ANSWER: &str =
     "the grade is stored, but its run has no final answer: that was empty, is under way, or was lost";
 pub(crate) const RUN_MAY_BE_SPLIT: &str = "the grade is stored, but another site may have a part of its run: send all \
@@ -32,7 +36,8 @@ pub(crate) const NODE_REFUSED: &str = "the grade is stored, but no other site wi
 
 /// Whether a warning is about a grade's run or node, and not about the grade itself.
 pub(crate) fn is_about_run(reason: &str) -> bool {
-    [RUN_LACKS_STEPS, RUN_LACKS_ANSWER, RUN_MAY_BE_SPLIT, NODE_REFUSED].contains(&reason)
+    [RUN_LACKS_STEPS, CALL_TOO_LONG, CALL_NOT_DECODED, RUN_LACKS_ANSWER, RUN_MAY_BE_SPLIT, NODE_REFUSED]
+        .contains(&reason)
 }
 
 /// Whether a reason for "no lesson" warns the sender of a grade.

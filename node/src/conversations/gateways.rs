@@ -22,7 +22,7 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-pub(crate) use self::wire::{GatewayCall, GatewayReply, GatewayRequest, POLL, ROUTE, RunTag};
+pub(crate) use self::wire::{GapCause, GatewayCall, GatewayReply, GatewayRequest, POLL, ROUTE, RunTag};
 use super::files;
 use crate::{
     api::{Answer, ApiError, TimeMs},
@@ -71,6 +71,8 @@ struct Gap {
     bank: Option<BankId>,
     run: RunTag,
     at_ms: u64,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    cause: Option<GapCause>,
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -93,6 +95,8 @@ pub(crate) struct Arrival {
     pub may_follow: bool,
     /// A run that began before this time may have lost some.
     pub doubtful_before_ms: u64,
+    /// Why a call passed unread, and the time before which its run began.
+    pub unread: Option<(GapCause, u64)>,
 }
 
 pub(crate) struct Gateways {
@@ -181,11 +185,11 @@ impl Gateways {
     }
 
     /// Blocks.
-    pub fn note_gap(&self, bank: Option<BankId>, run: RunTag) {
+    pub fn note_gap(&self, bank: Option<BankId>, run: RunTag, cause: Option<GapCause>) {
         let mut state = self.state.lock();
         let known = state.gaps.iter().position(|gap| gap.bank == bank && gap.run == run);
         let is_new = known.and_then(|at| state.gaps.remove(at)).is_none();
-        state.gaps.push_front(Gap { bank, run, at_ms: TimeMs::now().0 });
+        state.gaps.push_front(Gap { bank, run, at_ms: TimeMs::now().0, cause });
         state.gaps.truncate(MAX_GAPS);
         drop(state);
         if is_new {
@@ -273,6 +277,7 @@ impl Gateways {
         let mut arrival = Arrival::default();
         if let Some(gap) = state.gaps.iter().find(|gap| gap.run == run && reaches(gap.bank)) {
             arrival.doubtful_before_ms = gap.at_ms + RESTART_MS;
+            arrival.unread = gap.cause.map(|cause| (cause, arrival.doubtful_before_ms));
         }
         for gateway in state.gateways.iter().filter(|it| Some(it.id) != asking && reaches(it.id.bank)) {
             let late_ms = now_ms.saturating_sub(gateway.due_ms);

@@ -61,7 +61,12 @@ pub(crate) enum GatewayCall {
     /// The gateway stops, and has sent everything.
     Leave { replaces: Vec<u64> },
     /// The gateway has lost steps of a run.
-    Gap { run: RunTag },
+    Gap {
+        run: RunTag,
+        // Daemons that do not know this field ignore it, unlike one of the request itself.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        cause: Option<GapCause>,
+    },
     /// Precedes a grade. Fails as `unavailable` while other gateways have unsent messages of the run.
     Settle {
         run: String,
@@ -69,6 +74,15 @@ pub(crate) enum GatewayCall {
         /// Whether the grade is a failure, or has a correction or a right answer.
         teaches: bool,
     },
+}
+
+/// What kept a gateway from reading a call.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[schemars(rename = "HookGapCause")]
+pub(crate) enum GapCause {
+    TooLong,
+    Encoding,
 }
 
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]

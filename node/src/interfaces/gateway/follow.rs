@@ -164,7 +164,7 @@ impl Tracker {
         let history = self.table.lock().locate(&call, anchor.as_ref()).history;
         let additions = spots(&call, &history.additions);
         if !only_counts {
-            self.recorder.note_unread(call.labels);
+            self.recorder.note_unread(call.labels, Unread::TooLong);
             self.receipts.count_sent(added_bytes(&call, &history.additions, &additions));
         }
         // Removing thinking takes memory for every message, also for those beyond the limit.

@@ -353,7 +353,7 @@ impl Gateway {
             Received::Whole(bytes) => bytes,
             Received::TooLong(start, rest) => {
                 if !only_counts {
-                    self.tracker.recorder.note_unread(labels);
+                    self.tracker.recorder.note_unread(labels, Unread::TooLong);
                 }
                 self.count_unread(Unread::TooLong, path);
                 let edited =
@@ -378,7 +378,7 @@ impl Gateway {
             Err(Unfollowed { reason, may_be_refused }) => {
                 if !only_counts {
                     if matches!(reason, Unread::NoDaemon | Unread::TooLong | Unread::Encoding) {
-                        self.tracker.recorder.note_unread(labels);
+                        self.tracker.recorder.note_unread(labels, reason);
                     }
                     self.count_unread(reason, path);
                 }

@@ -29,7 +29,11 @@ use self::{
 };
 use super::placement::Placements;
 use crate::{
-    conversations::{Reply, gateways::RunTag, receipts::Scope},
+    conversations::{
+        Reply,
+        gateways::{GapCause, RunTag},
+        receipts::Scope,
+    },
     interfaces::hooks::{Posted, Relay},
 };
 
@@ -159,18 +163,18 @@ impl Queue {
     /// Returns the daemon's reply, or `None` once the message is queued or counted as lost.
     pub async fn send(&self, session: &str, message: Message) -> Option<Reply> {
         let run = RunTag::of_session(session);
-        let mut entry = Entry { run, placement: self.placements.of(session), message };
+        let mut entry = Entry { run, placement: self.placements.of(session), message, gap_cause: None };
         let attempt = async { if self.flush(run).await { self.post(&entry).await } else { Posted::Unanswered } };
         let (posted, _unsaved) = self.await_post(self.closed.run_until_cancelled(Box::pin(attempt))).await;
         match posted.unwrap_or(Posted::Unanswered) {
             Posted::Answered(reply) => return Some(reply),
             Posted::Spooled => {}
-            Posted::Dropped => self.note_gap(run).await,
+            Posted::Dropped => self.note_gap(run, None).await,
             Posted::Unanswered => {
                 entry.message.mark_late();
                 if !self.push(entry).await {
                     self.relay.count_dropped(1);
-                    self.note_gap(run).await;
+                    self.note_gap(run, None).await;
                 }
             }
         }
@@ -188,8 +192,8 @@ impl Queue {
     }
 
     /// Has the daemon warn the run's grader that some of its steps are lost.
-    pub async fn note_gap(&self, run: RunTag) {
-        self.push(Entry { run, placement: None, message: Message::Gap }).await;
+    pub async fn note_gap(&self, run: RunTag, cause: Option<GapCause>) {
+        self.push(Entry { run, placement: None, message: Message::Gap, gap_cause: cause }).await;
     }
 
     /// Returns false if the queue is full.
@@ -225,7 +229,7 @@ impl Queue {
             let Some(first) = first else { continue };
             match self.post_late(&first.entry).await {
                 Posted::Answered(_) | Posted::Spooled => {}
-                Posted::Dropped => self.note_gap(run).await,
+                Posted::Dropped => self.note_gap(run, None).await,
                 Posted::Unanswered => return false,
             }
             if let Some(file) = &first.file {

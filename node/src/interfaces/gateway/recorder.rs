@@ -22,12 +22,13 @@ use super::{
     labels::Labels,
     queue::{Message, Queue},
     settings::Settings,
+    traffic::Unread,
 };
 use crate::{
     api::{Answer, TimeMs},
     conversations::{
         Ended, Ending, Event, Judge, Kind,
-        gateways::RunTag,
+        gateways::{GapCause, RunTag},
         receipts::{Leading, Scope},
     },
     interfaces::hooks::{Context, Relay},
@@ -102,7 +103,7 @@ impl Recorder {
         let this = self.clone();
         self.tasks.spawn(async move {
             if room.is_err() {
-                this.queue.note_gap(run).await;
+                this.queue.note_gap(run, None).await;
             }
             this.send(&mut batch).await;
             drop((batch, room, expected));
@@ -110,7 +111,12 @@ impl Recorder {
     }
 
     /// Notes that a call has passed unread, so that its run's grader is warned.
-    pub fn note_unread(&self, labels: &Labels) {
+    pub fn note_unread(&self, labels: &Labels, reason: Unread) {
+        let cause = match reason {
+            Unread::TooLong => Some(GapCause::TooLong),
+            Unread::Encoding => Some(GapCause::Encoding),
+            _ => None,
+        };
         if labels.is_task == Some(false) {
             return;
         }
@@ -118,7 +124,7 @@ impl Recorder {
         let expected = self.queue.expect(run);
         let queue = self.queue.clone();
         self.tasks.spawn(async move {
-            queue.note_gap(run).await;
+            queue.note_gap(run, cause).await;
             drop(expected);
         });
     }

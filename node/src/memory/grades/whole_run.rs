@@ -10,14 +10,14 @@ use super::{
     sending::{Holder, SEARCH_TIMEOUT, Search},
 };
 use crate::{
-    api::{Answer, ApiError, RUN_LACKS_ANSWER, RUN_LACKS_STEPS, RUN_MAY_BE_SPLIT},
+    api::{Answer, ApiError, CALL_NOT_DECODED, CALL_TOO_LONG, RUN_LACKS_ANSWER, RUN_LACKS_STEPS, RUN_MAY_BE_SPLIT},
     banks::{
         engine::local_bank,
         grade_questions::{NameHash, RunQuery},
     },
     conversations::{
         Origin, RunPart,
-        gateways::{GatewayCall, GatewayId, GatewayReply, Gateways, RunTag},
+        gateways::{GapCause, GatewayCall, GatewayId, GatewayReply, Gateways, RunTag},
     },
     timing,
 };
@@ -64,7 +64,9 @@ impl Grades {
                 replaces.push(number);
                 self.update_gateways(move |gateways| gateways.remove(bank, &replaces)).await?;
             }
-            GatewayCall::Gap { run } => self.update_gateways(move |gateways| gateways.note_gap(bank, run)).await?,
+            GatewayCall::Gap { run, cause } => {
+                self.update_gateways(move |gateways| gateways.note_gap(bank, run, cause)).await?;
+            }
             GatewayCall::Settle { run, project, teaches } => {
                 let this = bank.map_or_else(|| self.clone(), |bank| self.within(bank));
                 let query = RunQuery { name: NameHash::of(&run), project: project.as_deref().map(NameHash::of) };
@@ -101,7 +103,11 @@ impl Grades {
             return Err(ApiError::unavailable(STILL_QUEUED));
         }
         let warning = match &part {
-            Some(part) if part.began_ms < arrival.doubtful_before_ms => Some(RUN_LACKS_STEPS),
+            Some(part) if part.began_ms < arrival.doubtful_before_ms => Some(match arrival.unread {
+                Some((GapCause::TooLong, before_ms)) if part.began_ms < before_ms => CALL_TOO_LONG,
+                Some((GapCause::Encoding, before_ms)) if part.began_ms < before_ms => CALL_NOT_DECODED,
+                _ => RUN_LACKS_STEPS,
+            }),
             Some(part) if part.lacks_answer => Some(RUN_LACKS_ANSWER),
             _ => None,
         };

@@ -9,7 +9,7 @@ use crate::{
     api::Answer,
     conversations::{
         Ending, Event, Kind, Origin, Reply,
-        gateways::{GatewayCall, GatewayReply, GatewayRequest, RunTag},
+        gateways::{GapCause, GatewayCall, GatewayReply, GatewayRequest, RunTag},
         receipts::{ModelReply, Receipt, SaveReceipt},
         redacted_action, run_name,
     },
@@ -40,6 +40,9 @@ pub(super) struct Entry {
     /// Set if the message's session is provisional.
     pub placement: Option<Placement>,
     pub message: Message,
+    /// The cause of a [`Message::Gap`]. It is not in the message, so that an older gateway can adopt the entry.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gap_cause: Option<GapCause>,
 }
 
 impl Message {
@@ -134,7 +137,7 @@ impl Queue {
             Message::Event(event) => return self.relay.record(*event).await,
             Message::Receipt(save) => self.relay.save_receipt(&save).await,
             Message::End(ending) => self.relay.end(*ending).await.is_some(),
-            Message::Gap => self.call(GatewayCall::Gap { run: entry.run }).await.is_some(),
+            Message::Gap => self.call(GatewayCall::Gap { run: entry.run, cause: entry.gap_cause }).await.is_some(),
         };
         if is_answered { Posted::Answered(Reply::default()) } else { Posted::Unanswered }
     }
