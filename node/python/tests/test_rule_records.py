@@ -153,6 +153,21 @@ def test_one_bad_rewrite_among_twenty_rules_is_listed_and_its_writer_gets_both_v
     assert "40 of 40 graded runs passed with its earlier versions" in told(site)
 
 
+def test_a_bad_version_is_noticed_although_another_site_wrote_and_reworded_it(fleet: Fleet) -> None:
+    first, second = add_site(fleet), add_site(fleet)
+    write(fleet, first, 50)
+    grade(first, "+" * 36)
+    wait_for(lambda: "over 50" in told(second), "the rule at the second site")
+    for limit in (900, 901):
+        grade(second, "-")
+        write(fleet, second, limit)
+    wait_for(lambda: "over 901" in told(first), "the reworded rule at the first site")
+    grade(first, "+--" * 12)
+    fleet.sync()
+    for site in fleet.sites:
+        wait_for(lambda site=site: any("over 901" in item["text"] for item in worse(site)), "the finding")
+
+
 def test_a_changed_policy_is_not_blamed_on_the_rewrite_before_or_after_it(fleet: Fleet) -> None:
     site = add_site(fleet)
     write(fleet, site, 50)

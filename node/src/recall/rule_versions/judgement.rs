@@ -20,11 +20,15 @@ const MENDED_LEAD: f64 = 2.0;
 /// A regression is a fall of at least so many points and standard errors. It is tested after every run.
 const MIN_FALL: f64 = 0.1;
 const MIN_FALL_LEAD: f64 = 2.8;
+/// Across a version with hardly any runs, the same runs are tested once more, so the fall must be clearer.
+const MIN_INDIRECT_FALL_LEAD: f64 = 3.2;
 /// The runs that are needed before and after a replacement, and with the current version.
 const MIN_COMPARED_RUNS: u64 = 8;
 const MIN_CURRENT_RUNS: u64 = 4;
-/// The replacements that are examined. After a fall, a writer may try several versions in a few runs each.
-const MAX_REPLACEMENTS: usize = 4;
+/// The earlier versions that are tested. After a fall, a writer may try several versions in a few runs each.
+const MAX_COMPARISONS: usize = 4;
+/// The replacements that are followed to find those. Another site may write versions that have hardly any runs.
+const MAX_REPLACEMENTS: usize = 12;
 /// A fall must show in so many of a version's first runs. A later one has another cause, such as a changed policy.
 pub(in crate::recall) const OPENING_RUNS: u64 = 32;
 
@@ -117,14 +121,15 @@ pub(in crate::recall) fn find_regression(
     }
     let mut since = SiteRates::new();
     let mut at = 0;
-    // The earliest of the later versions that has any runs.
-    let mut first_used = 0;
+    // The positions of the versions whose runs are in `since`, the latest first.
+    let mut later = Vec::new();
+    let mut comparisons = 0;
     for _ in 0..MAX_REPLACEMENTS {
         for (site, rate) in &results[at].rates {
             let runs = since.entry(*site).or_default();
             *runs = *runs + *rate;
-            first_used = at;
         }
+        later.push(at);
         let version = &ancestry.versions[at];
         // The parts of a merge may be on subjects of unlike difficulty, so it must trail the weakest.
         let estimate = |at: &usize| smoothed(total(&results[*at].rates));
@@ -140,15 +145,43 @@ pub(in crate::recall) fn find_regression(
             since: sum(pairs(&since, before).map(|(later, _)| later)),
         };
         let shows_fall = |rates: &SiteRates| Difference::across_sites(rates, before).points <= fall.points / 2.0;
+        let is_indirect = at > 0 && compared_runs(&results[at].rates, before) < MIN_COMPARED_RUNS;
+        let min_lead = if is_indirect { MIN_INDIRECT_FALL_LEAD } else { MIN_FALL_LEAD };
         let is_clear = regression.before.runs.min(regression.since.runs) >= MIN_COMPARED_RUNS
             && fall.points <= -MIN_FALL
-            && fall.lead() <= -MIN_FALL_LEAD;
-        if is_clear && !version.is_restored && shows_fall(current) && shows_fall(&opening(first_used)) {
+            && fall.lead() <= -min_lead;
+        if is_clear && !version.is_restored && shows_fall(current) && shows_fall(&first_runs(&later, before, &opening))
+        {
             return Some(regression);
+        }
+        comparisons += usize::from(regression.before.runs >= MIN_COMPARED_RUNS);
+        if comparisons == MAX_COMPARISONS {
+            break;
         }
         at = parent;
     }
     None
+}
+
+/// The first runs since a replacement. `later` has the positions of the versions since then, the latest first. A
+/// version may have been reworded before it had enough runs to compare with `before`, so the next one's count too.
+fn first_runs(later: &[usize], before: &SiteRates, opening: impl Fn(usize) -> SiteRates) -> SiteRates {
+    let mut first = SiteRates::new();
+    for at in later.iter().rev() {
+        for (site, rate) in opening(*at) {
+            let runs = first.entry(site).or_default();
+            *runs = *runs + rate;
+        }
+        if compared_runs(&first, before) >= MIN_COMPARED_RUNS {
+            break;
+        }
+    }
+    first
+}
+
+/// The runs of `rates` at the sites that also have some in `other`.
+fn compared_runs(rates: &SiteRates, other: &SiteRates) -> u64 {
+    pairs(rates, other).map(|(rate, _)| rate.runs).sum()
 }
 
 /// By how much one pass rate exceeds another.

@@ -117,6 +117,41 @@ fn a_fall_is_noticed_although_the_writer_rewords_every_ten_runs() {
 }
 
 #[test]
+fn a_fall_is_noticed_although_another_site_has_reworded_the_bad_version() {
+    for (rewordings, own_runs) in [(1, 0), (1, 2), (6, 0)] {
+        let name = format!("noticed after {rewordings} rewordings elsewhere, with {own_runs} runs each here");
+        let noticed = percentage(&name, 1, |rule| {
+            rule.add_version(100, 90);
+            rule.grade_at(1, 0);
+            for _ in 0..rewordings {
+                rule.add_version(own_runs, 50);
+                rule.grade_at(1, 0);
+            }
+            rule.rewrite();
+            rule.turns_worse(30, 50)
+        });
+        assert!(noticed >= 80.0);
+    }
+}
+
+#[test]
+fn many_short_lived_versions_raise_no_false_alarm() {
+    for sites in [1, 3] {
+        let alarms = percentage("false alarms after short-lived versions", sites, |rule| {
+            let percent = 50 + rule.draw(48);
+            rule.add_version(100, percent);
+            for _ in 0..=rule.draw(8) {
+                let runs = rule.draw(12);
+                rule.add_version(runs, percent);
+            }
+            rule.rewrite();
+            rule.turns_worse(200, percent)
+        });
+        assert!(alarms <= 2.0);
+    }
+}
+
+#[test]
 fn an_equally_good_version_is_seldom_called_worse() {
     for sites in [1, 3] {
         let alarms = percentage("false alarms in 200 runs", sites, |rule| {
