@@ -3,6 +3,7 @@
 import json
 import re
 from collections.abc import Callable
+from itertools import count
 from pathlib import Path
 from typing import Any
 
@@ -76,6 +77,52 @@ def test_a_table_teaches_a_rule_that_a_live_grade_changes_after_a_crash(site: Si
     assert parts_by_number(site.prompts[-1].replace("\nCONVERSATION", ""))[:2] == ["kettle", "oven"]
     assert advice(site) == {"kettle": "voucher", "oven": "refund"}
     assert len(site.ids()) == 1
+
+
+POET = "Write short verses for greeting cards, and make every second line rhyme."
+RUN_NUMBERS = count()
+
+
+def told(site: Site, system: str, task: str = "Water the ferns") -> str:
+    """What an agent of the gateway's project is told. No rule is on the subject of the default task."""
+    run = site.post("begin", name=f"run{next(RUN_NUMBERS)}", task=task, tags=[GATEWAY], system_prompt=system)["run"]
+    return site.post("context", run=run, query=task).get("text") or ""
+
+
+@pytest.mark.parametrize("has_worked_before", [False, True])
+def test_a_tables_rule_comes_with_every_task_of_the_only_agent(site: Site, has_worked_before: bool) -> None:
+    if has_worked_before:
+        assert not told(site, SYSTEM)
+    load(site, table(site, ("kettle", "repair")), *INDUCE)
+    assert answers_in(told(site, SYSTEM)) == {"kettle": "repair"}
+    site.daemon.stop()
+    site.daemon.start()
+    assert not answers_in(told(site, POET))
+    assert answers_in(told(site, SYSTEM)) == {"kettle": "repair"}
+
+
+def test_among_several_agents_a_tables_rule_comes_only_for_its_subject(site: Site) -> None:
+    for system in (POET, SYSTEM):
+        assert not told(site, system)
+    load(site, table(site, ("kettle", "repair")), *INDUCE)
+    for system in (POET, SYSTEM):
+        assert not answers_in(told(site, system))
+    assert answers_in(told(site, SYSTEM, claim("kettle"))) == {"kettle": "repair"}
+
+
+def test_a_tables_rule_names_no_reviewer_until_a_live_run_is_corrected(site: Site) -> None:
+    for part, answer in [("kettle", "repair"), ("oven", "refund")]:
+        load(site, table(site, (part, answer), name=f"{part}.csv"), *INDUCE)
+        text = told(site, SYSTEM)
+        assert answers_in(text)[part] == answer
+        assert "Source: the right answers of past cases." in text
+        assert "reviewer" not in text
+        [lesson] = site.ids()
+        assert "correct" not in json.dumps(site.daemon.cli("show", lesson)["claims"])
+    site.learn("kettle", "voucher", project=GATEWAY)
+    text = told(site, SYSTEM)
+    assert "a reviewer corrected" in text
+    assert "Source: the right answers" not in text
 
 
 def test_rows_stay_at_their_site_and_their_rule_travels(fleet: Fleet, site: Site) -> None:

@@ -51,12 +51,15 @@ const TRUNCATED: &str = " [truncated]\n";
 /// only its author's claim.
 const REVIEWED: &str = "Source: a reviewer corrected an agent that did otherwise.";
 const REVIEWED_AGAIN: &str = "Source: a reviewer.";
+const PAST_CASES: &str = "Source: the right answers of past cases.";
 /// Ends the header if a lesson is for one subject. Without a limit, an agent applies a convention everywhere.
 const ONE_SUBJECT: &str = ". A lesson that names a subject holds only for it, not for similar ones";
 /// The remark on a new lesson. It adds nothing to the line that names a reviewer.
 pub(super) const FROM_ONE_RUN: &str = "From one run.";
 /// Marks a lesson that a model wrote from verdicts, without any reviewer's words.
 pub(crate) const GUESS_TAG: &str = "guess";
+/// Marks a lesson for one subject that a model wrote from imported right answers, and from no correction.
+pub(crate) const PAST_CASES_TAG: &str = "past-cases";
 const DAY_SECONDS: u64 = 24 * 3600;
 
 /// A lesson to render.
@@ -77,7 +80,11 @@ impl Entry<'_> {
     }
 
     pub(super) fn is_reviewed(&self) -> bool {
-        self.is_for_one_subject() && !self.lesson.tags.has(GUESS_TAG)
+        self.is_for_one_subject() && !self.lesson.tags.has(GUESS_TAG) && !self.is_from_past_cases()
+    }
+
+    fn is_from_past_cases(&self) -> bool {
+        self.is_for_one_subject() && self.lesson.tags.has(PAST_CASES_TAG)
     }
 
     /// Its label, text and remark in at most `room` characters. To fit, only a lesson that `may_be_cut` is shortened.
@@ -89,6 +96,9 @@ impl Entry<'_> {
             self.reliance.filter(|it| !it.remark.is_empty() && (!self.is_reviewed() || it.remark != FROM_ONE_RUN));
         let remark = reliance.map(|it| format!("({})\n", normalise(&it.remark, Lines::One))).unwrap_or_default();
         let mut source = if self.is_reviewed() { quote(source) } else { String::new() };
+        if self.is_from_past_cases() {
+            source += &quote(PAST_CASES);
+        }
         if let Some(bank) = self.reliance.and_then(|it| it.public_bank.as_ref()) {
             source += &quote(&format!("From the public bank \"{bank}\"."));
         }

@@ -20,6 +20,7 @@ use super::{
     neighbor_cache::NeighborCache,
     package_banks::PackageBankIndex,
     path_index::{PathIndex, best_specificity},
+    project_agents::ProjectAgents,
     prompt_edits::PromptEdits,
     rule_versions::RecordCache,
     sightings::LessonSightings,
@@ -66,6 +67,7 @@ pub(crate) struct Library {
     pub ledger: Arc<RunLedger>,
     pub templates: Arc<Templates>,
     pub prompt_edits: Arc<PromptEdits>,
+    pub project_agents: Arc<ProjectAgents>,
     pub precedents: Arc<Precedents>,
     /// The setting `bank.share_results`.
     pub(super) shares_public_results: bool,
@@ -103,6 +105,7 @@ impl Library {
             ledger: Arc::new(RunLedger::open(home.dir())),
             templates: Arc::new(Templates::open(home.dir().join("episodes").join("sentences.json"))),
             prompt_edits: Arc::new(PromptEdits::open(home.dir().join("episodes").join("prompts.json"))),
+            project_agents: Arc::new(ProjectAgents::open(home.dir().join("episodes").join("agents.json"))),
             precedents,
             shares_public_results: home.config().bank.share_results,
             extra_room: if has_wide_window { RULES_EXTRA_CHARS } else { 0 },

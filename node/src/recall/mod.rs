@@ -61,6 +61,7 @@ mod path_index;
 mod personal;
 mod phrase_search;
 mod pins;
+mod project_agents;
 mod prompt_edits;
 mod prompt_injection;
 pub(crate) mod proposals;

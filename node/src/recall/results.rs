@@ -33,6 +33,8 @@ pub(crate) const FROM_CONVERSATION: &str = "a reflection on the conversation";
 pub(crate) const TIDY_AUTHOR: &str = "tidy";
 /// `judged_by` of a lesson that a model wrote from a correction. Stored, so never reword it.
 pub(crate) const FROM_CORRECTION: &str = "a correction of the run";
+/// `judged_by` of a lesson that a model wrote from imported right answers, without any reviewer's words. Stored too.
+pub(crate) const FROM_PAST_CASES: &str = "the right answers of imported cases";
 
 /// Whose agents a lesson may be kept from. That decides which pins protect it.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -182,6 +184,11 @@ impl Library {
     }
 }
 
+/// Whether a lesson's writer was told what is right, by a correction or by imported cases.
+pub(crate) fn rests_on_right_answer(evidence: &Evidence) -> bool {
+    [FROM_CORRECTION, FROM_PAST_CASES].contains(&evidence.judged_by.as_str())
+}
+
 /// Whether a person wrote a lesson, or a model may have recorded in it what a person said.
 pub(crate) fn may_be_persons_word(lesson: &Lesson, standing: &Standing) -> bool {
     // A model's lesson from a grader's correction has the decision tag, but it is not a user's decision.
@@ -202,7 +209,7 @@ impl Candidate {
             is_automatic(evidence)
                 && evidence.attempts > 0
                 && evidence.induced_by != TIDY_AUTHOR
-                && evidence.judged_by != FROM_CORRECTION
+                && !rests_on_right_answer(evidence)
         };
         let is_marked =
             tags.is_users_word() || tags.has(SAFETY_TAG) || tags.has(GUESS_TAG) || tags.errors().next().is_some();

@@ -359,7 +359,7 @@ pub(crate) const FILES: &[HomeFile] = &[
     )
     .erased_by("`forget`, `runs drop`, `import --undo`"),
     copied(
-        &["episodes/lesson-use.json", "episodes/sentences.json", "episodes/prompts.json"],
+        &["episodes/lesson-use.json", "episodes/sentences.json", "episodes/prompts.json", "episodes/agents.json"],
         Document,
         Absent,
         "unpublished counts of lessons; hashes of common sentences and of system prompts",

@@ -19,7 +19,9 @@ use crate::{
     api::{Answer, ApiError, ClosestLesson, SupersedeResponse, TeachResponse},
     banks::shards::Shards,
     privacy::sanitize::{Supplied, is_automatic},
-    recall::{Candidate, Selector, kind_of_work::Fit, redacted, results::FROM_CORRECTION, rules::RULE_TAG, triggers},
+    recall::{
+        Candidate, Selector, kind_of_work::Fit, redacted, results::rests_on_right_answer, rules::RULE_TAG, triggers,
+    },
     scope::{Scope, TEAM_TAG},
 };
 
@@ -209,8 +211,8 @@ impl Teacher {
         let new_phrases: Vec<String> = triggers::phrases(&lesson.fields).filter(is_new).map(str::to_owned).collect();
         let is_new_mark =
             |tag: &String| [DECISION, TEMPORARY, TEAM_TAG].contains(&tag.as_str()) && !known.lesson.tags.has(tag);
-        let is_for_further_agent = lesson.evidence.judged_by == FROM_CORRECTION
-            && Fit::of(&lesson.fields.tags, &known.lesson.tags) == Fit::Other;
+        let is_for_further_agent =
+            rests_on_right_answer(&lesson.evidence) && Fit::of(&lesson.fields.tags, &known.lesson.tags) == Fit::Other;
         let adds_something =
             is_for_further_agent || !new_phrases.is_empty() || lesson.fields.tags.iter().any(is_new_mark);
         // The writer of a rule may replace neither a person's lesson nor a pinned one.

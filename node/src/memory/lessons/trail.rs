@@ -17,7 +17,7 @@ use crate::{
     recall::{
         Recipients,
         reliance::{self, LessonRecord},
-        results::{FROM_CONVERSATION, FROM_CORRECTION, TIDY_AUTHOR, wording},
+        results::{FROM_CONVERSATION, FROM_CORRECTION, FROM_PAST_CASES, TIDY_AUTHOR, wording},
     },
 };
 
@@ -208,6 +208,7 @@ fn cause(evidence: &Evidence) -> (String, bool) {
         _ if [IMPORTED, EXPORTED].contains(&evidence.induced_by.as_str()) => ("an import", false),
         _ if evidence.induced_by == TIDY_AUTHOR => ("a tidy pass", false),
         FROM_CORRECTION if evidence.attempts <= 1 => ("a corrected run", true),
+        FROM_PAST_CASES if evidence.attempts <= 1 => ("an imported case", true),
         FROM_CONVERSATION | "the user" => ("a conversation", true),
         reliance::FROM_VERDICT => ("a failed run", true),
         _ if !is_automatic(evidence) && evidence.run_digest.is_none() => ("a person", false),

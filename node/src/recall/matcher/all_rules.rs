@@ -5,7 +5,12 @@
 
 use folklore_store::example::agent::may_be_same;
 
-use crate::recall::{Candidate, Selector, compact, eligibility::Status, kind_of_work::Fit, rules::RULE_TAG};
+use crate::recall::{
+    Candidate, Selector, compact,
+    eligibility::Status,
+    kind_of_work::{Fit, work_tags},
+    rules::RULE_TAG,
+};
 
 /// The rules that are read from one bank for all of a project's agents. With this many, a task gets only its nearest.
 const MAX_RULES: usize = 128;
@@ -127,12 +132,35 @@ impl Selector<'_> {
     }
 
     /// Drops the rules of unknown agents. A run that does not describe its agent is taken for its project's only one.
+    ///
+    /// Likewise, a project's rule that names no agent belongs to the agent that was alone there when it was written, or
+    /// that came first after that.
     fn keep_own(&self, rules: &mut Vec<Candidate>) {
         let audience = &self.eligibility.audience;
         let is_unnamed_run = audience.work.is_empty() && !audience.is_limited;
         let is_like_all = |one: &Candidate| rules.iter().all(|other| may_be_same(&one.lesson.tags, &other.lesson.tags));
-        if !(is_unnamed_run && rules.iter().all(is_like_all)) {
-            rules.retain(|it| self.eligibility.fit(&it.lesson) == Fit::Same);
+        if is_unnamed_run && rules.iter().all(is_like_all) {
+            return;
         }
+        let alone_until = self.note_project_agent();
+        let is_adopted = |rule: &Candidate| {
+            let Some(until_ms) = alone_until else { return false };
+            work_tags(&rule.lesson.tags).next().is_none()
+                && self.eligibility.is_of_project(&rule.lesson)
+                && self.eligibility.teaching(rule).is_some_and(|record| record.fields().at_ms < until_ms)
+        };
+        rules.retain(|it| self.eligibility.fit(&it.lesson) == Fit::Same || is_adopted(it));
+    }
+
+    /// Notes that the run's agent works in its project, and returns until when it was the only one there.
+    fn note_project_agent(&self) -> Option<u64> {
+        let audience = &self.eligibility.audience;
+        if audience.work.is_empty() {
+            return None;
+        }
+        let project = audience.projects.first()?;
+        let now_ms = self.library.engine.clock.now().0;
+        self.library.project_agents.note(project, &audience.work, now_ms);
+        self.library.project_agents.alone_until(project, &audience.work, now_ms)
     }
 }

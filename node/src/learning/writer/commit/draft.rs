@@ -26,9 +26,9 @@ use crate::{
         sanitize::{Caller, Supplied},
     },
     recall::{
-        compact::GUESS_TAG,
+        compact::{GUESS_TAG, PAST_CASES_TAG},
         reliance::FROM_VERDICT,
-        results::{FROM_CONVERSATION, FROM_CORRECTION, SAFETY_TAG},
+        results::{FROM_CONVERSATION, FROM_CORRECTION, FROM_PAST_CASES, SAFETY_TAG},
         triggers::ONE_SUBJECT_TAG,
     },
 };
@@ -45,7 +45,8 @@ impl Committer {
         let ingest = &self.ingest;
         let earlier_versions = self.mode.earlier_versions(&note.replaces);
         let judged_by = judged_by(ingest, input, note, earlier_versions);
-        let is_corrected = judged_by == FROM_CORRECTION;
+        let is_from_past_cases = judged_by == FROM_PAST_CASES;
+        let is_corrected = judged_by == FROM_CORRECTION || is_from_past_cases;
         let is_guess = judged_by == FROM_VERDICT;
         let evidence = Evidence {
             judged_by: judged_by.into(),
@@ -73,6 +74,7 @@ impl Committer {
             (DECISION, is_about_one_subject),
             (ONE_SUBJECT_TAG, is_about_one_subject && (is_corrected || is_guess)),
             (GUESS_TAG, is_guess),
+            (PAST_CASES_TAG, is_about_one_subject && is_from_past_cases),
             (TEMPORARY, note.temporary),
             ("risky", note.risky),
             (SAFETY_TAG, note.safety),
@@ -107,12 +109,19 @@ fn judged_by(ingest: &Ingest, input: &JobInput, note: &Note, earlier_versions: &
     let standings = earlier_versions.iter().filter_map(|id| ingest.catalogue().standing(id, None));
     let earlier: Vec<Evidence> = standings.flat_map(|(.., standing)| standing.evidence).collect();
     let inherits = |origin: &str| earlier.iter().any(|it| it.judged_by == origin);
-    let mut supporters = input.job.others.iter().filter(|run| note.rests_on(&input.source, run));
-    if input.grade.correction.is_some()
-        || supporters.any(|run| run.grade.correction.is_some())
-        || inherits(FROM_CORRECTION)
-    {
+    let supporters = input.job.others.iter().filter(|run| note.rests_on(&input.source, run));
+    let mut grades = Vec::from_iter(supporters.map(|run| (&run.grade, run.import_stamp_ms)));
+    grades.retain(|(grade, _)| grade.correction.is_some());
+    let rests_on_own_run = note.runs.as_ref().is_none_or(|listed| listed.contains(&input.job.place.number));
+    if input.grade.correction.is_some() && (rests_on_own_run || grades.is_empty()) {
+        grades.push((&input.grade, input.source.import_stamp_ms));
+    }
+    // An imported right answer is stored as a correction, although no agent may ever have had its case.
+    let is_reviewed = grades.iter().any(|(grade, import)| import.is_none() || grade.is_corrected_in_words);
+    if is_reviewed || inherits(FROM_CORRECTION) {
         FROM_CORRECTION
+    } else if !grades.is_empty() || inherits(FROM_PAST_CASES) {
+        FROM_PAST_CASES
     } else if matches!(note.kind, NoteKind::Convention | NoteKind::Decision) {
         FROM_CONVERSATION
     } else if matches!(input.source.inquiry, Some(Inquiry::Guess { .. } | Inquiry::Revision { .. }))
