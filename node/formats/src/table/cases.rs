@@ -15,7 +15,7 @@ use super::{
     columns::Columns,
     error::{Problem, RowError},
     exported::unguarded,
-    grid::{CellKind, Cells, Grid},
+    grid::{CellKind, Cells, Grid, UNCALCULATED},
     leaks::LeakSearch,
     scores::{self, Stated},
     verdicts::{self, Meaning},
@@ -113,10 +113,43 @@ pub(super) fn read(mut grid: Grid, columns: &Columns, purpose: Purpose) -> Resul
             None => Problem::NoRows,
         });
     }
+    if purpose == Purpose::Cases {
+        unwrap_labels(&mut table.cases);
+    }
     if purpose == Purpose::Cases || !columns.inputs.is_named {
         table.warnings.extend(leaks.warnings());
     }
     Ok(table)
+}
+
+/// Puts a label on one line where its cell has a line break.
+///
+/// Line breaks matter in code and prose. So the answer must recur, in a table whose right answers are mostly labels.
+fn unwrap_labels(cases: &mut [CaseRow]) {
+    let one_line = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
+    let is_wrapped = |text: &str| text.trim().contains(['\n', '\r']) && !text.contains(['{', '[', '`']);
+    let answers = || cases.iter().filter_map(CaseRow::right_answer);
+    if !answers().any(is_wrapped) {
+        return;
+    }
+    if 2 * answers().filter(|answer| is_comparable_answer(answer)).count() <= answers().count() {
+        return;
+    }
+    let mut counts: HashMap<String, usize> = HashMap::new();
+    for answer in answers() {
+        *counts.entry(one_line(answer)).or_default() += 1;
+    }
+    counts.retain(|label, count| *count > 1 && is_comparable_answer(label));
+    for case in cases {
+        for text in [&mut case.answer, &mut case.expected].into_iter().flatten() {
+            if is_wrapped(text) && counts.contains_key(&one_line(text)) {
+                *text = one_line(text);
+            }
+        }
+        if let (RunStatus::Unknown, Some(answer), Some(expected)) = (case.status, &case.answer, &case.expected) {
+            case.status = compared(answer, expected);
+        }
+    }
 }
 
 /// How a case ended.
@@ -131,6 +164,8 @@ struct RowReader<'a> {
     columns: &'a Columns,
     purpose: Purpose,
     record: RecordWriter,
+    /// The columns whose formulas must have results.
+    needed: Vec<usize>,
     /// How many rows so far have had each hash of cells.
     occurrences: HashMap<[u8; 32], u64>,
     system_prompts: HashSet<Arc<str>>,
@@ -139,7 +174,11 @@ struct RowReader<'a> {
 impl<'a> RowReader<'a> {
     fn new(grid: &'a Grid, columns: &'a Columns, purpose: Purpose) -> Self {
         let record = RecordWriter::new(grid, &columns.inputs.task);
-        Self { grid, columns, purpose, record, occurrences: HashMap::new(), system_prompts: HashSet::new() }
+        let answers = &columns.answers;
+        let mut needed = columns.essential();
+        needed.extend(answers.scores.iter().copied().chain(answers.corrected).chain(answers.correction));
+        needed.extend(columns.inputs.system_prompt);
+        Self { grid, columns, purpose, record, needed, occurrences: HashMap::new(), system_prompts: HashSet::new() }
     }
 
     fn case(&mut self, place: &str, row: &Cells) -> Result<CaseRow, RowError> {
@@ -148,6 +187,11 @@ impl<'a> RowReader<'a> {
         let has_bad_bytes = |at: usize| row.text(at).contains(char::REPLACEMENT_CHARACTER);
         if self.grid.is_damaged && self.columns.essential().into_iter().any(has_bad_bytes) {
             return Err(RowError::NotUtf8);
+        }
+        if let Some(column) =
+            self.needed.iter().find(|at| row.get(**at).is_some_and(|cell| cell.source == UNCALCULATED))
+        {
+            return Err(RowError::Uncalculated(self.grid.name(*column)));
         }
         let task = self.task(row)?;
         let Ending { answer, expected, status } = self.ending(row)?;
@@ -302,8 +346,12 @@ impl<'a> RowReader<'a> {
 
     fn reason(&self, row: &Cells) -> Option<String> {
         let columns = [self.columns.answers.correction, self.columns.answers.reason];
-        let texts: Vec<_> =
-            columns.into_iter().flatten().map(|at| row.text(at)).filter(|text| !is_missing(text)).collect();
+        let texts: Vec<_> = columns
+            .into_iter()
+            .flatten()
+            .map(|at| row.text(at))
+            .filter(|text| !is_missing(text) && text != UNCALCULATED)
+            .collect();
         if texts.is_empty() { None } else { Some(texts.join("\n")) }
     }
 

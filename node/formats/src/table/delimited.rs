@@ -108,7 +108,7 @@ fn read_rows(rows: &mut Rows<'_>, header: &StringRecord, grid: &mut Grid, purpos
             continue;
         }
         let source = source.trim_end_matches('\n');
-        let row = if has_open_quote(source) {
+        let row = if has_open_quote(source, rows.separator) {
             Err(RowError::OpenQuote(line + source.matches('\n').count() as u64))
         } else if trimmed().skip(header.len()).any(|cell| !cell.is_empty()) {
             Err(RowError::ExtraCells)
@@ -136,9 +136,34 @@ fn unpadded<'a>(cell: &'a str, row: &str, purpose: Purpose) -> &'a str {
 }
 
 /// The parser accepts a quoted cell that swallows the next rows, or that the end of the file cuts off.
-fn has_open_quote(row: &str) -> bool {
-    let quotes = row.matches('"').count();
-    // A mark within an unquoted cell, as in `a 12" pot`, is text.
-    let opens_cell = |at: usize| at == 0 || SEPARATORS.contains(&row.as_bytes()[at - 1]);
-    quotes % 2 == 1 && (row.contains('\n') || row.rfind('"').is_some_and(opens_cell))
+fn has_open_quote(row: &str, separator: u8) -> bool {
+    let separator = char::from(separator);
+    let mut rest = row;
+    loop {
+        // A mark within an unquoted cell, as in `a 12" pot`, is text.
+        if let Some(quoted) = rest.strip_prefix('"') {
+            let Some((content, after)) = split_at_closing_quote(quoted) else { return true };
+            // The mark that ends a swallowed row was meant to open a cell, so text follows it.
+            let trailing = after.split(separator).next().unwrap_or_default();
+            if content.contains('\n') && !trailing.trim().is_empty() {
+                return true;
+            }
+            rest = after;
+        }
+        let Some((_, next_cells)) = rest.split_once(separator) else { return false };
+        rest = next_cells;
+    }
+}
+
+/// Splits around the first quotation mark that is not doubled.
+fn split_at_closing_quote(text: &str) -> Option<(&str, &str)> {
+    let mut start = 0;
+    loop {
+        let at = start + text[start..].find('"')?;
+        let after = &text[at + 1..];
+        if !after.starts_with('"') {
+            return Some((&text[..at], after));
+        }
+        start = at + 2;
+    }
 }

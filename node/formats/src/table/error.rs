@@ -5,6 +5,8 @@ use std::io;
 use super::MAX_COLUMNS;
 use crate::{error::ItemError, value::brief};
 
+pub(super) const CALCULATE: &str = "recalculate the workbook in a spreadsheet program, and save it";
+
 /// Why nothing is imported from a table.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Problem {
@@ -30,6 +32,13 @@ pub(super) enum Problem {
          {MAX_COLUMNS} columns; delete it"
     )]
     WideSheet { sheet: String, row: u64, column: usize },
+    #[error("all rows below its header are hidden; clear the filter, or unhide them")]
+    HiddenRows,
+    #[error(
+        "its tasks or answers are among its hidden columns ({0}); unhide them, or name them with --input \
+         and --expected"
+    )]
+    HiddenColumns(String),
     #[error("it is not in UTF-8, UTF-16 or Windows-1252; save it as CSV in UTF-8")]
     Encoding,
     #[error("a table may have at most {} MiB; split it", .0 >> 20)]
@@ -93,6 +102,8 @@ impl Problem {
                 | Self::TooManyCells(_)
                 | Self::LargeWorkbook { .. }
                 | Self::WideSheet { .. }
+                | Self::HiddenRows
+                | Self::HiddenColumns(_)
                 | Self::OnlyAssertions { .. }
                 | Self::AmbiguousDates(_)
                 | Self::RepeatedColumn(_)
@@ -134,6 +145,8 @@ pub(super) enum RowError {
     ZeroWeight,
     #[error("{0} leaves it unclear whether the answer is right; name the column that decides 'grade'")]
     Doubted(String),
+    #[error("the formula in {0} has no saved result; {CALCULATE}")]
+    Uncalculated(String),
     #[error("{0} is empty")]
     Blank(String),
     #[error("the grade in {column} is '{}', and not pass, fail, true, false or a number from 0 to 1", brief(.value))]

@@ -9,6 +9,8 @@ use super::{
 };
 use crate::spreadsheet::is_missing;
 
+/// The text of a workbook's cell whose formula has no saved result.
+pub(super) const UNCALCULATED: &str = "#UNCALCULATED!";
 const MAX_ROWS: usize = 1_000_000;
 const MAX_CELLS: usize = 50_000_000;
 

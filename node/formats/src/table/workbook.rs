@@ -1,7 +1,10 @@
 //! Reads one sheet of an XLSX workbook.
 
+mod layout;
+
 use std::{
     cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
     fmt::Display,
     fs::File,
     io::{self, BufReader, Read},
@@ -12,11 +15,13 @@ use std::{
 use calamine::{DataRef, ExcelDateTime, Reader, SheetType, SheetVisible, Xlsx};
 use zip::ZipArchive;
 
+use self::layout::{Layout, Parts, position};
 use super::{
     MAX_BYTES, MAX_COLUMNS, MAX_ROW_BYTES, Mapping,
-    error::{Problem, RowError},
-    grid::{Cells, Column, Grid},
-    header::{Header, SAMPLE_ROWS},
+    error::{CALCULATE, Problem, RowError},
+    grid::{Cells, Column, Grid, UNCALCULATED},
+    header::{Fit, Header, SAMPLE_ROWS},
+    mapping::matching,
     names::{listed, quoted},
     number_format,
 };
@@ -34,7 +39,10 @@ type Workbook = Xlsx<BufReader<File>>;
 
 struct Sheet {
     name: String,
+    layout: Layout,
     header: Header,
+    /// The cells of the header.
+    names: Vec<String>,
     /// The number of rows below the header, within the sample.
     rows: usize,
 }
@@ -43,11 +51,11 @@ struct Sheet {
 pub(super) fn read(path: &Path, mapping: &Mapping) -> Result<Grid, Problem> {
     check_size(path)?;
     let mut workbook = Workbook::new(BufReader::new(File::open(path)?)).map_err(damaged)?;
-    let sheets = find_sheets(&mut workbook, mapping)?;
+    let sheets = find_sheets(&mut workbook, &mut Parts::open(path)?, mapping)?;
     let merit = |sheet: &Sheet| (sheet.rows > 0, sheet.header.rank.fit, sheet.header.rank.spans_table);
     let best = sheets.iter().min_by_key(|sheet| Reverse((merit(sheet), sheet.rows))).ok_or(Problem::Empty)?;
 
-    let mut grid = read_sheet(&mut workbook, best)?;
+    let mut grid = read_sheet(&mut workbook, best, mapping)?;
     grid.is_part = true;
     grid.notes.push(format!("rows from the sheet {}", quoted(&best.name)));
     let rivals = sheets.iter().filter(|sheet| merit(sheet) == merit(best) && sheet.name != best.name);
@@ -97,7 +105,7 @@ fn check_size(path: &Path) -> Result<(), Problem> {
     Ok(())
 }
 
-fn find_sheets(workbook: &mut Workbook, mapping: &Mapping) -> Result<Vec<Sheet>, Problem> {
+fn find_sheets(workbook: &mut Workbook, parts: &mut Parts, mapping: &Mapping) -> Result<Vec<Sheet>, Problem> {
     let visible = workbook
         .sheets_metadata()
         .iter()
@@ -105,76 +113,162 @@ fn find_sheets(workbook: &mut Workbook, mapping: &Mapping) -> Result<Vec<Sheet>,
     let names: Vec<String> = visible.take(MAX_SHEETS).map(|sheet| sheet.name.clone()).collect();
     let mut sheets = Vec::new();
     for name in names {
+        let layout = parts.layout(workbook, &name)?;
         let mut start = Vec::new();
-        for_each_row(workbook, &name, |_, cells| {
+        for_each_row(workbook, &name, &layout, |_, cells| {
             start.push(cells.unwrap_or_default());
             Ok(if start.len() < SAMPLE_ROWS { ControlFlow::Continue(()) } else { ControlFlow::Break(()) })
         })?;
         if let Some(header) = Header::find(&start, mapping) {
-            sheets.push(Sheet { name, rows: start.len() - header.row - 1, header });
+            let rows = start.len() - header.row - 1;
+            sheets.push(Sheet { name, layout, names: start.swap_remove(header.row), header, rows });
         }
     }
     Ok(sheets)
 }
 
-fn read_sheet(workbook: &mut Workbook, sheet: &Sheet) -> Result<Grid, Problem> {
-    let mut grid = Grid::new("row");
-    let mut header = Vec::new();
-    let mut rows_before_body = sheet.header.row + 1;
+fn read_sheet(workbook: &mut Workbook, sheet: &Sheet, mapping: &Mapping) -> Result<Grid, Problem> {
+    let left_out = unnamed_hidden_columns(sheet, mapping)?;
     // The empty columns to the left of the table.
-    let mut margin = 0;
-    for_each_row(workbook, &sheet.name, |number, cells| {
+    let margin = sheet.names.iter().take_while(|name| name.is_empty()).count();
+    let is_read = |column: usize| column >= margin && !left_out.contains(&column);
+    let header = sheet.names.iter().enumerate().filter(|(at, _)| is_read(*at));
+    let mut grid = Grid::with_header("row", header.map(|(_, name)| name.as_str()));
+    let mut rows_before_body = sheet.header.row + 1;
+    let mut hidden_rows = Vec::new();
+    for_each_row(workbook, &sheet.name, &sheet.layout, |number, cells| {
         match cells {
-            cells if rows_before_body > 0 => {
-                rows_before_body -= 1;
-                header = cells.unwrap_or_default();
-                margin = header.iter().take_while(|name| name.is_empty()).count();
-                grid = Grid::with_header("row", header[margin..].iter().map(String::as_str));
-            }
-            Ok(cells) if cells == header => {}
+            _ if rows_before_body > 0 => rows_before_body -= 1,
+            Ok(cells) if cells == sheet.names => {}
+            _ if sheet.layout.hidden_rows.contains(&number) => hidden_rows.push(number),
             Ok(cells) => {
-                let cells = cells.get(margin..).unwrap_or_default();
+                let read = cells.iter().enumerate().filter(|(at, _)| is_read(*at));
+                let cells: Vec<&str> = read.map(|(_, cell)| cell.as_str()).collect();
                 while grid.columns.len() < cells.len() {
                     grid.columns.push(Column::of_header(""));
                 }
-                grid.add(number, Ok(Cells::of_texts(cells.iter().map(String::as_str))))?;
+                if cells.iter().any(|cell| !cell.is_empty()) {
+                    grid.add(number, Ok(Cells::of_texts(cells.into_iter())))?;
+                }
             }
             Err(error) => grid.add(number, Err(error))?,
         }
         Ok(ControlFlow::Continue(()))
     })?;
+
+    if let Some(first) = hidden_rows.first() {
+        if grid.rows.is_empty() {
+            return Err(Problem::HiddenRows);
+        }
+        grid.warnings.push(format!(
+            "Hidden rows were left out ({} in all, first row {first}); to read them, clear the filter or unhide them.",
+            hidden_rows.len()
+        ));
+    }
+    let hidden_names = names_at(sheet, &left_out);
+    if !hidden_names.is_empty() {
+        grid.warnings.push(format!("Hidden columns were left out ({hidden_names}); to read them, unhide them."));
+    }
+    if !sheet.layout.uncalculated.is_empty() {
+        warn_of_uncalculated(&mut grid);
+    }
     Ok(grid)
+}
+
+/// The hidden columns that no flag names. Fails if the header has no tasks or no answers without them.
+fn unnamed_hidden_columns(sheet: &Sheet, mapping: &Mapping) -> Result<BTreeSet<usize>, Problem> {
+    let columns: Vec<Column> = sheet.names.iter().map(|name| Column::of_header(name)).collect();
+    let mut flagged = mapping.input_names(&columns);
+    flagged.extend(mapping.expected.as_deref());
+    if let Some(date) = mapping.date.as_deref() {
+        flagged.push(date);
+        flagged.extend(date.rsplit_once(':').map(|(name, _order)| name));
+    }
+    let mut hidden = sheet.layout.hidden_columns.clone();
+    for column in flagged.into_iter().flat_map(|name| matching(&columns, name)) {
+        hidden.remove(&column);
+    }
+    let others = columns.into_iter().enumerate().filter(|(at, column)| !hidden.contains(at) && !column.name.is_empty());
+    let others: Vec<Column> = others.map(|(_, column)| column).collect();
+    if !hidden.is_empty() && Fit::of(&others, mapping) < sheet.header.rank.fit {
+        return Err(Problem::HiddenColumns(names_at(sheet, &hidden)));
+    }
+    Ok(hidden)
+}
+
+fn names_at(sheet: &Sheet, columns: &BTreeSet<usize>) -> String {
+    listed(columns.iter().filter_map(|at| sheet.names.get(*at)).map(String::as_str).filter(|name| !name.is_empty()))
+}
+
+/// Without their values, columns of dates or grades may not be recognised, so no row would be reported.
+fn warn_of_uncalculated(grid: &mut Grid) {
+    let is_uncalculated = |at: &usize| grid.values(*at).any(|text| text == UNCALCULATED);
+    let columns: Vec<usize> = (0..grid.columns.len()).filter(is_uncalculated).collect();
+    if !columns.is_empty() {
+        let names = grid.names(&columns);
+        grid.warnings.push(format!("Formulas in {names} have no saved result; {CALCULATE}."));
+    }
 }
 
 /// Streams the rows that have a value. The library's ranges would allocate every cell up to the farthest one.
 fn for_each_row(
     workbook: &mut Workbook,
     sheet: &str,
+    layout: &Layout,
     mut visit: impl FnMut(u64, Result<Vec<String>, RowError>) -> Result<ControlFlow<()>, Problem>,
 ) -> Result<(), Problem> {
     let mut reader = workbook.worksheet_cells_reader(sheet).map_err(damaged)?;
     let mut row = PendingRow::default();
+    let mut merged = MergedCells::default();
     while let Some((cell, style)) = reader.next_cell_with_style_id().map_err(damaged)? {
+        let (number, column) = position(cell.get_position());
         let format = reader.styles().get(style).and_then(|style| style.number_format.as_ref());
-        let text = shown(cell.get_value(), format.map_or("", |format| &format.format_code));
+        let text = if layout.uncalculated.contains(&(number, column)) {
+            UNCALCULATED.to_owned()
+        } else {
+            shown(cell.get_value(), format.map_or("", |format| &format.format_code))
+        };
         if text.is_empty() {
             continue;
         }
-        let number = u64::from(cell.get_position().0) + 1;
-        let column = cell.get_position().1 as usize;
         if column >= MAX_COLUMNS {
             return Err(Problem::WideSheet { sheet: quoted(sheet), row: number, column: column + 1 });
         }
-        if number != row.number && row.bytes > 0 && visit(row.number, row.take())?.is_break() {
+        if number != row.number && row.bytes > 0 && visit(row.number, merged.complete(&mut row, layout))?.is_break() {
             return Ok(());
         }
         row.number = number;
         row.set(column, text);
     }
     if row.bytes > 0 {
-        _ = visit(row.number, row.take())?;
+        _ = visit(row.number, merged.complete(&mut row, layout))?;
     }
     Ok(())
+}
+
+/// Repeats the text of a merged range in each of its rows. It stays in the first column, so a title stays one cell.
+#[derive(Default)]
+struct MergedCells {
+    /// By its column, the last row and the text of each range that began in an earlier row.
+    open: BTreeMap<usize, (u64, String)>,
+}
+
+impl MergedCells {
+    /// Takes the row's cells, with those that reach into it from above.
+    fn complete(&mut self, row: &mut PendingRow, layout: &Layout) -> Result<Vec<String>, RowError> {
+        let number = row.number;
+        self.open.retain(|_, (last_row, _)| *last_row >= number);
+        for (column, (_, text)) in &self.open {
+            row.set(*column, text.clone());
+        }
+        let cells = row.take()?;
+        for ((_, column), last_row) in layout.merged.range((number, 0)..(number, cells.len())) {
+            if !cells[*column].is_empty() {
+                self.open.insert(*column, (*last_row, cells[*column].clone()));
+            }
+        }
+        Ok(cells)
+    }
 }
 
 #[derive(Default)]

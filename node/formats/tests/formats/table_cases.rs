@@ -328,6 +328,21 @@ fn answers_are_compared_by_value() {
 }
 
 #[test]
+fn a_bare_quotation_mark_is_text_beside_a_cell_of_several_lines() {
+    let table = cases("input,expected\n\"Pot,\nblue\",12\"\n\"open,Tile\n\"Vase\",Glass\nMug,Cup\n");
+    let read: Vec<_> = table.cases.iter().map(|case| (case.task.as_str(), case.expected.as_deref())).collect();
+    assert_eq!(read, [("Pot,\nblue", Some("12\"")), ("Mug", Some("Cup"))]);
+    assert_eq!(table.bad_rows[0].reason, "a quotation mark is not closed, so the row reaches to line 5");
+}
+
+#[test]
+fn a_line_break_is_dropped_from_a_label_and_kept_in_other_answers() {
+    let table = cases("input,expected\na,Staff welfare\nb,\"Staff\r\nwelfare\"\nc,Rent\nd,Rent\ne,\"ls\npwd\"\n");
+    let answers: Vec<_> = table.cases.iter().filter_map(|case| case.expected.as_deref()).collect();
+    assert_eq!(answers, ["Staff welfare", "Staff welfare", "Rent", "Rent", "ls\npwd"]);
+}
+
+#[test]
 fn prose_and_code_are_not_comparable() {
     for label in ["refund", "Repairs & Minor Works (Day to Day)", "1 234,5", "{\n\"a\": 1}", "账单问题", "Yes."] {
         assert!(is_comparable_answer(label), "{label}");

@@ -5,14 +5,17 @@ use std::io::Cursor;
 use folklore_formats::table::{CaseTable, Mapping};
 use zip::{ZipWriter, write::SimpleFileOptions};
 
-use super::{table_cases::try_cases, *};
+use super::{
+    table_cases::{flags, try_cases},
+    *,
+};
 
 /// Style 1 is a date, 2 has five digits, and 3 has two decimals.
 const STYLES: &str = r#"<styleSheet><numFmts><numFmt numFmtId="164" formatCode="00000"/></numFmts><cellXfs>
     <xf numFmtId="0"/><xf numFmtId="14"/><xf numFmtId="164"/><xf numFmtId="2"/></cellXfs></styleSheet>"#;
 const RELATIONSHIP: &str = "http://schemas.openxmlformats.org/officeDocument/2006/relationships";
 
-/// Takes each sheet's name and the XML of its rows, and the number of shared strings in thousands.
+/// Takes each sheet's name and the XML of its rows or of the whole sheet, and the number of shared strings in thousands.
 fn workbook(sheets: &[(&str, String)], strings: usize) -> Vec<u8> {
     let mut zip = ZipWriter::new(Cursor::new(Vec::new()));
     let mut add = |name: &str, xml: &str| {
@@ -26,12 +29,16 @@ fn workbook(sheets: &[(&str, String)], strings: usize) -> Vec<u8> {
         links.push_str(&format!(
             r#"<Relationship Id="s{at}" Type="{RELATIONSHIP}/worksheet" Target="worksheets/{at}.xml"/>"#
         ));
-        add(&format!("xl/worksheets/{at}.xml"), &format!("<worksheet><sheetData>{rows}</sheetData></worksheet>"));
+        let content =
+            if rows.contains("<sheetData>") { rows.clone() } else { format!("<sheetData>{rows}</sheetData>") };
+        add(&format!("xl/worksheets/{at}.xml"), &format!("<worksheet>{content}</worksheet>"));
     }
     let root = format!(r#"<Relationship Id="w" Type="{RELATIONSHIP}/officeDocument" Target="xl/workbook.xml"/>"#);
     add("_rels/.rels", &format!("<Relationships>{root}</Relationships>"));
     add("xl/_rels/workbook.xml.rels", &format!("<Relationships>{links}</Relationships>"));
-    add("xl/workbook.xml", &format!(r#"<workbook xmlns:r="{RELATIONSHIP}"><sheets>{names}</sheets></workbook>"#));
+    // Like the libraries that write workbooks, this one leaves formulas to the program that opens the file.
+    let content = format!(r#"<sheets>{names}</sheets><calcPr fullCalcOnLoad="1"/>"#);
+    add("xl/workbook.xml", &format!(r#"<workbook xmlns:r="{RELATIONSHIP}">{content}</workbook>"#));
     add("xl/styles.xml", STYLES);
     add("xl/sharedStrings.xml", "<sst>");
     let thousand = "<si><t>a</t></si>".repeat(1_000);
@@ -52,6 +59,52 @@ fn rows(rows: &[&[&str]]) -> String {
 
 fn cases(bytes: &[u8]) -> Result<CaseTable, String> {
     try_cases(bytes, &Mapping::default())
+}
+
+fn pairs(table: &CaseTable) -> Vec<(&str, &str)> {
+    table.cases.iter().map(|case| (case.task.as_str(), case.expected.as_deref().unwrap())).collect()
+}
+
+#[test]
+fn a_merged_cell_holds_for_each_of_its_rows() {
+    let data = rows(&[&["Invoices"], &["input", "expected"], &["diesel", "Fuel"], &["petrol", ""], &["oil", ""]]);
+    let merged = r#"<mergeCells><mergeCell ref="A1:B1"/><mergeCell ref="B3:B4"/></mergeCells>"#;
+    let table = cases(&workbook(&[("May", format!("<sheetData>{data}</sheetData>{merged}"))], 0)).unwrap();
+    assert_eq!(pairs(&table), [("diesel", "Fuel"), ("petrol", "Fuel")]);
+    assert_eq!(table.ungraded, ["row 5"]);
+}
+
+#[test]
+fn hidden_rows_and_columns_are_left_out_and_reported_unless_a_flag_names_them() {
+    let shown = rows(&[&["Goods", "Note", "Expected"], &["diesel", "ask Fuel", "Fuel"]]);
+    let hidden = rows(&[&["tea", "old", "Food"]]).replace("<row>", r#"<row hidden="1">"#);
+    let hiding = |column: usize| {
+        let columns = format!(r#"<cols><col min="{column}" max="{column}" hidden="true"/></cols>"#);
+        workbook(&[("R&amp;D", format!("{columns}<sheetData>{shown}{hidden}</sheetData>"))], 0)
+    };
+    let table = cases(&hiding(2)).unwrap();
+    assert_eq!(pairs(&table), [("diesel", "Fuel")]);
+    assert!(table.warnings[0].contains("(1 in all, first row 3)"), "{:?}", table.warnings);
+    assert!(table.warnings[1].contains("Hidden columns were left out ('Note')"), "{:?}", table.warnings);
+
+    assert!(cases(&hiding(3)).unwrap_err().contains("hidden columns ('Expected')"));
+    assert_eq!(pairs(&try_cases(hiding(3), &flags(&["Goods"], "Expected")).unwrap()), [("diesel", "Fuel")]);
+}
+
+#[test]
+fn a_formula_without_a_result_is_reported_where_its_column_is_read() {
+    let with_results = |results: [&str; 2]| {
+        let row = |result: &str| format!("<row>{}<c><f>1+1</f>{result}</c>{}</row>", text("tea"), text("Food"));
+        workbook(&[("May", rows(&[&["Goods", "Net", "Expected"]]) + &results.map(row).concat())], 0)
+    };
+    for placeholder in ["", "<v/>", "<v>0</v>"] {
+        let file = with_results([placeholder; 2]);
+        let error = cases(&file).unwrap_err();
+        assert!(error.contains("row 2: the formula in 'Net' has no saved result"), "{error}");
+        assert_eq!(pairs(&try_cases(&file, &flags(&["Goods"], "Expected")).unwrap()), [("tea", "Food"); 2]);
+    }
+    let table = cases(&with_results(["<v>0</v>", "<v>2</v>"])).unwrap();
+    assert_eq!(pairs(&table), [(r#"{"Goods":"tea","Net":"0"}"#, "Food"), (r#"{"Goods":"tea","Net":"2"}"#, "Food")]);
 }
 
 #[test]
