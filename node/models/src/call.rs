@@ -26,7 +26,7 @@ const MAX_ERROR_BYTES: usize = 16 * 1024;
 const MAX_RETRY_AFTER: Duration = Duration::from_secs(60);
 const CHECK_MODEL: &str = "check the model's name and the key";
 const TIMED_OUT: &str = "it did not answer in time";
-const CHECK_API: &str = "check that it implements the configured API";
+pub(super) const CHECK_API: &str = "check that it implements the configured API";
 
 /// How long a call may take and how often it is tried.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -369,7 +369,8 @@ async fn send_once(
     let is_bad_input = matches!(Cause::of(&words), Some(Cause::Overflow | Cause::Schema));
     let delay = diagnosis::retry_delay(&headers, &bytes);
     let may_pass_later = delay.is_some() && diagnosis::tokens_per_minute(&words).is_none();
-    Err(if passing && (may_pass_later || !is_bad_input) {
+    let is_lasting = is_bad_input || words.contains(diagnosis::NO_QUOTA);
+    Err(if passing && (may_pass_later || !is_lasting) {
         (CallError::Busy { url, status, words }, delay)
     } else {
         (CallError::Refused { url, status, words }, None)

@@ -224,7 +224,7 @@ impl ChatModel {
     /// The wait that the service asked for.
     #[doc(hidden)]
     pub fn retry_delay(&self) -> Duration {
-        self.service.retry_delay()
+        self.recipient().retry_delay()
     }
 
     /// What lessons say drew them.

@@ -20,6 +20,10 @@ pub(super) const LOOPING: &str = "the model repeats itself";
 pub(super) const GREEDY_LOOP: &str = "the model's reasoning loops at temperature 0, which is no longer sent";
 pub(super) const SUSPENDED: &str = "the account is limited or disabled";
 pub(super) const CUT_OFF: &str = "it was cut off";
+pub(super) const EMPTY: &str = "no words in it";
+
+/// OpenAI's code for an account without credit. It comes with HTTP 429, like a rate limit, but waiting does not help.
+pub(super) const NO_QUOTA: &str = "insufficient_quota";
 
 /// What a failed call means for the next one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -39,23 +43,26 @@ pub enum Cause {
     Looping,
     /// The answer reached the output limit.
     CutOff,
+    /// The model ended its answer without a word.
+    Empty,
 }
 
 /// The causes of Folklore's own messages. The released [`CallError`](crate::CallError) has no field for a cause, so each
 /// constant serves as a code, whatever its wording.
-const OWN_MESSAGES: [(&str, Cause); 6] = [
+const OWN_MESSAGES: [(&str, Cause); 7] = [
     (OVERFLOW, Cause::Overflow),
     (FILTERED, Cause::Filtered),
     (LOOPING, Cause::Looping),
     (GREEDY_LOOP, Cause::Setting),
     (SUSPENDED, Cause::Account),
     (CUT_OFF, Cause::CutOff),
+    (EMPTY, Cause::Empty),
 ];
 
 /// Providers' phrases, in lower case. The first match wins.
 const PHRASES: &[(Cause, &[&str])] = &[
     (Cause::Filtered, &["content_filter", "content filter", "content management policy", "usage policy"]),
-    (Cause::Account, &["api key", "api_key", "credit balance", "usage limits", "failed_precondition"]),
+    (Cause::Account, &["api key", "api_key", "credit balance", "usage limits", "failed_precondition", NO_QUOTA]),
     (Cause::Overflow, &["context length", "context_length", "context size", "context window", "context limit"]),
     (Cause::Overflow, &["is too long", "too large to process", "request too large", "input token count"]),
     (Cause::Overflow, &["maximum input length", "maximum model length"]),
@@ -84,6 +91,7 @@ impl Cause {
             Self::Schema => "check that the server supports JSON schemas",
             Self::Looping => "use a larger model, or raise induction.temperature",
             Self::CutOff => "lower induction.reasoning_effort, or give the server a larger context window",
+            Self::Empty => super::call::CHECK_API,
         }
     }
 }

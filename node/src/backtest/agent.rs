@@ -2,10 +2,12 @@
 
 use std::{cell::Cell, env, time::Duration};
 
+use folklore_store::example::without_thinking;
 use serde::{Deserialize, Serialize};
 
 use super::{
     arm::Arm,
+    failure::Failure,
     learning::Rule,
     site::{Gateway, Models, Site},
 };
@@ -16,7 +18,7 @@ use crate::{
     precedents::Precedent,
     recall::examples::precedents::block,
     service::{
-        ChatModel, Endpoint, Patience,
+        CallError, Cause, ChatModel, Endpoint, Patience,
         chat::{Prompt, estimate_tokens},
     },
     timing,
@@ -25,6 +27,7 @@ use crate::{
 const TRIES: u32 = 4;
 const FIRST_PAUSE: Duration = Duration::from_secs(2);
 const LONGEST_PAUSE: Duration = Duration::from_secs(20);
+const EMPTY: &str = "the answer was empty";
 
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Reply {
@@ -36,6 +39,17 @@ pub(super) struct Reply {
     /// The lines of the precedents that it added.
     #[serde(default)]
     pub precedents: Vec<String>,
+    /// Why the model gave no answer, although the call reached it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unanswered: Option<String>,
+}
+
+/// What a call has brought.
+struct Completion {
+    /// The model's words, or why it has none.
+    text: Result<String, &'static str>,
+    /// As the server counts them.
+    tokens: Option<u64>,
 }
 
 pub(super) struct Agent {
@@ -86,37 +100,41 @@ impl Agent {
     }
 
     /// The error says why the call failed, after its retries.
-    pub async fn ask(&self, prompt: &Prompt, memory: Option<&Memory>) -> Result<Reply, String> {
+    pub async fn ask(&self, prompt: &Prompt, memory: Option<&Memory>) -> Result<Reply, Failure> {
         let Some(memory) = memory else {
-            let (text, counted) = call(&self.model, prompt).await?;
-            return Ok(Reply::new(prompt, &text, counted, 0));
+            return Ok(Reply::new(prompt, call(&self.model, prompt).await?, 0));
         };
         let run_name = memory.next_run_name();
-        let (text, counted) = call(&self.model.through_gateway(&memory.gateway.url, &run_name)?, prompt).await?;
+        let completion = call(&self.model.through_gateway(&memory.gateway.url, &run_name)?, prompt).await?;
         let Given { rules, precedents } = memory.given(run_name).await?;
         let texts = memory.rules.iter().filter(|rule| rules.contains(&rule.id)).map(|rule| rule.text.as_str());
         let block = block(&precedents, usize::MAX).map(|(text, _)| text);
         let added = texts.chain(block.as_deref()).map(estimate_tokens).sum();
         let precedents = precedents.into_iter().map(|precedent| precedent.text).collect();
-        Ok(Reply { rules, precedents, ..Reply::new(prompt, &text, counted, added) })
+        Ok(Reply { rules, precedents, ..Reply::new(prompt, completion, added) })
     }
 }
 
 impl Reply {
-    fn new(prompt: &Prompt, text: &str, counted_tokens: Option<u64>, added_tokens: u64) -> Self {
-        let tokens = counted_tokens.unwrap_or_else(|| prompt.tokens() + added_tokens + estimate_tokens(text));
-        Self { text: without_thinking(text).to_owned(), tokens, rules: Vec::new(), precedents: Vec::new() }
+    fn new(prompt: &Prompt, completion: Completion, added_tokens: u64) -> Self {
+        let unanswered = completion.text.as_ref().err().map(|reason| (*reason).to_owned());
+        let text = completion.text.unwrap_or_default();
+        let tokens = completion.tokens.unwrap_or_else(|| prompt.tokens() + added_tokens + estimate_tokens(&text));
+        Self { text, tokens, rules: Vec::new(), precedents: Vec::new(), unanswered }
+    }
+
+    /// Self-hosted servers may leave a model's reasoning at the start of its answer.
+    pub fn answer(&self) -> &str {
+        without_thinking(&self.text).trim()
+    }
+
+    /// Why there is no answer to grade.
+    pub fn why_unanswered(&self) -> Option<&str> {
+        if self.answer().is_empty() { Some(self.unanswered.as_deref().unwrap_or(EMPTY)) } else { None }
     }
 }
 
-/// Self-hosted servers may leave a model's reasoning at the start of its answer.
-fn without_thinking(reply: &str) -> &str {
-    let after_thinking = reply.trim_start().strip_prefix("<think>").and_then(|rest| rest.split_once("</think>"));
-    after_thinking.map_or(reply, |(_, answer)| answer).trim()
-}
-
-/// Returns the answer, and its tokens if the server counts them.
-async fn call(model: &ChatModel, prompt: &Prompt) -> Result<(String, Option<u64>), String> {
+async fn call(model: &ChatModel, prompt: &Prompt) -> Result<Completion, Failure> {
     let patience = Patience {
         timeout: Duration::from_secs(DEFAULT_TIMEOUT_S),
         tries: TRIES,
@@ -124,11 +142,24 @@ async fn call(model: &ChatModel, prompt: &Prompt) -> Result<(String, Option<u64>
         most_pause: LONGEST_PAUSE,
     };
     // A call that has timed out may be billed, and would most likely time out again.
-    let asked = model.ask_while(prompt, &[], patience, &|error| !error.timed_out()).await;
-    match asked.answer {
-        Ok(text) => Ok((text, asked.tokens)),
-        Err(error) => Err(error.to_string().replace("; the request will be retried", "")),
+    let again = |error: &CallError| !error.timed_out();
+    let mut asked = model.ask_while(prompt, &[], patience, &again).await;
+    // The limit is this program's, and not the agent's. It has been raised by now.
+    if asked.answer.as_ref().is_err_and(|error| error.cause() == Some(Cause::CutOff)) {
+        asked = model.ask_while(prompt, &[], patience, &again).await;
     }
+    let text = match asked.answer {
+        Ok(text) => Ok(text),
+        // The user's agent would fail such a task too. Leaving it out would favour the arm in which it happens.
+        Err(error) => Err(match error.cause() {
+            Some(Cause::Empty) => EMPTY,
+            Some(Cause::Filtered) => "the model or its content filter declined",
+            Some(Cause::Looping) => "the model repeated itself until its output limit",
+            Some(Cause::CutOff) => "the answer was cut off at the output limit",
+            _ => return Err(Failure::of_call(&error, model.retry_delay())),
+        }),
+    };
+    Ok(Completion { text, tokens: asked.tokens })
 }
 
 impl Memory {

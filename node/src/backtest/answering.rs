@@ -13,6 +13,7 @@ use super::{
     arm::Arm,
     case_result::Attempt,
     cases::TestCase,
+    failure::{Failure, Scope, stopped},
     folder::digest,
     grader::Grader,
     journal::{Entry, Journal},
@@ -46,6 +47,8 @@ pub(super) struct Answering<'a> {
 pub(super) enum Rules {
     Unwritten,
     None,
+    /// The writer has failed, so the arms with rules are left out.
+    Failed,
     /// With their fingerprint.
     Given(String),
 }
@@ -57,6 +60,18 @@ struct Call<'a> {
     arm: Arm,
 }
 
+/// How one pass over the open calls has ended.
+#[derive(Default)]
+struct Pass<'a> {
+    has_answers: bool,
+    /// A failure that concerns all calls.
+    obstacle: Option<Failure>,
+    /// The calls that met it, and those that were not started.
+    postponed: Vec<Call<'a>>,
+    /// The last error of an arm that kept failing.
+    fatal_error: Option<String>,
+}
+
 impl<'a> Answering<'a> {
     pub fn missing_calls(&self) -> Calls {
         let tokens: Vec<u64> = self.unanswered().map(|call| self.prompt(call.case).tokens()).collect();
@@ -65,7 +80,7 @@ impl<'a> Answering<'a> {
 
     /// The arms that are asked. Any other has the very same prompts as one of them.
     pub fn arms(&self) -> BTreeSet<Arm> {
-        Arm::WITH_MODEL.map(|arm| self.asked_for(arm)).into()
+        self.reported_arms().map(|arm| self.asked_for(arm)).collect()
     }
 
     pub fn lacks_answers(&self, arm: Arm) -> bool {
@@ -73,13 +88,14 @@ impl<'a> Answering<'a> {
     }
 
     /// Gets one of the baseline's answers graded, so that a bad key or grader shows before the writer is paid.
-    pub async fn probe(&self) -> Answer<()> {
+    pub async fn probe(&self, observer: &mut dyn Observer) -> Answer<()> {
         let mut last_error = String::new();
-        for case in self.cases.iter().take(PROBES) {
-            match self.attempt(Call { case, arm: Arm::None }, None).await? {
-                Some(error) => last_error = error,
-                None => return Ok(()),
+        for (earlier_probes, case) in self.cases.iter().take(PROBES).enumerate() {
+            let Some(failure) = self.attempt(Call { case, arm: Arm::None }, None).await? else { return Ok(()) };
+            if earlier_probes + 1 < PROBES {
+                failure.wait_out(earlier_probes, observer).await?;
             }
+            last_error = failure.reason;
         }
         Err(ApiError::failed(format!("the first test cases all failed: {last_error}")))
     }
@@ -91,47 +107,88 @@ impl<'a> Answering<'a> {
         memories: &BTreeMap<Arm, Memory>,
         observer: &mut dyn Observer,
     ) -> Answer<()> {
-        let mut open: Vec<Call<'_>> = self.calls().filter(|call| self.result(*call).passed.is_none()).collect();
-        let total = self.calls().count();
-        let mut done = total - open.len();
+        let mut open: Vec<Call<'a>> = self.calls().filter(|call| self.result(*call).passed.is_none()).collect();
+        let mut done = self.calls().count() - open.len();
         open.retain(|call| arms.contains(&call.arm));
         // Calls that keep failing must not stand in the way of the others.
         open.sort_by_cached_key(|call| self.result(*call).error.is_some());
-        let mut failures_in_a_row = [0; Arm::WITH_MODEL.len()];
-        let mut fatal_error = None;
-        let has_given_up = Cell::new(false);
-        // Calls that are under way are paid for, so they are awaited even after giving up.
-        let mut attempts = stream::iter(open)
-            .take_while(|_| ready(!has_given_up.get()))
-            .map(|call| async move { (call.arm, self.attempt(call, memories.get(&call.arm)).await) })
-            .buffer_unordered(self.concurrency);
-        observer.progress("Answering", done, total);
-        while let Some((arm, attempt)) = attempts.next().await {
-            let error = attempt?;
-            let failures = &mut failures_in_a_row[arm as usize];
-            *failures = if error.is_some() { *failures + 1 } else { 0 };
-            if *failures == MAX_FAILURES_IN_A_ROW {
-                has_given_up.set(true);
-                fatal_error = error;
+        let mut waits = 0;
+        let fatal_error = loop {
+            let pass = self.pass(&open, memories, &mut done, observer).await?;
+            let Some(obstacle) = pass.obstacle else { break pass.fatal_error };
+            if pass.has_answers {
+                waits = 0;
             }
-            done += 1;
-            observer.progress("Answering", done, total);
-        }
+            obstacle.wait_out(waits, observer).await?;
+            waits += 1;
+            open = pass.postponed;
+        };
         let mut results = self.calls().map(|call| self.result(call));
         let has_untried = results.any(|attempt| attempt.passed.is_none() && attempt.error.is_none());
         match fatal_error {
-            Some(error) if has_untried => Err(ApiError::failed(format!(
-                "stopped after {MAX_FAILURES_IN_A_ROW} failures in a row: {error}. The answers so far are saved, and \
-                 the same command resumes"
-            ))),
+            Some(error) if has_untried => {
+                Err(stopped(&format!("after {MAX_FAILURES_IN_A_ROW} failures in a row: {error}")))
+            }
             _ => Ok(()),
         }
+    }
+
+    /// Makes the `open` calls until one shows that further ones are futile, and counts those that end in `done`.
+    async fn pass(
+        &self,
+        open: &[Call<'a>],
+        memories: &BTreeMap<Arm, Memory>,
+        done: &mut usize,
+        observer: &mut dyn Observer,
+    ) -> Answer<Pass<'a>> {
+        let total = self.calls().count();
+        let mut pass = Pass::default();
+        let mut started = 0;
+        let mut failures_in_a_row = [0; Arm::WITH_MODEL.len()];
+        let has_given_up = Cell::new(false);
+        // Calls that are under way are paid for, so they are awaited even after giving up.
+        let mut attempts = stream::iter(open.iter().copied())
+            .take_while(|_| ready(!has_given_up.get()))
+            .map(|call| async move { (call, self.attempt(call, memories.get(&call.arm)).await) })
+            .buffer_unordered(self.concurrency);
+        observer.progress("Answering", *done, total);
+        while let Some((call, attempt)) = attempts.next().await {
+            started += 1;
+            let failures = &mut failures_in_a_row[call.arm as usize];
+            match attempt? {
+                None => {
+                    *failures = 0;
+                    pass.has_answers = true;
+                }
+                Some(Failure { reason, scope: Scope::Call }) => {
+                    *failures += 1;
+                    if *failures == MAX_FAILURES_IN_A_ROW {
+                        has_given_up.set(true);
+                        pass.fatal_error = Some(reason);
+                    }
+                }
+                Some(obstacle) => {
+                    has_given_up.set(true);
+                    pass.obstacle = Some(obstacle);
+                    pass.postponed.push(call);
+                    continue;
+                }
+            }
+            *done += 1;
+            observer.progress("Answering", *done, total);
+        }
+        pass.postponed.extend_from_slice(&open[started..]);
+        Ok(pass)
     }
 
     /// For each case.
     pub fn results(&self) -> Vec<BTreeMap<Arm, Attempt>> {
         let result = |case: &'a TestCase, arm: Arm| (arm, self.result(Call { case, arm: self.asked_for(arm) }));
-        self.cases.iter().map(|case| Arm::WITH_MODEL.map(|arm| result(case, arm)).into()).collect()
+        self.cases.iter().map(|case| self.reported_arms().map(|arm| result(case, arm)).collect()).collect()
+    }
+
+    fn reported_arms(&self) -> impl Iterator<Item = Arm> {
+        Arm::WITH_MODEL.into_iter().filter(|arm| !arm.has_rules() || self.rules != Rules::Failed)
     }
 
     fn asked_for(&self, arm: Arm) -> Arm {
@@ -168,11 +225,16 @@ impl<'a> Answering<'a> {
     }
 
     /// Gets what the call lacks, and saves it. Returns why that failed, if it did. An error is one of the disk.
-    async fn attempt(&self, call: Call<'_>, memory: Option<&Memory>) -> Answer<Option<String>> {
+    async fn attempt(&self, call: Call<'_>, memory: Option<&Memory>) -> Answer<Option<Failure>> {
         let key = self.key(call);
         if !matches!(self.journal.get(&key), Some(Entry::Reply(_))) {
-            let reply = self.agent.ask(&self.prompt(call.case), memory).await;
-            self.journal.put(key, reply.map_or_else(Entry::Error, Entry::Reply))?;
+            match self.agent.ask(&self.prompt(call.case), memory).await {
+                Ok(reply) => self.journal.put(key, Entry::Reply(reply))?,
+                Err(failure) => {
+                    self.journal.put(key, Entry::Error(failure.reason.clone()))?;
+                    return Ok(Some(failure));
+                }
+            }
         }
         if let Grader::Command(grader) = self.grader
             && let Attempt { answer: Some(answer), passed: None, .. } = self.result(call)
@@ -180,7 +242,7 @@ impl<'a> Answering<'a> {
             let grade = grader.judge(call.case, &answer).await;
             self.journal.put(grader.key(call.case, &answer), grade.map_or_else(Entry::Error, Entry::Passed))?;
         }
-        Ok(self.result(call).error)
+        Ok(self.result(call).error.map(Failure::from))
     }
 
     /// What the journal knows of a call.
@@ -193,15 +255,18 @@ impl<'a> Answering<'a> {
     }
 
     fn graded(&self, case: &TestCase, reply: Reply) -> Attempt {
+        let answer = reply.answer().to_owned();
+        let unanswered = reply.why_unanswered().map(str::to_owned);
         let (passed, error) = match self.grader {
-            Grader::ByValue => (Some(is_same_answer(&reply.text, &case.expected)), None),
-            Grader::Command(grader) => match self.journal.get(&grader.key(case, &reply.text)) {
+            _ if unanswered.is_some() => (Some(false), None),
+            Grader::ByValue => (Some(is_same_answer(&answer, &case.expected)), None),
+            Grader::Command(grader) => match self.journal.get(&grader.key(case, &answer)) {
                 Some(Entry::Passed(passed)) => (Some(passed), None),
                 Some(Entry::Error(error)) => (None, Some(error)),
                 _ => (None, None),
             },
         };
-        let Reply { text, tokens, rules, precedents } = reply;
-        Attempt { answer: Some(text), passed, error, tokens, rules, precedents }
+        let Reply { tokens, rules, precedents, .. } = reply;
+        Attempt { answer: Some(answer), unanswered, passed, error, tokens, rules, precedents }
     }
 }

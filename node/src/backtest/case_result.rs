@@ -22,6 +22,8 @@ pub(crate) struct CaseResult {
 #[derive(Default, Serialize)]
 pub(crate) struct Attempt {
     pub answer: Option<String>,
+    /// Why the answer is empty, which makes it wrong.
+    pub unanswered: Option<String>,
     /// Null if the call or the grader failed.
     pub passed: Option<bool>,
     pub error: Option<String>,

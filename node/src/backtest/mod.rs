@@ -17,6 +17,7 @@ mod answering;
 mod arm;
 mod case_result;
 mod cases;
+mod failure;
 mod folder;
 mod grader;
 mod guess;

@@ -22,7 +22,8 @@ use crate::api::{Answer, ApiError};
 
 #[derive(Serialize)]
 pub(crate) struct Report {
-    /// That of the first comparison: of a default site with no memory, or of the first precedent if there is no model.
+    /// That of the first comparison: of a default site with no memory, of precedents alone if the writer has failed, or
+    /// of the first precedent if there is no model.
     pub verdict: Verdict,
     /// The verdict in words.
     pub summary: String,
@@ -36,8 +37,10 @@ pub(crate) struct Report {
     pub stopped_fields: BTreeSet<String>,
     /// Null without `--sites`, like `sites_svg`.
     pub pooling: Option<Pooling>,
-    /// Null without a model.
+    /// Null without a model, and if there is a `writer_error`.
     pub writer: Option<Writer>,
+    /// Why the arms with rules are missing.
+    pub writer_error: Option<String>,
     pub rules: Vec<Rule>,
     pub warnings: Vec<String>,
     /// Every test case, oldest first.
@@ -109,6 +112,10 @@ impl Report {
     pub(super) fn new(setup: Setup, study: &Study, outcome: Option<Outcome>) -> Answer<Self> {
         let Study { split, forecast, .. } = study;
         let (learned, attempts) = outcome.map(|outcome| (outcome.learned, outcome.attempts)).unzip();
+        let (learned, writer_error) = match learned.transpose() {
+            Ok(learned) => (learned, None),
+            Err(error) => (None, Some(error)),
+        };
         let mut attempts = attempts.into_iter().flatten();
         let results = Vec::from_iter(
             split
@@ -130,14 +137,20 @@ impl Report {
                  first error: {error}"
             ));
         }
+        warnings.extend(writer_error.as_ref().map(|error| format!("the arms with rules did not run: {error}")));
+        warnings.extend(warnings::about_unanswered(&results));
         warnings.extend(warnings::about_answers(&results));
         let arms = Vec::from_iter(paired[0].arms.keys().map(|arm| ArmResult::new(*arm, &results, &paired)));
         let has_all_rules = learned.as_ref().is_none_or(|learned| learned.shortcomings().is_empty());
+        // The verdict on precedents then stands in for that on a whole site.
+        let stands_in = |arm: Arm| writer_error.is_some() && arm == Arm::Precedents;
         let compared = Arm::COMPARED.into_iter().filter(|(arm, _)| paired[0].arms.contains_key(arm));
         let comparisons = Vec::from_iter(compared.map(|(arm, baseline)| {
-            Comparison::new(arm, baseline, &results, has_all_rules || arm.has_rules() == baseline.has_rules())
+            let is_complete = (has_all_rules || arm.has_rules() == baseline.has_rules()) && !stands_in(arm);
+            Comparison::new(arm, baseline, &results, is_complete)
         }));
-        let remarks = [learned.as_ref().and_then(|it| about_rules(it, &arms)), about_precedents(study)];
+        let left_out = comparisons[0].with_ungraded_as_wrong(&results);
+        let remarks = [left_out, learned.as_ref().and_then(|it| about_rules(it, &arms)), about_precedents(study)];
         let sentences = Vec::from_iter([comparisons[0].describe()].into_iter().chain(remarks.into_iter().flatten()));
         let (writer, rules) = learned.map(|learned| (learned.writer, learned.rules)).unzip();
         Ok(Self {
@@ -150,6 +163,7 @@ impl Report {
             stopped_fields: forecast.stopped.clone(),
             pooling: study.pooling.clone(),
             writer,
+            writer_error,
             rules: rules.unwrap_or_default(),
             warnings,
             results,
@@ -267,6 +281,16 @@ impl Comparison {
         format!("{} ({} to {})", points(self.difference), points(self.interval.low), points(self.interval.high))
     }
 
+    /// The difference over all test cases, if some are left out. Calls may fail more often in one arm.
+    fn with_ungraded_as_wrong(&self, results: &[CaseResult]) -> Option<String> {
+        if results.iter().all(CaseResult::is_paired) {
+            return None;
+        }
+        let passed = |arm: Arm| results.iter().filter(|case| case.has_passed(arm)).count() as f64;
+        let difference = (passed(self.arm) - passed(self.baseline)) / results.len() as f64;
+        Some(format!("If failed calls count as wrong answers, the difference is {} points.", points(difference)))
+    }
+
     fn describe(&self) -> String {
         let finding = match self.verdict {
             Verdict::Gain => "Gain",
@@ -276,6 +300,7 @@ impl Comparison {
         };
         let subject = match self.arm {
             Arm::FirstPrecedent => "for the first precedent against the commonest answer",
+            Arm::Precedents => "with precedents alone",
             _ => "with memory",
         };
         format!(

@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{
     api::{Answer, ApiError},
-    formats::table::CaseRow,
+    formats::table::{CaseRow, is_comparable_answer},
 };
 
 /// The commonest labels that the default prompt lists.
@@ -62,8 +62,9 @@ impl SystemPrompt {
         let instruction = if let Some(fields) = json_fields(answers) {
             format!("Reply with a JSON object alone. Its fields are: {}.", fields.join(", "))
         } else if are_labels(answers) {
-            labels.extend(answers.iter().take(MAX_LABELS).map(|(label, _)| *label));
+            labels.extend(answers.iter().take(MAX_LABELS).map(|(label, _)| on_one_line(label)));
             labels.sort_unstable();
+            labels.dedup();
             format!("Reply with one of these labels alone, exactly as it is written:\n\n{}", labels.join("\n"))
         } else {
             "Reply with the answer alone, without an explanation.".to_owned()
@@ -103,10 +104,17 @@ impl SystemPrompt {
 
 /// Whether the answers are short, and at least half of the cases have one that recurs.
 pub(super) fn are_labels(answers: &[(&str, usize)]) -> bool {
-    let is_short = |answer: &str| answer.len() <= MAX_LABEL_BYTES && !answer.contains('\n');
+    // A cell may have a line break inside its label.
+    let is_short = |answer: &str| {
+        answer.len() <= MAX_LABEL_BYTES && (!answer.contains('\n') || is_comparable_answer(&on_one_line(answer)))
+    };
     let cases: usize = answers.iter().map(|(_, count)| count).sum();
     let recurring: usize = answers.iter().map(|(_, count)| *count).filter(|count| *count > 1).sum();
     answers.iter().all(|(answer, _)| is_short(answer)) && 2 * recurring >= cases
+}
+
+fn on_one_line(label: &str) -> String {
+    label.lines().map(str::trim).collect::<Vec<_>>().join(" ")
 }
 
 /// `None` unless all answers are JSON objects with a few fields between them.

@@ -14,7 +14,7 @@ use super::{
     folder::Folder,
     grader::Grader,
     journal::Journal,
-    learning::{self, Calls, Learned, Stage},
+    learning::{self, Calls, Learned, Rule, Stage},
     site::{Models, Site},
 };
 use crate::api::Answer;
@@ -30,7 +30,8 @@ pub(super) struct Trial {
 
 /// What the model's arms have come to.
 pub(super) struct Outcome {
-    pub learned: Learned,
+    /// The error says why there is no rule to test. The arms with rules are then missing.
+    pub learned: Result<Learned, String>,
     /// For each test case.
     pub attempts: Vec<BTreeMap<Arm, Attempt>>,
 }
@@ -62,13 +63,21 @@ impl Trial {
 
     pub async fn run(&self, study: &Study, observer: &mut dyn Observer) -> Answer<Outcome> {
         let learned = match learning::set_up(&self.with_rules, observer).await? {
-            Stage::Learned(learned) => learned,
+            Stage::Learned(learned) => Ok(learned),
             Stage::Planned(calls) => {
-                self.answering(study, None).probe().await?;
-                learning::learn(&self.with_rules, calls, observer).await?
+                self.answering(study, None).probe(observer).await?;
+                learning::learn(&self.with_rules, calls, observer).await.map_err(|error| error.to_string())
             }
         };
-        let answering = self.answering(study, Some(&learned));
+        let (answering, rules) = match &learned {
+            Ok(learned) => (self.answering(study, Some(learned)), learned.rules.as_slice()),
+            Err(error) => {
+                observer.warn(&format!("going on without the arms that have rules: {error}"));
+                // Its daemon would keep calling the writer.
+                self.with_rules.stop().await?;
+                (Answering { rules: Rules::Failed, ..self.answering(study, None) }, [].as_slice())
+            }
+        };
         let mut first_round = answering.arms();
         let mut second_round = BTreeSet::new();
         if first_round.contains(&Arm::Both) {
@@ -77,11 +86,12 @@ impl Trial {
         for arms in [first_round, second_round].iter().filter(|arms| !arms.is_empty()) {
             let mut memories = BTreeMap::new();
             for arm in arms.iter().filter(|arm| **arm != Arm::None && answering.lacks_answers(**arm)) {
-                memories.insert(*arm, self.serve(*arm, &learned, observer).await?);
+                memories.insert(*arm, self.serve(*arm, rules, observer).await?);
             }
             answering.complete(arms, &memories, observer).await?;
         }
-        Ok(Outcome { attempts: answering.results(), learned })
+        let attempts = answering.results();
+        Ok(Outcome { learned, attempts })
     }
 
     /// Returns once the sites' processes have ended.
@@ -90,9 +100,9 @@ impl Trial {
         first.and(second)
     }
 
-    async fn serve(&self, arm: Arm, learned: &Learned, observer: &mut dyn Observer) -> Answer<Memory> {
+    async fn serve(&self, arm: Arm, rules: &[Rule], observer: &mut dyn Observer) -> Answer<Memory> {
         if arm.has_rules() {
-            return Memory::start(&self.with_rules, arm, learned.rules.clone()).await;
+            return Memory::start(&self.with_rules, arm, rules.to_vec()).await;
         }
         learning::import_only(&self.without_rules, observer).await?;
         Memory::start(&self.without_rules, arm, Vec::new()).await

@@ -1,6 +1,6 @@
 //! Finds what would make a split's result misleading.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 
 use super::{
     arm::Arm,
@@ -20,6 +20,26 @@ const MIN_CHANGES_IN_TEST: f64 = 20.0;
 pub(super) fn about(split: &Split) -> Vec<String> {
     let checks = [undated, sorted_by_answer, repeats, untestable, several_projects, few_cases];
     checks.iter().filter_map(|check| check(split)).collect()
+}
+
+/// How often the model has given no answer in each arm.
+pub(super) fn about_unanswered(results: &[CaseResult]) -> Option<String> {
+    let mut counts: BTreeMap<Arm, usize> = BTreeMap::new();
+    let mut first = None;
+    for case in results {
+        for (arm, attempt) in &case.arms {
+            if let Some(reason) = &attempt.unanswered {
+                *counts.entry(*arm).or_default() += 1;
+                first.get_or_insert((&case.place, reason));
+            }
+        }
+    }
+    let (place, reason) = first?;
+    let counts: Vec<String> = counts.iter().map(|(arm, cases)| format!("{cases} with {}", arm.label())).collect();
+    Some(format!(
+        "the model gave no answer to some test cases, which count as wrong: {}. For the first ({place}), {reason}",
+        counts.join(", ")
+    ))
 }
 
 /// Whether a site has kept precedents from the model, which the older cases have for a test case.

@@ -11,7 +11,7 @@ pub(super) use self::args::BacktestArgs;
 use self::progress::Progress;
 use super::{Context, EXIT_SKIPPED, prompt};
 use crate::{
-    api::{Answer, ApiError},
+    api::{Answer, ApiError, ErrorCode},
     backtest::{Backtest, Models, Report},
 };
 
@@ -25,6 +25,9 @@ pub(super) async fn run(args: BacktestArgs, context: &mut Context) -> Answer<u8>
     }
     let report = result?;
     context.show_own(&report, |report| text::report(report, &args.site_command(models.as_ref())))?;
+    if report.writer_error.is_some() {
+        return Ok(ErrorCode::Failed.exit_code());
+    }
     Ok(if report.cases.paired < report.cases.test { EXIT_SKIPPED } else { 0 })
 }
 

@@ -1,10 +1,10 @@
-//! Backtests that are killed, or whose calls fail.
+//! Backtests that are killed, or whose writer fails.
 
 use std::{fs, process::Stdio};
 
 use folklore_tests::{PATIENCE, command::KilledOnDrop, until};
 
-use super::bench::{ARMS, Bench, TEST_CASES, TEST_WORD, by_policy, follows_rules, is_task, rule, task_in};
+use super::bench::{ARMS, Bench, TEST_CASES, TEST_WORD, by_policy, follows_rules, is_task, rule};
 
 fn start(bench: &Bench, args: &[&str]) -> KilledOnDrop {
     KilledOnDrop(bench.command(args).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap())
@@ -42,37 +42,6 @@ fn a_grader_ends_with_a_killed_backtest() {
 }
 
 #[test]
-fn a_failed_call_is_no_wrong_answer_and_is_asked_again() {
-    let bench = Bench::new(by_policy);
-    bench.model.follow(|prompt| match is_task(prompt) {
-        true if task_in(prompt).starts_with("Invoice 117 ") && prompt.contains("BEGIN FOLKLORE") => String::new(),
-        true => follows_rules(prompt),
-        false => rule(),
-    });
-    let report = bench.run(&["--json", "--test", "8"]).code(6).json();
-    let with_rules = &report["arms"][1];
-    assert_eq!([&report["cases"]["paired"], &with_rules["passed"], &with_rules["failures"]], [7, 7, 1]);
-    assert!(report["warnings"].to_string().contains("left out 1 test case"), "{report}");
-
-    bench.answer_all();
-    assert_eq!(bench.run(&["--json", "--test", "8"]).ok().json()["arms"][1]["passed"], 8);
-    assert_eq!(bench.tasks().len(), ARMS * 8 + 3);
-}
-
-#[test]
-fn a_server_that_keeps_failing_stops_the_backtest_early() {
-    let bench = Bench::new(by_policy);
-    bench.model.follow(|prompt| match is_task(prompt) {
-        true if task_in(prompt).starts_with("Invoice 96 ") => follows_rules(prompt),
-        true => String::new(),
-        false => rule(),
-    });
-    assert!(bench.run(&[]).code(1).stderr.contains("failures in a row"));
-    assert!(bench.tasks().len() < ARMS * TEST_CASES / 2, "{} calls", bench.tasks().len());
-    bench.assert_no_process();
-}
-
-#[test]
 fn a_writer_that_fails_or_is_overruled_does_not_look_like_no_gain() {
     let bench = Bench::new(by_policy);
     bench.model.follow(|prompt| if is_task(prompt) { follows_rules(prompt) } else { "I cannot say.".to_owned() });
@@ -84,5 +53,7 @@ fn a_writer_that_fails_or_is_overruled_does_not_look_like_no_gain() {
     bench.model.follow(move |prompt| if is_task(prompt) { follows_rules(prompt) } else { risky.clone() });
     let ran = bench.run(&[]).code(1);
     assert!(ran.stderr.contains("withholds 1 rule"), "{}", ran.stderr);
-    assert_eq!(bench.tasks().len(), 1);
+    // Only the arms without rules have run, and only once.
+    assert_eq!(bench.tasks().len(), 2 * TEST_CASES);
+    bench.assert_no_process();
 }

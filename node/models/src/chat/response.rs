@@ -9,7 +9,7 @@ use super::{Asked, ChatModel, ChatProvider, dialect::Dialect, request::Ordered};
 use crate::{
     CallError, Patience,
     call::excerpt,
-    diagnosis::{CUT_OFF, FILTERED, GREEDY_LOOP, LOOPING, OVERFLOW, SUSPENDED},
+    diagnosis::{CUT_OFF, EMPTY, FILTERED, GREEDY_LOOP, LOOPING, OVERFLOW, SUSPENDED},
 };
 
 /// Reported usage above this is implausible.
@@ -106,7 +106,7 @@ impl ChatModel {
             }
             _ if choice.is_null() => invalid(format!("no {list} in it")),
             _ if text.trim().is_empty() => {
-                invalid(format!("no words in it; stop reason '{}'", shorten(&normalise(stop, Lines::One), 120)))
+                invalid(format!("{EMPTY}; stop reason '{}'", shorten(&normalise(stop, Lines::One), 120)))
             }
             _ => Ok(text),
         }

@@ -59,7 +59,7 @@ pub(super) fn report(report: &Report, site_command: &str) -> String {
         report.setup.page,
         quoted(&report.setup.folder),
     ));
-    if report.verdict != Verdict::Gain {
+    if report.verdict != Verdict::Gain && report.writer_error.is_none() {
         parts.push(WITHOUT_GAIN.to_owned());
     }
     parts.push(use_of_site(report));
@@ -109,7 +109,8 @@ fn figures(report: &Report) -> String {
             row.remove(RULES_COLUMN);
         }
     } else {
-        rows.insert(1 + Arm::WITH_MODEL.len(), vec!["without a model:".to_owned()]);
+        let model_arms = report.arms.iter().filter(|result| Arm::WITH_MODEL.contains(&result.arm)).count();
+        rows.insert(1 + model_arms, vec!["without a model:".to_owned()]);
     }
     format!("{}\n{}", table(rows), report.precedents_summary)
 }
