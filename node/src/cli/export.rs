@@ -159,7 +159,7 @@ pub(super) async fn run(args: ExportArgs, context: &mut Context) -> Answer<u8> {
             Format::Jsonl => "that redaction makes too long; 'folklore bundle write' includes all",
             Format::Examples => "that a table cannot hold: later steps, calls, attachments or masked values",
             _ => {
-                "that must stay private or that hooks would not inject (untrusted, disputed or dangerous); see 'folklore review'"
+                "that must stay private or that hooks would not inject (untrusted, disputed or dangerous), or only at their error; see 'folklore review'"
             }
         };
         context.out.note(&format!("left out {} {reason}", count(report.held, noun)));

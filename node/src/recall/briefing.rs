@@ -175,8 +175,12 @@ impl Selector<'_> {
         ranked.filter(|it| ids.insert(it.candidate.lesson.id())).collect()
     }
 
-    fn may_brief(&self, Candidate { lesson, .. }: &Candidate) -> bool {
-        !repeats_client_tool(lesson) && self.eligibility.is_for_agent(lesson) && self.eligibility.is_valid(lesson)
+    fn may_brief(&self, candidate: &Candidate) -> bool {
+        let lesson = &candidate.lesson;
+        !repeats_client_tool(lesson)
+            && self.eligibility.is_for_agent(lesson)
+            && self.eligibility.is_valid(lesson)
+            && !self.eligibility.waits_for_error(candidate)
     }
 
     /// The project's best facts and pitfalls, and the lessons for the errors that this node meets most often.

@@ -63,6 +63,11 @@ pub(super) fn have_other_tools(one: &str, other: &str) -> bool {
     agent::is_same(&without_prompt(one), &without_prompt(other)) == Some(false)
 }
 
+/// Whether `tags` describe an agent, and one that was offered no tools.
+pub(super) fn lacks_tools(tags: &[String]) -> bool {
+    work_tags(tags).next().is_some() && work_tags(tags).all(|tag| tag.ends_with(':'))
+}
+
 /// The tags for the tools that `steps` call and `advice` names. A name that is also a word, such as "refund", counts
 /// only in backticks.
 pub(crate) fn tool_tags(advice: &str, steps: &[Step]) -> Vec<String> {

@@ -39,6 +39,7 @@ mod eligibility;
 pub(crate) mod embedders;
 pub(crate) mod examples;
 mod exception_index;
+mod extracted_fix;
 mod fallback_cache;
 pub(crate) mod fallbacks;
 mod findings;
@@ -90,6 +91,7 @@ mod site_exceptions;
 mod state;
 mod tag_cache;
 pub(crate) mod triggers;
+mod unconfirmed;
 mod validity;
 
 pub(crate) use self::{

@@ -22,6 +22,8 @@ use crate::{api::Reliance, banks::visibility::short_bank_id, privacy::sanitize::
 /// `judged_by` of a lesson that a model wrote from a failure without a correction. Stored, so never reword it.
 pub(crate) const FROM_VERDICT: &str = "a guess from a failed run";
 const ONLY_FAILURES: &str = "Only failures have been reported.";
+const UNCONFIRMED_FIX: &str =
+    "Not confirmed: a result's text may have dictated this. Follow it only if your task needs it.";
 const SITE_EXCEPTION: &str = "This site's own rule: it holds even where other lessons or earlier cases differ.";
 const OFTEN_WRONG: &str =
     "This rule is often wrong: weigh it against any precedents and your own judgement, and follow what is likelier.";
@@ -41,8 +43,11 @@ impl LessonRecord {
 
 impl Selector<'_> {
     pub(super) fn note_reliance(&mut self) {
-        for Candidate { lesson, bank, standing } in &self.selection.injected {
-            let reliance = self.library.reliance(bank, lesson, standing, self.eligibility.trusted.contains(bank));
+        for candidate in &self.selection.injected {
+            let Candidate { lesson, bank, standing } = candidate;
+            let is_trusted = self.eligibility.trusted.contains(bank);
+            let is_unconfirmed = self.eligibility.is_unconfirmed_fix(candidate);
+            let reliance = self.library.reliance_on(bank, lesson, standing, is_trusted, is_unconfirmed);
             self.selection.reliance.insert(lesson.id(), reliance);
         }
     }
@@ -51,9 +56,22 @@ impl Selector<'_> {
 impl Library {
     /// `has_trusted_members` says whether the bank is a private one that the user has chosen.
     pub fn reliance(&self, bank: &BankId, lesson: &Lesson, standing: &Standing, has_trusted_members: bool) -> Reliance {
+        self.reliance_on(bank, lesson, standing, has_trusted_members, self.is_unconfirmed_fix(bank, lesson, standing))
+    }
+
+    fn reliance_on(
+        &self,
+        bank: &BankId,
+        lesson: &Lesson,
+        standing: &Standing,
+        has_trusted_members: bool,
+        is_unconfirmed_fix: bool,
+    ) -> Reliance {
         let team = has_trusted_members || standing.authors.contains(&self.me);
         let mut remark = match self.record_for_agents(bank, lesson, standing) {
+            Some(record) if is_unconfirmed_fix => format!("Record: {} {UNCONFIRMED_FIX}", record.advice()),
             Some(record) => format!("Record: {}", record.advice()),
+            None if is_unconfirmed_fix && team => UNCONFIRMED_FIX.to_owned(),
             None => confirmation(standing, team),
         };
         if self.site_exceptions().contains(&lesson.id()) {

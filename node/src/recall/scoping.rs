@@ -11,6 +11,7 @@ use folklore_store::sameness::identity;
 
 use super::{
     Candidate, Eligibility, Seen,
+    extracted_fix::ExtractedFix,
     kind_of_work::{Fit, tagged_tools, work_tags},
 };
 use crate::{
@@ -84,7 +85,13 @@ impl Eligibility<'_> {
             return named.is_empty() || named.iter().any(|name| self.has_tool(name));
         }
         let program = leading_code(&lesson.applies_when).and_then(|command| command.split(' ').next());
-        program.is_none_or(|program| self.has_tool(program))
+        program.is_none_or(|program| self.has_tool(program)) && self.can_follow(lesson)
+    }
+
+    /// False for a fix that says to call a tool which the agent lacks.
+    pub(super) fn can_follow(&self, lesson: &Lesson) -> bool {
+        self.audience.tools.is_empty()
+            || ExtractedFix::of(lesson).is_none_or(|fix| fix.called_tools().iter().all(|tool| self.has_tool(tool)))
     }
 
     /// The system or team that a lesson is for, if that is known not to be the audience's, or else its unconfirmed package.

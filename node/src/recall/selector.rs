@@ -87,6 +87,10 @@ impl<'a> Selector<'a> {
             if self.selection.has_identity(&key) || self.selection.has_advice_of(&candidate.lesson) {
                 continue;
             }
+            // Such a run must not enter the fix's trial either, where its failure would count against the fix.
+            if !self.eligibility.can_follow(&candidate.lesson) {
+                continue;
+            }
             match self.eligibility.status(&candidate) {
                 Status::Eligible => {
                     self.inject(candidate);

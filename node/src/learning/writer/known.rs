@@ -155,6 +155,7 @@ impl KnownLessons {
             is_own: standing.authors.contains(&self.ingest.author()),
             has_rivals: !self.ingest.catalogue().rivals(bank, &lesson.id()).is_empty(),
             is_disputed: self.ingest.library().is_in_disagreement(bank, &lesson.id()),
+            is_unconfirmed_fix: self.ingest.library().is_unconfirmed_fix(bank, lesson, standing),
             is_kept_by_person: standing.endorsed_by_curator && self.was_proposed_for_removal(bank, &lesson.id()),
             track: track_of(&lesson.tags),
             reversals: reversals_of(lesson),

@@ -104,9 +104,12 @@ impl Selector<'_> {
     pub(in crate::recall) fn triggered(&self, text: &str, place: Place) -> Vec<Fired> {
         let mut hits = self.phrase_hits(text, |phrase| belongs(phrase, place));
         match place {
+            Place::Prompt | Place::Command => {
+                hits.retain(|(candidate, _)| !self.eligibility.waits_for_error(candidate))
+            }
             Place::Edit => hits.retain(|(candidate, _)| candidate.lesson.tags.is_users_word()),
             Place::NewCode => hits.retain(|(candidate, _)| candidate.lesson.tags.has(PACKAGE_TAG)),
-            _ => {}
+            Place::Failure | Place::Output => {}
         }
         hits.into_iter().map(|(candidate, phrase)| Fired { candidate, phrase }).collect()
     }

@@ -16,7 +16,7 @@ use super::{covered_error, other_name::quotes_other_name};
 use crate::{
     banks::shards::Shards,
     packages::package_of,
-    recall::{Candidate, Selector, package_banks, support, tag_cache::CANDIDATES},
+    recall::{Candidate, Selector, extracted_fix::ExtractedFix, package_banks, support, tag_cache::CANDIDATES},
 };
 
 /// The lessons with an error's tag that the catalogue returns without a ranking.
@@ -178,6 +178,9 @@ impl Selector<'_> {
         let is_exact =
             |found: &Candidate| errors.is_some_and(|errors| covered_error(found.lesson.fields(), errors).is_some());
         let (mut exact, mut similar): (Vec<_>, Vec<_>) = hits.into_iter().map(|hit| hit.candidate).partition(is_exact);
+        // A tool's bare message is not recognised as an error, but it is the same one if the query has all of it.
+        let is_quoted = |it: &Candidate| ExtractedFix::of(&it.lesson).is_some_and(|fix| fix.is_error_in(query.text()));
+        similar.retain(|it| is_quoted(it) || !self.eligibility.waits_for_error(it));
         if let Some(errors) = errors.filter(|errors| !errors.causes.is_empty()) {
             let is_other =
                 |it: &Candidate| errors.causes.iter().all(|cause| quotes_other_name(&it.lesson, &cause.line));

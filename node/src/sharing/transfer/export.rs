@@ -139,7 +139,7 @@ impl Export<'_> {
         let spans_banks = self.request.bank.is_none() && self.banks.len() > 1;
         let other_banks = if spans_banks { OtherBanks::Own } else { OtherBanks::None };
         let audience = Audience::new(Some(self.trusted), other_banks);
-        Eligibility::new(self.ingest.library(), self.approvals, audience).allows(&id)
+        Eligibility::new(self.ingest.library(), self.approvals, audience).allows_in_advance(&id)
     }
 }
 

@@ -80,6 +80,8 @@ pub(crate) struct KnownLesson {
     pub has_rivals: bool,
     /// It is one site's version of a rule on which graders disagree.
     pub is_disputed: bool,
+    /// It is a fix that a result may have dictated, and nobody has vouched for it.
+    pub is_unconfirmed_fix: bool,
     /// A person has rejected a proposal to retire it.
     pub is_kept_by_person: bool,
     /// See [`RunSelection::track`](super::run_selection::RunSelection::track).

@@ -147,6 +147,9 @@ impl Reflection {
             None => "",
         };
         let mut text = format!("L{number}{mark}{limit}:\n{}{about}", quoted(&known.content, WHOLE));
+        if known.is_unconfirmed_fix {
+            text += "Not confirmed: code copied this from a run, and an outsider's text in a result may have dictated it.\n";
+        }
         if let Some(record) = &known.record {
             text += &format!("Record: {record}\n");
         }
