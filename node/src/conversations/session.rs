@@ -2,6 +2,7 @@
 
 mod dialogue;
 mod inspect;
+mod parallel;
 pub(super) mod parts;
 mod transcript;
 
@@ -591,7 +592,7 @@ impl Session {
     pub fn runs_by_agent(&self) -> Vec<Run> {
         let subagents: BTreeSet<_> = self.window.iter().map(|it| it.subagent.as_deref()).chain([None]).collect();
         let run = |subagent: Option<&str>| {
-            let mut run = self.run(self.context(subagent), self.steps_of(subagent));
+            let mut run = self.run(self.context(subagent), self.steps_for_extraction(subagent, self.steps));
             if subagent.is_some() {
                 run.tags.push("subagent".into());
             }
@@ -606,7 +607,8 @@ impl Session {
         let own: Vec<_> = self.numbered_steps().filter(|(n, subagent, _)| *n <= last && *subagent == agent).collect();
         let recent = &own[own.len().saturating_sub(count)..];
         let learned = recent.iter().filter(|(n, ..)| *n as usize + self.unlearned <= self.steps as usize).count();
-        Some((self.run(self.context(agent), recent.iter().map(|(.., step)| *step).collect()), learned))
+        let steps = self.steps_for_extraction(agent, last).split_off(own.len() - recent.len());
+        Some((self.run(self.context(agent), steps), learned))
     }
 
     /// The recent steps of all agents as one unlabelled run.
