@@ -242,7 +242,11 @@ impl Explainer {
         let selector = self.teacher.selector(self.routing.audience(session));
         let working = errors.and_then(|errors| selector.working(&step.observation, &errors));
         report.lesson = working.map(|known| self.lesson_name(&known.lesson.id()));
-        report.reason = session.decision(&key).unwrap_or(report.reason);
+        // Why an unattended agent was not asked is also recorded for an error that it never got past.
+        let has_given_up = session.origin.unattended && report.reason == Reason::Unresolved;
+        if !has_given_up {
+            report.reason = session.decision(&key).unwrap_or(report.reason);
+        }
         let about = episodes.iter().filter(|episode| episode.error.as_ref().is_some_and(|error| error.id == key));
         let Some(episode) = about.max_by_key(|episode| (episode.state != State::Open, episode.at_ms)) else {
             return report;
