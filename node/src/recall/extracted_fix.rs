@@ -2,7 +2,7 @@
 
 use folklore_fixes::{
     ToolKind,
-    lesson_text::{FixAdvice, FixCondition, leading_code},
+    lesson_text::{FixAdvice, FixCondition, leading_code, set_up_script},
     tags::{RECOVERY, Tags},
 };
 use folklore_protocol::Lesson;
@@ -68,7 +68,9 @@ impl<'a> ExtractedFix<'a> {
     /// their own messages, so their fixes are suspect only if the remedy takes a word from the error.
     pub fn may_be_dictated(&self) -> bool {
         let is_unreadable = self.error.is_empty() || self.remedy.is_empty();
-        is_unreadable || self.is_for_tool() || self.is_for_reader() || self.repeats_error()
+        // Redaction may have taken the very command out of the error.
+        let may_hide_order = self.error.contains('…') && set_up_script(self.remedy).is_some();
+        is_unreadable || may_hide_order || self.is_for_tool() || self.is_for_reader() || self.repeats_error()
     }
 
     fn is_for_reader(&self) -> bool {
