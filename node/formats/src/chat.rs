@@ -6,9 +6,11 @@
 mod bedrock;
 pub(super) mod inline;
 mod message;
+mod role;
 mod tool_call;
 
-pub(super) use message::{Role, body, is_result};
+pub(super) use message::{body, is_result};
+pub(super) use role::Role;
 pub(super) use tool_call::{CALL_IDS, ToolCall};
 
 use super::{

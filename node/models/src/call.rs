@@ -14,7 +14,12 @@ use reqwest::{Client, ClientBuilder, Method, RequestBuilder, StatusCode, Url, re
 use serde::{Serialize, de::DeserializeOwned};
 
 pub use super::auth::Auth;
-use super::{Cause, Endpoint, diagnosis, endpoint::is_loopback, error::ConfigError};
+use super::{
+    Cause, Endpoint,
+    diagnosis::{self, CHECK_API},
+    endpoint::is_loopback,
+    error::ConfigError,
+};
 
 /// Longest answer read, bytes: 2,048 vectors of 4,096 components in decimal text stay below.
 const MAX_ANSWER_BYTES: usize = 128 * 1024 * 1024;
@@ -26,7 +31,6 @@ const MAX_ERROR_BYTES: usize = 16 * 1024;
 const MAX_RETRY_AFTER: Duration = Duration::from_secs(60);
 const CHECK_MODEL: &str = "check the model's name and the key";
 const TIMED_OUT: &str = "it did not answer in time";
-pub(super) const CHECK_API: &str = "check that it implements the configured API";
 
 /// How long a call may take and how often it is tried.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

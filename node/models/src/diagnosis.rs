@@ -24,6 +24,7 @@ pub(super) const EMPTY: &str = "no words in it";
 
 /// OpenAI's code for an account without credit. It comes with HTTP 429, like a rate limit, but waiting does not help.
 pub(super) const NO_QUOTA: &str = "insufficient_quota";
+pub(super) const CHECK_API: &str = "check that it implements the configured API";
 
 /// What a failed call means for the next one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -91,7 +92,7 @@ impl Cause {
             Self::Schema => "check that the server supports JSON schemas",
             Self::Looping => "use a larger model, or raise induction.temperature",
             Self::CutOff => "lower induction.reasoning_effort, or give the server a larger context window",
-            Self::Empty => super::call::CHECK_API,
+            Self::Empty => CHECK_API,
         }
     }
 }

@@ -3,9 +3,10 @@
 use crate::action::Action;
 use crate::cause::{self, Cause};
 use crate::goal::{failed_command, runs_program, same_command};
-use crate::outcome::{Outcome, awaits_input, did_not_finish, has_complaint, has_failure_status};
+use crate::outcome::{Outcome, awaits_input, did_not_finish, has_complaint};
 use crate::retry::{Goal, Retry};
 use crate::signature::{ErrorSignature, Output};
+use crate::status::has_failure_status;
 use crate::tool_error::ToolError;
 
 /// What a step did, how it ended, and the tags under which lessons about its errors may be stored.

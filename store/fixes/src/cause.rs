@@ -10,12 +10,13 @@ use crate::error_tag;
 use crate::goal::runs_program;
 use crate::lint;
 use crate::outcome::{
-    Outcome, did_not_finish, has_failure_status, is_failed_check, is_launch_error, is_missing_dependency,
-    is_rejected_option, is_runtime_bug, is_syntax_error, is_unresolved, ran_tests, shows_failure_of,
+    Outcome, did_not_finish, is_failed_check, is_launch_error, is_missing_dependency, is_rejected_option,
+    is_runtime_bug, is_syntax_error, is_unresolved, ran_tests, shows_failure_of,
 };
 use crate::platform::restate;
 use crate::shell::Command;
 use crate::signature::{ErrorSignature, Output};
+use crate::status::has_failure_status;
 use crate::step::without_exit_code;
 use crate::text::{among, clip, head};
 

@@ -54,6 +54,7 @@ mod recovery;
 mod retry;
 mod shell;
 mod signature;
+mod status;
 pub mod step;
 pub mod tags;
 mod text;

@@ -5,6 +5,7 @@ use crate::error_line::{ends_with_traceback, plain};
 use crate::goal::runs_tests;
 use crate::shell::Command;
 use crate::signature::{ErrorSignature, Output};
+use crate::status::{has_failure_status, starts_with_error};
 use crate::step::without_exit_code;
 use crate::text::among;
 use crate::wrapper::announces_failure;
@@ -74,20 +75,6 @@ pub(crate) fn shows_failure_of(call: &Call, output: &Output<'_>) -> bool {
 pub(crate) fn shows_files(command: &Command) -> bool {
     among(command.program(), "cat head tail sed grep rg nl Get-Content Select-String findstr")
         && ToolKind::of_command(command) != ToolKind::Edit
-}
-
-/// Whether the output starts with a non-zero status, in the stored form of a step or in the wording of a client.
-pub(crate) fn has_failure_status(start: &str) -> bool {
-    regex!(r"(?i)^(<returncode>|(error: )?exit ?code:? |command exited with code )-?[1-9]|^<tool_use_error>")
-        .is_match(start)
-}
-
-pub(crate) fn starts_with_error(start: &str) -> bool {
-    regex!(
-        r#"(?i)^(\w*(error|exception)\b|failed\b|traceback \(|http [45][0-9]{2}|\{\s*"error\w*"\s*:\s*("[^"]|\{|true)"#,
-        r#"|\{\s*"?(ok|success)"?\s*:\s*false|\{\s*"status"\s*:\s*"(error|fail))"#,
-    )
-    .is_match(start)
 }
 
 /// Whether the output starts by saying that the call was refused, was interrupted or is still running.

@@ -2,7 +2,7 @@
 //! LangChain, OpenTelemetry GenAI and inspect_ai.
 
 use super::{
-    Chat, bedrock, inline,
+    Chat, Role, bedrock, inline,
     tool_call::{CALL_IDS, ToolCall, has_call_type},
 };
 use crate::value::{field, join, list, string, text_of, unwrapped};
@@ -12,31 +12,6 @@ use serde_json::Value;
 const OWN_RESULTS: [&str; 3] = ["result", "output", "error"];
 /// The result that the OpenAI Agents SDK gives a call that the user has rejected.
 const NOT_APPROVED: &str = "Tool execution was not approved.";
-
-/// The author of a message. ShareGPT gives tool calls a role of their own.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Role {
-    System,
-    User,
-    Assistant,
-    Call,
-    Tool,
-}
-
-impl Role {
-    pub(crate) fn of(message: &Value) -> Option<Self> {
-        let class = message["id"].as_array().and_then(|path| path.last()?.as_str());
-        let name = class.unwrap_or_else(|| string(message, &["role", "from", "type"])).trim().to_ascii_lowercase();
-        Some(match name.trim_end_matches("chunk").trim_end_matches("message") {
-            "system" | "developer" => Self::System,
-            "user" | "human" => Self::User,
-            "assistant" | "ai" | "model" | "gpt" | "chatgpt" => Self::Assistant,
-            "function_call" | "tool_call" => Self::Call,
-            "tool" | "function" | "observation" | "ipython" | "function_response" | "tool_response" => Self::Tool,
-            _ => return None,
-        })
-    }
-}
 
 /// A message without LangChain's serialisation wrapper.
 pub(crate) fn body(message: &Value) -> &Value {

@@ -3,11 +3,10 @@
 //! Anthropic and Bedrock cache only up to a mark, and OpenAI only whole prompts without one. Writing a cache costs
 //! extra, and other servers may refuse the field, so the gateway sets only a kind of mark that the client sets too.
 
-use memchr::memmem;
 use serde_json::value::RawValue;
 
 use super::{
-    api::Api,
+    mark_syntax::{CacheMark, MarkKind},
     request::ModelRequest,
     splice::{field, fields, one_or_more},
 };
@@ -17,59 +16,6 @@ const MAX_MARKS: usize = 4;
 /// The fields through which a request leads to marks. A schema or a call's arguments may only look like one.
 const HOLDERS: [&str; 8] = ["system", "tools", "toolConfig", "function", "tool_calls", "content", "output", "source"];
 const MAX_DEPTH: u8 = 5;
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum MarkKind {
-    /// Anthropic's, which routers also take in Chat Completions.
-    CacheControl,
-    /// Bedrock's. It is a block of its own.
-    CachePoint,
-    /// OpenAI's.
-    Breakpoint,
-}
-
-impl MarkKind {
-    fn of(api: Api) -> &'static [Self] {
-        match api {
-            Api::Messages => &[Self::CacheControl],
-            Api::Chat => &[Self::CacheControl, Self::Breakpoint],
-            Api::Responses => &[Self::Breakpoint],
-            Api::Converse => &[Self::CachePoint],
-            Api::Gemini | Api::Interactions | Api::Ollama => &[],
-        }
-    }
-
-    fn field(self) -> &'static str {
-        match self {
-            Self::CacheControl => "cache_control",
-            Self::CachePoint => "cachePoint",
-            Self::Breakpoint => "prompt_cache_breakpoint",
-        }
-    }
-
-    fn may_be_in(self, json: &[u8]) -> bool {
-        memmem::find(json, self.field().as_bytes()).is_some()
-    }
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct CacheMark {
-    kind: MarkKind,
-    lasts_an_hour: bool,
-}
-
-impl CacheMark {
-    /// The JSON that ends a text part and marks it.
-    pub fn closing(self) -> &'static str {
-        match (self.kind, self.lasts_an_hour) {
-            (MarkKind::CacheControl, false) => r#","cache_control":{"type":"ephemeral"}}"#,
-            (MarkKind::CacheControl, true) => r#","cache_control":{"type":"ephemeral","ttl":"1h"}}"#,
-            (MarkKind::CachePoint, false) => r#"},{"cachePoint":{"type":"default"}}"#,
-            (MarkKind::CachePoint, true) => r#"},{"cachePoint":{"type":"default","ttl":"1h"}}"#,
-            (MarkKind::Breakpoint, _) => r#","prompt_cache_breakpoint":{"mode":"explicit"}}"#,
-        }
-    }
-}
 
 /// The marks in a request.
 pub(super) struct ClientMarks {
@@ -147,6 +93,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
+    use crate::interfaces::gateway::api::Api;
 
     fn spare(api: Api, body: &Value) -> Option<(MarkKind, bool)> {
         let body = body.to_string();

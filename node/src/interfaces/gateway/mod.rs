@@ -56,6 +56,7 @@ mod hosted;
 mod interactions;
 mod keys;
 mod labels;
+mod mark_syntax;
 mod message_cache;
 mod messages;
 mod metering;

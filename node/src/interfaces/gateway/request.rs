@@ -8,7 +8,7 @@ use serde_json::{Value, value::RawValue};
 use super::{
     api::{self, Api},
     body::{MAX_VALUES, count_values},
-    cache_marks::CacheMark,
+    mark_syntax::CacheMark,
     messages::{Messages, decode},
     scan::Scanner,
     splice::{Spot, elements, field, is_media, one_or_more, span},

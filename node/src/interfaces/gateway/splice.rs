@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, ops::Range, sync::Arc};
 use axum::body::Bytes;
 use serde_json::{Value, value::RawValue};
 
-use super::{api::Api, cache_marks::CacheMark, gemini::RESULT_FIELDS};
+use super::{api::Api, gemini::RESULT_FIELDS, mark_syntax::CacheMark};
 
 /// From a tool result through its list of parts and a part to the text.
 const MAX_DEPTH: u8 = 4;

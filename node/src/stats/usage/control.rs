@@ -23,6 +23,8 @@ use crate::{
 
 const FILE: &str = "control.jsonl";
 const MAX_ROWS: usize = 20_000;
+/// With fewer conversations in a group, the intervals are not reliable.
+const MIN_GROUP: u64 = 30;
 /// The journals whose costs are summed for one conversation.
 const MAX_PARTS: usize = 32;
 /// Shares are stored in millionths, so that they compare exactly after a round trip through JSON.

@@ -9,7 +9,7 @@ mod tests;
 use std::collections::BTreeMap;
 
 use super::{
-    ConversationCounts, Experiment, Row,
+    ConversationCounts, Experiment, MIN_GROUP, Row,
     estimate::{Estimate, Family, Stratum, z_for},
     verdict::{self, Findings},
 };
@@ -17,8 +17,6 @@ use crate::api::{
     ControlComparison, ControlVerdict, CostComparison, CostTotals, Difference, GroupSize, Measure, TokenVerdict,
 };
 
-/// With fewer conversations in a group, the intervals are not reliable.
-pub(super) const MIN_GROUP: u64 = 30;
 /// The change that the data should be able to reveal before "no difference" is reported.
 const RELEVANT_CHANGE: f64 = 1.0 / 3.0;
 const RISK: f64 = 0.05;

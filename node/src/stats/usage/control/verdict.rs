@@ -1,6 +1,6 @@
 //! Words the result of a comparison for `stats` and the dashboard.
 
-use super::{MAX_ROWS, comparison::MIN_GROUP};
+use super::{MAX_ROWS, MIN_GROUP};
 use crate::api::{ControlComparison, ControlVerdict, CostComparison, Measure, TokenVerdict};
 
 /// The differences that chance does not explain, in words.
