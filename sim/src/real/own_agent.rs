@@ -1,4 +1,4 @@
-//! Runs a researcher's own agent on real daemons and gateways. See `docs/guides/own-agent.md`.
+//! Runs a researcher's own agent on real daemons and gateways. See `docs/guides/simulator.md`.
 //!
 //! Time is counted in tasks. They run one after another, and before each, the writer finishes its jobs and the connected
 //! sites catch up. So a result depends on the partitions, and not on how fast the model or the machine is.

@@ -24,7 +24,7 @@ const FLOOD_IDS: usize = 64;
 /// The number of old records in each replay.
 const REPLAYED: usize = 16;
 /// The offset of the author's key in a record, after the format version and the bank id
-/// (`docs/internals/wire-format.md`).
+/// (`protocol/WIRE-FORMAT.md`).
 const AUTHOR_AT: usize = 33;
 
 /// What a hostile node does.

@@ -1,4 +1,4 @@
-//! The schemes of `error:` tags. `docs/internals/error-tags.md` says when each one is stored and looked up.
+//! The schemes of `error:` tags. `store/fixes/README.md` says when each one is stored and looked up.
 //!
 //! Stored lessons carry these tags, so a scheme may be added but never changed.
 

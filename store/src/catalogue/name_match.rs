@@ -2,7 +2,7 @@
 //!
 //! The evidence is a sum in units of log-odds. What the error's message shares counts most, and the command and the
 //! rest of the output count up to a limit. Chance is deducted, which grows with the lesson, the message and the bank.
-//! The weights are a rounded logistic regression; `docs/internals/recall-quality.md` names its data.
+//! The weights are a rounded logistic regression; `store/benches/recall/README.md` names its data.
 
 mod words;
 

@@ -11,7 +11,7 @@
 //! Outside English, words are weighted by their surprisal, and a lesson passes if the shared weight exceeds chance by
 //! enough standard deviations. The rule above then applies only with a multilingual embedder, as a second way to pass.
 //!
-//! `docs/internals/recall-quality.md` says how the constants were fitted. [`Gate::of`] calibrates the rule for other
+//! `store/benches/recall/README.md` says how the constants were fitted. [`Gate::of`] calibrates the rule for other
 //! embedders.
 
 /// Coverage is measured against at least this many topic words, so that one word is never a full match.

@@ -33,7 +33,7 @@ pub struct LeadRule {
 }
 
 impl LeadRule {
-    /// The rule for the ranker's fused scores and its gate. `docs/internals/recall-quality.md` says how it was fitted.
+    /// The rule for the ranker's fused scores and its gate. `store/benches/recall/README.md` says how it was fitted.
     pub const FUSED: Self = Self::new(0.2, 2.0, 0.25);
 
     /// A rule for other scores, such as those of a re-ranker.

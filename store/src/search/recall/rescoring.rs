@@ -1,6 +1,6 @@
 //! Scores a ranking's best hits again, with the cosines of a transformer.
 //!
-//! The constants are for `granite-embedding-30m-english`. `docs/internals/recall-quality.md` has their results.
+//! The constants are for `granite-embedding-30m-english`. `store/benches/recall/README.md` has their results.
 
 use super::{
     LeadRule, Ranked, Scored, Source,
