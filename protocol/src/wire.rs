@@ -1,4 +1,4 @@
-//! Messages and their limits, as specified in `docs/internals/wire-format.md`. Contains no protocol state.
+//! Messages and their limits, as specified in `protocol/WIRE-FORMAT.md`. Contains no protocol state.
 
 pub mod attempts;
 pub(crate) mod capabilities;

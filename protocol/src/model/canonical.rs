@@ -1,7 +1,7 @@
 //! The canonical encoding (exactly one byte string per value) and text normalisation.
 //!
 //! Ids are hashes of this encoding, which makes it part of the model. bincode writes it and a bounded decoder reads it.
-//! It is specified in `docs/internals/wire-format.md` and pinned by `tests/vectors`.
+//! It is specified in `protocol/WIRE-FORMAT.md` and pinned by `tests/vectors`.
 
 mod read;
 

@@ -14,7 +14,7 @@ const MARKER: AuthorId = AuthorId(*b"folklore extension claim v1\0\0\0\0\0");
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Extension {
-    /// Assigned in `docs/internals/wire-format.md`.
+    /// Assigned in `protocol/WIRE-FORMAT.md`.
     pub kind: u32,
     /// Whether a node that cannot interpret the claim declines it. Otherwise it stores and forwards it.
     pub critical: bool,

@@ -1,4 +1,4 @@
-//! A bounded decoder for the canonical encoding in `docs/internals/wire-format.md`.
+//! A bounded decoder for the canonical encoding in `protocol/WIRE-FORMAT.md`.
 //!
 //! It never reserves more list items than there are input bytes left. bincode's decoder reserves up to 1 MiB for an
 //! untrusted length prefix, even in a ten-byte message. The wire vectors check that this decoder agrees with bincode's

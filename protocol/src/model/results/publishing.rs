@@ -10,7 +10,7 @@ use crate::model::{
     canonical, claim::Claim, extension::Extension, identity::AuthorId, lesson::LessonId, roster::Roster,
 };
 
-/// Assigned in `docs/internals/wire-format.md`.
+/// Assigned in `protocol/WIRE-FORMAT.md`.
 const EXTENSION_KIND: u32 = 5;
 const MAX_PAYLOAD_BYTES: usize = 512;
 const GRADED_RUNS_PER_RECORD: u64 = 16;
