@@ -14,13 +14,19 @@ fn the_demo_tells_its_story_with_numbers() {
     for word in ["lessons", "bytes", "Permission denied", "chmod +x", "episode=", "folklore | Before publishing"] {
         assert!(story.contains(word), "the story does not tell of {word}");
     }
-    let (precedents, rest) = story.split_once("2. Rules").expect("the scene of the rule");
-    for words in ["synthetic", "`expected`", "(wrong, expected ", "folklore | ", "(right)", "after the heal"] {
-        assert!(precedents.contains(words), "the first scene does not tell of {words}");
+    let (playbook, rest) = story.split_once("2. Precedents").expect("the scene of the precedents");
+    let (cut_off, healed) = playbook.split_once("The links heal").expect("the heal");
+    for words in ["scripts play the agents", "Nobody grades", "list_tables", "turn 5: answers", "north: `refunded`"] {
+        assert!(cut_off.contains(words), "the cut does not tell of {words}");
     }
-    let (rule, _) = rest.split_once("3. Coding agents").expect("the scene of the coding agents");
+    assert!(healed.contains("turn 2: answers") && !healed.contains("list_tables"), "{healed}");
+    let (precedents, rest) = rest.split_once("3. Rules").expect("the scene of the rule");
+    for words in ["with grades", "`expected`", "(wrong, expected ", "folklore | ", "(right)", "after the heal"] {
+        assert!(precedents.contains(words), "the scene of the precedents does not tell of {words}");
+    }
+    let (rule, _) = rest.split_once("4. Coding agents").expect("the scene of the coding agents");
     for words in ["scripted", "(wrong, expected Capital)", "folklore | Book an amount", "agent: Capital (right)"] {
-        assert!(rule.contains(words), "the second scene does not tell of {words}");
+        assert!(rule.contains(words), "the scene of the rule does not tell of {words}");
     }
     let (_, trial) = story.split_once("teaches a wrong lesson").expect("the scene of the trial");
     for words in ["north: 0 of ", "south: 0 of ", "West never saw the lesson fail"] {
@@ -42,6 +48,16 @@ fn the_demo_as_json_holds_the_numbers_and_they_fit_together() {
     assert!(trial("with", "runs") >= 4 && trial("with", "passed") == 0, "{told}");
     assert!(trial("without", "runs") >= 4 && trial("without", "passed") == trial("without", "runs"), "{told}");
     assert_eq!(told["trial"]["sites"], 2, "west did no graded run: {told}");
+
+    let tasks = told["playbook"]["tasks"].as_array().unwrap();
+    assert_eq!(tasks.len(), 6, "{told}");
+    for task in tasks {
+        let turns = |name: &str| task[name].as_u64().unwrap();
+        let place = (task["site"].as_str().unwrap(), task["topic"].as_str().unwrap());
+        let has_own_lesson = matches!(place, ("north", "refunds") | ("south", "deliveries"));
+        assert!(turns("without_memory") >= 5 && turns("after_heal") == 2, "{told}");
+        assert_eq!(turns("while_cut"), if has_own_lesson { 2 } else { turns("without_memory") }, "{told}");
+    }
 
     let sites = told["precedents"]["sites"].as_array().unwrap();
     assert_eq!(sites.len(), 3, "{told}");

@@ -1,4 +1,4 @@
-//! `folklore demo`: local sites learn from grades while their links are cut, and share what they know after the heal.
+//! `folklore demo`: local sites learn from their runs while their links are cut, and share that after the heal.
 
 use super::Context;
 use crate::{

@@ -1,19 +1,24 @@
-//! `folklore demo`: sites learn from grades while their links are cut, and share what they know after the heal.
+//! `folklore demo`: sites learn from their agents' runs while their links are cut, and share that after the heal.
 //!
 //! | scene | what it shows |
 //! | --- | --- |
+//! | `playbook` | agents with tools take fewer turns after other sites' ungraded runs |
 //! | `precedents` | the gain of precedents on synthetic invoices: without memory, cut off, and pooled |
 //! | `rule` | a rule from a scripted writer reaches another site of that fleet |
 //! | `coding` | coding agents' fixes reach a site that was cut off |
 //! | `trial` | the outcomes of runs at two sites stop a wrong lesson at the third |
 //!
-//! The daemons, sockets, commands and hook calls are real; the agents, graders and the writer are scripted. The demo
-//! waits for observed conditions, and fails if a step does not hold.
+//! The daemons, gateways, sockets, commands and hook calls are real; the agents, graders and models are scripted. The
+//! demo waits for observed conditions, and fails if a step does not hold.
 
 mod agent;
 mod clerk;
 mod coding;
 mod invoices;
+mod model_server;
+mod orders_agent;
+mod orders_model;
+mod playbook;
 mod precedents;
 mod rule;
 mod site;
@@ -30,6 +35,8 @@ use std::{
 use serde::Serialize;
 use tokio::time::timeout;
 
+use model_server::ModelServer;
+use playbook::Saving;
 use precedents::Gain;
 use sites::Sites;
 use trial::Trial;
@@ -40,11 +47,12 @@ use crate::timing;
 pub const LIMIT: Duration = Duration::from_secs(120);
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
 const STOP_WAIT: Duration = Duration::from_secs(15);
-const FLEET_DIR: &str = "fleet";
+const UNGRADED_DIR: &str = "ungraded";
+const GRADED_DIR: &str = "graded";
 const TEAM_DIR: &str = "team";
 const NEXT_STEPS: &str = "
-   folklore backtest cases.csv     measure the gain on your own past cases
    folklore fleet init             start a fleet of your own agents
+   folklore backtest cases.csv     measure the gain on your graded past cases
    folklore install claude-code    or connect a coding agent";
 
 /// The step of the demo that did not hold.
@@ -94,6 +102,7 @@ pub(crate) struct Report {
     outcome: Outcome,
     trial: Trial,
     precedents: Gain,
+    playbook: Saving,
 }
 
 /// Runs the demo, passing each line of narration to `say`.
@@ -110,16 +119,24 @@ pub(crate) async fn play(say: &mut dyn FnMut(&str)) -> Step<Report> {
     let mut say_wrapped = |text: &str| say(&wrap::wrap(text));
     let report = timeout(timing::limit(LIMIT), Box::pin(story(dir.path(), &mut say_wrapped))).await;
     // After a failure the daemons are still stopping, and would write into the directory while it is removed.
-    let has_stopped = || ready(Ok(![FLEET_DIR, TEAM_DIR].iter().any(|name| sites::has_daemon(&dir.path().join(name)))));
+    let has_daemon = |name: &&str| sites::has_daemon(&dir.path().join(name));
+    let has_stopped = || ready(Ok(![UNGRADED_DIR, GRADED_DIR, TEAM_DIR].iter().any(has_daemon)));
     timeout(STOP_WAIT, until("the daemons have stopped", has_stopped)).await.ok();
     report.map_err(|_| DemoError::new(format!("it took longer than {} s", LIMIT.as_secs())))?
 }
 
 async fn story(dir: &Path, say: &mut dyn FnMut(&str)) -> Step<Report> {
     let began = Instant::now();
-    say("Real daemons on this machine, with synthetic cases and scripted agents.");
+    say("The daemons, gateways and links are real, and on this machine. The tasks are made up, and scripts play the \
+         agents and every model. So this shows what reaches an agent, and not how well a real model writes or follows \
+         a lesson.");
 
-    let mut fleet = Sites::start_fleet(&dir.join(FLEET_DIR)).await?;
+    let model = ModelServer::start(orders_model::respond).await?;
+    let fleet = Sites::start_fleet(&dir.join(UNGRADED_DIR), &["--upstream", &model.url, "--model=scripted"]).await?;
+    let playbook = playbook::learn_apart_and_share(&fleet, &model, say).await?;
+    fleet.stop().await?;
+
+    let mut fleet = Sites::start_fleet(&dir.join(GRADED_DIR), &["--pool-cases=on"]).await?;
     let clerk = precedents::clerk();
     let precedents = precedents::learn_apart_and_pool(&fleet, &clerk, say).await?;
     rule::write_and_share(&mut fleet, &clerk, say).await?;
@@ -134,14 +151,15 @@ async fn story(dir: &Path, say: &mut dyn FnMut(&str)) -> Step<Report> {
     outcome.seconds = began.elapsed().as_secs_f64();
 
     say(&format!(
-        "\nDone in {:.0} s. {} A rule and {} of {} fixes reached west, and the wrong lesson was stopped.",
+        "\nDone in {:.0} s. {}\n\n{} A rule and {} of {} fixes reached west, and the wrong lesson was stopped.",
         outcome.seconds,
+        playbook.summary(),
         precedents.summary(),
         outcome.right_after,
         outcome.questions,
     ));
     say(NEXT_STEPS);
-    Ok(Report { outcome, trial, precedents })
+    Ok(Report { outcome, trial, precedents, playbook })
 }
 
 /// Waits until a condition is seen. The whole story has a limit, so this needs none.

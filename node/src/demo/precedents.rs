@@ -49,8 +49,8 @@ impl Gain {
             percent(self.sites.iter().map(right).sum(), self.sites.len() * self.test_cases)
         };
         format!(
-            "Of the synthetic invoices, {} % were booked right without memory, {} % while cut off, and {} % after the \
-             heal.",
+            "With grades, {} % of the invoices were booked right with no memory, {} % while cut off, and {} % after \
+             the heal.",
             share(|site| site.without_memory),
             share(|site| site.while_cut),
             share(|site| site.after_heal),
@@ -81,9 +81,9 @@ fn graded_invoices() -> Vec<Invoice> {
 pub(super) async fn learn_apart_and_pool(fleet: &Sites, clerk: &Clerk, say: &mut dyn FnMut(&str)) -> Step<Gain> {
     let graded = graded_invoices();
     let tests = Vec::from_iter((GRADED_CASES..GRADED_CASES + TEST_CASES).map(Invoice::generate));
-    say("\n1. Precedents: how often each answer was right in similar cases");
+    say("\n2. Precedents: with grades, how often each answer was right in similar cases");
     say(&format!(
-        "\nThree sites have agreed to pool their cases, but their links are cut. Each books {GRADED_PER_SITE} \
+        "\nThree other sites have agreed to pool their cases, but their links are cut. Each books {GRADED_PER_SITE} \
          invoices, and a grader sends the right account as `expected`. The agent follows its first precedent, or else \
          names the commonest account. No model is called."
     ));

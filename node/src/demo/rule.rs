@@ -1,16 +1,12 @@
 //! The scene in which a scripted writer turns grades at one site into a rule, and an agent at another site follows it.
 
-use std::{io, net::Ipv4Addr};
-
-use axum::{Json, Router, routing::post};
 use serde_json::{Value, json};
-use tokio::net::TcpListener;
-use tokio_util::task::AbortOnDropHandle;
 
 use super::{
     DemoError, Step,
     clerk::{Clerk, RULE},
     invoices::{CAPITAL, Invoice},
+    model_server::{ModelServer, reply},
     sites::Sites,
     until,
 };
@@ -24,21 +20,21 @@ const GRADED: [Invoice; 3] = [
 const TEST: Invoice = Invoice { supplier: "Birch", amount: 910, expected: CAPITAL };
 
 pub(super) async fn write_and_share(fleet: &mut Sites, clerk: &Clerk, say: &mut dyn FnMut(&str)) -> Step<()> {
-    say("\n2. Rules: what counts cannot show, such as a limit");
+    say("\n3. Rules: what counts cannot show, such as a limit");
     let before = clerk.test(&fleet.west, &TEST).await?;
     if before.is_right() || before.advice.is_none() {
         return Err(DemoError::new("no precedent misled west about the large invoice"));
     }
     say(&format!("\nLarge invoices begin to arrive, and at west the precedent misleads:\n\n{}", before.transcript()));
 
-    let (_server, url) = serve_writer().await.map_err(|error| DemoError::new(format!("no port is free: {error}")))?;
-    fleet.north.set_writer(&url).await?;
+    let writer = ModelServer::start(write_rule).await?;
+    fleet.north.set_writer(&writer.url).await?;
     for invoice in &GRADED {
         clerk.work(&fleet.north, invoice).await?;
     }
     say(&format!(
-        "\nNorth gets {} such grades, from which its model, the writer, works out a rule. The writer is scripted here, \
-         so this shows only that the rule reaches west:",
+        "\nNorth gets {} such grades, from which its writer works out a rule. The writer is scripted again, so this \
+         shows only that the rule reaches west:",
         GRADED.len()
     ));
     let west = &fleet.west;
@@ -47,22 +43,15 @@ pub(super) async fn write_and_share(fleet: &mut Sites, clerk: &Clerk, say: &mut 
     Ok(())
 }
 
-/// Stands in for the writer, and answers every call with the same rule. Returns its URL.
-async fn serve_writer() -> io::Result<(AbortOnDropHandle<io::Result<()>>, String)> {
-    async fn write(_request: String) -> Json<Value> {
-        let rule = json!({
-            "action": "add",
-            "kind": "strategy",
-            "title": "Large invoices",
-            "text": RULE,
-            "quote": CAPITAL,
-            "when": ["invoice"],
-        });
-        let message = json!({"role": "assistant", "content": json!({"operations": [rule]}).to_string()});
-        Json(json!({"choices": [{"message": message, "finish_reason": "stop"}]}))
-    }
-    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
-    let url = format!("http://{}", listener.local_addr()?);
-    let server = axum::serve(listener, Router::new().route("/v1/chat/completions", post(write)));
-    Ok((AbortOnDropHandle::new(tokio::spawn(server.into_future())), url))
+/// Stands in for the writer, and answers every call with the same rule.
+fn write_rule(_request: &Value) -> Value {
+    let rule = json!({
+        "action": "add",
+        "kind": "strategy",
+        "title": "Large invoices",
+        "text": RULE,
+        "quote": CAPITAL,
+        "when": ["invoice"],
+    });
+    reply(&json!({"operations": [rule]}).to_string())
 }

@@ -5,17 +5,21 @@ use std::{
     error::Error,
     fs,
     path::{Path, PathBuf},
+    process::{Output, Stdio},
 };
 
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::{Value, json, value::RawValue};
-use tokio::process::Command;
+use tokio::{
+    io::{AsyncBufReadExt, BufReader},
+    process::{Child, Command},
+};
 
 use super::{DemoError, Step};
 use crate::{
     api::{
         Answer, BankInviteResponse, BeginResponse, BlockRequest, ContextResponse, DetailedShow, DoctorResponse,
-        LessonTrail, Status, TeachResponse,
+        LessonTrail, ListResponse, Status, TeachResponse,
     },
     config::home::{DEFAULT_BANK, Home},
     interfaces::client::{Client, detach, lifeline::Lifeline, typed},
@@ -30,6 +34,12 @@ pub(super) struct Site {
     pub id: String,
     client: Client,
     lifeline: Lifeline,
+}
+
+/// A site's gateway, which is killed when this is dropped.
+pub(super) struct Gateway {
+    pub url: String,
+    _process: Child,
 }
 
 impl Site {
@@ -60,6 +70,23 @@ impl Site {
         run(&self.dir, &self.lifeline, &subcommand).await.map_err(|error| failure(self.name, &*error))?;
         self.client = Client::find(&self.dir).map_err(|error| failure(self.name, &error))?;
         Ok(())
+    }
+
+    /// Starts a gateway on a free port, for the fleet's upstream.
+    pub(super) async fn start_gateway(&self) -> Step<Gateway> {
+        self.try_start_gateway().await.map_err(|error| failure(self.name, &*error))
+    }
+
+    async fn try_start_gateway(&self) -> Fallible<Gateway> {
+        // Runs end soon after their answer, and no request goes without its lessons on a busy machine.
+        let subcommand = ["gateway", "--listen=127.0.0.1:0", "--idle-seconds=1", "--wait-ms=30000"];
+        let mut command = command(&self.dir, &self.lifeline, &subcommand)?;
+        let mut process = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
+        let stdout = process.stdout.as_mut().ok_or("the gateway has no output")?;
+        if let Some(url) = BufReader::new(stdout).lines().next_line().await? {
+            return Ok(Gateway { url, _process: process });
+        }
+        Err(describe_exit(&process.wait_with_output().await?))
     }
 
     /// Returns once the daemon has closed its home.
@@ -137,8 +164,12 @@ impl Site {
         self.send("sync", &json!({})).await
     }
 
+    async fn show(&self, id: &str) -> Step<DetailedShow> {
+        self.parse(self.client.post("show", &json!({"id": id})).await)
+    }
+
     pub(super) async fn trail(&self, id: &str) -> Step<LessonTrail> {
-        let shown: DetailedShow = self.parse(self.client.post("show", &json!({"id": id})).await)?;
+        let shown = self.show(id).await?;
         shown.trail.ok_or_else(|| DemoError::new(format!("{} has no results for the lesson", self.name)))
     }
 
@@ -160,6 +191,15 @@ impl Site {
         Ok(self.status().await?.banks.iter().find(|b| b.id == bank).map_or(0, |b| b.lessons))
     }
 
+    pub(super) async fn lesson_texts(&self) -> Step<Vec<String>> {
+        let listed: ListResponse = self.parse(self.client.post("list", &json!({})).await)?;
+        let mut texts = Vec::new();
+        for lesson in listed.lessons {
+            texts.push(self.show(&lesson.id).await?.shown.lesson.fields.content);
+        }
+        Ok(texts)
+    }
+
     pub(super) async fn bytes_in(&self) -> Step<u64> {
         Ok(self.status().await?.traffic.bytes_in)
     }
@@ -173,8 +213,8 @@ fn create_home(dir: &Path, ticket: Option<&str>) -> Fallible<()> {
     Ok(())
 }
 
-/// Runs a subcommand of this program to its end. A daemon that it starts is tied to `lifeline`.
-async fn run(home: &Path, lifeline: &Lifeline, subcommand: &[&str]) -> Fallible<()> {
+/// A subcommand of this program. It is tied to `lifeline`, and so is a daemon that it starts.
+fn command(home: &Path, lifeline: &Lifeline, subcommand: &[&str]) -> Fallible<Command> {
     let mut command = detach::command(home)?;
     command.args(subcommand);
     // The user's settings could make the site join a real bank.
@@ -184,11 +224,22 @@ async fn run(home: &Path, lifeline: &Lifeline, subcommand: &[&str]) -> Fallible<
     // A new home would download the re-ranking model, which no scene uses.
     command.env("FOLKLORE_RECALL_RERANK", "false");
     lifeline.attach(&mut command);
-    let output = Command::from(command).kill_on_drop(true).output().await?;
+    let mut command = Command::from(command);
+    command.kill_on_drop(true);
+    Ok(command)
+}
+
+/// Runs a [`command`] to its end.
+async fn run(home: &Path, lifeline: &Lifeline, subcommand: &[&str]) -> Fallible<()> {
+    let output = command(home, lifeline, subcommand)?.output().await?;
     if !output.status.success() {
-        return Err(format!("{} ({})", String::from_utf8_lossy(&output.stderr).trim(), output.status).into());
+        return Err(describe_exit(&output));
     }
     Ok(())
+}
+
+fn describe_exit(output: &Output) -> Box<dyn Error> {
+    format!("{} ({})", String::from_utf8_lossy(&output.stderr).trim(), output.status).into()
 }
 
 fn failure(site: &str, error: &dyn Error) -> DemoError {

@@ -21,12 +21,12 @@ pub(super) struct Sites {
 }
 
 impl Sites {
-    /// A fleet as `fleet init` and `fleet join` set it up, with pooled cases.
-    pub(super) async fn start_fleet(dir: &Path) -> Step<Self> {
-        let north = Site::start("north", dir, &["fleet", "init", "--pool-cases=on"]).await?;
+    /// A fleet as `fleet init` and `fleet join` set it up, both with these `options`.
+    pub(super) async fn start_fleet(dir: &Path, options: &[&str]) -> Step<Self> {
+        let north = Site::start("north", dir, &[&["fleet", "init"], options].concat()).await?;
         let bank = north.default_bank().await?;
         let ticket = north.invite(&bank).await?;
-        let join = ["fleet", "join", ticket.as_str(), "--pool-cases=on"];
+        let join = [&["fleet", "join", ticket.as_str()], options].concat();
         let (south, west) = tokio::try_join!(Site::start("south", dir, &join), Site::start("west", dir, &join))?;
         Self { north, south, west, bank, dir: dir.to_owned() }.in_sync().await
     }
