@@ -11,7 +11,7 @@ use super::words::{indent, table};
 
 /// Headings and their subcommands. One that is missing here is listed under the last heading.
 const GROUPS: [(&str, &str); 8] = [
-    ("Run a fleet", "backtest fleet gateway"),
+    ("Run a fleet", "fleet gateway backtest"),
     ("Everyday commands", "install scan teach list edit remove why team ui status"),
     ("Tend lessons", "show recall tidy cure pin project review approve rate endorse dispute withdraw forget stats"),
     ("Import and export", "import formats induce jobs export backup restore"),
@@ -22,20 +22,24 @@ const GROUPS: [(&str, &str); 8] = [
 ];
 
 const INTRODUCTION: &str = "\
-You grade your agents' runs, and send the right answer as 'expected'. Later
-tasks get precedents, which count the answers of similar cases, and rules, which
-a model works out. Sites learn while cut off, and sync when the link heals.
+At each site, a model reads your agents' runs and writes short lessons, with
+which later runs at every site take fewer turns. That needs no grader and no
+central server. Sites learn while cut off, and sync when the link heals.
 
-Start here, to see what memory gains:
+Start here, to watch that with scripted agents:
   folklore demo                 # three sites and a cut link; needs no API key
-  folklore backtest cases.csv   # on your past cases; --model also tests rules
 
 Start here, with your own agents at one or more sites:
   folklore fleet init           # at the first site; prints a ticket
   folklore fleet join TICKET    # at another site
   folklore gateway              # at each site; your agents' base URL
+  folklore why                  # the last run's lessons, turns and tokens
+  folklore stats                # what memory saves, and what it costs
+
+If you know the right answers, grades add rules and precedents, which count
+the answers of similar cases:
+  folklore backtest cases.csv   # measure that on your past cases
   folklore end RUN --outcome failure --expected ANSWER    # grade a run
-  folklore why                  # the last run's rules and precedents
 
 Start here, with a coding agent:
   folklore install claude-code

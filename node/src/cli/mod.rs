@@ -170,7 +170,7 @@ enum Command {
     /// Share a project's lessons with its team, through the git remote
     #[command(subcommand)]
     Team(team::TeamCommand),
-    /// Start or join a fleet: sites that share what their agents' grades teach
+    /// Start or join a fleet: sites that share what their agents' runs teach
     #[command(subcommand)]
     Fleet(fleet::FleetCommand),
     /// Measure what rules and precedents gain on a table of your past cases
@@ -185,7 +185,7 @@ enum Command {
     Status,
     /// Open the dashboard with a one-time login link
     Ui(ui::UiArgs),
-    /// Show lessons learned, given and helpful, and the most repeated errors
+    /// Show what memory saves, the lessons learned, and the most repeated errors
     Stats(stats::StatsArgs),
     /// Begin a run, a durable record of an agent's steps
     Begin(begin::BeginArgs),
@@ -201,7 +201,7 @@ enum Command {
     Hook(hook::HookArgs),
     /// Serve the Model Context Protocol on stdin and stdout, starting the daemon if needed
     Mcp(mcp::McpArgs),
-    /// Proxy a model API: add rules and precedents to prompts, and take grades
+    /// Proxy a model API: record runs, add lessons to prompts, and take grades
     Gateway(Box<gateway::GatewayArgs>),
     /// List proposed changes, and lessons that are dangerous or disputed
     Review(review::ReviewArgs),
@@ -280,7 +280,7 @@ enum Command {
     Doctor(doctor::DoctorArgs),
     /// Measure recall quality on labelled data sets, without a daemon
     Eval(eval::EvalArgs),
-    /// Watch three sites learn from grades, while cut off and after the heal
+    /// Watch scripted agents take fewer turns after other sites' runs, across a cut link
     Demo,
     /// List the supported import formats
     Formats,
