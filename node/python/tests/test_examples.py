@@ -21,7 +21,7 @@ EXPECTED = {
     "reasoning_bank_scaling.py": "Attempt(answer='2019-03-02', outcome='success')",
 }
 # These run in test_reasoning_memory.py and test_typescript.py.
-NEED_A_MODEL_SERVER = ("reasoning_memory.py", "refund_agent.py")
+NEED_A_MODEL_SERVER = ("orders_agent.py", "reasoning_memory.py", "refund_agent.py")
 EXAMPLES = [path for path in sorted(ROOT.glob("node/python/examples/*.py")) if path.name not in NEED_A_MODEL_SERVER]
 SOURCES = [ROOT / "README.md", ROOT / "docs/guides/python.md", ROOT / "docs/guides/runs.md", *EXAMPLES]
 LOOPBACK_ONLY = "import pytest_socket; pytest_socket.socket_allow_hosts(['127.0.0.1'])\n"

@@ -18,7 +18,12 @@ from sessions import Step, fits, run_session, steps_of
 PACKAGE = ROOT / "node/typescript"
 QUICKSTART = ROOT / "docs/guides/quickstart.md"
 AGENTS = ["node/python/examples/refund_agent.py", "node/typescript/examples/refund_agent.mjs"]
-COPIED = [*AGENTS, "docs/examples/refund_model.py"]
+COPIED = [
+    *AGENTS,
+    "node/python/examples/orders_agent.py",
+    "docs/examples/orders_model.py",
+    "docs/examples/refund_model.py",
+]
 # Settings of the user's own agents, which must not redirect a test.
 FOREIGN_VARIABLE = re.compile(r"(OPENAI|ANTHROPIC|GOOGLE|GEMINI)_.*|MODEL|.*_PROXY", re.IGNORECASE)
 
@@ -77,8 +82,9 @@ def test_the_typescript_guide_prints_its_fix(project: Path, daemon: Daemon) -> N
 
 def run_with_examples(steps: list[Step], folder: Path, **variables: str) -> None:
     """Run a session in a new folder of the project, which gets the example agents and their model."""
-    for path in COPIED:
+    for path in AGENTS:
         assert any(path in step.command for step in steps)
+    for path in COPIED:
         (folder / path).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(ROOT / path, folder / path)
     (folder / "bin").mkdir()
@@ -87,8 +93,9 @@ def run_with_examples(steps: list[Step], folder: Path, **variables: str) -> None
     run_session(steps, folder, environment() | variables | {"PATH": path})
 
 
-def test_the_quickstart_leads_from_a_grade_to_a_rule_and_a_precedent_at_another_site(project: Path) -> None:
+def test_the_quickstart_saves_turns_at_another_site_and_then_adds_grades(project: Path) -> None:
     steps = steps_of(QUICKSTART.read_text(encoding="utf-8"))
+    assert [step.shown[0][:7] for step in steps if "orders_agent.py" in step.command] == ["5 turns", "2 turns"]
     assert any("1 of 1 graded run passed" in line for step in steps for line in step.shown)
     assert any("damaged parcel: reserve 1" in line for step in steps for line in step.shown)
     run_with_examples(steps, project / "quickstart", FOLKLORE_TEST_WAIT_FACTOR="25")
