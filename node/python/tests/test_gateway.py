@@ -9,9 +9,9 @@ import signal
 import socket
 import ssl
 import subprocess
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import contextmanager
 from pathlib import Path
 
 import httpx
@@ -106,14 +106,19 @@ def test_added_text_keeps_its_place_and_nothing_else_changes(url: str, upstream:
     assert send([*messages, reply, result(reply, "linked", False)])[0] == both
 
 
-def test_a_briefing_has_only_lessons_about_tools_that_the_agent_has(url: str, upstream: Upstream) -> None:
+def test_a_briefing_has_only_lessons_about_tools_that_the_agent_has(
+    daemon: Daemon, url: str, upstream: Upstream
+) -> None:
     learn(url, upstream, project="gateway")
     error, start = "Error: All doors must be locked before starting the engine", ("startEngine", {"mode": "ON"})
     teacher = Conversation(url, upstream, "Drive", Run="a").ask().result(error, start)
     teacher.result("locked", ("lockDoors", {})).result("running", start).end()
+    # A tool's fix is in no briefing until it is confirmed.
+    daemon.cli("endorse", daemon.cli("recall", error)["hits"][0]["lesson"]["id"])
     for names, expected in [
         (["tweet"], (False, False)),
-        (["tweet", "startEngine"], (True, False)),
+        (["tweet", "startEngine"], (False, False)),
+        (["lockDoors", "startEngine"], (True, False)),
         (["tweet", "bash"], (True, True)),
         ([], (False, False)),
     ]:
@@ -285,13 +290,12 @@ def test_events_that_the_gateway_cannot_queue_are_counted(daemon: Daemon, upstre
     (daemon.home / "hooks").mkdir(exist_ok=True)
     for spool in ("spool", "spool-newer"):
         (daemon.home / "hooks" / spool).touch()
-    with gateway(daemon, upstream.url) as url:
-        daemon.kill()
+    with gateway(daemon, upstream.url, wait_ms=500) as url, no_daemon_start(daemon):
+        # `daemon.kill` runs a subcommand, which would wait for that lock.
+        os.kill(daemon.pid, signal.SIGKILL)
         Conversation(url, upstream, "Build geo", Task="true").ask()
         wait_for(lambda: (daemon.home / "hooks/losses/queue").exists(), "the drop")
-        notice = wait_for(lambda: successor_of(daemon), "the daemon that the gateway starts")
-        health = HTTP.get(f"http://{notice['http']}/v1/health", headers={"Authorization": f"Bearer {notice['token']}"})
-        assert health.json()["load"]["dropped_events"]["queue"]["count"] == 1
+    assert load_of(daemon.start())["dropped_events"]["queue"]["count"] == 1
 
 
 def load_of(daemon: Daemon) -> Json:
@@ -299,12 +303,14 @@ def load_of(daemon: Daemon) -> Json:
     return load
 
 
-def successor_of(daemon: Daemon) -> Json | None:
-    with suppress(FileNotFoundError):
-        notice: Json = json.loads((daemon.home / "daemon.json").read_text())
-        if notice["pid"] != daemon.pid:
-            return notice
-    return None
+@contextmanager
+def no_daemon_start(daemon: Daemon) -> Iterator[None]:
+    """Holds the lock of a restart. A gateway could otherwise start a daemon in time to deliver its event."""
+    import fcntl  # Windows lacks it.
+
+    with (daemon.home / "restart.lock").open("w") as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+        yield
 
 
 def test_a_stalled_upstream_and_a_client_that_leaves_affect_no_other_request(url: str, upstream: Upstream) -> None:
