@@ -96,8 +96,8 @@ impl TurnFiles {
         let content = files::read(&path).inspect_err(|error| tracing::warn!(%error, "cannot read a run's turns"));
         let content = content.ok().flatten().unwrap_or_default();
         let content = String::from_utf8_lossy(&content);
-        let lines = content.lines().filter(|line| run_of(line) == Some(run));
-        lines.filter_map(|line| integrity::decode_line::<Line<T>>(&path, line.as_bytes())).map(|it| it.has).collect()
+        let lines: String = content.split_inclusive('\n').filter(|line| run_of(line) == Some(run)).collect();
+        integrity::decode_appended::<Line<T>>(&path, lines.as_bytes()).into_iter().map(|line| line.has).collect()
     }
 
     /// A run must not fail for its statistics, so an error is only logged.
@@ -155,6 +155,22 @@ fn latest_runs(content: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_remains_of_an_interrupted_write_are_not_reported_as_damage() {
+        let home = tempfile::tempdir().unwrap();
+        std::fs::write(home.path().join("identity.key"), "").unwrap();
+        let turns = TurnFiles::default();
+        turns.open(home.path());
+        let report = |id| Report::Text { id, after_step: 0, bytes: 40 };
+        turns.append("abcdef", &report(1));
+        let path = turns.path("ab").unwrap();
+        let line = std::fs::read(&path).unwrap();
+        std::fs::write(&path, [&line[..], &line[..line.len() / 2]].concat()).unwrap();
+        turns.append("abcdef", &report(2));
+        assert_eq!(turns.read::<Report>("abcdef"), [report(1), report(2)]);
+        assert_eq!(integrity::notes::list(home.path()), []);
+    }
 
     #[test]
     fn a_full_file_loses_its_oldest_runs_and_keeps_an_active_one_whole() {
