@@ -76,11 +76,25 @@ fn figures(project: &Value) -> Value {
 
 /// What a new conversation in `shop` is told.
 fn briefing(node: &Node) -> String {
-    let origin = |n| json!({"session_id": format!("new-{n}"), "cwd": shop(node), "hook_event_name": "UserPromptSubmit", "prompt": "Rename a button"});
+    reply_in_new_session(node, "new", json!({"hook_event_name": "UserPromptSubmit", "prompt": "Rename a button"}))
+}
+
+/// What a new conversation in `shop` is told when this call fails.
+fn advice_after(node: &Node, (command, output, _): Call<'_>) -> String {
+    let event = json!({
+        "hook_event_name": "PostToolUseFailure", "tool_name": "Bash", "tool_use_id": "call-1",
+        "tool_input": {"command": command}, "error": output,
+    });
+    reply_in_new_session(node, "failing", event)
+}
+
+fn reply_in_new_session(node: &Node, name: &str, mut event: Value) -> String {
+    event["cwd"] = json!(shop(node));
     // A reply that comes too late is dropped.
     let mut attempts = 0..;
-    folklore_tests::until("a briefing", folklore_tests::PATIENCE, || {
-        let event = origin(attempts.next().unwrap()).to_string();
+    until("a lesson", PATIENCE, || {
+        event["session_id"] = json!(format!("{name}-{}", attempts.next().unwrap()));
+        let event = event.to_string();
         Some(run_with(node, &["hook", "claude-code"], Some(&event)).ok().stdout).filter(|it| it.contains("FOLKLORE"))
     })
 }
@@ -172,7 +186,7 @@ fn shown_errors_hold_no_secret_or_escape_and_bad_files_are_named() {
 }
 
 #[test]
-fn install_ends_with_a_scan_and_the_next_conversation_is_briefed() {
+fn install_ends_with_a_scan_whose_fix_comes_at_its_error_and_in_briefings_once_endorsed() {
     let node = Node::unmade("data");
     converse(&node, "a", &shop(&node), &FIXED);
     converse(&node, "b", &shop(&node), &FIXED);
@@ -181,7 +195,6 @@ fn install_ends_with_a_scan_and_the_next_conversation_is_briefed() {
     assert!(shown.contains("folklore scan --learn"), "{shown}");
 
     assert!(run(&node, &["scan", "--learn", "rules"]).ok().stdout.contains("Learned 1 lesson from 2 new runs"));
-    assert!(briefing(&node).contains("pip install tabulate"));
     let known = run(&node, &["scan", "--json"]).ok().json()["projects"][0]["errors"][0]["lesson"]["id"].take();
     let cure = run(&node, &["cure", "--json"]).ok().json()["cures"][0].take();
     assert_eq!((&cure["lesson"]["id"], &cure["count"]), (&known, &json!(2)), "{cure}");
@@ -191,6 +204,12 @@ fn install_ends_with_a_scan_and_the_next_conversation_is_briefed() {
     let mut elsewhere = folklore(["cure", "--json", "--data"]);
     elsewhere.arg(node.data()).env("HOME", node.scratch()).current_dir(node.scratch().join("blog"));
     assert_eq!(finish(elsewhere, None).ok().json()["cures"], json!([]));
+
+    // The error has named the package, so the fix is unconfirmed.
+    let advice = advice_after(&node, FIXED[0]);
+    assert!(advice.contains("pip install tabulate") && advice.contains("Not confirmed"), "{advice}");
+    run(&node, &["endorse", &text(&known)]).ok();
+    assert!(briefing(&node).contains("pip install tabulate"));
 }
 
 #[test]

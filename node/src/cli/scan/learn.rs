@@ -262,7 +262,8 @@ impl Learned {
             text += &format!("\nThe lessons of {runs} that also worked in other folders stay on this machine.");
         }
         if self.lessons + self.queued > 0 {
-            text += "\nThe next conversation in each project is briefed with them. 'folklore list' shows them.";
+            text += "\nLater conversations get them at their start, or when they meet the same error. 'folklore list' \
+                shows them.";
         }
         if self.errors > 0 {
             text += "\nThe repeated errors are now in 'folklore stats'. 'folklore cure' starts with a project's first.";
