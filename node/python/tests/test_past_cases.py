@@ -223,6 +223,12 @@ def test_a_masked_right_answer_is_reported(site: Site) -> None:
     assert "looks like a secret" in notes_of(load(site, table(site, ("kettle", "Voucher2024"))))
 
 
+def test_a_table_whose_right_answers_are_all_empty_is_refused_with_the_column_that_was_read(site: Site) -> None:
+    said = site.daemon.text("import", str(table(site, ("kettle", ""), ("oven", ""))), may_fail=True)
+    assert "no row has a right answer or a grade: fill in the right answers" in said
+    assert "expected answers from 'expected'" in said
+
+
 def test_a_small_context_keeps_the_calls_few_and_reads_what_a_call_leaves_out(fleet: Fleet) -> None:
     fleet.write = lambda _: []
     site = fleet.add_site(context_tokens=12_000)

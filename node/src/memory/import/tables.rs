@@ -31,7 +31,8 @@ const BATCH_ROWS: usize = 1024;
 const BATCH_CASES: usize = 4096;
 const NO_RULES: &str =
     "only a site with induction.window above 1 works out rules from a table; 'folklore fleet init' sets that";
-const NO_CASES: &str = "no row has a right answer or a grade: name the right answers' column with --expected";
+const NO_CASES: &str =
+    "no row has a right answer or a grade: fill in the right answers, or name the column that has them with --expected";
 const UNGRADED: &str = "they have neither a right answer nor a graded answer";
 const TOO_OLD: &str = "a site keeps only so many imported cases, and the table has later ones";
 const SHORTENED: &str = "a text of more than 16 KiB is kept without its middle";
