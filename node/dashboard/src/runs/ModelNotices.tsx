@@ -17,7 +17,9 @@ export function ModelNotices({ dropped_jobs, overflow_corrections, held_tasks, s
         </p>
       )}
       {!!held_tasks && (
-        <p class="notice">The model waits for further runs to read with {plural(held_tasks, "task")}.</p>
+        <p class="notice">
+          The model has not read the runs of {plural(held_tasks, "task")} yet. It waits for more, to read them together.
+        </p>
       )}
       {screening_paused && (
         <p class="notice warn">
