@@ -249,6 +249,68 @@ def test_overruling_a_merge_keeps_its_other_part_and_later_grades(fleet: Fleet, 
     all_give(fleet, "kettle")
 
 
+@pytest.mark.parametrize("is_rewrite_known", [True, False])
+def test_overruling_a_merge_keeps_a_rewrite_of_its_other_part(fleet: Fleet, is_rewrite_known: bool) -> None:
+    def add_oven_to_toaster(prompt: str) -> list[Json]:
+        [(label, text)] = [(label, text) for label, text in lessons_in(prompt).items() if "toaster" in text]
+        return [rule(f"{text}- oven: repair", when=["kitchen goods"], action="replace", id=label)]
+
+    owner, merger, adder = fleet.add_site(), fleet.add_site(), fleet.add_site()
+    share(fleet, owner, "kettle")
+    first = version_with(owner, "kettle")
+    share(fleet, owner, "mixer")
+    learn_as_another_rule(fleet, owner, "toaster")
+    catch_up(fleet)
+    fleet.split([owner], [merger], [adder])
+    learn(merger, "whisk")
+    merge = version_with(merger, "kettle", "mixer", "toaster", "whisk")
+    fleet.write = add_oven_to_toaster
+    learn(adder, "oven")
+    rewrite = version_with(adder, "toaster", "oven")
+    fleet.write = lambda _: []
+    owner.daemon.cli("edit", first, "--restore", "--yes")
+
+    # Without the rewrite, the merger puts the other part back as a copy.
+    if is_rewrite_known:
+        tell(merger, adder)
+    tell(merger, owner)
+    wait_for(lambda: merge not in merger.ids(), "the end of the merge")
+    fleet.heal()
+    catch_up(fleet)
+    # A writer's job first follows the restorations that its site knows of.
+    learn(adder, "lamp")
+    assert "oven" in failures_in(adder.prompts[-1])
+    finish(fleet)
+    assert all(rewrite in site.ids() for site in fleet.sites)
+
+
+def test_a_merge_with_the_text_of_an_overruled_one_gives_back_its_parts(fleet: Fleet) -> None:
+    def merge_without_mixer(prompt: str) -> list[Json]:
+        first, *others = lessons_in(prompt)
+        text = f"{heading('kitchen')}\n- kettle: repair\n- toaster: repair"
+        return [rule(text, when=["kitchen goods"], action="replace", id=first, merges=others)]
+
+    owner, member = fleet.add_site(), fleet.add_site()
+    share(fleet, member, "kettle")
+    first = version_with(member, "kettle")
+    share(fleet, member, "mixer")
+    learn_as_another_rule(fleet, member, "toaster")
+    catch_up(fleet)
+    fleet.split([owner], [member])
+    member.daemon.cli("edit", first, "--restore", "--yes")
+    fleet.write = merge_without_mixer
+    learn(owner, "whisk")
+    learn(member, "ladle")
+    merges = {version_with(site, "kettle", "toaster") for site in fleet.sites}
+    assert len(merges) == 2
+    fleet.write = lambda _: []
+
+    fleet.heal()
+    wait_for(lambda: not any(merges.intersection(site.ids()) for site in fleet.sites), "the end of both merges")
+    all_give(fleet, "kettle", "toaster")
+    assert not owner.post("review")["lessons"]
+
+
 def test_no_part_of_an_overruled_merge_comes_back_after_its_removal(fleet: Fleet) -> None:
     owner, member, merge = merge_into_an_undone_version(fleet)
     tell(owner, member)

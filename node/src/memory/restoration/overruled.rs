@@ -1,5 +1,7 @@
 //! Ends the rewrites that were made without knowing of a restoration, and brings back what they had merged.
 
+use std::collections::BTreeSet;
+
 use folklore_protocol::{Assessment, BankId, Basis, Disclosure, LessonId};
 
 use super::{
@@ -30,6 +32,7 @@ pub(in crate::memory) fn overrule_rewrites(services: &Services) -> Answer<()> {
             commit_if_allowed(services, step)?;
         }
         bring_back_missed_parts(services, restoration, &restorations)?;
+        split_quarantined_merges(services, restoration)?;
         erase_with_original(services, restoration)?;
     }
     removed::end_rewrites(services)
@@ -61,6 +64,23 @@ fn bring_back_missed_parts(services: &Services, ending: &Restoration, all: &[Res
     }
     let _paused = reflections.pause();
     commit_if_allowed(services, Planner { services, bank: ending.bank }.missed_parts(ending.lesson, all)?)
+}
+
+/// A spared merge is quarantined if it has the text of the one that a curator's node has ended. It would keep its parts
+/// out of use, so its author puts them back.
+fn split_quarantined_merges(services: &Services, ending: &Restoration) -> Answer<()> {
+    let Services { ingest, review, .. } = services;
+    let bank = ending.bank;
+    for id in &ending.spared {
+        let Some(Assessment { basis, standing, .. }) = ingest.catalogue().assess(&bank, id) else { continue };
+        let is_own = standing.authors.contains(&ingest.author());
+        if basis == Basis::ResemblesWithdrawn && is_own && ingest.check_may_write(&bank).is_ok() {
+            let removals = review.lineage.removals(ingest.library())?;
+            let left_out = BTreeSet::from_iter(removals.into_iter().flat_map(|it| it.ended).chain([*id]));
+            removed::end(services, bank, *id, &left_out)?;
+        }
+    }
+    Ok(())
 }
 
 /// Leaves out the parts that a person has removed.

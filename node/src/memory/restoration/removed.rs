@@ -32,7 +32,10 @@ pub(super) fn end_rewrites(services: &Services) -> Answer<()> {
         let unapproved = removal.unapproved_rewrites(ingest.library())?;
         for rewrite in &later {
             if unapproved.contains(rewrite) && must_end(services, removal, rewrite) {
-                end(services, removal, *rewrite, &later, &removed)?;
+                // None of the removed rules comes back as a part of a merge.
+                let mut family = &removal.ancestors | &removed;
+                family.extend(&later);
+                end(services, removal.bank, *rewrite, &family)?;
             }
             reinstate_if_approved(services, &removal.bank, *rewrite)?;
             relearn_if_ended(services, removal.bank, *rewrite, &later, &removals)?;
@@ -80,21 +83,12 @@ fn must_end(Services { ingest, teacher, .. }: &Services, removal: &Removal, id: 
         && teacher.approvals().inherent_danger(&rewrite.lesson).is_none()
 }
 
-/// `later` are the versions after the removed one. None of the `removed` rules comes back as a part of a merge.
-fn end(
-    services: &Services,
-    removal: &Removal,
-    rewrite: LessonId,
-    later: &[LessonId],
-    removed: &BTreeSet<LessonId>,
-) -> Answer<()> {
+/// Withdraws a rewrite of this node's, and puts back its parts outside `family`.
+pub(super) fn end(services: &Services, bank: BankId, rewrite: LessonId, family: &BTreeSet<LessonId>) -> Answer<()> {
     let Services { ingest, reflections, teacher, .. } = services;
-    let bank = removal.bank;
     let _paused = reflections.pause();
-    let mut family = &removal.ancestors | removed;
-    family.extend(later);
     let planner = Planner { services, bank };
-    for part in planner.other_parts(&[rewrite], &family)? {
+    for part in planner.other_parts(&[rewrite], family)? {
         if !ingest.catalogue().teaches(&bank, &part)
             && let Ok((lesson, evidence)) = planner.restorable(&part)?
         {

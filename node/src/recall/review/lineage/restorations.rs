@@ -17,6 +17,7 @@ use crate::{
 };
 
 /// A person's going back, for one lesson.
+#[derive(Clone)]
 pub(crate) struct Restoration {
     pub bank: BankId,
     /// The restored copy, or else the version that was withdrawn without one.
@@ -38,6 +39,8 @@ pub(crate) struct Restoration {
     pub undone: BTreeSet<LessonId>,
     /// The writers' versions that were made meanwhile, and that the copy has not replaced.
     pub overruled: BTreeSet<LessonId>,
+    /// What writers have built on the other parts of a merge, if this only ends that merge.
+    pub spared: BTreeSet<LessonId>,
 }
 
 impl Restoration {
@@ -51,6 +54,37 @@ impl Restoration {
         // A node brings back only a merge's other parts, and never a version of the lesson that was restored.
         let is_other_part = !was_undone(original) && causes.iter().any(|it| !it.closed.contains(original));
         is_other_part && self.undone.iter().all(was_undone)
+    }
+
+    fn sparing(&self, spared: BTreeSet<LessonId>) -> Self {
+        Self {
+            closed: &self.closed - &spared,
+            undone: &self.undone - &spared,
+            overruled: &self.overruled - &spared,
+            spared,
+            ..self.clone()
+        }
+    }
+}
+
+/// A node that ends an overruled merge decides nothing about the merge's other parts, so what writers have built on
+/// those parts stays. A rewrite that has been withdrawn already still counts as overruled.
+fn spare_rewrites_of_other_parts(all: &mut [Restoration]) {
+    let withdrawn = BTreeSet::from_iter(all.iter().filter(|it| it.original.is_none()).map(|it| it.lesson));
+    let mut by_time = Vec::from_iter(0..all.len());
+    by_time.sort_by_key(|index| all[*index].at_ms);
+    for index in by_time {
+        let restoration = &all[index];
+        let earlier = all.iter().filter(|it| it.bank == restoration.bank && it.at_ms < restoration.at_ms);
+        let mut rewrites = &restoration.overruled - &withdrawn;
+        rewrites.retain(|id| earlier.clone().all(|it| !it.overruled.contains(id)));
+        if rewrites.is_empty() {
+            continue;
+        }
+        let narrowed = restoration.sparing(rewrites);
+        if narrowed.only_overrules(all) {
+            all[index] = narrowed;
+        }
     }
 }
 
@@ -79,6 +113,7 @@ impl Lineage {
         for ((lesson, ..), record) in &edges.restorations {
             found.extend(edges.restoration(library, *lesson, record)?);
         }
+        spare_rewrites_of_other_parts(&mut found);
         Ok(found)
     }
 }
@@ -152,6 +187,7 @@ impl Edges {
             kept,
             undone,
             overruled,
+            spared: BTreeSet::new(),
         }))
     }
 
