@@ -177,6 +177,25 @@ def test_a_rollback_that_arrives_in_pieces_keeps_the_other_part_of_a_merge(fleet
     all_give(fleet, "kettle", "toaster", "lamp", "chair")
 
 
+def test_a_copy_that_arrives_in_pieces_is_not_erased_with_what_it_has_undone(fleet: Fleet) -> None:
+    owner, member = fleet.add_site(), fleet.add_site()
+    share(fleet, owner, "lamp")
+    share(fleet, member, "kettle")
+    first = version_with(member, "kettle")
+    share(fleet, owner, "mixer")
+    fleet.split([owner], [member])
+    known = len(items_of(member.daemon))
+    member.daemon.cli("edit", first, "--restore", "--yes")
+    copy = version_with(member, "kettle")
+    # The member teaches the copy again, once its writer has kept it apart from the office's rule.
+    wait_for(lambda: member.post("show", id=copy)["total"] > 1, "the second teaching")
+    deliver(owner.daemon, items_of(member.daemon)[known + 1 :])
+    erase(owner, "mixer")
+    fleet.heal()
+    all_give(fleet, "kettle", "lamp")
+    assert all(copy in site.ids() for site in fleet.sites)
+
+
 def learn_as_another_rule(fleet: Fleet, site: Site, part: str) -> None:
     """The writer ignores the existing rules, and merges the new one with them in its next call."""
     fleet.write = lambda _: [rule(f"{heading('kitchen')}\n- {part}: repair", when=["kitchen goods"])]

@@ -27,7 +27,7 @@ use crate::{
         fallbacks::proposal_tag,
         relearning_counts::RelearningCounts,
         review::Review,
-        rules::{Loss, RULE_TAG, evidence_in, restored_from},
+        rules::{Loss, RULE_TAG, evidence_in, is_copy_of_unknown_version, restored_from},
     },
 };
 
@@ -112,7 +112,8 @@ fn successors(ingest: &Ingest, old: &LessonId) -> Answer<Vec<LessonId>> {
             let authors = teachers(&teachings);
             // A restored copy has no word of the versions that it has undone.
             let original = teachings.iter().filter_map(evidence_in).find_map(restored_from);
-            if !authors.is_empty() && authors.iter().all(says_so) && original.is_none_or(|id| id == *old) {
+            let has_its_words = original.map_or(!is_copy_of_unknown_version(&teachings), |id| id == *old);
+            if !authors.is_empty() && authors.iter().all(says_so) && has_its_words {
                 found.push(new);
             }
         }

@@ -67,6 +67,14 @@ pub(crate) fn restored_from(evidence: &Evidence) -> Option<LessonId> {
     }
 }
 
+/// Whether a copy's first teaching, which alone says what it restores, is missing from its `records`. Later ones also
+/// list the lessons that a writer has kept apart from it.
+pub(crate) fn is_copy_of_unknown_version(records: &[Record]) -> bool {
+    let is_later_teaching = |evidence: &Evidence| evidence.induced_by == RESTORED && evidence.injected.len() > 1;
+    let mut teachings = records.iter().filter_map(evidence_in).peekable();
+    teachings.peek().is_some() && teachings.all(is_later_teaching)
+}
+
 /// Whether a version was written without a person's word.
 pub(crate) fn is_writers(evidence: &Evidence) -> bool {
     is_automatic(evidence) && evidence.induced_by != TIDY_AUTHOR

@@ -12,7 +12,7 @@ use crate::{
     api::Answer,
     recall::{
         Library,
-        rules::{WENT_BACK, evidence_in, is_writers, restored_from},
+        rules::{WENT_BACK, evidence_in, is_copy_of_unknown_version, is_writers, restored_from},
     },
 };
 
@@ -320,5 +320,7 @@ pub(super) fn is_claimed_by_author(library: &Library, bank: &BankId, old: &Lesso
 
 pub(super) fn is_by_writer(records: &[Record]) -> bool {
     let evidence = Vec::from_iter(records.iter().filter_map(evidence_in));
-    !evidence.is_empty() && evidence.into_iter().all(|it| is_writers(it) && restored_from(it).is_none())
+    !evidence.is_empty()
+        && evidence.into_iter().all(|it| is_writers(it) && restored_from(it).is_none())
+        && !is_copy_of_unknown_version(records)
 }
