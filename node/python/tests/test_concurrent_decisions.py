@@ -407,6 +407,20 @@ def test_a_second_erasure_relearns_the_versions_that_waited_for_an_absent_author
     all_give(fleet, "kettle", "toaster")
 
 
+def test_a_second_erasure_brings_back_nothing_of_a_rule_that_was_removed_after_the_first(fleet: Fleet) -> None:
+    site = fleet.add_site()
+    for part in ["kettle", "mixer", "toaster"]:
+        learn(site, part)
+    erase(site, "toaster")
+    finish(fleet)
+    site.daemon.cli("remove", version_with(site, "kettle", "mixer"))
+    erase(site, "mixer")
+    finish(fleet)
+    learn(site, "lamp")
+    finish(fleet)
+    assert site.ids() == [version_with(site, "lamp")]
+
+
 def test_a_copy_whose_original_is_lost_overrules_nothing_while_its_author_is_away(fleet: Fleet) -> None:
     owner, member = fleet.add_site(), fleet.add_site()
     learn(member, "kettle")

@@ -81,6 +81,8 @@ impl Teacher {
         fields.tags.retain(|tag| !History::is_tag(tag) && !tag.starts_with(PROPOSES_PREFIX));
         fields.tags.push(History::tag(&id));
         match Lesson::new(fields) {
+            // Teaching it would undo its erasure, which the next round would repeat, without end.
+            Ok(copy) if self.0.ingest.store().is_forgotten(&copy.id()) => {}
             Ok(copy) => {
                 let library = self.0.ingest.library();
                 let is_in_use = library.is_current_by_records(bank, &id);

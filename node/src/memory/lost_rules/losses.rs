@@ -15,7 +15,7 @@ use crate::{
     recall::{
         proposals::Proposal,
         review::Review,
-        rules::{Loss, is_deliberate_withdrawal, is_recovered},
+        rules::{Loss, is_deliberate_withdrawal, is_recovered, written_ms},
     },
 };
 
@@ -107,13 +107,29 @@ impl<'a> Losses<'a> {
         for latest in losses.lost.difference(&losses.ended) {
             if losses.is_latest(latest) && !is_retired(&losses.records(latest)?) {
                 let ancestors = review.lineage.read(&review.banks)?.earlier(latest, |id| Ok(removed.contains(id)))?;
-                let family = ancestors.difference(&losses.undone).chain([latest]).copied();
+                let refused = &losses.undone | &losses.removed_since_loss(latest, &removed)?;
+                let family = ancestors.difference(&refused).chain([latest]).copied();
                 let (versions, before) = family.partition(|id| losses.lost.contains(id));
                 rules.push(LostRule { latest: *latest, versions, before });
             }
         }
         losses.rules = rules;
         Ok(losses)
+    }
+
+    /// The ancestors of those `removed` versions that were written after the loss of `latest`. What had come back of
+    /// its rule went on in them, and must not come back again.
+    fn removed_since_loss(&self, latest: &LessonId, removed: &BTreeSet<LessonId>) -> Answer<BTreeSet<LessonId>> {
+        let announcements = self.records(latest)?.into_iter().filter(|it| Loss::of(it.claim()).is_some());
+        let Some(lost_ms) = announcements.map(|it| it.fields().at_ms).min() else { return Ok(BTreeSet::new()) };
+        let mut ancestors = BTreeSet::new();
+        for id in removed {
+            let bank = self.shard_of(id);
+            if written_ms(&self.records(id)?) >= Some(lost_ms) && !self.ingest.library().is_proposed(&bank, id) {
+                ancestors.extend(self.ingest.catalogue().earlier_versions(&bank, id));
+            }
+        }
+        Ok(ancestors)
     }
 
     /// A rule that lives on in a person's version or in a restored copy is not lost. A rejected proposal ends no rule.
