@@ -204,6 +204,16 @@ def learn_as_another_rule(fleet: Fleet, site: Site, part: str) -> None:
     fleet.write = rule_for_each_department
 
 
+def adding(part: str, beside: str) -> Callable[[str], list[Json]]:
+    """A writer that adds a part to the rule that has the other, and merges nothing."""
+
+    def write(prompt: str) -> list[Json]:
+        [(label, text)] = [(label, text) for label, text in lessons_in(prompt).items() if beside in text]
+        return [rule(f"{text}- {part}: repair", when=["kitchen goods"], action="replace", id=label)]
+
+    return write
+
+
 def tell(site: Site, source: Site) -> None:
     """Gives a site the records of another, which hears nothing in return."""
     known = {record for record, _ in items_of(site.daemon)}
@@ -211,10 +221,6 @@ def tell(site: Site, source: Site) -> None:
 
 
 def test_an_addition_is_relearned_after_its_merge_with_another_removed_rule(fleet: Fleet) -> None:
-    def add_mixer_to_kettle(prompt: str) -> list[Json]:
-        [(label, text)] = [(label, text) for label, text in lessons_in(prompt).items() if "kettle" in text]
-        return [rule(f"{text}- mixer: repair", when=["kitchen goods"], action="replace", id=label)]
-
     owner, adder, merger = fleet.add_site(), fleet.add_site(), fleet.add_site()
     # The writer can cite runs only if its prompt has several.
     merger.learn("rake")
@@ -222,7 +228,7 @@ def test_an_addition_is_relearned_after_its_merge_with_another_removed_rule(flee
     learn_as_another_rule(fleet, owner, "toaster")
     catch_up(fleet)
     fleet.split([owner], [adder, merger])
-    fleet.write = add_mixer_to_kettle
+    fleet.write = adding("mixer", beside="kettle")
     learn(adder, "mixer")
     version_with(merger, "kettle", "mixer")
     fleet.write = rule_for_each_department
@@ -270,10 +276,6 @@ def test_overruling_a_merge_keeps_its_other_part_and_later_grades(fleet: Fleet, 
 
 @pytest.mark.parametrize("is_rewrite_known", [True, False])
 def test_overruling_a_merge_keeps_a_rewrite_of_its_other_part(fleet: Fleet, is_rewrite_known: bool) -> None:
-    def add_oven_to_toaster(prompt: str) -> list[Json]:
-        [(label, text)] = [(label, text) for label, text in lessons_in(prompt).items() if "toaster" in text]
-        return [rule(f"{text}- oven: repair", when=["kitchen goods"], action="replace", id=label)]
-
     owner, merger, adder = fleet.add_site(), fleet.add_site(), fleet.add_site()
     share(fleet, owner, "kettle")
     first = version_with(owner, "kettle")
@@ -283,7 +285,7 @@ def test_overruling_a_merge_keeps_a_rewrite_of_its_other_part(fleet: Fleet, is_r
     fleet.split([owner], [merger], [adder])
     learn(merger, "whisk")
     merge = version_with(merger, "kettle", "mixer", "toaster", "whisk")
-    fleet.write = add_oven_to_toaster
+    fleet.write = adding("oven", beside="toaster")
     learn(adder, "oven")
     rewrite = version_with(adder, "toaster", "oven")
     fleet.write = lambda _: []
