@@ -98,25 +98,8 @@ fn fits(shown: &[String], lines: &[&str]) -> bool {
     }
 }
 
-/// The folders with the notes that the manual's index lists beside the code.
-const NOTES: &[&str] = &[
-    "node",
-    "node/formats",
-    "node/python",
-    "node/src/banks",
-    "node/src/interfaces",
-    "node/src/learning",
-    "node/src/memory",
-    "node/src/privacy",
-    "node/src/recall",
-    "node/src/sharing",
-    "node/src/stats",
-    "protocol",
-    "sim",
-    "store",
-    "store/benches/recall",
-    "store/fixes",
-];
+/// The folders that have notes for contributors beside the code.
+const NOTES: &[&str] = &["node", "node/formats", "protocol", "store", "store/benches/recall", "store/fixes"];
 
 /// The path and text of each page of the manual, and of the notes beside the code.
 fn pages() -> Vec<(PathBuf, String)> {
