@@ -61,7 +61,7 @@ USUAL = Observed(
 def documented(route: str) -> Observed:
     page = (ROOT / "docs/reference/grades.md").read_text(encoding="utf-8")
     [row] = re.findall(rf"^\| \[{route}\]\S+ \| (.+) \|$", page, re.MULTILINE)
-    lessons, customers, calls, _unsampled_calls, _project = row.split(" | ")
+    lessons, customers, calls, _project = row.split(" | ")
     given = set() if lessons == "none" else USUAL.given
     paid = USUAL.paid | {"recovered": int(calls[0])}
     return replace(USUAL, given=given, counted=given, explained=given, names_customer=customers == "kept", paid=paid)

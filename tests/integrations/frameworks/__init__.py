@@ -1,1 +1,1 @@
-"""Runs real agent frameworks behind the gateway, with a scripted model. See docs/guides/gateway.md."""
+"""Runs real agent frameworks behind the gateway, with a scripted model. See docs/reference/gateway.md."""
