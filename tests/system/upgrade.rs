@@ -4,7 +4,11 @@ use std::{
     fs,
     io::{BufRead, BufReader, Read, Write},
     net::TcpListener,
-    sync::mpsc,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+        mpsc,
+    },
     thread,
 };
 
@@ -19,7 +23,7 @@ use folklore_tests::{
 };
 use serde_json::{Value, json};
 
-use crate::{hooks::conversation::Conversation, remote_client::call_tool};
+use crate::remote_client::call_tool;
 
 fn notice(node: &Node) -> Option<Value> {
     serde_json::from_slice(&fs::read(node.data().join("daemon.json")).ok()?).ok()
@@ -34,7 +38,7 @@ fn pretend(node: &Node, fields: Value) -> Value {
     notice["pid"].clone()
 }
 
-fn released() -> Value {
+fn unversioned() -> Value {
     json!({"version": null, "commit": null, "commit_time": null})
 }
 
@@ -82,7 +86,7 @@ fn concurrent_commands_restart_an_older_daemon_once_with_its_flags_and_environme
     finish(up, None).ok();
     node.run_with(["teach"], &lesson("zebra").to_string()).ok();
 
-    let old = pretend(&node, released());
+    let old = pretend(&node, unversioned());
     let statuses = thread::scope(|scope| {
         [(); 4].map(|()| scope.spawn(|| node.run(["status"]).ok())).map(|call| call.join().unwrap())
     });
@@ -93,7 +97,7 @@ fn concurrent_commands_restart_an_older_daemon_once_with_its_flags_and_environme
     assert_eq!(node.json(["list"])["total"], 1);
 
     fs::remove_file(node.scratch().join("my key")).unwrap();
-    let old = pretend(&node, released());
+    let old = pretend(&node, unversioned());
     let kept = node.run(["status"]).ok();
     assert_eq!(kept.json()["pid"], old, "its successor could not have started");
     assert!(["older", "folklore down", "my key"].iter().all(|word| kept.one_line().contains(word)), "{kept:?}");
@@ -121,7 +125,7 @@ fn only_a_strictly_older_build_is_replaced() {
 #[test]
 fn a_daemon_that_folklore_did_not_start_is_left_running_and_explained() {
     let node = Node::started("service");
-    pretend(&node, released());
+    pretend(&node, unversioned());
     let status = node.run(["status"]).ok();
     assert!(status.one_line().contains("older") && status.one_line().contains("restart it"), "{status:?}");
     assert!(node.run(["doctor"]).code(1).stdout.contains("older"));
@@ -133,20 +137,20 @@ fn a_daemon_that_folklore_did_not_start_is_left_running_and_explained() {
 #[test]
 fn a_hook_and_an_mcp_server_restart_an_older_daemon() {
     let node = detached("agents");
-    let old = pretend(&node, released());
+    let old = pretend(&node, unversioned());
     hook(&node, &subagent_step("make zebra"));
     until("the successor", PATIENCE, || notice(&node).filter(|notice| notice["pid"] != old));
     until("the event", PATIENCE, || is_recorded(&node, "make zebra").then_some(()));
 
-    let old = pretend(&node, released());
+    let old = pretend(&node, unversioned());
     let mut server = folklore(["mcp", "--data"]);
     server.arg(node.data());
     assert!(call_tool(server, &json!({"name": "recall", "arguments": {"query": "zebra"}})).contains("No lesson"));
     assert_ne!(notice(&node).unwrap()["pid"], old);
 }
 
-/// Answers as the first release with hooks does, and passes on the events that it accepts.
-fn first_release() -> (String, mpsc::Receiver<Value>) {
+/// Refuses the events of subagents until `is_upgraded`, and passes on the events that it accepts.
+fn older_daemon(is_upgraded: Arc<AtomicBool>) -> (String, mpsc::Receiver<Value>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap().to_string();
     let (sender, accepted) = mpsc::channel();
@@ -158,14 +162,12 @@ fn first_release() -> (String, mpsc::Receiver<Value>) {
             let Ok(event) = serde_json::from_reader::<_, Value>((&mut stream).take(length.unwrap_or(0))) else {
                 continue;
             };
-            let refusal = |message| (400, json!({"error": {"code": "bad-request", "message": message}}));
-            let (status, body) = if event["kind"]["type"] == "subagent-start" {
-                refusal("invalid request: unknown variant `subagent-start`")
-            } else if event.get("subagent").is_some() {
-                refusal("invalid request: unknown field `subagent`")
+            let (status, body) = if event.get("subagent").is_some() && !is_upgraded.load(Ordering::SeqCst) {
+                let message = "invalid request: unknown field `subagent`";
+                (400, json!({"error": {"code": "bad-request", "message": message}}))
             } else {
                 let _ = sender.send(event);
-                (200, json!({"context": "an old lesson"}))
+                (200, json!({"context": "a lesson"}))
             };
             let _ = write!(stream.get_mut(), "HTTP/1.1 {status} -\r\nconnection: close\r\n\r\n{body}");
         }
@@ -175,30 +177,39 @@ fn first_release() -> (String, mpsc::Receiver<Value>) {
 
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix")]
-fn an_older_daemon_gets_what_it_understands_and_its_successor_the_rest() {
-    let (address, accepted) = first_release();
+fn an_event_that_an_older_daemon_refuses_waits_for_its_successor() {
+    let (address, _accepted) = older_daemon(Arc::default());
     let mut node = Node::started("mixed");
     pretend(&node, json!({"http": address, "version": null}));
-    let step = subagent_step("make zebra");
-    until("a reply", PATIENCE, || hook(&node, &step).stdout.contains("an old lesson").then_some(()));
-    assert!(text(&accepted.recv().unwrap()["kind"]["action"]).contains("make zebra"));
-
-    let remote = || {
-        let mut command = folklore(["hook", "claude-code", "--url", &format!("http://{address}"), "--data"]);
-        command.arg(node.scratch().join("laptop")).env("FOLKLORE_TOKEN", "t");
-        finish(command, Some(&step.to_string())).stdout.contains("an old lesson").then_some(())
-    };
-    until("a remote reply", PATIENCE, remote);
-
     // The running daemon is current, and would empty the spool before the test has looked.
     node.signal("STOP");
-    let start = json!({"hook_event_name": "SubagentStart", "session_id": "s", "agent_id": "helper"});
-    let queued = Conversation::new(&node, "app").call_briefly(&start).stderr;
+    let queued = hook(&node, &subagent_step("make zebra")).stderr;
     assert!(queued.contains("queued") && queued.contains("older"), "{queued}");
     let newer = node.data().join("hooks/spool-newer");
-    assert!(files(&newer).unwrap().iter().any(|path| fs::read_to_string(path).unwrap().contains("subagent-start")));
+    assert!(files(&newer).unwrap().iter().any(|path| fs::read_to_string(path).unwrap().contains("make zebra")));
+
     let future = write(&newer, "0-future-0.json", br#"{"event": {"novelty": 1}, "reply_lost": false}"#);
     node.kill();
     node.up();
     until("the replay", PATIENCE, || (files(&newer).unwrap() == [future.as_path()]).then_some(()));
+    assert!(is_recorded(&node, "make zebra"));
+}
+
+#[test]
+fn an_event_that_an_older_remote_daemon_refuses_is_sent_after_its_upgrade() {
+    let is_upgraded = Arc::new(AtomicBool::new(false));
+    let (address, accepted) = older_daemon(is_upgraded.clone());
+    let laptop = Node::new("laptop");
+    let send = |action: &str| {
+        let mut command = folklore(["hook", "claude-code", "--url", &format!("http://{address}"), "--data"]);
+        command.arg(laptop.data()).env("FOLKLORE_TOKEN", "t");
+        finish(command, Some(&subagent_step(action).to_string()))
+    };
+    let refused = send("make zebra").stderr;
+    assert!(refused.contains("queued") && refused.contains("may be older"), "{refused}");
+
+    is_upgraded.store(true, Ordering::SeqCst);
+    until("a reply", PATIENCE, || send("make okapi").stdout.contains("a lesson").then_some(()));
+    let first = accepted.recv().unwrap();
+    assert!(text(&first["kind"]["action"]).contains("make zebra") && first["subagent"].is_string(), "{first}");
 }

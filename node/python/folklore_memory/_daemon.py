@@ -119,7 +119,7 @@ class LocalDaemon:
 
 
 def _compare_with_package(daemon: LocalEndpoint) -> str | None:
-    """A warning if the daemon is older. The first releases did not state their version."""
+    """A warning if the daemon is older, or states no version."""
     own = "0"
     with suppress(metadata.PackageNotFoundError):
         own = metadata.version("folklore-memory")

@@ -371,7 +371,6 @@ class Memory:
 
     def _teach(self, lesson: Json, when: str | Sequence[str], scope: Json) -> Taught:
         phrases = [when] if isinstance(when, str) else list(when)
-        # An older daemon refuses fields that it does not know, so unused ones are left out.
         given = {**lesson, "when": phrases or None, **scope}
         fields = {name: value for name, value in given.items() if value is not None}
         reply = self.request("teach", fields)

@@ -3,7 +3,6 @@
 import json
 from collections.abc import Sequence
 
-from ._errors import BadRequestError, NotFoundError
 from ._text import clip
 from ._transport import Transport
 from ._types import Json
@@ -13,14 +12,9 @@ REFERENCE = "[REDACTED:prompt-"
 
 
 def begin(transport: Transport, request: Json, system_prompt: str, tools: Sequence[Json], key: str | None) -> Json:
-    """Begin a run. A daemon that is too old to read the prompt and the tools gets the request without them."""
+    """Begin a run. An empty prompt or list of tools is left out."""
     fields = {name: value for name, value in prompt_fields(system_prompt, tools).items() if value}
-    try:
-        return transport.call("begin", request | fields, key=key)
-    except BadRequestError as error:
-        if not any(f"unknown field `{name}`" in str(error) for name in fields):
-            raise
-    return transport.call("begin", request, key=key)
+    return transport.call("begin", request | fields, key=key)
 
 
 def prompt_fields(system_prompt: str, tools: Sequence[Json]) -> Json:
@@ -33,10 +27,7 @@ def fill(transport: Transport, text: str, system_prompt: str) -> str:
     if REFERENCE not in text or not system_prompt:
         return text
     request = {"text": text, "system_prompt": clip(system_prompt, MAX_PROMPT_BYTES)}
-    try:
-        return str(transport.call("context/fill", request)["text"])
-    except NotFoundError:  # An older daemon.
-        return text
+    return str(transport.call("context/fill", request)["text"])
 
 
 def _within_limit(tools: Sequence[Json]) -> list[Json]:

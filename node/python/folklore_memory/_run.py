@@ -23,15 +23,7 @@ logger = logging.getLogger("folklore_memory")
 def end_run(transport: Transport, request: Json, correction: str, expected: str = "") -> RunResult:
     """Send a run's end. Warn of a correction that no model will read, a missing example, or a partial run."""
     texts = {"correction": correction, "expected": expected}
-    # An older daemon refuses the fields that it does not know.
-    request = request | {name: text for name, text in texts.items() if text}
-    try:
-        ended = transport.call("end", request)
-    except BadRequestError as error:
-        if "unknown field `score`" not in str(error):
-            raise
-        del request["score"]
-        ended = transport.call("end", request)
+    ended = transport.call("end", request | {name: text for name, text in texts.items() if text})
     for skipped in ended["no_lesson"]:
         is_unread = correction and (not ended["queued"] or "correction" in skipped["reason"])
         if is_unread or "right answer" in skipped["reason"] or skipped["reason"].startswith("the grade is stored"):
@@ -262,7 +254,7 @@ class Run:
             self._send_usage(self._unsent_usage[-1][0])
 
     def _send_usage(self, max_steps_before: int) -> None:
-        """It goes apart from the steps, so that a daemon that refuses it, such as an older one, still gets those."""
+        """It goes apart from the steps, so that a daemon that refuses it still gets those."""
         while self._unsent_usage and self._unsent_usage[0][0] <= max_steps_before:
             try:
                 self._post("step", n=self._acknowledged + 1, **self._unsent_usage[0][1])

@@ -3,13 +3,9 @@
 import functools
 import logging
 
-from ._errors import BadRequestError
 from ._text import clip, reports_failure
 from ._transport import Transport
 from ._types import Context, Json, decode
-
-FOLLOWED = "followed"
-NEWER_FIELDS = {"other_banks": FOLLOWED, "action": "field `action`", "upcoming_run": "field `upcoming_run`"}
 
 logger = logging.getLogger("folklore_memory")
 
@@ -29,19 +25,8 @@ def step_query(action: str, observation: str) -> Json:
 
 def select(transport: Transport, request: Json, *, with_followed: bool) -> Context:
     """With `with_followed`, the backed lessons of followed public banks are eligible too."""
-    context = decode(Context, _ask(transport, request | {"other_banks": FOLLOWED} if with_followed else request))
+    if with_followed:
+        request = request | {"other_banks": "followed"}
+    context = decode(Context, transport.call("context", request))
     warn_of_gap(context.note)
     return context
-
-
-def _ask(transport: Transport, request: Json) -> Json:
-    try:
-        return transport.call("context", request)
-    except BadRequestError as error:
-        # An older daemon quotes the field or the value that it does not know.
-        unknown = next((name for name, quote in NEWER_FIELDS.items() if name in request and quote in str(error)), None)
-        if not unknown:
-            raise
-    if unknown == "action" and not request["error"]:
-        return {}
-    return _ask(transport, {name: value for name, value in request.items() if name != unknown})

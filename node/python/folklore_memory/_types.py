@@ -60,7 +60,7 @@ class Superseded:
 
     id: str
     effect: str
-    """`withdrawn` or `unchanged`. A daemon up to release 0.1.0 answers `rated-hurt` for a teammate's lesson."""
+    """`withdrawn` or `unchanged`."""
     reason: str | None = None
     """Why it is unchanged."""
 

@@ -20,7 +20,6 @@ def test_the_remaining_wait_travels_in_a_header(daemon: Daemon, upstream: Upstre
             Conversation(url, upstream, "Build geo", Run="hurried").ask()
     [prompt] = [request for request in relay.received if request.path == "/v1/hook" and request.json.get("urgent")]
     assert int(prompt.headers[WAIT_HEADER]) > 1000 * TIMEOUT // 2
-    # A released daemon refuses an event with an unknown field.
     assert "deadline" not in prompt.json
 
 

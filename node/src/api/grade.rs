@@ -158,16 +158,11 @@ impl Grade {
         if self.outcome == Outcome::Success { None } else { self.expected.as_deref() }
     }
 
-    /// The grade to send instead, if `error` comes from a daemon that is too old to take a score.
-    pub fn for_older_daemon(&self, error: &ApiError) -> Option<Self> {
-        error.message.contains("unknown field `score`").then(|| Self { score: None, ..self.clone() })
-    }
-
     pub fn known_outcome(&self) -> Option<Outcome> {
         (self.outcome != Outcome::Unknown).then_some(self.outcome)
     }
 
-    /// The released request, which has no correction.
+    /// The request that ends a recorded run. It has no correction.
     pub fn to_end_request(&self, run: String) -> EndRequest {
         let Self { outcome, reward_milli, reason, judged_by, .. } = self.clone();
         EndRequest { run, outcome, reward_milli, reason, judged_by }

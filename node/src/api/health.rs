@@ -16,7 +16,7 @@ pub(crate) struct NetworkHealth {
     pub banks: Vec<BankHealth>,
     /// Ids that two running nodes appear to use. May include this node's.
     pub duplicate_identities: Vec<String>,
-    /// Whether the node keeps up with its agents. Earlier releases do not report it.
+    /// Whether the node keeps up with its agents.
     #[serde(default)]
     pub load: Option<LoadHealth>,
 }

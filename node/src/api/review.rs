@@ -273,7 +273,7 @@ pub(crate) struct DetailedShow {
     /// By project tag, the names in the lesson that its author's checkout had, spelled as in `context`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub anchors: BTreeMap<String, Vec<String>>,
-    /// Its cause, its arrival and its results. Absent from a daemon of an earlier release.
+    /// Its cause, its arrival and its results.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trail: Option<super::LessonTrail>,
 }

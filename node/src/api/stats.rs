@@ -47,7 +47,7 @@ pub(crate) struct Stats {
     /// The 16 agents with the most ended runs in the period, in that order.
     #[serde(default)]
     pub agents: Vec<AgentStats>,
-    /// Which lessons earn their tokens. Absent from a daemon of an earlier release.
+    /// Which lessons earn their tokens.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ranking: Option<LessonRanking>,
 }
@@ -295,7 +295,7 @@ pub(crate) struct ControlComparison {
     pub steps: Measure,
     /// The fraction that succeeded, among the conversations with a reported outcome.
     pub success: Measure,
-    /// Turns, time and tokens. Absent from a daemon of an earlier release.
+    /// Turns, time and tokens.
     #[serde(default)]
     pub cost: Option<CostComparison>,
 }

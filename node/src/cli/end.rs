@@ -54,14 +54,7 @@ pub(super) async fn run(args: EndArgs, context: &mut Context) -> Answer<u8> {
     let EndArgs { run, outcome, score, pass_mark, reward_milli, reason, correction, expected, judged_by } = args;
     let outcome = outcome.unwrap_or(Outcome::Unknown);
     let grade = Grade { outcome, score, pass_mark, reward_milli, reason, judged_by, correction, expected }.checked()?;
-    let request = GradeRequest::new(run, grade);
-    match context.post("end", &request, shown).await {
-        Err(error) => {
-            let grade = request.grade.for_older_daemon(&error).ok_or(error)?;
-            context.post("end", &GradeRequest { grade, ..request }, shown).await
-        }
-        done => done,
-    }
+    context.post("end", &GradeRequest::new(run, grade), shown).await
 }
 
 fn shown(Graded { ended: InBank { response: ended, bank }, site }: &Graded) -> String {

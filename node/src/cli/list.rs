@@ -2,8 +2,6 @@
 
 use clap::Args;
 use folklore_protocol::lesson::LessonKind;
-use serde::Deserialize;
-use serde_json::value::RawValue;
 
 use super::{
     Context,
@@ -12,9 +10,8 @@ use super::{
 };
 use crate::{
     api::{
-        Answer, BankLabel, BankPolicy, BankRequest, DEFAULT_LIST_LIMIT, DetailedBankList, ErrorCode, LessonOrder,
-        LessonPage, LessonQuery, LessonState, LessonSummary, ListRequest, ListResponse, ListedLesson, MAX_LIST_LIMIT,
-        TimeMs,
+        Answer, BankLabel, BankPolicy, BankRequest, DEFAULT_LIST_LIMIT, DetailedBankList, LessonOrder, LessonPage,
+        LessonQuery, LessonState, LessonSummary, ListedLesson, MAX_LIST_LIMIT, TimeMs,
     },
     banks::engine::local_bank,
     interfaces::client::{Client, typed},
@@ -79,14 +76,6 @@ pub(super) struct ListArgs {
     /// In a large bank, which 5,000 lessons to search: 0 for the latest, 1 for those before, and so on
     #[arg(long, value_name = "N", default_value_t = 0)]
     window: usize,
-}
-
-/// A daemon of an earlier release has only the plain listing.
-#[derive(Deserialize)]
-#[serde(untagged)]
-enum Listing {
-    Detailed(LessonPage),
-    Plain(ListResponse),
 }
 
 /// Says what a bank holds, before all of it goes to `destination`. If that fails, the command itself reports why.
@@ -165,22 +154,7 @@ pub(super) async fn run(args: ListArgs, context: &mut Context) -> Answer<u8> {
     let is_plain = !examples && !query.needs_scan() && sort.is_none_or(|sort| sort == LessonOrder::Id);
     // Scripts page through `list --json`, and expect every lesson.
     query.sort = sort.unwrap_or(if is_plain && context.out.is_json() { LessonOrder::Id } else { LessonOrder::Newest });
-    let answer = fetch(&query, is_plain, context).await?;
-    context.show(&answer, |listing| match listing {
-        Listing::Detailed(page) => text(page, &query),
-        Listing::Plain(page) => plain_text(page),
-    })
-}
-
-async fn fetch(query: &LessonQuery, is_plain: bool, context: &Context) -> Answer<Box<RawValue>> {
-    let client = context.client()?;
-    match client.post("lessons", query).await {
-        Err(error) if is_plain && error.code == ErrorCode::NotFound => {
-            let LessonQuery { bank, kind, domain, limit, offset, .. } = query.clone();
-            client.post("list", &ListRequest { bank, kind, domain, limit, offset }).await
-        }
-        answer => answer,
-    }
+    context.post("lessons", &query, |page: &LessonPage| text(page, &query)).await
 }
 
 fn text(page: &LessonPage, query: &LessonQuery) -> String {
@@ -239,11 +213,6 @@ fn row(lesson: &ListedLesson) -> Vec<String> {
         },
         marks.into_iter().flatten().chain([title.clone()]).collect(),
     ]
-}
-
-fn plain_text(page: &ListResponse) -> String {
-    let row = |it: &LessonSummary| vec![short_id(&it.id).to_owned(), it.state.as_str().to_owned(), it.title.clone()];
-    format!("{}\n{}", table(page.lessons.iter().map(row)), footer(page.lessons.len(), page.total, page.next, "lesson"))
 }
 
 fn footer(shown: usize, total: u64, next: Option<usize>, noun: &str) -> String {

@@ -47,9 +47,7 @@ struct Report<'a> {
 async fn list(context: &mut Context) -> Answer<u8> {
     let client = context.client()?;
     let answer = client.get("peers").await?;
-    // The daemons of the first releases have no such route.
-    let health = client.get("health").await.and_then(|answer| typed::<NetworkHealth>(&answer));
-    let mut banks = health.map(|health| health.banks).unwrap_or_default();
+    let NetworkHealth { mut banks, .. } = typed(&client.get("health").await?)?;
     banks.retain(|bank| bank.members.iter().any(|member| member.last_contact.is_some()));
     let response = typed(&answer)?;
     context.show_own(&Report { peers: typed(&answer)?, banks: &banks }, |_| text(response, &banks))

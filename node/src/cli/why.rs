@@ -230,7 +230,6 @@ fn head(report: &ConversationReport) -> String {
 }
 
 fn conversation(report: &ConversationReport, whole: &Report) -> Vec<String> {
-    // A daemon of an earlier release does not report on the run.
     let gateway_run = whole.run.as_ref().filter(|_| RunKind::of_agent(&report.agent) == RunKind::Gateway);
     let head = match gateway_run {
         Some(run) => run::head(run, Some(&report.project)),

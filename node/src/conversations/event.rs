@@ -128,7 +128,7 @@ pub(crate) struct Event {
     /// How many events a client on another machine has dropped since it last said so. The daemon adds them to its health.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) dropped: Option<u64>,
-    /// When the client stops waiting for the reply. It travels in [`Event::WAIT_HEADER`], which older daemons ignore.
+    /// When the client stops waiting for the reply. It travels in [`Event::WAIT_HEADER`].
     #[serde(skip)]
     pub(crate) deadline: Option<Instant>,
     /// For an end whose jobs the daemon has planned, those that are left to queue once the extractor has learned.
@@ -345,24 +345,20 @@ impl Event {
         }
     }
 
-    /// The event without what only its reply needs, and what released daemons refuse.
-    pub(crate) fn without_workplace(&self) -> Self {
-        let mut plain = self.clone();
-        plain.files.clear();
-        plain.uses.clear();
-        plain.uninvolved.clear();
-        plain.checkouts.clear();
-        plain.dropped = None;
-        plain.attachments = None;
-        plain.read_only = false;
-        plain.not_latest = false;
-        plain.parallel = false;
-        plain.handoff = None;
-        plain.origin.os = None;
-        plain
+    /// Removes what only a live reply needs, before the event is spooled.
+    pub(super) fn drop_reply_inputs(&mut self) {
+        self.files.clear();
+        self.uses.clear();
+        self.uninvolved.clear();
+        self.checkouts.clear();
+        self.dropped = None;
+        self.read_only = false;
+        self.not_latest = false;
+        self.handoff = None;
+        self.origin.os = None;
     }
 
-    /// The paths that the agent works on. A gateway and a released hook do not report them.
+    /// The paths that the agent works on. A gateway does not report them.
     pub(super) fn touched_paths(&self) -> Vec<String> {
         match &self.kind {
             Kind::Tool { action, .. } if self.files.is_empty() && self.origin.os.is_none() => {

@@ -9,7 +9,6 @@
 mod aliases;
 mod ending;
 mod event;
-pub(crate) mod first_format;
 pub(crate) mod gateways;
 mod journal;
 mod losses;

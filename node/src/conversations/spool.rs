@@ -11,15 +11,14 @@ use serde::{Deserialize, Serialize};
 use super::{
     event::{Event, Origin},
     files::{self, FileError, HOOKS_DIR},
-    first_format,
     losses::{DropCause, Losses},
 };
 use crate::{api::Answer, integrity};
 
 /// Bounds the disk use while no daemon can run: about 130 MB if every event has the largest size.
 const MAX_EVENTS: usize = 4_000;
-/// The directory for events that the first format cannot carry. The oldest daemons, which would delete them, do not
-/// look here. Later ones leave what they cannot read to a successor.
+/// The directory for events from a program that is newer than the running daemon. The daemon leaves those that it
+/// cannot parse to its successor, whereas in the ordinary spool it drops them as damaged.
 const NEWER_FORMATS: &str = "spool-newer";
 /// In a file's name, it precedes the key of the event's session. Earlier releases wrote no key.
 const SESSION_MARK: &str = "-session-";
@@ -39,17 +38,8 @@ impl Spool {
         Self(home.join(HOOKS_DIR).join("spool"))
     }
 
-    /// The spool from which no daemon, however old, would drop `event`.
-    pub fn for_event(home: &Path, event: &Event) -> Self {
-        let spool = Self::new(home);
-        if first_format::can_carry(&Event { urgent: false, ..event.without_workplace() }) {
-            spool
-        } else {
-            spool.newer_formats()
-        }
-    }
-
-    fn newer_formats(&self) -> Self {
+    /// The part of the home's spool that is described at [`NEWER_FORMATS`].
+    pub fn newer_formats(&self) -> Self {
         Self(self.0.with_file_name(NEWER_FORMATS))
     }
 
@@ -60,7 +50,7 @@ impl Spool {
 
     /// Redacts and stores an event that happened at `time`. Returns its file, which the caller syncs.
     pub fn push(&self, mut spooled: Spooled, time: SystemTime) -> Result<PathBuf, FileError> {
-        spooled.event = spooled.event.without_workplace();
+        spooled.event.drop_reply_inputs();
         spooled.event.redact();
         spooled.event.urgent = false;
         let waiting = files::list(&self.0)?.len();

@@ -1,6 +1,6 @@
 // The calls that `Memory` and `Run` share.
 
-import { messageOf, warn } from "./errors.js";
+import { warn } from "./errors.js";
 import type { Transport } from "./transport.js";
 import type { Context, RequestOf, RunResult } from "./types.js";
 
@@ -15,13 +15,7 @@ export async function selectLessons(transport: Transport, request: RequestOf<"/v
 
 /** Sends a run's end. Warns of a correction that no model will read, a missing example, or a partial run. */
 export async function endRun(transport: Transport, request: RequestOf<"/v1/end">): Promise<RunResult> {
-  const result = await transport.call("/v1/end", request).catch((error: unknown) => {
-    if (!messageOf(error).includes("unknown field `score`")) {
-      throw error;
-    }
-    // An older daemon takes only the outcome.
-    return transport.call("/v1/end", { ...request, score: undefined });
-  });
+  const result = await transport.call("/v1/end", request);
   for (const { reason } of result.no_lesson) {
     const isUnread = request.correction && (!result.queued || reason.includes("correction"));
     if (isUnread || reason.includes("right answer") || reason.startsWith("the grade is stored")) {

@@ -153,17 +153,9 @@ export class Run {
     });
   }
 
-  async #lessonsFor({ action, observation: query }: Required<Step>): Promise<Context> {
+  #lessonsFor({ action, observation: query }: Required<Step>): Promise<Context> {
     const error = reportsFailure(query) && !action.startsWith("respond:");
-    try {
-      return await this.#select({ action, query, error });
-    } catch (refusal) {
-      if (!messageOf(refusal).includes("field `action`")) {
-        throw refusal;
-      }
-      // An older daemon has lessons only for a failure.
-      return error ? this.#select({ query, error }) : noLessons();
-    }
+    return this.#select({ action, query, error });
   }
 
   /** Returns false if the daemon is unavailable, in which case the steps stay queued. */
@@ -205,7 +197,7 @@ export class Run {
     }
   }
 
-  /** It goes apart from the steps, so that a daemon that refuses it, such as an older one, still gets those. */
+  /** It goes apart from the steps, so that a daemon that refuses it still gets those. */
   async #sendUsage(fields: UsageFields): Promise<void> {
     try {
       await this.#transport.call("/v1/step", { ...fields, run: this.#scope.run, n: this.#sentSteps + 1 });

@@ -8,7 +8,7 @@ import logging
 from collections.abc import Iterator
 from dataclasses import replace
 
-from .._errors import BadRequestError, RefusedError
+from .._errors import RefusedError
 from . import _state_log
 from ._entries import NO_WRITER, Address, CheckpointEntry, CheckpointHeader, Entry, Saved, WritesEntry
 from ._thread import MAX_PAGE_CHECKPOINTS, Fence, Query, Reading, Thread
@@ -82,10 +82,13 @@ def _copy(thread: Thread, history: list[Saved], version: str) -> None:
     body = ("version", version.encode())
     marker = CheckpointHeader(history[0].header.thread_id, MARKER, None, NO_WRITER, [], body, ("", b""), [])
     entries.append(CheckpointEntry(marker, list))
+    thread.write(entries, Fence(reading.generation))
     if any(isinstance(entry, CheckpointEntry) and entry.is_fork for entry in entries):
-        _write_fork(thread, entries, Fence(reading.generation))
-    else:
-        thread.write(entries, Fence(reading.generation))
+        logger.warning(
+            "an older client has continued thread %s without its newer turns: "
+            "its steps are kept as a fork, which forks() lists; upgrade that client",
+            thread,
+        )
 
 
 def _continued_namespaces(present: dict[Address, Saved], history: list[Saved]) -> set[str]:
@@ -100,19 +103,6 @@ def _continued_namespaces(present: dict[Address, Saved], history: list[Saved]) -
         for header in unlogged
         if header.writer != NO_WRITER or header.address.namespace in overlapping
     }
-
-
-def _write_fork(thread: Thread, entries: list[Entry], fence: Fence) -> None:
-    try:
-        thread.write(entries, fence)
-    except BadRequestError as error:
-        # An older daemon could store them only as the latest. They stay in the log.
-        raise RefusedError(f"the daemon cannot keep them as a fork: {error}") from error
-    logger.warning(
-        "an older client has continued thread %s without its newer turns: "
-        "its steps are kept as a fork, which forks() lists; upgrade that client",
-        thread,
-    )
 
 
 def _has_batch(saved: Saved, batch: WritesEntry) -> bool:

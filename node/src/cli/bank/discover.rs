@@ -167,13 +167,7 @@ impl FoundBank {
         let environment = team::environment(context)?;
         let mut request = CommunityRequest { remote: self.url.clone(), environment, ..CommunityRequest::default() };
         request.packages.clone_from(&self.packages);
-        let mut answer = team::call("bank/follow", &request, context).await;
-        // A daemon of an earlier release follows every bank for all projects.
-        if answer.as_ref().is_err_and(|error| error.message.contains("`packages`")) {
-            request.packages.clear();
-            answer = team::call("bank/follow", &request, context).await;
-        }
-        let status: MailboxStatus = typed(&answer?)?;
+        let status: MailboxStatus = typed(&team::call("bank/follow", &request, context).await?)?;
         self.followed = true;
         self.lessons = Some(status.lessons);
         status.problem.map_or(Ok(()), |problem| Err(ApiError::failed(problem)))

@@ -4,8 +4,8 @@ use folklore_store::run::shorten;
 
 use crate::{
     api::{
-        Answer, DetailedShow, ErrorCode, MAX_SOURCE_RUNS, RuleChange, RuleChangeKind, RuleHistory, RuleHistoryRequest,
-        SourceRun, SourcedChange, Span, VersionStatus, WriterKind,
+        Answer, DetailedShow, MAX_SOURCE_RUNS, RuleChange, RuleChangeKind, RuleHistory, RuleHistoryRequest, SourceRun,
+        SourcedChange, Span, VersionStatus, WriterKind,
     },
     cli::{
         trail::site_name,
@@ -30,8 +30,6 @@ pub(super) async fn section(client: &Client, lesson: &DetailedShow) -> Answer<St
         runs: Some(if lesson.why.is_some() { MAX_SOURCE_RUNS } else { RUNS }),
     };
     let mut history: RuleHistory = match client.post("show/history", &request).await {
-        // A daemon of an earlier release lacks the route.
-        Err(error) if error.code == ErrorCode::NotFound => return Ok(String::new()),
         // A damaged run or earlier version must not hide the lesson itself.
         Err(error) => return Ok(format!("Its history cannot be read: {error}\n\n")),
         Ok(answer) => typed(&answer)?,

@@ -11,7 +11,7 @@ use std::{
     collections::{HashMap, VecDeque},
     path::PathBuf,
     pin::pin,
-    sync::{Arc, atomic::AtomicBool},
+    sync::Arc,
     time::Duration,
 };
 
@@ -58,8 +58,6 @@ pub(super) struct Queue {
     sent: Notify,
     /// Once it is cancelled, messages go straight to disk.
     closed: CancellationToken,
-    /// Whether the daemon does not know `hook/gateways`.
-    is_daemon_older: AtomicBool,
 }
 
 #[derive(Default)]
@@ -143,7 +141,6 @@ impl Queue {
             state: Mutex::default(),
             sent: Notify::new(),
             closed: CancellationToken::new(),
-            is_daemon_older: AtomicBool::new(false),
         });
         queue.adopt();
         tokio::spawn(queue.clone().maintain());

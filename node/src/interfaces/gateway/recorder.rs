@@ -199,9 +199,7 @@ impl Recorder {
             self.settings.induce_url.clone().zip(model).map(|(url, (provider, model))| Judge { provider, url, model });
         let mut event = Event::relayed("end".into(), batch.origin.clone(), Kind::SessionEnd);
         event.outcome = outcome;
-        // An older daemon reads only the outcome and the correction.
-        let correction = grade.as_ref().and_then(|grade| grade.correction.clone());
-        let ending = Ending { event, answer, judge, correction, grade };
+        let ending = Ending { event, answer, judge, correction: None, grade };
         let (sender, receiver) = oneshot::channel();
         let this = self.clone();
         self.tasks.spawn(async move {

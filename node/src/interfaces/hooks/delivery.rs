@@ -14,7 +14,6 @@ use tokio::time::{sleep, timeout_at};
 use super::{
     cached_client::CachedClient,
     client_error::ClientError,
-    older_daemon,
     outcome::Outcome,
     progress::{Drops, Fate, Progress},
     queue::Queue,
@@ -23,10 +22,11 @@ use super::{
 use crate::{
     api::ApiError,
     config::{Config, environment::STARTED_BY_HOOK, home::Home},
-    conversations::{DropCause, Event, Losses, Reply, Spooled},
+    conversations::{DropCause, Event, Kind, Losses, Reply, Spooled},
     embedding::reranker::download_notice,
     interfaces::client::{
         CallError, Client, detach,
+        outdated::{self, Outdated},
         remote::{Remote, RemoteError},
     },
 };
@@ -117,9 +117,25 @@ impl Delivery {
             Losses::new(&self.home).add_unreported(events);
         }
         if matches!(self.target, Target::Local) {
-            older_daemon::handle_outdated(&self.home, &event.kind, reply.as_mut().ok());
+            self.handle_outdated(&event.kind, reply.as_mut().ok());
         }
         self.with_download_notice(reply)
+    }
+
+    /// Restarts an outdated local daemon in the background, or tells the user how to. Call it once the event is
+    /// delivered or spooled.
+    fn handle_outdated(&self, kind: &Kind, reply: Option<&mut Reply>) {
+        let Some(daemon) = Outdated::find(&self.home) else { return };
+        let message = if daemon.is_detached && outdated::restart_in_background(&self.home).is_ok() {
+            "restarting the outdated daemon; if this message repeats, run 'folklore doctor'".to_owned()
+        } else {
+            daemon.advice()
+        };
+        tracing::warn!("{message}");
+        // The user is told only at the start of a conversation.
+        if let (Kind::SessionStart, Some(reply)) = (kind, reply) {
+            reply.notices.push(format!("Folklore: {message}"));
+        }
     }
 
     /// The notice needs no daemon, so from then on a queued event does not fail the hook, which would discard it.
@@ -236,7 +252,14 @@ impl Delivery {
     }
 
     async fn post(&self, client: &Client, event: &Event) -> Outcome {
-        let error = match older_daemon::post(client, event).await {
+        let posted = match event.deadline {
+            Some(deadline) => {
+                let wait_ms = deadline.saturating_duration_since(Instant::now()).as_millis();
+                client.try_post_with("hook", event, (Event::WAIT_HEADER, wait_ms.to_string())).await
+            }
+            None => client.try_post("hook", event).await,
+        };
+        let error = match posted {
             Ok(reply) => return Outcome::Answered(reply),
             Err(error) => error,
         };
@@ -248,7 +271,7 @@ impl Delivery {
             Target::Remote(remote, _) if is_unknown_token && remote.token.is_some() => {
                 Outcome::Outage(client.explain(error).message)
             }
-            Target::Remote(remote, _) => Outcome::of_remote_error(remote, client, error),
+            Target::Remote(..) => Outcome::of_remote_error(client, error),
         }
     }
 

@@ -12,7 +12,6 @@ mod client_error;
 mod deferred;
 mod delivery;
 mod failures;
-mod older_daemon;
 mod outcome;
 mod progress;
 mod queue;

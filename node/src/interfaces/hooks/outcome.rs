@@ -2,10 +2,9 @@
 
 use reqwest::StatusCode;
 
-use super::older_daemon;
 use crate::{
     conversations::Reply,
-    interfaces::client::{CallError, Client, remote::Remote},
+    interfaces::client::{CallError, Client},
 };
 
 /// The result of one attempt. A string is the reason to show to the user.
@@ -13,7 +12,7 @@ pub(super) enum Outcome {
     Answered(Reply),
     /// No daemon has seen the event. The sender should start one and try again.
     NeedsStart,
-    /// The daemon is away, slow or failing. It may have recorded the event.
+    /// The daemon is away, slow, failing or due for an upgrade. It may have recorded the event.
     Outage(String),
     /// Another token may succeed.
     Denied(String),
@@ -36,9 +35,10 @@ impl Outcome {
         }
     }
 
-    pub fn of_remote_error(remote: &Remote, client: &Client, error: CallError) -> Self {
-        if older_daemon::is_unknown_format(&error) {
-            return Self::Invalid(remote.may_be_older());
+    pub fn of_remote_error(client: &Client, error: CallError) -> Self {
+        // The daemon will take the event once it is upgraded.
+        if error.is_unknown_request() {
+            return Self::Outage(client.explain(error).message);
         }
         match error {
             CallError::Status(StatusCode::UNAUTHORIZED, _) => Self::Denied(client.explain(error).message),
@@ -124,12 +124,10 @@ mod tests {
     async fn a_remote_failure_is_classified_by_its_status_and_by_who_answered() {
         let dir = tempfile::tempdir().unwrap();
         let (client, _socket) = client_without_daemon(dir.path());
-        let remote = Remote::new(client.base_url(), None).unwrap();
-        let older = format!("invalid: {}", remote.may_be_older());
         for (error, start) in [
             (no_connection(&client).await, "outage"),
             (CallError::Unresponsive, "outage"),
-            (from_daemon(400, "unknown field"), older.as_str()),
+            (from_daemon(400, "unknown field"), "outage"),
             (from_daemon(400, "empty id"), "invalid: empty id"),
             (from_daemon(401, "wrong token"), "denied"),
             (from_daemon(403, "read only"), "denied: read only"),
@@ -146,7 +144,7 @@ mod tests {
             (from_proxy(502), "outage: the daemon (pid 7) answered 502 Bad Gateway"),
         ] {
             let case = format!("{error:?}");
-            let outcome = describe(Outcome::of_remote_error(&remote, &client, error));
+            let outcome = describe(Outcome::of_remote_error(&client, error));
             assert!(outcome.starts_with(start), "{case} gave {outcome}");
         }
     }

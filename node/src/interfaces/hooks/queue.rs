@@ -71,14 +71,14 @@ impl Queue {
     }
 }
 
-fn push_to_spool(home: &Path, mut spooled: Spooled, time: SystemTime) -> Result<PathBuf, FileError> {
-    // An outdated daemon cannot read the fields for reflection, and would leave the whole event to its successor.
-    if Outdated::find(home).is_some() {
-        spooled.event.drop_context();
-    }
+fn push_to_spool(home: &Path, spooled: Spooled, time: SystemTime) -> Result<PathBuf, FileError> {
     if let Ok(Some(allow)) = Home::open(home).and_then(|home| home.allow_list()) {
         // The error can be ignored: without the allow list, redaction only removes more.
         let _ = allow.install();
     }
-    Spool::for_event(home, &spooled.event).push(spooled, time)
+    let mut spool = Spool::new(home);
+    if Outdated::find(home).is_some_and(|daemon| daemon.is_older) {
+        spool = spool.newer_formats();
+    }
+    spool.push(spooled, time)
 }

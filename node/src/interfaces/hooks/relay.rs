@@ -3,10 +3,7 @@
 use std::{
     collections::HashMap,
     path::PathBuf,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::Arc,
     time::{Duration, Instant},
 };
 
@@ -21,7 +18,6 @@ use tokio::time::timeout;
 use super::{
     delivery::{Delivery, Sender},
     files::HOOKS_DIR,
-    older_daemon,
     starvation::Deadline,
     throttle::Throttle,
 };
@@ -56,7 +52,7 @@ pub(crate) enum Posted {
 /// A text for the model.
 #[derive(Debug, Clone)]
 pub(crate) struct Context {
-    /// The id for receipts. An older daemon gives none.
+    /// The id for receipts. `None` if the daemon has not stored the text.
     pub id: Option<u64>,
     pub text: Arc<str>,
     pub leading: Option<Leading>,
@@ -67,7 +63,6 @@ pub(crate) struct Relay {
     delivery: Delivery,
     warnings: Throttle,
     recent_warnings: Mutex<HashMap<String, Instant>>,
-    knows_daemon_is_older: AtomicBool,
 }
 
 impl Relay {
@@ -77,7 +72,6 @@ impl Relay {
             home,
             warnings: Throttle::default(),
             recent_warnings: Mutex::default(),
-            knows_daemon_is_older: AtomicBool::new(false),
         })
     }
 
@@ -118,21 +112,21 @@ impl Relay {
         }
     }
 
-    /// `None` if the daemon does not answer. An older one holds no grade back.
+    /// `None` if the daemon does not answer.
     pub async fn coordinate(&self, request: &GatewayRequest) -> Option<Answer<GatewayReply>> {
         let client = self.delivery.client()?;
         match timeout(CALL_TIMEOUT, client.try_post(gateways::ROUTE, request)).await.ok()? {
             Ok(reply) => Some(Ok(reply)),
-            Err(error) if error.is_unknown_request() => Some(Ok(GatewayReply::default())),
             Err(error) => self.refusal(&client, error).map(Err),
         }
     }
 
-    /// The daemon's own error, unless that is about the gateway's token or is a failure that may pass.
+    /// The daemon's own error, unless that is about the gateway's token, or may pass with time or with an upgrade.
     fn refusal(&self, client: &Client, error: CallError) -> Option<ApiError> {
+        let needs_upgrade = error.is_unknown_request();
         match error {
             CallError::Status(status, Some(error))
-                if status != StatusCode::UNAUTHORIZED && error.code != ErrorCode::Failed =>
+                if status != StatusCode::UNAUTHORIZED && error.code != ErrorCode::Failed && !needs_upgrade =>
             {
                 Some(error)
             }
@@ -153,24 +147,17 @@ impl Relay {
         self.call("hook/receipts/find", request).await
     }
 
-    /// `None` if the daemon does not answer. A daemon that refuses the call, as an older one does, gives the default.
+    /// `None` if the daemon does not answer, or needs an upgrade. A final refusal gives the default.
     async fn call<T: DeserializeOwned + Default>(&self, operation: &str, request: &impl Serialize) -> Option<T> {
         let client = self.delivery.client()?;
-        match timeout(CALL_TIMEOUT, client.try_post(operation, request)).await.ok()? {
+        let result = timeout(CALL_TIMEOUT, client.try_post(operation, request)).await.ok()?;
+        let needs_upgrade = result.as_ref().is_err_and(CallError::is_unknown_request);
+        match result {
             Ok(answer) => Some(answer),
-            Err(error) if error.is_unknown_request() => {
-                if !self.knows_daemon_is_older.swap(true, Ordering::Relaxed) {
-                    tracing::warn!(
-                        "the daemon is too old for this gateway, so a named run may count once for each prompt, and a \
-                         restart or a second replica may break a conversation: upgrade the daemon"
-                    );
-                }
-                Some(T::default())
-            }
             Err(CallError::Status(
                 StatusCode::BAD_REQUEST | StatusCode::NOT_FOUND | StatusCode::PAYLOAD_TOO_LARGE,
                 Some(error),
-            )) => {
+            )) if !needs_upgrade => {
                 self.warn(&error);
                 Some(T::default())
             }
@@ -187,31 +174,15 @@ impl Relay {
     }
 
     /// `None` if the daemon has not stored the end yet, and an error if no retry helps.
-    pub async fn end(&self, mut ending: Ending) -> Option<Answer<Ended>> {
-        let has_expected = ending.grade.as_ref().is_some_and(|grade| grade.expected.is_some());
+    pub async fn end(&self, ending: Ending) -> Option<Answer<Ended>> {
         let client = self.delivery.client()?;
-        loop {
-            let error = match timeout(END_TIMEOUT, client.try_post::<Ended>("hook/end", &ending)).await.ok()? {
-                Ok(mut ended) => {
-                    if has_expected && ending.grade.is_none() && ended.warning.is_none() {
-                        ended.warning = Some("the right answer was not kept: upgrade the daemon".into());
-                    }
-                    return Some(Ok(ended));
-                }
-                Err(error) => error,
-            };
-            if older_daemon::is_unknown_format(&error) && ending.grade.take().is_some() {
-                continue;
+        match timeout(END_TIMEOUT, client.try_post("hook/end", &ending)).await.ok()? {
+            Ok(ended) => Some(Ok(ended)),
+            Err(error) => {
+                let error = self.refusal(&client, error)?;
+                tracing::warn!("cannot end a run: {error}");
+                (error.code != ErrorCode::Unavailable).then_some(Err(error))
             }
-            if older_daemon::is_unknown_format(&error)
-                && let Some(plain) = older_daemon::without_newest_fields(&ending.event)
-            {
-                ending.event = plain;
-                continue;
-            }
-            let error = self.refusal(&client, error)?;
-            tracing::warn!("cannot end a run: {error}");
-            return (error.code != ErrorCode::Unavailable).then_some(Err(error));
         }
     }
 
@@ -220,9 +191,6 @@ impl Relay {
         let client = self.delivery.client()?;
         match timeout(END_TIMEOUT, client.try_post("end", request)).await.ok()? {
             Ok(graded) => Some(Ok(graded)),
-            Err(error) if error.is_unknown_request() => {
-                Some(Err(ApiError::not_found("the daemon is too old to search")))
-            }
             Err(error) => self.refusal(&client, error).map(Err),
         }
     }

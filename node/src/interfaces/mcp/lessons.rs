@@ -88,12 +88,8 @@ impl Tool for Recall {
 
     async fn call(self, target: &Target<impl Backend>) -> Answer<String> {
         let Self { query, k, run } = self;
-        let request = ContextRequest { query, k, run, ..ContextRequest::default() };
-        let found = match select(target, ContextRequest { explicit: true, ..request.clone() }).await {
-            // A daemon of an earlier release has only one threshold.
-            Err(error) if error.message.contains("`explicit`") => select(target, request).await?,
-            found => found?,
-        };
+        let found =
+            select(target, ContextRequest { query, k, run, explicit: true, ..ContextRequest::default() }).await?;
         let mut text = if found.text.is_empty() { "No lesson applies.".to_owned() } else { found.text };
         if found.omitted > 0 {
             text += &format!("\nLeft out for lack of room: {} more. Narrow the query to see them.", found.omitted);
@@ -167,7 +163,6 @@ impl Tool for Teach {
         let flags =
             [(self.temporary, TEMPORARY), (self.risky, "risky"), (self.rule && self.episode.is_none(), CORRECTION)];
         let mut tags: Vec<_> = flags.into_iter().filter(|(is_set, _)| *is_set).map(|(_, tag)| tag.to_owned()).collect();
-        // Unlike the request's `project`, tags are also accepted by a daemon of an earlier release.
         if let (Some(project), None) = (&target.project, &self.episode) {
             tags.extend(project.source_tags());
             if !self.rule {

@@ -92,8 +92,6 @@ impl Tool for RecordStep {
         }
         let lessons = match select(target, query).await {
             Ok(found) => found.text,
-            // A daemon of an earlier release has no lessons for a step.
-            Err(error) if error.message.contains("`action`") => String::new(),
             Err(error) => format!("Recall failed: {error}"),
         };
         Ok(format!("Recorded. Next step: {next}.\n{lessons}").trim_end().to_owned())
@@ -195,13 +193,7 @@ impl Tool for EndRun {
         let judged_by = Some("self".into());
         let grade =
             api::Grade { score, pass_mark, reason, correction, expected, judged_by, ..outcome.into() }.checked()?;
-        let ended = match target.backend.execute(api::GradeRequest::new(run.clone(), grade.clone())).await {
-            Ok(ended) => ended,
-            Err(error) => {
-                let grade = grade.for_older_daemon(&error).ok_or(error)?;
-                target.backend.execute(api::GradeRequest::new(run, grade)).await?
-            }
-        };
+        let ended = target.backend.execute(api::GradeRequest::new(run, grade)).await?;
         let mut summary = format!("Ended run {}. {}", ended.name, learned(&ended.lessons));
         if ended.no_lesson.iter().any(|none| none.reason == api::NO_AUTHOR) {
             summary += " No model is configured to read the correction; use teach instead.";

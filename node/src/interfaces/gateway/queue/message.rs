@@ -1,7 +1,5 @@
 //! The messages of the queue, and how each is posted.
 
-use std::sync::atomic::Ordering;
-
 use serde::{Deserialize, Serialize};
 
 use super::Queue;
@@ -40,7 +38,7 @@ pub(super) struct Entry {
     /// Set if the message's session is provisional.
     pub placement: Option<Placement>,
     pub message: Message,
-    /// The cause of a [`Message::Gap`]. It is not in the message, so that an older gateway can adopt the entry.
+    /// The cause of a [`Message::Gap`]. It is not in the message, which is stored as a plain name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gap_cause: Option<GapCause>,
 }
@@ -144,23 +142,17 @@ impl Queue {
 
     /// Posts a message that has waited, so that other gateways may have earlier or later parts of its run.
     pub(super) async fn post_late(&self, entry: &Entry) -> Posted {
-        let mut entry = entry.clone();
-        if let Message::Receipt(save) = &mut entry.message {
-            let receipt = &mut save.receipt;
-            if receipt.is_closed
-                && let Some(run) = run_name(&receipt.session)
-            {
-                // An outcome in a call's header has no sender who could try again, so it waits for the others once.
-                let call = GatewayCall::Settle { run: run.to_owned(), project: None, teaches: false };
-                if self.call(call).await.is_none() {
-                    return Posted::Unanswered;
-                }
-            } else if self.is_daemon_older.load(Ordering::Relaxed) {
-                // That daemon would let an early call replace the run's answer.
-                receipt.reply.take_if(|reply| !matches!(reply, ModelReply::Message { .. }));
+        if let Message::Receipt(save) = &entry.message
+            && save.receipt.is_closed
+            && let Some(run) = run_name(&save.receipt.session)
+        {
+            // An outcome in a call's header has no sender who could try again, so it waits for the others once.
+            let call = GatewayCall::Settle { run: run.to_owned(), project: None, teaches: false };
+            if self.call(call).await.is_none() {
+                return Posted::Unanswered;
             }
         }
-        self.post(&entry).await
+        self.post(entry).await
     }
 
     /// `None` if the daemon does not answer.

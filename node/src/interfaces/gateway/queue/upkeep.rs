@@ -1,10 +1,6 @@
 //! The queue's background tasks, which retry its messages and report them to the daemon, and its shutdown.
 
-use std::{
-    pin::pin,
-    sync::{Arc, atomic::Ordering},
-    time::Duration,
-};
+use std::{pin::pin, sync::Arc, time::Duration};
 
 use futures::future::{join, join_all};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
@@ -79,9 +75,8 @@ impl Queue {
         loop {
             let mut pause = RETRY_INTERVAL;
             if let Some(client) = self.relay.running_client()
-                && let error @ CallError::Status(_, Some(_)) = self.report_to(&client).await
+                && let CallError::Status(_, Some(_)) = self.report_to(&client).await
             {
-                self.is_daemon_older.store(error.is_unknown_request(), Ordering::Relaxed);
                 pause = IDLE_INTERVAL;
             }
             sleep(pause).await;
@@ -104,7 +99,6 @@ impl Queue {
                 Ok(Err(error)) => return error,
                 Err(_) => return CallError::Unresponsive,
             }
-            self.is_daemon_older.store(false, Ordering::Relaxed);
             self.state.lock().replaced.drain(..reported);
         }
     }
