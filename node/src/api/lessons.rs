@@ -385,7 +385,7 @@ pub(crate) struct BankErasure {
     pub in_force: bool,
     /// Other authors that still teach the lesson. They keep the request from taking effect, unless it is a curator's.
     pub taught_by: Vec<String>,
-    /// Members whose version, at their latest connection to this node, could not erase. They erase once upgraded.
+    /// Members that ran an unsupported release when they last connected, and may not erase until they are upgraded.
     pub cannot_erase: Vec<String>,
     /// Members that have never connected to this node, so that their version is unknown.
     pub unknown_version: Vec<String>,

@@ -88,7 +88,7 @@ pub(crate) struct MemberInfo {
     pub may_write: bool,
     /// Its records on this node.
     pub records: u64,
-    /// Whether it last connected with protocol 6 alone, which cannot enforce membership.
+    /// Whether it last connected with an unsupported release, which may not enforce membership, erasure or approval.
     pub outdated: bool,
     /// Whether it is known to query the bank without holding a copy.
     #[serde(default)]

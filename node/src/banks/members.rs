@@ -75,14 +75,13 @@ impl Members {
     pub fn list(&self) -> api::MemberList {
         let mut members: Vec<_> = self.keys().iter().map(|key| self.member(key)).collect();
         members.sort_by_key(|member| (!member.may_read, !member.curator));
-        let is_restricted = self.roster.records().next().is_some();
         api::MemberList {
             bank: (&self.bank).into(),
             closed: self.roster.is_closed(),
             members,
             invitations: self.roster.invitations().map(invitation).collect(),
             refusal: self.refusal(),
-            warnings: self.outdated_warning().filter(|_| is_restricted).into_iter().collect(),
+            warnings: self.outdated_warning().into_iter().collect(),
         }
     }
 
@@ -110,54 +109,34 @@ impl Members {
             return Some(denial.to_string());
         }
         let mut peers = self.peers.locked_out_by.iter().filter(|peer| self.roster.may_read(peer));
-        let or_outdated = if self.is_query_only() { ", or is too old to answer a query-only member" } else { "" };
         Some(format!(
-            "member {} does not accept this node{or_outdated}. Its ticket may be closed, revoked or used up, or its \
-             access was withdrawn: ask the owner",
+            "member {} does not accept this node. Its ticket may be closed, revoked or used up, or its access was \
+             withdrawn: ask the owner",
             peers.next()?
         ))
     }
 
-    /// Names the readers that cannot enforce the bank's rules.
+    /// Names the readers that may not enforce the bank's rules.
     pub fn outdated_warning(&self) -> Option<String> {
         let peers = ids(self.peers.outdated.iter().filter(|peer| self.roster.may_read(peer))).join(", ");
         (!peers.is_empty()).then(|| {
             format!(
-                "these peers speak only protocol 6 and cannot enforce a reader list, removals or invitations, so they \
-                 pass the bank to anyone with a ticket. Upgrade or remove them: {peers}"
+                "these members run an unsupported release, which may ignore removals, erasures and approval. Upgrade \
+                 or remove them: {peers}"
             )
         })
     }
 
-    /// Names the members whose agents would get a proposal without its approval, those whose write tokens can skip it,
-    /// and those whose release is unknown.
-    pub fn approval_warnings(&self) -> Vec<String> {
+    /// Names the members whose agents get proposals without approval, because they may not know of that policy yet.
+    pub fn approval_warning(&self) -> Option<String> {
         let mut holders = self.keys();
         holders.retain(|key| {
             let role = self.roster.role(key);
             let is_member = self.roster.may_read(key) && !role.left && role.current_key == *key;
             is_member && *key != self.me && !self.peers.query_only.contains(key)
         });
-        let warning = |awaits: Option<bool>, text: &str| {
-            let nodes = ids(holders.iter().filter(|key| self.peers.awaits_approval.get(*key).copied() == awaits));
-            (!nodes.is_empty()).then(|| format!("{text}: {}", nodes.join(", ")))
-        };
-        let older = warning(Some(false), "these members run an older release, and apply changes at once. Upgrade them");
-        let away = warning(
-            None,
-            "these members are away, and apply changes until they sync, or always if their release is older",
-        );
-        let mut warnings = Vec::from_iter(older.into_iter().chain(away));
-        let unbound = ids(holders.iter().filter(|key| {
-            self.peers.awaits_approval.get(*key) == Some(&true) && self.peers.binds_tokens.get(*key) == Some(&false)
-        }));
-        if !unbound.is_empty() {
-            warnings.push(format!(
-                "these members run an older release, whose write tokens can skip approval. Upgrade them: {}",
-                unbound.join(", ")
-            ));
-        }
-        warnings
+        let away = ids(holders.iter().filter(|key| !self.peers.present.contains(key))).join(", ");
+        (!away.is_empty()).then(|| format!("these members are away, and apply changes until they sync: {away}"))
     }
 
     /// The roster does not say whether the bank has `trials`, or may have `customer_data`.

@@ -54,8 +54,8 @@ fn bank_lines(erasure: &BankErasure) -> Vec<String> {
     };
     let lists = [
         ("it is erased once these authors withdraw it, or a curator forgets it everywhere", &erasure.taught_by),
-        ("these older nodes cannot erase it until they are upgraded, and may pass it on", &erasure.cannot_erase),
-        ("these members have not connected to this node, and may be too old to erase it", &erasure.unknown_version),
+        ("these members run an unsupported release, and may keep it until they are upgraded", &erasure.cannot_erase),
+        ("these members have not connected to this node, so their release is unknown", &erasure.unknown_version),
         ("these former members keep what they have read", &erasure.former_members),
     ];
     let lists = lists.into_iter().filter(|(_, nodes)| !nodes.is_empty());

@@ -1,9 +1,6 @@
 //! `folklore review`, and the decisions on its lessons: `approve`, `endorse` and `dispute`.
 
-use std::collections::BTreeSet;
-
 use clap::Args;
-use semver::Version;
 
 use super::{
     Context, rate, share,
@@ -12,9 +9,9 @@ use super::{
 use crate::{
     api::{
         Answer, ConflictKind, DisputeRequest, DisputeResponse, EXCEPTION_FINDING, EndorseRequest, MAX_LIST_LIMIT,
-        NetworkHealth, ReviewItem, ReviewQueue, ReviewRequest, SiteBacklog, Span, short_id,
+        ReviewItem, ReviewQueue, ReviewRequest, SiteBacklog, Span, short_id,
     },
-    interfaces::client::{Client, typed},
+    interfaces::client::typed,
     recall::{Approval, ApproveRequest},
 };
 
@@ -65,22 +62,7 @@ pub(super) struct DisputeArgs {
 }
 
 pub(super) async fn run(ReviewArgs { bank, all, limit, offset }: ReviewArgs, context: &mut Context) -> Answer<u8> {
-    let client = context.client()?;
-    let answer = client.post("review", &ReviewRequest { bank, all, limit, offset, allow_partial: false }).await?;
-    let shows_fleet = !context.out.is_json() && typed::<ReviewQueue>(&answer)?.fleet;
-    // A token that may not inspect the node still gets the queue.
-    let older = if shows_fleet { older_sites(&client).await.unwrap_or(0) } else { 0 };
-    context.show(&answer, |it: &ReviewQueue| queue(it, older))
-}
-
-/// The number of members whose release reports no counts.
-async fn older_sites(client: &Client) -> Answer<usize> {
-    const FIRST_WITH_COUNTS: Version = Version::new(0, 1, 5);
-    let health: NetworkHealth = typed(&client.get("health").await?)?;
-    let is_older = |version: &str| Version::parse(version).is_ok_and(|it| it < FIRST_WITH_COUNTS);
-    let members = health.banks.iter().flat_map(|bank| &bank.members);
-    let older = members.filter(|member| member.version.as_deref().is_some_and(is_older));
-    Ok(BTreeSet::from_iter(older.map(|member| &member.id)).len())
+    context.post("review", &ReviewRequest { bank, all, limit, offset, allow_partial: false }, queue).await
 }
 
 pub(super) async fn approve(ApproveArgs { id, revoke, local }: ApproveArgs, context: &mut Context) -> Answer<u8> {
@@ -125,7 +107,7 @@ pub(super) async fn dispute(DisputeArgs { lesson, reason }: DisputeArgs, context
     Ok(0)
 }
 
-fn queue(queue: &ReviewQueue, older: usize) -> String {
+fn queue(queue: &ReviewQueue) -> String {
     let lost =
         queue.lost_rules.iter().map(|it| format!("{}:\n{}", it.heading(), indent(&it.reasons().join("\n"), "  ")));
     let mut parts = Vec::from_iter(lost.chain(queue.lessons.iter().map(item)));
@@ -140,10 +122,6 @@ fn queue(queue: &ReviewQueue, older: usize) -> String {
     if !queue.unreached_sites.is_empty() {
         let sites = count(queue.unreached_sites.len() as u64, "site");
         parts.push(format!("{sites} cannot be reached, and may have more to review: see 'folklore peers'"));
-    }
-    if older > 0 {
-        let sites = count(older as u64, "site");
-        parts.push(format!("{sites} of an older release cannot report what waits there: see 'folklore peers'"));
     }
     parts.join("\n\n")
 }

@@ -58,7 +58,7 @@ impl ChangePolicy<'_> {
             warnings.push(warning);
         }
         if self.update.approval == Some(true) {
-            warnings.extend(self.members.approval_warnings());
+            warnings.extend(self.members.approval_warning());
             if self.decisions.changes.missing_binding().is_some() {
                 warnings.push("write tokens can no longer skip approval: scripts need an admin token".into());
             }

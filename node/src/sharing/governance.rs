@@ -39,7 +39,7 @@ impl Governance {
         let Some(whole) = self.banks.whole_name(request.bank.as_deref(), &bank)? else {
             let mut list = members.list();
             if self.ingest.library().needs_approval(&bank.id) {
-                list.warnings.extend(members.approval_warnings());
+                list.warnings.extend(members.approval_warning());
             }
             return Ok(list);
         };
@@ -152,13 +152,6 @@ impl Governance {
             result
                 .warnings
                 .push(format!("all lessons of these nodes are hidden while they are not writers: {dropped}"));
-        }
-        let cut_off = ids(members.peers.outdated.iter().filter(|key| roster.may_read(key) && !after.may_read(key)));
-        if !cut_off.is_empty() {
-            let cut_off = cut_off.join(", ");
-            result
-                .warnings
-                .push(format!("these protocol 6 peers lose access, but serve their copy to anyone: {cut_off}"));
         }
         Ok(result)
     }

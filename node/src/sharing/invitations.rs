@@ -111,7 +111,7 @@ impl Invitations {
     /// Addresses of members that can admit a newcomer, connected ones first.
     fn member_addresses(&self, Members { bank, roster, peers, .. }: &Members) -> Answer<Vec<Multiaddr>> {
         let mut known = wait(self.banks.engine.snapshot())?.peers;
-        known.retain(|peer| peers.sharing.contains(&peer.id) && !peers.outdated.contains(&peer.id));
+        known.retain(|peer| peers.sharing.contains(&peer.id));
         known.retain(|peer| roster.may_read(&peer.id) && !roster.role(&peer.id).left && !peer.addresses.is_empty());
         known.sort_by_key(|peer| !peer.connected);
         // A public bank's ticket is published, so it names no network that is more private than this node's own.

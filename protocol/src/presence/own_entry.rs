@@ -9,7 +9,7 @@ use crate::{
     model::{bank::BankId, identity::Keypair, time::Time},
     wire::{
         capabilities::Capabilities,
-        presence::{Entry, KeyPrefix, MAX_LEGACY_LINKS, MAX_LINKS, Profile, SignedEntry},
+        presence::{Entry, KeyPrefix, MAX_LINKS, Profile, SignedEntry},
     },
 };
 
@@ -80,19 +80,12 @@ impl OwnEntry {
 
     fn describe(&self, cx: &Context, neighbours: &Neighbours) -> Entry {
         let mut links = Vec::new();
-        let mut legacy_links = Vec::new();
         if !self.stopped {
-            for (id, capabilities) in neighbours {
-                if capabilities.contains(Capabilities::PRESENCE) {
-                    links.push(KeyPrefix::of(id));
-                } else {
-                    legacy_links.push((*id, capabilities.0));
-                }
-            }
+            let relays = neighbours.iter().filter(|(_, capabilities)| capabilities.contains(Capabilities::PRESENCE));
+            links.extend(relays.map(|(id, _)| KeyPrefix::of(id)));
         }
         links.dedup();
         links.truncate(MAX_LINKS);
-        legacy_links.truncate(MAX_LEGACY_LINKS);
         Entry {
             author: cx.me,
             seq: self.seq,
@@ -100,7 +93,7 @@ impl OwnEntry {
             capabilities: cx.capabilities.0,
             stopped: self.stopped,
             links,
-            legacy_links,
+            legacy_links: Vec::new(),
         }
     }
 }

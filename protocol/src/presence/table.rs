@@ -49,7 +49,7 @@ pub(super) struct Row {
 }
 
 impl Row {
-    /// The entry, unless the member has since returned to a release without presence.
+    /// The entry, unless the member has since connected without presence.
     pub(super) fn entry(&self) -> Option<&Entry> {
         let signed = self.signed.as_ref()?;
         Capabilities(self.capabilities).contains(Capabilities::PRESENCE).then_some(&signed.entry)
@@ -133,12 +133,12 @@ impl Table {
 
     /// The number of neighbours in the member's entry.
     pub(crate) fn degree(&self, id: &AuthorId) -> Option<usize> {
-        self.entry(id).map(|entry| entry.links.len() + entry.legacy_links.len())
+        self.entry(id).map(|entry| entry.links.len())
     }
 
     /// The number of links in all entries, which is the cost of a search.
     pub(super) fn link_count(&self) -> usize {
-        self.rows.values().filter_map(Row::entry).map(|entry| entry.links.len() + entry.legacy_links.len()).sum()
+        self.rows.values().filter_map(Row::entry).map(|entry| entry.links.len()).sum()
     }
 
     /// Whether a path leads to the member from one of `neighbours`, which must all relay presence.
@@ -275,26 +275,19 @@ impl Table {
         hasher.finalize_xof().fill(&mut self.digest);
     }
 
-    /// A breadth-first search from this node. A member without presence is reached on its neighbour's word, and no path
-    /// leads through it, because it relays no entries.
+    /// A breadth-first search from this node. No path leads through a neighbour without presence, because it relays
+    /// no entries.
     fn search(&self, cx: &Context, neighbours: &Neighbours) -> Neighbours {
         let mut reached = neighbours.clone();
         reached.insert(cx.me, cx.capabilities);
         let relays = neighbours.iter().filter(|(_, capabilities)| capabilities.contains(Capabilities::PRESENCE));
         let mut queue: VecDeque<&Entry> = relays.filter_map(|(id, _)| self.entry(id)).collect();
-        let mut legacy = Vec::new();
         while let Some(entry) = queue.pop_front() {
-            legacy.extend_from_slice(&entry.legacy_links);
             for next in self.confirmed(entry) {
                 if !reached.contains_key(&next.author) && cx.has_access(&self.bank, &next.author) {
                     reached.insert(next.author, Capabilities(next.capabilities));
                     queue.push_back(next);
                 }
-            }
-        }
-        for (id, capabilities) in legacy {
-            if reached.len() < MAX_TRACKED && cx.has_access(&self.bank, &id) {
-                reached.entry(id).or_insert(Capabilities(capabilities & !Capabilities::PRESENCE.0));
             }
         }
         reached

@@ -16,7 +16,7 @@ use crate::model::{
 /// The members that a node tracks per bank, itself included. A summary of them fits one message.
 pub(crate) const MAX_TRACKED: usize = 2048;
 pub(crate) const MAX_LINKS: usize = 512;
-pub(crate) const MAX_LEGACY_LINKS: usize = 128;
+const MAX_LEGACY_LINKS: usize = 128;
 const MAX_TEXT_BYTES: usize = 64;
 const SIGNATURE_CONTEXT: &[u8] = b"folklore 2026 presence entry v1";
 
@@ -96,7 +96,7 @@ pub(crate) struct Entry {
     pub stopped: bool,
     /// The neighbours that publish entries, ascending.
     pub links: Vec<KeyPrefix>,
-    /// The other neighbours with their capabilities, ascending.
+    /// Written empty, and ignored. It is part of the signed bytes, and stored entries may have some.
     pub legacy_links: Vec<(AuthorId, u64)>,
 }
 

@@ -166,15 +166,15 @@ fn a_node_that_slept_learns_that_members_left_one_by_one() {
 }
 
 #[test]
-fn stopped_intermittent_and_old_members_are_no_split() {
+fn stopped_and_intermittent_members_are_no_split() {
     let mut net = Net::line(2);
     for n in 2..8 {
         let availability = if n < 4 { Availability::AlwaysOn } else { Availability::Intermittent };
-        net.start(n, (n < 6).then(|| profile(n).with_availability(availability)));
+        net.start(n, Some(profile(n).with_availability(availability)));
         net.connect(1, n);
     }
     net.run(10);
-    assert_eq!((net.member(7).contact, net.member(7).profile), (Contact::Indirect, None));
+    assert_eq!(net.member(7).contact, Contact::Indirect);
     let now = net.now;
     (2..4).for_each(|n| net.node(n).announce_stop(now));
     net.settle();

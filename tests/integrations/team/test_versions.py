@@ -70,7 +70,7 @@ def test_an_erased_text_that_keeps_returning_waits_for_the_upgrade(owner, mailbo
     assert repairs(owner, lambda: not files_with_secret(mailbox), lambda: mailbox.commit([files])) == 2
     assert "Ask bob to upgrade" in owner.folklore("team", "sync")
     status = owner.folklore("team", "status")
-    assert "bob must upgrade from 0.0.3" in status
+    assert "bob must upgrade from an unknown version" in status
     assert lesson in status
     assert not version_check(owner)["ok"]
 
@@ -105,14 +105,9 @@ def test_what_a_later_version_keeps_dropping_is_not_pushed_for_ever(
     assert "Still delivered" in member("late").titles()
 
 
-def test_a_member_is_named_once_its_version_makes_a_difference(owner, member, check_in):
-    check_in(projects=[["mailbox"]])
+def test_a_member_is_named_once_its_version_is_unsupported(owner, check_in):
+    check_in(version="0.1.7")
     assert owner.mailbox()["upgrades"] == []
-    owner.folklore("pin", owner.teach("Ship on Tuesdays"))
-    assert "bob must upgrade from 0.1.0, which ignores the curators' pins" in owner.folklore("team", "status")
+    check_in(version="0.1.6")
+    assert "bob must upgrade from 0.1.6, which is no longer supported" in owner.folklore("team", "status")
     assert version_check(owner)["ok"]
-    member("heir")
-    owner.folklore("team", "owner", "heir", "--hand-over")
-    assert "a former owner removed" in version_check(owner)["detail"]
-    check_in()
-    assert "every owner but the first" in owner.folklore("team", "status")

@@ -12,6 +12,9 @@ use crate::activity;
 pub(super) const APPROVAL: Capabilities = Capabilities(1 << 11);
 /// The node's write tokens cannot skip approval. It adds no message either.
 pub(super) const BOUND_TOKENS: Capabilities = Capabilities(1 << 12);
+/// What every supported release does for a bank's owner. A peer that lacks any of it is outdated.
+const SAFEGUARDS: Capabilities =
+    Capabilities(Capabilities::MEMBERSHIP.0 | Capabilities::ERASURE.0 | APPROVAL.0 | BOUND_TOKENS.0);
 /// Keeps [`SeenPeers`] within a store setting (64 KiB).
 const MAX_SEEN: usize = 900;
 
@@ -23,27 +26,23 @@ pub(super) struct SeenPeers(Vec<(BankId, AuthorId, PeerKind)>);
 /// Variant order is part of the stored format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 enum PeerKind {
-    /// Enforces membership, but does not erase.
-    Full,
-    Outdated,
+    /// Only read from stored lists. It means the same as `OutdatedHolder`.
+    NonErasingHolder,
+    OutdatedHolder,
+    OutdatedQueryOnly,
+    Holder,
     QueryOnly,
-    FullErasing,
-    QueryOnlyErasing,
     /// Demands credentials that this node lacks, or has stopped sharing the bank with it.
     Refusing,
 }
 
 impl PeerKind {
     fn of_holder(capabilities: Capabilities) -> Self {
-        match (capabilities.contains(Capabilities::MEMBERSHIP), capabilities.contains(Capabilities::ERASURE)) {
-            (false, _) => Self::Outdated,
-            (true, false) => Self::Full,
-            (true, true) => Self::FullErasing,
-        }
+        if capabilities.contains(SAFEGUARDS) { Self::Holder } else { Self::OutdatedHolder }
     }
 
     fn is_query_only(self) -> bool {
-        matches!(self, Self::QueryOnly | Self::QueryOnlyErasing)
+        matches!(self, Self::QueryOnly | Self::OutdatedQueryOnly)
     }
 }
 
@@ -68,9 +67,8 @@ impl SeenPeers {
             seen.extend(node.locked_out_by(bank).into_iter().map(|id| ((*bank, id), PeerKind::Refusing)));
         }
         for (id, peer) in peers.iter() {
-            let holder = peer.capabilities().map_or(PeerKind::FullErasing, PeerKind::of_holder);
-            let querying =
-                if holder == PeerKind::FullErasing { PeerKind::QueryOnlyErasing } else { PeerKind::QueryOnly };
+            let holder = peer.capabilities().map_or(PeerKind::Holder, PeerKind::of_holder);
+            let querying = if holder == PeerKind::Holder { PeerKind::QueryOnly } else { PeerKind::OutdatedQueryOnly };
             seen.extend(peer.held_banks().map(|bank| ((*bank, *id), holder)));
             seen.extend(peer.queried_banks().iter().map(|bank| ((*bank, *id), querying)));
         }
@@ -181,16 +179,12 @@ impl Engine {
         seen.retain(|(of, ..)| of == bank);
         let of = |kinds: &[PeerKind]| seen.iter().filter(|it| kinds.contains(&it.2)).map(|it| it.1).collect();
         let indirect = self.node.members(bank).into_iter().filter(|it| it.contact == Contact::Indirect);
-        let mut present = Vec::from_iter(indirect.map(|it| (it.id, it.capabilities)));
         let greeted = self.node.peers().iter().filter(|(_, peer)| peer.greeted);
-        present.extend(greeted.filter_map(|(id, peer)| Some((*id, peer.capabilities()?))));
         BankPeers {
-            binds_tokens: present.iter().map(|(id, it)| (*id, it.contains(BOUND_TOKENS))).collect(),
-            awaits_approval: present.into_iter().map(|(id, it)| (id, it.contains(APPROVAL))).collect(),
-            sharing: of(&[PeerKind::FullErasing, PeerKind::Full, PeerKind::Outdated]),
-            outdated: of(&[PeerKind::Outdated]),
-            query_only: of(&[PeerKind::QueryOnlyErasing, PeerKind::QueryOnly]),
-            cannot_erase: of(&[PeerKind::Full, PeerKind::Outdated, PeerKind::QueryOnly]),
+            sharing: of(&[PeerKind::Holder, PeerKind::OutdatedHolder, PeerKind::NonErasingHolder]),
+            query_only: of(&[PeerKind::QueryOnly, PeerKind::OutdatedQueryOnly]),
+            outdated: of(&[PeerKind::OutdatedHolder, PeerKind::NonErasingHolder, PeerKind::OutdatedQueryOnly]),
+            present: indirect.map(|member| member.id).chain(greeted.map(|(id, _)| *id)).collect(),
             locked_out_by: self.node.locked_out_by(bank),
         }
     }

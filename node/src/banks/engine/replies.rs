@@ -1,6 +1,6 @@
 //! What the engine answers to a request.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use folklore_protocol::{Answer, AuthorId, BankId, Contact, MemberPresence, Profile, TaskAnswer, thread::ThreadStatus};
 
@@ -30,18 +30,14 @@ pub struct TaskAnswers {
 pub struct BankPeers {
     /// Peers that shared the bank at their latest handshake, including those before a restart.
     pub sharing: Vec<AuthorId>,
-    /// Those of `sharing` whose version does not enforce membership.
-    pub outdated: Vec<AuthorId>,
     /// Query-only members that have connected to this node. They are not among `sharing`.
     pub query_only: Vec<AuthorId>,
-    /// Those of `sharing` and `query_only` whose version does not erase lessons on request.
-    pub cannot_erase: Vec<AuthorId>,
+    /// Those of `sharing` and `query_only` whose release may not enforce membership, erasure or approval.
+    pub outdated: Vec<AuthorId>,
     /// Connected peers that do not accept this node as a reader.
     pub locked_out_by: Vec<AuthorId>,
-    /// For each member that is present, whether its release keeps proposals from agents.
-    pub(crate) awaits_approval: BTreeMap<AuthorId, bool>,
-    /// For each member that is present, whether its release keeps write tokens from skipping approval.
-    pub(crate) binds_tokens: BTreeMap<AuthorId, bool>,
+    /// The peers that are connected, and the members to which a path leads.
+    pub(crate) present: BTreeSet<AuthorId>,
 }
 
 /// The presence of one bank's members.

@@ -140,7 +140,7 @@ fn member(member: &MemberInfo) -> Vec<String> {
         ("curator", member.curator),
         ("read-only", member.may_read && !member.may_write),
         ("no access", !member.may_read),
-        ("protocol 6", member.outdated),
+        ("outdated", member.outdated),
         ("query-only", member.query_only),
         ("this node", member.this_node),
     ];

@@ -79,12 +79,7 @@ pub(super) fn owners(mailbox: &MailboxStatus) -> String {
         vec![member.name.clone(), format!("{}{here}", count(len(&member.owner_nodes), "machine"))]
     };
     let owners = mailbox.members.iter().filter(|member| !member.owner_nodes.is_empty());
-    format!(
-        "The owners of {} are now:\n{}\n\
-         Members with an earlier release keep syncing, but heed only the team's first owner until they upgrade.",
-        title(mailbox),
-        indent(&table(owners.map(owner)), "  ")
-    )
+    format!("The owners of {} are now:\n{}", title(mailbox), indent(&table(owners.map(owner)), "  "))
 }
 
 /// Whether the person at this machine is an owner, but only on another.

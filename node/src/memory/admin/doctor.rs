@@ -79,10 +79,7 @@ impl Admin {
         checks.extend(copies);
         for link in self.mailboxes.all() {
             let Some(bank) = link.bank() else { continue };
-            checks.extend(match Upgrades::of(&self.banks, &link, &bank) {
-                Ok(upgrades) => upgrades.check(&bank),
-                Err(error) => Some(Check::new("versions", false, error.to_string())),
-            });
+            checks.extend(Upgrades::of(&self.banks, &link, &bank).check(&bank));
         }
         checks.extend(health.duplicate_identities.iter().map(|id| check_duplicate(id, &health.node)));
         checks.extend(others);

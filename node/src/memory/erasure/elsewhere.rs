@@ -11,7 +11,7 @@ use crate::{
 
 const OWN_RUNS: &str = "other sites keep their own runs, so repeat this at";
 const AWAY: &str = "sites that are not connected keep examples and lessons until they sync";
-const OUTDATED: &str = "sites with an old release keep examples and lessons until they are upgraded";
+const OUTDATED: &str = "sites with an unsupported release may keep examples and lessons until they are upgraded";
 const FORMER: &str = "former members keep what they have read";
 const BACKUPS: &str =
     "earlier backups, bundles and exports keep the text: replace them, and repeat this after a restore";
@@ -29,7 +29,7 @@ pub(super) fn warnings(banks: &Banks) -> Answer<Vec<String>> {
             }
             let reasons: &[&str] = if role.left || !members.roster.may_read(&key) {
                 &[FORMER]
-            } else if members.peers.cannot_erase.contains(&key) {
+            } else if members.peers.outdated.contains(&key) {
                 &[OWN_RUNS, OUTDATED]
             } else if snapshot.peers.iter().any(|peer| peer.id == key && peer.connected) {
                 &[OWN_RUNS]

@@ -74,8 +74,8 @@ impl Missing {
             members += &format!(" and {} more", self.silent.len() - MAX_NAMED);
         }
         ApiError::unavailable(format!(
-            "the grade was not stored: run '{run}' may be at a member that is down, cut off or too old to answer \
-             ({members}). Send it again later, or to the run's own node"
+            "the grade was not stored: run '{run}' may be at a member that is down or cut off ({members}). \
+             Send it again later, or to the run's own node"
         ))
     }
 }

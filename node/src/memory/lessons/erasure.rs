@@ -222,7 +222,7 @@ impl Lessons {
             bank: (&members.bank).into(),
             in_force,
             taught_by,
-            cannot_erase: others(&|key| is_current(key) && peers.cannot_erase.contains(key)),
+            cannot_erase: others(&|key| is_current(key) && peers.outdated.contains(key)),
             unknown_version: others(&|key| is_current(key) && !was_met(key)),
             former_members: others(&|key| !is_current(key) && roster.role(key).status != Status::Retired),
             problem,

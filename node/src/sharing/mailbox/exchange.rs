@@ -104,14 +104,13 @@ impl Exchange<'_> {
 
     /// The active members whose version differs from this node's.
     pub fn other_versions(&self) -> BTreeMap<AuthorId, Version> {
-        let Publisher { ingest, bank, settings } = self.publisher;
+        let Publisher { ingest, bank, .. } = self.publisher;
         let Some(roster) = ingest.catalogue().roster(&bank.id) else { return BTreeMap::new() };
-        versions::other_versions(&self.contents.check_ins, &roster, ingest.author(), settings.is_team())
+        versions::other_versions(&self.contents.check_ins, &roster, ingest.author())
     }
 
     pub fn versions(&self) -> BTreeMap<AuthorId, Version> {
-        let is_team = self.publisher.settings.is_team();
-        self.contents.check_ins.iter().map(|(node, check_in)| (*node, Version::of(check_in, is_team))).collect()
+        self.contents.check_ins.iter().map(|(node, check_in)| (*node, Version::of(check_in))).collect()
     }
 
     fn review_reversals(&mut self) {

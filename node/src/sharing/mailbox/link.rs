@@ -31,7 +31,6 @@ use super::{
 use crate::{
     api::{Answer, GitEnvironment, TimeMs},
     privacy::sanitize::brief,
-    recall::decisions::Decisions,
 };
 
 /// For so long, a lesson counts as new to the conversations that began before it arrived.
@@ -107,11 +106,6 @@ impl Link {
 
     pub fn bank(&self) -> Option<BankInfo> {
         self.context.ingest.store().banks().into_iter().find(|bank| bank.id.to_string() == self.settings.bank)
-    }
-
-    /// The pins and approvals of the bank's curators.
-    pub fn decisions(&self, bank: &BankInfo) -> Answer<Arc<Decisions>> {
-        self.context.ingest.library().decisions(bank)
     }
 
     /// Runs git with a command's environment, which may have a proxy or an SSH agent that the daemon lacks.

@@ -22,7 +22,7 @@ pub(crate) fn describe(banks: &Banks, link: &Link, bank: &BankInfo) -> Answer<Ma
     let recent = banks.store.records(&undelivered[undelivered.len().saturating_sub(RECENT_RECORDS)..])?;
     let titles = recent.iter().rev().filter_map(|(_, lesson)| Some(redacted(&lesson.as_ref()?.title)));
     let is_following = report.following.is_some();
-    let upgrades = Upgrades::of(banks, link, bank)?;
+    let upgrades = Upgrades::of(banks, link, bank);
     let mut warnings = Vec::from_iter(upgrades.warning);
     warnings.extend(report.warnings.iter().map(ToString::to_string));
     warnings.extend(banks.distrust_warning(bank));

@@ -4,7 +4,7 @@ use folklore_protocol::AuthorId;
 use folklore_store::bank::BankInfo;
 
 use crate::{
-    api::{Answer, Check, Upgrade},
+    api::{Check, Upgrade},
     banks::service::Banks,
     privacy::sanitize::brief,
     sharing::mailbox::{Link, Standoff, Version},
@@ -20,7 +20,7 @@ pub(crate) struct Upgrades {
 }
 
 impl Upgrades {
-    pub fn of(banks: &Banks, link: &Link, bank: &BankInfo) -> Answer<Self> {
+    pub fn of(banks: &Banks, link: &Link, bank: &BankInfo) -> Self {
         let report = link.report();
         let roster = banks.roster(bank);
         let upgrade = |key: &AuthorId, version: Version, reasons: Vec<&str>| Upgrade {
@@ -31,7 +31,10 @@ impl Upgrades {
         };
         let mut members = Vec::new();
         for (key, version) in report.other_versions.iter().filter(|(_, version)| **version < Version::own()) {
-            let mut reasons = version.shortcomings(&roster, &*link.decisions(bank)?);
+            let mut reasons = Vec::new();
+            if *version < Version::OLDEST_SUPPORTED {
+                reasons.push("is no longer supported, and may ignore what owners and curators decide");
+            }
             if !report.standoff.is_empty() {
                 reasons.push("may be undoing this machine's repairs of the mailbox");
             }
@@ -44,7 +47,7 @@ impl Upgrades {
         }
         members.sort_by(|one, other| one.name.cmp(&other.name));
         let warning = (!report.standoff.is_empty()).then(|| warning(&report.standoff, &members));
-        Ok(Self { members, warning })
+        Self { members, warning }
     }
 
     /// The line for `doctor`, if there is anything to say. It fails only if the mailbox is affected.
