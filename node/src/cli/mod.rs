@@ -218,17 +218,14 @@ enum Command {
     /// Print a prompt that asks an agent to review its own run
     Refine(attempts::RefineArgs),
     /// Give this project's agents a standing instruction, or store a lesson
-    #[command(alias = "remember")]
     Teach(teach::TeachArgs),
     /// Reword a lesson, or go back to an earlier version with --restore
     Edit(edit::EditArgs),
     /// Remove lessons, so that agents no longer get them
     ///
     /// Unlike 'withdraw', any member may use it. Unlike 'forget', it erases no text.
-    #[command(aliases = ["delete", "rm"])]
     Remove(remove::RemoveArgs),
     /// Find lessons for a task or an error
-    #[command(alias = "search")]
     Recall(recall::RecallArgs),
     /// Show a lesson and its claims
     Show(show::ShowArgs),

@@ -55,7 +55,7 @@ pub(super) struct TeachArgs {
     project: Option<String>,
     /// The lesson holds only for these files, such as 'web/**'. Agents get it when they first read or edit one.
     /// Repeatable
-    #[arg(long = "path", alias = "paths", value_name = "GLOB")]
+    #[arg(long = "path", value_name = "GLOB")]
     paths: Vec<String>,
     /// The lesson holds only on this system: linux, macos or windows. 'any' lifts the limit of a replaced lesson
     #[arg(long, value_name = "NAME")]
@@ -68,7 +68,7 @@ pub(super) struct TeachArgs {
     #[arg(long, conflicts_with = "all_projects")]
     team: bool,
     /// The lesson holds in every project
-    #[arg(long, alias = "global", requires = "text", conflicts_with_all = ["project", "episode"])]
+    #[arg(long, requires = "text", conflicts_with_all = ["project", "episode"])]
     all_projects: bool,
     /// Name or id of the bank that gets the lesson [default: the project's team; else for a standing instruction the
     /// bank of the installed hooks; else the default bank]

@@ -8,9 +8,9 @@ use crate::{conversations::digest, interfaces::client::remote::Remote};
 
 pub(super) const MARK_START: &str = "[folklore:deferred:";
 const MARK_CHARS: usize = 12;
-const SUBCOMMANDS: [&str; 3] = ["teach", "remember", "rate"];
+const SUBCOMMANDS: [&str; 2] = ["teach", "rate"];
 /// None of these chooses a bank, a project, a home or a host, which would lead out of the sandbox.
-const OPTIONS: [&str; 17] = [
+const OPTIONS: [&str; 16] = [
     "--",
     "--decision",
     "--episode",
@@ -19,7 +19,6 @@ const OPTIONS: [&str; 17] = [
     "--json",
     "--os",
     "--path",
-    "--paths",
     "--personal",
     "--risky",
     "--same-as",
