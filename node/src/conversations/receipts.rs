@@ -56,7 +56,7 @@ pub(crate) struct Receipt {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub calls: Option<Vec<(String, String)>>,
     /// The hash of the signature of the last reply whose thinking was left out, like that of all replies before it.
-    /// It is 0 if none was left out, but some text stands before its turn.
+    /// 0 means that none was left out.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub refused_thinking: Option<u64>,
     /// Whether the caller has ended the run, so that the next conversation of its name begins another.
@@ -86,27 +86,9 @@ pub(crate) struct ReportedTurn {
 }
 
 impl Receipt {
-    /// Releases up to 0.1.6 know no [`Leading`] text. They put it after its turn, and the provider then refuses the
-    /// conversation's thinking. Any `refused_thinking` makes them send such a request again without that.
-    pub fn with_warning_of_leading_text(mut self) -> Self {
-        if self.has_leading_text() {
-            self.refused_thinking.get_or_insert(NO_SIGNATURE);
-        }
-        self
-    }
-
-    /// Whether such a release has had the conversation since its text stood before a turn.
-    pub fn has_moved_text(&self) -> bool {
-        self.refused_thinking == Some(NO_SIGNATURE) && !self.has_leading_text()
-    }
-
-    /// `refused_thinking`, unless it is only that warning.
+    /// `refused_thinking`, without the placeholder that receipts of 0.1.7 have.
     pub fn refused_signature(&self) -> Option<u64> {
         self.refused_thinking.filter(|signature| *signature != NO_SIGNATURE)
-    }
-
-    fn has_leading_text(&self) -> bool {
-        self.added.iter().any(|added| added.leading.is_some())
     }
 }
 

@@ -360,7 +360,7 @@ impl Exchange {
         let keys = if self.lacks_texts { self.latest_keys() } else { keys };
         let receipt =
             Receipt { added, calls, reply, turns, is_closed, after: Some(self.chain), ..self.receipt.clone() };
-        self.tracker.receipts.save_in_turn(keys, receipt.with_warning_of_leading_text(), turn)
+        self.tracker.receipts.save_in_turn(keys, receipt, turn)
     }
 }
 

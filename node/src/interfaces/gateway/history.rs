@@ -219,7 +219,7 @@ impl History {
         let is_erased = found.receipt.added.iter().any(|added| !found.texts.contains_key(&added.text));
         let was_elsewhere = request.replies.iter().any(|later| later.at > reply && later.signature.is_some());
         let refused_thinking = found.receipt.refused_signature();
-        let may_lack_text = is_erased || was_elsewhere || refused_thinking.is_some() || found.receipt.has_moved_text();
+        let may_lack_text = is_erased || was_elsewhere || refused_thinking.is_some();
         Self { may_lack_text, refused_thinking, ..Self::new(request, additions) }
     }
 
