@@ -29,7 +29,7 @@ use super::{
     warning::Warning,
 };
 use crate::{
-    api::{Answer, GitEnvironment, TimeMs},
+    api::{GitEnvironment, TimeMs},
     privacy::sanitize::brief,
 };
 
