@@ -108,13 +108,13 @@ pub(super) fn container(
 
 /// The format of a text that is no JSON, from its first lines.
 fn text_format(head: &[u8]) -> Option<&'static Format> {
-    let head = String::from_utf8_lossy(strip_bom(head));
+    let head = String::from_utf8_lossy(head);
     formats().iter().find(|format| matches!(format.detect, Detect::Lines(detect) if detect(&head)))
 }
 
-/// The first byte that is neither white space nor part of a byte order mark.
+/// The first byte that is not white space.
 fn first_byte(head: &[u8]) -> Option<u8> {
-    strip_bom(head).iter().copied().find(|byte| !byte.is_ascii_whitespace())
+    head.iter().copied().find(|byte| !byte.is_ascii_whitespace())
 }
 
 type Pieces<'a> = Box<dyn Iterator<Item = io::Result<Piece>> + 'a>;

@@ -3,15 +3,15 @@
 use super::{BUFFER_BYTES, MAX_VALUE_BYTES, decode};
 use crate::{
     error::{ArchiveError, ItemError},
-    json::{repair_surrogates, strip_bom},
+    json::repair_surrogates,
 };
-use encoding_rs::{Decoder, Encoding, UTF_8, UTF_16BE, UTF_16LE};
 use flate2::read::MultiGzDecoder;
+use folklore_os::text;
 use serde_json::Value;
 use std::{
     cell::Cell,
     fs::File,
-    io::{self, BufRead, BufReader, Cursor, Read},
+    io::{self, BufRead, BufReader, Read},
     path::Path,
 };
 
@@ -29,44 +29,9 @@ pub(super) trait Source {
     /// Parses another file on the same disk or in the same archive. Null if it does not exist.
     fn json(&mut self, path: &Path) -> io::Result<Value>;
 
-    /// The content as UTF-8, from the start.
+    /// The content as UTF-8, from the start, without a byte order mark.
     fn text(&mut self) -> io::Result<Box<dyn BufRead + '_>> {
-        let mut input = BufReader::with_capacity(BUFFER_BYTES, self.open()?);
-        Ok(match utf16(input.fill_buf()?) {
-            None => Box::new(input),
-            Some(encoding) => Box::new(BufReader::new(Transcoded {
-                input,
-                decoder: encoding.new_decoder(),
-                decoded: Cursor::default(),
-            })),
-        })
-    }
-}
-
-/// Recognises UTF-16 by its byte order mark or by two ASCII characters.
-pub(super) fn utf16(head: &[u8]) -> Option<&'static Encoding> {
-    match head {
-        [b'\t'..=b'~', 0, b'\t'..=b'~', 0, ..] => Some(UTF_16LE),
-        [0, b'\t'..=b'~', 0, b'\t'..=b'~', ..] => Some(UTF_16BE),
-        _ => Encoding::for_bom(head).map(|(encoding, _)| encoding).filter(|encoding| *encoding != UTF_8),
-    }
-}
-
-struct Transcoded<R> {
-    input: R,
-    decoder: Decoder,
-    decoded: Cursor<String>,
-}
-
-impl<R: BufRead> Read for Transcoded<R> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        while self.decoded.fill_buf()?.is_empty() && !self.input.fill_buf()?.is_empty() {
-            let mut text = String::with_capacity(BUFFER_BYTES);
-            let (_, used, _) = self.decoder.decode_to_string(self.input.fill_buf()?, &mut text, false);
-            self.input.consume(used);
-            self.decoded = Cursor::new(text);
-        }
-        self.decoded.read(buffer)
+        Ok(Box::new(BufReader::with_capacity(BUFFER_BYTES, text::stream(self.open()?)?)))
     }
 }
 
@@ -143,7 +108,7 @@ pub(super) fn read_item(input: impl Read) -> io::Result<Vec<u8>> {
 }
 
 pub(super) fn read_json(input: impl Read) -> io::Result<Value> {
-    decode(&repair_surrogates(strip_bom(&read_item(input)?))).map_err(io::Error::other)
+    decode(&repair_surrogates(&read_item(text::stream(input)?)?)).map_err(io::Error::other)
 }
 
 /// Decompresses a file once before it is imported. Checksums come last, and lessons from altered data could not be

@@ -28,7 +28,6 @@ use self::{front_matter::FrontMatter, passages::Passage};
 use super::{
     FileError,
     input::{DiskFile, Source},
-    json::strip_bom,
     parts::{Part, first_sentence},
     paths::{file_name, has_extension},
     prelude::*,
@@ -162,7 +161,7 @@ pub fn read_contents(path: &Path, redact: &mut dyn FnMut(&mut String)) -> Result
 }
 
 fn is_json(bytes: &[u8]) -> bool {
-    let mut marks = strip_bom(bytes).iter().filter(|byte| !byte.is_ascii_whitespace());
+    let mut marks = bytes.iter().filter(|byte| !byte.is_ascii_whitespace());
     matches!((marks.next(), marks.next()), (Some(b'{'), _) | (Some(b'['), Some(b'{' | b'[' | b'"' | b']')))
 }
 

@@ -14,12 +14,11 @@ pub use crate::verdict::verdict_words;
 pub(super) use row::{is_verdict_column, verdict_in};
 
 use super::{
-    MAX_WALK_DEPTH, MAX_WALK_FILES, input,
+    MAX_WALK_DEPTH, MAX_WALK_FILES,
     paths::{file_name, has_extension},
     session,
 };
 use crate::{ImportNotes, NoteKind, answers::compare, error::TableError, verdict::Label};
-use encoding_rs::{UTF_8, WINDOWS_1252};
 use folklore_store::run::{Run, RunOutcome};
 use loader::Loader;
 use row::Row;
@@ -248,10 +247,9 @@ fn read_file(path: &Path, file: &str) -> Result<Vec<u8>, OutcomesError> {
 }
 
 fn rows(bytes: &[u8]) -> Result<Vec<Row>, TableError> {
-    let fallback = if std::str::from_utf8(bytes).is_ok() { UTF_8 } else { WINDOWS_1252 };
-    let (text, ..) = input::utf16(bytes).unwrap_or(fallback).decode(bytes);
+    let decoded = folklore_os::text::decode(bytes);
     // DOS tools end a file with Ctrl-Z.
-    let text = text.trim_end_matches('\u{1a}');
+    let text = decoded.as_str().trim_end_matches('\u{1a}');
     match text.trim_start().chars().next() {
         None => Err(TableError::Empty),
         _ if text.contains('\0') => Err(TableError::Binary),

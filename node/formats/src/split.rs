@@ -24,12 +24,9 @@ pub struct Splitter<R> {
 }
 
 impl<R: BufRead> Splitter<R> {
-    /// Starts at the first byte that is not white space or a byte order mark; `None` when there is no such byte.
+    /// Starts at the first byte that is not white space; `None` when there is no such byte.
     /// The second value is that byte.
     pub fn new(mut input: R) -> io::Result<(Self, Option<u8>)> {
-        if input.fill_buf()?.starts_with(b"\xef\xbb\xbf") {
-            input.consume(3);
-        }
         let first = skip_space(&mut input)?;
         let in_array = first == Some(b'[');
         if in_array {

@@ -31,7 +31,6 @@ mod objects;
 mod scores;
 mod search;
 mod source;
-mod text;
 mod verdicts;
 mod workbook;
 mod wrapper;

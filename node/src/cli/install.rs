@@ -217,8 +217,7 @@ pub(super) fn uninstall(target: &Target, context: &mut Context) -> Answer<u8> {
 /// Prefers a link on `PATH` to the file behind it, which a package manager moves with each version.
 pub(super) fn program_path() -> io::Result<PathBuf> {
     let program = std::env::current_exe()?;
-    let search = std::env::var_os("PATH").unwrap_or_default();
-    let mut links = std::env::split_paths(&search).filter(|dir| dir.is_absolute()).map(|dir| dir.join("folklore"));
+    let mut links = folklore_os::process::find_programs("folklore".as_ref());
     Ok(links.find(|link| folklore_os::dirs::canonicalize(link).is_ok_and(|file| file == program)).unwrap_or(program))
 }
 

@@ -39,9 +39,7 @@ pub fn find_program(named: Option<&Path>) -> Result<PathBuf, RealError> {
     }
     let name = format!("folklore{}", std::env::consts::EXE_SUFFIX);
     let beside = std::env::current_exe().ok().and_then(|own| Some(own.parent()?.join(&name)));
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let on_path = std::env::split_paths(&path).map(|directory| directory.join(&name));
-    let found = beside.into_iter().chain(on_path).find(|program| program.is_file());
+    let found = beside.filter(|program| program.is_file()).or_else(|| folklore_os::process::find_program("folklore"));
     found.ok_or_else(|| RealError::NoProgram("not found next to folklore-sim or on the PATH".into()))
 }
 

@@ -11,6 +11,7 @@ mod replace;
 #[cfg_attr(unix, path = "unix.rs")]
 #[cfg_attr(windows, path = "windows.rs")]
 mod sys;
+pub mod text;
 
 pub use replace::Replacement;
 pub use sys::uptime;

@@ -1,18 +1,20 @@
 //! Finding programs, and starting and stopping background processes.
 
-use std::{env, path::PathBuf};
+use std::{ffi::OsStr, path::PathBuf};
 
 pub use crate::sys::{
     ProcessTree, close_inherited_files, is_executable, leave_session, may_have_open, on_stop_request, own_group,
     raise_open_file_limit, request_stop, spawn_background, split_variable,
 };
 
-/// The program called `name` on this process's `PATH`. Relative directories are ignored.
+/// The first of [`find_programs`].
 pub fn find_program(name: &str) -> Option<PathBuf> {
-    let suffixes: &[&str] = if cfg!(windows) { &[".exe", ".cmd"] } else { &[""] };
-    env::split_paths(&env::var_os("PATH")?)
-        .flat_map(|dir| suffixes.iter().map(move |suffix| dir.join(format!("{name}{suffix}"))))
-        .find(|path| path.is_absolute() && path.is_file() && is_executable(path))
+    find_programs(name.as_ref()).next()
+}
+
+/// The programs called `name` on this process's `PATH`, in its order. Relative directories are ignored.
+pub fn find_programs(name: &OsStr) -> impl Iterator<Item = PathBuf> {
+    which::which_all_global(name).into_iter().flatten().filter(|path| path.is_absolute())
 }
 
 /// A POSIX shell. On Windows it is the one that comes with Git.

@@ -31,7 +31,7 @@ pub(super) struct FrontMatter {
 impl FrontMatter {
     /// The front matter, which may be empty, and the rest of `text`.
     pub fn split(text: &str) -> Parsed<(Self, &str)> {
-        let start = text.trim_start_matches(|c: char| c.is_whitespace() || c == '\u{feff}');
+        let start = text.trim_start();
         let is_delimiter = |line: &str| line.starts_with("---") && line.trim_end().chars().all(|c| c == '-');
         let (first, mut rest) = start.split_once('\n').unwrap_or_default();
         let separator = if first.trim_end() == "+++" { '=' } else { ':' };

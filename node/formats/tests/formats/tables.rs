@@ -55,6 +55,43 @@ fn encodings_and_separators_of_spreadsheets_are_read() {
 }
 
 #[test]
+fn a_table_in_windows_1252_is_read_however_few_its_accents_and_symbols() {
+    let cases: [(&[u8], &str); 9] = [
+        (b"Cr\xe8me", "Crème"),
+        (b"\x805", "€5"),
+        (b"5\xa0\x80", "5\u{a0}€"),
+        (b"\xa35", "£5"),
+        (b"\xa3\xa3\xa3", "£££"),
+        (b"it\x92s", "it’s"),
+        (b"5 \xb5m", "5 µm"),
+        (b"20\xb0C", "20°C"),
+        (b"Un \xe9l\xe8ve a dit \xab\xa0d\xe9j\xe0 pay\xe9\x85\xa0\xbb", "Un élève a dit «\u{a0}déjà payé…\u{a0}»"),
+    ];
+    for (cell, expected) in cases {
+        for rows in [1, 50] {
+            let mut bytes = b"input,answer\r\n".to_vec();
+            for row in 0..rows {
+                bytes.extend([format!("Case {row},").as_bytes(), cell, b"\r\n"].concat());
+            }
+            let table = table_of("a.csv", bytes).unwrap();
+            assert_eq!(Vec::from_iter(table.solved.iter().map(|row| &row.answer)), vec![expected; rows]);
+        }
+    }
+}
+
+#[test]
+fn utf16_is_read_in_both_byte_orders_with_or_without_a_mark() {
+    let table = "input,answer\r\nCafé 💻,heron\r\n";
+    for mark in ["", "\u{feff}"] {
+        for order in [u16::to_le_bytes, u16::to_be_bytes] {
+            let encode = |text: &str| Vec::from_iter(format!("{mark}{text}").encode_utf16().flat_map(order));
+            assert_eq!(pairs(&table_of("a.csv", encode(table)).unwrap()), [("Café 💻", "heron")]);
+            assert_eq!(reading("runs.jsonl", &encode(GOOD)).1, reading("runs.jsonl", GOOD.as_bytes()).1);
+        }
+    }
+}
+
+#[test]
 fn only_the_last_passed_or_expected_answer_of_a_task_is_kept() {
     let text = "input,answer,grade,expected\na,1,pass,N/A\nb,2,fail,3\nc,4,0.5,\nd,5,,\n\
                 e,6,TRUE,\ne,7,1,\ne,7,yes,\nf,8,pass,\nf,8,fail,\na,9,fail,\n";

@@ -129,7 +129,7 @@ fn program() -> io::Result<PathBuf> {
     // A package manager keeps each version in its own directory, and moves the link by which it was called.
     let called = PathBuf::from(env::args_os().next().unwrap_or_default());
     let links: Vec<PathBuf> = match called.components().count() {
-        1 => env::split_paths(&env::var_os("PATH").unwrap_or_default()).map(|dir| dir.join(&called)).collect(),
+        1 => folklore_os::process::find_programs(called.as_os_str()).collect(),
         _ => std::path::absolute(called).into_iter().collect(),
     };
     let mut candidates = [own.clone()].into_iter().chain(replaced).chain(links).chain(["/proc/self/exe".into()]);
