@@ -22,7 +22,7 @@ pub(super) fn one_of<T: Copy + Send + Sync + 'static, const N: usize>(
 ///
 /// It ends at the last fence, because the JSON may quote fences itself. Two blocks are therefore not valid JSON.
 pub(super) fn unfenced(text: &str) -> &str {
-    if text.trim_start_matches('\u{feff}').trim_start().starts_with('{') {
+    if text.trim_start().starts_with('{') {
         return text;
     }
     let first = ["```", "~~~"].into_iter().filter_map(|fence| Some((text.find(fence)?, fence))).min();
@@ -47,12 +47,13 @@ pub(super) fn number(range: RangeInclusive<usize>) -> impl TypedValueParser<Valu
     }
 }
 
-/// Parses a duration such as `30m`.
+/// Parses a duration such as `30m` or `1h30m`.
 pub(super) fn seconds(text: &str) -> Result<NonZeroU64, &'static str> {
-    let units = [('s', 1), ('m', 60), ('h', 3_600), ('d', 86_400), ('w', 604_800)];
-    let parse =
-        |(unit, factor)| NonZeroU64::new(text.strip_suffix::<char>(unit)?.parse::<u64>().ok()?.checked_mul(factor)?);
-    units.into_iter().find_map(parse).ok_or("expected a positive number followed by s, m, h, d or w")
+    // The library reads `M` as months, so a slip would keep an invitation open for years.
+    let duration = humantime::parse_duration(text).ok().filter(|it| it.subsec_nanos() == 0 && !text.contains('M'));
+    duration
+        .and_then(|it| NonZeroU64::new(it.as_secs()))
+        .ok_or("expected a positive number followed by s, m, h, d or w")
 }
 
 /// Parses a UTC day, a timestamp as in JSON output, or a duration that ends now.
@@ -86,6 +87,23 @@ pub(super) fn read_bytes(input: &mut dyn Read, limit: usize, what: &str) -> Answ
 }
 
 pub(super) fn read_text(input: &mut dyn Read, limit: usize, what: &str) -> Answer<String> {
-    String::from_utf8(read_bytes(input, limit, what)?)
-        .map_err(|_| ApiError::bad_request(format!("{what} on stdin is not UTF-8 text")))
+    let bytes = read_bytes(input, limit, what)?;
+    let text = folklore_os::text::decode(&bytes).exact().map(str::to_owned);
+    text.map_err(|_| ApiError::bad_request(format!("{what} on stdin is not UTF-8 text")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn durations_are_positive_whole_seconds() {
+        for (text, expected) in [("1s", 1), ("30m", 1_800), ("12h", 43_200), ("7d", 604_800), ("5w", 3_024_000)] {
+            assert_eq!(seconds(text).map(NonZeroU64::get), Ok(expected), "{text}");
+        }
+        assert_eq!(seconds("1h30m"), seconds("90m"));
+        for text in ["", "0", "0s", "30", "30M", "-1h", "1500ms", "soon", "99999999999999999999d"] {
+            assert!(seconds(text).is_err(), "{text}");
+        }
+    }
 }

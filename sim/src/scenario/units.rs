@@ -1,28 +1,13 @@
 //! Parses and formats durations, sizes, rates and percentages.
 
-/// Milliseconds of `"250ms"`, `"8h"` or `"1h30m"`; `None` if it is none of these or does not fit.
+/// Milliseconds of `"250ms"`, `"8h"` or `"1h30m"`; `None` if it is no whole number of them, or does not fit.
 pub fn duration_ms(text: &str) -> Option<u64> {
-    if text.is_empty() {
+    // The library reads `M` as months, and a plain `0`, which in a sweep is a count, as a duration.
+    if text.contains('M') || text == "0" {
         return None;
     }
-    let mut rest = text;
-    let mut total = 0_u64;
-    let mut smallest = u64::MAX;
-    while !rest.is_empty() {
-        let digits = rest.find(|c: char| !c.is_ascii_digit())?;
-        let number: u64 = rest.get(..digits)?.parse().ok()?;
-        let tail = rest.get(digits..)?;
-        let letters = tail.find(|c: char| !c.is_ascii_alphabetic()).unwrap_or(tail.len());
-        let unit = factor(tail.get(..letters)?, &DURATIONS)?;
-        // Each unit once, larger ones first: "30m1h" and "1h1h" are more likely slips than meant.
-        if unit >= smallest {
-            return None;
-        }
-        smallest = unit;
-        total = total.checked_add(number.checked_mul(unit)?)?;
-        rest = tail.get(letters..)?;
-    }
-    Some(total)
+    let duration = humantime::parse_duration(text).ok().filter(|it| it.subsec_nanos().is_multiple_of(1_000_000))?;
+    duration.as_millis().try_into().ok()
 }
 
 /// Units of time, the largest first, with their milliseconds.
@@ -111,8 +96,10 @@ mod tests {
         for (text, ms) in [("8h", 28_800_000), ("250ms", 250), ("1h30m", 5_400_000), ("2d", 172_800_000), ("0s", 0)] {
             assert_eq!(duration_ms(text), Some(ms), "{text}");
         }
-        for text in ["", "8", "h", "8 h", "30m1h", "1h1h", "-1s", "1.5h", "99999999999999999999s", "9999999999999999d"]
-        {
+        for (text, ms) in [("4d1h", 349_200_000), ("1.5h", 5_400_000), ("1h 30min", 5_400_000)] {
+            assert_eq!(duration_ms(text), Some(ms), "{text}");
+        }
+        for text in ["", "0", "8", "h", "30M", "500us", "-1s", "99999999999999999999s", "9999999999999999d"] {
             assert_eq!(duration_ms(text), None, "{text}");
         }
     }
