@@ -90,13 +90,14 @@ impl Trace {
         if bytes.len() as u64 > MAX_FILE_BYTES {
             return Err(TraceError::TooLarge);
         }
-        let text = rows::decode(&bytes)?;
+        let decoded = folklore_os::text::decode(&bytes);
+        let text = decoded.as_str();
+        if text.contains('\0') {
+            return Err(TraceError::NotText);
+        }
         let nodes: Vec<usize> = (0..study.scenario.nodes()).filter(|n| !study.options.is_mailbox(*n)).collect();
-        let (sightings, reading) = if events::is_format(&text) {
-            events::read(&text, setup)?
-        } else {
-            table::read(&text, setup, nodes.len())?
-        };
+        let (sightings, reading) =
+            if events::is_format(text) { events::read(text, setup)? } else { table::read(text, setup, nodes.len())? };
         Ok((sightings.into_trace(&nodes)?, reading))
     }
 }

@@ -2,7 +2,6 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fs,
     path::Path,
 };
 
@@ -40,7 +39,7 @@ impl SystemPrompt {
     pub fn choose(file: Option<&Path>, split: &Split) -> Answer<Self> {
         if let Some(file) = file {
             let refused = |reason: &str| ApiError::bad_request(format!("--system {}: {reason}", file.display()));
-            let shared = fs::read_to_string(file).map_err(|error| refused(&error.to_string()))?;
+            let shared = folklore_os::text::read_to_string(file).map_err(|error| refused(&error.to_string()))?;
             if shared.trim().is_empty() {
                 return Err(refused("the file is empty"));
             }

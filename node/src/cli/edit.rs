@@ -87,11 +87,15 @@ fn in_editor(text: &str, context: &Context) -> Answer<String> {
         let file = dir.path().join("lesson.md");
         fs::write(&file, format!("{text}\n"))?;
         let status = Command::new(&words[0]).args(&words[1..]).arg(&file).status()?;
-        if status.success() { fs::read_to_string(file) } else { Err(io::Error::other(status.to_string())) }
+        if status.success() {
+            folklore_os::text::read_to_string(&file)
+        } else {
+            Err(io::Error::other(status.to_string()))
+        }
     };
     let edited = edit()
         .map_err(|error| ApiError::failed(format!("the editor '{editor}' failed, so nothing changed: {error}")))?;
-    Ok(edited.trim_start_matches('\u{feff}').replace("\r\n", "\n"))
+    Ok(edited.replace("\r\n", "\n"))
 }
 
 fn shown(EditedLesson { taught, removed, left }: &EditedLesson) -> String {

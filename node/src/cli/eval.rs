@@ -1,7 +1,6 @@
 //! `folklore eval`: measure recall quality on labelled data sets. Needs no daemon or home.
 
 use std::{
-    fs,
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -191,7 +190,7 @@ fn sets(args: &EvalArgs) -> Answer<(Vec<Set>, Vec<LeftOut>)> {
 }
 
 fn own_set(file: &Path) -> Answer<Set> {
-    let text = fs::read_to_string(file)
+    let text = folklore_os::text::read_to_string(file)
         .map_err(|error| ApiError::not_found(format!("cannot read {}: {error}", file.display())))?;
     let name = file.file_name().and_then(|name| name.to_str()).unwrap_or("file");
     eval::read_jsonl(name, &text).map_err(|error: SetError| ApiError::bad_request(error.to_string()))

@@ -62,11 +62,9 @@ fn read_prompt(path: &Path) -> Result<String, String> {
     if read.map_err(|error| error.to_string())? as u64 > MAX_PROMPT_BYTES {
         return Err(format!("it is longer than {} KiB", MAX_PROMPT_BYTES >> 10));
     }
-    // A byte order mark overrides the encoding, as in a file that Notepad has saved.
-    let (text, _, is_malformed) = encoding_rs::UTF_8.decode(&bytes);
-    if is_malformed || text.contains('\0') {
-        return Err("it is not text in UTF-8; save it as that".into());
-    }
+    let decoded = folklore_os::text::decode(&bytes);
+    let text = decoded.exact().ok().filter(|text| !text.contains('\0'));
+    let text = text.ok_or("it is not text in UTF-8; save it as that")?;
     if text.trim().is_empty() {
         return Err("it is empty".into());
     }

@@ -136,11 +136,11 @@ fn read_text(path: &Path) -> Result<String, Mistake> {
         return Err(Mistake::new(1, format!("it must be a regular file of at most {MAX_FILE_BYTES} bytes")));
     }
     let bytes = fs::read(path).map_err(unreadable)?;
-    let (text, _, is_malformed) = encoding_rs::UTF_8.decode(&bytes);
-    if is_malformed {
-        let offset = text.find(char::REPLACEMENT_CHARACTER).unwrap_or_default();
-        return Err(Mistake::new(line_number(text.as_bytes(), offset), "this is not UTF-8: save the file as UTF-8"));
-    }
+    let decoded = folklore_os::text::decode(&bytes);
+    let Ok(text) = decoded.exact() else {
+        let offset = str::from_utf8(&bytes).err().map_or(0, |error| error.valid_up_to());
+        return Err(Mistake::new(line_number(&bytes, offset), "this is not UTF-8: save the file as UTF-8"));
+    };
     Ok(text.replace("\r\n", "\n").replace('\r', "\n"))
 }
 

@@ -21,8 +21,8 @@ impl Families {
     /// The families of a [task file](self).
     pub fn load(path: &Path) -> Result<Self, FamiliesError> {
         let name = path.display().to_string();
-        let text =
-            std::fs::read_to_string(path).map_err(|error| FamiliesError::Unread { path: name.clone(), error })?;
+        let text = folklore_os::text::read_to_string(path)
+            .map_err(|error| FamiliesError::Unread { path: name.clone(), error })?;
         let families = families(&text).map_err(|reason| FamiliesError::invalid(name.clone(), reason))?;
         if families.is_empty() { Err(FamiliesError::NoTasks { path: name }) } else { Ok(Self::of(families)) }
     }
@@ -30,7 +30,7 @@ impl Families {
 
 /// The families in a JSON array or in JSON Lines; none where nothing in it is a task.
 fn families(text: &str) -> Result<Vec<Family>, String> {
-    let items = items(text.trim_start_matches('\u{feff}'));
+    let items = items(text);
     let of_benchmark = |item: &Value| intent(item).or_else(|| result(item));
     let is_plain = items.iter().any(|it| it.get("task").is_some()) && items.iter().all(|it| of_benchmark(it).is_none());
     let mut unnamed = BTreeMap::new();

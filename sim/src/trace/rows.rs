@@ -1,6 +1,4 @@
-//! Splits a trace into rows and fields, whatever its encoding, line endings and separator.
-
-use std::borrow::Cow;
+//! Splits a trace into rows and fields, whatever its line endings and separator.
 
 use super::TraceError;
 
@@ -8,23 +6,6 @@ use super::TraceError;
 const MAX_FIELDS: usize = 64;
 /// After a `#`, these are broken cells rather than comments.
 const SPREADSHEET_ERRORS: [&str; 6] = ["N/A", "DIV/0!", "VALUE!", "REF!", "NUM!", "NAME?"];
-
-/// UTF-16 needs a byte order mark. Anything else that is not UTF-8 is read as Latin-1, which keeps ids distinct.
-pub(super) fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, TraceError> {
-    let utf16 = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
-        let units: Vec<u16> = rest.chunks_exact(2).map(|pair| unit([pair[0], pair[1]])).collect();
-        Cow::Owned(String::from_utf16_lossy(&units))
-    };
-    let text = match bytes {
-        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
-        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
-        _ => match std::str::from_utf8(bytes) {
-            Ok(text) => Cow::Borrowed(text.trim_start_matches('\u{feff}')),
-            Err(_) => bytes.iter().map(|byte| char::from(*byte)).collect(),
-        },
-    };
-    if text.contains('\0') { Err(TraceError::NotText) } else { Ok(text) }
-}
 
 /// A line that has at least one value.
 pub(super) struct Row<'a> {
@@ -89,8 +70,10 @@ impl<'a> Row<'a> {
         self.error(format!("expected {expected} in column {}, found {found}", column + 1))
     }
 
+    /// A field with undecodable bytes is refused, because two different ids could then look the same.
     pub fn field(&self, column: usize, expected: &str) -> Result<&'a str, TraceError> {
-        let field = self.fields.get(column).filter(|field| !field.is_empty());
+        let is_readable = |field: &&&str| !field.is_empty() && !field.contains(char::REPLACEMENT_CHARACTER);
+        let field = self.fields.get(column).filter(is_readable);
         field.copied().ok_or_else(|| self.unexpected(column, expected))
     }
 

@@ -78,7 +78,14 @@ fn every_form_gives_the_same_contacts() {
         assert_eq!(read(form).as_ref(), Ok(&expected), "{form}");
     }
     let utf16: Vec<u8> = format!("\u{feff}{SAMPLES}").encode_utf16().flat_map(u16::to_le_bytes).collect();
-    assert_eq!(read(utf16), Ok(expected));
+    assert_eq!(read(utf16).as_ref(), Ok(&expected));
+    assert_eq!(read(b"t i j\n0 Al Zo\xe9\n20 Al Zo\xe9\n360 Zo\xe9 Zo\xeb\n"), Ok(expected));
+}
+
+#[test]
+fn damaged_ids_are_not_merged() {
+    let error = read(b"t i j\n0 Ren\xc3\xa9 Jos\xc3\xa9\n20 Zo\xe9 Zo\xeb\n").unwrap_err();
+    assert!(error.contains("line 3: expected an id in column 2"), "{error}");
 }
 
 #[test]

@@ -13,7 +13,6 @@
 use std::io;
 
 use data_encoding::BASE64;
-use encoding_rs::{Encoding, UTF_8};
 use folklore_protocol::canonical::{Lines, is_invisible, normalise};
 
 use super::{container::invalid, markdown};
@@ -46,10 +45,9 @@ pub(crate) fn read<T: Armored>(bytes: &[u8]) -> io::Result<T> {
     if bytes.len() > MAX_TEXT_BYTES {
         return Err(invalid(format!("{NO_CONTRIBUTION}, which has at most 1 MiB")));
     }
-    let encoding = Encoding::for_bom(bytes).map_or(UTF_8, |(encoding, _)| encoding);
-    let (text, ..) = encoding.decode(bytes);
+    let text = folklore_os::text::decode(bytes);
     let mut found: Option<T> = None;
-    let mut rest = &*text;
+    let mut rest = text.as_str();
     while let Some((before, block)) = rest.split_once(BEGIN) {
         if is_in_comment(before) {
             return Err(invalid("the contribution is in an HTML comment, which hides it from the issue's readers"));

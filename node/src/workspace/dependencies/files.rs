@@ -21,16 +21,16 @@ const MAX_YAML_DEPTH: usize = 32;
 /// A longer text is no name or range.
 const MAX_ANCHORED_BYTES: usize = 512;
 
-/// A byte order mark selects the encoding, because PowerShell redirects `pip freeze` as UTF-16.
-/// All line ends become line feeds.
+/// All line ends become line feeds. The file may be UTF-16, as PowerShell redirects `pip freeze`.
 pub(super) fn text(path: &Path) -> Option<String> {
     let size = fs::metadata(path).ok().filter(fs::Metadata::is_file)?.len();
     if size > MAX_FILE_BYTES {
         return logged(path, Err(format!("it has more than {MAX_FILE_BYTES} bytes")));
     }
     let bytes = logged(path, fs::read(path))?;
-    let text = encoding_rs::UTF_8.decode(&bytes).0;
-    Some(if text.contains('\r') { text.replace("\r\n", "\n").replace('\r', "\n") } else { text.into_owned() })
+    let decoded = folklore_os::text::decode(&bytes);
+    let text = decoded.as_str();
+    Some(if text.contains('\r') { text.replace("\r\n", "\n").replace('\r', "\n") } else { text.to_owned() })
 }
 
 pub(super) fn json<T: DeserializeOwned>(path: &Path) -> Option<T> {

@@ -133,7 +133,7 @@ pub(crate) fn source_paths(text: &str) -> impl DoubleEndedIterator<Item = &Path>
 fn read_start(path: &Path) -> Option<String> {
     let mut bytes = Vec::new();
     File::open(path).ok()?.take(MAX_FILE_BYTES).read_to_end(&mut bytes).ok()?;
-    Some(encoding_rs::UTF_8.decode(&bytes).0.into_owned())
+    Some(folklore_os::text::decode(&bytes).as_str().to_owned())
 }
 
 impl Evidence {

@@ -116,8 +116,8 @@ impl Found {
             let mut bytes = Vec::new();
             // An unreadable file imports nothing for the client either.
             let _ = fs::File::open(&real).and_then(|file| file.take(MAX_SEARCHED_BYTES).read_to_end(&mut bytes));
-            for word in String::from_utf8_lossy(&bytes).split_whitespace() {
-                let word = word.trim_start_matches('\u{feff}').trim_end_matches(['.', ',', ';', ':', ')']);
+            for word in folklore_os::text::decode(&bytes).as_str().split_whitespace() {
+                let word = word.trim_end_matches(['.', ',', ';', ':', ')']);
                 if let Some(name) = word.strip_prefix('@').filter(|name| name.ends_with(".md")) {
                     self.add(&path.with_file_name(name), root, depth + 1);
                 }

@@ -13,7 +13,7 @@ use serde::Deserialize;
 use toml_writer::ToTomlValue;
 
 use super::remote;
-use crate::api::{Answer, ApiError, json::strip_bom};
+use crate::api::{Answer, ApiError};
 
 const MAX_BYTES: u64 = 16 * 1024;
 /// Enough of a bank's id to recognise it, but not to ask a peer for it.
@@ -55,7 +55,8 @@ impl TeamFile {
             _ => File::open(&path).and_then(|file| file.take(MAX_BYTES).read_to_end(&mut bytes)),
         }
         .map_err(|error| ApiError::failed(format!("cannot read {}: {error}", path.display())))?;
-        let text = str::from_utf8(strip_bom(&bytes)).map_err(|_| invalid("it is not UTF-8"))?;
+        let decoded = folklore_os::text::decode(&bytes);
+        let text = decoded.exact().map_err(|_| invalid("it is not UTF-8"))?;
         let file: Self = toml::from_str(text).map_err(|error| invalid(error.message()))?;
         if !Self::is_id(&file.bank) {
             return Err(invalid(&format!("bank must be {ID_CHARS} hex digits")));

@@ -32,12 +32,12 @@ struct Fields {
 
 pub(super) fn read_text(path: &Path, max_bytes: u64) -> Result<String> {
     let invalid = |reason: String| AgentError::Invalid(format!("{}: {reason}", path.display()));
-    let mut text = String::new();
-    let read = File::open(path).and_then(|file| file.take(max_bytes + 1).read_to_string(&mut text));
+    let mut bytes = Vec::new();
+    let read = File::open(path).and_then(|file| file.take(max_bytes + 1).read_to_end(&mut bytes));
     if read.map_err(|error| invalid(error.to_string()))? as u64 > max_bytes {
         return Err(invalid(format!("it has more than {max_bytes} bytes")));
     }
-    Ok(text.trim_start_matches('\u{feff}').to_owned())
+    folklore_os::text::decode(&bytes).exact().map(str::to_owned).map_err(|error| invalid(error.to_string()))
 }
 
 pub(super) fn load(path: &Path, sites: &[String]) -> Result<Vec<Task>> {
