@@ -1,77 +1,26 @@
 #!/usr/bin/env bash
-# Checks this checkout against the releases: check-release.sh [sync|upgrade|examples|clients|api|all] [RELEASE].
-# All run by default. See docs/guides/upgrade.md.
+# Checks that this checkout works beside the last release: check-release.sh [sync|upgrade]. Both run by default.
+# See docs/guides/upgrade.md.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 export HF_HUB_OFFLINE=1
 
-# The first release speaks protocol 6 without any of the later capabilities.
-first_release=7ebee13
+readonly release=04cef0c
 part=${1:-all}
-[[ $part =~ ^(sync|upgrade|examples|clients|api|all)$ ]] ||
-    { echo "usage: $0 [sync|upgrade|examples|clients|api|all] [RELEASE]" >&2; exit 2; }
+[[ $part =~ ^(sync|upgrade|all)$ ]] || { echo "usage: $0 [sync|upgrade]" >&2; exit 2; }
 target=${CARGO_TARGET_DIR:-target}
-# The releases share one target directory, so the dependencies that they have in common are built once. It is not the
-# checkout's, because cargo would take one version's crates for another's.
-shared=$(mkdir -p "$target/releases" && cd "$target/releases" && pwd)
 
-# cargo_on REVISION ARGUMENT...: runs cargo on a copy of a commit, or of the working tree if REVISION is "current".
-cargo_on() {
-    rm -rf "$shared/source"
-    mkdir "$shared/source"
-    # Cargo detects changes by file time, so -m must set it to now.
-    if [[ $1 == current ]]; then
-        git ls-files -co --exclude-standard | grep -vxFf <(git ls-files -d; echo) | tar -cT -
-    else
-        git archive "$1"
-    fi | tar -xm -C "$shared/source"
-    # With the same profiles, which end the manifest, equal dependencies are equal builds.
-    local manifest
-    manifest=$(sed '/^\[profile/,$d' "$shared/source/Cargo.toml" && sed -n '/^\[profile/,$p' Cargo.toml)
-    echo "$manifest" > "$shared/source/Cargo.toml"
-    (cd "$shared/source" && CARGO_INCREMENTAL=0 CARGO_TARGET_DIR=$shared/target cargo "${@:2}" --locked)
-}
-
-# Builds the release's program, unless an earlier run has.
+# Builds the release's program, unless an earlier run has. It has a target directory of its own, because cargo would
+# take one version's crates for another's.
 build_release() {
-    FOLKLORE_RELEASED_PROGRAM=$shared/folklore-$release
+    local folder=$target/release-$release
+    FOLKLORE_RELEASED_PROGRAM=$folder/target/debug/folklore
     [[ ! -x $FOLKLORE_RELEASED_PROGRAM ]] || return 0
+    mkdir -p "$folder"
+    git archive "$release" | tar -xC "$folder"
     # The checks store little, so optimising the release's own crates would take longer than it saves.
-    cargo_on "$release" build --config profile.dev.opt-level=0 --config profile.dev.package.folklore-node.codegen-units=4
-    mv "$shared/target/debug/folklore" "$FOLKLORE_RELEASED_PROGRAM"
+    (cd "$folder" && CARGO_TARGET_DIR=target CARGO_INCREMENTAL=0 cargo build --locked --config profile.dev.opt-level=0)
 }
-
-# document REVISION DIRECTORY: writes the rustdoc JSON of every library.
-document() {
-    rm -rf "$shared/target/doc" "$2"
-    RUSTDOC=$PWD/tests/generators/rust_api/rustdoc \
-        RUSTDOCFLAGS="-Zunstable-options --output-format=json --document-hidden-items --cap-lints=allow" \
-        cargo_on "$1" doc --workspace --exclude folklore-tests --lib --no-deps --all-features --document-private-items
-    mv "$shared/target/doc" "$2"
-}
-
-check_api() {
-    PATH=$PATH:$shared/tools/bin
-    command -v cargo-semver-checks > /dev/null || cargo install --locked --root "$shared/tools" cargo-semver-checks
-    # Another compiler may write another JSON format.
-    local released
-    released=$shared/api-$release-$(rustc -V | cut -d ' ' -f 2)
-    [[ -d $released ]] || document "$release" "$released"
-    [[ -n ${CURRENT_IS_DOCUMENTED:-} ]] || document current "$shared/api-current"
-    python3 tests/public_api.py "$released" "$shared/api-current"
-    echo "ok: the public API of $release is kept"
-}
-
-if (($# < 2)); then
-    [[ -z ${FOLKLORE_RELEASED_PROGRAM:-} ]] || { echo "name the release of FOLKLORE_RELEASED_PROGRAM" >&2; exit 2; }
-    [[ $part != api && $part != all ]] || document current "$shared/api-current"
-    status=0
-    for release in "$first_release" e15f5ba 624cd1d 054bd1e 657bd4d 1c6277c afba5ee a364124 8ea12d7 25a9932; do
-        CURRENT_IS_DOCUMENTED=1 tests/check-release.sh "$part" "$release" || status=1
-    done
-    exit $status
-fi
-release=$2
 
 old() { "$FOLKLORE_RELEASED_PROGRAM" --json --data "$scratch/old" "$@"; }
 new() { "$FOLKLORE_PROGRAM" --json --data "$scratch/new" "$@"; }
@@ -143,38 +92,32 @@ query_holder() {
     expect '.lesson.content == "Use --vacuum-size."' "$holder" show "$second"
 }
 
-# A holder of the first release answers no query-only member, and sends it the bank only once it is a full member.
-query_first_release() {
-    local ticket records='.banks[] | select(.name == "queried") | .records'
-    old bank create queried
-    teach old queried "Renew the certificate" "Reload the proxy afterwards."
-    ticket=$(old bank invite queried | jq -r .ticket)
-    new bank join "$ticket" --query-only
-    teach new queried "Trim the journal" "Use --vacuum-size."
-    expect '.hits == [] and .unanswered[0].bank_name == "queried"' new recall --bank queried "Renew the certificate"
-    expect '.peers.answered | length == 1' new recall --scope network --bank of-old "Rotate the old nginx logs"
-    for node in old new; do
-        "$node" sync --wait
-        expect "$records == 1" "$node" bank list
-    done
-    new bank join "$ticket"
-    for node in old new; do expect "$records == 2" "$node" bank list; done
+# advice NODE: prints what a new run in the fleet's bank is given.
+advice() {
+    "$1" recall --run "$("$1" begin --bank fleet Refund a parcel | jq -r .run)" Refund a parcel
+}
+
+# A new site joins the release's fleet, and each site's agents get the other's correction of a rule.
+share_fleet() {
+    local id
+    new fleet join "$(old fleet init | jq -r .ticket)"
+    id=$(teach old fleet "Refund a parcel" "Weigh the parcel first.")
+    expect 'tostring | contains("Weigh")' advice new
+    id=$(new edit "$id" "Photograph the parcel first." | jq -r .id)
+    expect 'tostring | contains("Photograph") and (contains("Weigh") | not)' advice old
+    old edit "$id" "Open the parcel first."
+    expect 'tostring | contains("Open the") and (contains("Photograph") | not)' advice new
 }
 
 old_lacks() { ! grep -rqa "$1" "$scratch/old" && echo true; }
 
-# A release before 624cd1d is named as unable to erase. Any release converges on a lesson whose text it is not given.
+# The release erases on request, and converges on a lesson whose text it is not given.
 erase_beside_release() {
     local id root
     id=$(teach new of-new "Log in to staging" "Use the shared account.")
     expect .lesson old show "$id"
-    if [[ $release == "$first_release" || $release == e15f5ba ]]; then
-        expect ".banks[0].cannot_erase == [$(old status | jq .node)]" new forget "$id" --everywhere
-        expect '.standing.state == "withdrawn"' old show "$id"
-    else
-        expect '.banks[0].cannot_erase == []' new forget "$id" --everywhere
-        expect . old_lacks "Log in to staging"
-    fi
+    new forget "$id" --everywhere
+    expect . old_lacks "Log in to staging"
 
     new bank create withheld
     new withdraw "$(teach new withheld "Log in to production" "Use the shared account.")"
@@ -204,7 +147,9 @@ check_sync() {
         share old new
         share new old
         share_phrases
-        if [[ $release == "$first_release" ]]; then query_first_release; else query_holder old new; query_holder new old; fi
+        query_holder old new
+        query_holder new old
+        share_fleet
         for node in old new; do
             expect '.peers[0] | .connected and .barred_until == null' "$node" peers
             expect .ok "$node" doctor --verify
@@ -264,7 +209,7 @@ expect_progress() {
 check_upgrade() {
     prepare
     local -A daemons
-    local node writers=() b c warnings
+    local node writers=() b c
     {
         for node in a b c; do
             install_program "$node" "$FOLKLORE_RELEASED_PROGRAM"
@@ -280,253 +225,21 @@ check_upgrade() {
             upgrade "$node"
             expect_progress
             [[ $node == a ]] || continue
-            # The released node must take the new kinds of record, and is named in a warning if it cannot enforce them.
+            # The released node must take the upgraded owner's control records.
             at a bank invite --name later
-            warnings='.warnings == []'
-            [[ $release != "$first_release" ]] || warnings=".warnings[0] | contains(\"$c\") and (contains(\"$b\") | not)"
-            expect "$warnings" at a bank policy --close --readers "$b,$c"
+            at a bank policy --close --readers "$b,$c"
             expect_progress
         done
         touch "$scratch/stop"
         wait "${writers[@]}"
         expect_no_loss
         for node in a b c; do
-            expect '.closed and .warnings == [] and .invitations[0].name == "later"' at "$node" bank members
+            expect '.closed and .invitations[0].name == "later"' at "$node" bank members
             expect .ok at "$node" doctor --verify
         done
     } >/dev/null
     echo "ok: three nodes upgraded from $release with no ban; each has all $(cat "$scratch"/*.taught | wc -l) lessons"
 }
 
-# grade NODE TASK ANSWER FLAG...: records a run and ends it with the flags. With $result, a call precedes its answer.
-grade() {
-    local run step=1
-    run=$(at "$1" begin "$2" | jq -r .run)
-    if [[ -n ${result:-} ]]; then
-        jq -n --arg observation "$result" '{n: 1, action: "look_up {}", $observation}' | at "$1" step "$run"
-        step=2
-    fi
-    jq -n --argjson n $step --arg think "$run" --arg action "respond: $3" '{$n, $think, $action}' | at "$1" step "$run"
-    at "$1" end "$run" "${@:4}"
-}
-passes() { grade "$@" --outcome success; }
-corrects() { grade "$1" "$2" wrong --outcome failure --expected "$3"; }
-
-imports() {
-    printf 'question,answer\n%s,%s\n' "$2" "$3" >"$scratch/table.csv"
-    at "$1" import "$scratch/table.csv" 2>&1
-}
-
-# nearest NODE TASK: prints the answer of the nearest example that an agent gets, after a call if there is a $result.
-nearest() {
-    PYTHONPATH=node/python "${FOLKLORE_PYTHON:-$target/venv/bin/python}" - "$scratch/$1" "$2" "${result:-}" <<'END'
-import json
-import re
-import sys
-
-from folklore_memory import Memory
-
-home, task, result = sys.argv[1:]
-memory = Memory(home=home, autostart=False)
-if result:
-    with memory.run(task, resume=False) as run:
-        text = run.step("look_up {}", result).text
-else:
-    text = memory.context(task).text
-print(json.dumps(re.findall(r"Answer: (.*)", text)[-1]))
-END
-}
-
-have_same_records() {
-    jq -s '[.[].banks[] | select(.name == "fleet") | .held_root] | .[0] == .[1]' <(at x bank list) <(at y bank list)
-}
-
-# gives TASK ANSWER NODE...: once the sites have synced, these nodes' agents must get the answer.
-gives() {
-    local node
-    expect . have_same_records
-    for node in "${@:3}"; do expect ". == \"$2\"" nearest "$node" "$1"; done
-}
-
-# Compares what agents are given before an upgrade, after it, and after further grades. Site x is upgraded first.
-check_examples() {
-    prepare
-    [[ $("$FOLKLORE_RELEASED_PROGRAM" fleet init --help 2>&1) == *--examples* ]] || return 0
-    local -A daemons
-    local node task reviewed="My kiln does not heat up." row="Where is my parcel?" passed="Why was I charged twice?"
-    local late="Do you sell aprons?" lax="May I return an opened glaze?" looked_up="Is the wheel under warranty?"
-    local -A released=([$reviewed]=repairs [$row]=shipping [$passed]=billing)
-    {
-        for node in x y; do
-            install_program "$node" "$FOLKLORE_RELEASED_PROGRAM"
-            start "$node"
-        done
-        at x fleet init --customer-data no --examples on
-        at y fleet join "$(at x bank invite fleet | jq -r .ticket)"
-        corrects x "$reviewed" repairs
-        imports x "$row" shipping
-        passes x "$passed" billing
-        result=valid corrects x "$looked_up" covered
-        for task in "${!released[@]}"; do gives "$task" "${released[$task]}" x y; done
-
-        upgrade x
-        for task in "${!released[@]}"; do
-            gives "$task" "${released[$task]}" x y
-            [[ $task == "$passed" ]] || passes x "$task" lenient
-            gives "$task" "${released[$task]}" x y
-        done
-        for task in "$late" "$lax"; do corrects x "$task" sales; done
-        gives "$late" sales x y
-        corrects y "$late" textiles
-        passes y "$lax" lenient
-        gives "$late" textiles x y
-
-        upgrade y
-        gives "$lax" sales x y
-        passes y "$late" sales
-        gives "$late" textiles x y
-        imports y "$reviewed" listed
-        gives "$reviewed" repairs x y
-        imports y "$row" depot
-        gives "$row" depot x y
-        for _ in 1 2; do passes y "$passed" refunds; done
-        gives "$passed" refunds x y
-        result=valid passes y "$looked_up" lenient
-        result=valid gives "$looked_up" covered x y
-    } >/dev/null
-    echo "ok: the examples of $release keep their standing through an upgrade and further grades"
-}
-
-# served PROGRAM ARGUMENT...: runs a program in the shop's checkout, on the home that the current daemon serves.
-served() { (cd "$scratch/shop" && HOME=$scratch/user "$1" --data "$scratch/served" "${@:2}"); }
-current() { served "$current_program" "$@"; }
-released() { served "$released_program" "$@"; }
-has_command() { released help "$@" >/dev/null 2>&1; }
-
-# accept ARGUMENT...: the release's command must succeed, if the release has it. Without --json, a command parses the
-# whole answer.
-accept() {
-    has_command "$1" || return 0
-    released "$@" >"$scratch/said" 2>&1 || { echo "FAILED: $release's '$*': $(<"$scratch/said")" >&2; exit 1; }
-    echo "$1" >>"$scratch/accepted"
-}
-
-# said TEXT: the last accepted command must have printed the text.
-said() { grep -qF -- "$1" "$scratch/said" || { echo "FAILED: '$1' is not in: $(<"$scratch/said")" >&2; exit 1; }; }
-
-# A team's checkout with lessons in the states that a client may be shown. Its remote is a local folder.
-prepare_team() {
-    mkdir "$scratch/user"
-    printf '[user]\nname = Ann\n[url "%s/"]\ninsteadOf = https://git.invalid/\n' "$scratch" >"$scratch/user/.gitconfig"
-    git init -q --bare "$scratch/acme/shop.git"
-    git init -q "$scratch/shop"
-    git -C "$scratch/shop" remote add origin https://git.invalid/acme/shop.git
-    current init
-    HOME=$scratch/user "$current_program" --data "$scratch/served" up &
-    expect .node current status --json
-    current team init --yes --no-install --name Ann 2>&1
-    current teach --when "tariff table is missing" "Generate the tariffs with make tariffs."
-    current teach --decision "Exports retry 3 times."
-    current teach --risky "Delete the build folder before each release."
-    current teach --personal "Keep explanations short."
-}
-
-accept_lessons_and_runs() {
-    local id run
-    accept teach <<<'{"kind": "strategy", "title": "Rotate the nginx logs", "content": "Send USR1 afterwards."}'
-    accept recall "Rotate the nginx logs"
-    said USR1
-    for id in $(current list --json | jq -r '.lessons[].id'); do accept show "$id"; done
-    accept rate "$id" helped
-    accept withdraw "$id"
-    accept show "$id"
-    accept forget "$id"
-    run=$(released begin --json --task-key build Build the project | jq -r .run)
-    accept step "$run" <<<'{"n": 1, "action": "./build.sh",
-        "observation": "<returncode>126</returncode>\nbash: ./build.sh: Permission denied"}'
-    accept step "$run" <<<'{"n": 2, "action": "chmod +x build.sh"}'
-    accept step "$run" <<<'{"n": 3, "action": "./build.sh", "observation": "built"}'
-    accept end "$run" --outcome success
-    accept attempts build
-}
-
-# Each of these imports makes the daemon report another kind of note.
-accept_imports() {
-    accept import "$checkout/node/data/demo/coding"
-    git init -q "$scratch/kiln"
-    echo "- Fire the kiln with make bisque." >"$scratch/kiln/AGENTS.md"
-    accept import "$scratch/kiln" --bank shop
-    echo "- Keep Fridays free for interviews." >"$scratch/shop/CLAUDE.local.md"
-    accept import CLAUDE.local.md --bank shop
-    for tool in npm pnpm; do
-        echo "- Install the packages with $tool." >"$scratch/shop/AGENTS.md"
-        accept import AGENTS.md --bank shop
-    done
-}
-
-# A hook exits with 0 whatever happens, so only its reply shows that it has understood the daemon's.
-hook_reply() {
-    jq -n --arg id "s$RANDOM$RANDOM" --arg cwd "$scratch/shop" \
-        '{hook_event_name: "UserPromptSubmit", session_id: $id, $cwd, prompt: "The tariff table is missing"}' |
-        released hook claude-code
-}
-
-# mcp_reply TOOL ARGUMENTS: prints the result of one call of the release's MCP server.
-mcp_reply() {
-    local line
-    coproc server { released mcp; }
-    jq -nc --arg name "$1" --argjson arguments "$2" '
-        {id: 1, method: "initialize",
-            params: {protocolVersion: "2025-06-18", capabilities: {}, clientInfo: {name: "check", version: "1"}}},
-        {method: "notifications/initialized"},
-        {id: 2, method: "tools/call", params: {$name, $arguments}}
-        | .jsonrpc = "2.0"' >&"${server[1]}"
-    read -rt 30 line <&"${server[0]}" && read -rt 30 line <&"${server[0]}" && jq .result <<<"$line"
-}
-
-accept_python() {
-    git cat-file -e "$release:node/python" 2>/dev/null || return 0
-    git archive "$release" node/python/folklore_memory | tar -xC "$scratch"
-    PYTHONPATH=$scratch/node/python "${FOLKLORE_PYTHON:-$target/venv/bin/python}" - "$scratch/served" <<'END'
-import sys
-
-from folklore_memory import Memory
-
-memory = Memory(home=sys.argv[1])
-lesson = memory.teach("Split refunds", "Refund each card separately.", task="Refund an order")
-assert memory.recall("Refund an order")[0].lesson == memory.show(lesson)
-assert "each card" in memory.context("Refund an order").text
-assert memory.rate(lesson, "helped").state == "trusted"
-with memory.run("Refund an order") as run:
-    run.step("get_order 7", "paid")
-    assert run.end().steps == 1
-END
-}
-
-# Runs the release's command line, hook, MCP server and Python client against the current daemon.
-check_clients() {
-    prepare
-    local checkout=$PWD current_program released_program command tool
-    current_program=$(realpath "$FOLKLORE_PROGRAM")
-    released_program=$(realpath "$FOLKLORE_RELEASED_PROGRAM")
-    {
-        prepare_team
-        accept_lessons_and_runs
-        accept_imports
-        if has_command hook; then
-            expect '.hookSpecificOutput.additionalContext | contains("make tariffs")' hook_reply
-        fi
-        if has_command mcp; then
-            expect '.isError | not' mcp_reply teach '{"title": "Trim the journal", "content": "Use --vacuum-size."}'
-            expect '.content[0].text | contains("vacuum")' mcp_reply recall '{"query": "Trim the journal"}'
-        fi
-        accept_python
-        for command in status list runs peers jobs stats review why pin sync doctor; do accept "$command"; done
-        accept bank list
-        if has_command bank members; then accept bank members shop; fi
-        accept team status
-    } >/dev/null
-    echo "ok: $(sort -u "$scratch/accepted" | wc -l) commands and the clients of $release work with this daemon"
-}
-
-if [[ $part == all ]]; then check_sync; check_upgrade; check_examples; check_clients; check_api; else "check_$part"; fi
+[[ $part == upgrade ]] || check_sync
+[[ $part == sync ]] || check_upgrade

@@ -17,14 +17,11 @@ jobs:
   build:
     if: github.event_name == 'workflow_dispatch' || vars.PUBLISH_BOOK == 'true'
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 15
     steps:
       - uses: actions/checkout@v6
       - uses: mamba-org/setup-micromamba@v2
-      - run: rustup update stable
-      - uses: Swatinem/rust-cache@v2
-      - run: cargo doc --locked --workspace --exclude folklore-tests --lib --no-deps --all-features
-      - run: .ci/book --rustdoc target/doc --source-url "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_SHA"
+      - run: .ci/book --source-url "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_SHA"
       - uses: actions/upload-pages-artifact@v4
         with:
           path: target/book/html

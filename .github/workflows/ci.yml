@@ -51,7 +51,7 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          # Pinned, because a newer Rust brings new lints and may change rustdoc's JSON, which the API listing reads.
+          # Pinned, because a newer Rust brings new lints.
           - name: lint
             toolchain: "1.95.0"
             command: .ci/lint
@@ -59,7 +59,7 @@ jobs:
           - name: oldest Rust
             toolchain: "1.89.0"
             command: cargo check --locked --workspace --all-targets --all-features
-          - name: releases
+          - name: last release
             toolchain: stable
             command: tests/check-release.sh
           - name: local embedder
@@ -72,7 +72,7 @@ jobs:
     steps:
       - uses: actions/checkout@v6
         with:
-          # The releases are commits.
+          # A release is a commit.
           fetch-depth: 0
       - uses: actions/setup-python@v6
         with:

@@ -12,17 +12,9 @@ from . import http_api, links, sources
 ROOT = Path(__file__).resolve().parents[3]
 
 
-def rust_api_page(rustdoc: Path) -> str:
-    crates = sorted(index.parent.name for index in rustdoc.glob("folklore_*/index.html"))
-    if not crates:
-        sys.exit(f"{rustdoc} documents no crate: run `cargo doc --workspace --lib --no-deps` first")
-    return "# Rust API\n\n" + "".join(f"- [`{crate}`](rustdoc/{crate}/index.html)\n" for crate in crates)
-
-
 def main() -> None:
     parser = argparse.ArgumentParser(prog=".ci/book", description=__doc__)
     parser.add_argument("--out", type=Path, required=True, metavar="FOLDER", help="its src and html are replaced")
-    parser.add_argument("--rustdoc", type=Path, metavar="DIR", help="include this output of `cargo doc`")
     parser.add_argument(
         "--source-url",
         default=ROOT.as_uri(),
@@ -33,8 +25,6 @@ def main() -> None:
 
     api = json.loads((ROOT / "docs/openapi.json").read_text(encoding="utf-8"))
     generated = {"http-routes.md": http_api.routes_page(api), "http-types.md": http_api.types_page(api)}
-    if arguments.rustdoc:
-        generated["rust-api.md"] = rust_api_page(arguments.rustdoc)
 
     source = arguments.out / "src"
     html = arguments.out / "html"
@@ -47,8 +37,6 @@ def main() -> None:
         sys.exit(built.stderr)
 
     pages = sorted(html.rglob("*.html"))
-    if arguments.rustdoc:
-        shutil.copytree(arguments.rustdoc, html / "rustdoc")
     if broken := links.broken(pages):
         sys.exit("\n".join(f"{page.relative_to(html)}: broken link {link}" for page, link in broken))
     print(f"the book's links are valid: {html / 'index.html'}")
