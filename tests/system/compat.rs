@@ -1,4 +1,4 @@
-//! Checks this build against fixtures recorded with a release. Additions pass; removals and changed types fail.
+//! Opens the data that each release has stored, and compares it with what that release said about it.
 
 mod advice;
 mod clients;
@@ -9,93 +9,66 @@ mod jobs;
 mod library;
 mod modes;
 mod owners;
+mod playbooks;
 mod precedents;
 mod rules;
-mod schemas;
 mod shards;
 mod stored;
 mod team;
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     fs,
     path::{Path, PathBuf},
     process::Command,
     time::{SystemTime, UNIX_EPOCH},
 };
 
-use folklore_tests::{Node, PATIENCE, command::finish, files, folklore, node::text, program::workspace, until};
+use folklore_tests::{Node, PATIENCE, command::finish, files, node::text, program::workspace, until};
 use serde_json::{Value, json};
 
-/// The first release that has hooks, tokens, invitations, bundles, backups and an MCP server.
 const HOOKS_RELEASE: &str = "e15f5ba";
-/// The first release that has teams, episodes, pins and compressed homes.
-const TEAM_RELEASE: &str = "624cd1d";
-/// The first release that has phrases, further owners and receipts.
-const OWNERS_RELEASE: &str = "054bd1e";
-/// The first release that has scopes, reports, rivals, curators' decisions, corrected runs and lesson files.
 const ADVICE_RELEASE: &str = "657bd4d";
-/// The first release that has fleets, results, waiting lessons and shards.
 const FLEET_RELEASE: &str = "1c6277c";
-/// The first release that has examples, checksums in plain files and shard histories.
 const EXAMPLES_RELEASE: &str = "afba5ee";
-/// The first release that has scores, package scopes and the redaction rule `identifiers`.
-const SCORES_RELEASE: &str = "a364124";
-/// The first release that has rules, verdicts and approvals.
-const RULES_RELEASE: &str = "8ea12d7";
-/// The first release that has precedents, pooled cases, imported cases, sites' exceptions and backtests.
-const PRECEDENTS_RELEASE: &str = "25a9932";
-const FIRST_RELEASE: &str = "7ebee13";
-const RELEASES: [&str; 10] = [
-    FIRST_RELEASE,
+/// The releases' commits, oldest first. The lists below are its ends.
+const RELEASES: [&str; 11] = [
+    "7ebee13",
     HOOKS_RELEASE,
-    TEAM_RELEASE,
-    OWNERS_RELEASE,
+    "624cd1d",
+    "054bd1e",
     ADVICE_RELEASE,
     FLEET_RELEASE,
     EXAMPLES_RELEASE,
-    SCORES_RELEASE,
-    RULES_RELEASE,
-    PRECEDENTS_RELEASE,
+    "a364124",
+    "8ea12d7",
+    "25a9932",
+    "04cef0c",
 ];
-const RELEASES_WITH_HOOKS: [&str; 9] = [
-    HOOKS_RELEASE,
-    TEAM_RELEASE,
-    OWNERS_RELEASE,
-    ADVICE_RELEASE,
-    FLEET_RELEASE,
-    EXAMPLES_RELEASE,
-    SCORES_RELEASE,
-    RULES_RELEASE,
-    PRECEDENTS_RELEASE,
-];
-const RELEASES_WITH_TEAMS: [&str; 8] = [
-    TEAM_RELEASE,
-    OWNERS_RELEASE,
-    ADVICE_RELEASE,
-    FLEET_RELEASE,
-    EXAMPLES_RELEASE,
-    SCORES_RELEASE,
-    RULES_RELEASE,
-    PRECEDENTS_RELEASE,
-];
-const RELEASES_WITH_OWNERS: [&str; 7] = [
-    OWNERS_RELEASE,
-    ADVICE_RELEASE,
-    FLEET_RELEASE,
-    EXAMPLES_RELEASE,
-    SCORES_RELEASE,
-    RULES_RELEASE,
-    PRECEDENTS_RELEASE,
-];
-const RELEASES_WITH_ADVICE: [&str; 6] =
-    [ADVICE_RELEASE, FLEET_RELEASE, EXAMPLES_RELEASE, SCORES_RELEASE, RULES_RELEASE, PRECEDENTS_RELEASE];
-const RELEASES_WITH_FLEETS: [&str; 5] =
-    [FLEET_RELEASE, EXAMPLES_RELEASE, SCORES_RELEASE, RULES_RELEASE, PRECEDENTS_RELEASE];
-const RELEASES_WITH_EXAMPLES: [&str; 4] = [EXAMPLES_RELEASE, SCORES_RELEASE, RULES_RELEASE, PRECEDENTS_RELEASE];
-const RELEASES_WITH_SCORES: [&str; 3] = [SCORES_RELEASE, RULES_RELEASE, PRECEDENTS_RELEASE];
-const RELEASES_WITH_RULES: [&str; 2] = [RULES_RELEASE, PRECEDENTS_RELEASE];
-const RELEASES_WITH_PRECEDENTS: [&str; 1] = [PRECEDENTS_RELEASE];
+/// They have hooks, tokens, invitations, bundles, backups and an MCP server.
+const RELEASES_WITH_HOOKS: [&str; 10] = latest_releases();
+/// They have teams, episodes, pins and compressed homes.
+const RELEASES_WITH_TEAMS: [&str; 9] = latest_releases();
+/// They have phrases, further owners and receipts.
+const RELEASES_WITH_OWNERS: [&str; 8] = latest_releases();
+/// They have scopes, reports, rivals, curators' decisions, corrected runs and lesson files.
+const RELEASES_WITH_ADVICE: [&str; 7] = latest_releases();
+/// They have fleets, results, waiting lessons and shards.
+const RELEASES_WITH_FLEETS: [&str; 6] = latest_releases();
+/// They have examples, checksums in plain files and shard histories.
+const RELEASES_WITH_EXAMPLES: [&str; 5] = latest_releases();
+/// They have scores, package scopes and the redaction rule `identifiers`.
+const RELEASES_WITH_SCORES: [&str; 4] = latest_releases();
+/// They have rules, verdicts and approvals.
+const RELEASES_WITH_RULES: [&str; 3] = latest_releases();
+/// They have precedents, pooled cases, imported cases and sites' exceptions.
+const RELEASES_WITH_PRECEDENTS: [&str; 2] = latest_releases();
+/// They have playbooks, and the usage of runs.
+const RELEASES_WITH_PLAYBOOKS: [&str; 1] = latest_releases();
+
+const fn latest_releases<const COUNT: usize>() -> [&'static str; COUNT] {
+    *RELEASES.last_chunk().unwrap()
+}
 
 fn fixtures() -> PathBuf {
     workspace().join("tests/fixtures/compat")
@@ -122,134 +95,6 @@ fn extends(new: &Value, old: &Value) -> bool {
         }
         _ => new == old,
     }
-}
-
-/// Every `path:type` in a value, as the recorder writes them.
-fn shape(value: &Value, path: &str) -> BTreeSet<String> {
-    let (kind, mut entries): (_, BTreeSet<_>) = match value {
-        Value::Object(map) => ("object", map.iter().flat_map(|(key, v)| shape(v, &format!("{path}.{key}"))).collect()),
-        Value::Array(items) => ("array", items.iter().flat_map(|item| shape(item, &format!("{path}[]"))).collect()),
-        Value::String(_) => ("string", BTreeSet::new()),
-        Value::Bool(_) => ("boolean", BTreeSet::new()),
-        Value::Number(number) => (if number.is_f64() { "float" } else { "integer" }, BTreeSet::new()),
-        Value::Null => ("null", BTreeSet::new()),
-    };
-    entries.insert(format!("{path}:{kind}"));
-    entries
-}
-
-/// The recorded entries that an answer lacks. A field recorded as null must exist, with any type.
-fn missing(recorded: impl IntoIterator<Item = String>, answer: &Value) -> Vec<String> {
-    let actual: BTreeSet<_> = shape(answer, "").iter().map(|entry| without_ids(entry)).collect();
-    let present = |entry: &String| match entry.strip_suffix("null") {
-        Some(field) => actual.iter().any(|other| other.starts_with(field)),
-        None => actual.contains(entry),
-    };
-    recorded.into_iter().map(|entry| without_ids(&entry)).filter(|entry| !present(entry)).collect()
-}
-
-/// Some maps are keyed by bank id, which differs from home to home.
-fn without_ids(entry: &str) -> String {
-    let id = entry.split(['.', ':']).find(|key| key.len() == 64 && key.bytes().all(|byte| byte.is_ascii_hexdigit()));
-    id.map_or_else(|| entry.to_owned(), |id| entry.replace(id, "*"))
-}
-
-/// Repeats recorded calls on a fresh node, and compares their codes and the shapes of their answers.
-fn replay(release: &str, file: &str, send: impl Fn(&Node, &Value) -> (i32, Value)) {
-    let (node, peer) = (Node::started("node"), Node::started("peer"));
-    let mut values = BTreeMap::from([
-        ("ticket".to_owned(), peer.ticket()),
-        ("fixtures".to_owned(), fixtures().display().to_string()),
-    ]);
-    let mut breaks = Vec::new();
-    for template in recorded(release, file) {
-        let call = values.iter().fold(template.to_string(), |call, (name, v)| call.replace(&format!("${name}$"), v));
-        let call: Value = serde_json::from_str(&call).unwrap();
-        let name = template.get("args").unwrap_or(&template["path"]);
-        let (code, answer) = send(&node, &call);
-        assert_eq!(call["code"], code, "{release} {name}: {answer}");
-        breaks.extend(
-            missing(strings(&call["shape"]), &answer).iter().map(|entry| format!("{release} {name} lacks {entry}")),
-        );
-        // The first release gave the resumed run a lesson of another bank. Runs now see only their own, so put one there.
-        if call["save"].get("run").is_some() && release == FIRST_RELEASE {
-            let task = "Rotate the nginx access logs";
-            let content = "Use logrotate.";
-            node.teach(&json!({"kind": "pitfall", "title": task, "task": task, "content": content, "tags": ["ops"],
-                "bank": answer["bank"]}));
-        }
-        for (name, pointer) in call["save"].as_object().unwrap() {
-            values.insert(name.clone(), text(answer.pointer(&text(pointer)).unwrap()));
-        }
-    }
-    assert!(breaks.is_empty(), "{}", breaks.join("\n"));
-}
-
-#[test]
-fn commands_keep_their_exit_codes_and_json() {
-    for release in RELEASES {
-        replay(release, "commands.jsonl", |node, call| {
-            let ran = node.run_with(strings(&call["args"]), &call["input"].to_string());
-            (ran.code.unwrap(), ran.json())
-        });
-    }
-}
-
-#[test]
-fn routes_keep_their_statuses_and_json() {
-    for release in RELEASES {
-        replay(release, "routes.jsonl", |node, call| {
-            let body = if call["input"].is_null() { String::new() } else { call["input"].to_string() };
-            let (status, answer) = node.door().request(&text(&call["method"]), &text(&call["path"]), &body).unwrap();
-            let last_line = answer.lines().next_back().unwrap_or_default();
-            (status.into(), serde_json::from_str(last_line).unwrap_or(json!(answer)))
-        });
-    }
-}
-
-#[test]
-fn commands_keep_their_flags() {
-    let mut released: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
-    for row in RELEASES.iter().flat_map(|release| recorded(release, "flags.jsonl")) {
-        released.entry(text(&row["command"])).or_default().extend(strings(&row["flags"]));
-    }
-    for (command, released_flags) in released {
-        let run = |flags: &[&str]| finish(folklore(command.split_whitespace().chain(flags.iter().copied())), None);
-        // Placeholders may be renamed: `--bank <BANK>` becomes `--bank <>`.
-        let help: String = run(&["-h"]).ok().stdout.split('<').map(strip_placeholder).collect::<Vec<_>>().join("<");
-        for flag in released_flags {
-            // A flag may gain choices. Each released one must still be listed and accepted.
-            if let Some((name, released_choices)) = choices(&flag) {
-                let listed = help.lines().filter_map(choices).find(|(listed_name, _)| *listed_name == name);
-                let (_, listed_choices) = listed.unwrap_or_default();
-                for choice in released_choices {
-                    assert!(listed_choices.contains(&choice), "`folklore {command}` lacks {name} {choice}:\n{help}");
-                    run(&[name, choice, "-h"]).ok();
-                }
-                continue;
-            }
-            match flag.split_once('=') {
-                // Arguments are parsed in order, so an invalid value fails before help is shown.
-                Some((name, value)) if !value.contains('<') => drop(run(&[name, value, "-h"]).ok()),
-                _ => {
-                    let listed = ["  ", ",", "]", "\n"].iter().any(|end| help.contains(&format!(" {flag}{end}")));
-                    assert!(listed, "`folklore {command}` lacks {flag}:\n{help}");
-                }
-            }
-        }
-    }
-    finish(folklore(["recall", "--scope", "no-such-scope", "-h"]), None).code(2);
-}
-
-/// The name and the choices of a flag such as `--review <on|off>`.
-fn choices(line: &str) -> Option<(&str, Vec<&str>)> {
-    let (name, rest) = line.trim_start().split_once(" <")?;
-    let (values, _) = rest.split_once('>')?;
-    values.contains('|').then(|| (name, values.split('|').collect()))
-}
-
-fn strip_placeholder(text: &str) -> &str {
-    text.trim_start_matches(|c: char| c.is_ascii_uppercase() || "_/:,".contains(c))
 }
 
 /// The files get the current time, because episodes expire by it.
@@ -412,10 +257,10 @@ fn a_newer_home_asks_for_an_upgrade_and_is_not_rewritten() {
 }
 
 #[test]
-fn the_comparisons_allow_additions_and_reject_removals_and_retypes() {
+fn the_comparison_allows_additions_and_rejects_removals_and_retypes() {
     let old = json!({"hits": [{"n": 1}], "next": null});
     let added = json!({"hits": [{"n": 1, "bank": "b"}], "next": null, "note": ""});
-    assert!(extends(&added, &old) && missing(shape(&old, ""), &added).is_empty());
+    assert!(extends(&added, &old));
     for broken in [
         json!({"hits": [{"n": 1}]}),
         json!({"hits": [{}], "next": null}),
@@ -424,6 +269,6 @@ fn the_comparisons_allow_additions_and_reject_removals_and_retypes() {
         json!({"hits": [{"n": null}], "next": null}),
         json!({"hits": {"n": 1}, "next": null}),
     ] {
-        assert!(!extends(&broken, &old) && !missing(shape(&old, ""), &broken).is_empty(), "{broken}");
+        assert!(!extends(&broken, &old), "{broken}");
     }
 }

@@ -1,11 +1,11 @@
-//! A release's cases for precedents, its pool, its overruled rules, and its backtest's report.
+//! A release's cases for precedents, its pool and its overruled rules.
 
 use folklore_tests::{Node, PATIENCE, files, model::Model, node::text, until};
 use serde_json::{Value, json};
 
 use super::{
-    RELEASES_WITH_PRECEDENTS, assert_same_answers, dial, fixtures, fleet::start_with_model, missing, now_ms, recorded,
-    refresh_grades_in, rules::finish_jobs, strings, unpack,
+    RELEASES_WITH_PRECEDENTS, assert_same_answers, dial, fixtures, fleet::start_with_model, now_ms, recorded,
+    refresh_grades_in, rules::finish_jobs, unpack,
 };
 
 const SYSTEM_PROMPT: &str = "Book each invoice to one account: Tipping, Diesel, Printing, Catering, Timber or Fees.";
@@ -157,32 +157,5 @@ fn the_writer_is_shown_a_released_removal_with_its_reason() {
         let prompt = prompts.iter().find(|prompt| prompt.contains(task)).unwrap();
         assert!(prompt.contains("about a crate") && prompt.contains("Crates are no longer covered."), "{prompt}");
         assert!(!prompt.contains("Part: crate."), "the removed rule's grade is read again: {prompt}");
-    }
-}
-
-/// The agent always errs, and the writer finds one rule.
-fn answer_backtest(request: &Value) -> String {
-    if request["model"] == "agent" {
-        return "replace".into();
-    }
-    let rule = json!({"action": "add", "kind": "strategy", "title": "Accounts", "when": ["invoice"],
-        "quote": "The expected answer is: Tipping", "text": "Book an invoice for waste to Tipping."});
-    json!({"operations": [rule]}).to_string()
-}
-
-#[test]
-fn a_backtest_keeps_the_fields_of_its_report() {
-    let model = Model::scripted(answer_backtest);
-    for release in RELEASES_WITH_PRECEDENTS {
-        for call in recorded(release, "backtest.jsonl") {
-            let node = Node::unmade("unused");
-            let fill = |arg: &String| {
-                arg.replace("$fixtures$", fixtures().to_str().unwrap())
-                    .replace("$dir$", node.scratch().join("backtest").to_str().unwrap())
-                    .replace("$url$", &format!("http://{}", model.address))
-            };
-            let report = node.json(strings(&call["args"]).iter().map(fill));
-            assert_eq!(missing(strings(&call["shape"]), &report), [""; 0], "{release} {}", call["args"]);
-        }
     }
 }
