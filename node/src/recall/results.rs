@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 
 use folklore_fixes::tags::{CORRECTION, DECISION, Tags};
 use folklore_protocol::{
-    BankId, Evidence, Lesson, LessonId, LessonKind, Roster, Standing,
+    BankId, Evidence, Lesson, LessonId, LessonKind, Standing,
     results::{Arm, Evaluation, is_withheld},
 };
 use folklore_store::{
@@ -114,13 +114,18 @@ impl Library {
         !self.is_open_to_trials(lesson, standing) || self.is_pinned(bank, &lesson.id(), recipients)
     }
 
-    /// Whether this node tells a bank about its runs. Strangers can read a public bank, so that takes consent.
+    /// Whether a bank may learn what this node's agents meet. Strangers can read a public bank, so that takes consent.
+    pub fn may_reveal_runs(&self, bank: &BankId) -> bool {
+        let is_public = self.bank_info(bank).is_some_and(|info| info.is_public());
+        let is_owner = || self.catalogue.roster(bank).is_some_and(|roster| roster.owners().contains(&self.me));
+        !is_public || self.shares_public_results || is_owner()
+    }
+
+    /// Whether this node tells a bank how its runs went.
     pub fn shares_results(&self, bank: &BankId) -> bool {
-        let is_agreed = |info: &BankInfo, roster: &Roster| {
-            !info.is_public() || self.shares_public_results || roster.owners().contains(&self.me)
-        };
-        let Some((info, roster)) = self.bank_info(bank).zip(self.catalogue.roster(bank)) else { return false };
-        is_agreed(&info, &roster) && !self.catalogue.has_left(bank) && self.catalogue.check_write(bank).is_ok()
+        let is_member =
+            self.bank_info(bank).is_some() && self.catalogue.roster(bank).is_some() && !self.catalogue.has_left(bank);
+        is_member && self.may_reveal_runs(bank) && self.catalogue.check_write(bank).is_ok()
     }
 
     /// Whether a bank has trials on, and this node's runs would count in them.

@@ -190,6 +190,28 @@ fn only_this_node_the_chosen_private_bank_and_public_curators_are_trusted() {
 }
 
 #[test]
+fn a_public_bank_learns_that_a_follower_applied_a_fix_only_with_its_consent() {
+    let owner = Node::started("owner");
+    let public = text(&owner.json(["bank", "create", "world", "--public"])["id"]);
+    let mut lesson = lesson_for("png", "Add `-lpng`.");
+    lesson["bank"] = json!(public);
+    let id = owner.teach(&lesson);
+    for (consents, ratings) in [("false", 0), ("true", 1)] {
+        let mut follower = Node::new("follower");
+        follower.env.push(("FOLKLORE_BANK_SHARE_RESULTS".into(), consents.into()));
+        follower.up();
+        follower.json(["bank", "join", &text(&owner.json(["bank", "invite", "world"])["ticket"])]);
+        same_root(&owner, &follower, &public);
+        let agent = Conversation::new(&follower, "app");
+        agent.fail("png").gives("-lpng");
+        agent.fix("png");
+        agent.stop();
+        same_root(&owner, &follower, &public);
+        assert_eq!(owner.show(&id)["standing"]["helped"], ratings);
+    }
+}
+
+#[test]
 fn a_users_own_bank_called_hooks_local_keeps_its_name_and_gets_no_hook_lessons() {
     let mut node = Node::unmade("a");
     let own = node.json(["init", "--name", "hooks-local"])["bank"]["id"].take();

@@ -125,7 +125,11 @@ impl Teacher {
                 .is_some_and(|lesson| self.0.approvals.holds_for_danger(&lesson).is_none())
     }
 
+    /// Rates a lesson by what an agent did. The record shows that this node has met the lesson's error.
     pub fn rate(&self, bank: &BankId, lesson_id: LessonId, verdict: Verdict) -> Answer<()> {
+        if !self.0.ingest.library().may_reveal_runs(bank) {
+            return Ok(());
+        }
         Ok(self.0.ingest.claim(bank, vec![Claim::Rated { lesson_id, verdict, run: None }])?)
     }
 
