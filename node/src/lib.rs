@@ -6,6 +6,7 @@
 //! | --- | --- |
 //! | [`cli`], [`demo`], `backtest` | the subcommands |
 //! | [`daemon`] | starts and stops everything below |
+//! | `migrations` | converts what earlier releases have left in a home |
 //! | `interfaces` | HTTP, MCP, hooks and the gateway |
 //! | [`memory`] | answers requests about lessons and runs, by combining the parts below |
 //! | `conversations` | follows what an agent does, and replies with lessons and requests |
@@ -34,6 +35,7 @@ mod integrity;
 mod interfaces;
 mod learning;
 pub mod memory;
+mod migrations;
 mod packages;
 mod precedents;
 mod privacy;

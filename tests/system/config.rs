@@ -58,6 +58,33 @@ fn each_source_overrides_the_previous_in_the_listing_and_in_the_daemon() {
 }
 
 #[test]
+fn retired_switches_are_removed_once_and_those_that_stay_get_a_warning() {
+    let own = "# Mine.\n[gateway]\nimported_runs = false # Off.\n\n[induction]\nwindow = 100 # Wide.\n";
+    let mut node = configured(&format!("{}sample = true\n", own.replace("Off.\n", "Off.\nrules_first = true\n")));
+    node.env.push(("FOLKLORE_INDUCTION_SAMPLE".into(), "false".into()));
+    node.up();
+    assert_eq!(fs::read_to_string(node.data().join("folklore.toml")).unwrap(), own);
+
+    let warnings = show(&node).ok().stderr;
+    assert_eq!(warnings.matches("it is no longer a setting, and is always on").count(), 2, "{warnings}");
+    for expected in ["gateway.imported_runs in ", "folklore.toml:3", "$FOLKLORE_INDUCTION_SAMPLE"] {
+        assert!(warnings.contains(expected), "{warnings}");
+    }
+}
+
+#[test]
+fn a_read_only_file_keeps_its_retired_switch_and_the_daemon_starts() {
+    let mut node = configured("gateway.rules_first = true\n");
+    let file = node.data().join("folklore.toml");
+    let mut permissions = file.metadata().unwrap().permissions();
+    permissions.set_readonly(true);
+    fs::set_permissions(&file, permissions).unwrap();
+    node.up();
+    assert_eq!(fs::read_to_string(&file).unwrap(), "gateway.rules_first = true\n");
+    assert!(show(&node).ok().stderr.contains("ignoring gateway.rules_first"));
+}
+
+#[test]
 fn a_key_file_does_not_follow_a_changed_url() {
     let mut node = configured("[induction]\nprovider = 'openai'\nmodel = 'm'\nkey_file = 'key'");
     assert_eq!(setting(&node, "induction.key_file").0, json!(node.data().join("key")));

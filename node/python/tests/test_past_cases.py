@@ -338,11 +338,3 @@ def test_a_table_of_examples_reaches_the_model_only_on_request(fleet: Fleet, sit
     fleet.write = lambda _: [rule("A samovar is refunded.")]
     assert load(site, path, *INDUCE)["queued"] == 1
     assert failures_in(site.prompts[0]) == {"samovar": "refund"}
-
-
-def test_an_existing_site_gives_imported_runs_rules_to_every_project(site: Site) -> None:
-    site.daemon.restart_with_edit("imported_runs = true")
-    failed = {"success": False, "expected": "repair"}
-    assert "gateway.imported_runs" in notes_of(load(site, chats(site, ("kettle", failed), ("oven", failed)), *INDUCE))
-    assert SYSTEM not in site.prompts[0]
-    assert advice(site, "desk") == {"kettle": "repair", "oven": "repair"}

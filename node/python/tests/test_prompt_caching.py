@@ -269,15 +269,6 @@ def test_a_prompt_that_is_rebuilt_at_each_step_keeps_its_rules_in_front(yard: Ya
     assert VARNISH in starts[0]
 
 
-def test_an_older_site_keeps_everything_after_the_task(yard: Yard) -> None:
-    yard.site.daemon.restart_with_edit("rules_first = true")
-    [message] = json.loads(forwarded(yard, "v1/messages", messages([text("Hello!", cache_control=MARK)])))["messages"]
-    [block] = message["content"]
-    assert block["text"].startswith(f"Hello!\n\n{LESSON}")
-    assert f"| {VARNISH}\n" in block["text"]
-    assert "notes on the lessons" not in block["text"]
-
-
 def test_an_import_of_the_providers_log_has_only_the_task(yard: Yard, tmp_path: Path) -> None:
     sent = json.loads(forwarded(yard, CHAT, chat("Do you sell rope?")))
     # A playbook of this size is longer than the part of a task that a run keeps.

@@ -90,7 +90,7 @@ def rules(recorded: Recording) -> None:
 
 
 def induction(recorded: Recording) -> None:
-    site = recorded.add_site(window=1, sample=False, episodes=False, prompt_bytes=4_096)
+    site = recorded.add_site(window=1, episodes=False, prompt_bytes=4_096)
     lesson = ("Blocked cards", "If a refund says that the card is blocked, call request_review first.")
     unproven = induced(*lesson, evidence=[{"quote": "nobody has said this", "step": 2}])
     site.play("gateway", RECOVERED, lessons=[unproven, induced(*lesson)])

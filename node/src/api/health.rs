@@ -64,7 +64,7 @@ impl ModelLoad {
     pub fn describe_drops(&self) -> Option<String> {
         Some(format!(
             "{} dropped from the full queue, the last at {}. Their runs and all corrections are kept. Raise \
-             induction.calls_an_hour and induction.tokens_an_hour, or have fewer runs read with induction.sample",
+             induction.calls_an_hour and induction.tokens_an_hour",
             self.dropped_jobs.count, self.dropped_jobs.latest?
         ))
     }

@@ -85,7 +85,7 @@ pub(crate) struct RetentionRequest {
     pub set: Option<RetentionPolicy>,
     /// Only reports what `set` would do.
     pub dry_run: bool,
-    /// The cases for precedents outlast the limits of `set`, as they do a new site's.
+    /// The cases for precedents outlast the limits of `set`, as they do those that the `fleet` commands set.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub keeps_cases: bool,
 }

@@ -16,7 +16,7 @@ use toml::de::{DeTable, ValueDeserializer};
 use super::{
     declare::Setting,
     kind::{Kind, is_credential},
-    schema::{TABLES, section_of, variable},
+    schema::{RETIRED, TABLES, section_of, variable},
 };
 use crate::{
     api::{Answer, ApiError, json},
@@ -128,20 +128,24 @@ pub(super) fn from_toml(path: &Path, text: &str) -> Answer<Layer> {
         for (name, value) in table {
             let key = format!("{prefix}{}", name.get_ref());
             let source = source_at(name.span().start);
-            let Some(setting) = Setting::find(&key) else {
+            let Some(kind) = kind_of(&key) else {
                 let table = value.get_ref().as_table().ok_or_else(|| source.error(&key, unknown(&key)))?;
                 pending.push((format!("{key}."), table));
                 continue;
             };
             let value = match Value::deserialize(ValueDeserializer::from(value.clone())).unwrap_or_default() {
-                Value::String(one) if matches!(setting.kind, Kind::List | Kind::Addresses) => vec![one].into(),
+                Value::String(one) if matches!(kind, Kind::List | Kind::Addresses) => vec![one].into(),
                 value => value,
             };
-            setting.kind.check(&value).map_err(|reason| source.error(&key, reason))?;
-            layer.insert(key, Entry::new(setting.kind, value, source, path.parent().unwrap_or(path)));
+            kind.check(&value).map_err(|reason| source.error(&key, reason))?;
+            layer.insert(key, Entry::new(kind, value, source, path.parent().unwrap_or(path)));
         }
     }
     Ok(layer)
+}
+
+fn kind_of(key: &str) -> Option<Kind> {
+    if RETIRED.contains(&key) { Some(Kind::Bool) } else { Setting::find(key).map(|setting| setting.kind) }
 }
 
 fn unknown(key: &str) -> String {
@@ -163,6 +167,8 @@ pub(super) fn from_variables(variables: impl Iterator<Item = (String, String)>) 
             let source = Source::Variable(name);
             setting.kind.check(&value).map_err(|reason| source.error(&key, reason))?;
             layer.insert(key, Entry::new(setting.kind, value, source, Path::new("")));
+        } else if let Some(key) = RETIRED.into_iter().find(|key| variable(key) == name) {
+            layer.insert(key.to_owned(), Entry { value: Kind::Bool.parse(&text), source: Source::Variable(name) });
         } else if resembles_setting(&name) {
             ignored.push(name);
         }

@@ -32,6 +32,9 @@ pub(super) static TABLES: LazyLock<Vec<Table>> = LazyLock::new(|| {
     ]
 });
 
+/// Former switches whose behaviour is always on. A file or a variable that still has one gets a warning.
+pub(super) const RETIRED: [&str; 3] = ["gateway.imported_runs", "gateway.rules_first", "induction.sample"];
+
 /// The settings of one section.
 pub(super) struct Table {
     pub section: &'static str,

@@ -20,7 +20,7 @@ use super::{
     induction::is_same_address,
     kind::Kind,
     layer::{self, Entry, Layer, Source},
-    schema::section_of,
+    schema::{RETIRED, section_of},
     toml_file,
 };
 use crate::{
@@ -62,6 +62,8 @@ pub(crate) struct Sources {
     /// The sections that `folklore.toml` or a variable changes. Their JSON files need not be complete.
     overridden: Vec<&'static str>,
     ignored_variables: Vec<String>,
+    /// The values that any source gives to a [`RETIRED`] key.
+    retired: Vec<(String, Entry)>,
 }
 
 impl Sources {
@@ -113,6 +115,7 @@ impl Sources {
     }
 
     fn overlay(&mut self, mut higher: Layer) {
+        self.retired.extend(RETIRED.iter().filter_map(|key| higher.remove_entry(*key)));
         let mut merged = self.entries.clone();
         merged.retain(|key, _| !self.is_discarded(key, &higher));
         for (key, Entry { value, source }) in &mut higher {
@@ -289,8 +292,17 @@ impl Sources {
     }
 
     pub fn warnings(&self) -> impl Iterator<Item = String> {
-        let warning = |name| format!("ignoring ${name}: see 'folklore config show' for the settings");
-        self.ignored_variables.iter().map(warning)
+        let unknown = |name| format!("ignoring ${name}: see 'folklore config show' for the settings");
+        let retired = |(key, entry): &(String, Entry)| {
+            format!("ignoring {key} in {}: it is no longer a setting, and is always on", entry.source)
+        };
+        self.ignored_variables.iter().map(unknown).chain(self.retired.iter().map(retired))
+    }
+
+    /// The retired keys that the file turns on, and that can therefore go without changing anything.
+    pub fn redundant_keys(&self) -> Vec<&'static str> {
+        let is_on = |entry: &Entry| entry.value == true && matches!(entry.source, Source::File { .. });
+        RETIRED.into_iter().filter(|key| self.retired.iter().any(|(name, entry)| name == key && is_on(entry))).collect()
     }
 
     /// All settings, in the order of the schema.

@@ -34,7 +34,7 @@ impl TomlEdit {
         Self::prepare_file(toml_file::path(dir), changes)
     }
 
-    /// Like [`Self::prepare`], for a home that is not the user's, so that `FOLKLORE_CONFIG` does not apply.
+    /// Like [`Self::prepare`], for the file in the home itself: `FOLKLORE_CONFIG` does not apply.
     pub fn prepare_in(dir: &Path, changes: &[Change]) -> Answer<Self> {
         Self::prepare_file(dir.join(toml_file::FILE), changes)
     }

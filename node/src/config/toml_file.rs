@@ -39,6 +39,10 @@ pub(super) fn path(dir: &Path) -> PathBuf {
 pub(super) fn write(path: &Path, text: &str) -> Answer<()> {
     // A link to the user's dotfiles stays a link.
     let target = folklore_os::dirs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
+    // The replacement would succeed, because it only needs the folder.
+    if target.metadata().is_ok_and(|file| file.permissions().readonly()) {
+        return Err(ApiError::failed(format!("cannot change {}: the file is read-only", path.display())));
+    }
     private_files::replace(&target, text.as_bytes())?;
     Ok(())
 }

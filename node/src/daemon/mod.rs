@@ -73,6 +73,7 @@ pub async fn run(
 ) -> Answer<()> {
     let config = home.config();
     let home = home.with_config(config.clone());
+    crate::migrations::run(&home, &lock);
     let provision = Provision::read(&home)?;
     let remote = RemoteListener::bind(&config.serve.clone().map_err(HomeError::from)?).await?;
     crate::sharing::rotation::finish(&home, &lock)?;

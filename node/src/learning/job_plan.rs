@@ -17,13 +17,16 @@ pub(crate) struct Models {
     pub reflection: Option<Plan>,
     /// The request has named the model, in place of the configured ones.
     pub is_requested: bool,
-    /// The setting `induction.sample`: a run gets one reflection at most, and most routine runs get none.
-    pub samples: bool,
 }
 
 impl Models {
     pub fn requested(model: &Plan) -> Self {
-        Self { induction: Some(model.clone()), reflection: Some(model.clone()), is_requested: true, samples: false }
+        Self { induction: Some(model.clone()), reflection: Some(model.clone()), is_requested: true }
+    }
+
+    /// Whether a run gets one reflection at most, and most routine runs get none. A requested model reads every run.
+    pub fn samples(&self) -> bool {
+        self.reflection.is_some() && !self.is_requested
     }
 
     /// The model that writes from corrections and verdicts.
@@ -136,7 +139,7 @@ pub(crate) fn plan_jobs(run: &RunFacts, models: &Models) -> JobPlan {
     }
     let extracts = run.is_graded() && models.induction.is_none() && !is_corrected;
     let contrasts = extracts || (run.is_graded() && !run.is_conversation && !run.is_late);
-    let mut plan = JobPlan { extracts, contrasts, keeps_evidence: models.samples, ..JobPlan::default() };
+    let mut plan = JobPlan { extracts, contrasts, keeps_evidence: models.samples(), ..JobPlan::default() };
 
     if is_corrected || (run.outcome == Some(Outcome::Failure) && run.is_under_trials && !run.is_private) {
         let kind = if is_corrected { ReflectionKind::Correction } else { ReflectionKind::Guess };
@@ -150,7 +153,7 @@ pub(crate) fn plan_jobs(run: &RunFacts, models: &Models) -> JobPlan {
     }
     let may_reflect = !run.is_reasoning_trace && !run.is_private;
     let is_judged = !run.is_graded() && !plan.inductions.is_empty();
-    if models.samples && may_reflect && !is_judged {
+    if models.samples() && may_reflect && !is_judged {
         // Only a reflection is shown the existing lessons, so only it can tell that a run teaches nothing new.
         plan.inductions.retain(|(ask, _)| *ask != Ask::Lessons);
         plan.reflection = models.reflection.clone().map(|model| (ReflectionKind::Selective, model));

@@ -75,8 +75,6 @@ pub(crate) struct Library {
     pub extra_room: usize,
     /// The setting `induction.playbook`, where it takes effect.
     pub has_playbooks: bool,
-    /// The setting `gateway.rules_first`.
-    pub puts_rules_first: bool,
     /// Whether each lesson's text may be a warning about harm.
     pub(super) warnings: Arc<Memo<LessonId, bool>>,
     pub(super) answer_scans: AnswerScans,
@@ -110,7 +108,6 @@ impl Library {
             shares_public_results: home.config().bank.share_results,
             extra_room: if has_wide_window { RULES_EXTRA_CHARS } else { 0 },
             has_playbooks: home.config().induction.as_ref().is_ok_and(|it| it.tuning.has_playbooks()),
-            puts_rules_first: home.config().gateway.rules_first == Some(true),
             warnings: Arc::new(Memo::new(MAX_KNOWN_WARNINGS)),
             answer_scans: AnswerScans::default(),
             records: Arc::default(),

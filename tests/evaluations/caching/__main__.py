@@ -15,7 +15,6 @@ from ..common.gateway import open_gateway
 from ..common.nodes import BANK, Node, SiteError
 from .office import PLAYBOOK, SYSTEM, TASKS
 
-PLACEMENTS = {"before the task": "true", "after the task": "false"}
 TAGS = ["project:gateway", "from-runs", "playbook"]
 
 
@@ -65,15 +64,13 @@ class Server:
         return dict(self._client.post(route, json=body).raise_for_status().json())
 
 
-def measure(program: str, client: httpx.Client, rules_first: str) -> list[Measurement]:
-    """Sends each task through a new site's gateway, and grades it."""
+def measure(program: str, client: httpx.Client) -> list[Measurement]:
+    """Sends each task through a fleet's gateway, and grades it."""
     server = Server(client)
     with tempfile.TemporaryDirectory() as folder:
         node = Node(program, Path(folder, "home"))
         node.cli("fleet", "init", "--name", BANK)
         node.cli("down")
-        settings = node.home / "folklore.toml"
-        settings.write_text(settings.read_text().replace("rules_first = true", f"rules_first = {rules_first}"))
         with node.running(), open_gateway(node, server) as gateway:
             for title, content in PLAYBOOK.items():
                 node.memory.request(
@@ -101,13 +98,12 @@ def main() -> None:
     parser.add_argument("--url", required=True, help="the llama-server, without /v1")
     parser.add_argument("--program", default=os.environ.get("FOLKLORE_PROGRAM", "folklore"), help="the folklore binary")
     arguments = parser.parse_args()
-    print("| playbook | its tokens reused | prompt tokens reused | time for a prompt |\n| --- | --- | --- | --- |")
+    print("| request | playbook tokens reused | prompt tokens reused | time for a prompt |\n| --- | --- | --- | --- |")
     with command.model_client(arguments.url) as client:
         client.get("/health").raise_for_status()
-        for name, rules_first in PLACEMENTS.items():
-            _, second, *later = measure(arguments.program, client, rules_first)
-            print(row(f"{name}, second task", [second]))
-            print(row(f"{name}, {len(later)} further tasks", later))
+        _, second, *later = measure(arguments.program, client)
+    print(row("second task", [second]))
+    print(row(f"{len(later)} further tasks", later))
 
 
 if __name__ == "__main__":

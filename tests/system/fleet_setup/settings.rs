@@ -28,7 +28,7 @@ fn new_settings_keep_the_users_own_and_restart_a_background_daemon_or_are_undone
 
     typed(&node, &["fleet", "set", "--model", "new", "--model-url", "http://127.0.0.1:2"]).ok();
     let saved = settings(&node);
-    assert!(!saved.contains("evaluations") && !saved.contains("sample"), "{saved}");
+    assert!(!saved.contains("evaluations"), "{saved}");
     assert!(!saved.contains("key_file"), "another server would get the key:\n{saved}");
 
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -42,7 +42,7 @@ fn a_daemon_in_the_foreground_is_left_to_its_user() {
     let mut node = Node::started("a");
     let args = ["fleet", "init", "--model", "m", "--model-url", "http://127.0.0.1:1"];
     assert_has(&typed(&node, &args).code(1).stderr, &["restart it, and repeat this command"]);
-    assert_has(&settings(&node), &["evaluations = true", "sample = true"]);
+    assert_has(&settings(&node), &["evaluations = true", "window = 100"]);
     node.stop();
     node.up();
     assert_has(&typed(&node, &args).ok().stderr, &["openai:m at", "'folklore gateway --upstream URL'"]);

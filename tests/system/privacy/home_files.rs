@@ -33,7 +33,7 @@ pub(super) fn well_used() -> UsedHome {
     let embedder = Model::new(false);
     let writer = Model::scripted(copy_the_correction);
     let service = |model: &Model| format!("provider = 'openai'\nurl = 'http://{}/v1'\nmodel = 'mock'\n", model.address);
-    let induction = format!("[induction]\n{}sample = true\nwindow = 8\n", service(&writer));
+    let induction = format!("[induction]\n{}window = 8\n", service(&writer));
     let models = format!("[embedder]\n{}{induction}[precedents]\nenabled = true\n", service(&embedder));
     let mut machine = Machine::new(&format!("{models}[hooks]\ncontrol_share = 0.000001\nevaluations = true\n"));
     let shop = machine.shop.clone();

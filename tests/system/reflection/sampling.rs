@@ -1,4 +1,4 @@
-//! Which runs a model reads under `induction.sample`, and what a node says when its model does not keep up.
+//! Which runs a model reads, and what a node says when its model does not keep up.
 
 use folklore_tests::{Node, PATIENCE, node::join, until};
 use serde_json::{Value, json};
@@ -24,7 +24,7 @@ fn pass(node: &Node, number: usize) -> u64 {
 
 #[test]
 fn routine_passes_are_sampled_and_every_failure_and_recovery_is_read_once() {
-    let site = Site::with("a", "sample = true");
+    let site = Site::new("a");
     let read: Vec<usize> = (1..=9).filter(|number| pass(&site.node, *number) > 0).collect();
     assert_eq!(read, [1, 2, 4, 8]);
     assert!(!site.reflected(4).contains("obstacle"));
@@ -39,7 +39,7 @@ fn routine_passes_are_sampled_and_every_failure_and_recovery_is_read_once() {
 
 #[test]
 fn an_invalid_answer_about_a_routine_pass_gets_no_second_call() {
-    let site = Site::with("a", "sample = true");
+    let site = Site::new("a");
     site.answer(&[json!({"quote": "never said so", "action": "add", "kind": "strategy", "text": "Be quick."})]);
     pass(&site.node, 1);
     site.reflected(1);
@@ -48,7 +48,7 @@ fn an_invalid_answer_about_a_routine_pass_gets_no_second_call() {
 
 #[test]
 fn the_lesson_of_a_pass_goes_when_the_run_turns_out_to_have_failed() {
-    let site = Site::with("a", "sample = true");
+    let site = Site::new("a");
     let text = "Call `book_refund` without arguments.";
     site.answer(&[json!({"quote": "book_refund {}", "action": "add", "kind": "strategy", "text": text})]);
     pass(&site.node, 1);
@@ -62,19 +62,8 @@ fn the_lesson_of_a_pass_goes_when_the_run_turns_out_to_have_failed() {
 }
 
 #[test]
-fn without_the_setting_every_pass_is_read_and_doctor_names_the_saving() {
-    let site = Site::new("a");
-    site.model.follow(|_| json!({"lessons": []}).to_string());
-    assert!((1..=3).all(|number| pass(&site.node, number) == 1));
-    play(&site.node, 4, &[DONE], json!({"outcome": "failure"}));
-    site.reflected(4);
-    let report = site.node.run(["doctor"]).stdout;
-    assert!(report.contains("induction.sample = true") && report.contains("up to 75 %"), "{report}");
-}
-
-#[test]
 fn screening_that_waits_for_the_budget_is_shown() {
-    let site = Site::with("a", "sample = true\ncalls_an_hour = 2");
+    let site = Site::with("a", "calls_an_hour = 2");
     pass(&site.node, 1);
     site.reflected(1);
     let other = Node::started("b");

@@ -38,11 +38,6 @@ pub(super) async fn apply(args: &mut SiteArgs, is_new: bool, context: &mut Conte
         // It matters only with a model, and a new model restarts the daemon anyway.
         changes.push(Change::Set("hooks.evaluations", true.into()));
     }
-    for key in ["gateway.imported_runs", "gateway.rules_first"] {
-        if is_new && !config.sources.is_set(key) {
-            changes.push(Change::Set(key, true.into()));
-        }
-    }
     let starts_precedents = is_new && !config.sources.is_set("precedents.enabled");
     if starts_precedents {
         changes.push(Change::Set("precedents.enabled", true.into()));
@@ -53,9 +48,6 @@ pub(super) async fn apply(args: &mut SiteArgs, is_new: bool, context: &mut Conte
     }
     if is_new && !config.sources.is_set("induction.playbook") {
         changes.push(Change::Set("induction.playbook", true.into()));
-    }
-    if starts_sampling(&config, is_new, names_model) {
-        changes.push(Change::Set("induction.sample", true.into()));
     }
     let lacks_home = download_notice::lacks_home(context);
     // The setting covers all private banks, and an existing home may have some whose curators it does not trust.
@@ -121,13 +113,6 @@ async fn limit_runs(context: &Context) -> Answer<()> {
         .post("runs/retention", &RetentionRequest { set: Some(policy), dry_run: false, keeps_cases: true })
         .await
         .map(drop)
-}
-
-/// Whether a fleet's runs are about to get a model for the first time. A site that has had one keeps its behaviour.
-fn starts_sampling(config: &Config, is_new: bool, names_model: bool) -> bool {
-    let Ok(induction) = &config.induction else { return false };
-    let had_model = induction.options.provider.is_some();
-    induction.tuning.sample.is_none() && if had_model { is_new } else { names_model }
 }
 
 /// A new site needs the setting even without a model, to give its agents other sites' rules whole.

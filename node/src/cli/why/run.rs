@@ -68,7 +68,7 @@ pub(super) fn model(run: &RunReport) -> String {
         (Some(model), None) => format!("{model} gets the run once it has ended."),
         (Some(model), Some(Outcome::Success)) if run.samples_passes => format!(
             "{model} has no work left on this run.\n\
-             It reads only a sample of the runs that pass without an error: see induction.sample."
+             It reads only a sample of the runs that pass without an error."
         ),
         (Some(model), Some(_)) => format!("{model} has no work left on this run."),
     }

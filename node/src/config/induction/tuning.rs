@@ -25,7 +25,7 @@ use crate::{
 
 /// The most jobs that run at once at one service.
 pub(crate) const MAX_CONCURRENCY: usize = 16;
-/// The window of a new site.
+/// The window that the `fleet` commands set.
 pub(crate) const FLEET_WINDOW: u32 = 100;
 const MAX_WINDOW: usize = 200;
 /// Kept low, because hosted services limit the request rate.
@@ -47,7 +47,7 @@ impl InductionSettings {
         let tuning: Tuning = deserialize(&fields)?;
         tuning.check()?;
         // The `fleet` commands save these keys also where only the daemon's environment names the model.
-        if !fields.is_empty() && fields.keys().all(|key| ["playbook", "sample", "window"].contains(&key.as_str())) {
+        if !fields.is_empty() && fields.keys().all(|key| ["playbook", "window"].contains(&key.as_str())) {
             return Ok(Self { options: InductionOptions::default(), tuning });
         }
         // Only unknown keys remain, which `InductionOptions` rejects by name.
@@ -94,19 +94,15 @@ section! {
         ended: Option<bool>,
         /// Reflect on this node's conversations and runs. The default is the value of `ended`.
         episodes: Option<bool>,
-        /// Read each run once at most, and only a [sample](../concepts/learning.md#which-runs-are-read) of the routine
-        /// ones. It needs reflection. The `fleet` commands set it for a new site, and with a site's first model.
-        #[setting(shown_default = false)]
-        pub(crate) sample: Option<bool>,
         /// The graded runs of an agent that the model reads together, up to 200. A
         /// [rare call](../concepts/rules.md#when-it-is-called) reads more. Above 1, it works out
-        /// [rules](../concepts/rules.md), gets the system prompt's fixed text, and merges other sites' rules, and `sample`
-        /// is on unless you set it. The `fleet` commands set 100 for a new site, and with a site's first model.
+        /// [rules](../concepts/rules.md), gets the system prompt's fixed text, and merges other sites' rules. The first
+        /// `fleet init` or `fleet join` sets 100, and so does the `fleet` command that adds a site's first model.
         #[setting(shown_default = 1)]
         pub(crate) window: Option<usize>,
         /// Keep a [playbook](../concepts/playbook.md) for each of a fleet's agents with tools, and give it to every run.
         /// The site then keeps such runs even without a grade, and the model is sent them with the tools' definitions.
-        /// It needs a `window` above 1. The `fleet` commands set it for a new site.
+        /// It needs a `window` above 1. The first `fleet init` or `fleet join` sets it.
         #[setting(shown_default = false)]
         pub(crate) playbook: Option<bool>,
         /// After an unanswered request for a lesson, a conversation that is idle for this many seconds is reflected on
@@ -120,8 +116,8 @@ section! {
         /// which it does not inherit otherwise. `NAME=VALUE` sets one, and `NAME` passes the daemon's on.
         #[setting(tied_to = &["provider"])]
         client_env: Vec<String>,
-        /// Let the model label runs that have no outcome. With `sample`, and for a client that reads imported runs,
-        /// you must set this key yourself.
+        /// Let the model label runs that have no outcome. While `episodes` is on, and for a client that reads imported
+        /// runs, you must set this key yourself.
         #[setting(shown_default = DEFAULT_JUDGE)]
         judge: Option<bool>,
         /// Let the model judge the lessons of other nodes, and [hold](../concepts/security.md#dangerous-lessons) dangerous ones.

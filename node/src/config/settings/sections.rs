@@ -162,14 +162,6 @@ section! {
         /// The loopback address at which it listens. For other machines, use its flags.
         #[setting(kind = Kind::Loopback, shown_default = DEFAULT_GATEWAY_ADDRESS)]
         listen: Option<SocketAddr>,
-        /// Imported chats and traces [join its default project](../concepts/rules.md#past-cases) with their system
-        /// prompts, so that live grades can change their rules. The `fleet` commands set it for a new site.
-        #[setting(shown_default = false)]
-        pub imported_runs: Option<bool>,
-        /// A fleet's playbook and rules come before the task, so that providers can [cache](gateway.md#prompt-caches) them.
-        /// The daemon reads it, for all its gateways. The `fleet` commands set it for a new site.
-        #[setting(shown_default = false)]
-        pub rules_first: Option<bool>,
     }
 }
 
@@ -202,8 +194,8 @@ section! {
     #[derive(Clone, Deserialize)]
     #[serde(default)]
     pub(crate) struct PrecedentSettings {
-        /// Keep each graded run's task and short answers for a year, and give each task its precedents. The `fleet`
-        /// commands set it for a new site.
+        /// Keep each graded run's task and short answers for a year, and give each task its precedents. The first
+        /// `fleet init` or `fleet join` sets it.
         #[setting(shown_default = false)]
         pub enabled: Option<bool>,
         /// Do so also for agents that write prose, whose users could make them repeat a count.

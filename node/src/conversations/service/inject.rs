@@ -69,8 +69,7 @@ impl Injector {
             deadline: event.deadline,
             ..self.routing.audience(session)
         };
-        audience.has_fixed_part =
-            audience.is_fleet && event.origin.kind() == RunKind::Gateway && self.ingest.library().puts_rules_first;
+        audience.has_fixed_part = audience.is_fleet && event.origin.kind() == RunKind::Gateway;
         self.allow_reminders(&draft, &mut audience);
         // A sandbox may have one prompt, which can come before its hooks start or its first fetch ends.
         let team = audience.bank.and_then(|bank| self.mailboxes.of_bank(&bank));

@@ -40,7 +40,8 @@ fn a_providers_outage_brings_no_guess() {
 }
 
 #[test]
-fn routine_jobs_are_those_that_earlier_releases_paid_for() {
+fn a_requested_model_reads_every_run() {
+    let requested = Models { is_requested: true, ..configured() };
     let reflection = Some(ReflectionKind::Routine);
     for (run, expected) in [
         (recorded(Outcome::Success), (None, vec![Ask::Lessons, Ask::Procedures])),
@@ -49,10 +50,10 @@ fn routine_jobs_are_those_that_earlier_releases_paid_for() {
         (RunFacts { is_reasoning_trace: true, ..recorded(Outcome::Unknown) }, (None, vec![Ask::Procedures])),
         (RunFacts { is_reasoning_trace: true, ..recorded(Outcome::Failure) }, (None, vec![])),
         (conversation(Outcome::Success), (reflection, vec![Ask::Lessons])),
-        (conversation(Outcome::Unknown), (reflection, vec![])),
+        (conversation(Outcome::Unknown), (reflection, vec![Ask::Lessons])),
         (RunFacts { is_regraded: true, ..conversation(Outcome::Success) }, (None, vec![])),
     ] {
-        assert_eq!(jobs(run, &configured()), expected, "{run:?}");
+        assert_eq!(jobs(run, &requested), expected, "{run:?}");
     }
     assert!(plan_jobs(&recorded(Outcome::Success), &configured()).contrasts);
     assert!(!plan_jobs(&conversation(Outcome::Success), &configured()).contrasts);
@@ -67,10 +68,10 @@ fn without_a_model_the_extractor_learns_from_every_grade() {
 }
 
 #[test]
-fn with_sampling_every_route_plans_one_reflection_and_only_the_inductions_that_were_turned_on() {
-    let with_extras = Models { samples: true, ..configured() };
+fn every_route_plans_one_reflection_and_only_the_inductions_that_were_turned_on() {
+    let with_extras = configured();
     let induction = configured().induction.map(|model| Plan { judge: false, procedures: false, ..model });
-    let models = Models { samples: true, induction, ..configured() };
+    let models = Models { induction, ..configured() };
     let selective = Some(ReflectionKind::Selective);
     for outcome in [Outcome::Success, Outcome::Failure, Outcome::Unknown] {
         for run in [recorded(outcome), conversation(outcome)] {

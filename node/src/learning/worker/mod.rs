@@ -244,11 +244,6 @@ impl Induction {
         self.configured.calls_an_hour.is_some() || self.configured.tokens_an_hour.is_some()
     }
 
-    /// The value of `induction.sample`. A wide window implies it.
-    pub(crate) fn sample_setting(&self) -> Option<bool> {
-        if self.tuning.sample.is_none() && self.tuning.has_wide_window() { Some(true) } else { self.tuning.sample }
-    }
-
     pub(crate) fn has_wide_window(&self) -> bool {
         self.tuning.has_wide_window()
     }

@@ -73,7 +73,6 @@ pub(crate) use self::{
     queue::DIR as INPUTS_DIR,
     reading_plan::MAX_SAMPLE_CALLS,
     reflection::prompt_view,
-    sample::{MAX_SAMPLE_INTERVAL, MIN_SAMPLE_INTERVAL},
     source::Source,
     support::was_removed,
 };
@@ -274,12 +273,13 @@ impl Reflections {
 fn configured_models(settings: &Induction) -> Models {
     let reflection = settings.reflection_wait().and_then(|_| Plan::of(&settings.configured).ok());
     let mut induction = Backend::for_ended_runs(settings).plan().cloned();
-    let samples = reflection.is_some() && settings.sample_setting() == Some(true);
-    if samples && let Some(model) = &mut induction {
-        // A verdict is a further call, so it is no longer the default.
+    if reflection.is_some()
+        && let Some(model) = &mut induction
+    {
+        // A reflection needs no verdict, which would be a further call.
         model.judge = settings.configured.judge == Some(true);
     }
-    Models { induction, reflection, is_requested: false, samples }
+    Models { induction, reflection, is_requested: false }
 }
 
 fn short_hash(text: &str) -> String {

@@ -19,8 +19,8 @@ use crate::{
 
 const FILE: &str = "episodes/sample.json";
 /// Lessons shorten an interval no further than this, because some models find one in every run.
-pub(crate) const MIN_SAMPLE_INTERVAL: u32 = 8;
-pub(crate) const MAX_SAMPLE_INTERVAL: u32 = 128;
+const MIN_SAMPLE_INTERVAL: u32 = 8;
+const MAX_SAMPLE_INTERVAL: u32 = 128;
 const MAX_KINDS: usize = 4_096;
 
 #[derive(Clone, Default, Serialize, Deserialize)]

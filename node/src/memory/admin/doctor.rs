@@ -59,7 +59,6 @@ impl Admin {
         checks.push(self.reranker.check(&self.banks.catalogue));
         checks.extend(self.check_jobs());
         checks.extend(self.check_load());
-        checks.extend(self.check_sampling());
         checks.extend(self.check_window());
         checks.extend(self.check_playbook());
         checks.extend(self.induction.withheld_from_client().map(|detail| Check::new("client", true, detail)));

@@ -1,6 +1,5 @@
 //! Judges whether the node keeps up with its agents. `doctor`, the metrics and `/v1/health` all report this one result.
 
-use folklore_protocol::Outcome;
 use folklore_store::jobs::MAX_JOBS;
 
 use super::Admin;
@@ -8,7 +7,6 @@ use crate::{
     api::{Answer, Check, Incidents, LoadHealth, NetworkHealth, TimeMs},
     config::induction::FLEET_WINDOW,
     conversations::{DropCause, Losses, Spool},
-    learning::writer::{MAX_SAMPLE_INTERVAL, MIN_SAMPLE_INTERVAL},
 };
 
 /// A reply is late now and then on any machine, and the next call makes up for it.
@@ -51,32 +49,6 @@ impl Admin {
         checks.extend(model.describe_verdicts().map(|pause| Check::new("verdicts", true, format!("warning: {pause}"))));
         checks.extend(model.small_context.map(|cost| Check::new("model context", true, format!("warning: {cost}"))));
         checks
-    }
-
-    /// Names `induction.sample` and its saving, in a home that would gain from it and has not decided.
-    pub(super) fn check_sampling(&self) -> Option<Check> {
-        let models = self.jobs.reflections.models();
-        if self.induction.sample_setting().is_some() || models.induction.is_none() || models.reflection.is_none() {
-            return None;
-        }
-        let store = &self.banks.store;
-        let mut grades: Vec<Outcome> = store.run_digests().iter().filter_map(|run| store.run_outcome(run)).collect();
-        grades.retain(|outcome| *outcome != Outcome::Unknown);
-        let passes = grades.iter().filter(|outcome| **outcome == Outcome::Success).count();
-        if passes == 0 && !self.banks.home.config().gateway.is_set_up() {
-            return None;
-        }
-        let mut detail = format!(
-            "every pass costs one or two model calls. With induction.sample = true and a restart, the model reads \
-             corrections, failures, recoveries, and one in {MIN_SAMPLE_INTERVAL} to {MAX_SAMPLE_INTERVAL} other passes"
-        );
-        if passes > 0 {
-            let graded = grades.len();
-            let percent = (100 * passes / graded).min(99);
-            detail +=
-                &format!(". {passes} of {graded} graded runs here passed, so it saves up to {percent} % of the calls");
-        }
-        Some(Check::new("model cost", true, detail))
     }
 
     /// Names `induction.window`, at a fleet's site that has a model and has not decided.

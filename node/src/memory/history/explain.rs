@@ -236,7 +236,7 @@ impl History {
             name: summary.name.clone(),
             bank: self.shareable_bank(&summary).as_ref().map(Into::into),
             model: self.reflections.correction_plan().map(|plan| plan.target.describe()),
-            samples_passes: self.reflections.models().samples,
+            samples_passes: self.reflections.models().samples(),
             awaits_runs: self.reflections.intake.is_held(&sources),
             queue_error: error.filter(|_| !jobs.is_empty()),
             jobs,

@@ -31,9 +31,6 @@ use crate::{
 /// Each agent's cases need calls of their own. Where the system prompts hardly resemble each other, the further cases
 /// are read together, as the project's.
 const MAX_AGENTS: usize = 16;
-const RUNS_APART: &str = "these runs' rules are for every project, and a gateway's grades cannot change them: to make \
-                          them the gateway's, undo this import, set gateway.imported_runs = true, restart the daemon \
-                          and import again";
 const REPLACED: &str =
     "they were imported before with another task, answer, agent or model, and now have this import's";
 const MASKED: &str = "a word of it looks like a secret or an id, so the model may not see it and no rule may name it";
@@ -58,10 +55,6 @@ pub(super) struct ImportedCases<'a> {
     latest_tools: (Vec<String>, Arc<RunTools>),
     /// The work tag of each agent so far.
     agents: Vec<String>,
-    /// The setting `gateway.imported_runs`.
-    runs_join_gateway: bool,
-    /// Without that setting, some of a fleet's runs have got no project.
-    has_runs_apart: bool,
     has_shown_case: bool,
     offered: Offered,
     /// The graded runs that no model reads, which the next flush keeps for precedents.
@@ -90,8 +83,6 @@ impl<'a> ImportedCases<'a> {
             latest_agent: None,
             latest_tools: Default::default(),
             agents: Vec::new(),
-            runs_join_gateway: jobs.banks.home.config().gateway.imported_runs == Some(true),
-            has_runs_apart: false,
             has_shown_case: false,
             offered: Offered::default(),
             unread_runs: Vec::new(),
@@ -108,11 +99,10 @@ impl<'a> ImportedCases<'a> {
         self.project.or(own).unwrap_or(DEFAULT_PROJECT)
     }
 
-    /// Gives a run's case the project and the agent that a gateway would have given it.
+    /// In a fleet's bank, or on request, gives a run's case the project and the agent that a gateway would have given it.
     pub fn of_run(&mut self, case: CapturedRun, system_prompt: Option<&str>, tools: &[String]) -> ImportedCase {
         let is_fleet = self.ingest.library().is_fleet_bank(&self.bank);
-        if !self.runs_join_gateway && self.project.is_none() && self.system_prompt.is_none() {
-            self.has_runs_apart |= is_fleet && case.input.source.projects.is_empty();
+        if !is_fleet && self.project.is_none() && self.system_prompt.is_none() {
             return self.with_agent(case, None, &[]);
         }
         self.like_gateway(case, system_prompt, tools)
@@ -261,9 +251,6 @@ impl<'a> ImportedCases<'a> {
                 reading.dropped
             );
             notes.add(NoteKind::Remark, &reason, "");
-        }
-        if self.has_runs_apart {
-            notes.add(NoteKind::Remark, RUNS_APART, "");
         }
         if has_model && reading.offered_before > 0 {
             notes.add(NoteKind::Remark, OFFERED_BEFORE, "");

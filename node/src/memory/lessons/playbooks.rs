@@ -66,7 +66,7 @@ impl Lessons {
             projects: project.tags.to_vec(),
             work: work.to_vec(),
             is_fleet: true,
-            has_fixed_part: self.ingest.library().puts_rules_first,
+            has_fixed_part: true,
             // Exceptions are in the local bank, which a token for one bank may not read.
             gets_exceptions: self.banks.view.bank.is_none(),
             ..Audience::new(Some(project.bank), OtherBanks::None)

@@ -1,0 +1,16 @@
+//! Removes the switches that the `fleet` commands used to write, and whose behaviour is now always on.
+
+use crate::{
+    api::Answer,
+    config::{Change, TomlEdit, home::Home},
+};
+
+/// A switch that is off stays, so that each start warns of it. So does a file outside the home, which other nodes may
+/// share.
+pub(super) fn remove(home: &Home) -> Answer<()> {
+    let changes = Vec::from_iter(home.config().sources.redundant_keys().into_iter().map(Change::Unset));
+    if changes.is_empty() {
+        return Ok(());
+    }
+    TomlEdit::prepare_in(home.dir(), &changes)?.write()
+}
