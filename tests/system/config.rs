@@ -1,5 +1,7 @@
 //! `folklore.toml`, its variables, and unattended set-up.
 
+mod migrations;
+
 use std::fs;
 
 use folklore_tests::{
@@ -42,46 +44,17 @@ fn each_source_overrides_the_previous_in_the_listing_and_in_the_daemon() {
         node.up();
         let network = &node.status()["network"];
         assert!(text(&network["announced"][0]).ends_with(&port.to_string()), "{network}");
-        assert_eq!(network["quic"], false, "other keys of the JSON file still apply");
+        assert_eq!(network["quic"], false, "other keys of the file still apply");
         node.kill();
     };
     let mut node = Node::new("node");
     assert_eq!(setting(&node, "network.quic"), (json!(true), "default".into()));
-    write(node.data(), "network.json", br#"{"announce": ["127.0.0.1:11"], "quic": false}"#);
-    check(&mut node, 11, "network.json");
-    write(node.data(), "folklore.toml", b"\xef\xbb\xbf[network]\r\nannounce = ['127.0.0.1:12']");
+    write(node.data(), "folklore.toml", b"\xef\xbb\xbf[network]\r\nannounce = ['127.0.0.1:12']\r\nquic = false");
     check(&mut node, 12, "folklore.toml:2");
     node.env.push(("FOLKLORE_NETWORK_ANNOUNCE".into(), "127.0.0.1:13".into()));
     check(&mut node, 13, "$FOLKLORE_NETWORK_ANNOUNCE");
     node.up_args = vec!["--announce=127.0.0.1:14".into()];
     check(&mut node, 14, "flag");
-}
-
-#[test]
-fn retired_switches_are_removed_once_and_those_that_stay_get_a_warning() {
-    let own = "# Mine.\n[gateway]\nimported_runs = false # Off.\n\n[induction]\nwindow = 100 # Wide.\n";
-    let mut node = configured(&format!("{}sample = true\n", own.replace("Off.\n", "Off.\nrules_first = true\n")));
-    node.env.push(("FOLKLORE_INDUCTION_SAMPLE".into(), "false".into()));
-    node.up();
-    assert_eq!(fs::read_to_string(node.data().join("folklore.toml")).unwrap(), own);
-
-    let warnings = show(&node).ok().stderr;
-    assert_eq!(warnings.matches("it is no longer a setting, and is always on").count(), 2, "{warnings}");
-    for expected in ["gateway.imported_runs in ", "folklore.toml:3", "$FOLKLORE_INDUCTION_SAMPLE"] {
-        assert!(warnings.contains(expected), "{warnings}");
-    }
-}
-
-#[test]
-fn a_read_only_file_keeps_its_retired_switch_and_the_daemon_starts() {
-    let mut node = configured("gateway.rules_first = true\n");
-    let file = node.data().join("folklore.toml");
-    let mut permissions = file.metadata().unwrap().permissions();
-    permissions.set_readonly(true);
-    fs::set_permissions(&file, permissions).unwrap();
-    node.up();
-    assert_eq!(fs::read_to_string(&file).unwrap(), "gateway.rules_first = true\n");
-    assert!(show(&node).ok().stderr.contains("ignoring gateway.rules_first"));
 }
 
 #[test]
@@ -96,24 +69,24 @@ fn a_key_file_does_not_follow_a_changed_url() {
 
 #[test]
 fn a_flag_keeps_the_key_file_only_for_the_same_address() {
-    let mut node = Node::new("node");
-    let file = json!({"provider": "openai", "url": "http://127.0.0.1:1", "model": "m", "key_file": "key"});
-    write(node.data(), "induction.json", file.to_string().as_bytes());
-    for (url, key_file) in [("http://127.0.0.1:1/", json!("key")), ("http://127.0.0.1:2", Value::Null)] {
+    let mut node =
+        configured("[induction]\nprovider = 'openai'\nurl = 'http://127.0.0.1:1'\nmodel = 'm'\nkey_file = 'key'");
+    for (url, key_file) in
+        [("http://127.0.0.1:1/", json!(node.data().join("key"))), ("http://127.0.0.1:2", Value::Null)]
+    {
         node.up_args = vec![format!("--induce-url={url}").into()];
         assert_eq!(setting(&node, "induction.key_file").0, key_file, "{url}");
     }
 }
 
 #[test]
-fn flags_override_the_json_files_and_a_damaged_file_stops_only_what_needs_it() {
+fn flags_need_a_provider_and_override_the_file() {
     let mut node = Node::new("node");
     for (flag, expected) in [("--embedder-model=m", "needs a provider"), ("--induce-model=m", "no provider is named")] {
         assert!(node.run(["up", flag]).code(2).stderr.contains(expected), "{flag}");
     }
-    write(node.data(), "network.json", br#"{"listen": ["127.0.0.1:0"], "no_listen": true}"#);
-    write(node.data(), "embedder.json", br#"{"provider": "openai", "dim": "many"}"#);
-    assert!(node.run(["up"]).code(1).stderr.contains("embedder.json is damaged (dim: "));
+    let network = "[network]\nlisten = ['127.0.0.1:0']\nno_listen = true";
+    write(node.data(), "folklore.toml", format!("{network}\n[embedder]\nprovider = 'openai'").as_bytes());
     node.up_args = vec!["--embedder=builtin".into(), "--listen=127.0.0.1:0".into()];
     node.up();
     assert_ne!(node.status()["listening"], json!([]));

@@ -108,9 +108,9 @@ fn a_key_is_read_from_a_file_and_shown_nowhere() {
     let mut node = Node::new("queue");
     let file = node.scratch().join("key");
     std::fs::write(&file, format!("{KEY}\n")).expect("a file");
-    let config =
-        json!({"provider": "openai", "model": "m", "url": format!("http://{}", model.address), "key_file": file});
-    std::fs::write(node.data().join("induction.json"), config.to_string()).expect("a file");
+    let service = format!("provider = 'openai'\nmodel = 'm'\nurl = 'http://{}'", model.address);
+    let config = format!("[induction]\n{service}\nkey_file = {}", json!(file));
+    std::fs::write(node.data().join("folklore.toml"), config).expect("a file");
     node.up();
     import(&node);
     until("all is done", PATIENCE * 2, || (jobs(&node)["waiting"] == json!(0)).then_some(()));

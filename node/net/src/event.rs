@@ -214,11 +214,11 @@ pub enum DialError {
     #[error("too many pending dials; try again later")]
     TooManyDials,
     /// The peer limit is reached.
-    #[error("the peer limit is reached; raise limits.max_peers in network.json or wait")]
+    #[error("the peer limit is reached; raise network.limits.max_peers in folklore.toml or wait")]
     Full,
     /// The memory limit for new connections is exceeded.
     #[error(
-        "the memory limit for new connections is exceeded; raise limits.memory_mib in network.json or \
+        "the memory limit for new connections is exceeded; raise network.limits.memory_mib in folklore.toml or \
          reduce memory use"
     )]
     OutOfMemory,

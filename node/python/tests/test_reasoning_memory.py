@@ -405,8 +405,8 @@ def test_a_bulk_import_keeps_to_an_hourly_budget_that_was_set(daemon: Daemon, tm
     prompts: list[str] = []
     with serve(decomposer(prompts)) as url:
         daemon.stop()
-        settings = {"provider": "openai", "url": url, "model": "m", "calls_an_hour": 1}
-        (daemon.home / "induction.json").write_text(json.dumps(settings))
+        settings = f"[induction]\nprovider = 'openai'\nurl = '{url}'\nmodel = 'm'\ncalls_an_hour = 1\n"
+        (daemon.home / "folklore.toml").write_text(settings)
         daemon.start().cli("import", path, "--induce", "openai", "--max-calls", "1000")
         assert "within an hour" in wait_for(lambda: daemon.cli("jobs")["error"], "the budget")
     assert len(prompts) == 1

@@ -153,12 +153,11 @@ fn take_over(home: &Home) -> Answer<HomeLock> {
 /// to the daemon, because a coding agent may start it with a shorter `PATH`.
 fn prepare_models(args: &UpArgs, config: &Config, context: &Context) -> Answer<()> {
     if args.sets("induction.provider")
-        && let Ok(induction) = &config.induction
-        && let Some(client) = induction.options.client()
+        && let Some(client) = config.induction.options.client()
     {
         client.locate().map_err(|error| ApiError::bad_request(error.to_string()))?;
     }
-    if let Ok(EmbedderSettings::Local(model)) = &config.embedder
+    if let EmbedderSettings::Local(model) = &config.embedder
         && (args.sets("embedder.provider") || args.sets("embedder.model"))
     {
         model.fetch_blocking(context.shows_progress()).map_err(ApiError::failed)?;

@@ -1,4 +1,4 @@
-//! Model and budget settings for induction: `induction.json` in the home, with per-request overrides.
+//! Model and budget settings for induction: the `induction` section, with per-request overrides.
 
 mod tuning;
 
@@ -77,13 +77,7 @@ pub(crate) fn is_same_address(provider: Option<ChatProvider>, a: Option<&str>, b
     a == b
 }
 
-/// A model as `induction.json` in the home, the command line or a request names it.
-///
-/// ```json
-/// {"provider": "openai", "url": "http://127.0.0.1:11434", "model": "qwen3:8b", "key_file": "/run/secrets/llm",
-///  "ended": true, "judge": true, "procedures": false, "prompt_bytes": 49152, "timeout_s": 600,
-///  "calls_an_hour": 1000, "tokens_an_hour": 4000000}
-/// ```
+/// A model as the settings, the command line or a request names it.
 ///
 /// The key is in no argument and in no request: it is read from `key_file`, else from the environment of the daemon,
 /// `FOLKLORE_LLM_KEY`, then `OPENAI_API_KEY`, `GEMINI_API_KEY` or `ANTHROPIC_API_KEY`. A request may name another address
@@ -304,17 +298,18 @@ mod tests {
     use super::*;
 
     fn options(json: &str) -> Result<InductionOptions, String> {
-        InductionOptions::parse(json.as_bytes())
+        Ok(InductionSettings::from_fields(serde_json::from_str(json).unwrap())?.options)
     }
 
     #[test]
     fn a_file_that_cannot_be_meant_says_why() {
         for (json, says) in [
             (r#"{"model":"m"}"#, "provider"),
-            (r#"{"provider":"openai","modle":"m"}"#, "modle"),
+            (r#"{"provider":"openai","temperature":3}"#, "temperature must"),
+            (r#"{"provider":"openai","context_tokens":10}"#, "context_tokens must"),
+            (r#"{"provider":"openai","concurrency":0}"#, "concurrency must"),
             (r#"{"provider":"openai","model":"m","prompt_bytes":1}"#, "prompt_bytes"),
             (r#"{"provider":"openai","model":"m","calls_an_hour":0}"#, "must allow at least one call"),
-            (r#"{"provider":"openai","model":"m","key":"sk-1"}"#, "key"),
         ] {
             let error = options(json).unwrap_err();
             assert!(error.contains(says), "{json}: {error}");

@@ -10,7 +10,7 @@ use std::{
 
 use clap::{ArgMatches, Id, parser::ValueSource};
 use serde::Deserialize;
-use serde_json::{Map, Value};
+use serde_json::Value;
 use toml::de::{DeTable, ValueDeserializer};
 
 use super::{
@@ -36,7 +36,6 @@ pub(super) struct Entry {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Source {
     Default,
-    Json(PathBuf),
     File { path: PathBuf, line: usize },
     Variable(String),
     Flag,
@@ -46,7 +45,6 @@ impl fmt::Display for Source {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Default => f.write_str("default"),
-            Self::Json(path) => write!(f, "{}", path.display()),
             Self::File { path, line } => write!(f, "{}:{line}", path.display()),
             Self::Variable(name) => write!(f, "${name}"),
             Self::Flag => f.write_str("flag"),
@@ -56,16 +54,13 @@ impl fmt::Display for Source {
 
 impl Source {
     pub fn error(&self, key: &str, reason: impl fmt::Display) -> ApiError {
-        if key.is_empty() || key.split('.').any(is_credential) {
-            return ApiError::bad_request(format!("{self}: {reason}"));
-        }
-        ApiError::bad_request(format!("{self}: {}: {reason}", brief(key)))
+        ApiError::bad_request(format!("{self}: {}", describe(key, reason)))
     }
 }
 
 impl Entry {
     /// Makes a path absolute, because a background daemon changes its working directory.
-    fn new(kind: Kind, mut value: Value, source: Source, base: &Path) -> Self {
+    pub fn new(kind: Kind, mut value: Value, source: Source, base: &Path) -> Self {
         if let (Kind::Path, Some(path)) = (kind, value.as_str())
             && let Ok(path) = std::path::absolute(base.join(path))
         {
@@ -88,27 +83,6 @@ pub(crate) fn read_text(path: &Path) -> io::Result<String> {
         return Err(io::Error::other("the file is not valid text: save it as UTF-8"));
     }
     Ok(text.into_owned())
-}
-
-/// The JSON file of a section. Its values are checked later, by the section's own parser.
-pub(super) fn from_json(path: &Path, section: &str, text: &str) -> serde_json::Result<Layer> {
-    let mut fields: Map<String, Value> = json::read(text.as_bytes())?;
-    if let Some(Value::Array(alias)) = fields.get("bootstrap").cloned()
-        && let Value::Array(peers) = fields.entry("peers").or_insert(Value::Array(Vec::new()))
-    {
-        peers.extend(alias);
-        fields.remove("bootstrap");
-    }
-    let mut layer = Layer::new();
-    let mut pending = vec![(section.to_owned(), Value::from(fields))];
-    while let Some((key, value)) = pending.pop() {
-        match value {
-            Value::Object(fields) => pending.extend(fields.into_iter().map(|(name, it)| (format!("{key}.{name}"), it))),
-            Value::Null => {}
-            value => _ = layer.insert(key, Entry { value, source: Source::Json(path.to_owned()) }),
-        }
-    }
-    Ok(layer)
 }
 
 pub(super) fn from_toml(path: &Path, text: &str) -> Answer<Layer> {
@@ -144,7 +118,25 @@ pub(super) fn from_toml(path: &Path, text: &str) -> Answer<Layer> {
     Ok(layer)
 }
 
-fn kind_of(key: &str) -> Option<Kind> {
+/// Checks that the file could have `value` for `key`. The error names the key.
+pub(crate) fn check_setting(key: &str, value: &Value) -> Result<(), String> {
+    let reason = match kind_of(key).map(|kind| kind.check(value)) {
+        Some(Ok(())) => return Ok(()),
+        Some(Err(expected)) => expected.to_string(),
+        None => unknown(key),
+    };
+    Err(describe(key, reason))
+}
+
+/// Leaves out a key that is a misplaced secret.
+fn describe(key: &str, reason: impl fmt::Display) -> String {
+    if key.is_empty() || key.split('.').any(is_credential) {
+        return reason.to_string();
+    }
+    format!("{}: {reason}", brief(key))
+}
+
+pub(super) fn kind_of(key: &str) -> Option<Kind> {
     if RETIRED.contains(&key) { Some(Kind::Bool) } else { Setting::find(key).map(|setting| setting.kind) }
 }
 

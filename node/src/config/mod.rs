@@ -1,4 +1,4 @@
-//! A daemon's configuration: flags over variables over `folklore.toml` over the JSON files of the home.
+//! A daemon's configuration: flags over variables over `folklore.toml`.
 //!
 //! A setting is a field of a section (see `declare`). `schema` lists the sections, `layer` reads each source, and
 //! `sources` merges them. [`Config`] is the typed result, which a [`home::Home`] carries to the daemon. See
@@ -18,11 +18,11 @@ pub mod settings;
 mod sources;
 mod token_file;
 mod toml_edit;
-mod toml_file;
+pub(crate) mod toml_file;
 mod typed;
 
 pub(crate) use self::{
-    layer::read_text,
+    layer::{check_setting, read_text},
     sources::ShownSetting,
     token_file::TokenFile,
     toml_edit::{Change, TomlEdit},

@@ -1,20 +1,4 @@
-//! Persistent network settings, read from `network.json` in the home.
-//!
-//! ```json
-//! {
-//!   "listen": ["0.0.0.0:4001"], "announce": [], "peers": ["node.example:4001"], "via": [],
-//!   "mdns": false, "quic": true, "relay": false, "use_relays": true, "dht": false, "introduce": true,
-//!   "psk": "swarm.key",
-//!   "limits": { "max_peers": 128, "max_inbound_peers": 96, "connections_per_peer": 4, "pending_inbound": 64,
-//!               "pending_dials": 64, "memory_mib": 2048 },
-//!   "relay_limits": { "reservations": 128, "circuits": 64, "circuits_per_peer": 8, "circuit_seconds": 900,
-//!                     "circuit_kib": 8192 }
-//! }
-//! ```
-//!
-//! All fields are optional. Unknown fields are errors, so a misspelt limit is not silently ignored. `bootstrap` is an
-//! alias of `peers`. Command-line flags replace `listen` and `announce` and extend the other lists. A switch applies if
-//! either source sets it.
+//! The `network` section, and the options with which a daemon runs.
 
 mod embedder;
 mod sections;
@@ -35,13 +19,8 @@ pub(crate) use self::{
         TokenSettings,
     },
 };
-use super::{
-    declare::{Declared, Setting, section},
-    induction::InductionOptions,
-    kind::Kind,
-};
+use super::{declare::section, induction::InductionOptions, kind::Kind};
 use crate::{
-    api::json,
     embedding::EmbedderOptions,
     network::{Address, AddressError, NetworkLimits, RelayLimits},
 };
@@ -79,11 +58,11 @@ pub struct UpOptions {
     pub http: SocketAddr,
     /// Whether to look for peers, and be found, on the local network.
     pub mdns: bool,
-    /// A second embedder; what it leaves out, `embedder.json` in the home may say.
+    /// A second embedder; what it leaves out, the home's settings may say.
     pub embedder: EmbedderOptions,
-    /// The model that draws lessons; what it leaves out, `induction.json` in the home may say.
+    /// The model that draws lessons; what it leaves out, the home's settings may say.
     pub induction: InductionOptions,
-    /// Use the built-in embedder only, whatever `embedder.json` says.
+    /// Use the built-in embedder only, whatever the home's settings say.
     pub builtin_only: bool,
     /// Whether peers that share a bank are shown, redacted, what agents here recall lessons for, so that what is near to it is
     /// fetched first.
@@ -145,7 +124,6 @@ section! {
         /// Nodes to dial, and to keep dialling.
         #[setting(kind = Kind::Addresses, flag_extends = true)]
         peers: Vec<String>,
-        bootstrap: PeersAlias,
         /// Relays through which peers can reach this node.
         #[setting(kind = Kind::Addresses, flag_extends = true)]
         via: Vec<String>,
@@ -175,17 +153,6 @@ section! {
         http: Option<SocketAddr>,
         limits: Limits,
         relay_limits: Relayed,
-    }
-}
-
-/// Another name of `peers`, which only `network.json` accepts. A file may have both.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
-#[serde(transparent)]
-struct PeersAlias(Vec<String>);
-
-impl Declared for PeersAlias {
-    fn settings(_key: &str) -> Vec<Setting> {
-        Vec::new()
     }
 }
 
@@ -238,22 +205,21 @@ section! {
     }
 }
 
+/// Why network settings are invalid.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum NetworkError {
+pub enum NetworkError {
+    /// An address does not parse.
     #[error(transparent)]
     Address(#[from] AddressError),
+    /// The named limit is 0.
     #[error("{0} is 0, which would prevent all connections: omit it or use a positive number")]
     ZeroLimit(&'static str),
 }
 
 impl NetworkSettings {
-    /// Parses the text of `network.json`.
-    pub fn parse(text: &[u8]) -> Result<Self, String> {
-        json::read::<Self>(text).map_err(|error| error.to_string())?.checked().map_err(|error| error.to_string())
-    }
-
-    pub(super) fn checked(self) -> Result<Self, NetworkError> {
-        for address in [&self.listen, &self.announce, &self.peers, &self.bootstrap.0, &self.via].into_iter().flatten() {
+    /// Refuses invalid addresses, and limits that would prevent all connections.
+    pub fn checked(self) -> Result<Self, NetworkError> {
+        for address in [&self.listen, &self.announce, &self.peers, &self.via].into_iter().flatten() {
             Address::parse(address)?;
         }
         let limits = [
@@ -284,7 +250,7 @@ impl NetworkSettings {
         if options.announce.is_empty() {
             options.announce = self.announce;
         }
-        add_new(&mut options.peers, [self.peers, self.bootstrap.0].concat());
+        add_new(&mut options.peers, self.peers);
         add_new(&mut options.via, self.via);
         options.fetch_near |= self.fetch_near;
         options.mdns |= self.mdns;
@@ -339,20 +305,19 @@ mod tests {
     use super::*;
     use crate::network::{DialError, LimitHits};
 
+    fn parse(json: &str) -> Result<NetworkSettings, String> {
+        let settings: NetworkSettings = serde_json::from_str(json).map_err(|error| error.to_string())?;
+        settings.checked().map_err(|error| error.to_string())
+    }
+
     #[test]
-    fn the_page_of_this_module_is_a_file_that_reads() {
-        let source = include_str!("settings.rs");
-        let page: Vec<&str> = source.lines().filter_map(|line| line.strip_prefix("//! ")).collect();
-        let from = page.iter().position(|line| *line == "```json").expect("an example");
-        let text: String = page[from + 1..].iter().take_while(|line| **line != "```").copied().collect();
-        let settings = NetworkSettings::parse(text.as_bytes()).expect("it reads");
-        let options = settings.under(UpOptions::default(), std::path::Path::new("/home/x"));
-        // What the page shows are the defaults, but for what it is there to show.
+    fn sizes_are_converted_and_the_key_file_is_relative_to_the_home() {
+        let json = r#"{"psk": "swarm.key", "limits": {"memory_mib": 2048}, "relay_limits": {"circuit_kib": 8192}}"#;
+        let options = parse(json).expect("it reads").under(UpOptions::default(), std::path::Path::new("/home/x"));
         assert_eq!(options.limits.max_peers, NetworkLimits::default().max_peers);
         assert_eq!(options.limits.memory_bytes, Some(2 << 30));
         assert_eq!(options.relay_limits, RelayLimits::default());
         assert_eq!(options.psk, Some("/home/x/swarm.key".into()));
-        assert_eq!(options.peers, ["node.example:4001"]);
     }
 
     #[test]
@@ -360,20 +325,19 @@ mod tests {
         for (text, named) in [
             (r#"{"max_peers": 3}"#, "max_peers"),
             (r#"{"limits": {"max_piers": 3}}"#, "max_piers"),
-            (r#"{"bootstrap": ["nonsense"]}"#, "nonsense"),
+            (r#"{"peers": ["nonsense"]}"#, "nonsense"),
             (r#"{"limits": {"max_peers": 0}}"#, "max_peers"),
-            ("[", "EOF"),
         ] {
-            let error = NetworkSettings::parse(text.as_bytes()).expect_err(text);
+            let error = parse(text).expect_err(text);
             assert!(error.contains(named), "{error}");
         }
     }
 
     #[test]
     fn the_command_line_comes_on_top() {
-        let file = r#"{"listen": ["0.0.0.0:1"], "peers": ["a:1"], "bootstrap": ["c:3"], "relay": true, "quic": false,
+        let file = r#"{"listen": ["0.0.0.0:1"], "peers": ["a:1", "c:3"], "relay": true, "quic": false,
                        "introduce": false, "psk": "file.key"}"#;
-        let settings = NetworkSettings::parse(file.as_bytes()).expect("it reads");
+        let settings = parse(file).expect("it reads");
         let told = UpOptions {
             listen: vec!["0.0.0.0:2".into()],
             peers: vec!["b:2".into()],
@@ -398,11 +362,11 @@ mod tests {
                 Some((group, field)) => format!(r#"{{"{group}": {{"{field}": 7}}}}"#),
                 None => format!(r#"{{"{setting}": {{}}}}"#),
             };
-            assert!(NetworkSettings::parse(text.as_bytes()).is_ok(), "{text}");
+            assert!(parse(&text).is_ok(), "{text}");
         }
         for (bound, error) in [("peers", DialError::Full), ("memory", DialError::OutOfMemory)] {
             let setting = RAISED_BY.iter().find(|(name, _)| *name == bound).expect("it can be raised").1;
-            assert!(error.to_string().contains(&format!("raise {setting} ")), "{error}");
+            assert!(error.to_string().contains(&format!("raise network.{setting} ")), "{error}");
         }
     }
 }

@@ -3,16 +3,13 @@
 use std::{
     collections::BTreeMap,
     ffi::OsString,
-    fmt, io,
+    fmt,
     path::{Path, PathBuf},
 };
 
 use clap::ArgMatches;
 use folklore_store::redact::{Classes, redact};
-use serde::{
-    Serialize,
-    de::{DeserializeOwned, Error},
-};
+use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 
 use super::{
@@ -24,25 +21,11 @@ use super::{
     toml_file,
 };
 use crate::{
-    api::{Answer, ApiError, json},
+    api::{Answer, ApiError},
     service::ChatProvider,
 };
 
-/// The sections that can also be given as `SECTION.json` in the home.
-const JSON_SECTIONS: [&str; 5] = ["network", "serve", "embedder", "induction", "hooks"];
 const HIDDEN: &str = "(hidden)";
-
-/// A section that has a JSON file. A damaged file stops only what needs the section.
-pub(crate) type Section<T> = Result<T, DamagedFile>;
-
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{} is damaged ({reason}): correct the file or remove it", .path.display())]
-pub(crate) struct DamagedFile {
-    pub path: PathBuf,
-    pub reason: String,
-    /// Set if the file could not be read at all.
-    pub os_error: Option<i32>,
-}
 
 /// A setting as `config show` prints it.
 #[derive(Serialize)]
@@ -53,65 +36,36 @@ pub(crate) struct ShownSetting {
     pub source: String,
 }
 
-#[derive(Clone, Default, PartialEq, Eq)]
+#[derive(Default, PartialEq, Eq)]
 pub(crate) struct Sources {
     dir: PathBuf,
     entries: Layer,
-    /// The text of the JSON files that exist, by section.
-    files: BTreeMap<&'static str, Section<String>>,
-    /// The sections that `folklore.toml` or a variable changes. Their JSON files need not be complete.
-    overridden: Vec<&'static str>,
     ignored_variables: Vec<String>,
     /// The values that any source gives to a [`RETIRED`] key.
     retired: Vec<(String, Entry)>,
 }
 
 impl Sources {
-    pub(super) fn from_files(dir: &Path) -> Self {
+    /// The sources of a home that has only `layer`.
+    pub(super) fn new(dir: &Path, layer: Layer) -> Self {
         let mut sources = Self { dir: dir.to_owned(), ..Self::default() };
-        for section in JSON_SECTIONS {
-            let path = sources.json_path(section);
-            let read = layer::read_text(&path).and_then(|text| {
-                sources.entries.extend(layer::from_json(&path, section, &text)?);
-                Ok(text)
-            });
-            if !read.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::NotFound) {
-                sources.files.insert(section, read.map_err(|error| sources.damaged(section, &error)));
-            }
-        }
+        sources.overlay(layer);
         sources
     }
 
     pub(super) fn load(dir: &Path, matches: &ArgMatches) -> Answer<Self> {
-        let mut sources = Self::from_files(dir);
-        let flags = layer::from_flags(matches);
-        if flags.contains_key("serve.address") {
-            // `--serve` replaces the whole of `serve.json`.
-            sources.files.remove("serve");
-            sources.entries.retain(|key, _| section_of(key) != "serve");
-            sources.overridden.push("serve");
-        }
-        sources.overlay(toml_file::read(dir, matches.try_get_one("config").ok().flatten())?);
+        let mut sources = Self::new(dir, toml_file::read(dir, toml_file::named(matches))?);
         let text = |text: OsString| text.to_string_lossy().into_owned();
         let (variables, ignored) = layer::from_variables(std::env::vars_os().map(|(k, v)| (text(k), text(v))))?;
         sources.ignored_variables = ignored;
         sources.overlay(variables);
-        for section in JSON_SECTIONS {
-            if sources.entries_of(section).any(|(_, entry)| !matches!(entry.source, Source::Json(_))) {
-                sources.overridden.push(section);
-            }
-        }
+        let flags = layer::from_flags(matches);
         if flags.contains_key("network.listen") {
             // Even if the flag repeats the addresses of a file.
             sources.entries.remove("network.no_listen");
         }
         sources.overlay(flags);
         Ok(sources)
-    }
-
-    /// Has every section checked key by key, as an overridden one is.
-    pub(super) fn strict(self) -> Self {
-        Self { overridden: JSON_SECTIONS.into(), ..self }
     }
 
     fn overlay(&mut self, mut higher: Layer) {
@@ -132,7 +86,7 @@ impl Sources {
     }
 
     /// Whether `higher` changes a setting that `key` is tied to.
-    fn is_discarded(&self, key: &str, higher: &Layer) -> bool {
+    pub(super) fn is_discarded(&self, key: &str, higher: &Layer) -> bool {
         let Some(setting) = Setting::find(key) else { return false };
         let section = section_of(key);
         // Values that were given without a provider are meant for the one that a higher layer names.
@@ -152,57 +106,36 @@ impl Sources {
         })
     }
 
-    /// Deserialises a section that has no JSON file. Its values were checked when they were read.
+    /// Deserialises a section whose values need no further check than the one they got when they were read.
     pub(super) fn plain<T: DeserializeOwned>(&self, section: &str) -> Answer<T> {
         serde_json::from_value(self.table(section, "")).map_err(|error| self.error(section, error))
     }
 
-    /// Deserialises a section, and has `convert` validate it.
-    pub(super) fn section<R: DeserializeOwned, T: Default, E: fmt::Display>(
+    /// Deserialises a section, and has `convert` validate it. An error names the key that is at fault.
+    pub(super) fn checked<R: DeserializeOwned, T: Default, E: fmt::Display>(
         &self,
-        section: &'static str,
+        section: &str,
         convert: impl Fn(R) -> Result<T, E>,
-    ) -> Answer<Section<T>> {
-        let convert = |raw: serde_json::Result<R>| convert(raw?).map_err(serde_json::Error::custom);
-        let merged_without = |omitted: &str| convert(serde_json::from_value(self.table(section, omitted)));
-        let file = self.files.get(section).cloned().transpose();
-        if self.is_overridden(section) {
-            file.map_err(|error| ApiError::failed(error.to_string()))?;
-            return self.check(section, merged_without).map(Ok);
-        }
-        let from_file = match file {
-            Ok(Some(text)) => {
-                convert(json::read(text.as_bytes())).map_err(|error| self.damaged(section, &error.into()))
-            }
-            Ok(None) => Ok(T::default()),
-            Err(damaged) => Err(damaged),
+    ) -> Answer<T> {
+        let parse_without = |omitted: &str| -> Result<T, String> {
+            let raw = serde_json::from_value(self.table(section, omitted)).map_err(|error| error.to_string())?;
+            convert(raw).map_err(|error| error.to_string())
         };
-        if from_file.is_ok() && self.has_flags_of(section) {
-            return merged_without("").map(Ok).map_err(|error| ApiError::bad_request(error.to_string()));
-        }
-        Ok(from_file)
-    }
-
-    /// Parses a section, or names the key that is at fault.
-    fn check<T: Default>(&self, section: &str, parse_without: impl Fn(&str) -> serde_json::Result<T>) -> Answer<T> {
-        for (key, entry) in self.entries_of(section) {
-            let setting = Setting::find(key).ok_or_else(|| self.error(key, "unknown setting"))?;
-            setting.kind.check(&entry.value).map_err(|reason| self.error(key, reason))?;
-        }
         let error = match parse_without("") {
             Ok(parsed) => return Ok(parsed),
             Err(error) => error,
         };
         // The key at fault is one without which the error changes.
-        let is_same_without = |key| parse_without(key).is_err_and(|other| other.to_string() == error.to_string());
+        let is_same_without = |key| parse_without(key).is_err_and(|other| other == error);
         let keys = self.entries_of(section).map(|(key, _)| key.as_str());
         match keys.min_by_key(|key| key.ends_with(".provider") || is_same_without(key)) {
             Some(culprit) => Err(self.error(culprit, &error)),
+            // The section is empty.
             None => Ok(T::default()),
         }
     }
 
-    /// Leaves flags and JSON files to the daemon, whose errors name the missing flag.
+    /// Leaves flags to the daemon, whose errors name the missing flag.
     pub(super) fn check_requirements(&self) -> Answer<()> {
         for Setting { key, needs, when, .. } in Setting::all().filter(|setting| !setting.needs.is_empty()) {
             let Some(Entry { value, source: Source::File { .. } | Source::Variable(_) }) = self.entries.get(key) else {
@@ -218,11 +151,11 @@ impl Sources {
         Ok(())
     }
 
-    /// Nests the known settings of a section, except `omitted`.
+    /// Nests the settings of a section, except `omitted`.
     fn table(&self, section: &str, omitted: &str) -> Value {
         let mut table = json!({});
         for (key, entry) in self.entries_of(section) {
-            if key == omitted || Setting::find(key).is_none() {
+            if key == omitted {
                 continue;
             }
             let name = &key[section.len() + 1..];
@@ -250,28 +183,12 @@ impl Sources {
         &self.dir
     }
 
-    fn json_path(&self, section: &str) -> PathBuf {
-        self.dir.join(format!("{section}.json"))
-    }
-
-    fn damaged(&self, section: &str, error: &io::Error) -> DamagedFile {
-        DamagedFile { path: self.json_path(section), reason: error.to_string(), os_error: error.raw_os_error() }
-    }
-
-    pub(super) fn is_overridden(&self, section: &str) -> bool {
-        self.overridden.contains(&section)
-    }
-
     pub fn is_set(&self, key: &str) -> bool {
         self.entries.contains_key(key)
     }
 
     pub fn is_flag(&self, key: &str) -> bool {
         self.entries.get(key).is_some_and(|entry| entry.source == Source::Flag)
-    }
-
-    fn has_flags_of(&self, section: &str) -> bool {
-        self.entries_of(section).any(|(_, entry)| entry.source == Source::Flag)
     }
 
     /// Whether a flag asks for something that a running daemon may lack. Any port satisfies `--http 127.0.0.1:0`.
@@ -282,8 +199,10 @@ impl Sources {
 
     /// Whether flags alone configure a service, and leave out its provider.
     pub(super) fn flags_lack_provider(&self, section: &str) -> bool {
-        let has_other_source = self.is_overridden(section) || self.files.contains_key(section);
-        self.has_flags_of(section) && !has_other_source && !self.is_flag(&format!("{section}.provider"))
+        let mut entries = self.entries_of(section).peekable();
+        entries.peek().is_some()
+            && entries.all(|(_, entry)| entry.source == Source::Flag)
+            && !self.is_set(&format!("{section}.provider"))
     }
 
     /// An error that names a key and where it was set.
@@ -305,21 +224,22 @@ impl Sources {
         RETIRED.into_iter().filter(|key| self.retired.iter().any(|(name, entry)| name == key && is_on(entry))).collect()
     }
 
-    /// All settings, in the order of the schema.
-    pub(super) fn list(&self) -> Vec<ShownSetting> {
+    /// All settings, in the order of the schema. Fails for a flag whose value the file could not have.
+    pub(super) fn list(&self) -> Answer<Vec<ShownSetting>> {
         let mut shown = Vec::new();
         let mut show = |key: &str, value, source: &Source| {
             shown.push(ShownSetting { key: key.into(), value, source: source.to_string() });
         };
         for setting in Setting::all() {
             for (key, entry) in self.entries.iter().filter(|(key, _)| setting.matches(key)) {
+                setting.kind.check(&entry.value).map_err(|reason| self.error(key, reason))?;
                 show(key, masked(setting.kind, &entry.value), &entry.source);
             }
             if !setting.key.contains('*') && !self.entries.contains_key(&setting.key) {
                 show(&setting.key, setting.default.clone(), &Source::Default);
             }
         }
-        shown
+        Ok(shown)
     }
 }
 

@@ -5,17 +5,19 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use clap::ArgMatches;
+
 use super::{
     layer::{self, Layer},
     private_files,
 };
 use crate::api::{Answer, ApiError};
 
-pub(super) const FILE: &str = "folklore.toml";
+pub(crate) const FILE: &str = "folklore.toml";
 
 /// Checks the TOML file alone, for a caller that does not know the daemon's flags and variables.
 pub(crate) fn check_file(dir: &Path) -> Answer<()> {
-    read(dir, None).map(drop)
+    read(dir, named_by_variable()).map(drop)
 }
 
 /// Appends a section to the TOML file, and returns the file's path. The user's own settings are never changed.
@@ -47,8 +49,12 @@ pub(super) fn write(path: &Path, text: &str) -> Answer<()> {
     Ok(())
 }
 
-pub(super) fn read(dir: &Path, flag: Option<&PathBuf>) -> Answer<Layer> {
-    let named = flag.cloned().or_else(named_by_variable);
+/// The file that `--config` or its variable names in place of the home's.
+pub(crate) fn named(flags: &ArgMatches) -> Option<PathBuf> {
+    flags.try_get_one::<PathBuf>("config").ok().flatten().cloned().or_else(named_by_variable)
+}
+
+pub(super) fn read(dir: &Path, named: Option<PathBuf>) -> Answer<Layer> {
     let path = named.clone().unwrap_or_else(|| dir.join(FILE));
     match layer::read_text(&path) {
         Ok(text) => layer::from_toml(&path, &text),

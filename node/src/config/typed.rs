@@ -11,11 +11,13 @@ use clap::ArgMatches;
 
 use super::{
     induction::{InductionError, InductionSettings},
+    layer::Layer,
     settings::{
         BankSettings, GatewaySettings, HookSettings, LogSettings, MailboxSettings, McpSettings, NetworkSettings,
         NodeSettings, PrecedentSettings, RecallSettings, ServeSettings, ThreadSettings, TokenSettings, UpOptions,
     },
-    sources::{Section, ShownSetting, Sources},
+    sources::{ShownSetting, Sources},
+    toml_file,
 };
 use crate::{
     api::{Answer, ApiError},
@@ -33,11 +35,11 @@ pub(crate) struct Config {
     pub recall: RecallSettings,
     pub threads: ThreadSettings,
     pub tokens: BTreeMap<String, TokenSettings>,
-    pub network: Section<NetworkSettings>,
-    pub serve: Section<ServeSettings>,
-    pub embedder: Section<EmbedderSettings>,
-    pub induction: Section<InductionSettings>,
-    pub hooks: Section<HookSettings>,
+    pub network: NetworkSettings,
+    pub serve: ServeSettings,
+    pub embedder: EmbedderSettings,
+    pub induction: InductionSettings,
+    pub hooks: HookSettings,
     /// Where each value was set.
     pub sources: Sources,
 }
@@ -66,18 +68,19 @@ impl Config {
         config.sources.check_requirements()?;
         // Merged values are text, but a path on the command line need not be UTF-8.
         let path = |key| std::path::absolute(flags.try_get_one::<PathBuf>(key).ok()??).ok();
-        if let Ok(network) = &mut config.network {
-            network.psk = path("network.psk").or(network.psk.take());
-        }
-        if let Ok(InductionSettings { options, .. }) = &mut config.induction {
-            options.key_file = path("induction.key_file").or(options.key_file.take());
-        }
+        config.network.psk = path("network.psk").or(config.network.psk.take());
+        let options = &mut config.induction.options;
+        options.key_file = path("induction.key_file").or(options.key_file.take());
         Ok(config)
     }
 
-    /// Reads the JSON files alone, for a program that runs the daemon as a library.
-    pub fn from_files(dir: &Path) -> Self {
-        Self::parse(Sources::from_files(dir)).expect("the error of a JSON file is kept in its section")
+    /// Reads the `folklore.toml` in `dir` alone, without flags and variables.
+    pub fn from_file(dir: &Path) -> Answer<Self> {
+        Self::parse(Sources::new(dir, toml_file::read(dir, None)?))
+    }
+
+    pub fn defaults(dir: &Path) -> Self {
+        Self::parse(Sources::new(dir, Layer::new())).expect("the defaults are valid")
     }
 
     fn parse(sources: Sources) -> Answer<Self> {
@@ -94,38 +97,38 @@ impl Config {
             recall: sources.plain("recall")?,
             threads: sources.plain("threads")?,
             tokens: sources.plain("tokens")?,
-            network: sources.section("network", NetworkSettings::checked)?,
-            serve: sources.section("serve", |serve: ServeSettings| Ok::<_, Infallible>(serve.relative_to(home)))?,
-            embedder: sources.section("embedder", |fields| EmbedderSettings::from_fields(fields, model_base))?,
-            induction: sources.section("induction", InductionSettings::from_fields)?,
-            hooks: sources.section("hooks", HookSettings::checked)?,
+            network: sources.checked("network", NetworkSettings::checked)?,
+            serve: sources.checked("serve", |serve: ServeSettings| Ok::<_, Infallible>(serve.relative_to(home)))?,
+            embedder: sources.checked("embedder", |fields| EmbedderSettings::from_fields(fields, model_base))?,
+            induction: sources.checked("induction", InductionSettings::from_fields)?,
+            hooks: sources.checked("hooks", HookSettings::checked)?,
             sources,
         })
     }
 
-    /// The settings in the form that [`crate::cli::Launch`] takes. The daemon reports a damaged file.
+    /// The settings in the form that [`crate::cli::Launch`] takes.
     pub fn up_options(&self) -> UpOptions {
         let options = UpOptions {
-            embedder: self.embedder.clone().unwrap_or_default().into_service(),
-            induction: self.induction.clone().unwrap_or_default().options,
+            embedder: self.embedder.clone().into_service(),
+            induction: self.induction.options.clone(),
             builtin_only: self.sources.text("embedder.provider") == Some("builtin"),
             ..UpOptions::default()
         };
-        self.network.clone().unwrap_or_default().under(options, self.sources.dir())
+        self.network.clone().under(options, self.sources.dir())
     }
 
     /// Whether a model or an embedder besides the built-in one is configured.
     pub fn uses_service(&self) -> bool {
-        self.induction.as_ref().is_ok_and(|induction| induction.options.provider.is_some()) || self.has_other_embedder()
+        self.induction.options.provider.is_some() || self.has_other_embedder()
     }
 
-    fn has_other_embedder(&self) -> bool {
-        self.embedder.as_ref().is_ok_and(|embedder| *embedder != EmbedderSettings::default())
+    pub(super) fn has_other_embedder(&self) -> bool {
+        self.embedder != EmbedderSettings::default()
     }
 
-    /// Checks every section, and lists all settings.
+    /// Lists all settings.
     pub fn show(&self) -> Answer<Vec<ShownSetting>> {
-        Ok(Self::parse(self.sources.clone().strict())?.sources.list())
+        self.sources.list()
     }
 }
 

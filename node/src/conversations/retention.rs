@@ -3,10 +3,7 @@
 use std::time::Duration;
 
 use super::journal::JournalFile;
-use crate::config::{
-    home::{Home, HomeError},
-    settings::HookSettings,
-};
+use crate::config::settings::HookSettings;
 
 /// Every file counts at least one disk block, so the size limit also bounds the number of runs.
 const MIN_FILE_BYTES: u64 = 4096;
@@ -18,10 +15,6 @@ pub(super) enum Expiry {
 }
 
 impl HookSettings {
-    pub(super) fn load(home: &Home) -> Result<Self, HomeError> {
-        Ok(home.config().hooks.clone()?)
-    }
-
     pub(super) fn check_interval(&self) -> Duration {
         Duration::from_secs(self.idle_seconds.min(60))
     }

@@ -124,7 +124,7 @@ impl Conversations {
         health: HealthSource,
     ) -> Result<Self, HomeError> {
         let LearningServices { ingest, episodes, teacher, reflections } = learning;
-        let settings = Arc::new(HookSettings::load(home)?);
+        let settings = Arc::new(home.config().hooks.clone());
         let dir = home.dir();
         let journals = Arc::new(Journals::new(dir.join(JOURNALS_DIR)));
         let aliases = Arc::new(RunAliases::new(dir.join(HOOKS_DIR).join("aliases.jsonl")));

@@ -32,7 +32,7 @@ use crate::{
     api::{Answer, UpReady},
     banks::{engine, threads::ThreadStore},
     config::{
-        home::{DaemonNotice, Home, HomeError, HomeLock},
+        home::{DaemonNotice, Home, HomeLock},
         induction::{InductionOptions, InductionSettings},
         settings::UpOptions,
     },
@@ -71,11 +71,10 @@ pub async fn run(
     stop: CancellationToken,
     ready: oneshot::Sender<UpReady>,
 ) -> Answer<()> {
-    let config = home.config();
-    let home = home.with_config(config.clone());
-    crate::migrations::run(&home, &lock);
+    let home = home.configured()?;
+    crate::migrations::at_start(&home, &lock);
     let provision = Provision::read(&home)?;
-    let remote = RemoteListener::bind(&config.serve.clone().map_err(HomeError::from)?).await?;
+    let remote = RemoteListener::bind(&home.config().serve).await?;
     crate::sharing::rotation::finish(&home, &lock)?;
     let (daemon, notice) = Daemon::start(home, lock, options, remote, provision).await?;
     // The daemon runs even if the caller has stopped waiting.
@@ -100,21 +99,19 @@ impl Plan {
     fn new(home: &Home, options: UpOptions) -> Result<Self, DaemonError> {
         // The manifest comes first: in a newer layout the other files may have another format.
         let (own_bank, key, config) = (home.bank()?, home.keypair()?, home.config());
-        let options = home.network_settings()?.under(options, home.dir());
+        let options = config.network.clone().under(options, home.dir());
         let mut embedder = None;
         if !options.builtin_only {
-            let settings = config.embedder.clone().map_err(HomeError::from)?.under(options.embedder.clone());
+            let settings = config.embedder.clone().under(options.embedder.clone());
             let settings = settings.map_err(|error| DaemonError::Embedder(error.to_string()))?;
             let backend = settings.backend().map_err(DaemonError::Embedder)?;
             embedder = backend.map(|(backend, texts_an_hour)| (settings, backend, texts_an_hour));
         }
-        let mut induction = config.induction.clone().map_err(HomeError::from)?;
+        let mut induction = config.induction.clone();
         induction.options = options.induction.clone().over(induction.options);
         if induction.options != InductionOptions::default() {
             induction.options.target().map_err(DaemonError::Induction)?;
         }
-        // The hook service opens last, when an error would have to stop a running engine.
-        config.hooks.clone().map_err(HomeError::from)?;
         Ok(Self { own_bank, key, options, embedder, induction })
     }
 }

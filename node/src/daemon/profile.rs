@@ -21,7 +21,7 @@ fn availability(config: &Config) -> Availability {
     match config.node.always_on {
         Some(true) => Availability::AlwaysOn,
         Some(false) => Availability::Intermittent,
-        None if config.serve.as_ref().is_ok_and(|serve| serve.address.is_some()) => Availability::AlwaysOn,
+        None if config.serve.address.is_some() => Availability::AlwaysOn,
         None if is_from_session() || may_sleep() => Availability::Intermittent,
         None => Availability::Unknown,
     }

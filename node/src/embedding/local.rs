@@ -28,7 +28,7 @@ pub fn open(name_or_folder: Option<&str>, show_progress: bool) -> Result<Arc<dyn
     options.load(&options.fetch_blocking(show_progress)?)
 }
 
-/// `embedder.json` with `"provider": "local"`.
+/// The `embedder` section with `provider = "local"`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct LocalOptions {

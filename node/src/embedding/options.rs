@@ -2,10 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    api::json,
-    service::{EmbedConfig, Provider, RemoteEmbedder, Secret, embed::DEFAULT_BATCH},
-};
+use crate::service::{EmbedConfig, Provider, RemoteEmbedder, Secret, embed::DEFAULT_BATCH};
 
 /// Texts sent in an hour when the configuration does not say: a stranger who floods the bank costs no more than this.
 pub const DEFAULT_TEXTS_AN_HOUR: u32 = 50_000;
@@ -26,12 +23,7 @@ pub(crate) enum EmbedderError {
     LocalAsService,
 }
 
-/// A second embedder as `embedder.json` in the home, or the command line, names it.
-///
-/// ```json
-/// {"provider": "openai", "url": "http://127.0.0.1:11434", "model": "qwen3-embedding:0.6b", "dim": 512, "revision": "1",
-///  "batch": 32, "texts_an_hour": 50000, "query_prefix": "Instruct: Find lessons for this task\nQuery: "}
-/// ```
+/// A second embedder as the settings or the command line name it.
 ///
 /// The key is taken from the environment, never from a file that is copied about: `FOLKLORE_EMBEDDER_KEY`, else
 /// `OPENAI_API_KEY` or `GEMINI_API_KEY`.
@@ -59,12 +51,6 @@ pub struct EmbedderOptions {
 }
 
 impl EmbedderOptions {
-    /// Reads the text of `embedder.json`.
-    pub fn parse(text: &[u8]) -> Result<Self, String> {
-        let options: Self = json::read(text).map_err(|error| error.to_string())?;
-        options.provider.map(|_| options).ok_or_else(|| EmbedderError::NoProvider.to_string())
-    }
-
     /// These, where they say something, on top of `file`. What `file` says of another provider's service is no default for this
     /// one: texts and a key would go to its address.
     pub fn over(self, file: Self) -> Self {
@@ -201,7 +187,7 @@ mod tests {
     fn what_the_file_says_of_one_service_is_not_taken_for_another() {
         let json =
             r#"{"provider":"openai","url":"http://127.0.0.1:1","model":"m","dim":8,"revision":"2","texts_an_hour":9}"#;
-        let file = EmbedderOptions::parse(json.as_bytes()).unwrap();
+        let file: EmbedderOptions = serde_json::from_str(json).unwrap();
         let named = |provider| EmbedderOptions { provider, ..EmbedderOptions::default() };
         let other = named(Some(Provider::Gemini)).over(file.clone());
         assert_eq!(other, EmbedderOptions { texts_an_hour: Some(9), ..named(Some(Provider::Gemini)) });

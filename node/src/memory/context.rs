@@ -73,7 +73,7 @@ impl Contexts {
             self.ingest.usage().asked(bank, &request.query);
         }
 
-        let search_tokens = self.banks.home.config().hooks.as_ref().map_or(0, |hooks| hooks.search_tokens);
+        let search_tokens = self.banks.home.config().hooks.search_tokens;
         let search_chars = search_tokens.saturating_mul(CHARS_PER_TOKEN);
         let may_search = run.is_some() && !audience.is_limited;
         let search_room = if may_search { search_chars.saturating_sub(progress.searched_chars) } else { 0 };

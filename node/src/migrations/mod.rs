@@ -3,12 +3,28 @@
 //! Each migration finds its work by looking at the files, and can be repeated after a crash. It therefore needs no
 //! version number, and also applies to a restored backup.
 
+mod json_settings;
 mod retired_settings;
 
-use crate::config::home::{Home, HomeLock};
+use std::path::Path;
 
-/// Called by the daemon, before it opens anything else.
-pub(crate) fn run(home: &Home, _lock: &HomeLock) {
+use clap::ArgMatches;
+
+use crate::{
+    api::Answer,
+    config::{
+        home::{Home, HomeLock},
+        toml_file,
+    },
+};
+
+/// Called by each command that reads the settings, because it would misread them otherwise. `flags` are those of `up`.
+pub(crate) fn before_reading_settings(dir: &Path, flags: &ArgMatches) -> Answer<()> {
+    json_settings::move_into_toml(dir, toml_file::named(flags))
+}
+
+/// Called by the daemon before it opens its store. Every migration that can wait until then belongs here.
+pub(crate) fn at_start(home: &Home, _lock: &HomeLock) {
     if let Err(error) = retired_settings::remove(home) {
         tracing::warn!(%error, "the ignored settings stay in folklore.toml until you remove them");
     }

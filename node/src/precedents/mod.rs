@@ -94,7 +94,7 @@ impl Precedents {
             index.insert(kept.indexed.clone());
         }
         index.refresh();
-        let hooks = config.hooks.as_ref().ok().filter(|_| config.sources.is_set("hooks.keep_seconds"));
+        let hooks = config.sources.is_set("hooks.keep_seconds").then_some(&config.hooks);
         Self {
             settings: config.precedents.clone(),
             conversation_age: hooks.map(|hooks| Duration::from_secs(hooks.keep_seconds)),

@@ -214,7 +214,7 @@ fn precedents_stop_where_they_predict_no_better_than_the_commonest_answer() {
 }
 
 fn site(home: &Path) -> Precedents {
-    Precedents::open(home, &Config::from_files(home))
+    Precedents::open(home, &Config::defaults(home))
 }
 
 fn counted(site: &Precedents) -> Vec<String> {

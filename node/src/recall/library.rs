@@ -83,7 +83,7 @@ pub(crate) struct Library {
 
 impl Library {
     pub fn new(home: &Home, me: AuthorId, store: Store, catalogue: Arc<Catalogue>, engine: EngineHandle) -> Self {
-        let has_wide_window = home.config().induction.as_ref().is_ok_and(|it| it.tuning.has_wide_window());
+        let has_wide_window = home.config().induction.tuning.has_wide_window();
         let sightings = Arc::new(LessonSightings::new(store.clone()));
         let precedents = Arc::new(Precedents::open(home.dir(), &home.config()).with_lessons(store.clone()));
         Self {
@@ -107,7 +107,7 @@ impl Library {
             precedents,
             shares_public_results: home.config().bank.share_results,
             extra_room: if has_wide_window { RULES_EXTRA_CHARS } else { 0 },
-            has_playbooks: home.config().induction.as_ref().is_ok_and(|it| it.tuning.has_playbooks()),
+            has_playbooks: home.config().induction.tuning.has_playbooks(),
             warnings: Arc::new(Memo::new(MAX_KNOWN_WARNINGS)),
             answer_scans: AnswerScans::default(),
             records: Arc::default(),

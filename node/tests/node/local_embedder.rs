@@ -99,8 +99,8 @@ mod built {
             fs::create_dir_all(copy.parent().unwrap()).unwrap();
             fs::copy(folder.join(name), copy).unwrap();
         }
-        fs::write(node.data().join("embedder.json"), json!({"provider": "local", "model": MINILM}).to_string())
-            .unwrap();
+        let settings = format!("[embedder]\nprovider = 'local'\nmodel = '{MINILM}'");
+        fs::write(node.data().join("folklore.toml"), settings).unwrap();
         node.up_args.clear();
         node.up();
         assert_eq!(recall_by_meaning(&node), identity);

@@ -70,9 +70,9 @@ pub fn outcomes(bytes: &[u8]) {
     }
 }
 
-/// The settings that a person writes down: `network.json`, `embedder.json` and `induction.json`; and what follows from them.
+/// The settings that a person writes down: the sections `network`, `embedder` and `induction`, as JSON.
 pub fn settings(bytes: &[u8]) {
-    if let Ok(settings) = NetworkSettings::parse(bytes) {
+    if let Ok(Ok(settings)) = serde_json::from_slice(bytes).map(NetworkSettings::checked) {
         let options = settings.under(UpOptions::default(), std::path::Path::new("/home"));
         let addresses = [options.listen, options.announce, options.peers, options.via];
         for text in addresses.iter().flatten() {
@@ -82,14 +82,15 @@ pub fn settings(bytes: &[u8]) {
         let limits = options.limits;
         assert!(limits.max_peers > 0 && limits.memory_bytes != Some(0), "a limit that lets nobody in is an error");
     }
-    if let Ok(options) = EmbedderOptions::parse(bytes) {
-        assert!(options.provider.is_some());
+    if let Ok(options) = serde_json::from_slice::<EmbedderOptions>(bytes)
+        && options.provider.is_some()
+    {
         assert_eq!(options.clone().over(EmbedderOptions::default()), options);
         assert_eq!(EmbedderOptions::default().over(options.clone()), options);
     }
-    if let Ok(options) = InductionOptions::parse(bytes) {
+    if let Ok(options) = serde_json::from_slice::<InductionOptions>(bytes) {
         let written = serde_json::to_vec(&options).expect("plain fields");
-        assert_eq!(InductionOptions::parse(&written), Ok(options.clone()), "what reads can be written and read");
+        assert_eq!(serde_json::from_slice(&written).ok(), Some(options.clone()), "what reads can be written and read");
         assert_eq!(InductionOptions::default().over(options.clone()), options);
     }
 }

@@ -3,7 +3,6 @@
 use std::{fs, net::SocketAddr, process::Command};
 
 use folklore_tests::{Node, command::finish, door::Door, folklore};
-use serde_json::json;
 
 use super::{client, exchange, login::session};
 
@@ -65,8 +64,8 @@ fn it_serves_tls_from_the_settings_in_the_home() {
         -subj /CN=test -addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:FALSE";
     let made = Command::new("openssl").args(args.split(' ')).current_dir(node.data()).output().expect("openssl");
     assert!(made.status.success(), "{made:?}");
-    let settings = json!({"address": "127.0.0.1:0", "tls_cert": "cert.pem", "tls_key": "key.pem"});
-    fs::write(node.data().join("serve.json"), settings.to_string()).unwrap();
+    let settings = "[serve]\naddress = '127.0.0.1:0'\ntls_cert = 'cert.pem'\ntls_key = 'key.pem'";
+    fs::write(node.data().join("folklore.toml"), settings).unwrap();
     let address = start(&mut node, "");
     let agent = Door::new(address, client(&node, "agent").token());
     assert!(agent.request("GET", "/v1/status", "").is_err(), "plain HTTP is not served");

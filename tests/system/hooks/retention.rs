@@ -9,7 +9,8 @@ use crate::hooks::conversation::{Conversation, home_contains};
 
 fn node_with(settings: &Value) -> Node {
     let mut node = Node::new("a");
-    fs::write(node.data().join("hooks.json"), settings.to_string()).unwrap();
+    let lines = settings.as_object().unwrap().iter().map(|(key, value)| format!("hooks.{key} = {value}"));
+    fs::write(node.data().join("folklore.toml"), Vec::from_iter(lines).join("\n")).unwrap();
     node.up();
     node
 }

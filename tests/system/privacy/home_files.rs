@@ -71,7 +71,6 @@ pub(super) fn well_used() -> UsedHome {
     }
     machine.node.stop();
     write(&machine.node.data().join("redact.allow"), "example-value-that-stays\n");
-    write(&machine.node.data().join("network.json"), r#"{"peers": []}"#);
     machine.ok(&["up", "--detach"]);
     machine.ok(&["down"]);
     spool_an_event(&machine);

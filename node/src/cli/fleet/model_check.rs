@@ -25,7 +25,7 @@ const MAX_SUGGESTIONS: usize = 8;
 pub(super) async fn run(args: &mut SiteArgs, dir: &Path, config: &Config, context: &mut Context) -> Answer<()> {
     let named = args.model_options(config)?;
     let is_named = named.is_some();
-    let options = named.unwrap_or_else(|| config.induction.clone().unwrap_or_default().options);
+    let options = named.unwrap_or_else(|| config.induction.options.clone());
     let Some(mut finding) = check(options, dir, is_named).await else { return Ok(()) };
     if is_named && let Some(url) = finding.azure_url() {
         let completed = args.with_model_server(&finding.target.url, &url);

@@ -108,7 +108,7 @@ impl SiteArgs {
             let question = "Which model server do your agents call? For example, https://api.openai.com [none]";
             self.upstream = prompt::ask_for(context, question, server_url)?;
         }
-        let has_model = home_config(&context.data()?)?.induction.is_ok_and(|it| it.options.provider.is_some());
+        let has_model = home_config(&context.data()?)?.induction.options.provider.is_some();
         if self.model.is_none() && self.upstream.is_some() && !has_model {
             let question = "Which of its models should write lessons? It reads finished runs, at your cost. Without \
                 one, grades and corrections become no rules. [none]";
@@ -186,7 +186,7 @@ impl SiteArgs {
         if self.model.is_none() {
             return Ok(None);
         }
-        let old = config.induction.clone().unwrap_or_default().options;
+        let old = config.induction.options.clone();
         let old_api = old.provider.filter(|_| old.client().is_none());
         let old_url = old_api.map(|api| old.url.as_deref().unwrap_or(api.default_url()));
         let url = self.model_url.as_deref().or(self.upstream.as_deref()).or(old_url);
@@ -229,7 +229,7 @@ pub(super) fn join_options(config: &Config) -> String {
     let quoted = |url: &str| if url.contains(['?', '&', '[', ';']) { format!("\"{url}\"") } else { url.to_owned() };
     let upstream = config.gateway.upstream.as_deref();
     let mut text = format!("--upstream {}", quoted(upstream.unwrap_or("URL")));
-    let options = config.induction.clone().unwrap_or_default().options;
+    let options = config.induction.options.clone();
     let Some(target) = options.target().ok().filter(|target| target.client().is_none()) else { return text };
     text += &format!(" --model {}", target.model);
     if upstream != Some(target.url.as_str()) {

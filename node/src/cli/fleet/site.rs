@@ -34,7 +34,7 @@ pub(super) async fn apply(args: &mut SiteArgs, is_new: bool, context: &mut Conte
     model_check::run(args, &dir, &config, context).await?;
     let mut changes = args.gateway_changes();
     let for_daemon = args.daemon_changes(&config)?;
-    if is_new && config.hooks.as_ref().is_ok_and(|hooks| hooks.evaluations.is_none()) {
+    if is_new && config.hooks.evaluations.is_none() {
         // It matters only with a model, and a new model restarts the daemon anyway.
         changes.push(Change::Set("hooks.evaluations", true.into()));
     }
@@ -117,7 +117,7 @@ async fn limit_runs(context: &Context) -> Answer<()> {
 
 /// A new site needs the setting even without a model, to give its agents other sites' rules whole.
 fn widens_window(config: &Config, is_new: bool, names_model: bool) -> bool {
-    let Ok(induction) = &config.induction else { return false };
+    let induction = &config.induction;
     induction.tuning.window.is_none() && (is_new || (names_model && induction.options.provider.is_none()))
 }
 

@@ -12,7 +12,7 @@ use crate::{
         prompt::{confirm, is_interactive},
         up::SavedFlags,
     },
-    config::{self, home::Home},
+    config,
     interfaces::client::detach,
     service::headless::{Client, ClientModel},
     workspace::coding_agents::{Agent, path_variable},
@@ -45,8 +45,7 @@ fn author(agent: Agent) -> Option<Client> {
 
 fn has_model(home: &Path) -> bool {
     let saved = SavedFlags::read(home).and_then(|flags| flags.parse()?.config(home));
-    let options = saved.ok().and_then(|config| Home::at(home).with_config(config.into()).induction_options().ok());
-    options.is_some_and(|options| options.provider.is_some())
+    saved.is_ok_and(|config| config.induction.options.provider.is_some())
 }
 
 /// Fails if `--reflect` cannot be followed. Call it before anything is installed.

@@ -26,6 +26,7 @@ pub(in crate::cli) struct UpArgs(pub(super) ArgMatches);
 
 impl UpArgs {
     pub fn config_alone(&self, dir: &Path) -> Answer<Config> {
+        crate::migrations::before_reading_settings(dir, &self.0)?;
         Config::load(dir, &self.0)
     }
 
@@ -145,7 +146,7 @@ fn discovery() -> [Arg; 2] {
 fn embedder() -> [Arg; 4] {
     [
         value("embedder.provider", "embedder", "NAME").value_parser(EMBEDDERS).help(
-            "Embedder, overriding embedder.json in the home: 'local' (a transformer, downloaded once), 'openai' (any \
+            "Embedder, overriding embedder.provider: 'local' (a transformer, downloaded once), 'openai' (any \
              compatible /v1/embeddings), 'gemini' or 'builtin'. A service's API key is read from \
              FOLKLORE_EMBEDDER_KEY, OPENAI_API_KEY or GEMINI_API_KEY",
         ),

@@ -8,7 +8,7 @@ use super::{
     serving::HomeLock,
 };
 use crate::{
-    config::{Config, induction::InductionOptions, settings::NetworkSettings},
+    config::Config,
     embedding::{EmbedderOptions, EmbedderSettings},
 };
 
@@ -17,25 +17,11 @@ const ANSWERING: &str = "answering.json";
 const ALLOW: &str = "redact.allow";
 
 impl Home {
-    /// The configured network settings.
-    pub fn network_settings(&self) -> Result<NetworkSettings, HomeError> {
-        Ok(self.config().network.clone()?)
-    }
-
-    /// The configured induction model; empty if there is none.
-    pub fn induction_options(&self) -> Result<InductionOptions, HomeError> {
-        Ok(self.config().induction.clone()?.options)
-    }
-
-    /// The configured embedding service; empty if there is none, or a local model is configured.
-    pub fn embedder_options(&self) -> Result<EmbedderOptions, HomeError> {
-        self.embedder_settings().map(EmbedderSettings::into_service)
-    }
-
-    /// The embedder that the home names. That of `embedder.json` counts even if a flag keeps this daemon from using it.
-    pub(crate) fn embedder_settings(&self) -> Result<EmbedderSettings, HomeError> {
-        let overriding = self.config.as_ref().filter(|config| config.sources.is_overridden("embedder"));
-        Ok(overriding.map_or_else(|| Config::from_files(&self.dir).embedder, |config| config.embedder.clone())?)
+    /// Whether the home has an embedder besides the built-in one. That of its file counts even if a flag keeps this
+    /// daemon from using it.
+    pub(crate) fn names_embedder(&self) -> bool {
+        let in_file = Config::from_file(&self.dir).is_ok_and(|config| config.has_other_embedder());
+        in_file || self.config().has_other_embedder()
     }
 
     /// The embedding service that last served queries; empty if the built-in embedder did.

@@ -13,7 +13,7 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use super::error::HomeError;
 use crate::{
-    api::json,
+    api::{Answer, json},
     config::{Config, private_files::optional},
     integrity::{
         checksum,
@@ -30,7 +30,7 @@ const MAX_FILE_BYTES: u64 = 2 * 1024 * 1024;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Home {
     pub(super) dir: PathBuf,
-    /// Set for a daemon. Otherwise settings come from the JSON files alone.
+    /// Set for a daemon.
     pub(super) config: Option<Arc<Config>>,
 }
 
@@ -89,9 +89,18 @@ impl Home {
         Self { config: Some(config), ..self }
     }
 
-    /// The daemon's configuration, or else what the JSON files say now.
+    /// Reads the home's `folklore.toml`, unless the home has a configuration already.
+    pub(crate) fn configured(self) -> Answer<Self> {
+        if self.config.is_some() {
+            return Ok(self);
+        }
+        let config = Config::from_file(&self.dir)?;
+        Ok(self.with_config(Arc::new(config)))
+    }
+
+    /// The daemon's configuration, or else the defaults.
     pub(crate) fn config(&self) -> Arc<Config> {
-        self.config.clone().unwrap_or_else(|| Arc::new(Config::from_files(&self.dir)))
+        self.config.clone().unwrap_or_else(|| Arc::new(Config::defaults(&self.dir)))
     }
 
     pub(super) fn damaged(&self, name: &str, reason: impl Display, remedy: &'static str) -> HomeError {

@@ -8,10 +8,7 @@ use std::{
 use folklore_protocol::bank::MAX_BANK_NAME_BYTES;
 
 use super::notice::DaemonNotice;
-use crate::{
-    api::{ApiError, ErrorCode},
-    config::sources::DamagedFile,
-};
+use crate::api::{ApiError, ErrorCode};
 
 /// The most banks that a home can join. A ticket may be a few kilobytes, and `home.json` is read whole.
 pub const MAX_TICKETS: usize = 64;
@@ -75,15 +72,6 @@ impl HomeError {
     pub(super) fn io(path: &Path) -> impl FnOnce(io::Error) -> Self {
         let path = path.to_owned();
         move |source| Self::Io { path, source }
-    }
-}
-
-impl From<DamagedFile> for HomeError {
-    fn from(DamagedFile { path, reason, os_error }: DamagedFile) -> Self {
-        match os_error {
-            Some(code) => Self::Io { path, source: io::Error::from_raw_os_error(code) },
-            None => Self::Damaged { path, reason, remedy: CORRECT_OR_REMOVE },
-        }
     }
 }
 

@@ -185,7 +185,7 @@ pub(crate) const FILES: &[HomeFile] = &[
         &["network.json", "serve.json", "embedder.json", "induction.json", "hooks.json"],
         Settings,
         Absent,
-        "older forms of settings",
+        "settings of earlier releases, until they are moved into `folklore.toml`",
     ),
     copied(
         &["swarm.key", "redact.allow"],

@@ -11,12 +11,7 @@ use super::{
     DEFAULT_TOKENS_AN_HOUR, InductionError, InductionOptions, PROVIDERS, Target, check_range,
 };
 use crate::{
-    api::json,
-    config::{
-        declare::{Declared, section},
-        environment,
-        kind::Kind,
-    },
+    config::{declare::section, environment, kind::Kind},
     service::{
         chat::Sampling,
         headless::{Client, ClientModel},
@@ -43,30 +38,16 @@ pub(crate) struct InductionSettings {
 }
 
 impl InductionSettings {
-    pub fn from_fields(mut fields: Map<String, Value>) -> Result<Self, InductionError> {
+    pub fn from_fields(fields: Map<String, Value>) -> Result<Self, InductionError> {
         let tuning: Tuning = deserialize(&fields)?;
         tuning.check()?;
         // The `fleet` commands save these keys also where only the daemon's environment names the model.
         if !fields.is_empty() && fields.keys().all(|key| ["playbook", "window"].contains(&key.as_str())) {
             return Ok(Self { options: InductionOptions::default(), tuning });
         }
-        // Only unknown keys remain, which `InductionOptions` rejects by name.
-        let known = Tuning::settings("induction");
-        fields.retain(|name, _| known.iter().all(|setting| setting.key.strip_prefix("induction.") != Some(name)));
-        deserialize::<_, InductionOptions>(&fields)?;
         let options = tuning.options()?;
         options.check()?;
         Ok(Self { options, tuning })
-    }
-}
-
-impl InductionOptions {
-    /// Parses the text of `induction.json`.
-    ///
-    /// # Errors
-    /// A message for the user, if the text is invalid.
-    pub fn parse(text: &[u8]) -> Result<Self, String> {
-        Ok(InductionSettings::from_fields(json::read(text).map_err(|error| error.to_string())?)?.options)
     }
 }
 

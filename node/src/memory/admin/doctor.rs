@@ -13,7 +13,6 @@ use crate::{
     api::{self, Answer, BankState, Check, MemberState, NatKind},
     banks::engine::Snapshot,
     config::settings::RAISED_BY,
-    embedding::EmbedderSettings,
     learning::ingest::SharedRule,
     network::DialError,
     privacy::sanitize::{brief, redacted},
@@ -42,7 +41,7 @@ impl Admin {
         checks.extend(self.banks.all().iter().filter_map(|bank| self.ingest.check_write_tokens(bank)));
         checks.extend(self.check_capacity());
         let info = self.peers.network_info(snapshot);
-        if self.banks.home.config().network.as_ref().is_ok_and(|network| network.no_listen) {
+        if self.banks.home.config().network.no_listen {
             let relays = format!("no direct connections are accepted; reachable through {} relays", info.relays.len());
             checks.push(Check::new("listening", true, "off, as configured: this node dials its peers"));
             checks.push(Check::new("reachable", true, relays));
@@ -235,7 +234,7 @@ impl Admin {
         match &self.embedders.embedding {
             Some(embedding) => Some(embedding.progress()).filter(|p| !p.has_taken_over).map(|p| p.service),
             // The daemon may have been started without the configured embedder.
-            None if self.banks.home.embedder_settings().is_ok_and(|named| named == EmbedderSettings::default()) => None,
+            None if !self.banks.home.names_embedder() => None,
             None => Some("the embedding service that the home names".into()),
         }
     }

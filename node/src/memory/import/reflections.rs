@@ -115,7 +115,7 @@ impl<'a> ImportedConversations<'a> {
     /// Returns whether it has.
     pub fn remove_evaluations(&self, run: &mut Run, notes: &mut api::ImportNotes) -> bool {
         if run.outcome.judged_by.as_deref() != Some(EVALUATION_EVENT)
-            || self.jobs.banks.home.config().hooks.as_ref().is_ok_and(|hooks| hooks.evaluations == Some(true))
+            || self.jobs.banks.home.config().hooks.evaluations == Some(true)
         {
             return false;
         }

@@ -100,7 +100,7 @@ impl Usage {
         self.ended.load(home.dir());
         self.turns.open(home.dir());
         // The daemon has refused damaged settings before this.
-        let share = home.config().hooks.as_ref().map_or(0.0, |hooks| hooks.control_share);
+        let share = home.config().hooks.control_share;
         self.control.get_or_init(|| ControlGroup::open(home.dir(), share));
     }
 

@@ -2,10 +2,7 @@
 
 use std::time::{Duration, SystemTime};
 
-use folklore_node::{
-    induction::InductionOptions,
-    service::{ChatConfig, ChatModel, ChatProvider, Secret, chat::Prompt},
-};
+use folklore_node::service::{ChatConfig, ChatModel, ChatProvider, Secret, chat::Prompt};
 use serde_json::{Value, json};
 
 use super::{Site, assert_fell_back, completion, error, induce, reply, serve};
@@ -50,7 +47,7 @@ async fn each_provider_gets_a_schema_and_the_sampling_settings() {
     ] {
         let server = serve(|_, _| None).await;
         let settings = json!({"provider": provider, "url": server.url, "model": "m", "temperature": 0.5, "reasoning_effort": "low"});
-        let site = Site::start("induction.json", &settings).await;
+        let site = Site::start("induction", &settings).await;
         site.import(provider, "north", 2).await;
         assert_eq!(site.finish().await.1, [format!("{provider}:m")]);
         let body = server.requests().remove(0).2;
@@ -61,14 +58,6 @@ async fn each_provider_gets_a_schema_and_the_sampling_settings() {
         for local_only in ["maxLength", "maxItems", "room 1: 2026-01-05"] {
             assert_eq!(schema.contains(local_only), provider == "openai", "{schema}");
         }
-    }
-}
-
-#[test]
-fn settings_out_of_range_are_named() {
-    for (key, value) in [("temperature", 3), ("context_tokens", 10), ("concurrency", 0)] {
-        let text = json!({"provider": "openai", key: value}).to_string();
-        assert!(InductionOptions::parse(text.as_bytes()).unwrap_err().starts_with(&format!("{key} must")));
     }
 }
 
@@ -199,7 +188,7 @@ async fn a_local_server_gets_one_job_at_a_time_unless_configured() {
     for (concurrency, expected) in [(None, 1), (Some(2), 2)] {
         let server = fake_model::Fake::new(vec![Act::Slow; 3]).await;
         let settings = json!({"provider": "openai", "url": server.url, "model": "m", "concurrency": concurrency});
-        let site = Site::start("induction.json", &settings).await;
+        let site = Site::start("induction", &settings).await;
         for booking in ["north", "south", "east"] {
             site.import("openai", booking, 1).await;
         }
@@ -213,7 +202,7 @@ async fn a_local_server_gets_one_job_at_a_time_unless_configured() {
 async fn a_slow_answer_is_charged_in_full_and_requested_at_most_three_times() {
     let server = fake_model::Fake::new(vec![Act::Slow; 30]).await;
     let settings = json!({"provider": "anthropic", "url": server.url, "model": "m", "timeout_s": 2});
-    let site = Site::start("induction.json", &settings).await;
+    let site = Site::start("induction", &settings).await;
     site.import("anthropic", "north", 1).await;
     until("the job fails", async || site.node.get("jobs").await["failed"] == 1).await;
     let metrics = site.node.text("/metrics").await;
@@ -230,8 +219,7 @@ async fn a_reasoning_model_is_not_decoded_greedily() {
     for (model, temperatures) in [("qwen3:8b", json!([null])), ("unknown", json!([0, null]))] {
         let loops = loops.clone();
         let server = serve(move |_, body| reply(200, &loops).filter(|_| body["temperature"] == 0)).await;
-        let site =
-            Site::start("induction.json", &json!({"provider": "openai", "url": server.url, "model": model})).await;
+        let site = Site::start("induction", &json!({"provider": "openai", "url": server.url, "model": model})).await;
         site.import("openai", "north", 1).await;
         assert_eq!(site.finish().await.1, [format!("openai:{model}")]);
         let sent: Value = server.requests().iter().map(|request| request.2["temperature"].clone()).collect();

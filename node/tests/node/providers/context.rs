@@ -82,7 +82,7 @@ async fn silent_truncation_is_noticed_once_and_its_answer_discarded() {
 async fn a_configured_window_is_respected_from_the_first_request() {
     let server = serve(|_, _| None).await;
     let settings = json!({"provider": "openai", "url": server.url, "model": "m", "context_tokens": WINDOW});
-    let site = Site::start("induction.json", &settings).await;
+    let site = Site::start("induction", &settings).await;
     site.import("openai", "north", STEPS).await;
     assert_eq!(site.finish().await.1, ["openai:m"]);
     assert!((WINDOW / 2..WINDOW).contains(&tokens(&server.requests()[0].2)));

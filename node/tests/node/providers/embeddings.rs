@@ -33,7 +33,7 @@ async fn a_long_text_is_shortened_and_an_unexplained_failure_is_set_aside() {
             if is_long { error(status, message) } else { openai(body) }
         })
         .await;
-        let site = Site::start("embedder.json", &json!({"provider": "openai", "url": server.url, "model": "m"})).await;
+        let site = Site::start("embedder", &json!({"provider": "openai", "url": server.url, "model": "m"})).await;
         site.node.post("teach", &lesson("Bleed the pump", &"Open the valve until no air comes. ".repeat(72))).await;
         site.node.post("teach", &lesson("The lift is loud", "Rooms beside the lift are loud at night.")).await;
         until(message, async || {

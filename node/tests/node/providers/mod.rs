@@ -47,22 +47,23 @@ fn completion(text: &str, finish_reason: &str) -> Value {
     json!({"choices": [{"message": {"content": text}, "finish_reason": finish_reason}]})
 }
 
-/// A daemon whose home has one settings file.
+/// A daemon whose home has one section of settings.
 struct Site {
     node: Running,
     dir: tempfile::TempDir,
 }
 
 impl Site {
-    async fn start(file: &str, settings: &Value) -> Self {
+    async fn start(section: &str, settings: &Value) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let (home, _) = Home::create(&dir.path().join("home"), "home").unwrap();
-        std::fs::write(home.dir().join(file), settings.to_string()).unwrap();
+        let lines = settings.as_object().unwrap().iter().map(|(key, value)| format!("{section}.{key} = {value}"));
+        std::fs::write(home.dir().join("folklore.toml"), Vec::from_iter(lines).join("\n")).unwrap();
         Self { node: Running::start(home.dir(), UpOptions::default()).await, dir }
     }
 
     async fn inducing(provider: &str, server: &Fake<()>) -> Self {
-        Self::start("induction.json", &json!({"provider": provider, "url": server.url, "model": "m"})).await
+        Self::start("induction", &json!({"provider": provider, "url": server.url, "model": "m"})).await
     }
 
     /// Imports a failed run of `steps` tool calls, from which the rules can extract a pitfall.
