@@ -189,14 +189,12 @@ def test_a_restarted_gateway_corrects_an_ended_run(daemon: Daemon, model: Upstre
     reply_with(upstream, "I cannot help.")
     guess = "Refuse every request about the balance of a card."
     operation = {"quote": "I cannot help", "action": "add", "kind": "strategy", "text": guess}
-    lesson = {"title": "Refuse", "applies_when": "A balance", "content": f"{guess} Be polite."}
-    evidence = [{"step": 4, "quote": "balance"}]
-    reply_with(model, json.dumps({"operations": [operation], "lessons": [{**lesson, "evidence": evidence}]}))
+    reply_with(model, json.dumps({"operations": [operation]}))
     with gateway(daemon, upstream.url) as url:
         converse(url, "KB_search")
         end(url, None).raise_for_status()
         settle(daemon)
-    assert len(daemon.cli("list")["lessons"]) == 2
+    assert len(daemon.cli("list")["lessons"]) == 1
     add_lesson(model, "The right calls were", "Grant a rebate after an overdraft.", "overdraft")
     with gateway(daemon, upstream.url) as url:
         assert [end(url, bad).status_code for bad in ["x" * 16385, ["a list"]]] == [400, 400]
@@ -227,7 +225,7 @@ def test_a_lesson_without_a_correction_keeps_the_handbooks_words(daemon: Daemon,
     with serving() as upstream, gateway(daemon, upstream.url) as url:
         reply_with(upstream, "Done.")
         converse(url, tool)
-        httpx.post(f"{url}/folklore/end", headers={"Folklore-Run": "first"}, timeout=TIMEOUT).raise_for_status()
+        end(url, None).raise_for_status()
     lesson = redacted_lesson(daemon, model)
     assert rule in lesson
     assert not any(private in lesson for private in ("Mark", "epilepsy", "9034")), lesson

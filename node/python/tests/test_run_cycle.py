@@ -95,7 +95,7 @@ def test_a_name_in_an_induced_lesson_waits_and_costs_no_further_call(
     daemon = new_daemon()
     daemon.cli("init")
     (daemon.home / "folklore.toml").write_text(
-        f"[induction]\nprovider = 'openai'\nmodel = 'm'\nurl = '{upstream.url}'\n"
+        f"[induction]\nprovider = 'openai'\nmodel = 'm'\nurl = '{upstream.url}'\nepisodes = false\n"
     )
     with (
         Memory(home=daemon.start().home) as memory,

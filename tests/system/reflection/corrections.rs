@@ -33,6 +33,12 @@ pub(super) fn rule(action: &str, text: &str) -> Value {
     json!({"quote": EXPECTED, "action": action, "kind": "decision", "text": text, "when": ["dividend yield"]})
 }
 
+/// What a model might make of the wrong answer without a correction.
+pub(super) fn guess() -> Value {
+    let text = "State every dividend yield in whole percent.";
+    json!({"quote": "The dividend yield is 7 percent.", "action": "add", "kind": "strategy", "text": text})
+}
+
 fn context(node: &Node, query: &str) -> String {
     post(node, "context", json!({"query": query, "project": "desk"}))["text"].to_string()
 }
@@ -81,11 +87,7 @@ fn a_task_gets_the_rule_of_each_subject_that_it_names_and_of_no_similar_one() {
 fn a_late_correction_withdraws_what_earlier_readings_taught() {
     for outcome in ["success", "failure"] {
         let site = Site::new("a");
-        let guess = json!({"lessons": [{
-            "title": "State percent", "applies_when": "A dividend yield is wanted",
-            "content": "State every dividend yield in whole percent.", "evidence": [{"step": 1, "quote": "7 percent"}],
-        }]});
-        site.model.follow(move |_| guess.to_string());
+        site.answer(&[guess()]);
         let ended = post(&site.node, "end", json!({"run": answer_wrongly(&site.node), "outcome": outcome}));
         site.reflected(1);
         assert_eq!(site.lessons().len(), 1);
@@ -165,7 +167,6 @@ fn a_correction_is_whole_up_to_its_limit_and_refused_beyond() {
 #[test]
 fn a_long_reason_reaches_the_model_whole() {
     let site = Site::new("a");
-    site.model.follow(|_| json!({"lessons": []}).to_string());
     let reason = "Use the net one.".repeat(256);
     post(&site.node, "end", json!({"run": answer_wrongly(&site.node), "outcome": "failure", "reason": reason}));
     assert!(site.reflected(1).contains(&reason));

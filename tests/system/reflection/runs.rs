@@ -81,17 +81,13 @@ fn a_customer_states_no_rule_and_leaves_no_data_in_a_lesson() {
 fn a_bare_message_that_was_never_overcome_teaches_by_its_phrase() {
     let site = Site::new("a");
     let message = "the shelf of Ingrid Halvorsen is too full for one batch";
-    let text = "`fire_batch` refuses a full shelf, as for Ingrid Halvorsen. Do not retry it.";
-    site.answer_and_reword(
-        &[json!({"quote": message, "action": "add", "kind": "pitfall", "text": text, "when": [message]})],
-        "`fire_batch` refuses a full batch. Do not retry it.",
-    );
+    let text = "`fire_batch` refuses a full batch. Do not retry it.";
+    site.answer(&[json!({"quote": message, "action": "add", "kind": "pitfall", "text": text, "when": [message]})]);
     let mut second = Unattended::new(&site.node, "second", "The mugs are ready");
     let mut first = Unattended::new(&site.node, "first", "Fire batch 12");
     first.call("result = fire_batch(batch_id='12')\nprint(result)", message);
     first.end(None);
-    site.reflected(2);
-    assert!(site.model.prompts()[0].contains("no mark of an error"));
+    assert!(site.reflected(1).contains("no mark of an error"));
     let reply = second.call(FIRE, "the shelf of Tom Oakes is too full for one batch");
     assert!(reply.contains("`fire_batch` refuses") && !reply.contains("Halvorsen"), "{reply}");
 }

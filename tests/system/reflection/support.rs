@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::{
     Site, add_refresh,
-    corrections::{EXPECTED, RULE, answer_wrongly, correct, post, rule},
+    corrections::{EXPECTED, RULE, answer_wrongly, correct, guess, post, rule},
     meet_stale_theme,
 };
 use crate::hooks::conversation::Conversation;
@@ -101,14 +101,9 @@ fn the_owner_does_not_withdraw_what_another_member_taught_too() {
     assert_eq!(site.node.lesson_ids(), [id]);
 }
 
-/// Ends a run as a success, from which the model induces a lesson. Returns the run's name.
-fn induce(site: &Site) -> Value {
-    let guess = json!({"lessons": [{
-        "title": "State percent", "applies_when": "A dividend yield is wanted",
-        "content": "State every dividend yield in whole percent.", "evidence": [{"step": 1, "quote": "7 percent"}],
-    }]});
-    site.model.follow(move |_| guess.to_string());
-    // With the task of the other runs, the model would be asked for a contrast too.
+/// Ends a run as a success, from which the model draws a lesson. Returns the run's name.
+fn learn_from_pass(site: &Site) -> Value {
+    site.answer(&[guess()]);
     let task = "What is the dividend yield of this fund?";
     let run = post(&site.node, "begin", json!({"task": task, "tags": ["project:desk"]}))["run"].take();
     post(&site.node, "step", json!({"run": run, "n": 1, "action": "respond: The dividend yield is 7 percent."}));
@@ -120,12 +115,12 @@ fn induce(site: &Site) -> Value {
 #[test]
 fn a_new_label_takes_back_only_its_own_runs_support_also_after_a_restart() {
     let mut site = Site::new("a");
-    let induced = induce(&site);
-    assert_eq!(only_source(&site)["name"], induced);
+    let passed = learn_from_pass(&site);
+    assert_eq!(only_source(&site)["name"], passed);
     let confirming = confirm_rule(&site);
     site.node.stop();
     site.node.up();
-    review(&site, &induced, SLIP, &[]);
+    review(&site, &passed, SLIP, &[]);
     assert_eq!(site.lessons().len(), 1);
     review(&site, &confirming, SLIP, &[]);
     assert!(site.lessons().is_empty());
