@@ -6,7 +6,6 @@
 mod agent;
 mod audit;
 mod collusion;
-mod compat;
 mod corrections;
 pub(crate) mod faults;
 mod governance;
@@ -47,8 +46,6 @@ pub use audit::{
     NOTHING_FORGED, NOTHING_REVOKED_SERVED, NOTHING_WITHDRAWN_SERVED, QUEUES_ARE_BOUNDED, REMOVED_GET_NOTHING,
     REQUESTS_ARE_ANSWERED, ROOTS_ARE_EQUAL, VISIBLE_BANKS_ARE_EQUAL,
 };
-#[allow(deprecated, reason = "keeps the released path")]
-pub use compat::run;
 
 /// The node that owns the bank.
 const OWNER: usize = 0;

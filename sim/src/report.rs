@@ -4,7 +4,6 @@ mod axis;
 pub(crate) mod by_task;
 mod columns;
 pub mod compare;
-mod compat;
 mod conclusion;
 mod csv;
 pub mod grid;
@@ -26,8 +25,6 @@ mod timeline;
 
 use std::{io, path::Path};
 
-#[allow(deprecated, reason = "keeps the released path")]
-pub use self::compat::write;
 use self::{columns::Column, plots::Plot, setting::Setting};
 pub use crate::number::number;
 use crate::{results::StudyResults, scenario::Scenario};

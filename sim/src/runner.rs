@@ -1,8 +1,6 @@
 //! Runs a scenario's seeds and arms in parallel. Results are aggregated in seed order, so they do not depend on the
 //! thread count.
 
-mod compat;
-
 use std::{
     collections::BTreeMap,
     panic::{AssertUnwindSafe, catch_unwind},
@@ -16,8 +14,6 @@ use std::{
 
 use rayon::iter::{ParallelBridge, ParallelIterator};
 
-#[allow(deprecated, reason = "keeps the released path")]
-pub use self::compat::shipped;
 use crate::{
     checks::Violation,
     experiment,

@@ -24,7 +24,6 @@
 //! Unknown keys and invalid values are errors with a line number. Nodes are indexed across sites in file order, and
 //! selected by site: `"a"` is all of site a, `"a/0"` its first node, `"a/0-3"` its first four, `"*"` all nodes.
 
-mod compat;
 pub(crate) mod cuts;
 mod defaults;
 mod deserializer;

@@ -115,10 +115,6 @@ pub struct Catalogue {
     opening: Opening,
 }
 
-// Keeps the public type unwind safe: `parking_lot` locks lack these auto traits.
-impl std::panic::UnwindSafe for Catalogue {}
-impl std::panic::RefUnwindSafe for Catalogue {}
-
 /// Banks and their members.
 impl Catalogue {
     /// Adds an empty bank.

@@ -41,9 +41,6 @@ pub(super) struct Registry {
     psk_handshakes: Mutex<HashSet<Multiaddr>>,
 }
 
-// Keeps the public API unwind safe: parking_lot's mutex lacks this marker.
-impl std::panic::RefUnwindSafe for Registry {}
-
 impl Registry {
     pub(super) fn link(&self, peer: &PeerKey) -> Option<Arc<SendQueue>> {
         self.links.lock().get(peer).map(|(link, _)| link.clone())

@@ -340,7 +340,7 @@ pub struct ForgetResponse {
 /// Request body of `forget`, which may concern all members.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct DetailedForgetRequest {
+pub(crate) struct ForgetRequest {
     /// Lesson id or prefix.
     pub id: String,
     /// Also withdraw the lesson in each bank that has it, and ask the members to erase it. Only its author or a curator

@@ -12,7 +12,6 @@ use serde::{Deserialize, Serialize};
 mod agent_stats;
 mod banks;
 mod briefing;
-mod compat;
 mod context;
 mod correction;
 mod cost;
@@ -67,8 +66,6 @@ mod why;
 pub(crate) use agent_stats::*;
 pub(crate) use banks::*;
 pub(crate) use briefing::*;
-#[allow(deprecated, reason = "keeps the released path")]
-pub use compat::{ForgetRequest, MemoryApi, RecallResponse};
 pub(crate) use context::UpcomingRun;
 pub use context::{ContextRequest, ContextResponse, OtherBanks};
 pub(crate) use correction::*;

@@ -303,7 +303,7 @@ impl From<Hit> for DetailedHit {
     }
 }
 
-/// Response of `recall` with the origin of each hit. Its JSON extends the [plain response](super::RecallResponse).
+/// Response of `recall`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub struct DetailedRecall {

@@ -4,7 +4,7 @@ use clap::Args;
 
 use super::Context;
 use crate::{
-    api::{Answer, BankErasure, DetailedForget, DetailedForgetRequest},
+    api::{Answer, BankErasure, DetailedForget, ForgetRequest},
     privacy::sanitize::brief,
 };
 
@@ -18,7 +18,7 @@ pub(super) struct ForgetArgs {
 }
 
 pub(super) async fn run(args: ForgetArgs, context: &mut Context) -> Answer<u8> {
-    let request = DetailedForgetRequest { id: args.id, everywhere: args.everywhere };
+    let request = ForgetRequest { id: args.id, everywhere: args.everywhere };
     context.post("forget", &request, text).await
 }
 

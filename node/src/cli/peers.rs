@@ -163,3 +163,39 @@ fn complete(peer: &PeerInfo) -> String {
         None => "not complete yet".to_owned(),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::api::CircuitInfo;
+
+    #[test]
+    fn a_listing_shows_the_limits_of_a_relay_and_pending_dials() {
+        let at = TimeMs(1_700_000_000_000);
+        let peer = PeerInfo {
+            id: "peer".into(),
+            addresses: vec![],
+            connected: true,
+            last_sync: Some(at),
+            complete_as_of: Default::default(),
+            bytes_in: 2048,
+            bytes_out: 100,
+            route: Some(RouteKind::Relayed),
+            circuit: Some(CircuitInfo { limit_bytes: Some(131_072), limit_seconds: Some(120) }),
+            named: true,
+            next_attempt: None,
+            failed_attempts: 0,
+            last_error: None,
+            barred_until: None,
+        };
+        let last_error = Some("unreachable".into());
+        let dial = DialInfo { address: "hub:1".into(), next_attempt: Some(at), failed_attempts: 3, last_error };
+        let text = listing(&[peer], &[dial]);
+        for part in [
+            "connected by relay (128.00 KiB or 120 s per circuit)  last sync 2023-11-14T22:13:20.000Z",
+            "no response yet from hub:1: tried 3 times, again at 2023-11-14T22:13:20.000Z: unreachable",
+        ] {
+            assert!(text.contains(part), "{text}");
+        }
+    }
+}

@@ -140,3 +140,14 @@ fn storage(s: &StorageInfo) -> String {
     lines.extend(s.verifying.map(|v| format!("verifying: {} of {}", v.done, v.total)));
     lines.join("\n")
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_limits_that_were_reached_are_listed() {
+        let limit_hits = [("peers".to_owned(), 2), ("dials".to_owned(), 0)].into();
+        assert_eq!(limits(&NetworkInfo { limit_hits, ..NetworkInfo::default() }), "hit: peers 2 times");
+    }
+}

@@ -417,7 +417,7 @@ fn start_embedding(
     let former = settings.former(previous);
     let (home, lock) = (home.clone(), Arc::clone(lock));
     let remember = move || home.set_active_embedder(&lock, &settings).map_err(|error| error.to_string());
-    Embedding::start_backend(backend, former, texts_an_hour, store.clone(), Box::new(remember), Arc::clone(catalogue))
+    Embedding::start(backend, former, texts_an_hour, store.clone(), Box::new(remember), Arc::clone(catalogue))
 }
 
 fn random<const N: usize>() -> Result<[u8; N], DaemonError> {
@@ -429,8 +429,6 @@ fn random<const N: usize>() -> Result<[u8; N], DaemonError> {
 #[cfg(test)]
 pub(crate) mod tests {
     use std::path::Path;
-
-    use serde_json::{Value, json};
 
     use super::*;
     use crate::memory::Services;
@@ -446,37 +444,6 @@ pub(crate) mod tests {
         let dir = tempfile::tempdir().unwrap();
         let node = open_new_node(dir.path()).await;
         tokio::task::block_in_place(|| test(node.memory.services()));
-        node.close().await;
-    }
-
-    fn request<T: serde::de::DeserializeOwned>(fields: Value) -> T {
-        serde_json::from_value(fields).unwrap()
-    }
-
-    /// The daemon's routes do not use this trait, so no other test reaches it.
-    #[tokio::test(flavor = "multi_thread")]
-    #[allow(deprecated, reason = "tests the deprecated trait")]
-    async fn the_released_memory_api_serves_lessons_runs_and_banks() {
-        use crate::api::MemoryApi;
-
-        let dir = tempfile::tempdir().unwrap();
-        let node = open_new_node(dir.path()).await;
-        let memory = &node.memory;
-
-        let lesson = json!({"kind": "strategy", "title": "Rotate the nginx logs", "content": "Send USR1 afterwards."});
-        let id = json!({"id": memory.teach(request(lesson)).await.unwrap().id});
-        let found = json!(memory.recall(request(json!({"task": "Rotate the nginx logs"}))).await.unwrap());
-        assert_eq!(found["hits"][0]["lesson"]["id"], id["id"]);
-        let withdrawn = json!(memory.withdraw(request(id.clone())).await.unwrap());
-        assert_eq!(withdrawn["standing"]["state"], "withdrawn");
-        assert_eq!(json!(memory.show(request(id)).await.unwrap())["lesson"]["content"], "Send USR1 afterwards.");
-
-        let run = json!(memory.begin(request(json!({"task": "Build the site"}))).await.unwrap())["run"].take();
-        memory.step(request(json!({"run": run, "n": 1, "action": "make"}))).await.unwrap();
-        assert_eq!(json!(memory.runs(request(json!({}))).await.unwrap())["runs"][0]["steps"], 1);
-
-        memory.bank_create("team".into(), false).await.unwrap();
-        assert_eq!(memory.bank_list().await.unwrap().banks.len(), 2);
         node.close().await;
     }
 }

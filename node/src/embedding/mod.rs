@@ -10,7 +10,6 @@
 //! It therefore survives a crash and cannot diverge from the store.
 
 mod backend;
-mod compat;
 mod hub;
 pub mod local;
 mod options;
@@ -33,8 +32,6 @@ use folklore_store::{
 };
 use parking_lot::Mutex;
 
-#[allow(deprecated, reason = "keeps the released path")]
-pub use self::compat::Services;
 pub use self::options::{DEFAULT_TEXTS_AN_HOUR, EmbedderOptions};
 pub(crate) use self::{
     backend::Backend,
@@ -126,7 +123,7 @@ struct State {
 impl Embedding {
     /// Starts embedding the catalogue's lessons. `former` serves queries until `backend` takes over, which `remember`
     /// then records for the next start. Must be called in a runtime.
-    pub(crate) fn start_backend(
+    pub(crate) fn start(
         backend: Backend,
         former: Option<Backend>,
         texts_an_hour: u32,

@@ -195,7 +195,7 @@ impl Lessons {
         Ok(standing)
     }
 
-    pub fn forget(&self, request: &api::DetailedForgetRequest) -> Answer<api::DetailedForget> {
+    pub fn forget(&self, request: &api::ForgetRequest) -> Answer<api::DetailedForget> {
         if request.everywhere {
             return self.forget_everywhere(&request.id);
         }

@@ -9,7 +9,6 @@ mod agents_md;
 mod attempts;
 mod backlog;
 mod briefings;
-mod compat;
 mod context;
 mod curation;
 mod cure;

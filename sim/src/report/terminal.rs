@@ -1,11 +1,7 @@
 //! The terminal summary: the conclusion, headline metrics and expectation results.
 
-mod compat;
-
 use std::fmt::Write;
 
-#[allow(deprecated, reason = "keeps the released path")]
-pub use self::compat::summary;
 use super::{columns::Column, conclusion, labels, number};
 use crate::results::{StudyResults, Verdict};
 

@@ -4,7 +4,6 @@ mod admission;
 mod announce;
 mod baselines;
 mod cli;
-mod compat;
 mod conclusion;
 mod contacts;
 mod cuts;

@@ -113,10 +113,6 @@ const RESTORE_GAP: u64 = 1 << 40;
 #[derive(Debug, Clone)]
 pub struct Store(Arc<Inner>, Option<Arc<MaintenanceThread>>);
 
-// Part of the public API, and not derived through `parking_lot` locks.
-impl std::panic::UnwindSafe for Store {}
-impl std::panic::RefUnwindSafe for Store {}
-
 /// Lock order:
 ///
 /// 1. `compacting`, `order`, the turn to write ([`Queue::pause`], or being the one that commits), the disk's `in_use`;

@@ -207,10 +207,6 @@ pub struct Jobs {
     inner: Arc<Mutex<Inner>>,
 }
 
-// Part of the public API, and not derived through `parking_lot` locks.
-impl std::panic::UnwindSafe for Jobs {}
-impl std::panic::RefUnwindSafe for Jobs {}
-
 fn name(slot: usize) -> String {
     format!("{PREFIX}{slot:05}")
 }

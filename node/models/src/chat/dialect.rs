@@ -16,9 +16,6 @@ pub struct Manner {
     request_size: Mutex<Option<u64>>,
 }
 
-// Keeps the public API unwind safe: parking_lot's mutex lacks this marker.
-impl std::panic::RefUnwindSafe for Manner {}
-
 /// Every field that is remembered only grows, so concurrent findings merge by taking the maximum.
 #[derive(Debug, Default, Clone, Copy)]
 pub(super) struct Dialect {

@@ -51,9 +51,6 @@ pub struct TaskNames {
     words: Mutex<BTreeMap<BankId, NamesByKey>>,
 }
 
-// Part of the released API; the mutex inside does not provide it.
-impl std::panic::RefUnwindSafe for TaskNames {}
-
 impl TaskNames {
     /// Returns the storage keys of matching tasks, and whether the index is incomplete. Each call extends the index by
     /// reading about `max_bytes` of runs.

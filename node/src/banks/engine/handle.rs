@@ -117,10 +117,6 @@ pub struct EngineHandle {
     pub(crate) introduces: bool,
 }
 
-// Keeps the public API unwind safe: parking_lot's mutex lacks this marker.
-impl std::panic::RefUnwindSafe for EngineHandle {}
-impl std::panic::UnwindSafe for EngineHandle {}
-
 impl EngineHandle {
     /// Hands the state machine an event.
     pub async fn event(&self, event: Event) -> Result<(), Stopped> {

@@ -28,9 +28,6 @@ pub struct HomeLock {
     changing: Mutex<()>,
 }
 
-// Keeps the public API unwind safe: parking_lot's mutex lacks this marker.
-impl std::panic::RefUnwindSafe for HomeLock {}
-
 impl HomeLock {
     pub(super) fn change(&self) -> MutexGuard<'_, ()> {
         self.changing.lock()

@@ -75,4 +75,12 @@ mod tests {
         release.cancel();
         assert!(events.await.iter().all(Result::is_ok));
     }
+
+    #[tokio::test]
+    async fn a_panic_becomes_an_error_without_its_message() {
+        let calls = Calls::new(CancellationToken::new());
+        let error = calls.run::<()>(async { panic!("a test asked for it") }.boxed()).await.unwrap_err();
+        assert_eq!(error, ApiError::failed("internal error; see the daemon's log"));
+        assert_eq!(calls.run(async { Ok("taught") }.boxed()).await.unwrap(), "taught");
+    }
 }

@@ -13,16 +13,16 @@ use axum::{
 };
 
 use super::body::{discard, reply_error};
-use crate::api::ApiError;
+use crate::{api::ApiError, interfaces::access::Caller};
 
 /// Returns the caller that a valid token stands for.
-pub(super) type Authenticate<C> = Arc<dyn Fn(&[u8]) -> Option<C> + Send + Sync>;
+pub(super) type Authenticate = Arc<dyn Fn(&[u8]) -> Option<Caller> + Send + Sync>;
 
-pub(super) struct Guard<C> {
+pub(super) struct Guard {
     pub hosts: Hosts,
     /// Every other path needs a token, whether or not it has a route.
     pub public_paths: Vec<&'static str>,
-    pub authenticate: Authenticate<C>,
+    pub authenticate: Authenticate,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -53,11 +53,7 @@ impl From<Rejection> for Response {
     }
 }
 
-pub(super) async fn guard<C: Clone + Send + Sync + 'static>(
-    State(guard): State<Arc<Guard<C>>>,
-    mut request: Request,
-    next: Next,
-) -> Response {
+pub(super) async fn guard(State(guard): State<Arc<Guard>>, mut request: Request, next: Next) -> Response {
     match guard.admit(&mut request) {
         Ok(()) => next.run(request).await,
         Err(rejection) => {
@@ -67,7 +63,7 @@ pub(super) async fn guard<C: Clone + Send + Sync + 'static>(
     }
 }
 
-impl<C: Clone + Send + Sync + 'static> Guard<C> {
+impl Guard {
     /// Adds the caller to the request's extensions.
     fn admit(&self, request: &mut Request) -> Result<(), Rejection> {
         self.hosts.check(request.headers())?;

@@ -187,3 +187,46 @@ fn lines(
         Some((Ok(Bytes::from(line)), (None, (!last).then_some(received), stop, notes)))
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use axum::{body::to_bytes, response::Response};
+
+    use super::*;
+
+    /// Starts an import that reports progress once, and then works until it is cancelled.
+    async fn start_endless_import(calls: &Calls) -> Response {
+        let import = |events: Events| async move {
+            events.send(ImportEvent::Progress { path: "/a".into(), done_bytes: 5, total_bytes: 10 }).await.unwrap();
+            events.closed().await;
+            Err(ApiError::failed("cancelled"))
+        };
+        start(calls.clone(), &HeaderMap::new(), import).await.unwrap_or_else(Response::from)
+    }
+
+    async fn assert_all_end(calls: Calls) {
+        calls.tasks.close();
+        tokio::time::timeout(folklore_tests::PATIENCE, calls.tasks.wait()).await.expect("the import is cancelled");
+    }
+
+    #[tokio::test]
+    async fn a_client_that_leaves_cancels_its_import() {
+        let calls = Calls::new(CancellationToken::new());
+        let response = start_endless_import(&calls).await;
+        assert_eq!(response.headers()["content-type"], NDJSON);
+        drop(response);
+        assert_all_end(calls).await;
+    }
+
+    #[tokio::test]
+    async fn shutdown_cancels_an_import_and_says_what_is_saved() {
+        let calls = Calls::new(CancellationToken::new());
+        let response = start_endless_import(&calls).await;
+        calls.stop.cancel();
+        let body = to_bytes(response.into_body(), usize::MAX).await.unwrap();
+        let last = std::str::from_utf8(&body).unwrap().lines().last().unwrap();
+        let ImportEvent::Error(error) = serde_json::from_str(last).unwrap() else { panic!("{last}") };
+        assert!(error.message.contains("stopping") && error.message.contains("are saved"), "{error}");
+        assert_all_end(calls).await;
+    }
+}

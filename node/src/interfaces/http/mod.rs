@@ -10,11 +10,8 @@
 mod body;
 mod budget;
 mod calls;
-mod compat;
 mod connections;
 mod dashboard;
-#[cfg(test)]
-pub(crate) mod double;
 mod guard;
 mod http2;
 mod import;
@@ -26,8 +23,6 @@ mod proxy;
 mod remote;
 mod routes;
 mod server;
-#[cfg(test)]
-mod tests;
 mod token;
 mod transfer;
 
@@ -36,8 +31,6 @@ use std::{io, net::SocketAddr, time::Duration};
 use folklore_store::runs::log::MAX_STEP_BYTES;
 use tokio::net::TcpListener;
 
-#[allow(deprecated, reason = "keeps the released path")]
-pub use compat::serve;
 pub(crate) use proxy::ProxyListener;
 pub(crate) use remote::RemoteListener;
 pub(crate) use routes::call;
@@ -98,4 +91,15 @@ pub async fn bind(address: SocketAddr) -> Result<TcpListener, BindError> {
         return Err(BindError::NotLoopback(address));
     }
     connections::listen(address).map_err(|source| BindError::Io { address, source })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn the_server_opens_on_loopback_only() {
+        let error = bind("0.0.0.0:0".parse().unwrap()).await.unwrap_err();
+        assert!(error.to_string().contains("127.0.0.1:PORT"), "{error}");
+    }
 }

@@ -348,7 +348,7 @@ fn administration() -> Vec<Route> {
         public::<Health>("/readyz", "Check that writes are accepted", ready),
         public::<Map<String, Value>>("/openapi.json", "Describe this API", description),
         streamed("/metrics", InspectNode, export, Content::of::<String>(PROMETHEUS_TEXT), |s, call| {
-            metrics(call, async move { s.call(false, s.blocking(|s| s.admin.metrics())).await }).boxed()
+            metrics(s, call).boxed()
         }),
         get("/v1/status", ReadBank, "Show the node's status", |s| s.admin.status_response()).watch_reads(false),
         post("/v1/doctor", ManageNode, "Run health checks", |s, q| {
@@ -475,7 +475,7 @@ fn revoke_token(s: &Authorized, request: api::TokenRevokeRequest) -> Answer<api:
     }
 }
 
-fn forget(s: &Authorized, request: api::DetailedForgetRequest) -> Answer<api::DetailedForget> {
+fn forget(s: &Authorized, request: api::ForgetRequest) -> Answer<api::DetailedForget> {
     if let Some(id) = s.waiting.discard(&request.id)? {
         let forgotten = api::ForgetResponse { id: id.to_string(), erased: true, again: false, left: Vec::new() };
         return Ok(api::DetailedForget { forgotten, banks: Vec::new(), copies: Vec::new() });
@@ -562,7 +562,7 @@ async fn begin(s: Authorized, input: Input) -> Answer<api::BeginResponse> {
     s.blocking(move |s| s.runs.begin_prompted(request, key.as_deref())).await
 }
 
-pub(super) fn idempotency_key(headers: &HeaderMap) -> Answer<Option<String>> {
+fn idempotency_key(headers: &HeaderMap) -> Answer<Option<String>> {
     match headers.get("idempotency-key").map(|key| key.to_str()) {
         None => Ok(None),
         Some(Ok(key)) if !key.is_empty() => Ok(Some(key.into())),
@@ -622,8 +622,9 @@ fn count_scanned(s: &Authorized, request: api::ScannedErrors) -> Answer<Empty> {
     Ok(Empty {})
 }
 
-/// Responds with the OpenMetrics text that `encode` returns, in the format that the client accepts.
-pub(super) async fn metrics(call: Call, encode: impl Future<Output = Answer<String>> + Send + 'static) -> Reply {
+/// Responds with the metrics, in the format that the client accepts.
+async fn metrics(s: Authorized, call: Call) -> Reply {
+    let encode = async move { s.call(false, s.blocking(|s| s.admin.metrics())).await };
     let text = call.calls.run(encode.boxed()).await?;
     let mut accepted = call.headers.get_all(header::ACCEPT).iter().filter_map(|value| value.to_str().ok());
     Ok(if accepted.any(|types| types.contains("application/openmetrics-text")) {
@@ -640,7 +641,7 @@ struct Health {
     ok: bool,
 }
 
-/// A request extension that tells why the node should be sent no traffic. Without it, the node is always ready.
+/// A request extension that tells why the node should be sent no traffic.
 #[derive(Clone)]
 pub(super) struct Readiness(pub Arc<dyn Fn() -> Option<&'static str> + Send + Sync>);
 

@@ -17,12 +17,11 @@ use tracing::Instrument;
 
 use super::{
     MAX_RECALL_BODY_BYTES, RemoteListener, STOP_GRACE, Token,
-    body::{LimitedBody, Reply, error_response, reply_error},
+    body::{LimitedBody, error_response, reply_error},
     calls::Calls,
     connections::{self, Limits},
     dashboard,
     guard::{self, Authenticate, Guard, Hosts},
-    operation::Route,
     otlp_errors,
     routes::{Readiness, TABLE},
 };
@@ -51,11 +50,11 @@ impl Server {
         tokio::spawn(authority.tokens().follow_files(stop.clone()));
         let (owner, probed) = (authority.owner(), authority.clone());
         let readiness = Extension(Readiness(Arc::new(move || probed.unreadiness())));
-        let router = router(Route::handle).layer(readiness).merge(extra.layer(middleware::from_fn(buffer_body)));
-        let lasting: Authenticate<_> = Arc::new(move |secret| authority.authenticate(secret));
+        let router = router().layer(readiness).merge(extra.layer(middleware::from_fn(buffer_body)));
+        let lasting: Authenticate = Arc::new(move |secret| authority.authenticate(secret));
         let remote = remote.map(|RemoteListener { listener, tls, hosts }| {
             let (hosts, lasting) = (Hosts::Remote { names: hosts, tls: tls.is_some() }, lasting.clone());
-            let authenticate: Authenticate<_> = Arc::new(move |secret| lasting(secret).filter(|it| !it.is_local()));
+            let authenticate: Authenticate = Arc::new(move |secret| lasting(secret).filter(|it| !it.is_local()));
             Endpoint { listener, tls, hosts, limits: Limits::remote(), authenticate }
                 .serve(router.clone(), stop.clone())
         });
@@ -66,22 +65,22 @@ impl Server {
     }
 }
 
-/// One listener and its rules. Requests reach their route with the caller `C` in their extensions.
-pub(super) struct Endpoint<C> {
+/// One listener and its rules. Requests reach their route with their `Caller` in their extensions.
+struct Endpoint {
     listener: TcpListener,
     tls: Option<TlsAcceptor>,
     hosts: Hosts,
     limits: Limits,
-    authenticate: Authenticate<C>,
+    authenticate: Authenticate,
 }
 
-impl<C: Clone + Send + Sync + 'static> Endpoint<C> {
-    pub fn loopback(listener: TcpListener, authenticate: Authenticate<C>) -> io::Result<Self> {
+impl Endpoint {
+    fn loopback(listener: TcpListener, authenticate: Authenticate) -> io::Result<Self> {
         let hosts = Hosts::Loopback { port: listener.local_addr()?.port() };
         Ok(Self { listener, tls: None, hosts, limits: Limits::default(), authenticate })
     }
 
-    pub async fn serve(self, mut router: Router, stop: CancellationToken) {
+    async fn serve(self, mut router: Router, stop: CancellationToken) {
         let public = TABLE.iter().filter(|route| route.operation.access == Access::Public);
         let mut public_paths: Vec<_> = public.map(|route| route.operation.path).collect();
         for (path, file) in dashboard::files() {
@@ -94,7 +93,7 @@ impl<C: Clone + Send + Sync + 'static> Endpoint<C> {
             .fallback(unknown_route)
             .method_not_allowed_fallback(wrong_method)
             .layer(middleware::from_fn(note_activity))
-            .layer(middleware::from_fn_with_state(guard, guard::guard::<C>))
+            .layer(middleware::from_fn_with_state(guard, guard::guard))
             .layer(middleware::from_fn(otlp_errors::translate))
             .layer(Extension(calls.clone()));
         connections::serve(self.listener, self.tls, router, stop, self.limits).await;
@@ -105,15 +104,11 @@ impl<C: Clone + Send + Sync + 'static> Endpoint<C> {
     }
 }
 
-/// Routes each row of the table to `handle`.
-pub(super) fn router<F>(handle: fn(&'static Route, Request, Calls) -> F) -> Router
-where
-    F: Future<Output = Reply> + Send + 'static,
-{
+fn router() -> Router {
     TABLE.iter().fold(Router::new(), |router, route| {
         let method = if route.operation.method == Method::GET { MethodFilter::GET } else { MethodFilter::POST };
         let respond = move |Extension(calls): Extension<Calls>, request: Request| async move {
-            handle(route, request, calls).instrument(route.span()).await.unwrap_or_else(Response::from)
+            route.handle(request, calls).instrument(route.span()).await.unwrap_or_else(Response::from)
         };
         router.route(route.operation.path, routing::on(method, respond))
     })

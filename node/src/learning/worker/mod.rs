@@ -147,10 +147,6 @@ pub struct Progress {
     pub rests_s: Option<u64>,
 }
 
-// Part of the released API; the mutex inside does not provide it.
-impl std::panic::RefUnwindSafe for Induction {}
-impl std::panic::UnwindSafe for Induction {}
-
 impl Induction {
     /// Restores the budget and history from `store`, which must be the store of `jobs`.
     #[must_use]
