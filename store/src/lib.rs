@@ -35,8 +35,8 @@ pub mod replica;
 pub mod run;
 #[doc(hidden)]
 pub mod sameness;
-mod search;
-mod storage;
+pub mod search;
+pub mod storage;
 
 pub use search::{embed, eval, index, recall};
 pub use storage::{bank, bank::recover, error, frame, jobs, runs, shard};

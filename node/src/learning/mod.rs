@@ -38,5 +38,5 @@ pub(crate) mod scan;
 pub(crate) mod screening;
 mod source_id;
 pub(crate) mod teaching;
-pub(crate) mod worker;
+pub mod worker;
 pub(crate) mod writer;
