@@ -144,7 +144,7 @@ impl Context {
     ) {
         if !items.is_empty() {
             let effect_id = self.out.issue(StorageRequest::Admit { bank, from, items: origins });
-            self.out.emit(Effect::Admit { ticket: effect_id, bank, items });
+            self.out.emit(Effect::Admit { effect_id, bank, items });
         }
     }
 }

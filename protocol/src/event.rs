@@ -19,12 +19,9 @@ use crate::{
     },
 };
 
-/// An effect id, which links an effect to the event that answers it. Unrelated to the ticket that invites to a bank.
+/// An effect id, which links an effect to the event that answers it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Ticket(pub u64);
-
-// Private code uses this name, so that "ticket" means only an invitation there.
-pub(crate) use Ticket as EffectId;
+pub struct EffectId(pub u64);
 
 /// A record received from a peer. Storage must check its signature, its body and the bank's policy.
 #[derive(Debug, Clone)]
@@ -123,13 +120,13 @@ pub enum Event {
     },
     /// Answers [`Effect::Admit`], in the order of its items.
     Admitted {
-        ticket: Ticket,
+        effect_id: EffectId,
         /// One for each item.
         results: Vec<Admission>,
     },
     /// Answers [`Effect::Load`].
     Loaded {
-        ticket: Ticket,
+        effect_id: EffectId,
         /// Stored records in request order, up to the byte budget.
         items: Vec<Item>,
         /// Ids that are not held.
@@ -137,13 +134,13 @@ pub enum Event {
     },
     /// Answers [`Effect::Search`].
     Found {
-        ticket: Ticket,
+        effect_id: EffectId,
         /// Records that teach the lessons found, best first, with bodies.
         items: Vec<Item>,
     },
     /// Answers [`Effect::Suggest`].
     Suggested {
-        ticket: Ticket,
+        effect_id: EffectId,
         /// The most useful first.
         ids: Vec<RecordId>,
     },
@@ -180,7 +177,7 @@ pub enum Event {
     },
     /// Answers [`Effect::LoadSteps`].
     StepsLoaded {
-        ticket: Ticket,
+        effect_id: EffectId,
         /// Empty if there are no more steps.
         pieces: Vec<StepPiece>,
     },
@@ -208,13 +205,13 @@ pub enum Event {
     },
     /// Answers [`Effect::FindAttempts`].
     AttemptsFound {
-        ticket: Ticket,
+        effect_id: EffectId,
         /// Matching tasks, within the limits of [`attempts`](crate::attempts) and the message size.
         tasks: Vec<ToldTask>,
     },
     /// Answers [`Effect::LoadAttempt`].
     AttemptLoaded {
-        ticket: Ticket,
+        effect_id: EffectId,
         /// Empty if the run is unknown or the peer may not read it.
         bytes: Vec<u8>,
         /// Bytes of the run remaining after this chunk.
@@ -243,20 +240,20 @@ pub enum Effect {
         reason: &'static str,
     },
     /// Check and store records, durably; answered by [`Event::Admitted`].
-    Admit { ticket: Ticket, bank: BankId, items: Vec<Incoming> },
+    Admit { effect_id: EffectId, bank: BankId, items: Vec<Incoming> },
     /// Read records with their bodies; answered by [`Event::Loaded`].
     Load {
-        ticket: Ticket,
+        effect_id: EffectId,
         bank: BankId,
         ids: Vec<RecordId>,
         /// Size limit for the items. The first item is returned even if it exceeds the limit.
         budget_bytes: usize,
     },
     /// Search the local replica on behalf of a peer; answered by [`Event::Found`].
-    Search { ticket: Ticket, bank: BankId, query: String, hits: u32 },
+    Search { effect_id: EffectId, bank: BankId, query: String, hits: u32 },
     /// Rank stored records for a peer that has many to fetch; answered by [`Event::Suggested`].
     Suggest {
-        ticket: Ticket,
+        effect_id: EffectId,
         bank: BankId,
         /// Records similar to these texts rank first. The rest follow round-robin by author, newest first.
         near: Vec<String>,
@@ -285,7 +282,7 @@ pub enum Effect {
     },
     /// Read steps of a local run for a peer; answered by [`Event::StepsLoaded`].
     LoadSteps {
-        ticket: Ticket,
+        effect_id: EffectId,
         peer: AuthorId,
         bank: BankId,
         run: RunKey,
@@ -303,10 +300,10 @@ pub enum Effect {
         silent: Vec<AuthorId>,
     },
     /// List the finished local runs of some tasks that `peer` may read; answered by [`Event::AttemptsFound`].
-    FindAttempts { ticket: Ticket, peer: AuthorId, bank: BankId, names: Vec<TaskName> },
+    FindAttempts { effect_id: EffectId, peer: AuthorId, bank: BankId, names: Vec<TaskName> },
     /// Read a chunk of a finished local run for a peer; answered by [`Event::AttemptLoaded`].
     LoadAttempt {
-        ticket: Ticket,
+        effect_id: EffectId,
         peer: AuthorId,
         bank: BankId,
         run: RunDigest,

@@ -22,7 +22,7 @@
 //!
 //! 1. After **every** [`Node::handle`], drain [`Node::next_effect`] until it returns `None`.
 //! 2. Send [`Event::Tick`] at [`Node::next_deadline`]. Time must be monotonic.
-//! 3. Answer each effect in this table exactly once, in any order. The event carries the effect's id (a [`Ticket`])
+//! 3. Answer each effect in this table exactly once, in any order. The event carries the effect's id (an [`EffectId`])
 //!    or names the run. Only dials time out; the node waits indefinitely for the other answers.
 //!
 //!    | effect | answered by |
@@ -131,29 +131,40 @@ pub mod thread {
     };
 }
 
-pub use bank::{Access, BankId, Policy, Principal};
-pub use claim::{Claim, Evidence, Outcome, RunDigest, Verdict};
+pub use backlog::Backlog;
 pub use config::{Config, DIAL_TIMEOUT_MS, PING_INTERVAL_MS, PING_TIMEOUT_MS, SILENCE_CHECK_MS};
-pub use event::{Admission, Answer, Effect, Event, Incoming, TaskAnswer, Ticket};
-pub use identity::{AuthorId, Keypair, Keys};
-pub use known::{Known, Root};
-pub use lesson::{Lesson, LessonDraft, LessonError, LessonId, LessonKind};
+pub use event::{Admission, Answer, Effect, EffectId, Event, Incoming, TaskAnswer};
 pub use message::{Item, Message};
 pub use model::{
     admission::{AuthorUsage, Usage},
+    bank::{
+        Access, BankId, DEFAULT_RECORDS_PER_AUTHOR, MAX_BANK_NAME_BYTES, MAX_POLICY_KEYS, MAX_PRINCIPAL_NAME_BYTES,
+        MAX_PRINCIPALS, PUBLIC_SALT, Policy, Principal,
+    },
+    claim::{
+        CREDIT_PREFIX, Claim, Evidence, MAX_INJECTED, MAX_NAME_BYTES, MAX_REASON_BYTES, Outcome, RunDigest, Verdict,
+    },
     extension::Extension,
     history::{History, IdPrefix},
+    identity::{AuthorId, Keypair, Keys, ParseIdError, Signature, verify},
+    known::{IdTree, Known, LEAF_IDS, NodeHash, Prefix, Root, ShortId, Subtree},
+    lesson::{
+        Lesson, LessonDraft, LessonError, LessonId, LessonKind, MAX_BODY_BYTES, MAX_CONDITION_BYTES, MAX_CONTENT_BYTES,
+        MAX_DOMAIN_BYTES, MAX_TAG_BYTES, MAX_TAGS, MAX_TASK_BYTES, MAX_TITLE_BYTES,
+    },
+    record::{MAX_RECORD_BYTES, Record, RecordError, RecordFields, RecordId, UnverifiedRecord},
     roster::{Change, Denial, InvitationState, Role, Roster, Status, Voice},
     statement::{Invitation, InvitationId, Statement},
-    trust::{Assessment, Basis, Credibility, Disclosure, Discount, Fingerprint, Viewer, Vote, VoteKind},
+    tally::{LocalPolicy, Tally},
+    time::Time,
+    trust::{
+        Assessment, Basis, Credibility, Disclosure, Discount, Fingerprint, Standing, State, Viewer, Vote, VoteKind,
+    },
 };
-pub use node::{Backlog, Node};
-pub use peers::{DialTarget, Peer, Peers, Reach};
+pub use node::Node;
+pub use peers::{AddressGroup, DialTarget, NEIGHBOURS_PER_GROUP, Peer, Peers, Reach, WANTED_NEIGHBOURS};
 pub use presence::{Contact, MemberPresence};
 pub use query_event::{QueryEffect, QueryEvent, SearchHits, SearchOutcome, SurveyOutcome, SurveyReply};
-pub use record::{Record, RecordError, RecordId, UnverifiedRecord};
-pub use tally::{LocalPolicy, Standing, State, Tally};
-pub use time::Time;
 pub use wire::{
     capabilities::Capabilities,
     presence::{Availability, Profile},

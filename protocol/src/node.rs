@@ -15,7 +15,7 @@ pub use crate::backlog::Backlog;
 use crate::{
     config::Config,
     context::Context,
-    event::{Admission, Effect, EffectId, Event, Ticket},
+    event::{Admission, Effect, EffectId, Event},
     fetch::{priority, serve, want_bodies},
     membership::{Membership, credentials, handshake, introductions},
     model::{bank::BankId, identity::AuthorId, known::Root, record::RecordId, time::Time},
@@ -136,7 +136,7 @@ impl Node {
             connected: self.cx.peers.connected().len(),
             banks: self.banks.len(),
             timers: self.cx.out.timer_count(),
-            tickets: self.cx.out.requests().len(),
+            storage_requests: self.cx.out.requests().len(),
             wanted: max(|bank| bank.replica.wanted.len()),
             admitting: max(|bank| bank.replica.admitting.len()),
             held_back: max(|bank| bank.broadcast.backlog()),
@@ -144,8 +144,10 @@ impl Node {
     }
 
     /// For an outstanding [`Effect::Admit`]: the sending peer, and the hop count of each record that was pushed.
-    pub fn admitting(&self, ticket: Ticket) -> Option<(AuthorId, Vec<Option<u32>>)> {
-        let Some(StorageRequest::Admit { from, items, .. }) = self.cx.out.requests().get(&ticket) else { return None };
+    pub fn admitting(&self, effect_id: EffectId) -> Option<(AuthorId, Vec<Option<u32>>)> {
+        let Some(StorageRequest::Admit { from, items, .. }) = self.cx.out.requests().get(&effect_id) else {
+            return None;
+        };
         let hops = |(_, origin): &(RecordId, Origin)| match origin {
             Origin::Pushed { hops, .. } => Some(*hops),
             Origin::Fetched | Origin::MissingBody => None,
@@ -233,40 +235,40 @@ impl Node {
                 }
                 self.with_bank(bank, |bank, cx| bank.published(cx, items));
             }
-            Event::Admitted { ticket, results } => {
-                if let Some(StorageRequest::Admit { bank, from, items }) = cx.out.complete(ticket) {
-                    let is_stale = banks.get(&bank).is_some_and(|bank| ticket < bank.policy_since);
+            Event::Admitted { effect_id, results } => {
+                if let Some(StorageRequest::Admit { bank, from, items }) = cx.out.complete(effect_id) {
+                    let is_stale = banks.get(&bank).is_some_and(|bank| effect_id < bank.policy_since);
                     self.with_bank(bank, |bank, cx| bank.admitted(cx, from, items, &results));
                     if !results.iter().any(|result| matches!(result, Admission::Failed | Admission::Invalid)) {
-                        self.resume_links(ticket);
+                        self.resume_links(effect_id);
                     }
                     if is_stale && results.contains(&Admission::Declined) {
                         self.reconsider_declined(bank);
                     }
                 }
             }
-            Event::Loaded { ticket, items, absent } => serve::loaded(cx, ticket, items, absent),
-            Event::Suggested { ticket, ids } => priority::suggested(cx, ticket, ids),
+            Event::Loaded { effect_id, items, absent } => serve::loaded(cx, effect_id, items, absent),
+            Event::Suggested { effect_id, ids } => priority::suggested(cx, effect_id, ids),
             Event::WorkingOn { texts } => priority::set_current_tasks(cx, texts),
 
             Event::Ask { ask, bank, query, hits, deadline } => {
                 queries.ask_lessons(cx, ask, bank, query, hits, deadline)
             }
             Event::AskAttempts { ask, bank, names, deadline } => queries.ask_attempts(cx, ask, bank, names, deadline),
-            Event::Found { ticket, items } => query::found(cx, ticket, items, |bank| held_len(banks, bank)),
-            Event::AttemptsFound { ticket, tasks } => query::attempts_found(cx, ticket, tasks),
+            Event::Found { effect_id, items } => query::found(cx, effect_id, items, |bank| held_len(banks, bank)),
+            Event::AttemptsFound { effect_id, tasks } => query::attempts_found(cx, effect_id, tasks),
 
             Event::RunReaders { bank, readers } => {
                 publisher.set_readers(cx, bank, readers);
                 membership.introductions.schedule(cx);
             }
             Event::RunShared { bank, head, about } => publisher.publish(cx, bank, head, about),
-            Event::StepsLoaded { ticket, pieces } => publisher::steps_loaded(cx, ticket, pieces),
+            Event::StepsLoaded { effect_id, pieces } => publisher::steps_loaded(cx, effect_id, pieces),
             Event::RunHeld { peer, bank, run, have } => follower.run_held(cx, peer, bank, run, have),
             Event::FetchAttempt { ask, peer, bank, run, deadline } => {
                 downloads.start(cx, ask, (peer, bank, run), deadline)
             }
-            Event::AttemptLoaded { ticket, bytes, left } => download::attempt_loaded(cx, ticket, bytes, left),
+            Event::AttemptLoaded { effect_id, bytes, left } => download::attempt_loaded(cx, effect_id, bytes, left),
         }
     }
 

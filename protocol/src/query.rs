@@ -180,7 +180,7 @@ fn result_effect(ask: u64, answers: Answers, silent: Vec<AuthorId>) -> Effect {
 pub(crate) fn receive_ask(cx: &mut Context, peer: AuthorId, bank: BankId, request: u64, query: String, hits: u32) {
     if cx.charge_query(peer, bank, request) && cx.acquire_read_slot(peer, bank, request) {
         let effect_id = cx.out.issue(StorageRequest::Search { peer, bank, request });
-        cx.out.emit(Effect::Search { ticket: effect_id, bank, query, hits });
+        cx.out.emit(Effect::Search { effect_id, bank, query, hits });
     }
 }
 
@@ -196,7 +196,7 @@ pub(crate) fn receive_attempts(cx: &mut Context, peer: AuthorId, bank: BankId, r
         cx.out.send(peer, Message::Attempted { bank, request, tasks: Vec::new() });
     } else if cx.acquire_read_slot(peer, bank, request) {
         let effect_id = cx.out.issue(StorageRequest::Attempts { peer, bank, request });
-        cx.out.emit(Effect::FindAttempts { ticket: effect_id, peer, bank, names });
+        cx.out.emit(Effect::FindAttempts { effect_id, peer, bank, names });
     }
 }
 

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use crate::{
-    event::Ticket,
+    event::EffectId,
     model::{
         bank::BankId,
         identity::AuthorId,
@@ -97,18 +97,18 @@ pub enum QueryEvent {
     /// A message arrived.
     Received { peer: AuthorId, message: QueryMessage },
     /// Answers [`QueryEffect::Search`]; `None` if the search failed.
-    Found { ticket: Ticket, hits: Option<SearchHits> },
+    Found { effect_id: EffectId, hits: Option<SearchHits> },
     /// Answers [`QueryEffect::LoadClaims`] with each changed lesson's version, its most important records and its
     /// [context](SearchHits::context). A lesson without context has its number of records as its version.
-    ClaimsLoaded { ticket: Ticket, changed: Vec<(LessonId, u32, Vec<Record>)> },
+    ClaimsLoaded { effect_id: EffectId, changed: Vec<(LessonId, u32, Vec<Record>)> },
     /// Answers [`QueryEffect::ListCached`].
-    Cached { ticket: Ticket, lessons: Vec<LessonId> },
+    Cached { effect_id: EffectId, lessons: Vec<LessonId> },
     /// Answers [`QueryEffect::UpdateCached`], unless the write failed.
-    Updated { ticket: Ticket },
+    Updated { effect_id: EffectId },
     /// Asks every reachable member, or only the one at the end of `route`. Ends with [`QueryEffect::Surveyed`].
     Survey { ask: u64, bank: BankId, route: Option<Vec<AuthorId>>, question: Vec<u8>, deadline: Time },
     /// Answers [`QueryEffect::AnswerSurvey`] with at most 56 KiB; `None` after a failure.
-    SurveyAnswered { ticket: Ticket, payload: Option<Vec<u8>> },
+    SurveyAnswered { effect_id: EffectId, payload: Option<Vec<u8>> },
     /// An input of thread replication.
     Thread { bank: BankId, event: ThreadEvent },
 }
@@ -121,21 +121,21 @@ pub enum QueryEffect {
     /// Send a message. It may be dropped.
     Send { peer: AuthorId, message: QueryMessage },
     /// Search the local replica for a peer. After the deadline, the result is discarded.
-    Search { ticket: Ticket, bank: BankId, search: Box<Search>, deadline: Time },
+    Search { effect_id: EffectId, bank: BankId, search: Box<Search>, deadline: Time },
     /// Read the claims about each lesson whose version differs from the given one.
-    LoadClaims { ticket: Ticket, bank: BankId, lessons: Vec<(LessonId, u32)> },
+    LoadClaims { effect_id: EffectId, bank: BankId, lessons: Vec<(LessonId, u32)> },
     /// List the cached and own lessons of a query-only bank.
-    ListCached { ticket: Ticket, bank: BankId },
+    ListCached { effect_id: EffectId, bank: BankId },
     /// Add verified records to the cached and own lessons that they are about, and keep those that are context.
-    UpdateCached { ticket: Ticket, bank: BankId, records: Vec<Record> },
+    UpdateCached { effect_id: EffectId, bank: BankId, records: Vec<Record> },
     /// The result of a [`QueryEvent::Search`].
     Finished { ask: u64, outcome: SearchOutcome },
     /// Answer a question that the neighbour `peer` has asked or relayed.
-    AnswerSurvey { ticket: Ticket, bank: BankId, peer: AuthorId, question: Vec<u8> },
+    AnswerSurvey { effect_id: EffectId, bank: BankId, peer: AuthorId, question: Vec<u8> },
     /// The result of a [`QueryEvent::Survey`].
     Surveyed { ask: u64, outcome: SurveyOutcome },
     /// Work on the stored log of one thread.
-    Thread { ticket: Ticket, bank: BankId, key: ThreadKey, effect: ThreadEffect },
+    Thread { effect_id: EffectId, bank: BankId, key: ThreadKey, effect: ThreadEffect },
     /// Drop lessons from the cache of a query-only bank.
     Uncache { bank: BankId, lessons: Vec<LessonId> },
 }

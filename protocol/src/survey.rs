@@ -263,18 +263,18 @@ impl Surveys {
         let is_asked = ask.route.as_ref().is_none_or(Vec::is_empty);
         let mut survey = Survey::forward(cx, id, Asker::Neighbour(peer), ask);
         if is_asked {
-            let ticket = EffectId(cx.out.next_number());
-            self.answering.insert(ticket, id);
+            let effect_id = EffectId(cx.out.next_number());
+            self.answering.insert(effect_id, id);
             survey.awaits_storage = true;
             let question = survey.question.clone();
-            cx.out.emit_query(QueryEffect::AnswerSurvey { ticket, bank: id.bank, peer, question });
+            cx.out.emit_query(QueryEffect::AnswerSurvey { effect_id, bank: id.bank, peer, question });
         }
         self.insert(survey);
     }
 
     /// Signs and sends this node's reply.
-    pub(crate) fn answered(&mut self, cx: &mut Context, ticket: EffectId, payload: Option<Vec<u8>>) {
-        let Some(id) = self.answering.remove(&ticket) else { return };
+    pub(crate) fn answered(&mut self, cx: &mut Context, effect_id: EffectId, payload: Option<Vec<u8>>) {
+        let Some(id) = self.answering.remove(&effect_id) else { return };
         let (Some(survey), Some(key)) = (self.active.get_mut(&id), self.keys.get(&id.bank)) else { return };
         survey.awaits_storage = false;
         let Some(payload) = payload.filter(|payload| payload.len() <= MAX_REPLY_BYTES) else {

@@ -2,7 +2,7 @@
 //! [`Capabilities::THREADS`](crate::Capabilities::THREADS).
 
 use crate::{
-    event::Ticket,
+    event::EffectId,
     model::{
         identity::AuthorId,
         thread::{ItemId, Summary, ThreadItem, ThreadKey},
@@ -23,11 +23,11 @@ pub enum ThreadEvent {
     /// A reader waits for this thread, so it is fetched before others.
     Needed { key: ThreadKey },
     /// Answers [`ThreadEffect::Serve`]; `None` after a failure.
-    Served { ticket: Ticket, reply: Option<LogReply> },
+    Served { effect_id: EffectId, reply: Option<LogReply> },
     /// Answers [`ThreadEffect::Select`] in the same order; `None` after a failure.
-    Selected { ticket: Ticket, missing: Option<Vec<ItemId>> },
+    Selected { effect_id: EffectId, missing: Option<Vec<ItemId>> },
     /// Answers [`ThreadEffect::Store`].
-    Stored { ticket: Ticket, outcome: StoreOutcome },
+    Stored { effect_id: EffectId, outcome: StoreOutcome },
 }
 
 /// What became of a peer's items.

@@ -82,11 +82,13 @@ impl Threads {
             ThreadEvent::Needed { key } => {
                 links.for_each(|link| link.route.send(cx, 0, ThreadMessage::Ask { key: key.clone() }));
             }
-            ThreadEvent::Served { ticket, mut reply } => links.for_each(|link| link.served(cx, ticket, &mut reply)),
-            ThreadEvent::Selected { ticket, mut missing } => {
-                links.for_each(|link| link.selected(cx, ticket, &mut missing));
+            ThreadEvent::Served { effect_id, mut reply } => {
+                links.for_each(|link| link.served(cx, effect_id, &mut reply))
             }
-            ThreadEvent::Stored { ticket, outcome } => links.for_each(|link| link.stored(cx, ticket, outcome)),
+            ThreadEvent::Selected { effect_id, mut missing } => {
+                links.for_each(|link| link.selected(cx, effect_id, &mut missing));
+            }
+            ThreadEvent::Stored { effect_id, outcome } => links.for_each(|link| link.stored(cx, effect_id, outcome)),
         }
     }
 

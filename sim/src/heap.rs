@@ -2,7 +2,7 @@
 
 use std::{cmp::Reverse, collections::BinaryHeap};
 
-use folklore_protocol::{BankId, Incoming, Message, QueryMessage, RecordId, Ticket};
+use folklore_protocol::{BankId, EffectId, Incoming, Message, QueryMessage, RecordId};
 
 use crate::disk::Stored;
 
@@ -60,7 +60,7 @@ pub(crate) enum Frame {
 /// Records on their way to a disk.
 #[derive(Debug)]
 pub(crate) struct Admitting {
-    pub(crate) ticket: Ticket,
+    pub(crate) effect_id: EffectId,
     pub(crate) bank: BankId,
     pub(crate) items: Vec<Incoming>,
 }
@@ -135,7 +135,7 @@ pub(crate) enum Happening {
     Read {
         node: u32,
         life: u32,
-        ticket: Ticket,
+        effect_id: EffectId,
         reading: Box<(BankId, Reading)>,
     },
     Write {

@@ -56,8 +56,8 @@ async fn hold(bank: BankId, roster: Roster, port: u16, script: Arc<Mutex<Script>
         while let Some(effect) = node.next_query_effect() {
             match effect {
                 QueryEffect::Send { peer, message } => network.handle.send(peer.0, message.encode()).unwrap(),
-                QueryEffect::Search { ticket, .. } => {
-                    node.handle_query(QueryEvent::Found { ticket, hits: Some(script.lock().answer.clone()) }, now);
+                QueryEffect::Search { effect_id, .. } => {
+                    node.handle_query(QueryEvent::Found { effect_id, hits: Some(script.lock().answer.clone()) }, now);
                 }
                 _ => {}
             }

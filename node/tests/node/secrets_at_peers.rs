@@ -90,12 +90,12 @@ async fn listen(mut node: Node, network: NetworkHandle, mut events: Receiver<Net
                     continue;
                 }
                 // It keeps nothing, and asks for the rest as if it did.
-                Effect::Admit { ticket, items, .. } => {
-                    Event::Admitted { ticket, results: vec![Admission::Stored; items.len()] }
+                Effect::Admit { effect_id, items, .. } => {
+                    Event::Admitted { effect_id, results: vec![Admission::Stored; items.len()] }
                 }
-                Effect::Load { ticket, ids, .. } => Event::Loaded { ticket, items: vec![], absent: ids },
-                Effect::Search { ticket, .. } => Event::Found { ticket, items: vec![] },
-                Effect::Suggest { ticket, .. } => Event::Suggested { ticket, ids: vec![] },
+                Effect::Load { effect_id, ids, .. } => Event::Loaded { effect_id, items: vec![], absent: ids },
+                Effect::Search { effect_id, .. } => Event::Found { effect_id, items: vec![] },
+                Effect::Suggest { effect_id, .. } => Event::Suggested { effect_id, ids: vec![] },
                 Effect::RunHeard { peer, bank, head, .. } => {
                     Event::RunHeld { peer, bank, run: head.run, have: Some(0) }
                 }

@@ -118,7 +118,7 @@ pub(crate) fn receive_suggest(
 ) {
     if cx.acquire_read_slot(peer, bank, request) {
         let effect_id = cx.out.issue(StorageRequest::Suggest { peer, bank, request });
-        cx.out.emit(Effect::Suggest { ticket: effect_id, bank, near, from: from as usize, count: MAX_FETCH });
+        cx.out.emit(Effect::Suggest { effect_id, bank, near, from: from as usize, count: MAX_FETCH });
     }
 }
 

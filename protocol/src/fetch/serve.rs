@@ -39,7 +39,7 @@ pub(crate) fn receive_fetch(
     } else if cx.acquire_read_slot(peer, bank, request) {
         ids.truncate(MAX_FETCH);
         let effect_id = cx.out.issue(StorageRequest::Serve { peer, bank, request, unknown });
-        cx.out.emit(Effect::Load { ticket: effect_id, bank, ids, budget_bytes });
+        cx.out.emit(Effect::Load { effect_id, bank, ids, budget_bytes });
     }
 }
 

@@ -86,19 +86,19 @@ impl Node {
                 self.router.start(cx, ask, bank, search, deadline);
             }
             QueryEvent::Received { peer, message } => self.dispatch_query(peer, message),
-            QueryEvent::Found { ticket, hits } => holder::found(cx, ticket, hits),
-            QueryEvent::ClaimsLoaded { ticket, changed } => holder::claims_loaded(cx, ticket, changed),
-            QueryEvent::Cached { ticket, lessons } => {
+            QueryEvent::Found { effect_id, hits } => holder::found(cx, effect_id, hits),
+            QueryEvent::ClaimsLoaded { effect_id, changed } => holder::claims_loaded(cx, effect_id, changed),
+            QueryEvent::Cached { effect_id, lessons } => {
                 let lessons = lessons.into_iter().collect();
                 for link in self.subscriptions.values_mut().flat_map(Subscription::links) {
-                    link.listed(ticket, &lessons, cx.config.reconcile_every_ms);
+                    link.listed(effect_id, &lessons, cx.config.reconcile_every_ms);
                 }
             }
-            QueryEvent::Updated { ticket } => self.resume_links(ticket),
+            QueryEvent::Updated { effect_id } => self.resume_links(effect_id),
             QueryEvent::Survey { ask, bank, route, question, deadline } => {
                 self.surveys.start(cx, ask, bank, route, question, deadline)
             }
-            QueryEvent::SurveyAnswered { ticket, payload } => self.surveys.answered(cx, ticket, payload),
+            QueryEvent::SurveyAnswered { effect_id, payload } => self.surveys.answered(cx, effect_id, payload),
             QueryEvent::Thread { bank, event } => self.dispatch_thread_event(bank, event),
         }
         self.handle(Event::Tick, now);

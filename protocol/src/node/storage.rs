@@ -3,7 +3,7 @@
 use super::Node;
 use crate::{
     config::MAX_BODILESS,
-    event::Ticket,
+    event::EffectId,
     model::{bank::BankId, record::RecordId, time::Time},
     outbox::{Origin, StorageRequest},
     wire::message::Message,
@@ -12,8 +12,8 @@ use crate::{
 impl Node {
     /// Makes the node relay these records of an outstanding [`Effect::Admit`](crate::Effect::Admit) by id, even if they
     /// were pushed with a body.
-    pub fn withhold_bodies(&mut self, ticket: Ticket, ids: &[RecordId]) {
-        let Some(StorageRequest::Admit { items, .. }) = self.cx.out.request_mut(ticket) else { return };
+    pub fn withhold_bodies(&mut self, effect_id: EffectId, ids: &[RecordId]) {
+        let Some(StorageRequest::Admit { items, .. }) = self.cx.out.request_mut(effect_id) else { return };
         for (id, origin) in items {
             if matches!(origin, Origin::Pushed { .. }) && ids.contains(id) {
                 *origin = Origin::Fetched;
@@ -43,8 +43,8 @@ impl Node {
 
     /// Answers a read on behalf of a peer with `Busy`, so that the peer does not take a short answer for a complete
     /// one. Drain [`Node::next_effect`] afterwards.
-    pub fn read_failed(&mut self, ticket: Ticket) {
-        let (peer, bank, request) = match self.cx.out.requests().get(&ticket) {
+    pub fn read_failed(&mut self, effect_id: EffectId) {
+        let (peer, bank, request) = match self.cx.out.requests().get(&effect_id) {
             None | Some(StorageRequest::Admit { .. }) => return,
             Some(
                 StorageRequest::Serve { peer, bank, request, .. }
@@ -57,7 +57,7 @@ impl Node {
                 | StorageRequest::Attempt { peer, bank, request },
             ) => (*peer, *bank, *request),
         };
-        self.cx.out.complete(ticket);
+        self.cx.out.complete(effect_id);
         self.cx.release_read_slot(&peer);
         self.cx.out.send(peer, Message::Busy { bank, request });
     }

@@ -41,11 +41,11 @@ pub(crate) fn receive(
             let deadline = cx.now + u64::from(within_ms);
             let behind = replica.wanted.len() * BEHIND_RATIO > replica.known.held_len();
             let effect_id = cx.out.issue(StorageRequest::Hits { peer, bank, request, deadline, behind });
-            cx.out.emit_query(QueryEffect::Search { ticket: effect_id, bank, search, deadline });
+            cx.out.emit_query(QueryEffect::Search { effect_id, bank, search, deadline });
         }
         Request::Refresh { lessons } => {
             let effect_id = cx.out.issue(StorageRequest::Claims { peer, bank, request });
-            cx.out.emit_query(QueryEffect::LoadClaims { ticket: effect_id, bank, lessons });
+            cx.out.emit_query(QueryEffect::LoadClaims { effect_id, bank, lessons });
         }
         Request::Roster { buckets, from, wants_holders } => {
             let differing = cx.rosters.get(&bank).map(|roster| roster.differing(&buckets)).unwrap_or_default();

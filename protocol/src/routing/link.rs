@@ -220,7 +220,7 @@ impl Link {
             Step::List if cx.now < self.refresh_due => self.end_round(cx),
             Step::List => {
                 let effect_id = EffectId(cx.out.next_number());
-                cx.out.emit_query(QueryEffect::ListCached { ticket: effect_id, bank: self.bank });
+                cx.out.emit_query(QueryEffect::ListCached { effect_id, bank: self.bank });
                 self.await_storage(cx, effect_id);
             }
             Step::Refresh { left } if left.is_empty() => self.end_round(cx),
@@ -291,7 +291,7 @@ impl Link {
             let origins = records.iter().map(|record| (record.id(), Origin::Fetched)).collect();
             let effect_id = cx.out.issue(StorageRequest::Admit { bank: self.bank, from: self.peer, items: origins });
             let items = records.into_iter().map(|record| Incoming { record, body: None }).collect();
-            cx.out.emit(Effect::Admit { ticket: effect_id, bank: self.bank, items });
+            cx.out.emit(Effect::Admit { effect_id, bank: self.bank, items });
             self.await_storage(cx, effect_id);
         }
         Some(())
@@ -344,7 +344,7 @@ impl Link {
         self.proceed(Step::Refresh { left });
         if !records.is_empty() {
             let effect_id = EffectId(cx.out.next_number());
-            cx.out.emit_query(QueryEffect::UpdateCached { ticket: effect_id, bank: self.bank, records });
+            cx.out.emit_query(QueryEffect::UpdateCached { effect_id, bank: self.bank, records });
             self.await_storage(cx, effect_id);
         }
         Some(())

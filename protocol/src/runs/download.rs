@@ -132,14 +132,7 @@ pub(crate) fn receive_attempt_fetch(
         cx.out.send(peer, Message::AttemptPiece { bank, request, bytes: Vec::new(), left: 0 });
     } else if cx.acquire_read_slot(peer, bank, request) {
         let effect_id = cx.out.issue(StorageRequest::Attempt { peer, bank, request });
-        cx.out.emit(Effect::LoadAttempt {
-            ticket: effect_id,
-            peer,
-            bank,
-            run,
-            offset,
-            budget_bytes: ITEMS_BUDGET_BYTES,
-        });
+        cx.out.emit(Effect::LoadAttempt { effect_id, peer, bank, run, offset, budget_bytes: ITEMS_BUDGET_BYTES });
     }
 }
 

@@ -239,7 +239,7 @@ impl Publisher {
         } else if cx.acquire_read_slot(peer, bank, request) {
             let effect_id = cx.out.issue(StorageRequest::Steps { peer, bank, request, run });
             cx.out.emit(Effect::LoadSteps {
-                ticket: effect_id,
+                effect_id,
                 peer,
                 bank,
                 run,

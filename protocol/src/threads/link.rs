@@ -93,8 +93,8 @@ impl Link {
                 self.route.send(cx, request, ThreadMessage::Busy);
             }
             ThreadMessage::Pull { key, request: wanted } => {
-                let ticket = self.route.emit(cx, key, ThreadEffect::Serve { request: wanted });
-                self.serving.insert(ticket, request);
+                let effect_id = self.route.emit(cx, key, ThreadEffect::Serve { request: wanted });
+                self.serving.insert(effect_id, request);
             }
             ThreadMessage::Pulled(reply) => {
                 if let Some(pull) = self.pulls.values_mut().find(|pull| awaits_reply(pull, request)) {
@@ -155,21 +155,23 @@ impl Link {
         self.unconfirmed.extend(changed.iter().filter_map(|key| before.remove_entry(key)));
     }
 
-    pub fn served(&mut self, cx: &mut Context, ticket: EffectId, reply: &mut Option<LogReply>) {
-        if let Some(request) = self.serving.remove(&ticket) {
+    pub fn served(&mut self, cx: &mut Context, effect_id: EffectId, reply: &mut Option<LogReply>) {
+        if let Some(request) = self.serving.remove(&effect_id) {
             self.route.send(cx, request, reply.take().map_or(ThreadMessage::Busy, ThreadMessage::Pulled));
         }
     }
 
-    pub fn selected(&mut self, cx: &mut Context, ticket: EffectId, missing: &mut Option<Vec<ItemId>>) {
-        let Some(pull) = self.pulls.values_mut().find(|pull| pull.awaited == Awaited::Storage(ticket)) else { return };
+    pub fn selected(&mut self, cx: &mut Context, effect_id: EffectId, missing: &mut Option<Vec<ItemId>>) {
+        let Some(pull) = self.pulls.values_mut().find(|pull| pull.awaited == Awaited::Storage(effect_id)) else {
+            return;
+        };
         let outcome = if missing.is_some() { StoreOutcome::Stored } else { StoreOutcome::Failed };
         pull.set_missing(missing.take().unwrap_or_default());
-        self.stored(cx, ticket, outcome);
+        self.stored(cx, effect_id, outcome);
     }
 
-    pub fn stored(&mut self, cx: &mut Context, ticket: EffectId, outcome: StoreOutcome) {
-        let found = self.pulls.iter_mut().find(|(_, pull)| pull.awaited == Awaited::Storage(ticket));
+    pub fn stored(&mut self, cx: &mut Context, effect_id: EffectId, outcome: StoreOutcome) {
+        let found = self.pulls.iter_mut().find(|(_, pull)| pull.awaited == Awaited::Storage(effect_id));
         let Some((key, pull)) = found else { return };
         pull.lacks_chunks |= outcome == StoreOutcome::Incomplete;
         let has_failed = matches!(outcome, StoreOutcome::Failed | StoreOutcome::Forged);

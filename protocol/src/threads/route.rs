@@ -44,9 +44,9 @@ impl Route {
     }
 
     pub fn emit(self, cx: &mut Context, key: ThreadKey, effect: ThreadEffect) -> EffectId {
-        let ticket = EffectId(cx.out.next_number());
-        cx.out.emit_query(QueryEffect::Thread { ticket, bank: self.bank, key, effect });
-        ticket
+        let effect_id = EffectId(cx.out.next_number());
+        cx.out.emit_query(QueryEffect::Thread { effect_id, bank: self.bank, key, effect });
+        effect_id
     }
 }
 

@@ -29,19 +29,19 @@ impl Host {
 
     fn answer(&mut self, effect: Effect, now: Time) {
         let event = match effect {
-            Effect::Admit { ticket, items, .. } => {
+            Effect::Admit { effect_id, items, .. } => {
                 let mut records: Vec<_> = items.into_iter().map(|item| item.record.verify().unwrap()).collect();
                 let decisions = Usage::default().screen(&self.roster(), false, &records);
                 let results =
                     decisions.iter().map(|it| it.map_or(Admission::Declined, |()| Admission::Stored)).collect();
                 records = records.into_iter().zip(decisions).filter(|(_, it)| it.is_ok()).map(|(it, _)| it).collect();
                 self.store(&records, now);
-                Event::Admitted { ticket, results }
+                Event::Admitted { effect_id, results }
             }
-            Effect::Load { ticket, ids, .. } => {
+            Effect::Load { effect_id, ids, .. } => {
                 let (held, absent): (Vec<_>, _) = ids.into_iter().partition(|id| self.records.contains_key(id));
                 let items = held.iter().map(|id| Item { record: self.records[id].bytes().to_vec(), body: None });
-                Event::Loaded { ticket, items: items.collect(), absent }
+                Event::Loaded { effect_id, items: items.collect(), absent }
             }
             other => panic!("unexpected {other:?}"),
         };
@@ -199,7 +199,7 @@ fn a_node_that_loses_access_is_sent_nothing_until_it_regains_it() {
         [(OWNER, 1), (OWNER, 2), (1, 2)].into_iter().for_each(|(a, b)| net.connect(a, b));
         let ask = Message::Ask { bank: BANK, request: 5, query: "refund".into(), hits: 1 };
         net.handle(OWNER, Event::Received { peer: id(2), message: ask.clone() });
-        let Some(Effect::Search { ticket, .. }) = net.host(OWNER).node.next_effect() else { panic!() };
+        let Some(Effect::Search { effect_id, .. }) = net.host(OWNER).node.next_effect() else { panic!() };
         net.sent.clear();
 
         let change = match removed {
@@ -207,7 +207,7 @@ fn a_node_that_loses_access_is_sent_nothing_until_it_regains_it() {
             false => vec![bank.say(OWNER, readers(Access::Listed(vec![id(1)])))],
         };
         net.publish(OWNER, &change);
-        net.handle(OWNER, Event::Found { ticket, items: Vec::new() });
+        net.handle(OWNER, Event::Found { effect_id, items: Vec::new() });
         net.handle(1, Event::Received { peer: id(2), message: ask });
         let private = [news(&mut bank, 1)];
         net.publish(1, &private);

@@ -129,18 +129,18 @@ impl World {
             for effect in effects {
                 match effect {
                     Effect::Send { peer, message } => self.wire.push_back((at, peer, message)),
-                    Effect::FindAttempts { ticket, names, .. } => {
+                    Effect::FindAttempts { effect_id, names, .. } => {
                         self.looked += 1;
                         assert_eq!(names, [TaskName::of(KEY)]);
-                        events.push_back(Event::AttemptsFound { ticket, tasks: vec![told(at)] });
+                        events.push_back(Event::AttemptsFound { effect_id, tasks: vec![told(at)] });
                     }
-                    Effect::LoadAttempt { ticket, run, offset, budget_bytes, .. } => {
+                    Effect::LoadAttempt { effect_id, run, offset, budget_bytes, .. } => {
                         self.looked += 1;
                         assert_eq!(run, digest(at));
                         let rest = &self.runs[&at][offset as usize..];
                         let bytes = rest[..rest.len().min(budget_bytes)].to_vec();
                         let left = (rest.len() - bytes.len()) as u32;
-                        events.push_back(Event::AttemptLoaded { ticket, bytes, left });
+                        events.push_back(Event::AttemptLoaded { effect_id, bytes, left });
                     }
                     Effect::AttemptsAnswered { ask: 5, answers, silent } => {
                         self.came.push(Came::Tasks(answers, silent));

@@ -40,7 +40,7 @@ fn the_table_of_the_contract_has_every_effect_that_waits_for_an_answer() {
     let mut answered: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for (effect, (comment, within)) in variants(source, "Effect") {
         let (_, by) = comment.split_once("nswered by").unwrap_or_default();
-        if !by.is_empty() || within.contains("ticket: Ticket") {
+        if !by.is_empty() || within.contains("effect_id: EffectId") {
             answered.insert(effect.to_owned(), linked(by, "Event"));
         }
     }
@@ -49,7 +49,7 @@ fn the_table_of_the_contract_has_every_effect_that_waits_for_an_answer() {
     // Each event that answers says so too.
     for (event, (comment, within)) in variants(source, "Event") {
         let effects = if comment.contains("/// Answers ") { linked(&comment, "Effect") } else { BTreeSet::new() };
-        assert!(!effects.is_empty() || !within.contains("ticket: Ticket"), "{event} answers nothing");
+        assert!(!effects.is_empty() || !within.contains("effect_id: EffectId"), "{event} answers nothing");
         for effect in effects {
             assert!(table.get(&effect).is_some_and(|events| events.contains(event)), "{event} answers {effect}");
         }

@@ -89,12 +89,12 @@ impl Net {
                 self.sent.insert(message.name());
                 self.node(peer).handle(Event::Received { peer: at, message }, now);
             }
-            Effect::Admit { ticket, items, .. } => {
+            Effect::Admit { effect_id, items, .. } => {
                 let results = vec![Admission::Stored; items.len()];
                 self.stored_by_member.extend(items.into_iter().map(|item| item.record.assume_verified()));
                 let roster = Arc::new(Roster::new(id(OWNER)).with(&self.stored_by_member));
                 self.node(at).set_roster(BANK, roster, now);
-                self.node(at).handle(Event::Admitted { ticket, results }, now);
+                self.node(at).handle(Event::Admitted { effect_id, results }, now);
             }
             other => panic!("unexpected {other:?}"),
         }
@@ -108,14 +108,14 @@ impl Net {
                 let message = QueryMessage::decode(&message.encode()).unwrap().unwrap();
                 self.node(peer).handle_query(QueryEvent::Received { peer: at, message }, now);
             }
-            QueryEffect::Search { ticket, .. } => {
+            QueryEffect::Search { effect_id, .. } => {
                 let mut hits = SearchHits::default();
                 hits.lessons = self.hits.get(&at).cloned().unwrap_or_else(|| vec![(body(b'a'), vec![teaching(BANK)])]);
                 self.searched_at.push(at);
-                self.node(at).handle_query(QueryEvent::Found { ticket, hits: Some(hits) }, now);
+                self.node(at).handle_query(QueryEvent::Found { effect_id, hits: Some(hits) }, now);
             }
-            QueryEffect::ListCached { ticket, .. } => {
-                self.node(at).handle_query(QueryEvent::Cached { ticket, lessons: Vec::new() }, now);
+            QueryEffect::ListCached { effect_id, .. } => {
+                self.node(at).handle_query(QueryEvent::Cached { effect_id, lessons: Vec::new() }, now);
             }
             QueryEffect::Finished { outcome, .. } => self.outcome = Some(outcome),
             other => panic!("unexpected {other:?}"),

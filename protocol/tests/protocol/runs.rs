@@ -155,7 +155,7 @@ impl World {
                         let have = Some(copy.len() as u32);
                         events.push_back(Event::RunHeld { peer, bank, run: head.run, have });
                     }
-                    Effect::LoadSteps { ticket, from, offset, budget_bytes, .. } => {
+                    Effect::LoadSteps { effect_id, from, offset, budget_bytes, .. } => {
                         let (mut pieces, mut left, mut skip) = (vec![], budget_bytes, offset as usize);
                         for step in self.steps.iter().skip(from as usize - 1) {
                             let rest = &step[std::mem::take(&mut skip)..];
@@ -170,7 +170,7 @@ impl World {
                                 break;
                             }
                         }
-                        events.push_back(Event::StepsLoaded { ticket, pieces });
+                        events.push_back(Event::StepsLoaded { effect_id, pieces });
                     }
                     _ => {}
                 }

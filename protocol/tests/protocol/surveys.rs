@@ -83,9 +83,9 @@ impl Fleet {
         while let Some(effect) = node.next_query_effect() {
             match effect {
                 QueryEffect::Send { peer, message } => wire.push_back((at, peer, message.encode())),
-                QueryEffect::AnswerSurvey { ticket, .. } => {
+                QueryEffect::AnswerSurvey { effect_id, .. } => {
                     self.asked.push(at);
-                    node.handle_query(QueryEvent::SurveyAnswered { ticket, payload: Some(REPLY.to_vec()) }, Time(0));
+                    node.handle_query(QueryEvent::SurveyAnswered { effect_id, payload: Some(REPLY.to_vec()) }, Time(0));
                 }
                 QueryEffect::Surveyed { outcome, .. } => self.outcome = Some(outcome),
                 _ => {}

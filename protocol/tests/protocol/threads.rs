@@ -7,7 +7,7 @@ use std::{
 };
 
 use folklore_protocol::{
-    Access, Capabilities, Config, Effect, Event, Message, Node, QueryEffect, QueryEvent, QueryMessage, Ticket, Time,
+    Access, Capabilities, Config, Effect, EffectId, Event, Message, Node, QueryEffect, QueryEvent, QueryMessage, Time,
     canonical,
     config::MAX_STRIKES,
     thread::{
@@ -156,7 +156,7 @@ impl Fleet {
         address
     }
 
-    fn perform(&mut self, at: usize, ticket: Ticket, thread: ThreadKey, effect: ThreadEffect) {
+    fn perform(&mut self, at: usize, effect_id: EffectId, thread: ThreadKey, effect: ThreadEffect) {
         let conduct = self.members[at].conduct;
         let log = self.log(at, &thread);
         let event = match effect {
@@ -170,11 +170,11 @@ impl Fleet {
                 {
                     entry.clock += 1;
                 }
-                ThreadEvent::Served { ticket, reply: Some(reply) }
+                ThreadEvent::Served { effect_id, reply: Some(reply) }
             }
             ThreadEffect::Select { mut ids } => {
                 ids.retain(|id| log.index.position(id).is_none());
-                ThreadEvent::Selected { ticket, missing: Some(ids) }
+                ThreadEvent::Selected { effect_id, missing: Some(ids) }
             }
             ThreadEffect::Store { generation, items, .. } => {
                 let is_forged =
@@ -188,7 +188,7 @@ impl Fleet {
                 } else {
                     StoreOutcome::Incomplete
                 };
-                ThreadEvent::Stored { ticket, outcome }
+                ThreadEvent::Stored { effect_id, outcome }
             }
             other => panic!("unknown effect {other:?}"),
         };
@@ -206,7 +206,7 @@ impl Fleet {
                         self.wire.push_back((at, number(peer), message.encode()));
                     }
                 }
-                QueryEffect::Thread { ticket, key, effect, .. } => self.perform(at, ticket, key, effect),
+                QueryEffect::Thread { effect_id, key, effect, .. } => self.perform(at, effect_id, key, effect),
                 other => panic!("unexpected effect {other:?}"),
             }
         }

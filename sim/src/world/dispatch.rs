@@ -78,9 +78,9 @@ impl World {
                     self.report_write(node as usize, written);
                 }
             }
-            Happening::Read { node, ticket, reading, .. } => {
+            Happening::Read { node, effect_id, reading, .. } => {
                 let (bank, reading) = *reading;
-                let event = storage.read(node as usize, ticket, bank, reading);
+                let event = storage.read(node as usize, effect_id, bank, reading);
                 self.handle(node as usize, event);
             }
             Happening::Write { node, life, write } => {
@@ -139,7 +139,8 @@ impl World {
         let Self { timeline, hosts, storage, network, dialler, adversaries, bugs, .. } = self;
         let node = n as u32;
         let life = hosts[n].life();
-        let read = |ticket, bank, reading| Happening::Read { node, life, ticket, reading: Box::new((bank, reading)) };
+        let read =
+            |effect_id, bank, reading| Happening::Read { node, life, effect_id, reading: Box::new((bank, reading)) };
         match effect {
             Effect::Send { peer, message } => {
                 if let Some(to) = hosts.number_of(&peer)
@@ -161,18 +162,18 @@ impl World {
                     self.close(n, id);
                 }
             }
-            Effect::Admit { ticket, bank, items } => {
-                let admitting = Box::new(Admitting { ticket, bank, items });
+            Effect::Admit { effect_id, bank, items } => {
+                let admitting = Box::new(Admitting { effect_id, bank, items });
                 timeline.queue.schedule(storage.disks[n].faults.sync_ms, Happening::Admit { node, life, admitting });
             }
-            Effect::Load { ticket, bank, ids, budget_bytes } => {
-                timeline.queue.schedule(0, read(ticket, bank, Reading::Load { ids, budget_bytes }));
+            Effect::Load { effect_id, bank, ids, budget_bytes } => {
+                timeline.queue.schedule(0, read(effect_id, bank, Reading::Load { ids, budget_bytes }));
             }
-            Effect::Search { ticket, bank, query, hits } => {
-                timeline.queue.schedule(0, read(ticket, bank, Reading::Search { query, hits }));
+            Effect::Search { effect_id, bank, query, hits } => {
+                timeline.queue.schedule(0, read(effect_id, bank, Reading::Search { query, hits }));
             }
-            Effect::Suggest { ticket, bank, near, from, count } => {
-                timeline.queue.schedule(0, read(ticket, bank, Reading::Suggest { near, from, count }));
+            Effect::Suggest { effect_id, bank, near, from, count } => {
+                timeline.queue.schedule(0, read(effect_id, bank, Reading::Suggest { near, from, count }));
             }
             // Simulated nodes neither begin nor follow runs.
             Effect::RunHeard { .. } | Effect::StoreSteps { .. } | Effect::LoadSteps { .. } => {}

@@ -46,27 +46,27 @@ impl Queries {
         now_ms: u64,
     ) -> Option<QueryEvent> {
         match effect {
-            QueryEffect::Search { ticket, bank, search, .. } => {
+            QueryEffect::Search { effect_id, bank, search, .. } => {
                 let mut hits = SearchHits::default();
                 hits.statistics[0].lessons = disk.len(&bank) as u32;
                 hits.lessons
                     .extend(search.text.parse().ok().and_then(|id| self.find_lesson(disk, library, &bank, &id)));
-                Some(QueryEvent::Found { ticket, hits: Some(hits) })
+                Some(QueryEvent::Found { effect_id, hits: Some(hits) })
             }
-            QueryEffect::LoadClaims { ticket, bank, lessons } => {
+            QueryEffect::LoadClaims { effect_id, bank, lessons } => {
                 let changed = lessons.into_iter().filter_map(|(id, known)| {
                     let records = self.records_about(disk, library, &bank, &id);
                     (records.len() != known as usize).then_some((id, records.len() as u32, records))
                 });
-                Some(QueryEvent::ClaimsLoaded { ticket, changed: changed.collect() })
+                Some(QueryEvent::ClaimsLoaded { effect_id, changed: changed.collect() })
             }
-            QueryEffect::ListCached { ticket, .. } => {
+            QueryEffect::ListCached { effect_id, .. } => {
                 let lessons = self.caches.get(&n).into_iter().flat_map(BTreeMap::keys).copied().collect();
-                Some(QueryEvent::Cached { ticket, lessons })
+                Some(QueryEvent::Cached { effect_id, lessons })
             }
-            QueryEffect::UpdateCached { ticket, records, .. } => {
+            QueryEffect::UpdateCached { effect_id, records, .. } => {
                 self.cache(n, &records);
-                Some(QueryEvent::Updated { ticket })
+                Some(QueryEvent::Updated { effect_id })
             }
             QueryEffect::Finished { ask, outcome } => {
                 let lessons = outcome.answers.iter().flat_map(|(_, hits)| &hits.lessons);

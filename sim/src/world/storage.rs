@@ -6,7 +6,7 @@ use std::{
 };
 
 use folklore_protocol::{
-    Admission, BankId, Event, Incoming, Item, Message, RecordId, Roster, Ticket, UnverifiedRecord,
+    Admission, BankId, EffectId, Event, Incoming, Item, Message, RecordId, Roster, UnverifiedRecord,
 };
 
 use super::{
@@ -112,7 +112,7 @@ impl Storage {
         &mut self,
         n: usize,
         life: u32,
-        Admitting { ticket, bank, items }: Admitting,
+        Admitting { effect_id, bank, items }: Admitting,
         hosts: &Hosts,
         timeline: &mut Timeline,
     ) -> Option<Written> {
@@ -132,7 +132,7 @@ impl Storage {
             }
         }
         if timeline.recorder.tells_facts()
-            && let Some((sender, hops)) = hosts[n].node.admitting(ticket)
+            && let Some((sender, hops)) = hosts[n].node.admitting(effect_id)
             && let Some(from) = hosts.number_of(&sender)
         {
             for (at, (id, result)) in ids.iter().zip(&results).enumerate() {
@@ -144,7 +144,7 @@ impl Storage {
                 }
             }
         }
-        Some(self.written(n, bank, roster, Event::Admitted { ticket, results }))
+        Some(self.written(n, bank, roster, Event::Admitted { effect_id, results }))
     }
 
     /// Admits records that node `n` got from `from` outside the protocol. There is a write only if some are new.
@@ -190,19 +190,19 @@ impl Storage {
     }
 
     /// Performs a read, and returns its result for the node's state machine.
-    pub(super) fn read(&self, n: usize, ticket: Ticket, bank: BankId, reading: Reading) -> Event {
+    pub(super) fn read(&self, n: usize, effect_id: EffectId, bank: BankId, reading: Reading) -> Event {
         let (disk, library) = (&self.disks[n], &self.library);
         match reading {
             Reading::Load { ids, budget_bytes } => {
                 let (items, absent) = disk.load(library, &bank, &ids, budget_bytes);
-                Event::Loaded { ticket, items, absent }
+                Event::Loaded { effect_id, items, absent }
             }
             Reading::Search { query, hits } => {
                 let found = disk.search(library, &bank, &query, hits as usize);
-                Event::Found { ticket, items: found.iter().map(item_of).collect() }
+                Event::Found { effect_id, items: found.iter().map(item_of).collect() }
             }
             Reading::Suggest { near, from, count } => {
-                Event::Suggested { ticket, ids: disk.suggest(library, &bank, &near, from, count) }
+                Event::Suggested { effect_id, ids: disk.suggest(library, &bank, &near, from, count) }
             }
         }
     }

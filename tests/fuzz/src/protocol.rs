@@ -210,21 +210,21 @@ fn feed(node: &mut Node, event: Event, now: Time) {
                     assert!(sent <= MAX_SENT_BYTES, "one message sets off {sent} bytes");
                     assert_eq!(Message::decode(&frame), Ok(message), "a node sends only what a node reads");
                 }
-                Effect::Admit { ticket, items, .. } => {
+                Effect::Admit { effect_id, items, .. } => {
                     let judge = |item: folklore_protocol::Incoming| match item.record.verify() {
                         Ok(_) if item.body.iter().all(|b| Lesson::from_bytes(b).is_ok()) => Admission::Stored,
                         _ => Admission::Invalid,
                     };
-                    events.push(Event::Admitted { ticket, results: items.into_iter().map(judge).collect() });
+                    events.push(Event::Admitted { effect_id, results: items.into_iter().map(judge).collect() });
                 }
-                Effect::Load { ticket, ids, .. } => {
-                    events.push(Event::Loaded { ticket, items: Vec::new(), absent: ids });
+                Effect::Load { effect_id, ids, .. } => {
+                    events.push(Event::Loaded { effect_id, items: Vec::new(), absent: ids });
                 }
-                Effect::Suggest { ticket, count, .. } => {
+                Effect::Suggest { effect_id, count, .. } => {
                     let ids = (0..40).map(held_id).take(count).collect();
-                    events.push(Event::Suggested { ticket, ids });
+                    events.push(Event::Suggested { effect_id, ids });
                 }
-                Effect::Search { ticket, .. } => events.push(Event::Found { ticket, items: Vec::new() }),
+                Effect::Search { effect_id, .. } => events.push(Event::Found { effect_id, items: Vec::new() }),
                 Effect::RunHeard { peer, bank, head, .. } => {
                     events.push(Event::RunHeld { peer, bank, run: head.run, have: Some(0) });
                 }
@@ -236,12 +236,14 @@ fn feed(node: &mut Node, event: Event, now: Time) {
                     let have = Some(from - 1 + steps.len() as u32);
                     events.push(Event::RunHeld { peer, bank, run: head.run, have });
                 }
-                Effect::LoadSteps { ticket, .. } => events.push(Event::StepsLoaded { ticket, pieces: Vec::new() }),
-                Effect::FindAttempts { ticket, .. } => {
-                    events.push(Event::AttemptsFound { ticket, tasks: Vec::new() });
+                Effect::LoadSteps { effect_id, .. } => {
+                    events.push(Event::StepsLoaded { effect_id, pieces: Vec::new() })
                 }
-                Effect::LoadAttempt { ticket, budget_bytes, .. } => {
-                    events.push(Event::AttemptLoaded { ticket, bytes: vec![7; budget_bytes], left: 0 });
+                Effect::FindAttempts { effect_id, .. } => {
+                    events.push(Event::AttemptsFound { effect_id, tasks: Vec::new() });
+                }
+                Effect::LoadAttempt { effect_id, budget_bytes, .. } => {
+                    events.push(Event::AttemptLoaded { effect_id, bytes: vec![7; budget_bytes], left: 0 });
                 }
                 Effect::Dial { .. } | Effect::Disconnect { .. } | Effect::Answered { .. } => {}
                 Effect::AttemptsAnswered { .. } | Effect::AttemptFetched { .. } => {}

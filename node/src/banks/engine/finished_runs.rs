@@ -9,7 +9,7 @@ use std::{
 };
 
 use folklore_protocol::{
-    AuthorId, BankId, Event, RunDigest, Ticket,
+    AuthorId, BankId, EffectId, Event, RunDigest,
     attempts::{Attempt, MAX_GIVEN_RUN_BYTES, MAX_TOLD_ATTEMPTS, MAX_TOLD_TASKS, TaskName, ToldTask},
     canonical,
     message::ITEMS_BUDGET_BYTES,
@@ -267,28 +267,28 @@ fn make_room(entries: &mut Vec<Transfer>) {
 }
 
 impl Engine {
-    pub(super) fn serve_listing(&self, ticket: Ticket, peer: AuthorId, bank: BankId, names: Vec<TaskName>) {
+    pub(super) fn serve_listing(&self, effect_id: EffectId, peer: AuthorId, bank: BankId, names: Vec<TaskName>) {
         let known = Arc::clone(&self.task_names);
-        let failed = Event::AttemptsFound { ticket, tasks: Vec::new() };
-        self.spawn_read(ticket, failed, move |store, catalogue| {
+        let failed = Event::AttemptsFound { effect_id, tasks: Vec::new() };
+        self.spawn_read(effect_id, failed, move |store, catalogue| {
             let tasks = list_tasks((store, catalogue), &known, &peer, &bank, names);
-            Event::AttemptsFound { ticket, tasks }
+            Event::AttemptsFound { effect_id, tasks }
         });
     }
 
     pub(super) fn serve_run(
         &self,
-        ticket: Ticket,
+        effect_id: EffectId,
         peer: AuthorId,
         run: (BankId, RunDigest),
         offset: u32,
         budget: usize,
     ) {
         let transfers = Arc::clone(&self.transfers);
-        let failed = Event::AttemptLoaded { ticket, bytes: Vec::new(), left: 0 };
-        self.spawn_read(ticket, failed, move |store, catalogue| {
+        let failed = Event::AttemptLoaded { effect_id, bytes: Vec::new(), left: 0 };
+        self.spawn_read(effect_id, failed, move |store, catalogue| {
             let (bytes, left) = transfers.piece((store, catalogue), &peer, run, offset, budget);
-            Event::AttemptLoaded { ticket, bytes, left }
+            Event::AttemptLoaded { effect_id, bytes, left }
         });
     }
 }

@@ -38,8 +38,8 @@ use std::{
 };
 
 use folklore_protocol::{
-    Admission, AuthorId, BankId, Capabilities, Config, Effect, Event, Incoming, Known, Node, QueryEvent, RecordId,
-    Ticket, run_log::RunKey, thread::ThreadEvent,
+    Admission, AuthorId, BankId, Capabilities, Config, Effect, EffectId, Event, Incoming, Known, Node, QueryEvent,
+    RecordId, run_log::RunKey, thread::ThreadEvent,
 };
 use folklore_store::{bank::Store, catalogue::Catalogue, replica::Replica, runs::log::RunId};
 use parking_lot::Mutex;
@@ -229,9 +229,9 @@ enum TaskResult {
     Query(QueryEvent),
     Thread(BankId, ThreadEvent),
     /// The database failed during a read on behalf of a peer.
-    ReadFailed(Ticket),
+    ReadFailed(EffectId),
     /// These records of an admission must be relayed without their bodies.
-    Withheld(Ticket, Vec<RecordId>),
+    Withheld(EffectId, Vec<RecordId>),
     BodiesWanted(BankId, Vec<(RecordId, bool)>),
     /// A sweep has ended, and the next must wait this long.
     Swept(Duration),
@@ -310,8 +310,8 @@ impl Engine {
             }
             TaskResult::Query(event) => self.handle_query(event),
             TaskResult::Thread(bank, event) => self.handle_thread_event(bank, event),
-            TaskResult::ReadFailed(ticket) => self.node.read_failed(ticket),
-            TaskResult::Withheld(ticket, ids) => self.node.withhold_bodies(ticket, &ids),
+            TaskResult::ReadFailed(effect_id) => self.node.read_failed(effect_id),
+            TaskResult::Withheld(effect_id, ids) => self.node.withhold_bodies(effect_id, &ids),
             TaskResult::BodiesWanted(bank, records) => self.node.set_bodies_wanted(bank, &records, self.clock.now()),
             TaskResult::Swept(pause) => self.sweeper.ended(pause),
         }
@@ -402,28 +402,27 @@ impl Engine {
                 tracing::info!(%peer, reason, "disconnecting");
                 self.network.close(peer.0);
             }
-            Effect::Admit { ticket, bank, items } => self.admit(ticket, bank, items),
-            Effect::Load { ticket, bank, ids, budget_bytes } => {
-                let failed = Event::Loaded { ticket, items: Vec::new(), absent: ids.clone() };
-                self.spawn_read(ticket, failed, move |store, catalogue| {
+            Effect::Admit { effect_id, bank, items } => self.admit(effect_id, bank, items),
+            Effect::Load { effect_id, bank, ids, budget_bytes } => {
+                let failed = Event::Loaded { effect_id, items: Vec::new(), absent: ids.clone() };
+                self.spawn_read(effect_id, failed, move |store, catalogue| {
                     let (items, absent) = load(store, catalogue, &bank, ids, budget_bytes);
-                    Event::Loaded { ticket, items, absent }
+                    Event::Loaded { effect_id, items, absent }
                 });
             }
-            Effect::Search { ticket, bank, query, hits } => {
-                self.spawn_read(ticket, Event::Found { ticket, items: Vec::new() }, move |_, catalogue| Event::Found {
-                    ticket,
-                    items: search(catalogue, &bank, &query, hits),
+            Effect::Search { effect_id, bank, query, hits } => {
+                self.spawn_read(effect_id, Event::Found { effect_id, items: Vec::new() }, move |_, catalogue| {
+                    Event::Found { effect_id, items: search(catalogue, &bank, &query, hits) }
                 });
             }
-            Effect::Suggest { ticket, bank, near, from, count } => {
+            Effect::Suggest { effect_id, bank, near, from, count } => {
                 let fetch_order = Arc::clone(&self.fetch_order);
-                self.spawn_blocking(Some(Event::Suggested { ticket, ids: Vec::new() }), move |store, catalogue| {
+                self.spawn_blocking(Some(Event::Suggested { effect_id, ids: Vec::new() }), move |store, catalogue| {
                     let ids = fetch_order.page((store, catalogue), &bank, &near, from, count).unwrap_or_else(|error| {
                         tracing::error!(%error, "cannot compute the fetch order for a peer");
                         Vec::new()
                     });
-                    vec![Event::Suggested { ticket, ids }]
+                    vec![Event::Suggested { effect_id, ids }]
                 });
             }
             Effect::RunHeard { peer, bank, head, about } => {
@@ -444,21 +443,21 @@ impl Engine {
                     vec![Event::RunHeld { peer, bank, run, have: run_access::stored_steps(Some(have)) }]
                 });
             }
-            Effect::LoadSteps { ticket, peer, bank, run, from, offset, budget_bytes } => {
-                let failed = Event::StepsLoaded { ticket, pieces: Vec::new() };
-                self.spawn_read(ticket, failed, move |store, catalogue| {
+            Effect::LoadSteps { effect_id, peer, bank, run, from, offset, budget_bytes } => {
+                let failed = Event::StepsLoaded { effect_id, pieces: Vec::new() };
+                self.spawn_read(effect_id, failed, move |store, catalogue| {
                     let allowed = run_access::may_read(catalogue, &bank, &peer);
                     let pieces = allowed.then(|| store.step_pieces(bank, &RunId(run.0), from, offset, budget_bytes));
                     let pieces = pieces.transpose().unwrap_or_else(|error| {
                         tracing::warn!(%error, "cannot load run steps for a peer");
                         None
                     });
-                    Event::StepsLoaded { ticket, pieces: pieces.unwrap_or_default() }
+                    Event::StepsLoaded { effect_id, pieces: pieces.unwrap_or_default() }
                 });
             }
-            Effect::FindAttempts { ticket, peer, bank, names } => self.serve_listing(ticket, peer, bank, names),
-            Effect::LoadAttempt { ticket, peer, bank, run, offset, budget_bytes } => {
-                self.serve_run(ticket, peer, (bank, run), offset, budget_bytes);
+            Effect::FindAttempts { effect_id, peer, bank, names } => self.serve_listing(effect_id, peer, bank, names),
+            Effect::LoadAttempt { effect_id, peer, bank, run, offset, budget_bytes } => {
+                self.serve_run(effect_id, peer, (bank, run), offset, budget_bytes);
             }
             Effect::Answered { ask, answers, silent } => self.answered(ask, answers, silent),
             Effect::AttemptsAnswered { ask, answers, silent } => self.attempts_answered(ask, answers, silent),
@@ -466,18 +465,18 @@ impl Engine {
         }
     }
 
-    fn admit(&self, ticket: Ticket, bank: BankId, items: Vec<Incoming>) {
+    fn admit(&self, effect_id: EffectId, bank: BankId, items: Vec<Incoming>) {
         let usage = self.metrics.usage.clone();
-        let failed = Event::Admitted { ticket, results: vec![Admission::Failed; items.len()] };
+        let failed = Event::Admitted { effect_id, results: vec![Admission::Failed; items.len()] };
         self.spawn_task(Some(TaskResult::Event(failed)), move |store, catalogue| {
             let commit = Replica::new(store, catalogue).commit_remote(bank, items);
             usage.received(bank, &commit);
             let bodiless =
                 commit.records.iter().filter(|(record, body)| body.is_none() && record.claim().body().is_some());
-            let mut results = vec![TaskResult::Withheld(ticket, bodiless.map(|(record, _)| record.id()).collect())];
+            let mut results = vec![TaskResult::Withheld(effect_id, bodiless.map(|(record, _)| record.id()).collect())];
             // The new roster must be in force before the records are relayed.
             results.extend(commit.policy_changed.then_some(TaskResult::Event(Event::PolicyChanged { bank })));
-            results.push(TaskResult::Event(Event::Admitted { ticket, results: commit.outcome }));
+            results.push(TaskResult::Event(Event::Admitted { effect_id, results: commit.outcome }));
             results
         });
     }
@@ -485,14 +484,14 @@ impl Engine {
     /// Reads on behalf of a peer, which gets `Busy` in place of an answer that a failing database may have shortened.
     fn spawn_read(
         &self,
-        ticket: Ticket,
+        effect_id: EffectId,
         failed: Event,
         read: impl FnOnce(&Store, &Catalogue) -> Event + Send + 'static,
     ) {
         self.spawn_task(Some(TaskResult::Event(failed)), move |store, catalogue| {
             let reads = store.watch_reads();
             let event = read(store, catalogue);
-            vec![if reads.check().is_ok() { TaskResult::Event(event) } else { TaskResult::ReadFailed(ticket) }]
+            vec![if reads.check().is_ok() { TaskResult::Event(event) } else { TaskResult::ReadFailed(effect_id) }]
         });
     }
 

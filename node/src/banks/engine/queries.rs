@@ -5,7 +5,7 @@ use std::{
     sync::{Arc, Weak},
 };
 
-use folklore_protocol::{BankId, QueryEffect, QueryEvent, Search, SearchOutcome, Ticket};
+use folklore_protocol::{BankId, EffectId, QueryEffect, QueryEvent, Search, SearchOutcome};
 use folklore_store::catalogue::Catalogue;
 
 use super::{Adviser, Command, Engine, EngineHandle, Stopped, TaskResult, requests::Waiter};
@@ -46,7 +46,7 @@ impl Engine {
                     Err(_) => self.metrics.dropped(),
                 }
             }
-            QueryEffect::Search { ticket, bank, search, deadline } => {
+            QueryEffect::Search { effect_id, bank, search, deadline } => {
                 let (clock, searching) = (self.clock, self.searching.clone());
                 let adviser = self.adviser();
                 let is_complete = self.is_copy_complete(&bank);
@@ -54,7 +54,7 @@ impl Engine {
                     && let Some(objects) = Probe::of(&search).and_then(|probe| self.objects_to(&bank, &probe))
                 {
                     let hits = Some(ProbeReply { is_complete, objects }.to_hits());
-                    return self.handle_query(QueryEvent::Found { ticket, hits });
+                    return self.handle_query(QueryEvent::Found { effect_id, hits });
                 }
                 let is_stale = is_complete.map_or_else(|| self.is_stale(&bank), |is_complete| !is_complete);
                 let serve = move |catalogue: &Catalogue| {
@@ -69,35 +69,35 @@ impl Engine {
                     found.is_complete = is_complete == Some(true);
                     Some(found)
                 };
-                let found = move |hits| Some(QueryEvent::Found { ticket, hits });
-                let task = self.catalogue_task(Some(ticket), serve, found);
+                let found = move |hits| Some(QueryEvent::Found { effect_id, hits });
+                let task = self.catalogue_task(Some(effect_id), serve, found);
                 tokio::spawn(async move {
                     let _permit = searching.acquire().await;
                     tokio::task::spawn_blocking(task).await
                 });
             }
-            QueryEffect::LoadClaims { ticket, bank, lessons } => {
+            QueryEffect::LoadClaims { effect_id, bank, lessons } => {
                 let adviser = self.adviser();
                 tokio::task::spawn_blocking(self.catalogue_task(
-                    Some(ticket),
+                    Some(effect_id),
                     move |catalogue| match adviser {
                         Some(adviser) => adviser.changed_claims(&bank, &lessons),
                         None => catalogue.changed_claims(&bank, &lessons),
                     },
-                    move |changed| Some(QueryEvent::ClaimsLoaded { ticket, changed }),
+                    move |changed| Some(QueryEvent::ClaimsLoaded { effect_id, changed }),
                 ));
             }
-            QueryEffect::ListCached { ticket, bank } => {
+            QueryEffect::ListCached { effect_id, bank } => {
                 let list = move |catalogue: &Catalogue| {
                     catalogue
                         .watched_ids(&bank)
                         .inspect_err(|error| tracing::error!(%error, "cannot list lessons"))
                         .ok()
                 };
-                let event = move |lessons: Option<_>| Some(QueryEvent::Cached { ticket, lessons: lessons? });
+                let event = move |lessons: Option<_>| Some(QueryEvent::Cached { effect_id, lessons: lessons? });
                 tokio::task::spawn_blocking(self.catalogue_task(None, list, event));
             }
-            QueryEffect::UpdateCached { ticket, bank, records } => {
+            QueryEffect::UpdateCached { effect_id, bank, records } => {
                 let adviser = self.adviser();
                 tokio::task::spawn_blocking(self.catalogue_task(
                     None,
@@ -105,7 +105,7 @@ impl Engine {
                         let is_kept = adviser.is_none_or(|adviser| adviser.keep_context(&bank, &records));
                         catalogue.update_cached(&bank, records) && is_kept
                     },
-                    move |stored| stored.then_some(QueryEvent::Updated { ticket }),
+                    move |stored| stored.then_some(QueryEvent::Updated { effect_id }),
                 ));
             }
             QueryEffect::Uncache { bank, lessons } => {
@@ -118,24 +118,24 @@ impl Engine {
                     let _ = reply.send(outcome);
                 }
             }
-            QueryEffect::AnswerSurvey { ticket, bank, peer, question } => {
-                self.answer_survey(ticket, bank, peer, question)
+            QueryEffect::AnswerSurvey { effect_id, bank, peer, question } => {
+                self.answer_survey(effect_id, bank, peer, question)
             }
             QueryEffect::Surveyed { ask, outcome } => {
                 if let Some(Waiter::Survey(reply)) = self.waiters.remove(&ask) {
                     let _ = reply.send(outcome);
                 }
             }
-            QueryEffect::Thread { ticket, bank, key, effect } => self.execute_thread(ticket, bank, key, effect),
+            QueryEffect::Thread { effect_id, bank, key, effect } => self.execute_thread(effect_id, bank, key, effect),
             _ => tracing::error!("the engine does not implement an effect of routed queries"),
         }
     }
 
     /// A blocking task that reports the result of `work` as an event. A panic gives the default result.
-    /// `for_peer` is the ticket of a peer's request, which is refused if the database fails meanwhile.
+    /// `for_peer` is the effect id of a peer's request, which is refused if the database fails meanwhile.
     fn catalogue_task<T: Default>(
         &self,
-        for_peer: Option<Ticket>,
+        for_peer: Option<EffectId>,
         work: impl FnOnce(&Catalogue) -> T + Send + 'static,
         event: impl FnOnce(T) -> Option<QueryEvent> + Send + 'static,
     ) -> Box<dyn FnOnce() + Send> {

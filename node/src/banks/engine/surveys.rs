@@ -3,7 +3,7 @@
 use std::sync::{Arc, Weak};
 
 use folklore_protocol::{
-    AuthorId, BankId, Contact, QueryEvent, SurveyOutcome, SurveyReply, Ticket, canonical,
+    AuthorId, BankId, Contact, EffectId, QueryEvent, SurveyOutcome, SurveyReply, canonical,
     message::{ITEMS_BUDGET_BYTES, MAX_MESSAGE_BYTES},
     run_log::{RunHead, RunKey},
 };
@@ -86,7 +86,7 @@ impl Engine {
         self.node.run_holders(bank, run)
     }
 
-    pub(super) fn answer_survey(&self, ticket: Ticket, bank: BankId, peer: AuthorId, question: Vec<u8>) {
+    pub(super) fn answer_survey(&self, effect_id: EffectId, bank: BankId, peer: AuthorId, question: Vec<u8>) {
         let responder = Responder {
             me: self.node.id(),
             bank,
@@ -97,7 +97,7 @@ impl Engine {
             threads: self.thread_store(),
             grades: self.grade_receiver.lock().as_ref().and_then(Weak::upgrade),
         };
-        let result = move |payload| TaskResult::Query(QueryEvent::SurveyAnswered { ticket, payload });
+        let result = move |payload| TaskResult::Query(QueryEvent::SurveyAnswered { effect_id, payload });
         self.spawn_task(Some(result(None)), move |store, catalogue| {
             let Ok(question) = canonical::decode::<Question, MAX_MESSAGE_BYTES>(&question) else {
                 return vec![result(None)];

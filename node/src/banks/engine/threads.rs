@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use folklore_protocol::{
-    AuthorId, BankId, Capabilities, Contact, QueryEvent, Ticket,
+    AuthorId, BankId, Capabilities, Contact, EffectId, QueryEvent,
     thread::{StoreOutcome, ThreadEffect, ThreadEvent, ThreadKey},
 };
 
@@ -74,25 +74,25 @@ impl Engine {
         ThreadHolders { status, members: members.into_iter().collect() }
     }
 
-    pub(super) fn execute_thread(&self, ticket: Ticket, bank: BankId, key: ThreadKey, effect: ThreadEffect) {
+    pub(super) fn execute_thread(&self, effect_id: EffectId, bank: BankId, key: ThreadKey, effect: ThreadEffect) {
         let Some(threads) = self.thread_store() else { return };
         let failed = match effect {
-            ThreadEffect::Serve { .. } => ThreadEvent::Served { ticket, reply: None },
-            ThreadEffect::Select { .. } => ThreadEvent::Selected { ticket, missing: None },
-            _ => ThreadEvent::Stored { ticket, outcome: StoreOutcome::Failed },
+            ThreadEffect::Serve { .. } => ThreadEvent::Served { effect_id, reply: None },
+            ThreadEffect::Select { .. } => ThreadEvent::Selected { effect_id, missing: None },
+            _ => ThreadEvent::Stored { effect_id, outcome: StoreOutcome::Failed },
         };
         self.spawn_task(Some(TaskResult::Thread(bank, failed.clone())), move |_, catalogue| {
             let perform = || -> Result<Option<ThreadEvent>, LogError> {
                 Ok(match (effect, catalogue.roster(&bank)) {
                     (ThreadEffect::Serve { request }, _) => {
-                        Some(ThreadEvent::Served { ticket, reply: Some(threads.serve(bank, &key, &request)?) })
+                        Some(ThreadEvent::Served { effect_id, reply: Some(threads.serve(bank, &key, &request)?) })
                     }
                     (ThreadEffect::Select { ids }, _) => {
-                        Some(ThreadEvent::Selected { ticket, missing: Some(threads.missing(bank, &key, ids)?) })
+                        Some(ThreadEvent::Selected { effect_id, missing: Some(threads.missing(bank, &key, ids)?) })
                     }
                     (ThreadEffect::Store { peer, generation, items }, Some(roster)) => {
                         let outcome = threads.admit((bank, &key), &roster, peer, generation, items)?;
-                        Some(ThreadEvent::Stored { ticket, outcome })
+                        Some(ThreadEvent::Stored { effect_id, outcome })
                     }
                     _ => None,
                 })
