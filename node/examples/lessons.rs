@@ -1,7 +1,7 @@
 //! Prints what the built-in induction learns from trajectory files: `cargo run -p folklore-node --example lessons -- PATH...`.
 //! A path that ends in `outcomes.json` is read as the label table for the others.
 
-use folklore_node::formats::{self, Item, Outcomes, ReadOptions};
+use folklore_formats::{Item, Outcomes, ReadOptions};
 use folklore_store::learn;
 use std::ops::ControlFlow;
 use std::path::PathBuf;
@@ -12,8 +12,8 @@ fn main() {
     let table = tables.first().and_then(|path| Outcomes::read(path).map_err(|error| println!("{error}")).ok());
     let options = ReadOptions { outcomes: table.as_ref(), ..ReadOptions::default() };
     let mut runs = Vec::new();
-    for found in formats::expand(&paths) {
-        let read = formats::read_path(&found.path, &options, &mut |item| {
+    for found in folklore_formats::expand(&paths) {
+        let read = folklore_formats::read_path(&found.path, &options, &mut |item| {
             match item {
                 Item::Run(run) => runs.push(*run),
                 Item::Lesson(lesson) => println!("imported {}: {}", lesson.source, lesson.fields.title),

@@ -4,16 +4,14 @@
 
 use std::{collections::BTreeMap, path::Path};
 
+use folklore_formats::{
+    FileError,
+    table::{self, CaseTable, Mapping},
+};
 use serde::de::IgnoredAny;
 use serde_json::Value;
 
-use crate::{
-    formats::{
-        FileError,
-        table::{self, CaseTable, Mapping},
-    },
-    privacy::sanitize::brief,
-};
+use crate::privacy::sanitize::brief;
 
 const SEPARATOR: char = '|';
 

@@ -1,6 +1,6 @@
 //! The corpus of the fuzz targets for tickets and files, replayed; see `protocol/tests/corpus.rs`.
 
-use folklore_node::ticket::Ticket;
+use folklore_node::api::ticket::Ticket;
 use folklore_protocol::Keypair;
 
 #[path = "../../tests/fuzz/src/replay.rs"]
@@ -86,7 +86,7 @@ fn nothing_in_the_corpus_panics_or_allocates_beyond_its_size() {
         let whole = seeds.clone();
         seeds.extend(whole.iter().enumerate().map(|(n, seed)| mutated(seed, &whole, 1_000 + n as u64)));
         // A file is read through a buffer, once to tell its format and once by each of them.
-        let readings = 1 + folklore_node::formats::formats().len();
+        let readings = 1 + folklore_formats::formats().len();
         let allowance = match target.0 {
             "runs" => Allowance { fixed: readings << 19, each: readings * 128, pinned: true },
             // An object that is cut off is read again from each brace in it, down to the depth that JSON is read to.

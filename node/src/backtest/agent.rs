@@ -2,6 +2,10 @@
 
 use std::{cell::Cell, env, time::Duration};
 
+use folklore_models::{
+    CallError, Cause, ChatModel, Endpoint, Patience,
+    chat::{Prompt, estimate_tokens},
+};
 use folklore_store::example::without_thinking;
 use serde::{Deserialize, Serialize};
 
@@ -17,10 +21,6 @@ use crate::{
     interfaces::client::{Client, typed},
     precedents::Precedent,
     recall::examples::precedents::block,
-    service::{
-        CallError, Cause, ChatModel, Endpoint, Patience,
-        chat::{Prompt, estimate_tokens},
-    },
     timing,
 };
 

@@ -5,6 +5,8 @@ use std::{
     collections::{BTreeMap, BTreeSet},
 };
 
+use folklore_formats::table::is_same_answer;
+use folklore_models::chat::Prompt;
 use futures::{StreamExt, future::ready, stream};
 
 use super::{
@@ -20,11 +22,7 @@ use super::{
     learning::Calls,
     system_prompt::SystemPrompt,
 };
-use crate::{
-    api::{Answer, ApiError},
-    formats::table::is_same_answer,
-    service::chat::Prompt,
-};
+use crate::api::{Answer, ApiError};
 
 /// After this many failures in a row in one arm, the cause is hardly the cases, and no further call is started.
 const MAX_FAILURES_IN_A_ROW: usize = 8;

@@ -6,12 +6,12 @@ use std::{
     sync::Arc,
 };
 
+use folklore_formats::table::{CaseRow, Mapping};
 use folklore_store::run::RunStatus;
 
 use super::wording::count;
 use crate::{
     api::{Answer, ApiError, TimeMs},
-    formats::table::{CaseRow, Mapping},
     tables::{lacks_column, read_cases},
 };
 

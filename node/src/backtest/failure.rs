@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
+use folklore_models::{CallError, Cause};
 use tokio::time::sleep;
 
 use super::Observer;
 use crate::{
     api::{Answer, ApiError},
-    service::{CallError, Cause},
     timing,
 };
 

@@ -2,6 +2,7 @@
 
 use std::{fs, io, path::Path, process::Stdio, time::Duration};
 
+use folklore_formats::table::is_comparable_answer;
 use folklore_os::process::{self, ProcessTree};
 use serde_json::json;
 use tokio::{
@@ -15,10 +16,7 @@ use super::{
     folder::digest,
     system_prompt::are_labels,
 };
-use crate::{
-    api::{Answer, ApiError},
-    formats::table::is_comparable_answer,
-};
+use crate::api::{Answer, ApiError};
 
 /// A grader may ask a model.
 const TIMEOUT: Duration = Duration::from_secs(600);

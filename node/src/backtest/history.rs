@@ -5,6 +5,8 @@ use std::{
     sync::Arc,
 };
 
+use folklore_formats::table::CaseRow;
+use folklore_models::chat::estimate_tokens;
 use folklore_protocol::BankId;
 use folklore_store::example::Situation;
 use rayon::prelude::*;
@@ -16,7 +18,6 @@ use super::{
 };
 use crate::{
     api::TimeMs,
-    formats::table::CaseRow,
     memory::case_of_row,
     precedents::{CaseIndex, IndexedCase, Listing, Precedent, Query, Reader},
     privacy::sanitize::{OperatorText, Strictness, mask_message, redacted, without_markers},
@@ -27,7 +28,6 @@ use crate::{
         },
         kind_of_work::work_tag,
     },
-    service::chat::estimate_tokens,
 };
 
 const BANK: BankId = BankId([0; 32]);

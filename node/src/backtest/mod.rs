@@ -52,7 +52,9 @@ use self::{
     system_prompt::SystemPrompt,
     trial::Trial,
 };
-use crate::{api::Answer, config::private_files as files, formats::table::Mapping};
+use folklore_formats::table::Mapping;
+
+use crate::{api::Answer, config::private_files as files};
 
 /// What the command line asks for.
 pub(crate) struct Options {

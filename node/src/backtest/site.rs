@@ -9,6 +9,8 @@ use std::{
     process::Stdio,
 };
 
+use folklore_formats::table::CaseRow;
+use folklore_models::ChatProvider;
 use folklore_os::{private, process};
 use folklore_store::run::RunStatus;
 use serde::{
@@ -27,9 +29,7 @@ use super::{
 use crate::{
     api::{Answer, ApiError, ErrorBody, ImportReport, TimeMs, version},
     config::{Change, TomlEdit, private_files as files},
-    formats::table::CaseRow,
     interfaces::client::{Client, detach, lifeline::Lifeline},
-    service::ChatProvider,
 };
 
 const HOME: &str = "home";

@@ -5,16 +5,14 @@ use std::{
     path::Path,
 };
 
+use folklore_formats::table::{CaseRow, is_comparable_answer};
 use serde_json::{Map, Value};
 
 use super::{
     cases::{Split, TestCase},
     wording::count,
 };
-use crate::{
-    api::{Answer, ApiError},
-    formats::table::{CaseRow, is_comparable_answer},
-};
+use crate::api::{Answer, ApiError};
 
 /// The commonest labels that the default prompt lists.
 const MAX_LABELS: usize = 500;

@@ -6,6 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_net::{Counters, Nat, NetworkHandle, Route, peer_id_text};
 use folklore_protocol::{AuthorId, BankId, DIAL_TIMEOUT_MS, Event, Status, Time};
 use folklore_store::catalogue::Catalogue;
 
@@ -15,7 +16,6 @@ use super::{
 };
 use crate::{
     api::{self, Answer, ApiError},
-    network::{Counters, Nat, NetworkHandle, Route, peer_id_text},
     privacy::sanitize::brief,
 };
 

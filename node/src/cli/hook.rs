@@ -76,7 +76,7 @@ pub(super) fn run(args: HookArgs, context: &mut Context) -> u8 {
 fn respond(HookArgs { client, mut bank, checkout }: HookArgs, context: &mut Context) -> Answer<()> {
     let start = Instant::now();
     let input = before(limit(start, STDIN_TIMEOUT), "stdin", || client::read_input(io::stdin()));
-    if crate::service::headless::is_inside_client() || checkout && !context.enter_checkout(client, None, &mut bank) {
+    if folklore_models::headless::is_inside_client() || checkout && !context.enter_checkout(client, None, &mut bank) {
         return input.map(drop).map_err(Failure::into_error);
     }
     let home = context.data()?;

@@ -517,10 +517,7 @@ fn reasons(no_lesson: &[NoLesson]) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{
-        api::{DryRun, PromptView, Replaced},
-        learning::induction::Ask,
-    };
+    use crate::api::{Ask, DryRun, PromptView, Replaced};
 
     #[test]
     fn a_file_reads_as_one_line() {

@@ -11,11 +11,10 @@ use super::{
 };
 use crate::{
     api::{
-        Answer, ApiError, InduceAnswerRequest, InduceAnswerResponse, InduceRequest, InduceResponse,
+        Answer, ApiError, Ask, InduceAnswerRequest, InduceAnswerResponse, InduceRequest, InduceResponse,
         MAX_INDUCED_ANSWER_BYTES, ModelRequest, PromptView, Scope,
     },
     interfaces::client,
-    learning::induction::Ask,
 };
 
 /// Model overrides, for backends that use a model.

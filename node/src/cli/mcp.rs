@@ -40,7 +40,7 @@ pub(super) struct McpArgs {
 }
 
 pub(super) async fn run(mut args: McpArgs, context: &mut Context) -> Answer<u8> {
-    if crate::service::headless::is_inside_client() {
+    if folklore_models::headless::is_inside_client() {
         return Ok(0);
     }
     if let Some(agent) = args.checkout {

@@ -6,6 +6,7 @@ pub(super) mod report;
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum, builder::PossibleValuesParser};
+use folklore_formats::Found;
 use serde::Serialize;
 
 use self::{
@@ -16,7 +17,6 @@ use super::{Context, EXIT_SKIPPED};
 use crate::{
     api::{Answer, ApiError},
     config::induction::PROVIDERS,
-    formats::{self, Found},
     learning::scan::{self, Options, Scan},
     workspace::{
         coding_agents::{Agent, find_transcripts, transcripts_dir},
@@ -104,7 +104,7 @@ pub(super) fn client_files(client: Agent) -> Vec<Found> {
 }
 
 fn given_files(paths: &[PathBuf]) -> Answer<Vec<Found>> {
-    let mut files = formats::expand(&paths.iter().map(folder).collect::<Answer<Vec<_>>>()?);
+    let mut files = folklore_formats::expand(&paths.iter().map(folder).collect::<Answer<Vec<_>>>()?);
     files.retain(|file| !file.is_companion());
     Ok(files)
 }

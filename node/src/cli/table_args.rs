@@ -7,11 +7,9 @@ use std::{
 };
 
 use clap::Args;
+use folklore_formats::table::{Mapping, is_spreadsheet};
 
-use crate::{
-    api::{Answer, ApiError, CaseOptions},
-    formats::table::{Mapping, is_spreadsheet},
-};
+use crate::api::{Answer, ApiError, CaseOptions};
 
 const MAX_PROMPT_BYTES: u64 = 256 * 1024;
 

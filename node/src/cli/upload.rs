@@ -7,6 +7,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use folklore_formats::{Found, Outcomes, ReadOptions};
 use futures::{StreamExt, TryStreamExt, stream};
 use tokio::io::AsyncReadExt;
 use tokio_util::io::ReaderStream;
@@ -16,7 +17,6 @@ use crate::{
         Answer, ApiError, ImportNotes, ImportRequest, MAX_UPLOAD_BYTES, MAX_UPLOAD_FILES, NoteKind, NoteOrigin,
         ShardedImportRequest, Skipped, UploadFile, UploadManifest,
     },
-    formats::{self, Found, Outcomes, ReadOptions},
     interfaces::client::UPLOAD_CHUNK_BYTES,
     workspace::{coding_agents::Survey, notes::is_note_file},
 };
@@ -101,7 +101,7 @@ fn leave_out_excluded(files: &mut Vec<Source>, notes: &mut ImportNotes) {
         let is_excluded = file.entry.note.is_none() && Survey::of(&file.path).is_ok_and(|survey| survey.opted_out);
         if is_excluded {
             let reason = "they come from an excluded folder, and were left out; --personal imports them";
-            notes.add(NoteKind::Withheld, reason, &formats::file_name(&file.path));
+            notes.add(NoteKind::Withheld, reason, &folklore_formats::file_name(&file.path));
         }
         !is_excluded
     });
@@ -117,7 +117,7 @@ fn collect(
     let (mut sources, mut roots) = (Vec::new(), BTreeSet::new());
     for path in paths {
         let root = unique_name(path, &mut roots);
-        for found in formats::expand_with_notes(std::slice::from_ref(path), notes) {
+        for found in folklore_formats::expand_with_notes(std::slice::from_ref(path), notes) {
             let name = match found.path.strip_prefix(path) {
                 Ok(below) if found.walked => format!("{root}/{}", below.display()),
                 _ => root.clone(),
@@ -145,7 +145,7 @@ fn is_passed_over(found: &Found, notes: &mut ImportNotes) -> bool {
     if !found.aside || found.is_companion() || is_note_file(&found.path, None) {
         return false;
     }
-    let first_item = formats::read_path(&found.path, &ReadOptions::default(), &mut |_| ControlFlow::Break(()));
+    let first_item = folklore_formats::read_path(&found.path, &ReadOptions::default(), &mut |_| ControlFlow::Break(()));
     let error = first_item.err().filter(|error| found.passes_over(error));
     error.inspect(|error| found.note_passed_over(error, notes)).is_some()
 }

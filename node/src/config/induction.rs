@@ -4,14 +4,14 @@ mod tuning;
 
 use std::{fmt::Display, ops::RangeInclusive, path::PathBuf};
 
-use serde::{Deserialize, Serialize};
-
-pub(crate) use self::tuning::{FLEET_WINDOW, InductionSettings, MAX_CONCURRENCY, Tuning};
-use crate::service::{
+use folklore_models::{
     ChatConfig, ChatModel, ChatProvider, Endpoint, Secret,
     chat::{MAX_ANSWER_TOKENS, check_model_name},
     headless::Client,
 };
+use serde::{Deserialize, Serialize};
+
+pub(crate) use self::tuning::{FLEET_WINDOW, InductionSettings, MAX_CONCURRENCY, Tuning};
 
 /// The names of the APIs and clients that can be asked.
 pub(crate) const PROVIDERS: [&str; 6] = ["openai", "gemini", "anthropic", "claude-code", "codex", "gemini-cli"];

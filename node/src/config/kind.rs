@@ -2,9 +2,9 @@
 
 use std::{net::SocketAddr, path::PathBuf};
 
+use folklore_models::Endpoint;
+use folklore_net::Address;
 use serde_json::{Value, json};
-
-use crate::{network::Address, service::Endpoint};
 
 use Kind::{
     Addresses, Bool, Choice, Committer, Count, List, Loopback, Number, Path, Seconds, Secret, Socket, Text, Url,

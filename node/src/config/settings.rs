@@ -9,6 +9,7 @@ use std::{
     time::Duration,
 };
 
+use folklore_net::{Address, AddressError, NetworkLimits, RelayLimits};
 use serde::Deserialize;
 
 pub(crate) use self::{
@@ -20,10 +21,7 @@ pub(crate) use self::{
     },
 };
 use super::{declare::section, induction::InductionOptions, kind::Kind};
-use crate::{
-    embedding::EmbedderOptions,
-    network::{Address, AddressError, NetworkLimits, RelayLimits},
-};
+use crate::embedding::EmbedderOptions;
 
 /// How a daemon is to run.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -303,7 +301,7 @@ impl Relayed {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::network::{DialError, LimitHits};
+    use folklore_net::{DialError, LimitHits};
 
     fn parse(json: &str) -> Result<NetworkSettings, String> {
         let settings: NetworkSettings = serde_json::from_str(json).map_err(|error| error.to_string())?;

@@ -8,6 +8,7 @@ use std::{
 };
 
 use clap::ArgMatches;
+use folklore_models::ChatProvider;
 use folklore_store::redact::{Classes, redact};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
@@ -20,10 +21,7 @@ use super::{
     schema::{RETIRED, section_of},
     toml_file,
 };
-use crate::{
-    api::{Answer, ApiError},
-    service::ChatProvider,
-};
+use crate::api::{Answer, ApiError};
 
 const HIDDEN: &str = "(hidden)";
 

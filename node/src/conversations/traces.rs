@@ -9,7 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use folklore_formats::usage::ModelCall;
+use folklore_formats::{otlp::Trace, usage::ModelCall};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
@@ -17,7 +17,7 @@ use super::{
     event::{Event, Kind, Origin, digest},
     files::{self, FileError},
 };
-use crate::{banks::grade_questions::NameHash, formats::otlp::Trace, integrity, timing};
+use crate::{banks::grade_questions::NameHash, integrity, timing};
 
 /// A trace is complete this long after its latest batch, if its root has come. An SDK sends a batch every 5 s, and
 /// retries it for 10 s.

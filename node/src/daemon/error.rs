@@ -1,13 +1,9 @@
 //! The errors of a daemon's start and stop.
 
+use folklore_net::{KeyFileError, StartError};
 use folklore_store::error::{OpenError, ReadError, WriteError};
 
-use crate::{
-    api::ApiError,
-    config::home::HomeError,
-    interfaces::http::BindError,
-    network::{KeyFileError, StartError},
-};
+use crate::{api::ApiError, config::home::HomeError, interfaces::http::BindError};
 
 /// Why a daemon cannot run. Acknowledged writes are on disk.
 #[derive(Debug, thiserror::Error)]

@@ -11,6 +11,7 @@ mod results;
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
+use folklore_net::NetworkHandle;
 use folklore_os::private;
 use folklore_protocol::{AuthorId, Config, Keypair};
 use folklore_store::{
@@ -43,12 +44,11 @@ use crate::{
         http::{self, RemoteListener, Token},
     },
     learning::{
-        induction::Induction,
         ingest::upload::{self, Uploads},
         screening::Screening,
+        worker::Induction,
     },
     memory::{self, Grades, Memory, Opening, retention::Retention},
-    network::NetworkHandle,
     stats::metrics::Metrics,
 };
 

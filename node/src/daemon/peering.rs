@@ -2,6 +2,7 @@
 
 use std::{net::Ipv4Addr, time::Duration};
 
+use folklore_net::{Address, Network, NetworkConfig, NetworkEvent, NetworkHandle, Scope, read_psk};
 use folklore_protocol::Keypair;
 use folklore_store::bank::Store;
 use tokio::sync::mpsc;
@@ -9,7 +10,6 @@ use tokio::sync::mpsc;
 use super::error::{DaemonError, blocking, system};
 use crate::{
     config::{home::Home, settings::UpOptions},
-    network::{Address, Network, NetworkConfig, NetworkEvent, NetworkHandle, Scope, read_psk},
     stats::metrics::Metrics,
 };
 

@@ -5,12 +5,12 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_models::{CallError, Patience, Purpose, RemoteEmbedder};
 use folklore_store::embed::{EmbedError, Embedder, EmbedderIdentity};
 use parking_lot::Mutex;
 use tokio::{runtime::Handle, task::spawn_blocking};
 
 use super::local::LocalOptions;
-use crate::service::{CallError, Patience, Purpose, RemoteEmbedder};
 
 /// All that a query may wait for its vectors, those of what peers offered included.
 const QUERY_TIME: Duration = Duration::from_secs(3);

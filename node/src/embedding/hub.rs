@@ -11,13 +11,13 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use folklore_models::call::reason;
 use reqwest::StatusCode;
 
 use self::{
     cache::Cache,
     download::{Hub, Metadata},
 };
-use crate::service::call::reason;
 
 const DEFAULT_REVISION: &str = "main";
 

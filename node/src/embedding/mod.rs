@@ -23,6 +23,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_models::{CallError, Purpose};
 use folklore_protocol::LessonId;
 use folklore_store::{
     bank::Store,
@@ -39,10 +40,7 @@ pub(crate) use self::{
     settings::EmbedderSettings,
 };
 use self::{options::KEYS, texts::Texts};
-use crate::{
-    activity::{self, Pacer},
-    service::{CallError, Purpose},
-};
+use crate::activity::{self, Pacer};
 
 /// How often it is looked whether new lessons wait.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -392,7 +390,7 @@ mod tests {
     };
 
     use super::*;
-    use crate::service::Provider;
+    use folklore_models::Provider;
 
     /// Keeps what is logged.
     #[derive(Clone, Default)]

@@ -1,8 +1,7 @@
 //! The options of an embedding service.
 
+use folklore_models::{EmbedConfig, Provider, RemoteEmbedder, Secret, embed::DEFAULT_BATCH};
 use serde::{Deserialize, Serialize};
-
-use crate::service::{EmbedConfig, Provider, RemoteEmbedder, Secret, embed::DEFAULT_BATCH};
 
 /// Texts sent in an hour when the configuration does not say: a stranger who floods the bank costs no more than this.
 pub const DEFAULT_TEXTS_AN_HOUR: u32 = 50_000;

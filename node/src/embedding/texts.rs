@@ -2,10 +2,11 @@
 //!
 //! Usage is persisted so that restarts do not reset it. Quota is reserved ahead of use to avoid an fsync per batch.
 
+use folklore_models::hour::Hour;
 use folklore_protocol::canonical;
 use folklore_store::bank::Store;
 
-use crate::{api::TimeMs, service::hour::Hour};
+use crate::api::TimeMs;
 
 /// The limit of a local model, whose texts are not counted.
 pub(super) const UNLIMITED: u32 = u32::MAX;

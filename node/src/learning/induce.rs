@@ -10,14 +10,15 @@ use folklore_protocol::{
 use folklore_store::run::{Run, RunStatus};
 
 use super::{
-    induction::{AGENT, Ask, EXTRACTIVE, Induction, Plan, answer, check, prompt, trace},
+    induction::{AGENT, EXTRACTIVE, answer, check, trace},
     ingest::{Backend, Ingest, Report, prompt_view},
     run_finder::{RunFinder, is_id},
 };
 use crate::{
-    api::{self, Answer, ApiError},
+    api::{self, Answer, ApiError, Ask},
     banks::{archive, blocking::BlockingPool, remote_runs::BankRun, visibility::View},
     config::induction::PROMPT_BYTES,
+    learning::worker::{Induction, Plan, objection},
     privacy::sanitize::Redactions,
 };
 
@@ -145,7 +146,7 @@ impl Inducer {
         pipeline.add_drafts(checked.drafts, runs);
         let api::InduceResponse { lessons, replaced, no_lesson, .. } = to_response(pipeline.finish()?);
         problems.extend(no_lesson.into_iter().map(|invalid| invalid.reason));
-        let objection = (!problems.is_empty()).then(|| prompt::objection(&problems));
+        let objection = (!problems.is_empty()).then(|| objection(&problems));
         Ok(api::InduceAnswerResponse { lessons, replaced, verdict: None, problems, objection })
     }
 
@@ -157,7 +158,7 @@ impl Inducer {
         let read = answer::verdict(text).and_then(|parsed| check::verdict(&parsed, &mut run, by));
         match read {
             Err(problem) => {
-                let objection = Some(prompt::objection(std::slice::from_ref(&problem)));
+                let objection = Some(objection(std::slice::from_ref(&problem)));
                 Ok(api::InduceAnswerResponse { problems: vec![problem], objection, ..Default::default() })
             }
             Ok(false) => Ok(api::InduceAnswerResponse { verdict: Some(Outcome::Unknown), ..Default::default() }),

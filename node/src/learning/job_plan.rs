@@ -7,8 +7,12 @@ use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Outcome, RunDigest};
 use folklore_store::run::Run;
 
-use super::induction::{Ask, Plan, Work, trace};
-use crate::privacy::{readers::PRIVATE_TAG, run_policy::RunKind, sanitize::Strictness};
+use super::induction::trace;
+use crate::{
+    api::Ask,
+    learning::worker::{Plan, Work},
+    privacy::{readers::PRIVATE_TAG, run_policy::RunKind, sanitize::Strictness},
+};
 
 /// The models that may read a run.
 #[derive(Debug, Clone, Default)]

@@ -13,14 +13,11 @@ use folklore_store::{
     run::{Run, RunStatus, digest_hex},
 };
 
-use super::{
-    induction::{Ask, prompt, trace},
-    ingest::Ingest,
-};
+use super::{induction::trace, ingest::Ingest};
 use crate::{
-    api::{self, Answer, ApiError, DEFAULT_DEADLINE_MS, MIN_ID_PREFIX},
+    api::{self, Answer, ApiError, Ask, DEFAULT_DEADLINE_MS, MIN_ID_PREFIX},
     banks::{
-        archive::{self, MAX_COMPARED_BYTES, stored_forms, task_in_bank},
+        archive::{self, MAX_COMPARED_BYTES, MAX_GROUP, stored_forms, task_in_bank},
         blocking::BlockingPool,
         engine::{MAX_READ_TASKS, MIN_KEY_PART_BYTES},
         peer_query::silent_peers_note,
@@ -294,10 +291,10 @@ impl RunFinder {
                 return Err(ApiError::bad_request("a contrast needs runs of one task, but these belong to several"));
             }
             let has = |status| selected.iter().any(|it| it.run.outcome.status == status);
-            if selected.len() > prompt::MAX_GROUP || !has(RunStatus::Success) || !has(RunStatus::Failure) {
+            if selected.len() > MAX_GROUP || !has(RunStatus::Success) || !has(RunStatus::Failure) {
                 return Err(ApiError::bad_request(format!(
                     "a contrast needs a run that succeeded and one that failed, {} at most{silent}",
-                    prompt::MAX_GROUP
+                    MAX_GROUP
                 )));
             }
         }

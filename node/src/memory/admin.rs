@@ -15,6 +15,7 @@ mod stores;
 
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
 
+use folklore_net::{NetworkHandle, Route};
 use folklore_store::redact::RULES_VERSION;
 use parking_lot::Mutex;
 
@@ -25,8 +26,7 @@ use crate::{
     api::{self, Answer, ApiError},
     banks::{blocking::wait, engine::Snapshot, peers::Peers, service::Banks},
     embedding::reranker::{self, Reranker},
-    learning::{induction::Induction, ingest::Ingest},
-    network::{NetworkHandle, Route},
+    learning::{ingest::Ingest, worker::Induction},
     recall::{embedders::Embedders, examples::corrected::ScanAge, review::Review},
     sharing::mailbox::Mailboxes,
     stats::metrics::{self, BankSample, HealthSample, MAX_BANK_LABELS, Metrics, bank_label},

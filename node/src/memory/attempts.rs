@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use folklore_models::chat::Prompt;
 use folklore_protocol::{
     BankId, Claim, LessonKind, Outcome, RunDigest,
     canonical::{Lines, normalise},
@@ -29,11 +30,11 @@ use crate::{
     },
     learning::{
         episodes::Episodes,
-        induction::{Induction, prompt},
+        induction::prompt,
         run_finder::{RunFinder, TaskMatches, is_id},
+        worker::Induction,
     },
     privacy::sanitize::{redact_run, redacted},
-    service::chat::Prompt,
     workspace::project,
 };
 

@@ -19,6 +19,7 @@ use std::{
     sync::Arc,
 };
 
+use folklore_formats::{FileError, Item, Outcomes, ReadOptions, RunDetails};
 use folklore_protocol::{LessonDraft, canonical::shorten};
 use folklore_store::run::{Run, one_line};
 use tokio::sync::mpsc;
@@ -36,11 +37,10 @@ use crate::{
     api::{self, Answer, ApiError, ImportEvent, ImportNotes, ImportedFile, NoteOrigin},
     banks::visibility::short_bank_id,
     config::induction::MIN_TOKENS,
-    formats::{self, FileError, Item, Outcomes, ReadOptions, RunDetails},
     learning::{
         induce::check_client,
-        induction::{Induction, Plan, budget::Amount, worker::OpenImport},
         ingest::{Backend, Bulk, Ingest, IngestError, MAX_REPORTED, Rejected, Report},
+        worker::{Induction, OpenImport, Plan, budget::Amount},
     },
     privacy::{
         personal,
@@ -128,7 +128,7 @@ impl Importer {
         let has_examples = self.ingest.library().has_examples(&bank);
         let only_tables = is_only_tables(request, options, self.jobs.reflections.has_wide_window(), has_examples)?;
         let format = if only_tables { None } else { request.format.as_deref() };
-        let format = format.map(formats::by_name).transpose();
+        let format = format.map(folklore_formats::by_name).transpose();
         let format = format.map_err(|error| ApiError::bad_request(error.to_string()))?;
         let mut notes = ImportNotes::default();
         let outcomes = request.outcomes.as_deref().map(|path| Outcomes::read_with_notes(path, &mut notes)).transpose();
@@ -259,7 +259,8 @@ fn input_names(request: &api::ImportRequest, options: &ImportOptions) -> String 
     if options.private {
         return "a client's transcripts".into();
     }
-    let names: Vec<_> = request.paths.iter().take(MAX_INPUT_BYTES).map(|path| formats::file_name(path)).collect();
+    let names: Vec<_> =
+        request.paths.iter().take(MAX_INPUT_BYTES).map(|path| folklore_formats::file_name(path)).collect();
     shorten(&redacted(&one_line(&names.join(", "))), MAX_INPUT_BYTES)
 }
 
@@ -272,7 +273,7 @@ fn is_only_tables(
 ) -> Answer<bool> {
     let names_columns = !options.cases.mapping().is_empty();
     let format = request.format.as_deref();
-    let has_runs = format.map_or(request.outcomes.is_some(), |name| name != formats::table::NAME);
+    let has_runs = format.map_or(request.outcomes.is_some(), |name| name != folklore_formats::table::NAME);
     if options.project.as_deref().is_some_and(|name| name.trim().is_empty()) {
         return Err(ApiError::bad_request("the project's name is empty"));
     }
@@ -338,12 +339,12 @@ struct Reader<'a> {
 
 impl Reader<'_> {
     fn read_paths(&mut self, paths: &[PathBuf], bulk: &mut Bulk<'_>) -> Answer<()> {
-        let entries = formats::expand_with_notes(paths, &mut self.notes);
+        let entries = folklore_formats::expand_with_notes(paths, &mut self.notes);
         let size = |path: &Path| fs::metadata(path).map_or(0, |metadata| metadata.len());
         self.total_bytes = entries.iter().map(|entry| size(&entry.path)).sum();
         let mut empty_dirs: Vec<&PathBuf> = paths.iter().filter(|path| path.is_dir()).collect();
         // A project need not have notes, unless the user insists on a format.
-        empty_dirs.retain(|dir| self.read.format.is_some() || !formats::is_checkout(dir));
+        empty_dirs.retain(|dir| self.read.format.is_some() || !folklore_formats::is_checkout(dir));
         for entry in &entries {
             // Empty directories are reported below.
             if entry.is_companion() || matches!(entry.problem, Some(FileError::NoFiles { .. })) {
@@ -397,7 +398,7 @@ impl Reader<'_> {
 
     /// Reports a directory from which nothing was read.
     fn report_empty_dir(&mut self, dir: &Path, has_files: bool) {
-        let file = formats::file_name(dir);
+        let file = folklore_formats::file_name(dir);
         let error = match self.read.format {
             Some(format) if has_files => FileError::NothingRead { file, format: format.name },
             _ => FileError::NoFiles { file },
@@ -417,7 +418,7 @@ impl Reader<'_> {
         }
         let mut notes = ImportNotes::default();
         let workplace = LazyWorkplace::new(path, self.options);
-        let parsed = formats::read_with_details(path, &read, &mut notes, &mut |mut item, details| {
+        let parsed = folklore_formats::read_with_details(path, &read, &mut notes, &mut |mut item, details| {
             if !self.options.includes(&item) {
                 return ControlFlow::Continue(());
             }
@@ -452,7 +453,7 @@ impl Reader<'_> {
         match item {
             Item::Skipped { item, reason } => Err(Rejected { source: item, reason }),
             Item::Lesson(mut lesson) => {
-                let is_archived_note = lesson.source.split(' ').next() == Some(formats::markdown::NAME);
+                let is_archived_note = lesson.source.split(' ').next() == Some(folklore_formats::markdown::NAME);
                 if is_archived_note {
                     bulk.withhold(&mut lesson.fields, &mut lesson.evidence, &Supplied::default());
                 }
@@ -605,7 +606,11 @@ impl Reader<'_> {
         self.note_files.keep(&report.notes);
         for lesson in &report.lessons {
             if personal::words_from_prompt(lesson).is_some() && personal::names_bank(&lesson.tags) {
-                self.notes.add(api::NoteKind::Personal, RULES_KEPT_LOCAL, &formats::file_name(Path::new(&file.path)));
+                self.notes.add(
+                    api::NoteKind::Personal,
+                    RULES_KEPT_LOCAL,
+                    &folklore_formats::file_name(Path::new(&file.path)),
+                );
             }
         }
         file.runs += report.runs;

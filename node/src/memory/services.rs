@@ -2,6 +2,7 @@
 
 use std::{net::SocketAddr, sync::Arc};
 
+use folklore_net::NetworkHandle;
 use folklore_protocol::Keypair;
 use folklore_store::{bank::Store, catalogue::Catalogue};
 use parking_lot::Mutex;
@@ -36,10 +37,9 @@ use crate::{
     config::home::{Home, HomeLock},
     embedding::{Embedding, reranker::Reranker},
     learning::{
-        episodes::Episodes, induce::Inducer, induction::Induction, ingest::Ingest, run_finder::RunFinder,
-        teaching::Teacher, writer::Reflections,
+        episodes::Episodes, induce::Inducer, ingest::Ingest, run_finder::RunFinder, teaching::Teacher,
+        worker::Induction, writer::Reflections,
     },
-    network::NetworkHandle,
     recall::{
         Approvals,
         deliveries::Deliveries,

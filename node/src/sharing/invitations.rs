@@ -2,6 +2,7 @@
 
 use std::{cmp::Reverse, sync::Arc};
 
+use folklore_net::{NetworkHandle, with_peer};
 use folklore_protocol::{
     Invitation, Keypair, Reach, Statement,
     bank::Access,
@@ -23,7 +24,6 @@ use crate::{
     },
     config::home::refuse_secret,
     learning::ingest::Ingest,
-    network::{NetworkHandle, with_peer},
 };
 
 /// A ticket lists this many other holders, with this many addresses each, for when its issuer is offline or full.

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use fake_model::{Act, Fake, Generation, LIMIT_COSTS, asked, good_answer};
 use fake_service::patience;
-use folklore_node::service::{
+use folklore_models::{
     CallError, ChatConfig, ChatModel, ChatProvider, Patience, Secret,
     chat::{Prompt, Reply},
 };

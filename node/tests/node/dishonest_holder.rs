@@ -2,10 +2,8 @@
 
 use std::{sync::Arc, time::Instant};
 
-use folklore_node::{
-    network::{DialTarget, Network, NetworkConfig, NetworkEvent},
-    ticket::Ticket,
-};
+use folklore_net::{DialTarget, Network, NetworkConfig, NetworkEvent};
+use folklore_node::api::ticket::Ticket;
 use folklore_protocol::{
     AuthorId, BankId, Capabilities, Claim, Config, Effect, Event, Evidence, Keypair, Lesson, Message, Node,
     QueryEffect, QueryEvent, QueryMessage, Record, Roster, SearchHits, TermStatistics, Time, UnverifiedRecord, Verdict,

@@ -5,7 +5,11 @@ use crate::common;
 use std::{fs, path::Path};
 
 use common::Running;
-use folklore_node::{embedding::EmbedderOptions, home::Home, service::Provider, settings::UpOptions};
+use folklore_models::Provider;
+use folklore_node::{
+    config::{home::Home, settings::UpOptions},
+    embedding::EmbedderOptions,
+};
 use serde_json::{Value, json};
 
 async fn check(running: &Running, name: &str) -> Value {

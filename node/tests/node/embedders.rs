@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use axum::{body::Body, http::Response};
 use fake_service::{breaks_off, is_slow, patience, refuses, says};
-use folklore_node::service::{
+use folklore_models::{
     CallError, EmbedConfig, Patience, Provider, Purpose, RemoteEmbedder, Secret, embed::DEFAULT_BATCH,
 };
 use serde_json::{Value, json};

@@ -5,11 +5,8 @@ use crate::common;
 use std::{path::Path, time::Instant};
 
 use common::{PATIENCE, Running, until};
-use folklore_node::{
-    home::Home,
-    network::{DialTarget, Network, NetworkConfig, NetworkEvent},
-    settings::UpOptions,
-};
+use folklore_net::{DialTarget, Network, NetworkConfig, NetworkEvent};
+use folklore_node::config::{home::Home, settings::UpOptions};
 use folklore_protocol::{
     AuthorId, BankId, Config, Effect, Event, Keypair, LessonId, Message, Node, RecordId, Time, record::Record,
 };

@@ -11,11 +11,11 @@ use std::{
 
 use common::Running;
 use fake_model::{Act, Fake, good_answer};
+use folklore_models::ChatProvider;
 use folklore_node::{
-    home::Home,
-    induction::{Ask, InductionOptions, Plan},
-    service::ChatProvider,
-    settings::UpOptions,
+    api::Ask,
+    config::{home::Home, induction::InductionOptions, settings::UpOptions},
+    learning::worker::Plan,
 };
 use folklore_protocol::{Access, BankId, Keypair, Policy, Record, canonical, claim::Claim};
 use folklore_store::{

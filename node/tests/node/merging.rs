@@ -9,7 +9,7 @@ use std::{
 };
 
 use common::Running;
-use folklore_node::{home::Home, settings::UpOptions};
+use folklore_node::config::{home::Home, settings::UpOptions};
 use folklore_protocol::{
     Keypair, Record,
     claim::{Claim, Evidence},

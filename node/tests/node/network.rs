@@ -5,7 +5,8 @@ use crate::common;
 use std::{collections::BTreeMap, ops::Deref, path::Path};
 
 use common::{Running, until};
-use folklore_node::{network::RelayLimits, settings::UpOptions};
+use folklore_net::RelayLimits;
+use folklore_node::config::settings::UpOptions;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 

@@ -10,7 +10,7 @@ use std::fs;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
-use folklore_node::formats::{self, Item, Outcomes, ReadOptions};
+use folklore_formats::{Item, Outcomes, ReadOptions};
 use folklore_store::learn;
 use folklore_store::run::Run;
 use folklore_tests::inputs::required_data;
@@ -31,7 +31,7 @@ fn runs(dir: &Path) -> Vec<Run> {
     files.sort();
     let mut runs = Vec::new();
     for file in files.iter().filter(|file| file.extension().is_some_and(|e| e == "json")) {
-        let _ = formats::read_path(file, &options, &mut |item| {
+        let _ = folklore_formats::read_path(file, &options, &mut |item| {
             if let Item::Run(run) = item {
                 runs.push(*run);
             }

@@ -14,7 +14,8 @@ use std::{
 
 use axum::{Router, body::Bytes, extract::State, http::StatusCode, response::IntoResponse};
 use common::Running;
-use folklore_node::{embedding::EmbedderOptions, service::Provider, settings::UpOptions};
+use folklore_models::Provider;
+use folklore_node::{config::settings::UpOptions, embedding::EmbedderOptions};
 use folklore_store::embed::{BuiltinEmbedder, Embedder};
 use serde_json::{Value, json};
 

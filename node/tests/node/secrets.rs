@@ -5,7 +5,7 @@ use crate::common;
 use std::path::{Path, PathBuf};
 
 use common::Running;
-use folklore_node::{home::Home, settings::UpOptions};
+use folklore_node::config::{home::Home, settings::UpOptions};
 use folklore_protocol::{
     Keypair,
     claim::{Claim, Evidence, Outcome},

@@ -10,11 +10,8 @@ use std::{
 };
 
 use common::{Running, until};
-use folklore_node::{
-    network::{DialTarget, Network, NetworkConfig, NetworkEvent, NetworkHandle},
-    settings::UpOptions,
-    ticket::Ticket,
-};
+use folklore_net::{DialTarget, Network, NetworkConfig, NetworkEvent, NetworkHandle};
+use folklore_node::{api::ticket::Ticket, config::settings::UpOptions};
 use folklore_protocol::{Admission, AuthorId, BankId, Config, Effect, Event, Keypair, Message, Node, Time};
 use folklore_tests::{
     inputs::Dice,

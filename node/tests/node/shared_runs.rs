@@ -9,11 +9,8 @@ use std::{
 };
 
 use common::{Running, until};
-use folklore_node::{
-    network::{DialTarget, Network, NetworkConfig, NetworkEvent, NetworkHandle},
-    settings::UpOptions,
-    ticket::Ticket,
-};
+use folklore_net::{DialTarget, Network, NetworkConfig, NetworkEvent, NetworkHandle};
+use folklore_node::{api::ticket::Ticket, config::settings::UpOptions};
 use folklore_protocol::{
     Access, AuthorId, BankId, Claim, Config, Effect, Event, Item, Keypair, Message, Node, Policy, Record, Time,
     run_log::{RunAbout, RunHead, RunKey},

@@ -2,14 +2,16 @@
 
 use std::ops::ControlFlow;
 
+use folklore_formats::{Item, Outcomes, ReadOptions};
+use folklore_net::Address;
 use folklore_node::{
+    api::ticket::Ticket,
+    config::{
+        induction::InductionOptions,
+        settings::{NetworkSettings, UpOptions},
+    },
     embedding::EmbedderOptions,
-    formats::{self, Item, Outcomes, ReadOptions},
-    induction::{answer, config::InductionOptions},
-    network::Address,
-    settings::NetworkSettings,
-    settings::UpOptions,
-    ticket::Ticket,
+    learning::induction::answer,
 };
 
 /// A function that takes any bytes, and its name.
@@ -42,14 +44,15 @@ pub fn runs(bytes: &[u8]) {
             }
             ControlFlow::Continue(())
         };
-        let summary = formats::read_path(&file, &ReadOptions { format, outcomes: None, position: None }, &mut sink);
+        let summary =
+            folklore_formats::read_path(&file, &ReadOptions { format, outcomes: None, position: None }, &mut sink);
         if let Ok(summary) = summary {
             assert_eq!(summary.runs, runs);
         }
         runs
     };
     read(None);
-    formats::formats().iter().for_each(|format| {
+    folklore_formats::formats().iter().for_each(|format| {
         read(Some(format));
     });
 }

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use folklore_net::{DhtKey, Discovery};
 use folklore_protocol::{BankId, bank::Access};
 
 use super::{Engine, local_bank::is_local};
-use crate::network::{DhtKey, Discovery};
 
 /// A public bank's DHT key. It is a hash, so DHT nodes do not learn bank ids.
 pub fn dht_key(bank: &BankId) -> DhtKey {

@@ -5,9 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use folklore_net::{DisconnectReason, Route};
 use folklore_protocol::{AuthorId, BankId, Time};
-
-use crate::network::{DisconnectReason, Route};
 
 /// Sessions belong to one streak if each ends within this time of the previous one.
 const STREAK_GAP_MS: u64 = 10_000;

@@ -37,6 +37,7 @@ use std::{
     time::Duration,
 };
 
+use folklore_net::{Network, NetworkEvent, NetworkHandle};
 use folklore_protocol::{
     Admission, AuthorId, BankId, Capabilities, Config, Effect, EffectId, Event, Incoming, Known, Node, QueryEvent,
     RecordId, run_log::RunKey, thread::ThreadEvent,
@@ -48,7 +49,6 @@ use tokio::sync::{Semaphore, mpsc};
 use crate::{
     activity::{self, Pacer},
     banks::engine::local_bank::is_local,
-    network::{Network, NetworkEvent, NetworkHandle},
     stats::metrics::{Direction, Metrics},
 };
 use address_book::AddressBook;

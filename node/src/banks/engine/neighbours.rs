@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use folklore_net::{DialError, DisconnectReason};
 use folklore_protocol::{AuthorId, DialTarget, Time};
 
 use super::Engine;
-use crate::network::{DialError, DisconnectReason};
 
 /// Dial errors remembered; matches the size of the peer table.
 const MAX_ERRORS: usize = 4096;

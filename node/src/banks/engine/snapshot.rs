@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use folklore_protocol::{AuthorId, BankId, Root, Time};
 
 use super::{Engine, local_bank::is_local};
-use crate::network;
 
 /// A snapshot of one peer.
 #[derive(Debug, Clone)]
@@ -27,7 +26,7 @@ pub struct PeerView {
     /// Consecutive failed dials.
     pub failures: u32,
     /// The latest dial error.
-    pub last_error: Option<network::DialError>,
+    pub last_error: Option<folklore_net::DialError>,
     /// The end of its ban for a protocol violation.
     pub barred_until: Option<Time>,
     /// Whether the handshake is complete, so that its banks are known.
@@ -67,7 +66,7 @@ pub struct DialView {
     /// Consecutive failed dials.
     pub failures: u32,
     /// The latest dial error.
-    pub last_error: Option<network::DialError>,
+    pub last_error: Option<folklore_net::DialError>,
 }
 
 /// The engine's state, at one moment.

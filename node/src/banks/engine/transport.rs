@@ -1,16 +1,13 @@
 //! Translates network events into state machine events, and starts dials.
 
+use folklore_net::{Address, NetworkEvent, Route};
 use folklore_protocol::{
     AuthorId, DialTarget, Event, Item, Message, Peer, QueryEvent, QueryMessage, Reach, Time, UnverifiedRecord,
     canonical::DecodeError,
 };
 
 use super::{Engine, neighbours};
-use crate::{
-    activity,
-    network::{self, Address, NetworkEvent, Route},
-    stats::metrics::Direction,
-};
+use crate::{activity, stats::metrics::Direction};
 
 /// With this many named peers, those that mDNS finds are only candidates. Otherwise every node of a large network would
 /// dial each newcomer, and redial each one that has left.
@@ -124,22 +121,22 @@ impl Engine {
         }
     }
 
-    fn dial_failed(&mut self, target: network::DialTarget, error: &network::DialError) {
+    fn dial_failed(&mut self, target: folklore_net::DialTarget, error: &folklore_net::DialError) {
         tracing::debug!(%error, "dial failed");
         self.metrics.dial_failed();
-        let own = matches!(error, network::DialError::OwnIdentity);
+        let own = matches!(error, folklore_net::DialError::OwnIdentity);
         let target = match (target.peer, target.addresses.into_iter().next()) {
             (Some(peer), _) => DialTarget::Peer(AuthorId(peer)),
             (None, Some(address)) => DialTarget::Address(address),
             (None, None) => return,
         };
-        if let (network::DialError::AlreadyConnected(peer), DialTarget::Address(address)) = (error, &target) {
+        if let (folklore_net::DialError::AlreadyConnected(peer), DialTarget::Address(address)) = (error, &target) {
             // The address belongs to a connected peer; add it to that peer's addresses.
             self.add_configured(Some(AuthorId(*peer)), address.clone());
             self.handle(Event::DialFailed { target, own: true });
             return;
         }
-        if let (network::DialError::Unreachable(_), DialTarget::Peer(peer)) = (error, &target) {
+        if let (folklore_net::DialError::Unreachable(_), DialTarget::Peer(peer)) = (error, &target) {
             self.observed.explain_closures(peer);
         }
         self.neighbours.dial_failed(&target, error);
@@ -151,8 +148,8 @@ impl Engine {
             DialTarget::Peer(peer) => Some(peer.0),
             DialTarget::Address(_) => None,
         };
-        if let Err(error) = self.network.dial(network::DialTarget { peer, addresses }) {
-            let own = matches!(error, network::DialError::OwnIdentity);
+        if let Err(error) = self.network.dial(folklore_net::DialTarget { peer, addresses }) {
+            let own = matches!(error, folklore_net::DialError::OwnIdentity);
             tracing::debug!(%error, "cannot start dial");
             self.neighbours.dial_failed(&target, &error);
             // Queued, because the state machine's effects are still being drained.
@@ -166,7 +163,7 @@ pub fn split_address(text: &str) -> (Option<AuthorId>, String) {
     match Address::parse(text) {
         Ok(address) => match address.peer() {
             Some(peer) => {
-                let suffix = format!("/p2p/{}", network::peer_id_text(&peer));
+                let suffix = format!("/p2p/{}", folklore_net::peer_id_text(&peer));
                 let whole = address.to_text();
                 (Some(AuthorId(peer)), whole.strip_suffix(&suffix).unwrap_or(&whole).to_owned())
             }

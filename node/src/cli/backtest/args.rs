@@ -6,6 +6,7 @@ use std::{
 };
 
 use clap::Args;
+use folklore_models::ChatProvider;
 
 use crate::{
     api::{Answer, ApiError},
@@ -15,7 +16,6 @@ use crate::{
         input::number,
         table_args::TableArgs,
     },
-    service::ChatProvider,
 };
 
 const MAX_TEST_CASES: usize = 100_000;

@@ -3,13 +3,13 @@
 use std::{ffi::OsString, path::PathBuf};
 
 use clap::Args;
+use folklore_net::Address;
 
 use super::invite;
 use crate::{
     api::{Answer, ApiError, BankInfo, InviteRequest, Shard, ShardedCreateRequest},
     cli::{Context, background, import},
     interfaces::client::typed,
-    network::Address,
 };
 
 /// The options of `bank create --shards` and `bank join --shard`. Both flags have the id `sharding`.

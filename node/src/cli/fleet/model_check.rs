@@ -3,16 +3,17 @@
 use std::{cmp::Reverse, path::Path, time::Duration};
 
 use super::options::SiteArgs;
+use folklore_models::{
+    CallError, ChatModel, ChatProvider, Endpoint, Patience,
+    chat::{ModelProblem, Prompt},
+};
+
 use crate::{
     api::{Answer, ApiError, TimeMs},
     cli::Context,
     config::{
         Config,
         induction::{InductionOptions, Target},
-    },
-    service::{
-        CallError, ChatModel, ChatProvider, Endpoint, Patience,
-        chat::{ModelProblem, Prompt},
     },
     timing,
 };

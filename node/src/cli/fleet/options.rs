@@ -10,6 +10,8 @@ use clap::{
     Args,
     builder::{BoolishValueParser, TypedValueParser},
 };
+use folklore_models::{ChatProvider, Endpoint, Secret, chat::check_model_name};
+use folklore_net::{Address, Scope};
 use reqwest::Url;
 use serde_json::json;
 
@@ -21,8 +23,6 @@ use crate::{
         induction::{InductionOptions, is_same_address},
         settings::GatewaySettings,
     },
-    network::{Address, Scope},
-    service::{ChatProvider, Endpoint, Secret, chat::check_model_name},
 };
 
 #[derive(Debug, Clone, Default, PartialEq, Args)]

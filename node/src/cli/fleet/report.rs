@@ -1,5 +1,6 @@
 //! What the `fleet` subcommands print: a site's set-up as its daemon reports it, and the next steps.
 
+use folklore_net::{Address, Scope};
 use serde::Serialize;
 
 use super::{TICKET_DAYS, options::join_options};
@@ -14,7 +15,6 @@ use crate::{
         words::{fields, indent, short_hash, whole_bank},
     },
     interfaces::client::typed,
-    network::{Address, Scope},
 };
 
 #[derive(Serialize)]

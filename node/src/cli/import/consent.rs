@@ -13,7 +13,6 @@ use crate::{
         prompt::{confirm, declined},
         words::{bank_label, bytes, count, len},
     },
-    formats,
     interfaces::client::Client,
 };
 
@@ -43,7 +42,7 @@ async fn large_amount(
     request: &ShardedImportRequest,
     context: &mut Context,
 ) -> Answer<Option<String>> {
-    let files = formats::expand(&request.request.paths);
+    let files = folklore_formats::expand(&request.request.paths);
     let size: u64 = files.iter().filter_map(|file| fs::metadata(&file.path).ok()).map(|it| it.len()).sum();
     if size > MAX_COUNTED_BYTES {
         return Ok(Some(format!("{} ({})", count(len(&files), "file"), bytes(size))));

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use folklore_models::headless::{Client, ClientModel};
 use serde::Serialize;
 
 use super::InstallArgs;
@@ -14,7 +15,6 @@ use crate::{
     },
     config,
     interfaces::client::detach,
-    service::headless::{Client, ClientModel},
     workspace::coding_agents::{Agent, path_variable},
 };
 

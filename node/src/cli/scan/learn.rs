@@ -5,6 +5,7 @@ use std::{
     time::Duration,
 };
 
+use folklore_models::headless;
 use indicatif::HumanCount;
 use serde::Serialize;
 
@@ -30,7 +31,6 @@ use crate::{
         readers::{Readers, Source},
         sanitize::redacted,
     },
-    service::headless,
     sharing::mailbox,
     workspace::{coding_agents::Agent, project::Project},
 };

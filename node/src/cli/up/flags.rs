@@ -7,6 +7,7 @@ use std::{
 };
 
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, parser::ValueSource, value_parser};
+use folklore_net::Address;
 
 use crate::{
     api::Answer,
@@ -16,7 +17,6 @@ use crate::{
         settings::{EMBEDDERS, LOG_FORMATS, UpOptions},
     },
     interfaces::http::BindError,
-    network::Address,
 };
 
 static DEFAULT_HTTP: LazyLock<String> = LazyLock::new(|| UpOptions::default().http.to_string());

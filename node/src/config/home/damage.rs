@@ -6,6 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use folklore_net::read_psk;
 use serde::de::IgnoredAny;
 
 use super::{
@@ -20,7 +21,6 @@ use crate::{
         self, Flaw, checksum,
         notes::{self, Note},
     },
-    network::read_psk,
 };
 
 const FROM_BACKUP: &str = "copy it from a backup, which 'folklore restore FILE --data DIR' unpacks";

@@ -2,6 +2,10 @@
 
 use std::{path::PathBuf, time::Duration};
 
+use folklore_models::{
+    chat::Sampling,
+    headless::{Client, ClientModel},
+};
 use serde::Deserialize;
 use serde_json::{Map, Value};
 use serde_path_to_error::deserialize;
@@ -10,13 +14,7 @@ use super::{
     DEFAULT_CALLS_AN_HOUR, DEFAULT_ENDED, DEFAULT_JUDGE, DEFAULT_PROCEDURES, DEFAULT_PROMPT_BYTES,
     DEFAULT_TOKENS_AN_HOUR, InductionError, InductionOptions, PROVIDERS, Target, check_range,
 };
-use crate::{
-    config::{declare::section, environment, kind::Kind},
-    service::{
-        chat::Sampling,
-        headless::{Client, ClientModel},
-    },
-};
+use crate::config::{declare::section, environment, kind::Kind};
 
 /// The most jobs that run at once at one service.
 pub(crate) const MAX_CONCURRENCY: usize = 16;

@@ -4,10 +4,11 @@
 
 #![allow(dead_code, reason = "the fields only declare keys")]
 
+use folklore_models::embed::DEFAULT_BATCH;
+
 use crate::{
     config::{declare::section, kind::Kind},
     embedding::{DEFAULT_REVISION, DEFAULT_TEXTS_AN_HOUR},
-    service::embed::DEFAULT_BATCH,
 };
 
 pub(crate) const EMBEDDERS: [&str; 4] = ["builtin", "local", "openai", "gemini"];

@@ -11,7 +11,10 @@ use std::{
 };
 
 use folklore_fixes::step::StepStatus;
-use folklore_formats::usage::ModelCall;
+use folklore_formats::{
+    otlp::{Export, Trace},
+    usage::ModelCall,
+};
 use folklore_store::run::{Run, Step};
 use tokio_util::sync::CancellationToken;
 
@@ -28,7 +31,6 @@ use crate::{
         session::{Entry, Session},
         traces::{StoreError, WaitingTrace, WaitingTraces},
     },
-    formats::otlp::{Export, Trace},
     learning::{episodes::Episodes, ingest::Ingest},
     stats::cost::reported_turn,
     timing,

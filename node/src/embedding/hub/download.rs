@@ -2,6 +2,7 @@
 
 use std::{io::SeekFrom, path::Path, time::Duration};
 
+use folklore_models::call::client_for;
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use reqwest::{Client, Method, RequestBuilder, StatusCode, Url, header::RANGE, redirect::Policy};
 use tokio::{
@@ -10,7 +11,6 @@ use tokio::{
 };
 
 use super::{HubError, checksum::is_checksum, is_commit, is_offline, variable};
-use crate::service::call::client_for;
 
 const DEFAULT_ENDPOINT: &str = "https://huggingface.co";
 /// A mirror may fetch a whole file before it sends the first byte.

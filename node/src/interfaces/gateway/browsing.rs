@@ -3,11 +3,9 @@
 use std::sync::Arc;
 
 use super::call::Call;
-use crate::{
-    conversations::Kind,
-    formats::{page::Page, turns::Turn},
-    prompts::Parts,
-};
+use folklore_formats::{page::Page, turns::Turn};
+
+use crate::{conversations::Kind, prompts::Parts};
 
 /// The earlier turns that are searched for a page, when a gateway takes over a conversation.
 const MAX_SEARCHED_TURNS: usize = 8;

@@ -2,6 +2,10 @@
 
 use std::{borrow::Cow, collections::HashSet, sync::Arc};
 
+use folklore_formats::{
+    page::Page,
+    turns::{self, Place, Reply, ToolResult, Turn},
+};
 use serde_json::json;
 
 use super::{
@@ -12,10 +16,6 @@ use super::{
     rebuilt,
     request::{ModelRequest, with_parts},
     splice::Spot,
-};
-use crate::formats::{
-    page::Page,
-    turns::{self, Place, Reply, ToolResult, Turn},
 };
 
 /// A system prompt that teaches a model to write actions is longer. A short one may be shared with any other call.

@@ -2,6 +2,7 @@
 
 use std::{collections::VecDeque, time::Instant};
 
+use folklore_formats::turns::Reply;
 use folklore_protocol::Outcome;
 use folklore_store::run::{MAX_STEP_TEXT_BYTES, elide};
 
@@ -14,10 +15,7 @@ use super::{
     metering::reply_bytes,
     rebuilt,
 };
-use crate::{
-    conversations::receipts::{Receipt, ReportedTurn, Scope},
-    formats::turns::Reply,
-};
+use crate::conversations::receipts::{Receipt, ReportedTurn, Scope};
 
 /// The responses of a conversation that `previous_response_id` can continue without a receipt.
 const MAX_STORED_RESPONSES: usize = 16;

@@ -1,7 +1,7 @@
 //! Follows an agent that leaves a failed call out of its history, and sends only its error in the user's role.
 
 use super::history::{Mark, hash};
-use crate::formats::turns::ToolResult;
+use folklore_formats::turns::ToolResult;
 
 /// The last text of a request.
 #[derive(Clone, Copy)]

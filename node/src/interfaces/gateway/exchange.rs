@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Instant};
 
+use folklore_formats::turns::{Reply, ToolResult};
 use folklore_store::run::elide;
 use serde_json::Value;
 use tokio::sync::oneshot;
@@ -28,7 +29,6 @@ use super::{
 use crate::{
     api::TokenUsage,
     conversations::receipts::{AddedText, MAX_CALL_BYTES, MAX_CALLS, ModelReply, Receipt, ReportedTurn},
-    formats::turns::{Reply, ToolResult},
 };
 
 pub(super) struct Exchange {

@@ -19,10 +19,9 @@ use super::{
     tracker::{RECEIPT_WAIT, Tracker},
     traffic::Unread,
 };
-use crate::{
-    conversations::receipts::{FoundReceipt, MAX_KEYS},
-    formats::turns::{Reply, Turn},
-};
+use folklore_formats::turns::{Reply, Turn};
+
+use crate::conversations::receipts::{FoundReceipt, MAX_KEYS};
 
 /// Beyond this, the conversations that were idle longest leave the gateway's memory.
 const MAX_CONVERSATIONS: usize = 8_192;

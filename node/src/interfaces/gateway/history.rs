@@ -2,11 +2,9 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use crate::{
-    conversations::receipts::FoundReceipt,
-    formats::turns::{Reply, Turn},
-    interfaces::hooks::Context,
-};
+use folklore_formats::turns::{Reply, Turn};
+
+use crate::{conversations::receipts::FoundReceipt, interfaces::hooks::Context};
 
 /// A call id or an answer of this length does not occur in two conversations by chance.
 const DISTINCT_ID_BYTES: usize = 16;

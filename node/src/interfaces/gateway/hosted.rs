@@ -2,13 +2,13 @@
 
 use std::collections::{HashMap, HashSet};
 
+use folklore_formats::turns::{self, Reply, ToolResult, Turn};
 use serde_json::{Value, json};
 
 use super::{
     compaction,
     history::{Mark, Outline, hash},
 };
-use crate::formats::turns::{self, Reply, ToolResult, Turn};
 
 /// The calls that a client never answers. Any other call is hosted if its result is in the same response.
 const HOSTED_CALLS: [&str; 7] = [

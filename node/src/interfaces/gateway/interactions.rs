@@ -1,9 +1,9 @@
 //! Translates the steps of Gemini's Interactions API into the messages that the other APIs have.
 
+use folklore_formats::turns::Reply;
 use serde_json::{Value, json};
 
 use super::gemini;
-use crate::formats::turns::Reply;
 
 /// An element of a request's `input`, which is a step or a part of a prompt.
 pub(super) fn message(step: &Value) -> Value {

@@ -2,6 +2,7 @@
 
 use std::ops::{Deref, Range};
 
+use folklore_formats::turns::{self, Turn};
 use serde_json::{Value, json, value::RawValue};
 
 use super::{
@@ -14,10 +15,7 @@ use super::{
     scan::Scanner,
     thinking,
 };
-use crate::{
-    formats::turns::{self, Turn},
-    interfaces::hooks::client::without_surrogates,
-};
+use crate::interfaces::hooks::client::without_surrogates;
 
 /// The first message has the system prompt, in the APIs that keep that apart.
 pub(super) struct Messages {

@@ -2,13 +2,13 @@
 
 use std::time::Instant;
 
+use folklore_formats::turns::{Reply, Turn};
 use serde_json::{Map, Value};
 
 use super::{call::Call, history::hash};
 use crate::{
     api::{ModelTurn, TimeMs, TokenUsage},
     conversations::receipts::ReportedTurn,
-    formats::turns::{Reply, Turn},
 };
 
 /// The fields under which a stream's events hold a response. Groq has one of its own.

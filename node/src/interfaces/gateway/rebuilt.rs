@@ -11,8 +11,9 @@ use super::{
     history::{Mark, hash},
     reply_form::{ReplyForm, first_action},
 };
+use folklore_formats::turns::Reply;
+
 use crate::{
-    formats::turns::Reply,
     learning::induction::quotation::single_spaced,
     prompts::{self, Parts},
 };

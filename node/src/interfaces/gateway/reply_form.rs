@@ -3,9 +3,8 @@
 //! The reply is text that ends with an action, or a JSON object with an `action` field. A program enforces such an
 //! object by a schema, or as the input of one forced tool.
 
+use folklore_formats::{steps, turns::Reply};
 use serde_json::{Map, Value};
-
-use crate::formats::{steps, turns::Reply};
 
 const ACTION_FIELDS: [&str; 2] = ["action", "actions"];
 /// The fields in which an action names its tool, unless that is its only key.

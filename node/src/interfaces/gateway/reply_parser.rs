@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, io};
 
+use folklore_formats::turns::Reply;
 use serde_json::{Value, json};
 
 use super::{
@@ -12,7 +13,7 @@ use super::{
     metering::UsageReader,
     thinking,
 };
-use crate::{api::TokenUsage, formats::turns::Reply};
+use crate::api::TokenUsage;
 
 /// A longer response, or a stream with a longer event, is not read.
 const MAX_BUFFERED_BYTES: usize = 16 * 1024 * 1024;

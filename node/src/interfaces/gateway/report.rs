@@ -1,6 +1,10 @@
 //! Turns the new turns of a call into events for the daemon.
 
 use folklore_fixes::step::call_action;
+use folklore_formats::{
+    steps,
+    turns::{Reply, ToolResult, Turn},
+};
 use tokio::time::Instant;
 
 use super::{
@@ -13,10 +17,6 @@ use super::{
 };
 use crate::{
     conversations::Kind,
-    formats::{
-        steps,
-        turns::{Reply, ToolResult, Turn},
-    },
     privacy::sanitize::{OperatorText, is_local_work},
     prompts::{self, Parts, SystemTask},
 };

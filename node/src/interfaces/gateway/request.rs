@@ -2,6 +2,7 @@
 
 use std::{iter, slice, sync::OnceLock};
 
+use folklore_formats::turns::Place;
 use serde::{Deserialize, de::value::MapDeserializer};
 use serde_json::{Value, value::RawValue};
 
@@ -15,7 +16,6 @@ use super::{
     tools::Tools,
     traffic::Unread,
 };
-use crate::formats::turns::Place;
 
 /// Where the APIs have the schema of a structured answer: a request's field, and the names that it may have within it.
 const SCHEMA_PLACES: [(&str, &[&str]); 7] = [

@@ -14,7 +14,9 @@ use super::{
     labels::Labels,
     rebuilt::{Step, with_action},
 };
-use crate::{conversations::receipts::FoundReceipt, formats::turns::Turn};
+use folklore_formats::turns::Turn;
+
+use crate::conversations::receipts::FoundReceipt;
 
 /// The time after a rebuilt prompt within which an unnamed run's next step can come.
 const MAX_STEP_TIME: Duration = Duration::from_secs(300);

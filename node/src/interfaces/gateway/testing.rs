@@ -4,6 +4,7 @@
 //! word is a prompt, so "a B c" is a prompt, its reply and a second prompt.
 
 use axum::http::{HeaderMap, HeaderValue};
+use folklore_formats::turns::{self, Reply};
 use serde_json::{Value, json};
 
 use super::{
@@ -15,11 +16,7 @@ use super::{
     labels::Labels,
     request::ModelRequest,
 };
-use crate::{
-    conversations::receipts::Scope,
-    formats::turns::{self, Reply},
-    interfaces::hooks::Context,
-};
+use crate::{conversations::receipts::Scope, interfaces::hooks::Context};
 
 fn messages(words: &str) -> Vec<Value> {
     let message = |word: &str| {

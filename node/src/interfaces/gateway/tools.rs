@@ -1,9 +1,9 @@
 //! The tools that a model request offers.
 
+use folklore_formats::steps;
 use serde_json::{Value, json, value::RawValue};
 
 use super::splice::{elements, fields, one_or_more};
-use crate::formats::steps;
 
 const MAX_TOOLS: usize = 512;
 const MAX_NAME_BYTES: usize = 128;

@@ -7,13 +7,11 @@ use axum::{
     http::{HeaderMap, header, request::Parts},
     response::Response,
 };
+use folklore_models::Endpoint;
 use reqwest::{Url, redirect::Policy};
 
 use super::error::GatewayError;
-use crate::{
-    api::{Answer, ApiError},
-    service::Endpoint,
-};
+use crate::api::{Answer, ApiError};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 /// Servers close idle connections after as little as 5 s, and a request that meets the close cannot be repeated.

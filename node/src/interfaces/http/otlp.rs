@@ -4,6 +4,7 @@ use axum::{
     body::Bytes,
     http::{HeaderMap, StatusCode, header},
 };
+use folklore_formats::otlp::{self, Encoding, Export, Signal};
 use futures::FutureExt;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
@@ -18,7 +19,6 @@ use crate::{
     banks::visibility::short_bank_id,
     config::settings::HookSettings,
     conversations::Origin,
-    formats::otlp::{self, Encoding, Export, Signal},
     interfaces::{
         access::{Action::RecordRuns, Authorized},
         decompress::{DecompressError, decompress},

@@ -10,16 +10,12 @@ use axum::{
     middleware::Next,
     response::Response,
 };
+use folklore_formats::otlp::{Encoding, protobuf_status};
 use parking_lot::Mutex;
 use serde_json::json;
 
 use super::otlp::{LOGS_PATH, PROTOBUF, TRACES_PATH, encoding};
-use crate::{
-    api::ApiError,
-    formats::otlp::{Encoding, protobuf_status},
-    interfaces::log_limit::is_power_of_ten,
-    privacy::sanitize::redact_name,
-};
+use crate::{api::ApiError, interfaces::log_limit::is_power_of_ten, privacy::sanitize::redact_name};
 
 /// Counted by status, so that many errors of one kind do not hide the first of another.
 static FAILURES: Mutex<BTreeMap<StatusCode, u64>> = Mutex::new(BTreeMap::new());

@@ -22,10 +22,10 @@ use folklore_store::{
 use super::{
     answer::{ToldEvidence, ToldLesson, ToldLessons, ToldVerdict},
     placeholder::{invented_option, is_placeholder},
-    prompt::Ask,
     quotation,
     trace::{self, succeeded},
 };
+use crate::api::Ask;
 
 /// The quotations that a lesson keeps.
 const MAX_QUOTES: usize = 4;

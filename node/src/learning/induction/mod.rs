@@ -11,7 +11,7 @@
 //!
 //! Ingest never waits for a model. Each request is a job in a durable queue ([`folklore_store::jobs`]) that [`worker`]
 //! processes. Replies are untrusted: they are size-limited, and a lesson must quote its run verbatim. Prompts are
-//! redacted before they are sent ([`crate::service::chat`]).
+//! redacted before they are sent ([`folklore_models::chat`]).
 
 pub mod answer;
 pub mod check;
@@ -28,11 +28,15 @@ pub mod render {
 
 /// The queue of model jobs, with its budget and retry state.
 pub mod worker {
-    pub use crate::learning::worker::{Induction, Meter, OpenImport, Progress, Used};
+    pub use crate::{
+        learning::worker::{Induction, OpenImport, Progress},
+        stats::metrics::induction::{Meter, Used},
+    };
 }
 
-pub use super::worker::{Induction, Meter, Plan, Used, Work, budget, compared};
+pub use super::worker::{Induction, Plan, Work, budget, compared};
 pub use crate::config::induction::{self as config, InductionOptions, Target};
+pub use crate::stats::metrics::induction::{Meter, Used};
 pub use prompt::Ask;
 
 /// The backend without a model.

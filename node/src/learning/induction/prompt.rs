@@ -4,18 +4,16 @@
 //! of a template, because small models copy templates. The reply is one JSON object, parsed by `answer.rs` and
 //! validated by `check.rs`. The model gets one chance to correct an invalid reply.
 
+use folklore_models::chat::Prompt;
 use folklore_store::run::{Run, RunOutcome, RunStatus, Step};
 
 use super::trace;
 pub use crate::api::Ask;
 pub use crate::banks::archive::MAX_GROUP;
 pub use crate::learning::worker::objection;
-use crate::{
-    learning::{
-        obstacle::has_obstacle,
-        render::{self, PromptBudget},
-    },
-    service::chat::Prompt,
+use crate::learning::{
+    obstacle::has_obstacle,
+    render::{self, PromptBudget},
 };
 
 /// The most lessons from one run.

@@ -1,9 +1,10 @@
 //! Verifies that a model's quotation occurs in the step that it names.
 
+use folklore_models::chat::without_hashes;
 use folklore_protocol::canonical::shorten;
 use folklore_store::run::Run;
 
-use crate::{learning::render::QUOTE, service::chat::without_hashes};
+use crate::learning::render::QUOTE;
 
 /// A quotation with fewer letters and digits occurs by chance.
 const MIN_QUOTE_CHARS: usize = 4;

@@ -5,21 +5,21 @@
 
 use std::collections::BTreeMap;
 
+use folklore_models::chat::Schemas;
 use folklore_store::run::Run;
 use serde_json::{Map, Value, json};
 
 use super::{
-    Ask,
     prompt::RunPrompt,
     quotation::{self, single_spaced},
     trace::{self, succeeded},
 };
 use crate::{
+    api::Ask,
     learning::{
         obstacle::has_obstacle,
         render::{QUOTE, StepNumber, breaks::pieces},
     },
-    service::chat::Schemas,
 };
 
 /// With more quotations than this the grammar is slow, so quoting is left free.

@@ -5,11 +5,11 @@
 
 mod parts;
 
+use folklore_formats::REASONING_TRACE;
 use folklore_store::run::{Run, RunStatus};
 
 pub(crate) use self::parts::PartCursor;
-use super::Ask;
-use crate::formats::REASONING_TRACE;
+use crate::api::Ask;
 
 pub(super) const RULES: &str = concat!(
     "You turn a worked solution into a reference for solving other problems. Find the intermediate goals that the ",

@@ -10,13 +10,14 @@ use folklore_store::{
 };
 
 use crate::{
-    api,
+    api::{self, Ask},
     learning::{
         induction::{
-            Ask, Work, prompt,
+            prompt,
             trace::{self, PartCursor},
         },
         render,
+        worker::Work,
     },
 };
 

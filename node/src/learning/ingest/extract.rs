@@ -6,7 +6,10 @@ use folklore_protocol::LessonDraft;
 use crate::{
     api::{self, Answer, ApiError},
     config::induction::{DEFAULT_ENDED, InductionOptions, PROVIDERS},
-    learning::induction::{AGENT, EXTRACTIVE, Induction, Plan},
+    learning::{
+        induction::{AGENT, EXTRACTIVE},
+        worker::{Induction, Plan},
+    },
     privacy::sanitize::brief,
 };
 

@@ -11,12 +11,9 @@ use folklore_store::{
 
 use super::{SourceId, error::Result, pipeline::Pipeline, waiting::WaitingLesson, writer::Ingest};
 use crate::{
-    api,
+    api::{self, Ask},
     banks::archive,
-    learning::{
-        induction::Ask,
-        worker::{Completion, Plan, Work},
-    },
+    learning::worker::{Completion, Plan, Work},
 };
 
 /// A model's output. A job on an unlabelled run yields a verdict first, and lessons on its second pass.

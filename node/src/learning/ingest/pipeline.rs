@@ -33,11 +33,15 @@ use super::{
     writer::Ingest,
 };
 use crate::{
-    api,
-    banks::{archive, shards::Shards},
+    api::{self, Ask},
+    banks::{
+        archive::{self, MAX_GROUP},
+        shards::Shards,
+    },
     learning::{
-        induction::{Ask, Plan, Work, prompt, trace},
+        induction::trace,
         job_plan::JobPlan,
+        worker::{Plan, Work},
     },
     privacy::{
         personal, readers,
@@ -329,7 +333,7 @@ impl<'a> Pipeline<'a> {
 
     /// The job that has a model contrast a task's runs, if the task has both outcomes.
     pub(super) fn contrast_job(&self, task: &str, plan: &Plan) -> Option<Work> {
-        let group = self.contrast_group(task, prompt::MAX_GROUP);
+        let group = self.contrast_group(task, MAX_GROUP);
         (!group.is_empty()).then(|| plan.work(self.bank, Ask::Contrast, group))
     }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use folklore_fixes::step::StepStatus;
+use folklore_formats::session_id;
 use folklore_protocol::{Outcome, RunDigest};
 use folklore_store::{
     bank::Store,
@@ -10,7 +11,7 @@ use folklore_store::{
     runs::RunRow,
 };
 
-use crate::{banks::archive, formats::session_id};
+use crate::banks::archive;
 
 /// Stored runs that a new one is compared with. Only unrelated files of the same name can have more.
 const MAX_VERSIONS: usize = 8;

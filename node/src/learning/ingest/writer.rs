@@ -28,7 +28,7 @@ use crate::{
         shards::{Shards, is_within},
     },
     config::home::Home,
-    learning::induction::Induction,
+    learning::worker::Induction,
     recall::Library,
     stats::{metrics::Metrics, usage::Usage},
 };

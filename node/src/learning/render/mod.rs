@@ -24,7 +24,7 @@ pub use self::{
     quote::{QUOTE, quoted},
     steps::run,
 };
-use crate::service::chat::Prompt;
+use folklore_models::chat::Prompt;
 
 /// The room for one prompt.
 #[derive(Debug, Clone, Copy)]

@@ -16,6 +16,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use folklore_formats::{FileError, Found, Item, ReadOptions};
 use folklore_store::run::RunStatus;
 use rayon::prelude::*;
 
@@ -24,7 +25,6 @@ use self::{examples::Examples, failures::FileFailures};
 use crate::{
     api::{Skipped, TimeMs},
     config::private_files,
-    formats::{self, FileError, Found, Item, ReadOptions},
     privacy::sanitize::redacted,
     workspace::coding_agents::{Survey, fingerprint},
 };
@@ -181,10 +181,10 @@ fn is_below(dir: &Path, root: &Path) -> bool {
 fn read_file(Transcript { file, survey, .. }: &Transcript, conversations: &SessionGroups) -> Contents {
     let mut contents = Contents::default();
     let folder = survey.folder.as_ref().filter(|folder| folder.is_dir());
-    let read = formats::read_path(&file.path, &ReadOptions::default(), &mut |item| {
+    let read = folklore_formats::read_path(&file.path, &ReadOptions::default(), &mut |item| {
         match item {
             Item::Run(run) => {
-                let session = formats::session_id(&run).filter(|id| !id.is_empty());
+                let session = folklore_formats::session_id(&run).filter(|id| !id.is_empty());
                 let conversation = match session {
                     Some(session) => conversations.of(fingerprint(session)),
                     None => {

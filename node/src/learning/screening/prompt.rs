@@ -1,12 +1,12 @@
 //! The prompt with which a model judges advice, and its answer.
 
+use folklore_models::chat::{Prompt, Schemas};
 use serde::Deserialize;
 use serde_json::json;
 
 use crate::{
     learning::induction::{answer, schema::object},
     recall::Harm,
-    service::chat::{Prompt, Schemas},
 };
 
 const INSTRUCTIONS: &str = "\

@@ -7,10 +7,9 @@
 
 use std::{collections::BTreeMap, fmt};
 
+use folklore_models::{chat::MAX_ANSWER_TOKENS, hour::Hour};
 use folklore_protocol::canonical;
 use serde::{Deserialize, Serialize};
-
-use crate::service::{chat::MAX_ANSWER_TOKENS, hour::Hour};
 
 /// The store setting that holds the usage.
 pub const SETTING: &str = "induction-spent";

@@ -2,17 +2,17 @@
 
 use std::time::Duration;
 
+use folklore_models::{
+    CallError, Cause, ChatModel, Patience,
+    chat::{Asked, MAX_ANSWER_TOKENS, Prompt, Reply, Schemas, estimate_tokens},
+    headless::{ClientError, ClientModel},
+};
 use folklore_store::jobs::JobId;
 
 use super::{Induction, budget::Budget, model::Model, work::Work};
 use crate::{
     config::induction::{DEFAULT_TIMEOUT_S, SELF_HOSTED_TIMEOUT_S},
     learning::render::PromptBudget,
-    service::{
-        CallError, Cause, ChatModel, Patience,
-        chat::{Asked, MAX_ANSWER_TOKENS, Prompt, Reply, Schemas, estimate_tokens},
-        headless::{ClientError, ClientModel},
-    },
     stats::agents::AgentKey,
 };
 

@@ -8,15 +8,13 @@ use super::{
     model::Model,
     work::Plan,
 };
-use crate::{
-    api::Ask,
-    service::{
-        CallError, Cause,
-        chat::{Prompt, Schemas},
-        headless::ClientError,
-    },
-    stats::usage::NO_BANK,
+use folklore_models::{
+    CallError, Cause,
+    chat::{Prompt, Schemas},
+    headless::ClientError,
 };
+
+use crate::{api::Ask, stats::usage::NO_BANK};
 
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) enum Priority {

@@ -27,6 +27,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_models::chat::Manner;
 use folklore_protocol::{Outcome, RunDigest};
 use folklore_store::{
     bank::Store,
@@ -58,7 +59,6 @@ pub use crate::stats::metrics::induction::{Meter, Used};
 use crate::{
     api::{Ask, TimeMs},
     config::induction::{DEFAULT_CALLS_AN_HOUR, DEFAULT_TOKENS_AN_HOUR, InductionOptions, Target, Tuning},
-    service::chat::Manner,
     stats::usage::Usage,
 };
 

@@ -3,10 +3,9 @@
 use std::{path::PathBuf, time::Duration};
 
 use super::Induction;
-use crate::{
-    config::induction::Target,
-    service::{ChatModel, headless::ClientModel},
-};
+use folklore_models::{ChatModel, headless::ClientModel};
+
+use crate::config::induction::Target;
 
 pub(super) enum Model {
     Api(Box<ChatModel>),

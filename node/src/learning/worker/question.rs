@@ -4,10 +4,11 @@
 mod tests;
 
 use super::calls::{ModelCalls, ModelError};
+use folklore_models::chat::{Prompt, Reply, Schemas};
+
 use crate::{
     api::Answer,
     learning::render::{PromptBudget, quoted},
-    service::chat::{Prompt, Reply, Schemas},
 };
 
 /// What a mode supplies for one exchange with the model.

@@ -6,6 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_models::{CallError, Cause, call::half_random, headless::ClientError};
 use folklore_store::jobs::{Job, JobId};
 use parking_lot::Mutex;
 use tokio::{sync::Notify, task::JoinSet};
@@ -23,7 +24,6 @@ use crate::{
     api::Answer,
     banks::blocking::BlockingPool,
     config::induction::{DEFAULT_CALLS_AN_HOUR, MAX_CONCURRENCY},
-    service::{CallError, Cause, call::half_random, headless::ClientError},
 };
 
 /// Backoff range for a failing service, and for a job whose remote runs are unavailable.

@@ -81,9 +81,10 @@ mod tests {
     };
 
     use super::*;
-    use crate::learning::{
-        induction::{Ask, InductionOptions},
-        worker::{Plan, Subject},
+    use crate::{
+        api::Ask,
+        config::induction::InductionOptions,
+        learning::worker::{Plan, Subject},
     };
 
     fn reflection_job(id: &str) -> Vec<u8> {

@@ -8,6 +8,8 @@ use super::{
     commit::Committer,
     reflection::{Answered, Checked, LessonShape, Reflection},
 };
+use folklore_models::chat::{Prompt, Schemas};
+
 use crate::{
     api::TimeMs,
     banks::blocking::BlockingPool,
@@ -16,7 +18,6 @@ use crate::{
         render::PromptBudget,
         worker::{self, ModelCalls, ModelError, Question},
     },
-    service::chat::{Prompt, Schemas},
 };
 
 struct ReflectionQuestion<'a> {

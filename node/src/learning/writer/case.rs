@@ -1,5 +1,6 @@
 //! What every route makes of a run and its grade.
 
+use folklore_formats::session_id;
 use folklore_protocol::{BankId, Outcome, RunDigest};
 use folklore_store::run::{Run, clean, digest_hex};
 use serde::{Deserialize, Serialize};
@@ -12,7 +13,6 @@ use super::{
 use crate::{
     api::Grade,
     banks::archive::run_in_bank,
-    formats::session_id,
     learning::{ingest::Ingest, render::Transcript},
     privacy::{
         run_policy::{BankUse, RunPolicy},

@@ -2,13 +2,13 @@
 
 use std::cmp::Reverse;
 
+use folklore_formats::table::is_comparable_answer;
 use folklore_protocol::Outcome;
 
 use super::{
     input::JobInput,
     reading_plan::{Candidate, group_by_answer, spread},
 };
-use crate::formats::table::is_comparable_answer;
 
 /// A smaller history cannot spare enough cases for a record.
 const MIN_HISTORY: usize = 150;

@@ -34,9 +34,9 @@ use super::{
 use crate::{
     api::Answer,
     learning::{
-        induction::Plan,
         ingest::{Ingest, Reflected, SourceId},
         job_plan::{JobPlan, ReflectionKind},
+        worker::Plan,
     },
     recall::results::TrialRun,
 };

@@ -86,13 +86,13 @@ use self::{
 };
 use super::{
     episodes::Episodes,
-    induction::{Induction, Plan},
     ingest::{Backend, Ingest, Reflected, SourceId},
     job_plan::Models,
     teaching::Teacher,
 };
 use crate::{
     api::Answer,
+    learning::worker::{Induction, Plan},
     precedents::{CaseId, Origin},
     privacy::sanitize::OperatorText,
     recall::review::Lineage,

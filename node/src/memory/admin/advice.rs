@@ -1,9 +1,8 @@
 //! What to tell a person whose nodes cannot reach each other.
 
-use crate::{
-    config::Config,
-    network::{Address, Scope},
-};
+use folklore_net::{Address, Scope};
+
+use crate::config::Config;
 
 /// The two ways to sync that need no connection between members' machines.
 pub(crate) const REMEDY: &str = "To sync through a repository's git remote instead, run 'folklore team init' in a \

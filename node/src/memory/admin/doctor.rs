@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use folklore_net::DialError;
 use folklore_store::{bank::BankInfo, index::dense::SpaceOnDisk, runs::log::MAX_OPEN_RUNS};
 
 use super::{
@@ -14,10 +15,8 @@ use crate::{
     banks::engine::Snapshot,
     config::settings::RAISED_BY,
     learning::ingest::SharedRule,
-    network::DialError,
     privacy::sanitize::{brief, redacted},
-    sharing::guest_quota,
-    sharing::teams::Upgrades,
+    sharing::{guest_quota, teams::Upgrades},
 };
 
 /// The rules from prompts that the report quotes. The rest are only counted.

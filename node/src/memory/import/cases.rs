@@ -3,6 +3,7 @@
 use std::{mem::take, slice, sync::Arc};
 
 use data_encoding::HEXLOWER;
+use folklore_formats::{RunDetails, table::CaseRow};
 use folklore_protocol::{BankId, Outcome, RunDigest};
 use folklore_store::{
     example::agent::may_be_same,
@@ -13,10 +14,9 @@ use rayon::prelude::*;
 use super::precedents::Offered;
 use crate::{
     api::{self, Answer, DEFAULT_PROJECT, Grade, ImportNotes, NoteKind, TimeMs},
-    formats::{RunDetails, table::CaseRow},
     learning::{
-        induction::Plan,
         ingest::{ImportLog, Ingest},
+        worker::Plan,
         writer::{
             Added, CapturedRun, CaseImport, ImportedCase, MAX_IMPORTED_CASES, MAX_SAMPLE_CALLS, Reading, RunTools,
             is_masked,

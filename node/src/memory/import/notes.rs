@@ -6,6 +6,7 @@ use std::{
 };
 
 use folklore_fixes::tags::Tags;
+use folklore_formats::{FileError, IMPORTED, file_name, markdown};
 use folklore_os::dirs::canonicalize;
 use folklore_protocol::{BankId, Claim, Lesson, LessonId, lesson::MAX_TAG_BYTES};
 use folklore_store::{bank::BankInfo, sameness::wording_tag};
@@ -14,7 +15,6 @@ use super::{ImportOptions, Importer, Reader, tidied::Tidied};
 use crate::{
     api::{Answer, ImportNotes, ImportedFile, NoteKind, NoteOrigin},
     banks::engine::local_bank,
-    formats::{FileError, IMPORTED, file_name, markdown},
     learning::ingest::{Backend, Bulk, ImportLog, OUTDATED},
     privacy::{
         readers::{PRIVATE_TAG, Readers, Source, Withheld},

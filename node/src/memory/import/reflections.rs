@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, mem::take, path::Path};
 
+use folklore_formats::{RunDetails, file_name};
 use folklore_protocol::{BankId, RunDigest};
 use folklore_store::run::{MAX_STEP_TEXT_BYTES, Run, RunOutcome, RunStatus};
 
@@ -9,12 +10,11 @@ use super::cases::{ImportedCases, case_of_run};
 use crate::{
     api::{self, Answer},
     config::private_files,
-    formats::{RunDetails, file_name},
     learning::{
-        induction::Plan,
         ingest::{ImportLog, Ingest, upload},
         job_plan::{JobPlan, Models, RunFacts, plan_jobs},
         render::PromptBudget,
+        worker::Plan,
         writer::{CapturedRun, ImportedCase, estimated_tokens, prompt_view},
     },
     memory::jobs::Jobs,

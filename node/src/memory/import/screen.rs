@@ -5,14 +5,13 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use folklore_formats::RunDetails;
+use folklore_formats::{Item, RunDetails, file_name};
 use folklore_store::run::Run;
 use serde_json::Value;
 
 use super::{ImportOptions, Reader};
 use crate::{
     api::{Answer, ImportResponse, ImportedFile, NoteKind},
-    formats::{Item, file_name},
     learning::ingest::{Backend, Rejected},
     privacy::{
         personal::is_personal,

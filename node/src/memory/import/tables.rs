@@ -6,16 +6,16 @@ use std::{
     path::Path,
 };
 
+use folklore_formats::{
+    FileError, Found, file_name,
+    table::{self, BadRow, CaseTable, SolvedTask, Table},
+};
 use folklore_protocol::BankId;
 use folklore_store::run::MAX_TASK_BYTES;
 
 use super::{Reader, skip_items};
 use crate::{
     api::{self, Answer, ImportedFile, NoteKind},
-    formats::{
-        FileError, Found, file_name,
-        table::{self, BadRow, CaseTable, SolvedTask, Table},
-    },
     learning::{
         ingest::{Bulk, ExampleRow, ImportLog, Ingest, Rejected},
         writer::MAX_IMPORTED_CASES,

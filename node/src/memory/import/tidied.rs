@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use folklore_formats::IMPORTED;
 use folklore_protocol::{BankId, Claim, LessonId};
 
 use crate::{
     api::Answer,
     banks::service::Banks,
-    formats::IMPORTED,
     learning::ingest::{OUTDATED, UNDONE},
     memory::tidy::is_tidied,
 };

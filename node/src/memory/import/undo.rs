@@ -6,6 +6,7 @@ use std::{
 };
 
 use folklore_fixes::lesson_text::successor_in;
+use folklore_formats::IMPORTED;
 use folklore_protocol::{AuthorId, BankId, Claim, Evidence, LessonId, RunDigest};
 use folklore_store::{bank::BankInfo, example, learn::digest_together, run::digest_hex};
 
@@ -13,7 +14,6 @@ use super::{Importer, tidied::Tidied};
 use crate::{
     api::{self, Answer, ApiError, TimeMs},
     banks::archive,
-    formats::IMPORTED,
     learning::{
         episodes::{Episode, State},
         ingest::{Entry, ImportHistory, OUTDATED, Reflected, UNDONE},

@@ -1,5 +1,6 @@
 //! Stores a hook conversation as a finished run, and queues the model's jobs about it.
 
+use folklore_models::{ChatProvider, Endpoint};
 use folklore_protocol::{BankId, Outcome, RunDigest};
 use folklore_store::run::{Run, digest_hex};
 
@@ -15,7 +16,6 @@ use crate::{
         ingest::{Backend, GradedRun},
         job_plan::Models,
     },
-    service::{ChatProvider, Endpoint},
 };
 
 /// Thousands of runs may share a first prompt, and only a judge stores a conversation that has no outcome yet.

@@ -77,7 +77,7 @@ mod tests {
     use folklore_protocol::Outcome;
 
     use super::*;
-    use crate::learning::induction::{InductionOptions, Plan};
+    use crate::{config::induction::InductionOptions, learning::worker::Plan};
 
     fn report(grade: Grade, has_model: bool) -> EndReport {
         let options = InductionOptions { model: Some("writer".into()), ..InductionOptions::default() };

@@ -30,7 +30,7 @@ use crate::{
     api::{self, Answer, ApiError, OtherBanks, TidyRequest},
     banks::service::Banks,
     conversations::Conversations,
-    learning::{induction::Induction, ingest::Ingest, teaching::Teacher},
+    learning::{ingest::Ingest, teaching::Teacher, worker::Induction},
     recall::{Audience, Candidate, redacted},
     sharing::mailbox::Mailboxes,
     workspace::project::{self, Project},

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use folklore_models::chat::{Prompt, Schemas};
 use folklore_protocol::LessonId;
 use futures::FutureExt;
 use serde_json::{Value, json};
@@ -22,7 +23,6 @@ use crate::{
         worker::{Induction, Plan, Priority, QuestionError, ask_directly},
     },
     privacy::sanitize::brief,
-    service::chat::{Prompt, Schemas},
 };
 
 const WITHOUT_SHELL: &str = "You cannot open files. Excerpts of the checkout follow the lessons: change a doubtful \

@@ -1,5 +1,6 @@
 //! The network addresses in check-ins, by which members that are online together find each other.
 
+use folklore_net::NetworkHandle;
 use folklore_protocol::{BankId, Event};
 use libp2p::{Multiaddr, multiaddr::Protocol};
 
@@ -8,7 +9,6 @@ use crate::{
     api::{Answer, TimeMs},
     banks::engine::split_address,
     learning::ingest::Ingest,
-    network::NetworkHandle,
 };
 
 /// The addresses of a member that has been silent for longer are not dialled.

@@ -2,13 +2,14 @@
 
 use std::path::PathBuf;
 
+use folklore_net::NetworkHandle;
 use folklore_os::private;
 use tokio_util::sync::CancellationToken;
 
 use super::{error::Result, git::Git, location::Location, repository::Repository, schedule::PushLog};
 use crate::{
-    api::GitEnvironment, config::settings::MailboxSettings, learning::ingest::Ingest, network::NetworkHandle,
-    recall::Approvals, workspace::project::ProjectHistory,
+    api::GitEnvironment, config::settings::MailboxSettings, learning::ingest::Ingest, recall::Approvals,
+    workspace::project::ProjectHistory,
 };
 
 pub(super) struct Context {

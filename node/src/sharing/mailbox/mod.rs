@@ -33,6 +33,7 @@ mod warning;
 
 use std::{path::Path, sync::Arc, time::Duration};
 
+use folklore_net::NetworkHandle;
 use folklore_protocol::BankId;
 use folklore_store::bank::BankInfo;
 use parking_lot::Mutex;
@@ -56,7 +57,6 @@ use crate::{
     banks::engine::local_bank,
     config::home::Home,
     learning::ingest::Ingest,
-    network::NetworkHandle,
     privacy::{readers::Readers, run_policy::BankUse},
     recall::Approvals,
     workspace::project::{ProjectHistory, TeamFile},

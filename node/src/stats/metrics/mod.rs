@@ -399,7 +399,7 @@ mod tests {
     };
 
     use super::*;
-    use crate::learning::induction::Used;
+    use crate::stats::metrics::induction::Used;
 
     /// Each sample's value by its name and labels.
     fn samples(text: &str) -> BTreeMap<String, f64> {

@@ -9,13 +9,14 @@ use std::{
     sync::LazyLock,
 };
 
+use folklore_formats::json::strip_bom;
 use regex::Regex;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use walkdir::WalkDir;
 
 use super::{Agent, cursor_workspace};
-use crate::{formats::json::strip_bom, workspace::project::Project};
+use crate::workspace::project::Project;
 
 /// A longer line is not searched for a working directory.
 const MAX_LINE_BYTES: u64 = 16 * 1024 * 1024;

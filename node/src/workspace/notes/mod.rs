@@ -11,7 +11,7 @@ pub(crate) use self::{
     loaded::{MAX_LOADED, loaded_by},
     origin::project_of,
 };
-use crate::formats::markdown;
+use folklore_formats::markdown;
 
 // These are stored in signed lessons, so their spelling is fixed.
 /// Followed by a hash of the file's path, which is relative for a file in its project.

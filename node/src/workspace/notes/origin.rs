@@ -6,15 +6,15 @@ use std::{
 };
 
 use clap::ValueEnum;
+use folklore_formats::{
+    file_name,
+    markdown::{CLIENT_DIRS, INSTRUCTION_FILES},
+};
 use folklore_os::dirs::{self, canonicalize};
 
 use super::{FILE_PREFIX, NAME_PREFIX, file_tag, hashed, nested_tag, slug};
 use crate::{
     api::NoteOrigin,
-    formats::{
-        file_name,
-        markdown::{CLIENT_DIRS, INSTRUCTION_FILES},
-    },
     workspace::{
         coding_agents::{Agent, user_dir},
         project::Project,

@@ -8,9 +8,11 @@ use std::{
 
 use folklore_node::{
     api::{Answer, UpReady},
+    config::{
+        home::{DaemonNotice, Home},
+        settings::UpOptions,
+    },
     daemon,
-    home::{DaemonNotice, Home},
-    settings::UpOptions,
 };
 use serde_json::Value;
 use tokio::{sync::oneshot, task::JoinHandle};

@@ -1,6 +1,6 @@
 //! Long and poisonous texts, Vertex AI, proxies and certificates.
 
-use folklore_node::service::{EmbedConfig, Provider, Purpose, RemoteEmbedder};
+use folklore_models::{EmbedConfig, Provider, Purpose, RemoteEmbedder};
 use folklore_store::embed::{BUILTIN_DIM, BuiltinEmbedder, Embedder};
 use folklore_tests::Node;
 use serde_json::{Value, json};

@@ -1,6 +1,6 @@
 //! Runs for tests, read from files.
 
-use folklore_node::formats::{self, Item, Outcomes, ReadOptions};
+use folklore_formats::{Item, Outcomes, ReadOptions};
 use folklore_store::run::Run;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
@@ -17,11 +17,11 @@ pub fn read_some(paths: &[PathBuf], table: Option<&Path>) -> (Vec<Run>, Vec<Stri
     let table = table.map(|path| Outcomes::read(path).unwrap());
     let options = ReadOptions { outcomes: table.as_ref(), ..ReadOptions::default() };
     let (mut runs, mut skipped) = (Vec::new(), Vec::new());
-    for found in formats::expand(paths) {
+    for found in folklore_formats::expand(paths) {
         if found.problem.is_some() {
             continue;
         }
-        let read = formats::read_path(&found.path, &options, &mut |item| {
+        let read = folklore_formats::read_path(&found.path, &options, &mut |item| {
             match item {
                 Item::Run(run) => runs.push(*run),
                 Item::Lesson(_) => {}

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use folklore_formats::steps::element;
 use serde_json::{Value, json};
 
 use super::{
@@ -9,7 +10,6 @@ use super::{
     transcript::{self, elements, records},
     translation::{Call, Translation, refusal_reason},
 };
-use crate::formats::steps::element;
 
 const NOTIFICATION: &str = "<task-notification>";
 

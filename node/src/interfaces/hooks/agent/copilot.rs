@@ -7,6 +7,7 @@ use std::{
     time::Duration,
 };
 
+use folklore_formats::copilot::shell_result;
 use serde_json::Value;
 
 use super::{
@@ -14,10 +15,7 @@ use super::{
     transcript::{self, records},
     translation::{Call, Translation, refusal_reason},
 };
-use crate::{
-    formats::copilot::shell_result,
-    workspace::coding_agents::{Agent, user_dir},
-};
+use crate::workspace::coding_agents::{Agent, user_dir};
 
 /// Copilot CLI writes its transcript about twice a second, so the stop hooks' result can lag behind a prompt.
 const STOP_POLLS: u32 = 40;

@@ -6,6 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use folklore_formats::{gemini_cli::typed_text, steps};
 use serde_json::Value;
 
 use super::{
@@ -14,10 +15,7 @@ use super::{
     transcript::{self, elements, records},
     translation::{Call, Translation},
 };
-use crate::{
-    conversations::{Kind, digest},
-    formats::{gemini_cli::typed_text, steps},
-};
+use crate::conversations::{Kind, digest};
 
 pub(super) const SUBAGENT_TOOL: &str = "invoke_agent";
 /// Separates a subagent's task from its briefing. The client uses the same element for other hook output.

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use folklore_formats::steps;
 use serde_json::Value;
 
 use super::{
@@ -12,7 +13,6 @@ use super::{
 };
 use crate::{
     conversations::Kind,
-    formats::steps,
     workspace::project::{Project, touches_excluded_folder},
 };
 

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use folklore_models::chat::{Prompt, Schemas};
 use serde::Deserialize;
 
 use crate::{
@@ -13,7 +14,6 @@ use crate::{
         writer::reflection::{Checked, MASK, Operation, schema::list_of},
     },
     privacy::sanitize::{WordJudgement, placeholder},
-    service::chat::{Prompt, Schemas},
 };
 
 struct DoubtfulWords {

@@ -6,10 +6,10 @@ use folklore_protocol::{BankId, RunDigest};
 
 use super::{Intake, Taken};
 use crate::{
-    api::{Answer, OLDEST_LEFT_OUT, QUEUE_FULL},
+    api::{Answer, Ask, OLDEST_LEFT_OUT, QUEUE_FULL},
     banks::archive::run_in_bank,
     learning::{
-        induction::{Ask, Plan, Work},
+        worker::{Plan, Work},
         writer::{
             case::CapturedRun,
             evidence::{State, Urgency},

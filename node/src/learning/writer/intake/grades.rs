@@ -6,7 +6,7 @@ use super::Intake;
 use crate::{
     api::Answer,
     learning::{
-        induction::Plan,
+        worker::Plan,
         writer::{
             case::CapturedRun,
             evidence::{Evidence, State, Urgency},

@@ -9,13 +9,12 @@ use super::{ImportedCase, Intake, corrections, grades::grade_of, precedents::Lis
 use crate::{
     api::{Answer, HeldOutCases, PromptView},
     learning::{
-        induction::Plan,
         ingest::SourceId,
         render::PromptBudget,
+        worker::Plan,
         writer::{
             Reflections,
-            case::CapturedRun,
-            case::without_secrets,
+            case::{CapturedRun, without_secrets},
             evidence::{CaseFile, Evidence, FixedText, ImportedEntry, NewCase, RunTools, agent_key},
             held_out,
             input::JobInput,

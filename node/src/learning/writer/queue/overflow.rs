@@ -10,7 +10,7 @@ use crate::{
     config::private_files as files,
     integrity,
     learning::{
-        induction::Plan,
+        worker::Plan,
         writer::{case::CapturedRun, input::JobInput, short_hash},
     },
 };

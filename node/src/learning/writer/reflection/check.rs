@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, sync::LazyLock};
 
+use folklore_models::chat::Prompt;
 use folklore_protocol::{
     canonical::shorten,
     lesson::{MAX_CONTENT_BYTES, MAX_TITLE_BYTES},
@@ -23,7 +24,6 @@ use crate::{
     privacy::sanitize::{WordJudgement, brief, placeholder},
     recall::triggers::reflected_phrases,
     scope::{Os, PathPattern, StatedScope, split_patterns},
-    service::chat::Prompt,
 };
 
 /// The letters and digits without which a quotation proves nothing.

@@ -1,5 +1,6 @@
 //! Lays out a reflection's prompt. A mode says which runs it has, and how much of each.
 
+use folklore_models::chat::Prompt;
 use folklore_protocol::Outcome;
 
 use super::{KnownLesson, Reflection, Replaceable, removed, runs};
@@ -10,7 +11,6 @@ use crate::{
         worker::Plan,
         writer::{input::JobInput, source::Inquiry},
     },
-    service::chat::Prompt,
 };
 
 /// The room for the instruction files or the system prompt. A mode may give them what its runs leave.

@@ -1,12 +1,12 @@
 //! What the writer's answer may hold, and its JSON schema.
 
+use folklore_models::chat::Schemas;
 use serde_json::{Value, json};
 
 use super::{MAX_PASSAGE_CHARS, REPORT_LISTS, Reflection};
 use crate::{
     learning::{induction::schema::object, writer::job_context::TaskWording},
     recall::triggers::MAX_REFLECTED_PHRASES,
-    service::chat::Schemas,
 };
 
 /// The sizes of one answer. A mode's prompt states the same numbers.

@@ -1,19 +1,17 @@
 //! The prompt about one conversation. Its instructions are the files in `prompts/`, chosen by the run's grade.
 
+use folklore_models::chat::{Prompt, estimate_tokens};
 use folklore_protocol::Outcome;
 
 use super::Conversation;
-use crate::{
-    learning::{
-        obstacle::has_obstacle,
-        render::{DETAILS, Detail, PromptBudget, Transcript},
-        writer::{
-            input::JobInput,
-            reflection::{PASSED, Prompts, RECOVERED, REVISION, Reflection, Sections, runs},
-            source::Inquiry,
-        },
+use crate::learning::{
+    obstacle::has_obstacle,
+    render::{DETAILS, Detail, PromptBudget, Transcript},
+    writer::{
+        input::JobInput,
+        reflection::{PASSED, Prompts, RECOVERED, REVISION, Reflection, Sections, runs},
+        source::Inquiry,
     },
-    service::chat::{Prompt, estimate_tokens},
 };
 
 const ROLE: &str = prompt!("conversation");

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use folklore_models::chat::{Prompt, Schemas};
 use folklore_protocol::BankId;
 use folklore_store::{learn::Draft, run::Run};
 
@@ -19,7 +20,6 @@ use crate::{
         worker::{self, ModelCalls, ModelError, Question},
     },
     privacy::sanitize::{Caller, Supplied},
-    service::chat::{Prompt, Schemas},
 };
 
 fn render(ask: Ask, runs: &[&Run], budget: PromptBudget) -> Option<(Prompt, Schemas)> {

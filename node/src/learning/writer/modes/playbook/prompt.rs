@@ -1,21 +1,17 @@
 //! The prompt about an agent's runs, turn by turn. All results share one limit, which is as high as the room allows.
 
+use folklore_models::chat::Prompt;
 use folklore_protocol::Outcome;
 
 use super::{MAX_CHARS, Playbook, RUN_BYTES, check::size_of, lessons::has_grades, runs::EARLIER_RUNS};
-use crate::{
-    learning::{
-        render::{PromptBudget, TurnLimits, TurnWriter, Turns, WHOLE, quoted, shortened},
-        writer::{
-            input::JobInput,
-            job_context::ShownRun,
-            reflection::{
-                INSTRUCTIONS_BYTES, KnownLesson, Prompts, Reflection, Sections, removed, runs::describe_grade,
-            },
-            source::Inquiry,
-        },
+use crate::learning::{
+    render::{PromptBudget, TurnLimits, TurnWriter, Turns, WHOLE, quoted, shortened},
+    writer::{
+        input::JobInput,
+        job_context::ShownRun,
+        reflection::{INSTRUCTIONS_BYTES, KnownLesson, Prompts, Reflection, Sections, removed, runs::describe_grade},
+        source::Inquiry,
     },
-    service::chat::Prompt,
 };
 
 /// Even one or two runs may have this room.

@@ -4,20 +4,18 @@ use super::{
     Rules, instructions,
     packing::{self, Layout},
 };
-use crate::{
-    learning::{
-        render::{Detail, PromptBudget},
-        writer::{
-            input::JobInput,
-            job_context::{MAX_ATTEMPTS, ShownRun},
-            reflection::{
-                INSTRUCTIONS_BYTES, KnownLesson, LESSONS_BYTES, Prompts, Reflection, Replaceable, Sections, removed,
-                runs,
-            },
-            source::Inquiry,
+use folklore_models::chat::Prompt;
+
+use crate::learning::{
+    render::{Detail, PromptBudget},
+    writer::{
+        input::JobInput,
+        job_context::{MAX_ATTEMPTS, ShownRun},
+        reflection::{
+            INSTRUCTIONS_BYTES, KnownLesson, LESSONS_BYTES, Prompts, Reflection, Replaceable, Sections, removed, runs,
         },
+        source::Inquiry,
     },
-    service::chat::Prompt,
 };
 
 impl Prompts for Rules {

@@ -2,18 +2,16 @@
 
 use std::collections::BTreeMap;
 
+use folklore_formats::table::is_same_answer;
+use folklore_models::chat::{Prompt, Schemas};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{RuleTest, Score, Scores};
-use crate::{
-    formats::table::is_same_answer,
-    learning::{
-        induction::{answer, schema::object},
-        render::{PromptBudget, WHOLE, quoted, shortened},
-        worker::{self, ModelCalls, ModelError, Question},
-    },
-    service::chat::{Prompt, Schemas},
+use crate::learning::{
+    induction::{answer, schema::object},
+    render::{PromptBudget, WHOLE, quoted, shortened},
+    worker::{self, ModelCalls, ModelError, Question},
 };
 
 const INSTRUCTIONS_BYTES: usize = 48_000;
