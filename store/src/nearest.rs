@@ -7,7 +7,7 @@ use folklore_protocol::LessonId;
 
 use crate::{
     example::agent,
-    recall::{Scored, gate::Reading},
+    search::recall::{Scored, gate::Reading},
 };
 
 /// The nearest lessons that a fleet's task gets, unless its caller asks for another number.

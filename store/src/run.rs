@@ -20,7 +20,7 @@ use unicode_normalization::UnicodeNormalization;
 /// Maximum steps per run; public datasets reach a few hundred. A marker step replaces the middle of a longer run.
 pub const MAX_STEPS: usize = 2_048;
 /// Maximum length of an imported step's thought, action or observation. Longer text is elided in the middle. Locally
-/// recorded runs use [`crate::runs::log::MAX_STEP_BYTES`] instead, to keep all acknowledged data.
+/// recorded runs use [`crate::storage::runs::log::MAX_STEP_BYTES`] instead, to keep all acknowledged data.
 pub const MAX_STEP_TEXT_BYTES: usize = 16 * 1024;
 /// Maximum length of the task text, sized for issues that include logs.
 pub const MAX_TASK_BYTES: usize = 16 * 1024;

@@ -13,13 +13,15 @@ use folklore_protocol::{
     AuthorId, BankId, Claim, Evidence, Keypair, Lesson, LessonDraft, LessonId, LessonKind, Outcome, canonical,
 };
 use folklore_store::{
-    bank::{BankInfo, Batch, OpenOptions, Store},
     catalogue::Catalogue,
     files,
-    frame::{self, Frame, Key, Kind, Tree},
-    jobs::Job,
     run::Step,
-    runs::log::{Branch, Ended, RunId, StateHash},
+    storage::{
+        bank::{BankInfo, Batch, OpenOptions, Store},
+        frame::{self, Frame, Key, Kind, Tree},
+        jobs::Job,
+        runs::log::{Branch, Ended, RunId, StateHash},
+    },
 };
 
 #[path = "../../tests/fuzz/src/replay.rs"]

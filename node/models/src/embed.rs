@@ -18,7 +18,7 @@
 use std::sync::OnceLock;
 
 use folklore_protocol::canonical::shorten;
-use folklore_store::embed::EmbedderIdentity;
+use folklore_store::search::embed::EmbedderIdentity;
 use serde::Deserialize;
 use serde_json::{Value, json};
 

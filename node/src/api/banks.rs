@@ -25,8 +25,8 @@ pub(crate) struct BankLabel {
     pub shard_of: Option<ShardedBank>,
 }
 
-impl From<&folklore_store::bank::BankInfo> for BankLabel {
-    fn from(bank: &folklore_store::bank::BankInfo) -> Self {
+impl From<&folklore_store::storage::bank::BankInfo> for BankLabel {
+    fn from(bank: &folklore_store::storage::bank::BankInfo) -> Self {
         Self { bank: bank.id.to_string(), bank_name: bank.name.clone(), shard_of: None }
     }
 }

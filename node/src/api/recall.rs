@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use folklore_protocol::{AuthorId, lesson::LessonKind};
-pub use folklore_store::recall::EmptyReason;
+pub use folklore_store::search::recall::EmptyReason;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

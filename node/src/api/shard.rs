@@ -3,7 +3,7 @@
 use std::str::FromStr;
 
 use folklore_protocol::LessonDraft;
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

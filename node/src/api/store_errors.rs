@@ -2,8 +2,10 @@
 
 use folklore_store::{
     catalogue::FindError,
-    error::{ReadError, WriteError},
-    runs::log::RunError,
+    storage::{
+        error::{ReadError, WriteError},
+        runs::log::RunError,
+    },
 };
 
 use super::{ApiError, ErrorCode};

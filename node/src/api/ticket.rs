@@ -13,7 +13,7 @@ use folklore_protocol::{
     canonical::{self, DecodeError, Lines},
     identity::{AuthorId, Keypair},
 };
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 use libp2p::Multiaddr;
 use serde::{Deserialize, Serialize};
 

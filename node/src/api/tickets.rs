@@ -2,7 +2,7 @@
 
 use std::{fmt, str::FromStr};
 
-use folklore_store::shard::ShardName;
+use folklore_store::storage::shard::ShardName;
 
 use super::ticket::{Ticket, TicketError};
 

@@ -8,11 +8,13 @@ use folklore_protocol::{
     canonical::{self, DecodeError, Lines, normalise},
 };
 use folklore_store::{
-    bank::Store,
-    error::ReadError,
     redact::{Classes, redact},
     run::{Run, digest_hex},
-    runs::{MAX_RUN_BYTES, RunRow},
+    storage::{
+        bank::Store,
+        error::ReadError,
+        runs::{MAX_RUN_BYTES, RunRow},
+    },
 };
 
 use crate::api::ApiError;

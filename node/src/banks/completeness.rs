@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_protocol::{AuthorId, BankId, SearchHits};
-use folklore_store::{bank::BankInfo, shard::ShardName};
+use folklore_store::storage::{bank::BankInfo, shard::ShardName};
 use futures::future::join_all;
 
 use super::{

@@ -11,7 +11,7 @@ use std::{
 use folklore_protocol::{
     AuthorId, Claim, Extension, Outcome, Record, RecordId, Roster, attempts::TaskName, canonical, run_log::RunKey,
 };
-use folklore_store::runs::log::{RunId, RunInfo};
+use folklore_store::storage::runs::log::{RunId, RunInfo};
 use serde::{Deserialize, Serialize};
 
 const EXTENSION_KIND: u32 = 4;

@@ -6,7 +6,7 @@ use std::{
 };
 
 use folklore_protocol::{AuthorId, AuthorUsage, Denial, InvitationState, Roster, Status, bank::Access};
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 
 use super::{
     blocking::wait,

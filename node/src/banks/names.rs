@@ -3,7 +3,7 @@
 use std::{cell::OnceCell, collections::BTreeMap, sync::Arc};
 
 use folklore_protocol::{AuthorId, Roster};
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 
 use super::{blocking::wait, service::Banks, views::to_author};
 use crate::{api, privacy::sanitize::redacted};

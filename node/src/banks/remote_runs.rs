@@ -13,10 +13,12 @@ use folklore_protocol::{
     canonical,
 };
 use folklore_store::{
-    bank::{BankInfo, Store},
     redact::is_all_redacted,
     run::{self, Run, digest_hex},
-    runs::log::MAX_STEP_BYTES,
+    storage::{
+        bank::{BankInfo, Store},
+        runs::log::MAX_STEP_BYTES,
+    },
 };
 use futures::future::{try_join, try_join_all};
 

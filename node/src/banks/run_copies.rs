@@ -6,7 +6,7 @@ use folklore_protocol::{
     AuthorId, BankId,
     run_log::{MAX_RUN_STEP_BYTES, MAX_RUN_STEPS, RunAbout, RunHead, RunKey, StepPiece},
 };
-use folklore_store::{
+use folklore_store::storage::{
     bank::BankInfo,
     runs::{
         MAX_RUN_BYTES,

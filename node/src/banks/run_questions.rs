@@ -9,7 +9,7 @@ use folklore_protocol::{
 };
 use folklore_store::{
     run::could_be_kept,
-    runs::log::{Branch, Ended, RunId, RunInfo, StateHash},
+    storage::runs::log::{Branch, Ended, RunId, RunInfo, StateHash},
 };
 use serde::{Deserialize, Serialize};
 

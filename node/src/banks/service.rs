@@ -8,10 +8,12 @@ use folklore_protocol::{
     canonical::{Lines, normalise},
 };
 use folklore_store::{
-    bank::{BankInfo, Store},
     catalogue::Catalogue,
-    runs::log::Lease,
-    shard::ShardName,
+    storage::{
+        bank::{BankInfo, Store},
+        runs::log::Lease,
+        shard::ShardName,
+    },
 };
 
 use super::{

@@ -5,9 +5,11 @@
 use folklore_fixes::tags::{PROPOSES_PREFIX, SUPERSEDES_PREFIX};
 use folklore_protocol::{BankId, Lesson, LessonId};
 use folklore_store::{
-    bank::{BankInfo, Store},
     catalogue::Catalogue,
-    shard::ShardName,
+    storage::{
+        bank::{BankInfo, Store},
+        shard::ShardName,
+    },
 };
 
 use crate::api::{Shard, ShardedBank};

@@ -2,7 +2,7 @@
 //! anything outside it gives the same error as something that does not exist.
 
 use folklore_protocol::BankId;
-use folklore_store::{
+use folklore_store::storage::{
     bank::{BankInfo, Store},
     runs::log::{RunError, RunInfo},
 };

@@ -6,7 +6,7 @@ pub(super) mod hooks;
 use std::{convert::Infallible, path::Path, time::Duration};
 
 use clap::Args;
-use folklore_store::bank::VerifyProgress;
+use folklore_store::storage::bank::VerifyProgress;
 use indicatif::ProgressBar;
 
 use super::{

@@ -6,7 +6,7 @@ use std::{
 };
 
 use clap::Args;
-use folklore_store::{
+use folklore_store::search::{
     embed::{BuiltinEmbedder, Embedder},
     eval::{self, EvalOptions, Half, Interval, OWN, SYSTEMS, Set, SetError, SetReport},
 };

@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use folklore_store::bank::Store;
+use folklore_store::storage::bank::Store;
 use tokio::task::spawn_blocking;
 use tokio_util::sync::CancellationToken;
 

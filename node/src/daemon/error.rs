@@ -1,7 +1,7 @@
 //! The errors of a daemon's start and stop.
 
 use folklore_net::{KeyFileError, StartError};
-use folklore_store::error::{OpenError, ReadError, WriteError};
+use folklore_store::storage::error::{OpenError, ReadError, WriteError};
 
 use crate::{api::ApiError, config::home::HomeError, interfaces::http::BindError};
 

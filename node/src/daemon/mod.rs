@@ -15,9 +15,11 @@ use folklore_net::NetworkHandle;
 use folklore_os::private;
 use folklore_protocol::{AuthorId, Config, Keypair};
 use folklore_store::{
-    bank::{BankInfo, BankWatch, OpenOptions, Store},
     catalogue::Catalogue,
-    jobs::Jobs,
+    storage::{
+        bank::{BankInfo, BankWatch, OpenOptions, Store},
+        jobs::Jobs,
+    },
 };
 use tokio::{
     sync::oneshot,

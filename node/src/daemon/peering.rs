@@ -4,7 +4,7 @@ use std::{net::Ipv4Addr, time::Duration};
 
 use folklore_net::{Address, Network, NetworkConfig, NetworkEvent, NetworkHandle, Scope, read_psk};
 use folklore_protocol::Keypair;
-use folklore_store::bank::Store;
+use folklore_store::storage::bank::Store;
 use tokio::sync::mpsc;
 
 use super::error::{DaemonError, blocking, system};

@@ -6,7 +6,7 @@ use std::{
 };
 
 use folklore_models::{CallError, Patience, Purpose, RemoteEmbedder};
-use folklore_store::embed::{EmbedError, Embedder, EmbedderIdentity};
+use folklore_store::search::embed::{EmbedError, Embedder, EmbedderIdentity};
 use parking_lot::Mutex;
 use tokio::{runtime::Handle, task::spawn_blocking};
 

@@ -7,7 +7,7 @@ use std::{
     sync::Arc,
 };
 
-use folklore_store::embed::Embedder;
+use folklore_store::search::embed::Embedder;
 use serde::{Deserialize, Serialize};
 
 pub(super) use self::model::load_pinned;

@@ -26,10 +26,12 @@ use std::{
 use folklore_models::{CallError, Purpose};
 use folklore_protocol::LessonId;
 use folklore_store::{
-    bank::Store,
     catalogue::{Catalogue, Unembedded},
-    embed::{Embedder, EmbedderIdentity},
-    recall::gate::Gate,
+    search::{
+        embed::{Embedder, EmbedderIdentity},
+        recall::gate::Gate,
+    },
+    storage::bank::Store,
 };
 use parking_lot::Mutex;
 
@@ -385,8 +387,8 @@ mod tests {
 
     use folklore_protocol::Keypair;
     use folklore_store::{
-        bank::{OpenOptions, Store},
-        embed::BuiltinEmbedder,
+        search::embed::BuiltinEmbedder,
+        storage::bank::{OpenOptions, Store},
     };
 
     use super::*;

@@ -4,7 +4,7 @@
 
 use folklore_models::hour::Hour;
 use folklore_protocol::canonical;
-use folklore_store::bank::Store;
+use folklore_store::storage::bank::Store;
 
 use crate::api::TimeMs;
 
@@ -79,7 +79,7 @@ mod tests {
         time::{Duration, Instant},
     };
 
-    use folklore_store::bank::OpenOptions;
+    use folklore_store::storage::bank::OpenOptions;
 
     use super::*;
 

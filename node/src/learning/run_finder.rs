@@ -8,9 +8,9 @@ use folklore_protocol::{
     canonical::{Lines, normalise},
 };
 use folklore_store::{
-    bank::BankInfo,
     redact::is_all_redacted,
     run::{Run, RunStatus, digest_hex},
+    storage::bank::BankInfo,
 };
 
 use super::{induction::trace, ingest::Ingest};

@@ -12,7 +12,7 @@ use folklore_store::{
     learn::task,
     redact::is_all_redacted,
     run::{Run, Step, digest_hex},
-    runs::log::{Lease, RunError},
+    storage::runs::log::{Lease, RunError},
 };
 
 use super::{

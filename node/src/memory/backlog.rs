@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use folklore_protocol::BankId;
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 

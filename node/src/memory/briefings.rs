@@ -5,7 +5,7 @@
 use std::{cmp::Reverse, collections::BTreeMap, sync::Arc};
 
 use folklore_protocol::{BankId, LessonId, State};
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 
 use super::{curation::Curation, lessons::Lessons};
 use crate::{

@@ -11,7 +11,10 @@ use folklore_fixes::{
 };
 use folklore_formats::usage::call_id;
 use folklore_protocol::LessonId;
-use folklore_store::{bank::BankInfo, runs::log::RunInfo, sameness::identity};
+use folklore_store::{
+    sameness::identity,
+    storage::{bank::BankInfo, runs::log::RunInfo},
+};
 
 use super::runs::upcoming_key;
 use crate::{

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use folklore_protocol::{BankId, Basis, Lesson, LessonId};
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 
 use crate::{
     api::{Answer, ApiError, BankLabel},

@@ -11,7 +11,7 @@ mod search;
 use std::collections::BTreeSet;
 
 use folklore_protocol::LessonId;
-use folklore_store::{example::is_example, run::digest_hex, runs::log::Lease};
+use folklore_store::{example::is_example, run::digest_hex, storage::runs::log::Lease};
 
 use self::{phrase::Phrase, search::Found};
 use super::{Services, lost_rules};

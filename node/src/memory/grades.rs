@@ -15,7 +15,7 @@ mod whole_run;
 use std::sync::Arc;
 
 use folklore_protocol::BankId;
-use folklore_store::runs::log::{Lease, RunError};
+use folklore_store::storage::runs::log::{Lease, RunError};
 use serde::{Deserialize, Serialize};
 use tokio_util::sync::CancellationToken;
 

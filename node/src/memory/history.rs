@@ -14,7 +14,7 @@ mod supporters;
 use std::{cmp::Reverse, collections::HashMap, sync::Arc};
 
 use folklore_protocol::RunDigest;
-use folklore_store::runs::log::Lease;
+use folklore_store::storage::runs::log::Lease;
 
 pub(super) use self::dropping::Selection;
 pub(crate) use self::search::{Readable, RunSearches};

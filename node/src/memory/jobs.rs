@@ -7,8 +7,8 @@ mod revisions;
 use std::sync::Arc;
 
 use folklore_store::{
-    jobs::{Job, JobId},
     run::digest_hex,
+    storage::jobs::{Job, JobId},
 };
 
 use crate::{

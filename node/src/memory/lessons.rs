@@ -29,8 +29,8 @@ use folklore_protocol::{
     BankId, Claim, LessonDraft, LessonId, LessonKind, RunDigest, canonical::Lines, claim::MAX_REASON_BYTES,
 };
 use folklore_store::{
-    bank::BankInfo,
     catalogue::{FindError, Listed, Wish},
+    storage::bank::BankInfo,
 };
 
 pub(super) use self::timeline::TimelineCache;

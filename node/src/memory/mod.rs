@@ -35,7 +35,7 @@ mod waiting;
 
 use std::{sync::Arc, time::Duration};
 
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 use tokio_util::sync::CancellationToken;
 
 use self::services::Shared;

@@ -5,8 +5,8 @@ use std::{panic::resume_unwind, slice, sync::Arc, thread, time::Instant};
 use folklore_protocol::{BankId, Lesson, LessonId, LessonKind, Standing, message::MAX_NEAR_BYTES};
 use folklore_store::{
     catalogue::{Explained, Hit, Query, Recalled, RemoteHits, RemoteLesson, Wish},
-    recall::TASK_KINDS,
-    runs::log::{Lease, RunInfo},
+    search::recall::TASK_KINDS,
+    storage::runs::log::{Lease, RunInfo},
 };
 
 use crate::{

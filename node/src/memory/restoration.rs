@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{Lesson, LessonId};
-use folklore_store::{bank::BankInfo, example::is_example};
+use folklore_store::{example::is_example, storage::bank::BankInfo};
 
 pub(super) use self::overruled::overrule_rewrites;
 use self::{grades::Rollback, plan::Planner, records::Change};

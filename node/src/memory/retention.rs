@@ -10,7 +10,7 @@ use std::{
 };
 
 use folklore_protocol::RunDigest;
-use folklore_store::bank::Store;
+use folklore_store::storage::bank::Store;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use tokio::task::spawn_blocking;
 use tokio_util::sync::CancellationToken;

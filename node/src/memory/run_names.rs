@@ -1,6 +1,6 @@
 //! Resolves a run's name on this node, for `why`, `end`, `resume` and `runs drop`.
 
-use folklore_store::runs::log::{RunId, RunInfo};
+use folklore_store::storage::runs::log::{RunId, RunInfo};
 
 use crate::{
     api::{Answer, RunSummary},

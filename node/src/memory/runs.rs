@@ -19,8 +19,10 @@ use folklore_protocol::{AuthorId, BankId, Lesson, LessonId, Outcome, RunDigest, 
 use folklore_store::{
     catalogue::Wish,
     run::{self, Run, Step, digest_hex},
-    runs::log::{Checkpoint, Ending, Lease, MAX_OPEN_RUNS, NewRun, RunError, RunId, RunInfo},
-    runs::state::STATE_PREFIX,
+    storage::runs::{
+        log::{Checkpoint, Ending, Lease, MAX_OPEN_RUNS, NewRun, RunError, RunId, RunInfo},
+        state::STATE_PREFIX,
+    },
 };
 
 use self::{

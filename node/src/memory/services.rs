@@ -4,7 +4,7 @@ use std::{net::SocketAddr, sync::Arc};
 
 use folklore_net::NetworkHandle;
 use folklore_protocol::Keypair;
-use folklore_store::{bank::Store, catalogue::Catalogue};
+use folklore_store::{catalogue::Catalogue, storage::bank::Store};
 use parking_lot::Mutex;
 
 use super::{

@@ -13,7 +13,7 @@ use folklore_protocol::{
     canonical::{DecodeError, shorten},
     thread::{ItemId, ThreadKey},
 };
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 
 use super::runs::{StateLogs, States};
 use crate::{

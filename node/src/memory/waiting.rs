@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use folklore_protocol::LessonId;
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 
 use crate::{
     api::{self, Answer, ApiError, Check, MIN_ID_PREFIX, short_id},

@@ -40,7 +40,7 @@ mod words;
 
 use std::{collections::BTreeSet, path::Path, time::Duration};
 
-use folklore_store::bank::Store;
+use folklore_store::storage::bank::Store;
 use parking_lot::{Mutex, RwLock};
 use rayon::prelude::*;
 

@@ -8,7 +8,7 @@ use std::{
 };
 
 use folklore_protocol::LessonId;
-use folklore_store::error::ReadError;
+use folklore_store::storage::error::ReadError;
 
 use super::{
     Precedents,

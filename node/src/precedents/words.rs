@@ -2,7 +2,7 @@
 
 use std::{ops::Range, sync::LazyLock};
 
-use folklore_store::index::tokens::tokenize;
+use folklore_store::search::index::tokens::tokenize;
 use regex::Regex;
 
 use crate::privacy::sanitize::{

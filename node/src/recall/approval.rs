@@ -16,10 +16,10 @@ use std::{
 use folklore_fixes::tags::{CORRECTION, EPISODE, Tags};
 use folklore_protocol::{Evidence, Lesson, LessonDraft, LessonId, State};
 use folklore_store::{
-    bank::BankInfo,
     learn::INDUCED_BY,
     memo::Memo,
     redact::{Classes, fires, redact},
+    storage::bank::BankInfo,
 };
 use parking_lot::Mutex;
 use schemars::JsonSchema;

@@ -22,7 +22,7 @@ use folklore_protocol::{
     canonical::{self, Lines},
     lesson::MAX_TAG_BYTES,
 };
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 use serde::{Deserialize, Serialize};
 
 pub(super) use self::{

@@ -7,11 +7,13 @@ use std::{
 
 use folklore_protocol::{Event, LessonId};
 use folklore_store::{
-    bank::Store,
     catalogue::Recalled,
     example::Situation,
     memo::Memo,
-    runs::log::{Lease, MAX_OPEN_RUNS, RunInfo},
+    storage::{
+        bank::Store,
+        runs::log::{Lease, MAX_OPEN_RUNS, RunInfo},
+    },
 };
 use parking_lot::Mutex;
 

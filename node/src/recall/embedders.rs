@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use folklore_store::{
     catalogue::Catalogue,
-    embed::{EmbedError, EmbedderIdentity},
+    search::embed::{EmbedError, EmbedderIdentity},
 };
 
 use crate::{api, embedding::Embedding};

@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 
 use folklore_fixes::tags::PROPOSES_PREFIX;
 use folklore_protocol::{BankId, Basis, History, Lesson, LessonId};
-use folklore_store::{bank::BankInfo, catalogue::VersionOverride};
+use folklore_store::{catalogue::VersionOverride, storage::bank::BankInfo};
 
 use self::plan::Planner;
 use super::{

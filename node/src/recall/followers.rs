@@ -1,7 +1,7 @@
 //! The lessons of a public bank that a new follower's agents may be given.
 
 use folklore_protocol::{AuthorId, Lesson, LessonId, Record, State, Tally, Viewer};
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 
 use super::{Approvals, Audience, Eligibility, Library, Recipients};
 use crate::api::{Answer, OtherBanks};

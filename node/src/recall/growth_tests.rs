@@ -6,8 +6,8 @@ use std::alloc::System;
 use folklore_fixes::tags::TRIGGERS;
 use folklore_protocol::{BankId, Claim, Evidence, Keypair, Lesson, LessonDraft, LessonKind, Record, RecordId};
 use folklore_store::{
-    bank::{BankInfo, Incoming, OpenOptions, Store},
     catalogue::Catalogue,
+    storage::bank::{BankInfo, Incoming, OpenOptions, Store},
 };
 use stats_alloc::{INSTRUMENTED_SYSTEM, Region, StatsAlloc};
 

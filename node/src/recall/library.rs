@@ -4,10 +4,10 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use folklore_protocol::{AuthorId, BankId, Lesson, LessonId, Roster};
 use folklore_store::{
-    bank::{BankInfo, Store},
     catalogue::{Catalogue, FindError},
     memo::Memo,
     phrases::Haystack,
+    storage::bank::{BankInfo, Store},
 };
 
 use super::{

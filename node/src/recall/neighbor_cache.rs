@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use folklore_protocol::{BankId, LessonId};
-use folklore_store::{bank::Store, catalogue::Catalogue, memo::Memo, recall::Scored};
+use folklore_store::{catalogue::Catalogue, memo::Memo, search::recall::Scored, storage::bank::Store};
 
 const MAX_SEARCHES: usize = 256;
 

@@ -13,10 +13,10 @@ use folklore_protocol::{
     BankId, Lesson, LessonId, RankedLesson, Search, SearchOutcome, canonical::shorten, message::MAX_QUERY_BYTES,
 };
 use folklore_store::{
-    bank::BankInfo,
     catalogue::{Catalogue, Query, RemoteHits, Wish},
     phrases::without_escapes,
     run::{clean, elide},
+    storage::bank::BankInfo,
 };
 use futures::future::join_all;
 use tracing::Instrument;

@@ -117,7 +117,7 @@ impl PackageBank {
 mod tests {
     use folklore_fixes::tags::TRIGGERS;
     use folklore_protocol::{Claim, Evidence, Keypair, Lesson, LessonDraft, LessonKind, Record};
-    use folklore_store::bank::{BankInfo, Incoming, OpenOptions, Store};
+    use folklore_store::storage::bank::{BankInfo, Incoming, OpenOptions, Store};
 
     use super::*;
     use crate::packages::PACKAGE_LINE;

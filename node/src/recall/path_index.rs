@@ -6,7 +6,7 @@ use std::{
 };
 
 use folklore_protocol::{Lesson, LessonId};
-use folklore_store::{catalogue::Catalogue, error::ReadError};
+use folklore_store::{catalogue::Catalogue, storage::error::ReadError};
 use parking_lot::Mutex;
 
 use crate::scope::{PATHS_TAG, PathPattern, Scope};

@@ -3,7 +3,7 @@
 //! A pin changes only the order. The rules of trust, danger and validity apply to a pinned lesson as to any other.
 
 use folklore_protocol::{LessonId, RecordId};
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 
 use super::Selector;
 use crate::api::Answer;

@@ -7,7 +7,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use folklore_protocol::{BankId, Claim, LessonId};
-use folklore_store::{bank::BankInfo, catalogue::Wish};
+use folklore_store::{catalogue::Wish, storage::bank::BankInfo};
 
 use super::{
     Library,

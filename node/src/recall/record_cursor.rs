@@ -1,7 +1,7 @@
 //! Follows a bank's records, so that an index pays for a write and not for the size of the bank.
 
 use folklore_protocol::{BankId, RecordId};
-use folklore_store::{bank::Store, catalogue::Catalogue};
+use folklore_store::{catalogue::Catalogue, storage::bank::Store};
 
 /// The number of a bank's records that the catalogue shows. The store also counts those of a commit in progress.
 pub(super) fn indexed_records(catalogue: &Catalogue, bank: &BankId) -> usize {

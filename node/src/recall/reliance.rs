@@ -9,7 +9,7 @@ use folklore_protocol::{
     BankId, Evidence, Lesson, Standing,
     results::{Evaluation, Finding, PassRate},
 };
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 
 use super::{
     Candidate, Danger, Library, Selector,

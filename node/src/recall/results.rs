@@ -12,7 +12,7 @@ use folklore_protocol::{
     BankId, Evidence, Lesson, LessonId, LessonKind, Standing,
     results::{Arm, Evaluation, is_withheld},
 };
-use folklore_store::{
+use folklore_store::storage::{
     bank::BankInfo,
     runs::log::{RunId, RunInfo},
 };

@@ -16,7 +16,7 @@ use std::{
 };
 
 use folklore_protocol::{Assessment, AuthorId, LessonId, State, Vote, results::Evaluation};
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 
 use self::{conflicts::Party, examples::Doubt, exceptions::SharedRule, leftovers::Leftover};
 pub(crate) use self::{

@@ -7,9 +7,11 @@ use std::{cmp::Reverse, collections::BTreeMap};
 
 use folklore_protocol::{BankId, LessonId, canonical};
 use folklore_store::{
-    bank::{MAX_SETTING_BYTES, Store},
-    jobs::Settings,
     run::one_line,
+    storage::{
+        bank::{MAX_SETTING_BYTES, Store},
+        jobs::Settings,
+    },
 };
 use parking_lot::{Mutex, MutexGuard};
 
@@ -142,7 +144,7 @@ fn decode<T: serde::Serialize + serde::de::DeserializeOwned + Default>(bytes: Op
 
 #[cfg(test)]
 mod tests {
-    use folklore_store::bank::OpenOptions;
+    use folklore_store::storage::bank::OpenOptions;
 
     use super::*;
 

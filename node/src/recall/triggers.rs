@@ -14,8 +14,8 @@ use folklore_protocol::{
 };
 pub(crate) use folklore_store::phrases::{comparable, condition, has_words, is_too_general, phrases, without_phrases};
 use folklore_store::{
-    index::tokens::tokenize,
     phrases::{Haystack, MAX_PHRASES, add_phrase, without_escapes},
+    search::index::tokens::tokenize,
 };
 
 use crate::{

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use folklore_fixes::tags::{NEEDS_PREFIX, SUPERSEDES_PREFIX};
 use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonDraft, LessonId, State};
-use folklore_store::{bank::BankInfo, example::is_example};
+use folklore_store::{example::is_example, storage::bank::BankInfo};
 
 use super::{
     joining::Joining,

@@ -5,7 +5,7 @@ mod revision;
 use std::{collections::BTreeMap, path::Path, sync::Arc};
 
 use folklore_protocol::{Claim, Lesson, LessonId, State};
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 
 use self::revision::Relation;
 use super::{

@@ -7,7 +7,7 @@ use folklore_protocol::{
     bank::{Access, MAX_POLICY_KEYS},
     canonical::{Lines, normalise},
 };
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 use parking_lot::Mutex;
 
 use super::{change_policy::ChangePolicy, invitations::OPEN_BANK_WARNING};

@@ -6,7 +6,7 @@
 use std::{sync::Arc, time::Duration};
 
 use folklore_protocol::Voice;
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 use serde::{Deserialize, Serialize};
 use tokio::{task::spawn_blocking, time::sleep};
 use tokio_util::sync::CancellationToken;

@@ -8,7 +8,7 @@ use folklore_protocol::{
     bank::Access,
     canonical::{Lines, normalise},
 };
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 use libp2p::Multiaddr;
 
 use crate::{

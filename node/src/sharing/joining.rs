@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use folklore_protocol::{
     Admission, BankId, Denial, Event, Incoming, Keypair, Record, Statement, Status, UnverifiedRecord, bank::PUBLIC_SALT,
 };
-use folklore_store::{bank::BankInfo, catalogue::QueryOnly, replica::Replica};
+use folklore_store::{catalogue::QueryOnly, replica::Replica, storage::bank::BankInfo};
 
 use crate::{
     api::{

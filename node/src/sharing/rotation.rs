@@ -9,8 +9,8 @@ use std::path::PathBuf;
 
 use folklore_protocol::{BankId, Claim, Keypair, Statement};
 use folklore_store::{
-    bank::{Batch, OpenOptions, Store},
     catalogue::Catalogue,
+    storage::bank::{Batch, OpenOptions, Store},
 };
 
 use crate::{

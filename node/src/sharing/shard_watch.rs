@@ -8,7 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 use futures::future::join_all;
 use tokio_util::sync::CancellationToken;
 

@@ -9,7 +9,10 @@ use folklore_protocol::{
     bank::MAX_BANK_NAME_BYTES,
     canonical::{Lines, normalise},
 };
-use folklore_store::{bank::BankInfo, catalogue::QueryOnly, shard::ShardName};
+use folklore_store::{
+    catalogue::QueryOnly,
+    storage::{bank::BankInfo, shard::ShardName},
+};
 use parking_lot::Mutex;
 
 use super::{governance::Governance, invitations::Invitations, joining::Joining, rotation::generate_key};

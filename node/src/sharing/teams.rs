@@ -8,7 +8,7 @@ mod upgrades;
 use std::sync::Arc;
 
 use folklore_protocol::Statement;
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 
 use self::earlier::Earlier;
 pub(crate) use self::status::describe;

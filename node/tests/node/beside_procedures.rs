@@ -12,11 +12,11 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use folklore_protocol::{Claim, Evidence, Keypair, Lesson, LessonDraft, LessonId, LessonKind};
-use folklore_store::bank::{BankInfo, Batch, OpenOptions, Store};
 use folklore_store::catalogue::{Catalogue, Wish};
-use folklore_store::eval;
 use folklore_store::learn;
 use folklore_store::run::Run;
+use folklore_store::search::eval;
+use folklore_store::storage::bank::{BankInfo, Batch, OpenOptions, Store};
 use folklore_tests::inputs::required_data;
 use labelled::{OFF_TOPIC_MAX_PERCENT, Rate};
 use serde::Deserialize;

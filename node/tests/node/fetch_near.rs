@@ -10,7 +10,7 @@ use folklore_node::config::{home::Home, settings::UpOptions};
 use folklore_protocol::{
     AuthorId, BankId, Config, Effect, Event, Keypair, LessonId, Message, Node, RecordId, Time, record::Record,
 };
-use folklore_store::bank::{OpenOptions, Store};
+use folklore_store::storage::bank::{OpenOptions, Store};
 use serde_json::json;
 
 /// Lessons at the holder, and those among them that are about what the other works on.

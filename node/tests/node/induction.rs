@@ -18,7 +18,7 @@ use folklore_node::{
     learning::worker::Plan,
 };
 use folklore_protocol::{Access, BankId, Keypair, Policy, Record, canonical, claim::Claim};
-use folklore_store::{
+use folklore_store::storage::{
     bank::{BankInfo, Batch, Incoming, OpenOptions, Store},
     jobs::{Job, JobId, Jobs, MAX_JOBS, RESERVED_JOBS},
 };

@@ -2,12 +2,13 @@
 
 use crate::runs;
 
+use folklore_fixes::lesson_text::PROOF_LINE;
 use folklore_protocol::lesson::LessonKind;
-use folklore_store::embed::BuiltinEmbedder;
 use folklore_store::learn::{self, Draft, Induced, quote};
-use folklore_store::recall::gate::Gate;
-use folklore_store::recall::{RankOptions, Ranker, Scored};
 use folklore_store::run::{Run, RunStatus};
+use folklore_store::search::embed::BuiltinEmbedder;
+use folklore_store::search::recall::gate::Gate;
+use folklore_store::search::recall::{RankOptions, Ranker, Scored};
 use folklore_tests::inputs::required_data;
 use runs::read;
 use serde::Deserialize;
@@ -49,7 +50,7 @@ fn assert_sound(runs: &[Run], induced: &Induced) {
     let mut checked = 0;
     for draft in &induced.lessons {
         let lesson = draft.lesson().unwrap();
-        let Some((advice, evidence)) = lesson.content.split_once(learn::PROOF_LINE) else { continue };
+        let Some((advice, evidence)) = lesson.content.split_once(PROOF_LINE) else { continue };
         let is_id = |word: &str| word.matches(char::is_numeric).count() > 2;
         assert!(!format!("{} {advice}", lesson.title).split(' ').any(is_id), "{advice}");
         // Merged runs of several task keys have a digest of their own.

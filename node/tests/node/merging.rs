@@ -16,8 +16,8 @@ use folklore_protocol::{
     lesson::{Lesson, LessonDraft, LessonKind},
 };
 use folklore_store::{
-    bank::{Incoming, OpenOptions, Store},
-    learn::merge::Gist,
+    sameness::Gist,
+    storage::bank::{Incoming, OpenOptions, Store},
 };
 use folklore_tests::inputs::required_data;
 use serde_json::{Value, json};

@@ -16,7 +16,7 @@ use axum::{Router, body::Bytes, extract::State, http::StatusCode, response::Into
 use common::Running;
 use folklore_models::Provider;
 use folklore_node::{config::settings::UpOptions, embedding::EmbedderOptions};
-use folklore_store::embed::{BuiltinEmbedder, Embedder};
+use folklore_store::search::embed::{BuiltinEmbedder, Embedder};
 use serde_json::{Value, json};
 
 /// Components of the service's vectors: another space than the built-in one's 256.

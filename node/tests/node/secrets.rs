@@ -14,9 +14,11 @@ use folklore_protocol::{
     run_log::{RunAbout, RunHead, RunKey},
 };
 use folklore_store::{
-    bank::{Admission, BankInfo, Batch, Incoming, OpenOptions, Store},
     run::{Run, Step},
-    runs::{RunRow, log::StateHash},
+    storage::{
+        bank::{Admission, BankInfo, Batch, Incoming, OpenOptions, Store},
+        runs::{RunRow, log::StateHash},
+    },
 };
 use serde_json::{Value, json};
 

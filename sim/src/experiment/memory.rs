@@ -7,9 +7,11 @@ use std::{
 
 use folklore_protocol::{AuthorId, Claim, Fingerprint, Lesson, LessonId, Record};
 use folklore_store::{
-    embed::{BuiltinEmbedder, Embedder},
     nearest::{self, Fit, Neighbor},
-    recall::{Scored, SharedRanker, gate::Gate},
+    search::{
+        embed::{BuiltinEmbedder, Embedder},
+        recall::{Scored, SharedRanker, gate::Gate},
+    },
 };
 
 use super::{

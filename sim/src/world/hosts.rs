@@ -16,7 +16,7 @@ use crate::{
     seeds::{self, Purpose},
 };
 
-/// How far sequence numbers jump after a restore from backup, so that none is reused. `folklore_store::bank` does the
+/// How far sequence numbers jump after a restore from backup, so that none is reused. `folklore_store::storage::bank` does the
 /// same.
 const RESTORE_GAP: u64 = 1 << 40;
 

@@ -11,7 +11,7 @@ use folklore_protocol::{
 };
 
 use super::claim_keys::{Claims, author_prefix};
-use crate::{search::index::SlotSet, storage::bank::BankInfo};
+use crate::{search::index::dense::SlotSet, storage::bank::BankInfo};
 
 /// How this node treats one version of a lesson.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

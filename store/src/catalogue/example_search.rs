@@ -27,7 +27,7 @@ use crate::{
     run::elide,
     search::{
         embed::{BuiltinEmbedder, Embedder},
-        index::{SlotSet, lexical::LexicalQuery},
+        index::{dense::SlotSet, lexical::LexicalQuery},
         recall::is_foreign,
     },
 };

@@ -9,10 +9,11 @@ use super::{
     keys::Key,
     secret_in,
     state::Inner,
-    task_key, text_hash,
+    task_key,
 };
 use crate::{
     example::{Situation, SituationKey, is_example},
+    sameness::text_hash,
     search::{
         embed::{BuiltinEmbedder, Embedder},
         recall::Document,

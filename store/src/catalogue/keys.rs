@@ -18,7 +18,7 @@ use crate::{
     example::SituationKey,
     phrases::PhraseHash,
     search::{
-        index::SlotSet,
+        index::dense::SlotSet,
         sections::{Sections, Writer},
     },
 };

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use folklore_protocol::{BankId, LessonId, Record, RecordId};
 
 use super::{FindError, Listed, Wish, index::Index, rescan::matching_rule, state::Inner};
-use crate::{search::index::SlotSet, storage::error::ReadError};
+use crate::{search::index::dense::SlotSet, storage::error::ReadError};
 
 pub(super) fn list(
     index: &Index,

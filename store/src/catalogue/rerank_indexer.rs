@@ -12,7 +12,7 @@ use super::{
 };
 use crate::search::{
     embed::Embedder,
-    index::SlotSet,
+    index::dense::SlotSet,
     recall::{TASK_KINDS, gate::Gate},
 };
 

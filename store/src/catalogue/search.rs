@@ -25,7 +25,7 @@ use super::{
 };
 use crate::sameness::is_same_text;
 use crate::search::{
-    index::{SlotSet, lexical::Statistics},
+    index::{dense::SlotSet, lexical::Statistics},
     recall::{
         CandidateCache, EmptyReason, External, ExternalVectors, Keys, Lookups, RankOptions, Ranked, Scored, Source,
         TASK_KINDS, Versions, beside, gate_decided, is_gated,

@@ -12,7 +12,7 @@ use super::{
 use crate::{
     phrases::Haystack,
     search::{
-        index::{SlotSet, lexical::Statistics},
+        index::{dense::SlotSet, lexical::Statistics},
         recall::TASK_KINDS,
     },
 };

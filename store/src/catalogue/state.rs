@@ -25,7 +25,7 @@ use super::{
 };
 use crate::{
     example::{Situation, SituationKey, is_example},
-    search::{index::SlotSet, recall::Ranker},
+    search::{index::dense::SlotSet, recall::Ranker},
     storage::bank::{BankInfo, Store},
 };
 

@@ -9,7 +9,7 @@ use folklore_protocol::LessonKind;
 
 use super::{Wish, state::Inner};
 use crate::search::{
-    index::{SlotSet, lexical::Corpus},
+    index::{dense::SlotSet, lexical::Corpus},
     recall::TASK_KINDS,
 };
 

@@ -12,9 +12,9 @@ use crate::search::{
 pub struct Wish {
     /// The maximum number of hits.
     pub k: usize,
-    /// A minimum score, applied in addition to the relevance gate. 0 [disables](crate::recall::is_gated) the gate.
+    /// A minimum score, applied in addition to the relevance gate. 0 [disables](crate::search::recall::is_gated) the gate.
     pub min_score: Option<f32>,
-    /// Only this bank, or the shards with this [whole id](crate::bank::BankInfo::whole_id); `None` for all.
+    /// Only this bank, or the shards with this [whole id](crate::storage::bank::BankInfo::whole_id); `None` for all.
     pub bank: Option<BankId>,
     /// Only these kinds; empty for all.
     pub kinds: Vec<LessonKind>,

@@ -2,7 +2,7 @@
 //!
 //! All data is in one sled tree. A key is a letter for the kind of value and an *arrival number*, the store's log
 //! sequence number. The records, lessons and runs of one write form a *group*, which is one atomic sled batch. Values
-//! are checksummed ([`crate::frame`]), and a write is acknowledged only after sled's flush and an fsync.
+//! are checksummed ([`crate::storage::frame`]), and a write is acknowledged only after sled's flush and an fsync.
 //!
 //! All calls block; use `spawn_blocking` from async code.
 

@@ -7,11 +7,13 @@ use folklore_protocol::{
     lesson::Lesson,
 };
 use folklore_store::{
-    bank::{Batch, OpenOptions, OpenReport, Store},
     run::Step,
-    runs::{
-        RunRow,
-        log::{NewRun, RunId},
+    storage::{
+        bank::{Batch, OpenOptions, OpenReport, Store},
+        runs::{
+            RunRow,
+            log::{NewRun, RunId},
+        },
     },
 };
 

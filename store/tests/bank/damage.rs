@@ -15,7 +15,7 @@ use folklore_protocol::{
     claim::{Claim, Outcome},
     record::{Record, RecordId, UnverifiedRecord},
 };
-use folklore_store::{
+use folklore_store::storage::{
     bank::{Batch, Incoming, OpenOptions, OpenReport, Opened, Refilled, Store},
     error::OpenError,
     frame::{self, Frame, Key, Kind, Tree},

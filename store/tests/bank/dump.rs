@@ -1,7 +1,7 @@
 //! Dumps under concurrent writes, and erased runs.
 
 use folklore_protocol::Outcome;
-use folklore_store::bank::{Batch, Store, verify_files};
+use folklore_store::storage::bank::{Batch, Store, verify_files};
 
 use crate::common::{action, home, key, new_run, open, open_clean, run, teach};
 

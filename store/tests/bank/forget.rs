@@ -14,11 +14,15 @@ use folklore_protocol::{
     record::Record,
 };
 use folklore_store::{
-    bank::{Admission, Batch, Incoming, Store},
     catalogue::{Catalogue, Wish},
-    embed::{EmbedError, Embedder, EmbedderIdentity},
-    frame::{self, Key, Kind, Tree},
-    recall::gate::Gate,
+    search::{
+        embed::{EmbedError, Embedder, EmbedderIdentity},
+        recall::gate::Gate,
+    },
+    storage::{
+        bank::{Admission, Batch, Incoming, Store},
+        frame::{self, Key, Kind, Tree},
+    },
 };
 
 use crate::common::{home, key, lesson, open, open_clean, taught, teach};

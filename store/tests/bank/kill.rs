@@ -12,7 +12,7 @@ use std::{
 };
 
 use folklore_protocol::{claim::Outcome, record::RecordId};
-use folklore_store::bank::{Batch, OpenReport, Store};
+use folklore_store::storage::bank::{Batch, OpenReport, Store};
 use folklore_tests::inputs::Dice;
 
 use crate::common::{counted, home, how_many, key, lesson, open, run, taught};

@@ -3,7 +3,7 @@
 use std::{fs, ops::Range, path::Path};
 
 use folklore_protocol::{Lesson, LessonDraft};
-use folklore_store::bank::{Batch, Store, verify_files};
+use folklore_store::storage::bank::{Batch, Store, verify_files};
 
 use crate::{
     common::{home, how_many, key, lesson, open, open_clean, taught},

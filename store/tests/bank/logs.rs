@@ -14,11 +14,13 @@ use folklore_protocol::{
     run_log::{MAX_RUN_GIVEN, RunAbout, RunHead, RunKey, RunMark},
 };
 use folklore_store::{
-    bank::{BankInfo, Batch, Store},
     run::{MAX_INJECTED, Step},
-    runs::log::{
-        Branch, Ending, Lease, MAX_COPIED_BYTES_OF_PEER, MAX_COPIES, MAX_COPIES_OF_PEER, MAX_OPEN_RUNS, MAX_STARTED,
-        MAX_STEP_BYTES, NewRun, RunError, StateHash,
+    storage::{
+        bank::{BankInfo, Batch, Store},
+        runs::log::{
+            Branch, Ending, Lease, MAX_COPIED_BYTES_OF_PEER, MAX_COPIES, MAX_COPIES_OF_PEER, MAX_OPEN_RUNS,
+            MAX_STARTED, MAX_STEP_BYTES, NewRun, RunError, StateHash,
+        },
     },
 };
 use proptest::prelude::*;

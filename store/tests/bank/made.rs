@@ -4,7 +4,7 @@ use folklore_protocol::{
     identity::Keypair,
     lesson::{Lesson, LessonDraft, LessonKind},
 };
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 
 pub fn key(n: u8) -> Keypair {
     Keypair::from_seed(&[n; 32])

@@ -3,7 +3,7 @@
 use std::{fs, path::Path};
 
 use folklore_protocol::record::RecordId;
-use folklore_store::bank::{Incoming, OpenOptions, Refilled, Store};
+use folklore_store::storage::bank::{Incoming, OpenOptions, Refilled, Store};
 
 use crate::{
     common::{home, key, lesson, open, open_clean, teach},

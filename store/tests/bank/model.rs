@@ -7,7 +7,7 @@ use folklore_protocol::{
     lesson::LessonId,
     record::{Record, RecordId},
 };
-use folklore_store::{
+use folklore_store::storage::{
     bank::{Admission, Batch, ClaimOutcome, Incoming, Store},
     runs::{RunRow, RunStored},
 };

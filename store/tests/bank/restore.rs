@@ -3,7 +3,7 @@
 use std::{collections::HashMap, fs, path::Path, process::Command};
 
 use folklore_protocol::record::{Record, RecordId};
-use folklore_store::bank::{Admission, BankInfo, Incoming, OpenOptions, OpenReport, Store};
+use folklore_store::storage::bank::{Admission, BankInfo, Incoming, OpenOptions, OpenReport, Store};
 
 use crate::common::{home, key, open_clean, taught, teach};
 
@@ -165,8 +165,8 @@ fn an_author_met_before_it_signs_here_is_taken_over_with_its_numbers() {
     let store = open_clean(dir.path());
     let old = Record::sign(&key(1), home().id, 9, 1, taught(&crate::common::lesson(1)).0).unwrap();
     store.admit(home().id, vec![Incoming { record: old.clone(), body: None }]).unwrap();
-    let batch = folklore_store::bank::Batch { skip_if_taught: true, ..teach([1, 2]) };
+    let batch = folklore_store::storage::bank::Batch { skip_if_taught: true, ..teach([1, 2]) };
     let written = store.write(home().id, &key(1), 1, batch).unwrap();
-    assert_eq!(written.claims[0], folklore_store::bank::ClaimOutcome::Known(old.id()));
+    assert_eq!(written.claims[0], folklore_store::storage::bank::ClaimOutcome::Known(old.id()));
     assert_eq!(written.records().map(Record::seq).collect::<Vec<_>>(), [10]);
 }

@@ -9,7 +9,7 @@ use std::{
 };
 
 use folklore_protocol::claim::{Claim, Outcome};
-use folklore_store::bank::{Batch, OpenOptions, Store};
+use folklore_store::storage::bank::{Batch, OpenOptions, Store};
 
 use crate::common::{home, key, lesson, open, open_clean, run, teach};
 

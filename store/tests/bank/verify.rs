@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, fs, path::Path};
 
 use folklore_protocol::record::{Record, RecordId};
-use folklore_store::{
+use folklore_store::storage::{
     bank::{VerifyReport, verify_files},
     error::OpenError,
     frame::{self, Frame, Tree},

@@ -5,7 +5,7 @@ use folklore_protocol::{
     lesson::{LessonId, MAX_CONTENT_BYTES},
     record::Record,
 };
-use folklore_store::{
+use folklore_store::storage::{
     bank::{Admission, BankInfo, Batch, ClaimOutcome, Incoming, MAX_SETTING_BYTES, OpenOptions, Store},
     error::{OpenError, WriteError},
     runs::{MAX_RUN_BYTES, RunRow, RunStored},

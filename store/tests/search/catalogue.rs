@@ -9,9 +9,9 @@ use folklore_protocol::{
     State, Verdict,
 };
 use folklore_store::{
-    bank::{BankInfo, Batch, Incoming, OpenOptions, Store},
     catalogue::{Catalogue, FindError, Offered, Wish},
-    recall::EmptyReason,
+    search::recall::EmptyReason,
+    storage::bank::{BankInfo, Batch, Incoming, OpenOptions, Store},
 };
 
 struct Bench {

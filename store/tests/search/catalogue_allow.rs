@@ -8,9 +8,9 @@ use std::{
 
 use folklore_protocol::{Claim, Evidence, Keypair, Lesson, LessonDraft, LessonKind, Record};
 use folklore_store::{
-    bank::{BankInfo, Incoming, OpenOptions, Store},
     catalogue::{Catalogue, Wish},
     redact::Allow,
+    storage::bank::{BankInfo, Incoming, OpenOptions, Store},
 };
 
 const ROLE: &str = "FOLKLORE_TEST_OPENING_DIR";

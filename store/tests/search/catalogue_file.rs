@@ -6,8 +6,8 @@ use folklore_protocol::{
     BankId, Claim, Evidence, Keypair, Lesson, LessonDraft, LessonId, LessonKind, Policy, Record, Verdict,
 };
 use folklore_store::{
-    bank::{BankInfo, Batch, Incoming, OpenOptions, Store},
     catalogue::{Catalogue, Wish},
+    storage::bank::{BankInfo, Batch, Incoming, OpenOptions, Store},
 };
 
 const LESSONS: u32 = 60;

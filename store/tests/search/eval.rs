@@ -7,7 +7,7 @@ use std::{
     thread,
 };
 
-use folklore_store::{
+use folklore_store::search::{
     embed::{BuiltinEmbedder, Embedder},
     eval::{self, EvalOptions, SetReport},
 };

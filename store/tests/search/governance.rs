@@ -5,10 +5,10 @@ use folklore_protocol::{
     LessonKind, Policy, Record, SearchHits, State, Statement, UnverifiedRecord, Verdict, bank::PUBLIC_SALT,
 };
 use folklore_store::{
-    bank::{BankInfo, OpenOptions, Store},
     catalogue::{Catalogue, ExampleQuery, RemoteHits, Wish},
     example::{Example, Grades, Sample, Situation},
     replica::Replica,
+    storage::bank::{BankInfo, OpenOptions, Store},
 };
 use proptest::prelude::*;
 

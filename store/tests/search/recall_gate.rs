@@ -7,10 +7,10 @@ use std::collections::{BTreeSet, HashMap};
 use std::path::Path;
 use std::sync::Arc;
 
-use folklore_store::embed::{EmbedError, Embedder, EmbedderIdentity};
-use folklore_store::index::SlotSet;
-use folklore_store::recall::gate::Gate;
-use folklore_store::recall::{RankOptions, Ranker};
+use folklore_store::search::embed::{EmbedError, Embedder, EmbedderIdentity};
+use folklore_store::search::index::dense::SlotSet;
+use folklore_store::search::recall::gate::Gate;
+use folklore_store::search::recall::{RankOptions, Ranker};
 use folklore_tests::inputs::required_data;
 use labelled::{Doc, OFF_TOPIC_MAX_PERCENT, ON_TOPIC_MIN_PERCENT, Rate};
 

@@ -6,9 +6,9 @@
 use folklore_protocol::AuthorId;
 use folklore_store::{
     files,
-    frame::{Frame, Key, carve},
-    index::lexical::{LexicalIndex, LexicalQuery},
     redact::Allow,
+    search::index::lexical::{LexicalIndex, LexicalQuery},
+    storage::frame::{Frame, Key, carve},
 };
 
 /// A function that takes any bytes, and its name.

@@ -1,6 +1,7 @@
 //! The formats on the real files of their producers, where those are present.
 
 use super::*;
+use folklore_fixes::lesson_text::PROOF_LINE;
 use folklore_store::learn;
 
 /// Every file below a directory, in order.
@@ -93,7 +94,7 @@ fn every_evidence_line_of_real_runs_quotes_the_step_it_names() {
         for run in out(&path, &options).runs {
             for draft in learn::from_run(&run, learn::NONE_GIVEN).lessons {
                 assert!(draft.lesson().is_ok(), "{}", run.source);
-                let Some((_, evidence)) = draft.fields.content.split_once(learn::PROOF_LINE) else { continue };
+                let Some((_, evidence)) = draft.fields.content.split_once(PROOF_LINE) else { continue };
                 lessons += 1;
                 let sources = learn::quote::Sources { first: &run, second: None };
                 assert_eq!(learn::quote::check(evidence, sources), Ok(()), "{}", run.source);

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use folklore_protocol::{AuthorId, Event, canonical};
-use folklore_store::{bank::MAX_SETTING_BYTES, error::WriteError};
+use folklore_store::storage::{bank::MAX_SETTING_BYTES, error::WriteError};
 use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 

@@ -3,7 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_protocol::{AuthorId, BankId, RecordId};
-use folklore_store::{bank::Store, catalogue::Catalogue, error::ReadError};
+use folklore_store::{
+    catalogue::Catalogue,
+    storage::{bank::Store, error::ReadError},
+};
 use parking_lot::Mutex;
 
 /// Most recent records indexed per bank, at about 50 bytes each.
@@ -87,7 +90,7 @@ impl FetchOrder {
 #[cfg(test)]
 mod tests {
     use folklore_protocol::{Claim, Evidence, Keypair, Lesson, LessonDraft, LessonKind, Record};
-    use folklore_store::bank::{self, BankInfo, OpenOptions};
+    use folklore_store::storage::bank::{self, BankInfo, OpenOptions};
 
     use super::*;
 

@@ -15,11 +15,11 @@ use folklore_protocol::{
     message::ITEMS_BUDGET_BYTES,
 };
 use folklore_store::{
-    bank::Store,
     catalogue::Catalogue,
     learn::task,
     redact::{Classes, fires},
     run::Run,
+    storage::bank::Store,
 };
 use parking_lot::{Mutex, MutexGuard};
 
@@ -316,7 +316,7 @@ fn export(store: &Store, bank: &BankId, digest: &RunDigest) -> Option<Arc<[u8]>>
 #[cfg(test)]
 mod tests {
     use folklore_protocol::{Keypair, Outcome};
-    use folklore_store::{
+    use folklore_store::storage::{
         bank::{BankInfo, Batch, OpenOptions},
         runs::RunRow,
     };

@@ -9,7 +9,7 @@ use folklore_protocol::{
     AuthorId, BankId, Event, Lesson, Record, RecordId, Roster, RunDigest, Search, SearchOutcome, SurveyOutcome,
     attempts::TaskName, message::MAX_NEAR, run_log::RunKey, thread::ThreadKey,
 };
-use folklore_store::{bank::BankInfo, error::WriteError};
+use folklore_store::storage::{bank::BankInfo, error::WriteError};
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 

@@ -5,9 +5,11 @@
 
 use folklore_protocol::Keypair;
 use folklore_store::{
-    bank::{BankInfo, Store},
     catalogue::Catalogue,
-    error::WriteError,
+    storage::{
+        bank::{BankInfo, Store},
+        error::WriteError,
+    },
 };
 
 use crate::api::{Answer, ApiError};

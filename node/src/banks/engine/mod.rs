@@ -42,7 +42,11 @@ use folklore_protocol::{
     Admission, AuthorId, BankId, Capabilities, Config, Effect, EffectId, Event, Incoming, Known, Node, QueryEvent,
     RecordId, run_log::RunKey, thread::ThreadEvent,
 };
-use folklore_store::{bank::Store, catalogue::Catalogue, replica::Replica, runs::log::RunId};
+use folklore_store::{
+    catalogue::Catalogue,
+    replica::Replica,
+    storage::{bank::Store, runs::log::RunId},
+};
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, mpsc};
 

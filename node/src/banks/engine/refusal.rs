@@ -9,7 +9,7 @@ use std::{
 };
 
 use folklore_protocol::{AuthorId, BankId, Denial, Peer, Roster, Voice};
-use folklore_store::{bank::BankInfo, catalogue::Catalogue};
+use folklore_store::{catalogue::Catalogue, storage::bank::BankInfo};
 use tokio::sync::oneshot;
 
 use super::{Command, Engine, EngineHandle, handle::Delivery};

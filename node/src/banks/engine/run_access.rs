@@ -1,7 +1,10 @@
 //! Access rules for exchanging runs with peers.
 
 use folklore_protocol::{AuthorId, BankId, Roster};
-use folklore_store::{bank::Store, catalogue::Catalogue, runs::log::RunError};
+use folklore_store::{
+    catalogue::Catalogue,
+    storage::{bank::Store, runs::log::RunError},
+};
 
 use super::Engine;
 

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use folklore_protocol::{AuthorId, Availability, BankId, Contact, Roster, Voice};
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 

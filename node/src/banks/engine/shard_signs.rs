@@ -1,7 +1,7 @@
 //! Reads from the peers' handshakes whether a bank with a shard's name has other shards.
 
 use folklore_protocol::AuthorId;
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 
 use super::{Command, Engine, EngineHandle, OtherShards, Stopped};
 

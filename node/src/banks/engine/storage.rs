@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use folklore_protocol::{BankId, Item, Lesson, Record, RecordId, known::ShortId, message::ITEMS_BUDGET_BYTES};
-use folklore_store::{bank::Store, catalogue::Catalogue};
+use folklore_store::{catalogue::Catalogue, storage::bank::Store};
 use rayon::prelude::*;
 
 /// A bank's records, except those whose body is awaited. Anti-entropy then fetches those again with their body.

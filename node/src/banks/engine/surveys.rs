@@ -7,7 +7,10 @@ use folklore_protocol::{
     message::{ITEMS_BUDGET_BYTES, MAX_MESSAGE_BYTES},
     run_log::{RunHead, RunKey},
 };
-use folklore_store::{bank::Store, catalogue::Catalogue, runs::log::RunId};
+use folklore_store::{
+    catalogue::Catalogue,
+    storage::{bank::Store, runs::log::RunId},
+};
 use serde::{Serialize, de::DeserializeOwned};
 
 use super::{

@@ -13,8 +13,8 @@ use folklore_protocol::{
     identity::{AuthorId, Keypair},
 };
 use folklore_store::{
-    bank::BankInfo,
     redact::{Classes, redact},
+    storage::bank::BankInfo,
 };
 
 use super::{

@@ -6,7 +6,7 @@ use std::sync::{
 };
 
 use folklore_protocol::LessonId;
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 
 use super::{Routing, is_awaited, logged, notice, read_lesson};
 use crate::{

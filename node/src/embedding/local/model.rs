@@ -7,7 +7,7 @@ use std::{
     sync::Arc,
 };
 
-use folklore_store::embed::{EmbedError, Embedder, EmbedderIdentity};
+use folklore_store::search::embed::{EmbedError, Embedder, EmbedderIdentity};
 use folklore_transformer::{ModelConfig, SentenceModel};
 
 use super::LocalOptions;

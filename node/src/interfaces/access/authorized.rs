@@ -2,7 +2,7 @@
 
 use std::{ops::Deref, sync::Arc};
 
-use folklore_store::bank::ReadWatch;
+use folklore_store::storage::bank::ReadWatch;
 use serde::{Serialize, de::DeserializeOwned};
 
 use super::{

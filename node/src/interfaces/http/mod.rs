@@ -28,7 +28,7 @@ mod transfer;
 
 use std::{io, net::SocketAddr, time::Duration};
 
-use folklore_store::runs::log::MAX_STEP_BYTES;
+use folklore_store::storage::runs::log::MAX_STEP_BYTES;
 use tokio::net::TcpListener;
 
 pub(crate) use proxy::ProxyListener;

@@ -7,7 +7,7 @@ use std::{
 };
 
 use axum::{body::Body, http::StatusCode};
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 use futures::{FutureExt, StreamExt, stream};
 use tokio::{io::AsyncWriteExt, runtime::Handle, sync::mpsc};
 use tokio_util::sync::CancellationToken;

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use folklore_fixes::lesson_text::{JUDGED_LINE, PROOF_LINE};
 use folklore_protocol::{
     Lesson, LessonDraft,
     canonical::{Lines, normalise, shorten},
@@ -16,7 +17,7 @@ use folklore_store::{
     learn::{self, Draft, Given},
     redact::{Classes, redact},
     run::{self, Run, RunOutcome, RunStatus},
-    runs::log::MAX_STEP_BYTES,
+    storage::runs::log::MAX_STEP_BYTES,
 };
 
 use super::{
@@ -162,7 +163,7 @@ fn verdict_lines(runs: &[&Run]) -> Vec<String> {
         }
         let reason = shorten(&normalise(outcome.reason.as_ref()?, Lines::One), MAX_JUDGED_BYTES);
         let pointer = if runs.len() > 1 { format!("[run {} judge]", at + 1) } else { "[judge]".to_owned() };
-        Some(format!("{}{}: {reason} {pointer}.", learn::JUDGED_LINE, outcome.status))
+        Some(format!("{}{}: {reason} {pointer}.", JUDGED_LINE, outcome.status))
     };
     runs.iter().enumerate().filter_map(line).collect()
 }
@@ -194,7 +195,7 @@ fn proof(told: &[ToldEvidence], ask: Ask, runs: &[&Run]) -> Result<String, Strin
         return Err("a contrast quotes a step of a succeeding and one of a failing run".into());
     }
     shown.truncate(MAX_QUOTES);
-    Ok(format!("{}{}.", learn::PROOF_LINE, shown.join("; ")))
+    Ok(format!("{}{}.", PROOF_LINE, shown.join("; ")))
 }
 
 /// Whether a lesson shares words with its task or its quotations. One that does not would fit any task.

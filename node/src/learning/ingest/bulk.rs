@@ -11,12 +11,14 @@ use std::{
 use folklore_formats::usage::RunUsage;
 use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonDraft, Outcome, RunDigest};
 use folklore_store::{
-    error::ReadError,
-    jobs::Settings,
     learn,
     redact::Classes,
     run::{MAX_STEP_TEXT_BYTES, Run, digest_hex, one_line},
-    runs::{MAX_RUN_BYTES, RunRow},
+    storage::{
+        error::ReadError,
+        jobs::Settings,
+        runs::{MAX_RUN_BYTES, RunRow},
+    },
 };
 
 use super::{

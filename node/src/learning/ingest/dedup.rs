@@ -45,7 +45,7 @@ pub(super) struct Deduplicator<'a> {
     ingest: &'a Ingest,
     bank: BankId,
     shards: Shards,
-    /// By [text hash](folklore_store::catalogue::text_hash).
+    /// By [text hash](folklore_store::sameness::text_hash).
     pending_equal: HashMap<[u8; 32], Lesson>,
     pending_similar: Vec<(Gist, Lesson)>,
     pending_label_free: Vec<Lesson>,

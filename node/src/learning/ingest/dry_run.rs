@@ -4,9 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_protocol::{Outcome, RunDigest};
 use folklore_store::{
-    jobs::Settings,
     run::{Run, RunStatus, digest_hex},
-    runs::RunRow,
+    storage::{jobs::Settings, runs::RunRow},
 };
 
 use crate::{

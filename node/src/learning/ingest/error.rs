@@ -1,7 +1,7 @@
 //! Errors of the ingest pipeline.
 
 use folklore_protocol::{BankId, Denial, LessonError};
-use folklore_store::{
+use folklore_store::storage::{
     error::{ReadError, WriteError},
     jobs::QueueError,
     runs::log::RunError,

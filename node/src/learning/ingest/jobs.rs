@@ -4,9 +4,9 @@ use std::cell::LazyCell;
 
 use folklore_protocol::{Outcome, RunDigest};
 use folklore_store::{
-    jobs::{JobId, Settings},
     learn::Draft,
     run::Run,
+    storage::jobs::{JobId, Settings},
 };
 
 use super::{SourceId, error::Result, pipeline::Pipeline, waiting::WaitingLesson, writer::Ingest};

@@ -3,7 +3,7 @@
 //! Each bank has one setting of the store. It holds hashes and no text, and is never replicated.
 
 use folklore_protocol::{BankId, canonical};
-use folklore_store::bank::MAX_SETTING_BYTES;
+use folklore_store::storage::bank::MAX_SETTING_BYTES;
 use serde::{Deserialize, Serialize};
 
 use super::{SourceId, error::Result, writer::Ingest};

@@ -41,11 +41,13 @@ use std::slice;
 
 use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonDraft, LessonId, Outcome, RunDigest};
 use folklore_store::{
-    bank::Batch,
-    jobs::{JobId, Settings},
     learn::Draft,
     run::{MAX_STEP_TEXT_BYTES, Run},
-    runs::{RunRow, log::Ending},
+    storage::{
+        bank::Batch,
+        jobs::{JobId, Settings},
+        runs::{RunRow, log::Ending},
+    },
 };
 
 use self::error::Result;

@@ -4,7 +4,7 @@ use std::mem::take;
 
 use folklore_fixes::tags::CORRECTION;
 use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonId, Record};
-use folklore_store::{
+use folklore_store::storage::{
     bank::{Batch, ClaimOutcome},
     jobs::Settings,
 };

@@ -9,13 +9,15 @@ use std::{
 use folklore_fixes::tags::{CORRECTION, Tags, UNCONFIRMED};
 use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonId, Outcome, RunDigest, canonical::shorten};
 use folklore_store::{
-    bank::{Batch, ClaimOutcome},
-    catalogue::{Analysis, text_hash},
-    jobs::{JobId, QueueError, Queued, Settings},
+    catalogue::Analysis,
     learn::{self, Draft, Induced},
     run::{Run, digest_hex},
-    runs::{RunRow, RunStored, log::Ending},
-    sameness::{Advice, FixKey},
+    sameness::{Advice, FixKey, text_hash},
+    storage::{
+        bank::{Batch, ClaimOutcome},
+        jobs::{JobId, QueueError, Queued, Settings},
+        runs::{RunRow, RunStored, log::Ending},
+    },
 };
 
 use super::{

@@ -8,7 +8,7 @@ mod publishing;
 
 use std::time::{Duration, Instant};
 
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 use parking_lot::MutexGuard;
 use tokio::task::spawn_blocking;
 use tokio_util::sync::CancellationToken;

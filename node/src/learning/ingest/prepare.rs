@@ -8,10 +8,7 @@ use std::{
 };
 
 use folklore_protocol::{Evidence, Lesson, LessonDraft};
-use folklore_store::{
-    bank::Store,
-    catalogue::{Analysis, text_hash},
-};
+use folklore_store::{catalogue::Analysis, sameness::text_hash, storage::bank::Store};
 use rayon::prelude::*;
 
 use crate::privacy::{readers::public, sanitize::Redactions};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use folklore_protocol::{BankId, LessonId, Outcome, RunDigest};
-use folklore_store::error::ReadError;
+use folklore_store::storage::error::ReadError;
 
 use super::{
     provenance_index::{Claims, Coverage},

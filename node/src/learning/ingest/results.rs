@@ -6,7 +6,7 @@ use folklore_protocol::{
     BankId, LessonId, Outcome, RunDigest,
     results::{LessonResults, is_graded_run_due, is_ungraded_run_due},
 };
-use folklore_store::{run::Run, runs::RunRow};
+use folklore_store::{run::Run, storage::runs::RunRow};
 
 use super::{Ingest, IngestError, error::Result};
 use crate::{

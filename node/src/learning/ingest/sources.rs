@@ -4,7 +4,7 @@
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Claim, History, LessonId, RunDigest, canonical};
-use folklore_store::{bank::MAX_SETTING_BYTES, jobs::Settings};
+use folklore_store::storage::{bank::MAX_SETTING_BYTES, jobs::Settings};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::{error::Result, writer::Ingest};

@@ -6,9 +6,8 @@ use folklore_fixes::step::StepStatus;
 use folklore_formats::session_id;
 use folklore_protocol::{Outcome, RunDigest};
 use folklore_store::{
-    bank::Store,
     run::{MAX_STEPS, Run, RunStatus, Step},
-    runs::RunRow,
+    storage::{bank::Store, runs::RunRow},
 };
 
 use crate::banks::archive;

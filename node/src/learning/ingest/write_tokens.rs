@@ -7,8 +7,8 @@
 use folklore_fixes::tags::{FOLDS_PREFIX, PROPOSES_PREFIX, SUPERSEDES_PREFIX, Tags};
 use folklore_protocol::{BankId, Claim, Lesson, LessonId, State, Verdict};
 use folklore_store::{
-    bank::{BankInfo, Batch},
     example,
+    storage::bank::{BankInfo, Batch},
 };
 
 use super::{

@@ -4,11 +4,13 @@ use std::{collections::BTreeMap, path::Path, sync::Arc};
 
 use folklore_protocol::{Admission, AuthorId, BankId, Claim, Denial, Incoming, Keypair, LessonDraft, LessonId};
 use folklore_store::{
-    bank::{Batch, Store, Written},
     catalogue::{Analysis, Catalogue},
-    jobs::Settings,
     replica::Replica,
-    runs::log::Ending,
+    storage::{
+        bank::{Batch, Store, Written},
+        jobs::Settings,
+        runs::log::Ending,
+    },
 };
 use parking_lot::Mutex;
 

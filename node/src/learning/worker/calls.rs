@@ -7,7 +7,7 @@ use folklore_models::{
     chat::{Asked, MAX_ANSWER_TOKENS, Prompt, Reply, Schemas, estimate_tokens},
     headless::{ClientError, ClientModel},
 };
-use folklore_store::jobs::JobId;
+use folklore_store::storage::jobs::JobId;
 
 use super::{Induction, budget::Budget, model::Model, work::Work};
 use crate::{

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use folklore_protocol::Outcome;
-use folklore_store::jobs::JobId;
+use folklore_store::storage::jobs::JobId;
 
 use super::work::Work;
 use crate::api::Ask;

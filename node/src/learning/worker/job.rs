@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use folklore_store::jobs::{Job, JobId};
+use folklore_store::storage::jobs::{Job, JobId};
 use futures::future::BoxFuture;
 
 use super::{

@@ -29,7 +29,7 @@ use std::{
 
 use folklore_models::chat::Manner;
 use folklore_protocol::{Outcome, RunDigest};
-use folklore_store::{
+use folklore_store::storage::{
     bank::Store,
     error::WriteError,
     jobs::{JobId, Jobs},

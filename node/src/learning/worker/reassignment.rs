@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use folklore_store::jobs::Job;
+use folklore_store::storage::jobs::Job;
 use serde::{Deserialize, Serialize};
 
 use super::{Induction, work::Work};

@@ -7,7 +7,7 @@ use std::{
 };
 
 use folklore_models::{CallError, Cause, call::half_random, headless::ClientError};
-use folklore_store::jobs::{Job, JobId};
+use folklore_store::storage::jobs::{Job, JobId};
 use parking_lot::Mutex;
 use tokio::{sync::Notify, task::JoinSet};
 use tokio_util::sync::CancellationToken;

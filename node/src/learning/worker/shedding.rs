@@ -1,6 +1,6 @@
 //! Load shedding: a run that has just ended never waits for room in the queue, because old routine jobs give way.
 
-use folklore_store::jobs::{Jobs, QueueError, Queued};
+use folklore_store::storage::jobs::{Jobs, QueueError, Queued};
 
 use super::{Induction, work::Work};
 use crate::api::{Incidents, TimeMs};
@@ -75,7 +75,7 @@ impl Induction {
 #[cfg(test)]
 mod tests {
     use folklore_protocol::BankId;
-    use folklore_store::{
+    use folklore_store::storage::{
         bank::{OpenOptions, Store},
         jobs::{MAX_JOBS, RESERVED_JOBS},
     };

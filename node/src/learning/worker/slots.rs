@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use folklore_store::jobs::{JobId, MAX_JOBS};
+use folklore_store::storage::jobs::{JobId, MAX_JOBS};
 
 use crate::config::induction::{MAX_CONCURRENCY, Target, Tuning};
 

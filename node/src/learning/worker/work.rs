@@ -1,7 +1,7 @@
 //! What a job in the queue says: the model to ask, and the runs or the input that it reads.
 
 use folklore_protocol::{BankId, canonical, claim::RunDigest};
-use folklore_store::jobs::MAX_WORK_BYTES;
+use folklore_store::storage::jobs::MAX_WORK_BYTES;
 use serde::{Deserialize, Serialize};
 
 use crate::{

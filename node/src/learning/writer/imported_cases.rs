@@ -2,7 +2,7 @@
 
 use std::{path::Path, sync::Arc};
 
-use folklore_store::jobs::JobId;
+use folklore_store::storage::jobs::JobId;
 
 use super::{Reflections, evidence::Entry, input::JobInput, reflection::Answered, source::Inquiry};
 use crate::{

@@ -8,7 +8,7 @@ use std::{
 use folklore_protocol::{BankId, LessonId};
 use folklore_store::{
     catalogue::RemoteHits,
-    jobs::{JobId, Settings},
+    storage::jobs::{JobId, Settings},
 };
 use futures::future::BoxFuture;
 

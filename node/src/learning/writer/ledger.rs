@@ -6,7 +6,7 @@
 use std::{collections::BTreeMap, path::Path};
 
 use folklore_protocol::{BankId, LessonId};
-use folklore_store::{bank::Store, jobs::Settings};
+use folklore_store::storage::{bank::Store, jobs::Settings};
 
 use crate::learning::ingest::SourceId;
 

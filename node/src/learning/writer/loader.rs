@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, sync::Arc};
 
-use folklore_store::jobs::Job;
+use folklore_store::storage::jobs::Job;
 
 use super::{Reflections, modes::induction::Inductions};
 use crate::{

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use folklore_protocol::LessonId;
-use folklore_store::jobs::JobId;
+use folklore_store::storage::jobs::JobId;
 
 use super::{
     Reflections,

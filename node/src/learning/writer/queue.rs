@@ -15,7 +15,7 @@ use std::{
 };
 
 use folklore_protocol::BankId;
-use folklore_store::jobs::{Job, JobId, Jobs, QueueError, Queued, Settings};
+use folklore_store::storage::jobs::{Job, JobId, Jobs, QueueError, Queued, Settings};
 use parking_lot::Mutex;
 
 use self::references::InputFile;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_protocol::canonical::shorten;
-use folklore_store::index::tokens::tokenize;
+use folklore_store::search::index::tokens::tokenize;
 
 const MAX_TEXT_BYTES: usize = 4_000;
 const MAX_TERMS: usize = 512;

@@ -3,7 +3,10 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use folklore_net::DialError;
-use folklore_store::{bank::BankInfo, index::dense::SpaceOnDisk, runs::log::MAX_OPEN_RUNS};
+use folklore_store::{
+    search::index::dense::SpaceOnDisk,
+    storage::{bank::BankInfo, runs::log::MAX_OPEN_RUNS},
+};
 
 use super::{
     Admin,

@@ -1,6 +1,6 @@
 //! Judges whether the node keeps up with its agents. `doctor`, the metrics and `/v1/health` all report this one result.
 
-use folklore_store::jobs::MAX_JOBS;
+use folklore_store::storage::jobs::MAX_JOBS;
 
 use super::Admin;
 use crate::{

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use folklore_protocol::BankId;
-use folklore_store::bank::Store;
+use folklore_store::storage::bank::Store;
 
 use crate::banks::engine::Snapshot;
 

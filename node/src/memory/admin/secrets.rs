@@ -9,11 +9,10 @@ use std::{
 use folklore_fixes::step::StepKind;
 use folklore_protocol::{Claim, Lesson};
 use folklore_store::{
-    bank::Store,
     example,
     redact::{Allow, Class, Classes, RULES_VERSION, redact},
     run::{Run, Step, digest_hex},
-    runs::log::RunError,
+    storage::{bank::Store, runs::log::RunError},
 };
 use serde_json::Value;
 

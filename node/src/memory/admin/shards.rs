@@ -1,6 +1,6 @@
 //! Counts the copies of each shard, for `doctor`, the metrics and `/v1/health`.
 
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 use futures::future::join_all;
 
 use super::Admin;

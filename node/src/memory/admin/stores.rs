@@ -5,7 +5,7 @@
 use std::{io::Write, path::Path};
 
 use folklore_os::file::free_space;
-use folklore_store::bank::{self, VerifyProgress, VerifyReport};
+use folklore_store::storage::bank::{self, VerifyProgress, VerifyReport};
 
 use super::Admin;
 use crate::{

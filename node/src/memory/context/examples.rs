@@ -1,7 +1,7 @@
 //! Describes a request of an SDK, MCP or the command line to the advisor as a situation, which may get examples.
 
 use folklore_fixes::step::message_words;
-use folklore_store::{example::Situation, run::Step, runs::log::RunInfo};
+use folklore_store::{example::Situation, run::Step, storage::runs::log::RunInfo};
 
 use super::Contexts;
 use crate::{

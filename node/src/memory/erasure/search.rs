@@ -6,7 +6,7 @@ use folklore_protocol::{Lesson, LessonId};
 use folklore_store::{
     example::MARKER_TAG,
     run::digest_hex,
-    runs::log::{RunError, RunInfo},
+    storage::runs::log::{RunError, RunInfo},
 };
 
 use super::{files, phrase::Phrase};

@@ -4,7 +4,7 @@ use folklore_fixes::tags::Tags;
 use folklore_protocol::{Outcome, RunDigest};
 use folklore_store::{
     run::{Run, digest_hex},
-    runs::log::{Lease, RunInfo},
+    storage::runs::log::{Lease, RunInfo},
 };
 
 use super::{Grades, Submission};

@@ -4,8 +4,8 @@ use std::{collections::BTreeMap, time::Duration};
 
 use folklore_protocol::{AuthorId, BankId};
 use folklore_store::{
-    bank::BankInfo,
     run::{MAX_LINE_BYTES, clean, one_line, shorten},
+    storage::bank::BankInfo,
 };
 use futures::future::try_join_all;
 

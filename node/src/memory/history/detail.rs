@@ -5,7 +5,7 @@ use folklore_protocol::{LessonId, RunDigest};
 use folklore_store::{
     example::Example,
     run::{MAX_STEP_TEXT_BYTES, Run, elide},
-    runs::log::RunInfo,
+    storage::runs::log::RunInfo,
 };
 
 use super::{History, comparison::compare, recent::unless_erased};

@@ -5,9 +5,8 @@ use std::collections::BTreeSet;
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{LessonId, Outcome, RunDigest, results::Arm};
 use folklore_store::{
-    bank::BankInfo,
     run::{Run, digest_hex},
-    runs::log::RunInfo,
+    storage::{bank::BankInfo, runs::log::RunInfo},
 };
 
 use super::History;

@@ -6,7 +6,7 @@ use folklore_fixes::tags::Tags;
 use folklore_protocol::BankId;
 use folklore_store::{
     run::{digest_hex, elide},
-    runs::log::RunInfo,
+    storage::runs::log::RunInfo,
 };
 
 use super::History;

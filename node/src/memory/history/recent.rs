@@ -9,7 +9,7 @@ use std::{
 };
 
 use folklore_protocol::BankId;
-use folklore_store::{example::agent::is_work_tag, runs::log::RunInfo};
+use folklore_store::{example::agent::is_work_tag, storage::runs::log::RunInfo};
 
 use self::listed::{Listed, needs_costs, sort};
 use super::{

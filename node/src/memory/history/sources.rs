@@ -9,7 +9,7 @@ use folklore_fixes::tags::PROJECT_PREFIX;
 use folklore_protocol::{Claim, LessonId, RunDigest};
 use folklore_store::{
     run::{Run, digest_hex},
-    runs::log::RunInfo,
+    storage::runs::log::RunInfo,
 };
 
 use super::History;

@@ -5,7 +5,7 @@
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{Claim, History, Lesson, State};
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 
 use super::Importer;
 use crate::{

@@ -9,7 +9,7 @@ use folklore_fixes::tags::Tags;
 use folklore_formats::{FileError, IMPORTED, file_name, markdown};
 use folklore_os::dirs::canonicalize;
 use folklore_protocol::{BankId, Claim, Lesson, LessonId, lesson::MAX_TAG_BYTES};
-use folklore_store::{bank::BankInfo, sameness::wording_tag};
+use folklore_store::{sameness::wording_tag, storage::bank::BankInfo};
 
 use super::{ImportOptions, Importer, Reader, tidied::Tidied};
 use crate::{

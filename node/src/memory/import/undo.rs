@@ -8,7 +8,7 @@ use std::{
 use folklore_fixes::lesson_text::successor_in;
 use folklore_formats::IMPORTED;
 use folklore_protocol::{AuthorId, BankId, Claim, Evidence, LessonId, RunDigest};
-use folklore_store::{bank::BankInfo, example, learn::digest_together, run::digest_hex};
+use folklore_store::{example, learn::digest_together, run::digest_hex, storage::bank::BankInfo};
 
 use super::{Importer, tidied::Tidied};
 use crate::{

@@ -14,7 +14,7 @@ use std::{
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{AuthorId, Lesson, LessonId, RunDigest};
-use folklore_store::{bank::BankInfo, run::Run};
+use folklore_store::{run::Run, storage::bank::BankInfo};
 use tokio_util::sync::CancellationToken;
 
 use super::Jobs;

@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, VecDeque};
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{Claim, Lesson, LessonId};
-use folklore_store::{bank::BankInfo, sameness::Advice};
+use folklore_store::{sameness::Advice, storage::bank::BankInfo};
 
 use super::{Lessons, listing::share_project};
 use crate::{api::Answer, learning::induction::quotation::single_spaced, privacy::readers::public, recall::triggers};

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_protocol::{AuthorId, BankId, Claim, Disclosure, LessonId, Record, Status};
 use folklore_store::{
-    bank::BankInfo,
     example::{Example, Grades},
+    storage::bank::BankInfo,
 };
 
 use super::{

@@ -8,10 +8,10 @@ use std::{
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Claim, Lesson, LessonId, Record, Standing, State};
 use folklore_store::{
-    bank::BankInfo,
     catalogue::{Listed, Wish},
     example::Example,
     sameness::Advice,
+    storage::bank::BankInfo,
 };
 
 use super::Lessons;

@@ -6,7 +6,7 @@ use folklore_protocol::{
     LessonId,
     results::{Evaluation, Finding, PassRate},
 };
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 
 use super::Lessons;
 use crate::{

@@ -1,7 +1,7 @@
 //! Applies the decision about who may read a lesson to one that is taught.
 
 use folklore_fixes::tags::{PROJECT_PREFIX, Tags};
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 
 use super::Lessons;
 use crate::{

@@ -2,7 +2,7 @@
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Claim, LessonId};
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 
 use super::Lessons;
 use crate::{

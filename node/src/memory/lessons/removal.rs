@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use folklore_fixes::tags::PROJECT_PREFIX;
 use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonId, Standing};
 use folklore_store::{
-    bank::BankInfo,
     catalogue::{Listed, Wish},
     example::is_example,
     sameness::Advice,
+    storage::bank::BankInfo,
 };
 
 use super::{

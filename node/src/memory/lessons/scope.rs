@@ -2,7 +2,7 @@
 
 use folklore_fixes::tags::{ALL_PROJECTS, CORRECTION, DECISION, FACT, PROJECT_PREFIX, Tags};
 use folklore_protocol::Lesson;
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 
 use super::{Lessons, readers::visit_behind, teach::is_by_agent};
 use crate::{

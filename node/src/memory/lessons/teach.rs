@@ -2,7 +2,7 @@
 
 use folklore_fixes::tags::{CORRECTION, PROJECT_PREFIX, Tags};
 use folklore_protocol::{Evidence, Outcome};
-use folklore_store::{bank::BankInfo, learn::Draft};
+use folklore_store::{learn::Draft, storage::bank::BankInfo};
 
 use super::Lessons;
 use crate::{

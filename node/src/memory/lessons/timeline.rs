@@ -10,7 +10,7 @@ use std::{
 
 use folklore_fixes::tags::{PROPOSES_PREFIX, SUPERSEDES_PREFIX};
 use folklore_protocol::{BankId, Claim, History, LessonId, Record};
-use folklore_store::{bank::Store, catalogue::Catalogue};
+use folklore_store::{catalogue::Catalogue, storage::bank::Store};
 use parking_lot::Mutex;
 
 use crate::{api::Answer, banks::shards::Shards, recall::fallbacks::proposal_tag};

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_protocol::{AuthorId, BankId, Claim, Disclosure, LessonId, Record};
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 
 use super::{later_versions, may_be_rule, teachers};
 use crate::{

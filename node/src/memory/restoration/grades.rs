@@ -2,7 +2,7 @@
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Claim};
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 
 use crate::{
     api::{self, Answer, ApiError},

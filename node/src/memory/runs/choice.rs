@@ -1,6 +1,6 @@
 //! Decides which run a `resume` request means.
 
-use folklore_store::runs::log::{RunError, RunInfo};
+use folklore_store::storage::runs::log::{RunError, RunInfo};
 
 use super::{
     failover::{Found, Search, State, Wanted},

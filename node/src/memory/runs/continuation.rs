@@ -4,7 +4,7 @@
 
 use folklore_store::{
     run::Run,
-    runs::{
+    storage::runs::{
         log::{Lease, NewRun, RunError, RunId},
         state::STATE_PREFIX,
     },

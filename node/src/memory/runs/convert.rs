@@ -7,7 +7,7 @@ use folklore_protocol::{
 };
 use folklore_store::{
     run::{Run, RunOutcome, RunStatus, Step, digest_hex, elide},
-    runs::{
+    storage::runs::{
         MAX_RUN_BYTES,
         log::{Branch, Checkpoint, Lease, MAX_STEP_BYTES, Recorded, RunError, RunInfo},
     },
@@ -149,7 +149,7 @@ pub(crate) fn to_summary(run: RunInfo) -> api::RunSummary {
 #[cfg(test)]
 mod tests {
     use folklore_protocol::BankId;
-    use folklore_store::runs::log::{RunId, StateHash};
+    use folklore_store::storage::runs::log::{RunId, StateHash};
 
     use super::*;
 

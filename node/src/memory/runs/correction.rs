@@ -2,9 +2,11 @@
 
 use folklore_protocol::{BankId, Outcome, RunDigest};
 use folklore_store::{
-    bank::{BankInfo, Store},
     run::{MAX_REASON_BYTES, Run, digest_hex, elide},
-    runs::log::{Lease, MAX_STEP_BYTES, RunError, RunInfo},
+    storage::{
+        bank::{BankInfo, Store},
+        runs::log::{Lease, MAX_STEP_BYTES, RunError, RunInfo},
+    },
 };
 
 use super::{Runs, convert::to_outcome};

@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 use folklore_protocol::LessonId;
-use folklore_store::{run::Step, runs::log::RunInfo};
+use folklore_store::{run::Step, storage::runs::log::RunInfo};
 
 use super::Runs;
 use crate::{

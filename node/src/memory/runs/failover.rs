@@ -6,7 +6,7 @@ mod search;
 use std::sync::Arc;
 
 use folklore_protocol::{AuthorId, BankId, Event, attempts::TaskName, run_log::RunKey};
-use folklore_store::runs::{
+use folklore_store::storage::runs::{
     log::{Checkpoint, Lease, MAX_OPEN_RUNS, MAX_RUN_NAME_BYTES, NewRun, RunId, RunInfo},
     state::STATE_PREFIX,
 };

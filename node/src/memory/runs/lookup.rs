@@ -3,7 +3,7 @@
 use folklore_store::{
     redact::{Classes, redact},
     run::{self, Run},
-    runs::log::RunInfo,
+    storage::runs::log::RunInfo,
 };
 
 use crate::{

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use folklore_formats::usage::call_id;
-use folklore_store::runs::log::{Checkpoint, Recorded, RunInfo};
+use folklore_store::storage::runs::log::{Checkpoint, Recorded, RunInfo};
 use serde_json::Value;
 
 use super::Runs;

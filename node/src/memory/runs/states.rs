@@ -17,7 +17,7 @@ use std::{
 
 use data_encoding::BASE64;
 use folklore_protocol::{BankId, Outcome};
-use folklore_store::{
+use folklore_store::storage::{
     bank::BankInfo,
     runs::{
         log::{Checkpoint, Lease, NewRun, RunError, RunInfo, StateHash},

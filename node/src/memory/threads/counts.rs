@@ -1,7 +1,7 @@
 //! Lists and counts threads, for clients, `status`, `doctor` and the metrics.
 
 use folklore_protocol::{BankId, thread::ThreadKey};
-use folklore_store::{bank::BankInfo, runs::state::MAX_STATE_LOGS};
+use folklore_store::storage::{bank::BankInfo, runs::state::MAX_STATE_LOGS};
 
 use super::{Threads, bad_cursor, can_share, page_size};
 use crate::{

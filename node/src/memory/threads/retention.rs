@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use folklore_protocol::{Contact, thread::ThreadKey};
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 use tokio::task::spawn_blocking;
 use tokio_util::sync::CancellationToken;
 

@@ -3,8 +3,8 @@
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, History, LessonId, LessonKind, State};
 use folklore_store::{
-    bank::BankInfo,
     catalogue::{Listed, Wish},
+    storage::bank::BankInfo,
 };
 
 use super::journal::Journal;

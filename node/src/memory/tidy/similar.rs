@@ -6,8 +6,8 @@ use std::collections::{BTreeSet, HashMap};
 
 use folklore_protocol::LessonDraft;
 use folklore_store::{
-    index::{lexical::specificity, tokens::tokenize},
     phrases::{MIN_CONTENT_SPECIFICITY, phrases},
+    search::index::{lexical::specificity, tokens::tokenize},
 };
 
 use super::shared_triggers::SharedTriggers;

@@ -8,7 +8,7 @@ use std::{
     sync::LazyLock,
 };
 
-use folklore_store::{
+use folklore_store::search::{
     embed::{BuiltinEmbedder, Embedder},
     index::tokens::tokenize,
 };

@@ -8,8 +8,8 @@ use std::{
 
 use folklore_protocol::{BankId, Claim, LessonId, Record, Roster};
 use folklore_store::{
-    bank::{BankInfo, Store},
     example,
+    storage::bank::{BankInfo, Store},
 };
 use parking_lot::Mutex;
 

@@ -8,8 +8,8 @@ use std::{
 
 use folklore_protocol::{AuthorId, BankId, LessonId, Record, RecordId, Roster, canonical};
 use folklore_store::{
-    bank::{BankInfo, MAX_SETTING_BYTES, Store},
     catalogue::Catalogue,
+    storage::bank::{BankInfo, MAX_SETTING_BYTES, Store},
 };
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};

@@ -8,9 +8,8 @@ use std::{
 
 use folklore_protocol::{BankId, LessonId, canonical};
 use folklore_store::{
-    bank::MAX_SETTING_BYTES,
     example::{Example, action_text},
-    jobs::Settings,
+    storage::{bank::MAX_SETTING_BYTES, jobs::Settings},
 };
 use serde::{Deserialize, Serialize};
 

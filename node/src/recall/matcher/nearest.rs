@@ -8,8 +8,8 @@ use folklore_protocol::LessonKind;
 use folklore_store::{
     catalogue::{Query, Wish},
     nearest,
-    recall::{Scored, TASK_KINDS},
     sameness::identity,
+    search::recall::{Scored, TASK_KINDS},
 };
 
 use super::{Place, phrases::Fired, similar::STRICT_FACTOR};

@@ -9,7 +9,7 @@ use folklore_fixes::{
 use folklore_protocol::BankId;
 use folklore_store::{
     catalogue::{Hit, Listed, Query, RemoteHits, Wish},
-    recall::Scored,
+    search::recall::Scored,
 };
 
 use super::{covered_error, other_name::quotes_other_name};

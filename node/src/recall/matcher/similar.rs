@@ -8,7 +8,7 @@ use folklore_fixes::{
     tags::{DECISION, Tags},
 };
 use folklore_protocol::BankId;
-use folklore_store::{recall::Scored, sameness::identity};
+use folklore_store::{sameness::identity, search::recall::Scored};
 
 use super::activity::Activity;
 use crate::recall::{Candidate, Selection, Selector, compact, triggers};

@@ -1,7 +1,7 @@
 //! Words a lesson's finding and its remedy for a person. Commands are in backticks.
 
 use folklore_protocol::{LessonId, results::Finding};
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 
 use crate::api::short_id;
 

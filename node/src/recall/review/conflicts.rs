@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use folklore_protocol::{BankId, Lesson, LessonId};
-use folklore_store::{bank::Store, catalogue::Catalogue};
+use folklore_store::{catalogue::Catalogue, storage::bank::Store};
 use parking_lot::Mutex;
 
 use super::{

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_protocol::{AuthorId, BankId, Claim, Disclosure, LessonId};
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 
 use super::{Review, lineage::Versions};
 use crate::{

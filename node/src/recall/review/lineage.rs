@@ -13,8 +13,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use folklore_fixes::tags::{PROPOSES_PREFIX, SUPERSEDES_PREFIX};
 use folklore_protocol::{AuthorId, BankId, Claim, History, LessonId, Record};
 use folklore_store::{
-    bank::{BankInfo, Store},
     catalogue::Catalogue,
+    storage::bank::{BankInfo, Store},
 };
 use parking_lot::{Mutex, MutexGuard};
 

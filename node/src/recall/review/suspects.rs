@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_fixes::tags::{CORRECTION, FOLDS_PREFIX, SUPERSEDES_PREFIX, TRIGGERS, Tags};
 use folklore_protocol::{Lesson, LessonId};
-use folklore_store::{bank::Store, sameness::Profile};
+use folklore_store::{sameness::Profile, storage::bank::Store};
 
 use super::{
     contenders::{Contenders, MAX_COMPARED},

@@ -11,7 +11,7 @@ use std::{
 };
 
 use folklore_protocol::{AuthorId, LessonId};
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 use parking_lot::{Mutex, MutexGuard};
 
 use self::status_files::StatusFiles;

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 use serde::{Deserialize, Serialize};
 
 use super::git::Config;

@@ -35,7 +35,7 @@ use std::{path::Path, sync::Arc, time::Duration};
 
 use folklore_net::NetworkHandle;
 use folklore_protocol::BankId;
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 use parking_lot::Mutex;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;

@@ -11,7 +11,7 @@ mod topics;
 use std::{cell::RefCell, collections::BTreeSet};
 
 use folklore_protocol::LessonId;
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 
 use self::{
     branch::{Branch, FILE, NAME},

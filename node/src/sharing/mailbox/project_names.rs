@@ -12,7 +12,7 @@
 use std::collections::BTreeSet;
 
 use folklore_fixes::tags::PROJECT_PREFIX;
-use folklore_store::{bank::BankInfo, catalogue::Wish};
+use folklore_store::{catalogue::Wish, storage::bank::BankInfo};
 
 use super::{
     contents::{Contents, Marks},

@@ -1,7 +1,7 @@
 //! This node's part in a bank: its membership, and which records it pushes.
 
 use folklore_protocol::{Claim, LessonId, Record, RecordId, Statement};
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 
 use super::{
     contents::{Contents, Delivered},

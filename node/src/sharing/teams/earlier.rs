@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use folklore_protocol::{Evidence, Lesson, LessonId, Standing, State};
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 
 use super::Teams;
 use crate::{

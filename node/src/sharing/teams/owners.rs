@@ -1,7 +1,7 @@
 //! What a team's owners do to members by name: remove them, and make them owners too.
 
 use folklore_protocol::{AuthorId, Status};
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 
 use super::{Teams, describe, sync};
 use crate::{

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use folklore_protocol::{AuthorId, Status};
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 
 use super::Upgrades;
 use crate::{

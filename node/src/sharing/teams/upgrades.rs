@@ -1,7 +1,7 @@
 //! Tells the user who must upgrade, and what a difference of versions leaves wrong in a mailbox.
 
 use folklore_protocol::AuthorId;
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 
 use crate::{
     api::{Check, Upgrade},

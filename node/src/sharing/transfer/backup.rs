@@ -12,7 +12,7 @@ use std::{
 };
 
 use folklore_os::{file, private};
-use folklore_store::bank::{OpenOptions, Store};
+use folklore_store::storage::bank::{OpenOptions, Store};
 use serde::Serialize;
 use walkdir::WalkDir;
 

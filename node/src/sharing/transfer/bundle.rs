@@ -11,7 +11,7 @@ use std::{
 use folklore_protocol::{
     Admission, BankId, Incoming, LessonId, RecordId, lesson::MAX_BODY_BYTES, record::UnverifiedRecord,
 };
-use folklore_store::bank::{BankInfo, Store};
+use folklore_store::storage::bank::{BankInfo, Store};
 
 use super::{
     cannot,

@@ -5,8 +5,8 @@ use std::io::{self, Write};
 use folklore_fixes::{step::message_words, tags::Tags};
 use folklore_protocol::{BankId, Lesson, LessonId, State};
 use folklore_store::{
-    bank::BankInfo,
     example::{Example, Hidden, is_example},
+    storage::bank::BankInfo,
 };
 
 use super::cannot;

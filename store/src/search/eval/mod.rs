@@ -15,8 +15,8 @@ use serde::Serialize;
 pub use sets::{OWN, SetError, all_shared, own, read_jsonl, shared};
 
 use crate::search::embed::{EmbedError, Embedder};
-use crate::search::index::SlotSet;
 use crate::search::index::dense::DenseIndex;
+use crate::search::index::dense::SlotSet;
 use crate::search::index::lexical::{LexicalIndex, LexicalQuery};
 use crate::search::recall::gate::Gate;
 use crate::search::recall::{Passages, RankOptions, Ranker};

@@ -3,7 +3,7 @@
 use std::sync::OnceLock;
 
 use super::scoring::Candidate;
-use crate::search::index::SlotSet;
+use crate::search::index::dense::SlotSet;
 
 /// The candidates of the first ranking. All rankings that share it must have the same query, embedder and `k`.
 #[derive(Default)]

@@ -21,7 +21,7 @@ use super::types::{
 use super::{EmptyReason, excerpts, is_gated, keywords, pool, rescoring};
 use crate::parallel;
 use crate::search::embed::{EmbedError, Embedder, EmbedderIdentity};
-use crate::search::index::SlotSet;
+use crate::search::index::dense::SlotSet;
 use crate::search::index::dense::{DenseError, DenseIndex, Key, SpaceOnDisk, VectorFileError};
 use crate::search::index::lexical::{Corpus, LexicalIndex, Statistics, Strangers, TermCounts, WeightedBag};
 

@@ -13,7 +13,7 @@ use super::{
     Source,
 };
 use crate::search::embed::{BuiltinEmbedder, EmbedError, Embedder, EmbedderIdentity};
-use crate::search::index::{SlotSet, lexical::Statistics};
+use crate::search::index::{dense::SlotSet, lexical::Statistics};
 
 const LESSONS: [(&str, &str); 5] = [
     (

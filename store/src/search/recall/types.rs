@@ -3,7 +3,7 @@
 use super::gate::Reading;
 use super::{EmptyReason, LEXICAL_SHARE};
 use crate::search::embed::{EmbedError, EmbedderIdentity};
-use crate::search::index::SlotSet;
+use crate::search::index::dense::SlotSet;
 use crate::search::index::lexical::Corpus;
 
 /// Vectors computed in advance by an external embedder.
@@ -178,7 +178,7 @@ pub struct Ranked {
 /// Statistics of a ranked query.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct QueryReading {
-    /// The query's information content; see [`Weighed::mass`](crate::index::lexical::Weighed::mass).
+    /// The query's information content; see [`Weighed::mass`](crate::search::index::lexical::Weighed::mass).
     pub mass: f32,
     /// The BM25 score used for normalisation.
     pub best_bm25: f32,

@@ -3,7 +3,7 @@
 //! All values are copied to a new database while the old one serves reads and writes. Small packs are merged, and
 //! concurrent changes are logged and copied again. The copy is reopened, scanned and checked against the count file.
 //! Writers then pause while the last changes are copied and synced, and two renames install the copy. A crash before
-//! the first rename leaves the old database, and one after it the new (see [`crate::recover`]).
+//! the first rename leaves the old database, and one after it the new (see [`crate::storage::bank::recover`]).
 
 use std::{
     collections::BTreeSet,

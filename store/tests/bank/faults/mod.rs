@@ -13,7 +13,7 @@ use folklore_protocol::{
     claim::{Claim, Outcome},
     record::Record,
 };
-use folklore_store::{
+use folklore_store::storage::{
     bank::{Batch, Incoming, OpenOptions, Opened, Store},
     runs::log::{Ending, Lease},
 };

@@ -11,7 +11,7 @@ use std::{
 use folklore_protocol::LessonId;
 use folklore_store::{
     catalogue::{Catalogue, Query, RemoteHits, RerankError, Wish},
-    embed::{EmbedError, Embedder, EmbedderIdentity},
+    search::embed::{EmbedError, Embedder, EmbedderIdentity},
 };
 
 use super::{Bench, CARD_ADVICE, bench_with, card_lessons, key, lesson};

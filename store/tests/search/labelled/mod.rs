@@ -10,9 +10,9 @@ use std::fmt;
 use std::sync::Arc;
 
 use folklore_protocol::lesson::{Lesson, LessonDraft};
-use folklore_store::embed::BuiltinEmbedder;
-use folklore_store::recall::gate::Gate;
-use folklore_store::recall::{EmptyReason, RankOptions, Ranker};
+use folklore_store::search::embed::BuiltinEmbedder;
+use folklore_store::search::recall::gate::Gate;
+use folklore_store::search::recall::{EmptyReason, RankOptions, Ranker};
 use serde::Deserialize;
 
 /// Of off-topic queries at most this share may get an answer, in percent.

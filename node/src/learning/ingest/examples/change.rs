@@ -4,10 +4,9 @@ use std::collections::BTreeMap;
 
 use folklore_protocol::{Assessment, BankId, Claim, Lesson, LessonId, Standing, VoteKind};
 use folklore_store::{
-    bank::Batch,
     catalogue::{RemoteHits, StoredExample},
     example::{Example, Grades, Sample, agent},
-    jobs::Settings,
+    storage::{bank::Batch, jobs::Settings},
 };
 use parking_lot::MutexGuard;
 

@@ -2,9 +2,9 @@
 
 use folklore_protocol::{BankId, LessonId, Outcome, RunDigest, canonical};
 use folklore_store::{
-    bank::{MAX_SETTING_BYTES, Store},
     example::{Example, Grades},
     run::digest_hex,
+    storage::bank::{MAX_SETTING_BYTES, Store},
 };
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 

@@ -2,7 +2,7 @@
 
 use std::{cmp::Reverse, fs, path::PathBuf};
 
-use folklore_store::jobs::Settings;
+use folklore_store::storage::jobs::Settings;
 
 use super::Queue;
 use crate::{

@@ -7,7 +7,7 @@ use std::{
 };
 
 use folklore_protocol::{Outcome, RunDigest};
-use folklore_store::{example::agent::may_be_same, run::digest_hex, runs::log::RunInfo};
+use folklore_store::{example::agent::may_be_same, run::digest_hex, storage::runs::log::RunInfo};
 
 use crate::{
     api::{self, RunCost, RunOrder, RunSummary},

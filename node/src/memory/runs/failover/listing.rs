@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use folklore_store::runs::log::{RunError, RunInfo};
+use folklore_store::storage::runs::log::{RunError, RunInfo};
 
 use super::{
     Failover,

@@ -5,9 +5,11 @@ use std::{cmp::Reverse, collections::BTreeMap};
 use data_encoding::HEXLOWER;
 use folklore_protocol::{AuthorId, BankId, attempts::TaskName};
 use folklore_store::{
-    bank::BankInfo,
     run::one_line,
-    runs::log::{RunError, RunId, RunInfo},
+    storage::{
+        bank::BankInfo,
+        runs::log::{RunError, RunId, RunInfo},
+    },
 };
 
 use super::{Failover, ended_error, stem};

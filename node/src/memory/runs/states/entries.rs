@@ -5,7 +5,7 @@
 
 use folklore_store::{
     run::Step,
-    runs::log::{Checkpoint, MAX_STEP_BYTES, Recorded, RunInfo, StateHash},
+    storage::runs::log::{Checkpoint, MAX_STEP_BYTES, Recorded, RunInfo, StateHash},
 };
 
 /// Leaves room for the action.

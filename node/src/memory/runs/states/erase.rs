@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use folklore_protocol::{BankId, Outcome};
-use folklore_store::runs::log::{Ending, RunInfo};
+use folklore_store::storage::runs::log::{Ending, RunInfo};
 use tokio::task::spawn_blocking;
 use tokio_util::sync::CancellationToken;
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use folklore_protocol::{BankId, Outcome, run_log::RunKey};
-use folklore_store::runs::log::RunId;
+use folklore_store::storage::runs::log::RunId;
 
 use super::States;
 use crate::{

@@ -9,7 +9,7 @@ use std::{
 };
 
 use folklore_protocol::{LessonId, Record};
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 
 use super::Link;
 use crate::{

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use folklore_protocol::RecordId;
-use folklore_store::bank::BankInfo;
+use folklore_store::storage::bank::BankInfo;
 
 use super::Link;
 use crate::{

@@ -7,8 +7,8 @@ use folklore_protocol::{
     canonical::{Lines, normalise},
 };
 use folklore_store::{
-    bank::BankInfo,
     phrases::{condition, phrases},
+    storage::bank::BankInfo,
 };
 
 use super::{

@@ -8,7 +8,7 @@ use std::{
 };
 
 use folklore_protocol::LessonDraft;
-use folklore_store::index::lexical::specificity;
+use folklore_store::search::index::lexical::specificity;
 
 use crate::{
     privacy::sanitize::words::{among, is_function_word},

@@ -6,7 +6,8 @@ use super::{LexicalIndex, LexicalQuery, POSTINGS_PER_DOCUMENT, REMOVED, Weighed,
 use crate::{
     raw::prefetch,
     search::index::{
-        Best, SlotSet,
+        Best,
+        dense::SlotSet,
         tokens::{chunk_terms, chunks},
     },
 };

@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 
 use super::*;
-use crate::search::index::SlotSet;
+use crate::search::index::dense::SlotSet;
 
 fn found(index: &LexicalIndex, text: &str) -> Vec<u32> {
     let query = LexicalQuery::new(text);

@@ -4,7 +4,7 @@ use super::{
     LexicalIndex, LexicalQuery, POSTINGS_PER_DOCUMENT, REMOVED, TermCounts, Weighed,
     background::{background_share, idf},
 };
-use crate::search::index::SlotSet;
+use crate::search::index::dense::SlotSet;
 
 /// Postings of a term that are counted one by one: a millisecond's work for all terms of a query. A term with more
 /// postings is assumed common in every subset.

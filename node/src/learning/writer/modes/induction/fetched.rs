@@ -7,7 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use folklore_store::{jobs::JobId, run::Run};
+use folklore_store::{run::Run, storage::jobs::JobId};
 
 /// The text of all cached steps together. Runs that do not fit are fetched again.
 const MAX_BYTES: usize = 64 * 1024 * 1024;

@@ -11,8 +11,8 @@ use std::{collections::BTreeMap, sync::Arc, time::Instant};
 
 use folklore_protocol::{Outcome, RunDigest};
 use folklore_store::{
-    jobs::JobId,
     run::{Run, RunStatus, digest_hex},
+    storage::jobs::JobId,
 };
 use futures::future::BoxFuture;
 use parking_lot::Mutex;

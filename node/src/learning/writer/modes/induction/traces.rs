@@ -2,7 +2,7 @@
 
 use std::{slice, sync::Arc};
 
-use folklore_store::{jobs::JobId, run::Run};
+use folklore_store::{run::Run, storage::jobs::JobId};
 
 use super::Inductions;
 use crate::learning::{

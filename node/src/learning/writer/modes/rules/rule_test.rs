@@ -8,7 +8,7 @@ mod call;
 use std::collections::BTreeSet;
 
 use folklore_protocol::{BankId, LessonId, Outcome};
-use folklore_store::jobs::JobId;
+use folklore_store::storage::jobs::JobId;
 use futures::future::BoxFuture;
 
 use crate::{
