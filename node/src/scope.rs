@@ -16,7 +16,7 @@ mod pattern;
 mod stated;
 
 use folklore_fixes::tags::{SUPERSEDES_PREFIX, Tags};
-use folklore_protocol::{Lesson, LessonDraft, LessonId, lesson::MAX_CONDITION_BYTES};
+use folklore_protocol::{Lesson, LessonDraft, LessonId, MAX_CONDITION_BYTES};
 
 pub(crate) use self::{
     os::Os,

@@ -16,7 +16,9 @@ use std::{
 };
 
 use folklore_protocol::{
-    AuthorId, BankId, Config, Effect, Event, Known, Message, Node, RecordId, Time, known::IdTree, message::SketchAnswer,
+    AuthorId, BankId, Effect, Event, IdTree, Known, Node, RecordId, Time,
+    config::Config,
+    message::{Message, SketchAnswer},
 };
 
 use negentropy::{Id, Negentropy, NegentropyStorageVector};

@@ -7,12 +7,12 @@
 use std::collections::VecDeque;
 
 use folklore_protocol::{
-    Access, BankId, Claim, Config, Effect, Event, Evidence, Item, Keypair, Lesson, LessonDraft, LessonKind, Message,
-    Node, Outcome, Policy, Principal, Record, RecordId, Root, Time, Verdict,
+    Access, BankId, Claim, Effect, Event, Evidence, Keypair, Lesson, LessonDraft, LessonKind, Node, Outcome, Policy,
+    Prefix, Principal, Record, RecordId, Root, ShortId, Time, Verdict,
     attempts::{Attempt, TaskName, ToldTask},
     canonical,
-    known::{Prefix, ShortId},
-    message::{Cell, ESTIMATE_BYTES, Member, Probe, ProbeAnswer, RefusalCode, SketchAnswer, SketchHead},
+    config::Config,
+    message::{Cell, ESTIMATE_BYTES, Item, Member, Message, Probe, ProbeAnswer, RefusalCode, SketchAnswer, SketchHead},
     run_log::{RunAbout, RunHead, RunKey, RunMark, StepPiece},
 };
 

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use folklore_protocol::{BankId, LessonId, RecordId, Tally, UnverifiedRecord, known::IdTree};
+use folklore_protocol::{BankId, IdTree, LessonId, RecordId, Tally, UnverifiedRecord};
 
 use crate::world::World;
 

@@ -8,7 +8,7 @@ use std::{
 };
 
 use folklore_protocol::{
-    Admission, AuthorId, BankId, Claim, Incoming, Item, Lesson, Record, RecordId, Roster, Tally, Usage,
+    Admission, AuthorId, BankId, Claim, Incoming, Lesson, Record, RecordId, Roster, Tally, Usage, message::Item,
 };
 
 use crate::library::{Library, Number, Numbers};

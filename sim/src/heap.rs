@@ -2,7 +2,7 @@
 
 use std::{cmp::Reverse, collections::BinaryHeap};
 
-use folklore_protocol::{BankId, EffectId, Incoming, Message, QueryMessage, RecordId};
+use folklore_protocol::{BankId, EffectId, Incoming, QueryMessage, RecordId, message::Message};
 
 use crate::disk::Stored;
 

@@ -19,7 +19,7 @@ const LEAST_RTO_MS: u64 = 200;
 pub(crate) const LONGEST_RTO_MS: u64 = 120_000;
 /// When a dial sends its first packet, and again as long as nothing answers, milliseconds after it began: after a second, and
 /// twice as long each time (RFC 6298, and what Linux does). After that the dial is given up before the next would be due
-/// ([`folklore_protocol::DIAL_TIMEOUT_MS`]).
+/// ([`folklore_protocol::config::DIAL_TIMEOUT_MS`]).
 pub(crate) const DIAL_AT_MS: [u64; 4] = [0, 1_000, 3_000, 7_000];
 /// The same in current Linux, whose first timeouts do not grow (`tcp_syn_linear_timeouts`). Worlds without discovery
 /// use the older schedule, so that their results stay the same.

@@ -1,7 +1,10 @@
 //! Injected bugs that prove the checks can fail. They sit between a node and its network or disk, outside production
 //! code.
 
-use folklore_protocol::{Claim, Message, Node, message::SketchAnswer};
+use folklore_protocol::{
+    Claim, Node,
+    message::{Message, SketchAnswer},
+};
 
 /// A bug.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use folklore_protocol::{BankId, Claim, Config, LessonId, RecordId, Verdict};
+use folklore_protocol::{BankId, Claim, LessonId, RecordId, Verdict, config::Config};
 use rand_chacha::ChaCha8Rng;
 use serde::Serialize;
 

@@ -24,7 +24,8 @@ use std::{
 };
 
 use folklore_protocol::{
-    Admission, Answer, AuthorId, BankId, Claim, Event, Lesson, LessonId, Message, Node, Record, RecordId, Root, Time,
+    Admission, Answer, AuthorId, BankId, Claim, Event, Lesson, LessonId, Node, Record, RecordId, Root, Time,
+    message::Message,
 };
 
 use self::{

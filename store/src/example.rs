@@ -22,8 +22,7 @@ mod tests;
 
 use folklore_fixes::{step::message_words, tags::Tags};
 use folklore_protocol::{
-    Evidence, Lesson, LessonDraft, LessonError, LessonKind, Outcome, Standing,
-    lesson::{MAX_CONTENT_BYTES, MAX_TASK_BYTES},
+    Evidence, Lesson, LessonDraft, LessonError, LessonKind, MAX_CONTENT_BYTES, MAX_TASK_BYTES, Outcome, Standing,
 };
 
 pub(crate) use self::{grades::Authority, ranking::Ranking};

@@ -9,7 +9,7 @@ mod haystack;
 mod terminal;
 
 use folklore_fixes::tags::{TRIGGERS, Tags};
-use folklore_protocol::{LessonDraft, lesson::MAX_CONDITION_BYTES};
+use folklore_protocol::{LessonDraft, MAX_CONDITION_BYTES};
 
 pub(crate) use self::hashes::PhraseHash;
 pub use self::{folding::fold, haystack::Haystack, terminal::without_escapes};

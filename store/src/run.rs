@@ -9,10 +9,7 @@
 
 use crate::redact::{self, Classes, fires};
 use folklore_fixes::step::{PROMPT_ACTION, StepKind, StepStatus, message_action, message_words};
-use folklore_protocol::{
-    canonical,
-    claim::{Outcome, RunDigest},
-};
+use folklore_protocol::{Outcome, RunDigest, canonical};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use unicode_normalization::UnicodeNormalization;

@@ -2,7 +2,7 @@
 //! "description"}]}`. A `positive` case becomes a strategy and a `negative` case a pitfall.
 
 use super::prelude::*;
-use folklore_protocol::claim::Outcome;
+use folklore_protocol::Outcome;
 
 pub(super) const FORMAT: Format = Format {
     name: "memento",

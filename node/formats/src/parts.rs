@@ -1,8 +1,7 @@
 //! The output of a format's parser: runs, lessons and skipped parts.
 
 use folklore_protocol::{
-    claim::{Evidence, Outcome},
-    lesson::{LessonDraft, LessonKind, MAX_CONDITION_BYTES, MAX_TAG_BYTES, MAX_TITLE_BYTES},
+    Evidence, LessonDraft, LessonKind, MAX_CONDITION_BYTES, MAX_TAG_BYTES, MAX_TITLE_BYTES, Outcome,
 };
 use folklore_store::run::{Run, Step, clean, one_line, shorten_unredacted};
 
@@ -155,8 +154,8 @@ impl RawLesson<'_> {
             applies_when: shorten_unredacted(clean(self.applies_when).trim(), MAX_CONDITION_BYTES),
             not_when: String::new(),
             content,
-            task: shorten_unredacted(clean(self.task).trim(), folklore_protocol::lesson::MAX_TASK_BYTES),
-            domain: shorten_unredacted(&one_line(self.domain), folklore_protocol::lesson::MAX_DOMAIN_BYTES),
+            task: shorten_unredacted(clean(self.task).trim(), folklore_protocol::MAX_TASK_BYTES),
+            domain: shorten_unredacted(&one_line(self.domain), folklore_protocol::MAX_DOMAIN_BYTES),
             tags: self.tags.iter().map(|tag| shorten_unredacted(&one_line(tag), MAX_TAG_BYTES)).collect(),
         };
         (fields, evidence.normalised())

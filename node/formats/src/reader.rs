@@ -18,7 +18,7 @@ use crate::{
     json::{repair_surrogates, strip_bom},
     usage::RunUsage,
 };
-use folklore_protocol::lesson::Lesson;
+use folklore_protocol::Lesson;
 use folklore_store::run::one_line;
 use std::{
     borrow::Cow,

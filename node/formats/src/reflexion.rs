@@ -8,7 +8,7 @@
 //! distinguishes them.
 
 use super::{prelude::*, value::programming_task};
-use folklore_protocol::claim::Outcome;
+use folklore_protocol::Outcome;
 
 pub(super) const FORMAT: Format = Format {
     name: "reflexion",

@@ -6,7 +6,7 @@
 //! `{general_skills[], task_specific_skills{type: []}, common_mistakes[]}`.
 
 use super::prelude::*;
-use folklore_protocol::claim::Outcome;
+use folklore_protocol::Outcome;
 
 pub(super) const FORMAT: Format = Format {
     name: "skillrl",

@@ -2,7 +2,7 @@
 
 use std::{fmt, path::Path, sync::Arc, time::Duration};
 
-use folklore_protocol::{PING_INTERVAL_MS, PING_TIMEOUT_MS};
+use folklore_protocol::config::{PING_INTERVAL_MS, PING_TIMEOUT_MS};
 use libp2p::{metrics::Metrics, pnet::PreSharedKey};
 
 /// The configuration of a [`Network`](super::Network). Start from [`NetworkConfig::new`].

@@ -12,7 +12,7 @@ use std::{
     time::Duration,
 };
 
-use folklore_protocol::SILENCE_CHECK_MS;
+use folklore_protocol::config::SILENCE_CHECK_MS;
 use futures::StreamExt;
 use libp2p::{
     Multiaddr, PeerId, Swarm,

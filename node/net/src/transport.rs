@@ -2,7 +2,7 @@
 
 use std::{num::NonZeroU32, sync::Arc, time::Duration};
 
-use folklore_protocol::DIAL_TIMEOUT_MS;
+use folklore_protocol::config::DIAL_TIMEOUT_MS;
 use libp2p::{
     PeerId, Swarm, Transport, autonat,
     core::{

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use folklore_protocol::claim::Outcome;
+use folklore_protocol::Outcome;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -1,10 +1,7 @@
 //! Types for teaching, showing, listing, rating, withdrawing and forgetting lessons.
 
 pub use folklore_protocol::State as LessonState;
-use folklore_protocol::{
-    claim::{Outcome, Verdict},
-    lesson::{LessonDraft, LessonKind},
-};
+use folklore_protocol::{LessonDraft, LessonKind, Outcome, Verdict};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -54,7 +51,7 @@ pub struct TeachEvidence {
     pub judged_by: String,
 }
 
-/// Request body of `teach`. The [size limits of a lesson](folklore_protocol::lesson) apply.
+/// Request body of `teach`. The [size limits of a lesson](folklore_protocol) apply.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct TeachRequest {

@@ -239,7 +239,7 @@ pub type Answer<T> = Result<T, ApiError>;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use folklore_protocol::lesson::{LessonDraft, LessonKind};
+    use folklore_protocol::{LessonDraft, LessonKind};
     use serde_json::{Value, json};
 
     #[test]

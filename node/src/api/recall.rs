@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use folklore_protocol::{AuthorId, lesson::LessonKind};
+use folklore_protocol::{AuthorId, LessonKind};
 pub use folklore_store::search::recall::EmptyReason;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

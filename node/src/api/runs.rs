@@ -1,6 +1,6 @@
 //! Types for beginning, recording, resuming and ending runs.
 
-use folklore_protocol::claim::Outcome;
+use folklore_protocol::Outcome;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -8,10 +8,8 @@ use std::{fmt, str::FromStr};
 
 use data_encoding::BASE32_NOPAD;
 use folklore_protocol::{
-    Invitation, InvitationId, Record, Roster, UnverifiedRecord,
-    bank::{BankSalt, MAX_BANK_NAME_BYTES},
+    AuthorId, BankSalt, Invitation, InvitationId, Keypair, MAX_BANK_NAME_BYTES, Record, Roster, UnverifiedRecord,
     canonical::{self, DecodeError, Lines},
-    identity::{AuthorId, Keypair},
 };
 use folklore_store::storage::bank::BankInfo;
 use libp2p::Multiaddr;

@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use folklore_protocol::{AuthorId, AuthorUsage, Denial, InvitationState, Roster, Status, bank::Access};
+use folklore_protocol::{Access, AuthorId, AuthorUsage, Denial, InvitationState, Roster, Status};
 use folklore_store::storage::bank::BankInfo;
 
 use super::{

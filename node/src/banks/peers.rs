@@ -7,7 +7,7 @@ use std::{
 };
 
 use folklore_net::{Counters, Nat, NetworkHandle, Route, peer_id_text};
-use folklore_protocol::{AuthorId, BankId, DIAL_TIMEOUT_MS, Event, Status, Time};
+use folklore_protocol::{AuthorId, BankId, Event, Status, Time, config::DIAL_TIMEOUT_MS};
 use folklore_store::catalogue::Catalogue;
 
 use super::{

@@ -3,8 +3,7 @@
 use std::sync::Arc;
 
 use folklore_protocol::{
-    AuthorId, BankId, Event, Keypair, LessonId, Roster,
-    bank::{MAX_BANK_NAME_BYTES, PUBLIC_SALT},
+    AuthorId, BankId, Event, Keypair, LessonId, MAX_BANK_NAME_BYTES, PUBLIC_SALT, Roster,
     canonical::{Lines, normalise},
 };
 use folklore_store::{

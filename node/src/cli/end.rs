@@ -4,7 +4,7 @@ use clap::{
     Args,
     builder::{PossibleValue, PossibleValuesParser, TypedValueParser},
 };
-use folklore_protocol::claim::Outcome;
+use folklore_protocol::Outcome;
 
 use super::{
     Context,

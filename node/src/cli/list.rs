@@ -1,7 +1,7 @@
 //! `folklore list`: list lessons by page, newest first.
 
 use clap::Args;
-use folklore_protocol::lesson::LessonKind;
+use folklore_protocol::LessonKind;
 
 use super::{
     Context,

@@ -1,7 +1,7 @@
 //! `folklore rate` and `folklore withdraw`: say what came of lessons, or retract one.
 
 use clap::{ArgGroup, Args};
-use folklore_protocol::claim::Verdict;
+use folklore_protocol::Verdict;
 
 use super::{
     Context,

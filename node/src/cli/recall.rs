@@ -3,7 +3,7 @@
 use std::{ffi::OsString, time::Duration};
 
 use clap::{Args, ValueEnum};
-use folklore_protocol::lesson::LessonKind;
+use folklore_protocol::LessonKind;
 
 use super::{
     Context,

@@ -3,7 +3,7 @@
 use clap::Args;
 use folklore_fixes::tags::{ALL_PROJECTS, CORRECTION, FACT, PROJECT_PREFIX};
 use folklore_os::dirs;
-use folklore_protocol::lesson::{MAX_TAGS, MAX_TASK_BYTES};
+use folklore_protocol::{MAX_TAGS, MAX_TASK_BYTES};
 use folklore_store::run::{clean, one_line, shorten};
 use serde_json::{Map, Value, json};
 

@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use folklore_protocol::{BankId, DIAL_TIMEOUT_MS};
+use folklore_protocol::{BankId, config::DIAL_TIMEOUT_MS};
 use parking_lot::Mutex;
 
 use crate::{

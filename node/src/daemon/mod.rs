@@ -13,7 +13,7 @@ use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use folklore_net::NetworkHandle;
 use folklore_os::private;
-use folklore_protocol::{AuthorId, Config, Keypair};
+use folklore_protocol::{AuthorId, Keypair, config::Config};
 use folklore_store::{
     catalogue::Catalogue,
     storage::{

@@ -3,9 +3,8 @@
 use std::sync::Arc;
 
 use folklore_protocol::{
-    Outcome,
+    MAX_NAME_BYTES, Outcome,
     canonical::{Lines, shorten},
-    claim::MAX_NAME_BYTES,
 };
 use folklore_store::run::{Run, RunStatus};
 

@@ -26,7 +26,7 @@ use std::{
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{
-    BankId, Claim, LessonDraft, LessonId, LessonKind, RunDigest, canonical::Lines, claim::MAX_REASON_BYTES,
+    BankId, Claim, LessonDraft, LessonId, LessonKind, MAX_REASON_BYTES, RunDigest, canonical::Lines,
 };
 use folklore_store::{
     catalogue::{FindError, Listed, Wish},

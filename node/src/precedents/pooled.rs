@@ -7,9 +7,8 @@ use std::fmt::Write;
 
 use data_encoding::HEXLOWER;
 use folklore_protocol::{
-    AuthorId, BankId, Claim, Evidence, Lesson, LessonDraft, LessonKind, Outcome,
+    AuthorId, BankId, Claim, Evidence, Lesson, LessonDraft, LessonKind, MAX_TAG_BYTES, Outcome,
     canonical::{self, Lines},
-    lesson::MAX_TAG_BYTES,
 };
 use folklore_store::{
     example::{self, MARKER_TAG, is_example},

@@ -18,9 +18,8 @@ mod verdicts;
 use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_protocol::{
-    AuthorId, Claim, Extension, LessonId, Record, RecordId, Roster,
+    AuthorId, Claim, Extension, LessonId, MAX_TAG_BYTES, Record, RecordId, Roster,
     canonical::{self, Lines},
-    lesson::MAX_TAG_BYTES,
 };
 use folklore_store::storage::bank::BankInfo;
 use serde::{Deserialize, Serialize};

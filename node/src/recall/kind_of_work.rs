@@ -76,7 +76,7 @@ pub(crate) fn tool_tags(advice: &str, steps: &[Step]) -> Vec<String> {
     for (tool, _) in steps.iter().filter(|step| step.is_call()).filter_map(|step| step.action.split_once(" {")) {
         let is_identifier = !tool.chars().skip(1).all(char::is_lowercase) || advice.contains(&format!("`{tool}`"));
         let tag = format!("{TOOL_PREFIX}{tool}");
-        if is_identifier && words.contains(tool) && tag.len() <= folklore_protocol::lesson::MAX_TAG_BYTES {
+        if is_identifier && words.contains(tool) && tag.len() <= folklore_protocol::MAX_TAG_BYTES {
             tags.insert(tag);
         }
     }
@@ -162,7 +162,7 @@ mod tests {
     fn a_callers_name_and_numbers_do_not_enter_the_tag() {
         let serving = |caller: &str| agent(&format!("You serve {caller} today. {ROUTER}"), "route");
         assert_eq!(serving("Ida Berg, ida@example.com, 4471"), serving("Tom Okafor, tom_7@example.org, 902"));
-        assert!(serving("Ida")[0].len() <= folklore_protocol::lesson::MAX_TAG_BYTES);
+        assert!(serving("Ida")[0].len() <= folklore_protocol::MAX_TAG_BYTES);
     }
 
     #[test]

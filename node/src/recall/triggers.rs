@@ -8,9 +8,8 @@ use std::{cell::LazyCell, collections::BTreeSet};
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{
-    LessonDraft,
+    LessonDraft, MAX_CONDITION_BYTES,
     canonical::{Lines, normalise},
-    lesson::MAX_CONDITION_BYTES,
 };
 pub(crate) use folklore_store::phrases::{comparable, condition, has_words, is_too_general, phrases, without_phrases};
 use folklore_store::{

@@ -15,8 +15,7 @@ use std::{
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{
-    Lesson,
-    bank::MAX_BANK_NAME_BYTES,
+    Lesson, MAX_BANK_NAME_BYTES,
     canonical::{Lines, normalise},
 };
 use serde::Deserialize;

@@ -242,7 +242,7 @@ pub(crate) fn checked_location(url: &str) -> Answer<Location> {
 fn public_copy(draft: LessonDraft, project: Option<&str>) -> LessonDraft {
     let mut draft = public::without_project(draft, project);
     draft.tags.retain(|tag| ![NEEDS_PREFIX, SUPERSEDES_PREFIX, NAME_PREFIX].iter().any(|it| tag.starts_with(it)));
-    draft.tags.truncate(folklore_protocol::lesson::MAX_TAGS - 1);
+    draft.tags.truncate(folklore_protocol::MAX_TAGS - 1);
     draft.tags.push(CONTRIBUTION_TAG.into());
     draft
 }

@@ -3,8 +3,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use folklore_protocol::{
-    AuthorId, Change, Claim, Invitation, InvitationId, LessonId, Policy, Roster, Statement,
-    bank::{Access, MAX_POLICY_KEYS},
+    Access, AuthorId, Change, Claim, Invitation, InvitationId, LessonId, MAX_POLICY_KEYS, Policy, Roster, Statement,
     canonical::{Lines, normalise},
 };
 use folklore_store::storage::bank::BankInfo;

@@ -4,8 +4,7 @@ use std::{cmp::Reverse, sync::Arc};
 
 use folklore_net::{NetworkHandle, with_peer};
 use folklore_protocol::{
-    Invitation, Keypair, Reach, Statement,
-    bank::Access,
+    Access, Invitation, Keypair, Reach, Statement,
     canonical::{Lines, normalise},
 };
 use folklore_store::storage::bank::BankInfo;

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use folklore_protocol::{
-    Admission, BankId, Denial, Event, Incoming, Keypair, Record, Statement, Status, UnverifiedRecord, bank::PUBLIC_SALT,
+    Admission, BankId, Denial, Event, Incoming, Keypair, PUBLIC_SALT, Record, Statement, Status, UnverifiedRecord,
 };
 use folklore_store::{catalogue::QueryOnly, replica::Replica, storage::bank::BankInfo};
 

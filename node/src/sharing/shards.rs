@@ -5,8 +5,7 @@
 use std::collections::BTreeSet;
 
 use folklore_protocol::{
-    AuthorId, BankId,
-    bank::MAX_BANK_NAME_BYTES,
+    AuthorId, BankId, MAX_BANK_NAME_BYTES,
     canonical::{Lines, normalise},
 };
 use folklore_store::{

@@ -5,8 +5,9 @@ use std::{sync::Arc, time::Instant};
 use folklore_net::{DialTarget, Network, NetworkConfig, NetworkEvent};
 use folklore_node::api::ticket::Ticket;
 use folklore_protocol::{
-    AuthorId, BankId, Capabilities, Claim, Config, Effect, Event, Evidence, Keypair, Lesson, Message, Node,
-    QueryEffect, QueryEvent, QueryMessage, Record, Roster, SearchHits, TermStatistics, Time, UnverifiedRecord, Verdict,
+    AuthorId, BankId, Capabilities, Claim, Effect, Event, Evidence, Keypair, Lesson, Node, QueryEffect, QueryEvent,
+    QueryMessage, Record, Roster, SearchHits, TermStatistics, Time, UnverifiedRecord, Verdict, config::Config,
+    message::Message,
 };
 use folklore_tests::{
     inputs::{Dice, lesson},

@@ -8,7 +8,7 @@ use common::{PATIENCE, Running, until};
 use folklore_net::{DialTarget, Network, NetworkConfig, NetworkEvent};
 use folklore_node::config::{home::Home, settings::UpOptions};
 use folklore_protocol::{
-    AuthorId, BankId, Config, Effect, Event, Keypair, LessonId, Message, Node, RecordId, Time, record::Record,
+    AuthorId, BankId, Effect, Event, Keypair, LessonId, Node, Record, RecordId, Time, config::Config, message::Message,
 };
 use folklore_store::storage::bank::{OpenOptions, Store};
 use serde_json::json;

@@ -17,7 +17,7 @@ use folklore_node::{
     config::{home::Home, induction::InductionOptions, settings::UpOptions},
     learning::worker::Plan,
 };
-use folklore_protocol::{Access, BankId, Keypair, Policy, Record, canonical, claim::Claim};
+use folklore_protocol::{Access, BankId, Claim, Keypair, Policy, Record, canonical};
 use folklore_store::storage::{
     bank::{BankInfo, Batch, Incoming, OpenOptions, Store},
     jobs::{Job, JobId, Jobs, MAX_JOBS, RESERVED_JOBS},

@@ -3,7 +3,7 @@
 use crate::runs;
 
 use folklore_fixes::lesson_text::PROOF_LINE;
-use folklore_protocol::lesson::LessonKind;
+use folklore_protocol::LessonKind;
 use folklore_store::learn::{self, Draft, Induced, quote};
 use folklore_store::run::{Run, RunStatus};
 use folklore_store::search::embed::BuiltinEmbedder;

@@ -10,11 +10,7 @@ use std::{
 
 use common::Running;
 use folklore_node::config::{home::Home, settings::UpOptions};
-use folklore_protocol::{
-    Keypair, Record,
-    claim::{Claim, Evidence},
-    lesson::{Lesson, LessonDraft, LessonKind},
-};
+use folklore_protocol::{Claim, Evidence, Keypair, Lesson, LessonDraft, LessonKind, Record};
 use folklore_store::{
     sameness::Gist,
     storage::bank::{Incoming, OpenOptions, Store},

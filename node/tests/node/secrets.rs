@@ -7,10 +7,7 @@ use std::path::{Path, PathBuf};
 use common::Running;
 use folklore_node::config::{home::Home, settings::UpOptions};
 use folklore_protocol::{
-    Keypair,
-    claim::{Claim, Evidence, Outcome},
-    lesson::{Lesson, LessonDraft, LessonKind},
-    record::Record,
+    Claim, Evidence, Keypair, Lesson, LessonDraft, LessonKind, Outcome, Record,
     run_log::{RunAbout, RunHead, RunKey},
 };
 use folklore_store::{

@@ -12,7 +12,9 @@ use std::{
 use common::{Running, until};
 use folklore_net::{DialTarget, Network, NetworkConfig, NetworkEvent, NetworkHandle};
 use folklore_node::{api::ticket::Ticket, config::settings::UpOptions};
-use folklore_protocol::{Admission, AuthorId, BankId, Config, Effect, Event, Keypair, Message, Node, Time};
+use folklore_protocol::{
+    Admission, AuthorId, BankId, Effect, Event, Keypair, Node, Time, config::Config, message::Message,
+};
 use folklore_tests::{
     inputs::Dice,
     planted::{SecretSearch, secrets},

@@ -12,7 +12,9 @@ use common::{Running, until};
 use folklore_net::{DialTarget, Network, NetworkConfig, NetworkEvent, NetworkHandle};
 use folklore_node::{api::ticket::Ticket, config::settings::UpOptions};
 use folklore_protocol::{
-    Access, AuthorId, BankId, Claim, Config, Effect, Event, Item, Keypair, Message, Node, Policy, Record, Time,
+    Access, AuthorId, BankId, Claim, Effect, Event, Keypair, Node, Policy, Record, Time,
+    config::Config,
+    message::{Item, Message},
     run_log::{RunAbout, RunHead, RunKey},
 };
 use serde_json::{Value, json};

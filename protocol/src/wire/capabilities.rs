@@ -28,7 +28,7 @@ impl Capabilities {
     /// use it to tell which members will not erase.
     pub const ERASURE: Self = Self(8);
     /// Keeps only a few neighbours in each bank, and closes a connection on request if it can spare it. It needs
-    /// [`Config::introduces`](crate::Config::introduces) and presence.
+    /// [`Config::introduces`](crate::config::Config::introduces) and presence.
     pub const OVERLAY: Self = Self(16);
     /// Answers and relays surveys. [`Node::enable_surveys`](crate::Node::enable_surveys) adds this.
     pub const SURVEYS: Self = Self(32);

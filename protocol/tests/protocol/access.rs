@@ -3,8 +3,10 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use folklore_protocol::{
-    Access, Admission, AuthorId, Capabilities, Claim, Config, Effect, Event, Extension, Item, Message, Node, Policy,
-    Record, RecordId, Roster, Statement, Time, Usage, Verdict,
+    Access, Admission, AuthorId, Capabilities, Claim, Effect, Event, Extension, Node, Policy, Record, RecordId, Roster,
+    Statement, Time, Usage, Verdict,
+    config::Config,
+    message::{Item, Message},
 };
 
 use crate::fixture::*;

@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use folklore_protocol::{
-    Access, AuthorId, BankId, Config, Effect, Event, Message, Node, Outcome, RunDigest, TaskAnswer, Time,
+    Access, AuthorId, BankId, Effect, Event, Node, Outcome, RunDigest, TaskAnswer, Time,
     attempts::{Attempt, MAX_GIVEN_RUN_BYTES, TaskName, ToldTask},
-    message::ITEMS_BUDGET_BYTES,
+    config::Config,
+    message::{ITEMS_BUDGET_BYTES, Message},
 };
 
 const A: AuthorId = AuthorId([1; 32]);

@@ -1,10 +1,11 @@
 //! Introductions at one node: what it tells of the members of a bank, and what it makes of what it is told.
 
 use folklore_protocol::{
-    Access, AuthorId, BankId, Config, DialTarget, Effect, Event, Keypair, Message, Node, Reach, Time,
-    config::{INTRODUCE_AFTER_MS, MAX_HEARSAY, MAX_HEARSAY_OF_ONE, MAX_STRIKES},
-    known::Root,
-    message::{BankTag, GreetedBank, MAX_MEMBER_ADDRESSES, MAX_MEMBERS, Member, PROTOCOL_VERSION, RefusalCode},
+    Access, AuthorId, BankId, DialTarget, Effect, Event, Keypair, Node, Reach, Root, Time,
+    config::{Config, INTRODUCE_AFTER_MS, MAX_HEARSAY, MAX_HEARSAY_OF_ONE, MAX_STRIKES},
+    message::{
+        BankTag, GreetedBank, MAX_MEMBER_ADDRESSES, MAX_MEMBERS, Member, Message, PROTOCOL_VERSION, RefusalCode,
+    },
 };
 
 const BANK: BankId = BankId([1; 32]);

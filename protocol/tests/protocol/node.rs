@@ -1,9 +1,10 @@
 //! The state machine by itself: what it answers to single events.
 
 use folklore_protocol::{
-    AuthorId, BankId, Config, Effect, Event, Keypair, Message, Node, Time,
+    AuthorId, BankId, Effect, Event, Keypair, Node, Time,
     canonical::DecodeError,
-    message::{BankTag, GreetedBank, PROTOCOL_VERSION, RefusalCode},
+    config::Config,
+    message::{BankTag, GreetedBank, Message, PROTOCOL_VERSION, RefusalCode},
 };
 
 const PEER: AuthorId = AuthorId([9; 32]);
@@ -85,7 +86,7 @@ fn a_request_too_many_is_answered_as_such_by_its_number() {
     effects(&mut node, Event::Received { peer: PEER, message: hello }, 1);
     let mut busy = Vec::new();
     for (request, id) in (0..).zip(ids) {
-        let short = folklore_protocol::known::ShortId::of(&id);
+        let short = folklore_protocol::ShortId::of(&id);
         let message = Message::Fetch { bank, request, budget_bytes: 4_096, ids: vec![short] };
         for effect in effects(&mut node, Event::Received { peer: PEER, message }, 2) {
             if let Effect::Send { message: Message::Busy { request, .. }, .. } = effect {

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_protocol::{
-    AuthorId, Availability, Config, Contact, Effect, Event, MemberPresence, Node, Profile, QueryEffect, QueryEvent,
-    QueryMessage, Time,
+    AuthorId, Availability, Contact, Effect, Event, MemberPresence, Node, Profile, QueryEffect, QueryEvent,
+    QueryMessage, Time, config::Config,
 };
 
 use crate::fixture::*;

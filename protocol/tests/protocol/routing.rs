@@ -6,9 +6,10 @@ use std::{
 };
 
 use folklore_protocol::{
-    Admission, AuthorId, BankId, Capabilities, Claim, Config, Effect, Event, Evidence, Item, Lesson, Message, Node,
-    QueryEffect, QueryEvent, QueryMessage, Record, Roster, SearchHits, SearchOutcome, Tally, Time, UnverifiedRecord,
-    Verdict, Viewer,
+    Admission, AuthorId, BankId, Capabilities, Claim, Effect, Event, Evidence, Lesson, Node, QueryEffect, QueryEvent,
+    QueryMessage, Record, Roster, SearchHits, SearchOutcome, Tally, Time, UnverifiedRecord, Verdict, Viewer,
+    config::Config,
+    message::{Item, Message},
 };
 
 use crate::fixture::*;

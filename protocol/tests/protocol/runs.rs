@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use folklore_protocol::{
-    Access, AuthorId, BankId, Config, Effect, Event, Message, Node, Time,
-    config::MAX_STRIKES,
+    Access, AuthorId, BankId, Effect, Event, Node, Time,
+    config::{Config, MAX_STRIKES},
+    message::Message,
     run_log::{MAX_RUN_STEP_BYTES, MAX_RUNS_OF_PEER, RunAbout, RunHead, RunKey, RunMark, StepPiece},
 };
 

@@ -3,8 +3,9 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use folklore_protocol::{
-    Access, AuthorId, BankId, Config, Effect, Event, Keypair, Message, Node, QueryEffect, QueryEvent, QueryMessage,
-    SurveyOutcome, Time,
+    Access, AuthorId, BankId, Effect, Event, Keypair, Node, QueryEffect, QueryEvent, QueryMessage, SurveyOutcome, Time,
+    config::Config,
+    message::Message,
     run_log::{RunAbout, RunHead, RunKey},
 };
 

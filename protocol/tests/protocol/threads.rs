@@ -7,9 +7,9 @@ use std::{
 };
 
 use folklore_protocol::{
-    Access, Capabilities, Config, Effect, EffectId, Event, Message, Node, QueryEffect, QueryEvent, QueryMessage, Time,
-    canonical,
-    config::MAX_STRIKES,
+    Access, Capabilities, Effect, EffectId, Event, Node, QueryEffect, QueryEvent, QueryMessage, Time, canonical,
+    config::{Config, MAX_STRIKES},
+    message::Message,
     thread::{
         Address, Content, Entry, ItemId, LogReply, MAX_DATA_BYTES, MAX_REFS, Payload, StoreOutcome, Summary,
         ThreadEffect, ThreadEvent, ThreadIndex, ThreadItem, ThreadKey, ThreadStatus,

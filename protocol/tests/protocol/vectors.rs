@@ -9,29 +9,23 @@ use std::{fs, path::PathBuf};
 
 use data_encoding::HEXLOWER;
 use folklore_protocol::{
-    Access, AuthorId, BankId, Claim, Config, Effect, Event, Evidence, Item, Keypair, Lesson, LessonDraft, LessonError,
-    LessonId, LessonKind, Message, Node, Outcome, Policy, Principal, Record, RecordError, RecordId, Root, Time,
-    UnverifiedRecord, Verdict,
+    Access, AuthorId, BankId, BankSalt, Claim, Effect, Event, Evidence, IdTree, Keypair, LEAF_IDS, Lesson, LessonDraft,
+    LessonError, LessonId, LessonKind, MAX_BODY_BYTES, MAX_CONDITION_BYTES, MAX_CONTENT_BYTES, MAX_DOMAIN_BYTES,
+    MAX_INJECTED, MAX_NAME_BYTES, MAX_POLICY_KEYS, MAX_PRINCIPAL_NAME_BYTES, MAX_PRINCIPALS, MAX_REASON_BYTES,
+    MAX_RECORD_BYTES, MAX_TAG_BYTES, MAX_TAGS, MAX_TASK_BYTES, MAX_TITLE_BYTES, Node, Outcome, Policy, Prefix,
+    Principal, Record, RecordError, RecordFields, RecordId, Root, ShortId, Subtree, Time, UnverifiedRecord, Verdict,
     attempts::{
         Attempt, MAX_ASKED_NAMES, MAX_GIVEN_RUN_BYTES, MAX_TOLD_ATTEMPTS, MAX_TOLD_TASK_BYTES, MAX_TOLD_TASKS,
         TaskName, ToldTask,
     },
-    bank::{BankSalt, MAX_POLICY_KEYS, MAX_PRINCIPAL_NAME_BYTES, MAX_PRINCIPALS},
     canonical::{self, DecodeError, FORMAT_VERSION, Lines},
-    claim::{MAX_INJECTED, MAX_NAME_BYTES, MAX_REASON_BYTES},
-    config::MAX_ADDRESS_BYTES,
-    known::{IdTree, LEAF_IDS, Prefix, ShortId, Subtree},
-    lesson::{
-        MAX_BODY_BYTES, MAX_CONDITION_BYTES, MAX_CONTENT_BYTES, MAX_DOMAIN_BYTES, MAX_TAG_BYTES, MAX_TAGS,
-        MAX_TASK_BYTES, MAX_TITLE_BYTES,
-    },
+    config::{Config, MAX_ADDRESS_BYTES},
     message::{
-        BankTag, Cell, ESTIMATE_BYTES, GreetedBank, ITEMS_BUDGET_BYTES, MAX_ASKED_HITS, MAX_CELLS, MAX_FETCH,
+        BankTag, Cell, ESTIMATE_BYTES, GreetedBank, ITEMS_BUDGET_BYTES, Item, MAX_ASKED_HITS, MAX_CELLS, MAX_FETCH,
         MAX_GREETED_BANKS, MAX_IDS, MAX_MEMBER_ADDRESSES, MAX_MEMBERS, MAX_MESSAGE_BYTES, MAX_NEAR, MAX_NEAR_BYTES,
-        MAX_PROBES, MAX_QUERY_BYTES, MAX_SHORT_IDS, Member, PROTOCOL_VERSION, Probe, ProbeAnswer, RefusalCode,
+        MAX_PROBES, MAX_QUERY_BYTES, MAX_SHORT_IDS, Member, Message, PROTOCOL_VERSION, Probe, ProbeAnswer, RefusalCode,
         SketchAnswer, SketchHead,
     },
-    record::{MAX_RECORD_BYTES, RecordFields},
     run_log::{
         MAX_MARK_BYTES, MAX_PIECES, MAX_RUN_GIVEN, MAX_RUN_LINE_BYTES, MAX_RUN_MARKS, MAX_RUN_STEP_BYTES,
         MAX_RUN_STEPS, MAX_RUN_TAGS, MAX_RUN_TASK_BYTES, RunAbout, RunHead, RunKey, RunMark, StepPiece,

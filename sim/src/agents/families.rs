@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use folklore_protocol::{Lesson, LessonDraft, LessonKind, lesson::MAX_TITLE_BYTES};
+use folklore_protocol::{Lesson, LessonDraft, LessonKind, MAX_TITLE_BYTES};
 use folklore_store::{
     learn,
     redact::{Classes, redact},

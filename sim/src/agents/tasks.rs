@@ -6,7 +6,7 @@ use std::{
     path::Path,
 };
 
-use folklore_protocol::lesson::MAX_DOMAIN_BYTES;
+use folklore_protocol::MAX_DOMAIN_BYTES;
 use folklore_store::run::{Step, shorten};
 use serde_json::Value;
 

@@ -19,7 +19,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use folklore_protocol::DIAL_TIMEOUT_MS;
+use folklore_protocol::config::DIAL_TIMEOUT_MS;
 use parking_lot::{Condvar, Mutex, MutexGuard};
 use rand_chacha::ChaCha8Rng;
 

@@ -4,7 +4,7 @@ mod fault;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use folklore_protocol::bank::MAX_POLICY_KEYS;
+use folklore_protocol::MAX_POLICY_KEYS;
 use toml::Value;
 
 use super::{

@@ -1,6 +1,6 @@
 //! Applies the [injected bugs](crate::plant) of a run.
 
-use folklore_protocol::{Message, Node};
+use folklore_protocol::{Node, message::Message};
 
 use crate::{
     disk::Disk,

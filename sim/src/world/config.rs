@@ -1,6 +1,6 @@
 //! The initial conditions of a world.
 
-use folklore_protocol::{Config, PING_INTERVAL_MS, PING_TIMEOUT_MS};
+use folklore_protocol::config::{Config, PING_INTERVAL_MS, PING_TIMEOUT_MS};
 
 use crate::{link::Link, plant::Plant};
 

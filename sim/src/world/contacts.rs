@@ -4,7 +4,7 @@
 //! [discovery](super::World::with_discovery), nodes learn each other's address at a contact, as by mDNS. Their own
 //! redials and keep-alives then have to notice when the link comes and goes.
 
-use folklore_protocol::DIAL_TIMEOUT_MS;
+use folklore_protocol::config::DIAL_TIMEOUT_MS;
 
 use super::{hosts::Hosts, timeline::Timeline, transport::Network};
 use crate::{

@@ -2,7 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use folklore_protocol::{BankId, Item, Lesson, LessonDraft, LessonKind, Message, RecordId};
+use folklore_protocol::{
+    BankId, Lesson, LessonDraft, LessonKind, RecordId,
+    message::{Item, Message},
+};
 use rand_chacha::ChaCha8Rng;
 use rand_core::Rng;
 

@@ -6,7 +6,7 @@ use std::{
     sync::Arc,
 };
 
-use folklore_protocol::{Answer, AuthorId, BankId, Claim, Config, Keypair, Node, Record, Time};
+use folklore_protocol::{Answer, AuthorId, BankId, Claim, Keypair, Node, Record, Time, config::Config};
 
 use super::config::WorldConfig;
 use crate::{

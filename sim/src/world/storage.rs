@@ -6,7 +6,8 @@ use std::{
 };
 
 use folklore_protocol::{
-    Admission, BankId, EffectId, Event, Incoming, Item, Message, RecordId, Roster, UnverifiedRecord,
+    Admission, BankId, EffectId, Event, Incoming, RecordId, Roster, UnverifiedRecord,
+    message::{Item, Message},
 };
 
 use super::{

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use folklore_protocol::PING_INTERVAL_MS;
+use folklore_protocol::config::PING_INTERVAL_MS;
 
 /// Ethernet, IPv4, and TCP with timestamps. This is also the size of an acknowledgement.
 const PACKET_HEADER_BYTES: u64 = 14 + 20 + 32;

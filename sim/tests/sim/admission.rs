@@ -1,6 +1,6 @@
 //! Simulated disks apply the daemon's admission rule.
 
-use folklore_protocol::{Access, BankId, Claim, Message, Policy};
+use folklore_protocol::{Access, BankId, Claim, Policy, message::Message};
 use folklore_sim::{World, WorldConfig};
 
 const MINUTE: u64 = 60_000;

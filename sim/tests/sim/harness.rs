@@ -1,7 +1,9 @@
 //! The shipped protocol on a private clock: loss, delay, cuts, crashes and disks that fail.
 
 use folklore_protocol::{
-    AuthorId, BankId, Claim, Config, Evidence, Item, Keypair, Message, Record, RecordId, known::ShortId,
+    AuthorId, BankId, Claim, Evidence, Keypair, Record, RecordId, ShortId,
+    config::Config,
+    message::{Item, Message},
 };
 use folklore_sim::{Link, World, WorldConfig, world::lesson};
 

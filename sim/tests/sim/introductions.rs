@@ -1,6 +1,6 @@
 //! Members of a bank that know one node alone find each other through it, and do without it from then on.
 
-use folklore_protocol::{BankId, Config};
+use folklore_protocol::{BankId, config::Config};
 use folklore_sim::{World, WorldConfig};
 
 const MINUTE: u64 = 60_000;

@@ -1,6 +1,6 @@
 //! Removals, policy changes, collusion and quotas, and injected bugs that show that their checks can fail.
 
-use folklore_protocol::{Claim, Config, Evidence, Keypair, Record, Statement};
+use folklore_protocol::{Claim, Evidence, Keypair, Record, Statement, config::Config};
 use folklore_sim::{
     Arm, Study, World, WorldConfig, baseline,
     experiment::{CURRENT_VERSIONS_ARE_EQUAL, NOTHING_REVOKED_SERVED, REMOVED_GET_NOTHING, VISIBLE_BANKS_ARE_EQUAL},

@@ -1,6 +1,6 @@
 //! Useful ones first: what a node has after a short contact is what it was worth having first.
 
-use folklore_protocol::{BankId, Config, UnverifiedRecord};
+use folklore_protocol::{BankId, UnverifiedRecord, config::Config};
 use folklore_sim::{World, WorldConfig, world::lesson};
 
 const MINUTE: u64 = 60_000;

@@ -9,7 +9,7 @@ use std::{
 };
 
 use folklore_protocol::{
-    Claim, Evidence, Keypair, Lesson, LessonDraft, LessonId, LessonKind, Record, Verdict, bank::PUBLIC_SALT,
+    Claim, Evidence, Keypair, Lesson, LessonDraft, LessonId, LessonKind, PUBLIC_SALT, Record, Verdict,
 };
 
 use super::{state::Inner, *};

@@ -5,8 +5,8 @@ use super::task;
 use crate::run::{Run, RunStatus, clean, one_line, shorten};
 use crate::sameness::shares_most_words;
 use folklore_fixes::lesson_text::{PROOF_LINE, with_example};
-use folklore_protocol::claim::{Evidence, Outcome, RunDigest};
-use folklore_protocol::lesson::{
+use folklore_protocol::{Evidence, Outcome, RunDigest};
+use folklore_protocol::{
     Lesson, LessonDraft, LessonError, LessonKind, MAX_CONDITION_BYTES, MAX_DOMAIN_BYTES, MAX_TAG_BYTES, MAX_TAGS,
     MAX_TITLE_BYTES,
 };
@@ -175,7 +175,7 @@ mod tests {
 
     #[test]
     fn evidence_of_a_run_that_was_given_much_names_only_what_it_was_given() {
-        use folklore_protocol::{claim::MAX_INJECTED, lesson::LessonId};
+        use folklore_protocol::{LessonId, MAX_INJECTED};
         let given: Vec<LessonId> = (0..2_000_u32).map(|n| LessonId::of(&n.to_le_bytes())).collect();
         let mut run = Run { injected: given.iter().map(ToString::to_string).collect(), ..Run::default() };
         run.tidy();

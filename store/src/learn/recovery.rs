@@ -1,8 +1,8 @@
 //! Lessons that need no outcome label: errors that a run recovered from, and a user's standing corrections.
 
 use folklore_fixes::{Recovery, Step, corrections, failure, lesson_text, recoveries, tags};
-use folklore_protocol::claim::{Evidence, Outcome};
-use folklore_protocol::lesson::{LessonDraft, LessonKind, MAX_CONDITION_BYTES, MAX_DOMAIN_BYTES, MAX_TITLE_BYTES};
+use folklore_protocol::{Evidence, Outcome};
+use folklore_protocol::{LessonDraft, LessonKind, MAX_CONDITION_BYTES, MAX_DOMAIN_BYTES, MAX_TITLE_BYTES};
 
 use super::draft::{Draft, Given, evidence};
 use crate::run::{Run, one_line, shorten};

@@ -18,7 +18,7 @@ use std::{
     sync::OnceLock,
 };
 
-use folklore_protocol::lesson::{LessonDraft, LessonKind};
+use folklore_protocol::{LessonDraft, LessonKind};
 use rust_stemmers::{Algorithm, Stemmer};
 
 /// Words per shingle (a window of consecutive words).

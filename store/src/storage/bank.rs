@@ -45,11 +45,7 @@ use std::{
 
 use folklore_os::file::{open_to_sync, sync_parent};
 use folklore_protocol::{
-    bank::{BankId, BankSalt, MAX_BANK_NAME_BYTES, PUBLIC_SALT},
-    claim::Claim,
-    identity::AuthorId,
-    lesson::Lesson,
-    record::{Record, RecordId},
+    AuthorId, BankId, BankSalt, Claim, Lesson, MAX_BANK_NAME_BYTES, PUBLIC_SALT, Record, RecordId,
 };
 use parking_lot::{Mutex, MutexGuard, RwLock, RwLockReadGuard, RwLockWriteGuard};
 

@@ -2,7 +2,7 @@
 
 use std::{io, path::PathBuf};
 
-use folklore_protocol::{bank::BankId, record::RecordError};
+use folklore_protocol::{BankId, RecordError};
 
 /// The free space needed to resume writes after a full disk: four of sled's 8 MiB segments.
 pub(crate) const ROOM_TO_GO_ON_BYTES: u64 = 32 * 1024 * 1024;

@@ -4,8 +4,8 @@ pub mod log;
 pub mod state;
 
 use folklore_protocol::{
+    Outcome, RunDigest,
     canonical::{self, DecodeError},
-    claim::{Outcome, RunDigest},
 };
 use serde::{Deserialize, Serialize};
 

@@ -2,10 +2,7 @@
 
 use std::path::Path;
 
-use folklore_protocol::{
-    claim::{Claim, Evidence, Outcome},
-    lesson::Lesson,
-};
+use folklore_protocol::{Claim, Evidence, Lesson, Outcome};
 use folklore_store::{
     run::Step,
     storage::{

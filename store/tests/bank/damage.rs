@@ -11,10 +11,7 @@ use std::{
 };
 
 use folklore_os::file::FileExt;
-use folklore_protocol::{
-    claim::{Claim, Outcome},
-    record::{Record, RecordId, UnverifiedRecord},
-};
+use folklore_protocol::{Claim, Outcome, Record, RecordId, UnverifiedRecord};
 use folklore_store::storage::{
     bank::{Batch, Incoming, OpenOptions, OpenReport, Opened, Refilled, Store},
     error::OpenError,

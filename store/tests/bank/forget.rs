@@ -8,11 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use folklore_protocol::{
-    claim::Claim,
-    lesson::{Lesson, LessonDraft},
-    record::Record,
-};
+use folklore_protocol::{Claim, Lesson, LessonDraft, Record};
 use folklore_store::{
     catalogue::{Catalogue, Wish},
     search::{

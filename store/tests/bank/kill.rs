@@ -11,7 +11,7 @@ use std::{
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
-use folklore_protocol::{claim::Outcome, record::RecordId};
+use folklore_protocol::{Outcome, RecordId};
 use folklore_store::storage::bank::{Batch, OpenReport, Store};
 use folklore_tests::inputs::Dice;
 

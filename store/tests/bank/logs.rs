@@ -6,11 +6,7 @@ use std::{
 };
 
 use folklore_protocol::{
-    bank::BankId,
-    canonical,
-    claim::Outcome,
-    identity::AuthorId,
-    lesson::LessonId,
+    AuthorId, BankId, LessonId, Outcome, canonical,
     run_log::{MAX_RUN_GIVEN, RunAbout, RunHead, RunKey, RunMark},
 };
 use folklore_store::{

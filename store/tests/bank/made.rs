@@ -1,9 +1,6 @@
 //! Who writes, where, and lessons from fixed numbers.
 
-use folklore_protocol::{
-    identity::Keypair,
-    lesson::{Lesson, LessonDraft, LessonKind},
-};
+use folklore_protocol::{Keypair, Lesson, LessonDraft, LessonKind};
 use folklore_store::storage::bank::BankInfo;
 
 pub fn key(n: u8) -> Keypair {

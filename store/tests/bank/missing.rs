@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path};
 
-use folklore_protocol::record::RecordId;
+use folklore_protocol::RecordId;
 use folklore_store::storage::bank::{Incoming, OpenOptions, Refilled, Store};
 
 use crate::{

@@ -2,11 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use folklore_protocol::{
-    claim::{Claim, Outcome, Verdict},
-    lesson::LessonId,
-    record::{Record, RecordId},
-};
+use folklore_protocol::{Claim, LessonId, Outcome, Record, RecordId, Verdict};
 use folklore_store::storage::{
     bank::{Admission, Batch, ClaimOutcome, Incoming, Store},
     runs::{RunRow, RunStored},

@@ -2,7 +2,7 @@
 
 use std::{collections::HashMap, fs, path::Path, process::Command};
 
-use folklore_protocol::record::{Record, RecordId};
+use folklore_protocol::{Record, RecordId};
 use folklore_store::storage::bank::{Admission, BankInfo, Incoming, OpenOptions, OpenReport, Store};
 
 use crate::common::{home, key, open_clean, taught, teach};
@@ -21,7 +21,7 @@ fn reopen(dir: &Path, entropy: u64) -> (Store, OpenReport) {
 #[derive(Default)]
 struct World(HashMap<(RecordKey, u64), RecordId>);
 
-type RecordKey = (folklore_protocol::bank::BankId, folklore_protocol::identity::AuthorId);
+type RecordKey = (folklore_protocol::BankId, folklore_protocol::AuthorId);
 
 impl World {
     fn write(&mut self, store: &Store, lessons: std::ops::Range<u32>) -> Vec<Record> {

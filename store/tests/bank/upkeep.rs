@@ -8,7 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use folklore_protocol::claim::{Claim, Outcome};
+use folklore_protocol::{Claim, Outcome};
 use folklore_store::storage::bank::{Batch, OpenOptions, Store};
 
 use crate::common::{home, key, lesson, open, open_clean, run, teach};

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fs, path::Path};
 
-use folklore_protocol::record::{Record, RecordId};
+use folklore_protocol::{Record, RecordId};
 use folklore_store::storage::{
     bank::{VerifyReport, verify_files},
     error::OpenError,

@@ -1,10 +1,6 @@
 use std::{sync::Barrier, thread};
 
-use folklore_protocol::{
-    claim::{Claim, MAX_REASON_BYTES, Outcome},
-    lesson::{LessonId, MAX_CONTENT_BYTES},
-    record::Record,
-};
+use folklore_protocol::{Claim, LessonId, MAX_CONTENT_BYTES, MAX_REASON_BYTES, Outcome, Record};
 use folklore_store::storage::{
     bank::{Admission, BankInfo, Batch, ClaimOutcome, Incoming, MAX_SETTING_BYTES, OpenOptions, Store},
     error::{OpenError, WriteError},

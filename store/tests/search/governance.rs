@@ -2,7 +2,7 @@
 
 use folklore_protocol::{
     Access, Admission, AuthorId, Basis, Claim, Evidence, Incoming, Invitation, Keypair, Lesson, LessonDraft, LessonId,
-    LessonKind, Policy, Record, SearchHits, State, Statement, UnverifiedRecord, Verdict, bank::PUBLIC_SALT,
+    LessonKind, PUBLIC_SALT, Policy, Record, SearchHits, State, Statement, UnverifiedRecord, Verdict,
 };
 use folklore_store::{
     catalogue::{Catalogue, ExampleQuery, RemoteHits, Wish},

@@ -1,11 +1,11 @@
 //! What reads bytes in `folklore-protocol`, and the state machine that gets what was read.
 
 use folklore_protocol::{
-    Admission, AuthorId, BankId, Claim, Config, Effect, Event, Item, Keypair, Lesson, LessonId, Message, Node, Policy,
+    Admission, AuthorId, BankId, Claim, Effect, Event, Keypair, Lesson, LessonId, MAX_RECORD_BYTES, Node, Policy,
     Record, RecordId, Tally, Time, UnverifiedRecord,
     canonical::{self, Lines},
-    message::{BankTag, GreetedBank, MAX_MESSAGE_BYTES, PROTOCOL_VERSION, ProbeAnswer},
-    record::MAX_RECORD_BYTES,
+    config::Config,
+    message::{BankTag, GreetedBank, Item, MAX_MESSAGE_BYTES, Message, PROTOCOL_VERSION, ProbeAnswer},
     run_log::MAX_RUN_STEP_BYTES,
 };
 

@@ -1,6 +1,6 @@
 //! Joins the passages of a document into one lesson, or into several parts if one could not be delivered whole.
 
-use folklore_protocol::lesson::MAX_TASK_BYTES;
+use folklore_protocol::MAX_TASK_BYTES;
 use folklore_store::run::shorten_unredacted;
 
 use super::{

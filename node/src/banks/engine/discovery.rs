@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use folklore_net::{DhtKey, Discovery};
-use folklore_protocol::{BankId, bank::Access};
+use folklore_protocol::{Access, BankId};
 
 use super::{Engine, local_bank::is_local};
 

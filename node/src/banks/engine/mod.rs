@@ -39,8 +39,8 @@ use std::{
 
 use folklore_net::{Network, NetworkEvent, NetworkHandle};
 use folklore_protocol::{
-    Admission, AuthorId, BankId, Capabilities, Config, Effect, EffectId, Event, Incoming, Known, Node, QueryEvent,
-    RecordId, run_log::RunKey, thread::ThreadEvent,
+    Admission, AuthorId, BankId, Capabilities, Effect, EffectId, Event, Incoming, Known, Node, QueryEvent, RecordId,
+    config::Config, run_log::RunKey, thread::ThreadEvent,
 };
 use folklore_store::{
     catalogue::Catalogue,

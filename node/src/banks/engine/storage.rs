@@ -2,7 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use folklore_protocol::{BankId, Item, Lesson, Record, RecordId, known::ShortId, message::ITEMS_BUDGET_BYTES};
+use folklore_protocol::{
+    BankId, Lesson, Record, RecordId, ShortId,
+    message::{ITEMS_BUDGET_BYTES, Item},
+};
 use folklore_store::{catalogue::Catalogue, storage::bank::Store};
 use rayon::prelude::*;
 

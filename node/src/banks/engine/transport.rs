@@ -2,8 +2,9 @@
 
 use folklore_net::{Address, NetworkEvent, Route};
 use folklore_protocol::{
-    AuthorId, DialTarget, Event, Item, Message, Peer, QueryEvent, QueryMessage, Reach, Time, UnverifiedRecord,
+    AuthorId, DialTarget, Event, Peer, QueryEvent, QueryMessage, Reach, Time, UnverifiedRecord,
     canonical::DecodeError,
+    message::{Item, Message},
 };
 
 use super::{Engine, neighbours};

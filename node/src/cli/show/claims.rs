@@ -1,6 +1,6 @@
 //! Words what members have claimed about a lesson, and the evidence of its authors.
 
-use folklore_protocol::{Outcome, claim::CREDIT_PREFIX};
+use folklore_protocol::{CREDIT_PREFIX, Outcome};
 use folklore_store::example;
 
 use crate::{

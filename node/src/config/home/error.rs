@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use folklore_protocol::bank::MAX_BANK_NAME_BYTES;
+use folklore_protocol::MAX_BANK_NAME_BYTES;
 
 use super::notice::DaemonNotice;
 use crate::api::{ApiError, ErrorCode};

@@ -8,9 +8,8 @@ use std::{
 use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use folklore_os::{file, private};
 use folklore_protocol::{
-    bank::MAX_BANK_NAME_BYTES,
+    AuthorId, Keypair, MAX_BANK_NAME_BYTES,
     canonical::{Lines, normalise},
-    identity::{AuthorId, Keypair},
 };
 use folklore_store::{
     redact::{Classes, redact},

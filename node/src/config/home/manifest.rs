@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fmt::Display, io};
 
-use folklore_protocol::bank::BankId;
+use folklore_protocol::BankId;
 use folklore_store::catalogue::QueryOnly;
 use serde::{Deserialize, Serialize};
 

@@ -5,7 +5,7 @@ use folklore_fixes::{
     lesson_text::{FixCondition, RULE_CONDITION},
     tags::{CORRECTION, EPISODE, NEEDS_PREFIX, RECOVERY, TEMPORARY},
 };
-use folklore_protocol::{LessonDraft, LessonKind, lesson::MAX_TAG_BYTES};
+use folklore_protocol::{LessonDraft, LessonKind, MAX_TAG_BYTES};
 use folklore_store::run::one_line;
 
 use super::{Episode, record::EpisodeError};

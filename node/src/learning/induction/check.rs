@@ -7,11 +7,9 @@ use std::collections::BTreeSet;
 
 use folklore_fixes::lesson_text::{JUDGED_LINE, PROOF_LINE};
 use folklore_protocol::{
-    Lesson, LessonDraft,
+    Lesson, LessonDraft, LessonKind, MAX_CONDITION_BYTES, MAX_CONTENT_BYTES, MAX_DOMAIN_BYTES, MAX_TAG_BYTES, MAX_TAGS,
+    MAX_TITLE_BYTES,
     canonical::{Lines, normalise, shorten},
-    lesson::{
-        LessonKind, MAX_CONDITION_BYTES, MAX_CONTENT_BYTES, MAX_DOMAIN_BYTES, MAX_TAG_BYTES, MAX_TAGS, MAX_TITLE_BYTES,
-    },
 };
 use folklore_store::{
     learn::{self, Draft, Given},

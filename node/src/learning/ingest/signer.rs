@@ -1,7 +1,7 @@
 //! Signs with the assembly routines of AWS-LC. An import signs one record per lesson, so the speed of signing matters.
 
 use aws_lc_rs::signature::Ed25519KeyPair;
-use folklore_protocol::{Keypair, identity::Signature};
+use folklore_protocol::{Keypair, Signature};
 
 /// The same key, which makes the same signatures faster.
 pub(super) fn accelerated(key: Keypair) -> Keypair {

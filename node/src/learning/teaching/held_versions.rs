@@ -1,7 +1,7 @@
 //! Keeps a lesson's history in one line while some of its versions are [held](crate::recall::fallbacks).
 
 use folklore_fixes::tags::PROPOSES_PREFIX;
-use folklore_protocol::{BankId, Claim, Evidence, History, Lesson, LessonDraft, LessonId, lesson::MAX_TAGS};
+use folklore_protocol::{BankId, Claim, Evidence, History, Lesson, LessonDraft, LessonId, MAX_TAGS};
 
 use super::{Replaced, Teacher};
 use crate::{

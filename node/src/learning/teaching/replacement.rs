@@ -3,7 +3,7 @@
 //! This is where the [`History`] of a bank is written. The new lesson is stored first, so an interruption loses neither.
 
 use folklore_fixes::tags::{FACT, FOLDS_PREFIX, PROPOSES_PREFIX, SUPERSEDES_PREFIX, Tags};
-use folklore_protocol::{BankId, Claim, History, Lesson, LessonDraft, LessonId, lesson::MAX_TAGS};
+use folklore_protocol::{BankId, Claim, History, Lesson, LessonDraft, LessonId, MAX_TAGS};
 use folklore_store::{
     learn::Draft,
     sameness::{Advice, Wording, text_hash},

@@ -10,8 +10,7 @@ use folklore_fixes::tags::{
     RECOVERY, SUPERSEDES_PREFIX, Tags,
 };
 use folklore_protocol::{
-    BankId, Evidence, History, Lesson, LessonDraft, LessonId, LessonKind,
-    lesson::{MAX_TAGS, MAX_TASK_BYTES},
+    BankId, Evidence, History, Lesson, LessonDraft, LessonId, LessonKind, MAX_TAGS, MAX_TASK_BYTES,
 };
 use folklore_store::{
     learn::Draft,

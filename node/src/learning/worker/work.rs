@@ -1,6 +1,6 @@
 //! What a job in the queue says: the model to ask, and the runs or the input that it reads.
 
-use folklore_protocol::{BankId, canonical, claim::RunDigest};
+use folklore_protocol::{BankId, RunDigest, canonical};
 use folklore_store::storage::jobs::MAX_WORK_BYTES;
 use serde::{Deserialize, Serialize};
 

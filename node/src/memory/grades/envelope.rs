@@ -8,10 +8,7 @@ use aws_lc_rs::{
     agreement::{self, PrivateKey, UnparsedPublicKey, X25519},
     error::Unspecified,
 };
-use folklore_protocol::{
-    AuthorId, Keypair,
-    identity::{self, Signature},
-};
+use folklore_protocol::{AuthorId, Keypair, Signature, verify};
 
 use crate::{api::ApiError, banks::grade_questions::ExchangeKey};
 
@@ -77,7 +74,7 @@ impl OneTimeKey {
         let (sender, rest) = plain.split_first_chunk().ok_or(EnvelopeError)?;
         let (signature, grade) = rest.split_first_chunk().ok_or(EnvelopeError)?;
         let sender = AuthorId(*sender);
-        if !identity::verify(&sender, &[SIGNING_DOMAIN, &keys, grade].concat(), &Signature(*signature)) {
+        if !verify(&sender, &[SIGNING_DOMAIN, &keys, grade].concat(), &Signature(*signature)) {
             return Err(EnvelopeError);
         }
         Ok(Opened { sender, grade: grade.to_vec(), key })

@@ -8,7 +8,7 @@ use std::{
 use folklore_fixes::tags::Tags;
 use folklore_formats::{FileError, IMPORTED, file_name, markdown};
 use folklore_os::dirs::canonicalize;
-use folklore_protocol::{BankId, Claim, Lesson, LessonId, lesson::MAX_TAG_BYTES};
+use folklore_protocol::{BankId, Claim, Lesson, LessonId, MAX_TAG_BYTES};
 use folklore_store::{sameness::wording_tag, storage::bank::BankInfo};
 
 use super::{ImportOptions, Importer, Reader, tidied::Tidied};

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_fixes::tags::PROPOSES_PREFIX;
-use folklore_protocol::{BankId, Basis, Claim, Evidence, History, Lesson, LessonDraft, LessonId, lesson::MAX_TAGS};
+use folklore_protocol::{BankId, Basis, Claim, Evidence, History, Lesson, LessonDraft, LessonId, MAX_TAGS};
 use folklore_store::catalogue::Catalogue;
 
 use super::plan::{Planner, Step};

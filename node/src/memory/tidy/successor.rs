@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use folklore_fixes::tags::PROPOSES_PREFIX;
-use folklore_protocol::{Evidence, History, Lesson, LessonDraft, LessonId, Standing, lesson::MAX_TAGS};
+use folklore_protocol::{Evidence, History, Lesson, LessonDraft, LessonId, MAX_TAGS, Standing};
 use folklore_store::learn::Draft;
 
 use super::{journal::Intent, pass::Pass, survey::Entry};

@@ -1,6 +1,6 @@
 //! Turns one file into a lesson, and checks that followers' agents would get it as it is written.
 
-use folklore_protocol::{Lesson, LessonDraft, LessonKind, lesson::MAX_TITLE_BYTES};
+use folklore_protocol::{Lesson, LessonDraft, LessonKind, MAX_TITLE_BYTES};
 use folklore_store::redact::{Classes, fires};
 
 use super::{

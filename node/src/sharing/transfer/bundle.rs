@@ -8,9 +8,7 @@ use std::{
     io::{self, Write},
 };
 
-use folklore_protocol::{
-    Admission, BankId, Incoming, LessonId, RecordId, lesson::MAX_BODY_BYTES, record::UnverifiedRecord,
-};
+use folklore_protocol::{Admission, BankId, Incoming, LessonId, MAX_BODY_BYTES, RecordId, UnverifiedRecord};
 use folklore_store::storage::bank::{BankInfo, Store};
 
 use super::{

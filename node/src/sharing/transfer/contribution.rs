@@ -2,7 +2,7 @@
 
 use std::io;
 
-use folklore_protocol::{Claim, Lesson, LessonId, Record, record::RecordFields};
+use folklore_protocol::{Claim, Lesson, LessonId, Record, RecordFields};
 
 use super::{
     armor::{self, Armored},

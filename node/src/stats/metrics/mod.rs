@@ -17,7 +17,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use folklore_protocol::{Admission, BankId, Message};
+use folklore_protocol::{Admission, BankId, message::Message};
 use parking_lot::Mutex;
 use prometheus_client::{
     collector::Collector,

@@ -15,7 +15,7 @@ use std::{
     path::{Component, Path},
 };
 
-use folklore_protocol::{Evidence, LessonDraft, LessonId, claim::MAX_INJECTED};
+use folklore_protocol::{Evidence, LessonDraft, LessonId, MAX_INJECTED};
 
 pub(crate) use self::extract::named_in;
 

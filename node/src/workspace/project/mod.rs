@@ -26,8 +26,8 @@ use std::{
 use folklore_fixes::tags::PROJECT_PREFIX;
 use folklore_os::dirs::canonicalize;
 use folklore_protocol::{
+    MAX_TAG_BYTES,
     canonical::{Lines, normalise},
-    lesson::MAX_TAG_BYTES,
 };
 use folklore_store::{
     memo::Memo,

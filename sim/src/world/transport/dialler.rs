@@ -1,6 +1,6 @@
 //! Establishes connections: the retransmissions and the timeout of a dial, and its handshake.
 
-use folklore_protocol::{DIAL_TIMEOUT_MS, PING_INTERVAL_MS};
+use folklore_protocol::config::{DIAL_TIMEOUT_MS, PING_INTERVAL_MS};
 
 use super::network::Network;
 use crate::{

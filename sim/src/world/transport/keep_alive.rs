@@ -1,6 +1,6 @@
 //! Decides when a node gives up a connection whose pings are not answered.
 
-use folklore_protocol::SILENCE_CHECK_MS;
+use folklore_protocol::config::SILENCE_CHECK_MS;
 
 use crate::{
     connection::{ConnectionId, Connections},

@@ -1,6 +1,6 @@
 //! Carries messages and closes over open connections, subject to latency, loss and partitions.
 
-use folklore_protocol::{Message, PING_INTERVAL_MS, QueryMessage};
+use folklore_protocol::{QueryMessage, config::PING_INTERVAL_MS, message::Message};
 use rand_chacha::ChaCha8Rng;
 
 use super::{backlog::Backlog, requests::OpenRequests};

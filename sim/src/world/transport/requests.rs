@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use folklore_protocol::Message;
+use folklore_protocol::message::Message;
 
 /// A request's sender, receiver, kind and number.
 type Request = (usize, usize, &'static str, u64);

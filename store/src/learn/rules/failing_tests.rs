@@ -3,7 +3,7 @@
 use super::{distinct, listed};
 use crate::learn::draft::Advice;
 use crate::run::Run;
-use folklore_protocol::lesson::LessonKind;
+use folklore_protocol::LessonKind;
 
 /// Starts each line of an outcome's reason that names a test. It is stored with runs, so never reword it.
 const PREFIX: &str = "failing test: ";

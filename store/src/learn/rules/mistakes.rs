@@ -5,7 +5,7 @@ use super::trace::{Call, Origin, Trace, ids, is_field_name, is_id};
 use super::{MAX_LISTED, distinct, listed, procedure, restrictions};
 use crate::learn::draft::Advice;
 use crate::learn::verdict::Difference;
-use folklore_protocol::lesson::LessonKind;
+use folklore_protocol::LessonKind;
 
 /// A pitfall for each kind of mistake in the run.
 pub(super) fn advice(trace: &Trace<'_>, reference: &Reference<'_>) -> Vec<Advice> {

@@ -3,7 +3,7 @@
 use super::trace::{Call, Origin, Trace, ids};
 use super::{MAX_LISTED, distinct, listed};
 use crate::learn::draft::Advice;
-use folklore_protocol::lesson::LessonKind;
+use folklore_protocol::LessonKind;
 
 /// Arguments of one call that are traced.
 const MAX_ARGUMENTS: usize = 16;

@@ -5,7 +5,7 @@ use super::trace::{Call, Trace};
 use crate::learn::draft::Advice;
 use crate::learn::verdict::{Comparison, compare, compare_with};
 use crate::run::{MAX_EXPECTED, Run};
-use folklore_protocol::lesson::LessonKind;
+use folklore_protocol::LessonKind;
 
 /// The calls that solve a task, and how a failed run differs from them.
 pub(super) struct Reference<'a> {

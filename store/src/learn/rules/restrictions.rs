@@ -8,7 +8,7 @@ use crate::learn::moves::{Effect, error_line};
 use crate::learn::quote::sentences;
 use crate::learn::verdict::differences;
 use folklore_fixes::lesson_text::with_reason;
-use folklore_protocol::lesson::LessonKind;
+use folklore_protocol::LessonKind;
 
 /// Length of a quoted restriction.
 const MAX_RULE_BYTES: usize = 200;

@@ -4,11 +4,7 @@
 //! erased and their keys are reused, so checkpointing does not grow the database. The count file tracks keys, not
 //! contents, and is unaffected by reuse.
 
-use folklore_protocol::{
-    canonical,
-    identity::{AuthorId, Keypair},
-    lesson::LessonId,
-};
+use folklore_protocol::{AuthorId, Keypair, LessonId, canonical};
 
 use super::{
     Batch, Index, Store, Written,

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use folklore_protocol::claim::RunDigest;
+use folklore_protocol::RunDigest;
 
 use super::{Forgotten, SETTING_REWRITE_OWED, Store, facts::Fact, write::Plan};
 use crate::storage::{

@@ -1,12 +1,6 @@
 //! Facts: the metadata decoded once from each value. The in-memory index is a fold over them.
 
-use folklore_protocol::{
-    bank::BankId,
-    claim::{Claim, Outcome, RunDigest},
-    identity::AuthorId,
-    lesson::LessonId,
-    record::{Record, RecordId},
-};
+use folklore_protocol::{AuthorId, BankId, Claim, LessonId, Outcome, Record, RecordId, RunDigest};
 
 use crate::storage::frame::Tree;
 

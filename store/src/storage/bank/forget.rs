@@ -12,7 +12,7 @@ use std::{
     fs,
 };
 
-use folklore_protocol::lesson::{Lesson, LessonId};
+use folklore_protocol::{Lesson, LessonId};
 
 use super::{
     RewriteError, SETTING_REVOCABLE, SETTING_REWRITE_OWED, SETTING_TRACES_OWED, Store, facts::Fact, index::Index,

@@ -2,7 +2,7 @@
 
 use std::{io, marker::PhantomData, path::Path};
 
-use folklore_protocol::{lesson::LessonId, record::RecordId};
+use folklore_protocol::{LessonId, RecordId};
 
 use super::facts::RecordFact;
 use crate::mapped::{MappedRows, RowIndex, field, row};

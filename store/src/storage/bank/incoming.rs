@@ -1,10 +1,6 @@
 //! Verifies the signatures and bodies of peers' records in parallel, before they are stored.
 
-use folklore_protocol::{
-    identity::Keys,
-    lesson::{Lesson, LessonError},
-    record::{RecordError, UnverifiedRecord},
-};
+use folklore_protocol::{Keys, Lesson, LessonError, RecordError, UnverifiedRecord};
 use rayon::prelude::*;
 
 use super::Incoming;
@@ -38,13 +34,7 @@ pub fn check(items: &[(UnverifiedRecord, Option<Vec<u8>>)]) -> Vec<Result<Incomi
 
 #[cfg(test)]
 mod tests {
-    use folklore_protocol::{
-        bank::BankId,
-        claim::{Claim, Evidence},
-        identity::Keypair,
-        lesson::LessonId,
-        record::Record,
-    };
+    use folklore_protocol::{BankId, Claim, Evidence, Keypair, LessonId, Record};
 
     use super::*;
 

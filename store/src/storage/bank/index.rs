@@ -7,7 +7,7 @@ use std::{
 };
 
 use foldhash::fast::RandomState;
-use folklore_protocol::{bank::BankId, claim::RunDigest, identity::AuthorId, lesson::LessonId, record::RecordId};
+use folklore_protocol::{AuthorId, BankId, LessonId, RecordId, RunDigest};
 
 use super::{
     BankInfo,

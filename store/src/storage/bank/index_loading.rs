@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use folklore_protocol::{bank::BankId, identity::AuthorId};
+use folklore_protocol::{AuthorId, BankId};
 
 use super::{
     facts::Fact,

@@ -4,7 +4,7 @@
 
 use std::{collections::BTreeMap, fmt, path::Path};
 
-use folklore_protocol::{claim::RunDigest, lesson::LessonId, record::RecordId};
+use folklore_protocol::{LessonId, RecordId, RunDigest};
 
 use super::{
     count::{Kinds, ValueCount},

@@ -266,10 +266,7 @@ mod tests {
 
     use folklore_os::file::FileExt;
     use folklore_protocol::{
-        claim::{Claim, Evidence},
-        identity::Keypair,
-        lesson::{Lesson, LessonDraft, LessonKind},
-        record::{Record, RecordId, UnverifiedRecord},
+        Claim, Evidence, Keypair, Lesson, LessonDraft, LessonKind, Record, RecordId, UnverifiedRecord,
     };
 
     use super::*;

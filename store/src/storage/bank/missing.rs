@@ -13,7 +13,7 @@ use std::{
 };
 
 use folklore_os::{Replacement, file::sync_parent};
-use folklore_protocol::{lesson::LessonId, record::RecordId};
+use folklore_protocol::{LessonId, RecordId};
 use parking_lot::{Mutex, MutexGuard};
 
 use super::{

@@ -2,12 +2,7 @@
 
 use std::{collections::BTreeMap, ops::Range, sync::atomic::Ordering};
 
-use folklore_protocol::{
-    bank::BankId,
-    claim::{Outcome, RunDigest},
-    lesson::{Lesson, LessonId},
-    record::{Record, RecordId, UnverifiedRecord},
-};
+use folklore_protocol::{BankId, Lesson, LessonId, Outcome, Record, RecordId, RunDigest, UnverifiedRecord};
 use parking_lot::Mutex;
 
 use super::{

@@ -9,9 +9,7 @@
 use std::collections::BTreeMap;
 
 use folklore_protocol::{
-    bank::BankId,
-    canonical,
-    identity::AuthorId,
+    AuthorId, BankId, canonical,
     run_log::{MAX_PIECES, MAX_RUN_GIVEN, MAX_RUN_STEP_BYTES, RunAbout, RunHead, RunKey, RunMark, StepPiece},
 };
 

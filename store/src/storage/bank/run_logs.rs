@@ -5,7 +5,7 @@ use std::{
     collections::{BTreeMap, HashMap},
 };
 
-use folklore_protocol::{canonical, lesson::LessonId, run_log::MAX_MARK_BYTES};
+use folklore_protocol::{LessonId, canonical, run_log::MAX_MARK_BYTES};
 
 use crate::{
     run::Step,

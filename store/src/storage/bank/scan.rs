@@ -5,13 +5,7 @@ use std::{
     thread,
 };
 
-use folklore_protocol::{
-    bank::{BankId, BankSalt},
-    canonical,
-    identity::AuthorId,
-    lesson::LessonId,
-    record::UnverifiedRecord,
-};
+use folklore_protocol::{AuthorId, BankId, BankSalt, LessonId, UnverifiedRecord, canonical};
 
 use super::{
     BankInfo, MAX_BANK_VALUE_BYTES, SETTING_OWN, SETTING_SEQ_FLOOR,

@@ -17,13 +17,7 @@ use std::{
 };
 
 use folklore_os::file::Identity;
-use folklore_protocol::{
-    bank::BankId,
-    claim::{Outcome, RunDigest},
-    identity::AuthorId,
-    lesson::LessonId,
-    record::RecordId,
-};
+use folklore_protocol::{AuthorId, BankId, LessonId, Outcome, RecordId, RunDigest};
 
 use super::{
     count::ValueCount,

@@ -2,11 +2,7 @@
 
 use std::{collections::BTreeMap, fmt, path::Path, sync::atomic::Ordering};
 
-use folklore_protocol::{
-    claim::RunDigest,
-    lesson::LessonId,
-    record::{RecordId, UnverifiedRecord},
-};
+use folklore_protocol::{LessonId, RecordId, RunDigest, UnverifiedRecord};
 
 use super::{
     Store,
@@ -282,12 +278,7 @@ fn check(reader: &mut Reader<'_>, arrival: u64, what: &CheckTarget) -> Result<()
 
 #[cfg(test)]
 mod tests {
-    use folklore_protocol::{
-        claim::{Claim, Evidence},
-        identity::Keypair,
-        lesson::{Lesson, LessonDraft, LessonKind},
-        record::Record,
-    };
+    use folklore_protocol::{Claim, Evidence, Keypair, Lesson, LessonDraft, LessonKind, Record};
 
     use super::*;
     use crate::storage::{

@@ -5,13 +5,7 @@ use std::{
     sync::atomic::Ordering,
 };
 
-use folklore_protocol::{
-    bank::BankId,
-    claim::{Claim, RunDigest},
-    identity::{AuthorId, Keypair},
-    lesson::{Lesson, LessonId},
-    record::{Record, RecordId},
-};
+use folklore_protocol::{AuthorId, BankId, Claim, Keypair, Lesson, LessonId, Record, RecordId, RunDigest};
 use parking_lot::MutexGuard;
 
 use super::{

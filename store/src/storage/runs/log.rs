@@ -8,11 +8,8 @@
 use std::{fmt, str::FromStr};
 
 use folklore_protocol::{
-    bank::BankId,
+    AuthorId, BankId, LessonId, Outcome, RunDigest,
     canonical::{self, DecodeError},
-    claim::{Outcome, RunDigest},
-    identity::AuthorId,
-    lesson::LessonId,
     run_log::{MAX_RUNS_OF_PEER, RunKey},
 };
 use serde::{Deserialize, Serialize};

@@ -9,10 +9,7 @@ mod trace;
 
 use std::{env, fs, io::Write, path::Path, process::Command};
 
-use folklore_protocol::{
-    claim::{Claim, Outcome},
-    record::Record,
-};
+use folklore_protocol::{Claim, Outcome, Record};
 use folklore_store::storage::{
     bank::{Batch, Incoming, OpenOptions, Opened, Store},
     runs::log::{Ending, Lease},

@@ -9,7 +9,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use folklore_protocol::lesson::{Lesson, LessonDraft};
+use folklore_protocol::{Lesson, LessonDraft};
 use folklore_store::search::embed::BuiltinEmbedder;
 use folklore_store::search::recall::gate::Gate;
 use folklore_store::search::recall::{EmptyReason, RankOptions, Ranker};

@@ -3,10 +3,7 @@
 use std::{collections::BTreeMap, sync::LazyLock};
 
 use folklore_models::chat::Prompt;
-use folklore_protocol::{
-    canonical::shorten,
-    lesson::{MAX_CONTENT_BYTES, MAX_TITLE_BYTES},
-};
+use folklore_protocol::{MAX_CONTENT_BYTES, MAX_TITLE_BYTES, canonical::shorten};
 use regex::Regex;
 use serde::Deserialize;
 use serde_json::Value;

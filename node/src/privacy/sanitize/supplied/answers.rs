@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_fixes::tags::Tags;
-use folklore_protocol::{LessonDraft, lesson::MAX_TAGS};
+use folklore_protocol::{LessonDraft, MAX_TAGS};
 use folklore_store::run::Step;
 
 use super::Supplied;

@@ -6,13 +6,9 @@ use folklore_fixes::{
     tags::{ERROR_PREFIX, FIX_PREFIX, PROJECT_PREFIX, TRIGGERS, Tags},
 };
 use folklore_protocol::{
-    Evidence, LessonDraft,
+    Evidence, LessonDraft, MAX_CONDITION_BYTES, MAX_CONTENT_BYTES, MAX_DOMAIN_BYTES, MAX_NAME_BYTES, MAX_TAG_BYTES,
+    MAX_TAGS, MAX_TASK_BYTES, MAX_TITLE_BYTES,
     canonical::{Lines, normalise, shorten},
-    claim,
-    lesson::{
-        MAX_CONDITION_BYTES, MAX_CONTENT_BYTES, MAX_DOMAIN_BYTES, MAX_TAG_BYTES, MAX_TAGS, MAX_TASK_BYTES,
-        MAX_TITLE_BYTES,
-    },
 };
 use folklore_store::phrases::{add_phrase, condition, phrases};
 
@@ -77,8 +73,8 @@ impl Supplied {
             draft.title = title;
         }
         withheld.count += all.withhold_from_label(&mut draft.domain, MAX_DOMAIN_BYTES);
-        withheld.count += all.withhold_from_label(&mut evidence.judged_by, claim::MAX_NAME_BYTES);
-        withheld.count += all.withhold_from_label(&mut evidence.agent, claim::MAX_NAME_BYTES);
+        withheld.count += all.withhold_from_label(&mut evidence.judged_by, MAX_NAME_BYTES);
+        withheld.count += all.withhold_from_label(&mut evidence.agent, MAX_NAME_BYTES);
         // A tag is compared whole, so one with a placeholder would be useless.
         let is_structural =
             |tag: &str| [ERROR_PREFIX, FIX_PREFIX, PROJECT_PREFIX, SCOPE_PREFIX].iter().any(|it| tag.starts_with(it));

@@ -6,8 +6,7 @@
 use std::io;
 
 use folklore_protocol::{
-    BankId, Claim, Incoming, Lesson, LessonId, Statement, canonical,
-    record::{RecordFields, UnverifiedRecord},
+    BankId, Claim, Incoming, Lesson, LessonId, RecordFields, Statement, UnverifiedRecord, canonical,
 };
 
 use crate::{

@@ -7,7 +7,7 @@ use std::{
 };
 
 use folklore_os::Replacement;
-use folklore_protocol::{Incoming, LessonId, Record, Statement, record::UnverifiedRecord};
+use folklore_protocol::{Incoming, LessonId, Record, Statement, UnverifiedRecord};
 
 use super::file::{FOLDER, LessonFile, MAX_FILE_BYTES, subject};
 use crate::{

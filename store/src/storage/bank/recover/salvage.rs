@@ -8,7 +8,7 @@ use std::{
 };
 
 use folklore_os::file::{self, FileExt, sync_parent};
-use folklore_protocol::{lesson::Lesson, record::UnverifiedRecord};
+use folklore_protocol::{Lesson, UnverifiedRecord};
 
 use super::{Paths, SEGMENT_BYTES, open_sled, snapshots};
 use crate::storage::{

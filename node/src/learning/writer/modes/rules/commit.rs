@@ -1,6 +1,6 @@
 //! What a rule has beyond any other lesson: its tags, its support, and its links to many runs.
 
-use folklore_protocol::{BankId, Evidence, LessonId, claim::MAX_INJECTED, lesson::MAX_TAGS};
+use folklore_protocol::{BankId, Evidence, LessonId, MAX_INJECTED, MAX_TAGS};
 
 use super::Rules;
 use crate::{
