@@ -1,7 +1,7 @@
 //! Prints what the built-in induction learns from trajectory files: `cargo run -p folklore-node --example lessons -- PATH...`.
 //! A path that ends in `outcomes.json` is read as the label table for the others.
 
-use folklore_formats::{Item, Outcomes, ReadOptions};
+use folklore_formats::{Item, ReadOptions, outcomes::Outcomes};
 use folklore_store::learn;
 use std::ops::ControlFlow;
 use std::path::PathBuf;

@@ -90,7 +90,7 @@ impl Step {
     }
 }
 
-impl<'a> From<&'a Step> for folklore_fixes::Step<'a> {
+impl<'a> From<&'a Step> for folklore_fixes::step::Step<'a> {
     fn from(step: &'a Step) -> Self {
         Self::new(&step.think, &step.action, &step.observation)
     }

@@ -6,10 +6,11 @@
 use folklore_store::run::{Run, RunOutcome, RunStatus};
 
 use crate::{
-    ImportNotes, NoteKind, Outcomes, RunDetails,
+    ImportNotes, NoteKind, RunDetails,
     answers::compare,
     details::DetailedRun,
     grade_notes::GradeNotes,
+    outcomes::Outcomes,
     scores::{Review, Scales},
     value::join,
 };

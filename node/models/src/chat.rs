@@ -39,7 +39,8 @@ use self::{
     request::Ordered,
 };
 pub use super::chat_provider::ChatProvider;
-use super::{CallError, Cause, Endpoint, Patience, Secret, Service, diagnosis, error::ConfigError};
+use super::{Cause, Endpoint, Secret, diagnosis, error::ConfigError};
+use crate::call::{CallError, Patience, Service};
 
 /// Longest answer that is read, bytes: a few lessons have some thousand, reasoning before them some hundred thousand.
 const MAX_ANSWER_BYTES: usize = 4 * 1024 * 1024;

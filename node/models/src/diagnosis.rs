@@ -48,7 +48,7 @@ pub enum Cause {
     Empty,
 }
 
-/// The causes of Folklore's own messages. The released [`CallError`](crate::CallError) has no field for a cause, so each
+/// The causes of Folklore's own messages. The released [`CallError`](crate::call::CallError) has no field for a cause, so each
 /// constant serves as a code, whatever its wording.
 const OWN_MESSAGES: [(&str, Cause); 7] = [
     (OVERFLOW, Cause::Overflow),

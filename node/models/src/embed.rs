@@ -22,7 +22,11 @@ use folklore_store::search::embed::EmbedderIdentity;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{CallError, ChatProvider, Endpoint, Patience, Provider, Secret, Service, chat};
+use super::{Endpoint, Provider, Secret, chat};
+use crate::{
+    call::{CallError, Patience, Service},
+    chat::ChatProvider,
+};
 
 /// Texts of one request when the configuration does not say: below the published limits of the services known (Gemini
 /// takes 100, TEI 32 by default, and a batch that is refused as too large is halved).

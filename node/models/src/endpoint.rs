@@ -5,10 +5,10 @@ use std::net::IpAddr;
 use reqwest::Url;
 
 use super::{
-    ChatProvider,
     auth::{Auth, Secret},
     error::ConfigError,
 };
+use crate::chat::ChatProvider;
 
 /// Operations that users paste along with the base URL.
 const OPERATIONS: [&str; 3] = ["/chat/completions", "/embeddings", "/messages"];

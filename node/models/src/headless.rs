@@ -12,10 +12,8 @@ mod process;
 use std::{fs, io, path::PathBuf, time::Duration};
 
 use self::environment::{Exceptions, Variables};
-use super::{
-    ChatProvider,
-    chat::{Prompt, Reply, outgoing},
-};
+use super::chat::{Prompt, Reply, outgoing};
+use crate::chat::ChatProvider;
 
 /// Set for a client that Folklore runs, and inherited by its hooks and MCP servers.
 const GUARD: &str = "FOLKLORE_BACKGROUND_AUTHOR";

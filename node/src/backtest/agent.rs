@@ -3,8 +3,9 @@
 use std::{cell::Cell, env, time::Duration};
 
 use folklore_models::{
-    CallError, Cause, ChatModel, Endpoint, Patience,
-    chat::{Prompt, estimate_tokens},
+    Cause, Endpoint,
+    call::{CallError, Patience},
+    chat::{ChatModel, Prompt, estimate_tokens},
 };
 use folklore_store::example::without_thinking;
 use serde::{Deserialize, Serialize};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use folklore_models::{CallError, Cause};
+use folklore_models::{Cause, call::CallError};
 use tokio::time::sleep;
 
 use super::Observer;

@@ -10,7 +10,7 @@ use std::{
 };
 
 use folklore_formats::table::CaseRow;
-use folklore_models::ChatProvider;
+use folklore_models::chat::ChatProvider;
 use folklore_os::{private, process};
 use folklore_store::run::RunStatus;
 use serde::{

@@ -7,7 +7,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use folklore_formats::{Found, Outcomes, ReadOptions};
+use folklore_formats::{Found, ReadOptions, outcomes::Outcomes};
 use futures::{StreamExt, TryStreamExt, stream};
 use tokio::io::AsyncReadExt;
 use tokio_util::io::ReaderStream;

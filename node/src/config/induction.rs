@@ -5,8 +5,8 @@ mod tuning;
 use std::{fmt::Display, ops::RangeInclusive, path::PathBuf};
 
 use folklore_models::{
-    ChatConfig, ChatModel, ChatProvider, Endpoint, Secret,
-    chat::{MAX_ANSWER_TOKENS, check_model_name},
+    Endpoint, Secret,
+    chat::{ChatConfig, ChatModel, ChatProvider, MAX_ANSWER_TOKENS, check_model_name},
     headless::Client,
 };
 use serde::{Deserialize, Serialize};

@@ -8,7 +8,7 @@ use std::{
 };
 
 use clap::ArgMatches;
-use folklore_models::ChatProvider;
+use folklore_models::chat::ChatProvider;
 use folklore_store::redact::{Classes, redact};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};

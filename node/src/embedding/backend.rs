@@ -5,7 +5,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use folklore_models::{CallError, Patience, Purpose, RemoteEmbedder};
+use folklore_models::{
+    call::{CallError, Patience},
+    embed::{Purpose, RemoteEmbedder},
+};
 use folklore_store::search::embed::{EmbedError, Embedder, EmbedderIdentity};
 use parking_lot::Mutex;
 use tokio::{runtime::Handle, task::spawn_blocking};

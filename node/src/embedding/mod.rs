@@ -23,7 +23,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use folklore_models::{CallError, Purpose};
+use folklore_models::{call::CallError, embed::Purpose};
 use folklore_protocol::LessonId;
 use folklore_store::{
     catalogue::{Catalogue, Unembedded},

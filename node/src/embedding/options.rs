@@ -1,6 +1,9 @@
 //! The options of an embedding service.
 
-use folklore_models::{EmbedConfig, Provider, RemoteEmbedder, Secret, embed::DEFAULT_BATCH};
+use folklore_models::{
+    Provider, Secret,
+    embed::{DEFAULT_BATCH, EmbedConfig, RemoteEmbedder},
+};
 use serde::{Deserialize, Serialize};
 
 /// Texts sent in an hour when the configuration does not say: a stranger who floods the bank costs no more than this.

@@ -19,7 +19,7 @@ use std::{
     sync::Arc,
 };
 
-use folklore_formats::{FileError, Item, Outcomes, ReadOptions, RunDetails};
+use folklore_formats::{FileError, Item, ReadOptions, RunDetails, outcomes::Outcomes};
 use folklore_protocol::{LessonDraft, canonical::shorten};
 use folklore_store::run::{Run, one_line};
 use tokio::sync::mpsc;

@@ -2,7 +2,7 @@
 
 use std::{cmp::Reverse, sync::Arc};
 
-use folklore_fixes::{Analysis, Step, corrections};
+use folklore_fixes::{Analysis, corrections, step::Step};
 
 use super::runs::to_detail;
 use crate::{

@@ -8,8 +8,9 @@ use std::time::{Duration, Instant};
 use fake_model::{Act, Fake, Generation, LIMIT_COSTS, asked, good_answer};
 use fake_service::patience;
 use folklore_models::{
-    CallError, ChatConfig, ChatModel, ChatProvider, Patience, Secret,
-    chat::{Prompt, Reply},
+    Secret,
+    call::{CallError, Patience},
+    chat::{ChatConfig, ChatModel, ChatProvider, Prompt, Reply},
 };
 
 fn model(fake: &Fake, provider: ChatProvider) -> ChatModel {

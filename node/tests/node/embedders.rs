@@ -7,7 +7,9 @@ use std::time::Duration;
 use axum::{body::Body, http::Response};
 use fake_service::{breaks_off, is_slow, patience, refuses, says};
 use folklore_models::{
-    CallError, EmbedConfig, Patience, Provider, Purpose, RemoteEmbedder, Secret, embed::DEFAULT_BATCH,
+    Provider, Secret,
+    call::{CallError, Patience},
+    embed::{DEFAULT_BATCH, EmbedConfig, Purpose, RemoteEmbedder},
 };
 use serde_json::{Value, json};
 

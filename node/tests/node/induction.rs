@@ -11,7 +11,7 @@ use std::{
 
 use common::Running;
 use fake_model::{Act, Fake, good_answer};
-use folklore_models::ChatProvider;
+use folklore_models::chat::ChatProvider;
 use folklore_node::{
     api::Ask,
     config::{home::Home, induction::InductionOptions, settings::UpOptions},

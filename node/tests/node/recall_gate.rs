@@ -10,7 +10,7 @@ use std::fs;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
-use folklore_formats::{Item, Outcomes, ReadOptions};
+use folklore_formats::{Item, ReadOptions, outcomes::Outcomes};
 use folklore_store::learn;
 use folklore_store::run::Run;
 use folklore_tests::inputs::required_data;

@@ -130,7 +130,7 @@ impl ToolError {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Recovery, Step, failure, lookup_tags, recoveries};
+    use crate::{Recovery, failure, lookup_tags, recoveries, step::Step};
 
     const CALL: &str = r#"start_mister {"zone":3}"#;
     const MESSAGE: &str = "Greenhouse vents are sealed";

@@ -1,8 +1,8 @@
 //! Invented runs in the wording of real tools, with the episodes and causes that each must or must not give.
 
 use folklore_fixes::{
-    Analysis, CauseKind, Ending, EpisodeTracker, ErrorSignature, Step, causes, causes_in, contradicts, dependencies,
-    episodes, failure, lookup_tags,
+    Analysis, CauseKind, Ending, EpisodeTracker, ErrorSignature, causes, causes_in, contradicts, dependencies,
+    episodes, failure, lookup_tags, step::Step,
 };
 use proptest::prelude::*;
 

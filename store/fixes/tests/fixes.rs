@@ -1,7 +1,7 @@
 //! Invented runs in the wording of real tools, with the advice that each must or must not give.
 
 use folklore_fixes::{
-    ErrorSignature, Recovery, Step, ToolKind, applies_fix, corrections, failure, lookup_tags, recoveries,
+    ErrorSignature, Recovery, ToolKind, applies_fix, corrections, failure, lookup_tags, recoveries, step::Step,
 };
 use proptest::prelude::*;
 

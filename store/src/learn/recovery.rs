@@ -1,6 +1,6 @@
 //! Lessons that need no outcome label: errors that a run recovered from, and a user's standing corrections.
 
-use folklore_fixes::{Recovery, Step, corrections, failure, lesson_text, recoveries, tags};
+use folklore_fixes::{Recovery, corrections, failure, lesson_text, recoveries, step::Step, tags};
 use folklore_protocol::{Evidence, Outcome};
 use folklore_protocol::{LessonDraft, LessonKind, MAX_CONDITION_BYTES, MAX_DOMAIN_BYTES, MAX_TITLE_BYTES};
 

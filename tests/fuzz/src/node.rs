@@ -2,7 +2,7 @@
 
 use std::ops::ControlFlow;
 
-use folklore_formats::{Item, Outcomes, ReadOptions};
+use folklore_formats::{Item, ReadOptions, outcomes::Outcomes};
 use folklore_net::Address;
 use folklore_node::{
     api::ticket::Ticket,

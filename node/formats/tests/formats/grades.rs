@@ -2,7 +2,7 @@
 
 use std::{fs, ops::ControlFlow};
 
-use folklore_formats::{ImportNotes, Item, Outcomes, ReadOptions, RunDetails, read_with_details};
+use folklore_formats::{ImportNotes, Item, ReadOptions, RunDetails, outcomes::Outcomes, read_with_details};
 use folklore_store::run::{
     Run,
     RunStatus::{self, Failure, Partial, Success, Unknown},

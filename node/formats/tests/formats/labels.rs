@@ -1,6 +1,6 @@
 //! Which runs a row of a label table applies to.
 
-use folklore_formats::Outcomes;
+use folklore_formats::outcomes::Outcomes;
 use folklore_store::run::{Run, RunStatus};
 
 fn status(rows: &str, agent: &str) -> RunStatus {

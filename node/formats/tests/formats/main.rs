@@ -2,7 +2,7 @@
 //!
 //! A binary of its own, because some tests measure the peak memory of the process.
 
-use folklore_formats::{self as formats, BankLesson, FileError, FileSummary, Item, Outcomes, ReadOptions};
+use folklore_formats::{self as formats, BankLesson, FileError, FileSummary, Item, ReadOptions, outcomes::Outcomes};
 use folklore_store::run::{Run, RunStatus};
 use folklore_tests::inputs::required_data;
 use std::fs;

@@ -8,7 +8,10 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::{ChatModel, ChatProvider, Prompt, check_model_name};
-use crate::{CallError, Cause, Patience};
+use crate::{
+    Cause,
+    call::{CallError, Patience},
+};
 
 const DATE_BYTES: usize = "2000-01-01".len();
 

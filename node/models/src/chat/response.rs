@@ -7,8 +7,7 @@ use serde_json::{Value, json};
 
 use super::{Asked, ChatModel, ChatProvider, dialect::Dialect, request::Ordered};
 use crate::{
-    CallError, Patience,
-    call::excerpt,
+    call::{CallError, Patience, excerpt},
     diagnosis::{CUT_OFF, EMPTY, FILTERED, GREEDY_LOOP, LOOPING, OVERFLOW, SUSPENDED},
 };
 

@@ -6,7 +6,7 @@ use std::{
 };
 
 use clap::Args;
-use folklore_models::ChatProvider;
+use folklore_models::chat::ChatProvider;
 
 use crate::{
     api::{Answer, ApiError},

@@ -4,8 +4,9 @@ use std::{cmp::Reverse, path::Path, time::Duration};
 
 use super::options::SiteArgs;
 use folklore_models::{
-    CallError, ChatModel, ChatProvider, Endpoint, Patience,
-    chat::{ModelProblem, Prompt},
+    Endpoint,
+    call::{CallError, Patience},
+    chat::{ChatModel, ChatProvider, ModelProblem, Prompt},
 };
 
 use crate::{

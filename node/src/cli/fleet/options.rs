@@ -10,7 +10,10 @@ use clap::{
     Args,
     builder::{BoolishValueParser, TypedValueParser},
 };
-use folklore_models::{ChatProvider, Endpoint, Secret, chat::check_model_name};
+use folklore_models::{
+    Endpoint, Secret,
+    chat::{ChatProvider, check_model_name},
+};
 use folklore_net::{Address, Scope};
 use reqwest::Url;
 use serde_json::json;

@@ -219,7 +219,7 @@ impl Recorder {
         // The conversations of an unattended run are equals, and any of them may come first.
         let is_main = event.subagent.is_none() || session.origin.unattended;
         let is_task = is_main && action == PROMPT_ACTION && session.task.is_empty() && session.steps == 0;
-        let turn = [folklore_fixes::Step::new("", &action, &observation)];
+        let turn = [folklore_fixes::step::Step::new("", &action, &observation)];
         let rules = if is_task { corrections(&observation, &[]) } else { corrections("", &turn) };
         let mut entries = vec![if is_task {
             Entry::Task { event: id, at_ms, text: observation }

@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use folklore_models::{
-    CallError, Cause, ChatModel, Patience,
-    chat::{Asked, MAX_ANSWER_TOKENS, Prompt, Reply, Schemas, estimate_tokens},
+    Cause,
+    call::{CallError, Patience},
+    chat::{Asked, ChatModel, MAX_ANSWER_TOKENS, Prompt, Reply, Schemas, estimate_tokens},
     headless::{ClientError, ClientModel},
 };
 use folklore_store::storage::jobs::JobId;

@@ -9,7 +9,8 @@ use super::{
     work::Plan,
 };
 use folklore_models::{
-    CallError, Cause,
+    Cause,
+    call::CallError,
     chat::{Prompt, Schemas},
     headless::ClientError,
 };

@@ -3,7 +3,7 @@
 use std::{path::PathBuf, time::Duration};
 
 use super::Induction;
-use folklore_models::{ChatModel, headless::ClientModel};
+use folklore_models::{chat::ChatModel, headless::ClientModel};
 
 use crate::config::induction::Target;
 

@@ -6,7 +6,11 @@ use std::{
     time::{Duration, Instant},
 };
 
-use folklore_models::{CallError, Cause, call::half_random, headless::ClientError};
+use folklore_models::{
+    Cause,
+    call::{CallError, half_random},
+    headless::ClientError,
+};
 use folklore_store::storage::jobs::{Job, JobId};
 use parking_lot::Mutex;
 use tokio::{sync::Notify, task::JoinSet};

@@ -1,6 +1,6 @@
 //! Stores a hook conversation as a finished run, and queues the model's jobs about it.
 
-use folklore_models::{ChatProvider, Endpoint};
+use folklore_models::{Endpoint, chat::ChatProvider};
 use folklore_protocol::{BankId, Outcome, RunDigest};
 use folklore_store::run::{Run, digest_hex};
 

@@ -12,7 +12,7 @@ use axum::{
     body::{Body, Bytes},
     http::{HeaderMap, Response, Uri},
 };
-use folklore_models::Patience;
+use folklore_models::call::Patience;
 use serde_json::Value;
 
 /// A request: its path and query, headers and body.

@@ -2,7 +2,10 @@
 
 use std::time::{Duration, SystemTime};
 
-use folklore_models::{ChatConfig, ChatModel, ChatProvider, Secret, chat::Prompt};
+use folklore_models::{
+    Secret,
+    chat::{ChatConfig, ChatModel, ChatProvider, Prompt},
+};
 use serde_json::{Value, json};
 
 use super::{Site, assert_fell_back, completion, error, induce, reply, serve};

@@ -1,6 +1,9 @@
 //! Long and poisonous texts, Vertex AI, proxies and certificates.
 
-use folklore_models::{EmbedConfig, Provider, Purpose, RemoteEmbedder};
+use folklore_models::{
+    Provider,
+    embed::{EmbedConfig, Purpose, RemoteEmbedder},
+};
 use folklore_store::search::embed::{BUILTIN_DIM, BuiltinEmbedder, Embedder};
 use folklore_tests::Node;
 use serde_json::{Value, json};

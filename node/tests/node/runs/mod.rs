@@ -1,6 +1,6 @@
 //! Runs for tests, read from files.
 
-use folklore_formats::{Item, Outcomes, ReadOptions};
+use folklore_formats::{Item, ReadOptions, outcomes::Outcomes};
 use folklore_store::run::Run;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
