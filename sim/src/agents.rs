@@ -14,7 +14,7 @@ use crate::{
     seeds::{self, Purpose, WORLD},
 };
 
-pub use families::{Families, FamiliesError, Family};
+use self::families::{Families, FamiliesError};
 
 /// Agents of one node that are told apart by their streams of tasks.
 const AGENTS_A_NODE: u64 = 1 << 20;

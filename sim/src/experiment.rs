@@ -21,7 +21,10 @@ use std::collections::BTreeMap;
 use folklore_protocol::{BankId, LessonId, RecordId, Root};
 
 use crate::{
-    agents::{self, Families, FamiliesError, Task},
+    agents::{
+        self, Task,
+        families::{Families, FamiliesError},
+    },
     checks::Violation,
     disk::Disk,
     fact::Fact,

@@ -35,15 +35,3 @@ pub mod swarm;
 pub mod sweep;
 pub mod trace;
 pub mod world;
-
-pub use checks::{Checks, Violation};
-pub use disk::{Disk, DiskFaults};
-pub use experiment::{RunEnd, RunError};
-pub use fact::Fact;
-pub use link::{Burst, Link, Links, Passage, Split};
-pub use measure::{Meter, RunFigures};
-pub use observe::{Class, LossCause, Observed, Observer};
-pub use plant::Plant;
-pub use results::{Results, StudyResults};
-pub use scenario::{Arm, Scenario, ScenarioError, Study};
-pub use world::{Counters, World, WorldConfig, hostile};

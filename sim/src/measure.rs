@@ -21,7 +21,6 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-pub use crate::figures;
 use crate::{
     observe::{Observed, Observer, Sample},
     scenario::{Arm, Scenario},

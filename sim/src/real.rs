@@ -20,7 +20,7 @@ mod tape;
 use std::{path::Path, sync::atomic::AtomicBool, time::Duration};
 
 use crate::{
-    agents::FamiliesError,
+    agents::families::FamiliesError,
     measure::{Meter, summary::RunRow},
     results::Ended,
     scenario::{Arm, FaultKind, Scenario, units::duration_text},

@@ -5,8 +5,8 @@ use std::{collections::BTreeMap, path::Path};
 use serde::{Deserialize, Serialize};
 
 use crate::{
+    figures,
     measure::{
-        figures,
         paths::Paths,
         stats::Interval,
         summary::{self, Band, BandSum, RunRow},

@@ -201,7 +201,7 @@ impl World {
         &mut self.storage.disks[n].faults
     }
 
-    /// Assigns nodes to sites and sets the links between sites; see [`Links::place`](crate::Links::place).
+    /// Assigns nodes to sites and sets the links between sites; see [`Links::place`](crate::link::Links::place).
     pub fn place_sites(&mut self, site_of: Vec<u16>, between: Vec<Link>) {
         self.network.links.place(site_of, between);
     }

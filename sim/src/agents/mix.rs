@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::Families;
-use crate::scenario::Workload;
+use crate::{agents::families::Families, scenario::Workload};
 
 /// An error lists at most this many domains.
 const MAX_LISTED: usize = 20;

@@ -4,10 +4,10 @@ use folklore_protocol::Lesson;
 
 use super::{Call, Experiment};
 use crate::{
-    hostile::Attack,
     link::{Passage, Split},
     observe::Observed,
     scenario::FaultKind,
+    world::hostile::Attack,
 };
 
 /// A withholder acts by leaving things undone; its timer does nothing, this often, milliseconds.

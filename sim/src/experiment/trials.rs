@@ -13,7 +13,7 @@ use folklore_protocol::{
 use self::{curriculum::Curriculum, view::ResultsView};
 use super::{Experiment, OWNER};
 use crate::{
-    agents::{Families, Task},
+    agents::{Task, families::Families},
     observe::{Observed, Sample},
     scenario::{Giving, Study, TrialSetup},
     seeds,

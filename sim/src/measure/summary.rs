@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Curve, figures, stats::Interval};
-use crate::scenario::Arm;
+use super::{Curve, stats::Interval};
+use crate::{figures, scenario::Arm};
 
 /// The curves whose values are at most 1.
 const SHARE_CURVES: &[&str] = &["repeat_failure_rate", "repeat_failure_rate_by_window", "made_up", "held_share"];

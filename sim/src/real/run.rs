@@ -28,7 +28,7 @@ use super::{
     tape::{self, Key, Seen},
 };
 use crate::{
-    agents::{self, Families, Task},
+    agents::{self, Task, families::Families},
     experiment::{self, faults::split_of},
     link::{Link, Links},
     observe::{Observed, Observer},

@@ -4,11 +4,8 @@ use std::fmt::Write;
 
 use super::number;
 use crate::{
-    measure::{
-        figures::{self, Better},
-        stats::Interval,
-        summary,
-    },
+    figures::{self, Better},
+    measure::{stats::Interval, summary},
     results::Results,
     scenario::Arm,
 };

@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use super::{columns::Column, setting::Clock};
 use crate::{
-    measure::figures,
+    figures,
     sweep::{GridResults, SweepResults},
 };
 

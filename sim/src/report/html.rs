@@ -12,11 +12,8 @@ use super::{
     svg::escaped,
 };
 use crate::{
-    measure::{
-        figures::{self, Better},
-        stats::Interval,
-        summary,
-    },
+    figures::{self, Better},
+    measure::{stats::Interval, summary},
     results::{Results, StudyResults, Verdict},
     scenario::Arm,
 };

@@ -1,7 +1,7 @@
 //! Simulated disks apply the daemon's admission rule.
 
 use folklore_protocol::{Access, BankId, Claim, Policy, message::Message};
-use folklore_sim::{World, WorldConfig};
+use folklore_sim::world::{World, WorldConfig};
 
 const MINUTE: u64 = 60_000;
 

@@ -4,7 +4,7 @@ use crate::figures;
 
 use figures::MESH as NODES;
 use folklore_protocol::BankId;
-use folklore_sim::{World, WorldConfig};
+use folklore_sim::world::{World, WorldConfig};
 
 #[test]
 fn a_mesh_of_thirty_passes_a_record_on_with_few_copies() {

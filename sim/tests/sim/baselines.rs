@@ -2,7 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use folklore_sim::{Arm, Study, runner};
+use folklore_sim::{
+    runner,
+    scenario::{Arm, Study},
+};
 
 /// The server is at site a, which is cut off from the single node of site b for the second hour.
 fn figures(arm: Arm, agents_at_a: usize, change: impl Fn(&mut Study)) -> BTreeMap<String, f64> {

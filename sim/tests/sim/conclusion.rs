@@ -1,10 +1,10 @@
 //! The sentence that opens a report claims only what the intervals support.
 
 use folklore_sim::{
-    Arm, Results, RunFigures, Study, StudyResults,
-    measure::summary::RunRow,
+    measure::{RunFigures, summary::RunRow},
     report,
-    results::{Ended, Gathering},
+    results::{Ended, Gathering, Results, StudyResults},
+    scenario::{Arm, Study},
     sweep::Sweep,
 };
 

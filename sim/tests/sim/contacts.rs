@@ -2,7 +2,12 @@
 
 use std::fs;
 
-use folklore_sim::{Arm, Observed, Study, experiment, trace::Trace};
+use folklore_sim::{
+    experiment,
+    observe::Observed,
+    scenario::{Arm, Study},
+    trace::Trace,
+};
 use tempfile::TempDir;
 
 use crate::cli;

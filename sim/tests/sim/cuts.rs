@@ -1,6 +1,10 @@
 //! Recurring cuts are each measured, however the file writes them.
 
-use folklore_sim::{Arm, Meter, Observed, Observer, RunFigures, Study};
+use folklore_sim::{
+    measure::{Meter, RunFigures},
+    observe::{Observed, Observer},
+    scenario::{Arm, Study},
+};
 
 /// Each cuts the link from 10 to 30 s, and from 50 to 70 s.
 const SAME_CUTS: [&str; 3] = [

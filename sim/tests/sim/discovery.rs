@@ -2,7 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use folklore_sim::{Arm, Study, results::Ended, runner};
+use folklore_sim::{
+    results::Ended,
+    runner,
+    scenario::{Arm, Study},
+};
 
 fn run(text: &str, arm: Arm) -> Ended {
     runner::run_seed(&Study::parse("test", text).unwrap(), arm, 1).unwrap()

@@ -3,7 +3,12 @@
 
 use std::collections::BTreeSet;
 
-use folklore_sim::{Arm, Observed, Scenario, Study, agents::Families, experiment};
+use folklore_sim::{
+    agents::families::Families,
+    experiment,
+    observe::Observed,
+    scenario::{Arm, Scenario, Study},
+};
 use folklore_tests::inputs::required_data;
 
 type Seen = Vec<(u64, Observed)>;

@@ -1,8 +1,8 @@
 //! The files that other programs read.
 
 use folklore_sim::{
-    Results,
     figures::{self, Unit},
+    results::Results,
 };
 use serde_json::Value;
 

@@ -5,7 +5,10 @@ use folklore_protocol::{
     config::Config,
     message::{Item, Message},
 };
-use folklore_sim::{Link, World, WorldConfig, world::lesson};
+use folklore_sim::{
+    link::Link,
+    world::{World, WorldConfig, lesson},
+};
 
 const MINUTE: u64 = 60_000;
 

@@ -1,7 +1,7 @@
 //! Members of a bank that know one node alone find each other through it, and do without it from then on.
 
 use folklore_protocol::{BankId, config::Config};
-use folklore_sim::{World, WorldConfig};
+use folklore_sim::world::{World, WorldConfig};
 
 const MINUTE: u64 = 60_000;
 

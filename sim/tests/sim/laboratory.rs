@@ -8,9 +8,10 @@ use std::{
 };
 
 use folklore_sim::{
-    Arm, Results, Scenario, Study, report,
-    report::compare::compare,
+    report::{self, compare::compare},
+    results::Results,
     runner::{RunnerError, run_all},
+    scenario::{Arm, Scenario, Study},
     shrink::shrink,
 };
 

@@ -1,10 +1,13 @@
 //! The mailbox, and nodes that sleep outside their shifts.
 
 use folklore_sim::{
-    Arm, Observed, Study, baseline,
+    baseline,
     experiment::{MAILBOX_DELIVERS, ROOTS_ARE_EQUAL},
     measure::summary::RunRow,
-    runner, shrink,
+    observe::Observed,
+    runner,
+    scenario::{Arm, Study},
+    shrink,
 };
 
 const MINUTE_MS: u64 = 60_000;

@@ -1,6 +1,11 @@
 //! Checks each metric against a synthetic event stream with known results.
 
-use folklore_sim::{Arm, Class, LossCause, Meter, Observed, Observer, RunFigures, Study, measure::figures};
+use folklore_sim::{
+    figures,
+    measure::{Meter, RunFigures},
+    observe::{Class, LossCause, Observed, Observer},
+    scenario::{Arm, Study},
+};
 
 /// Two sites of two nodes, cut from 100 s to 200 s, hostile node 4 at a third site that is not measured.
 const FILE: &str = r#"

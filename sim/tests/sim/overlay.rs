@@ -1,7 +1,13 @@
 //! Nodes keep a few neighbours each, and their banks stay connected.
 
 use folklore_protocol::BankId;
-use folklore_sim::{World, WorldConfig, experiment::ROOTS_ARE_EQUAL, link::Link, plant::PolicyBug, swarm};
+use folklore_sim::{
+    experiment::ROOTS_ARE_EQUAL,
+    link::Link,
+    plant::PolicyBug,
+    swarm,
+    world::{World, WorldConfig},
+};
 
 const MINUTE: u64 = 60_000;
 const SITES: usize = 3;

@@ -3,7 +3,12 @@
 
 use std::collections::BTreeSet;
 
-use folklore_sim::{Checks, Link, Plant, World, WorldConfig, checks};
+use folklore_sim::{
+    checks::{self, Checks},
+    link::Link,
+    plant::Plant,
+    world::{World, WorldConfig},
+};
 
 const NODES: usize = 5;
 

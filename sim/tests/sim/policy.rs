@@ -2,15 +2,15 @@
 
 use folklore_protocol::{Claim, Evidence, Keypair, Record, Statement, config::Config};
 use folklore_sim::{
-    Arm, Study, World, WorldConfig, baseline,
+    baseline,
     experiment::{CURRENT_VERSIONS_ARE_EQUAL, NOTHING_REVOKED_SERVED, REMOVED_GET_NOTHING, VISIBLE_BANKS_ARE_EQUAL},
     measure::summary::RunRow,
     plant::PolicyBug,
     runner,
-    scenario::{Tactic, shipped},
+    scenario::{Arm, Study, Tactic, shipped},
     shrink::shrink_study,
     swarm,
-    world::lesson,
+    world::{World, WorldConfig, lesson},
 };
 
 fn built_in(name: &str) -> Study {

@@ -1,9 +1,6 @@
 //! The scenario file as somebody meets it who writes one: what is read, and what an error says.
 
-use folklore_sim::{
-    Arm, Scenario, Study,
-    scenario::{Burst, FaultKind},
-};
+use folklore_sim::scenario::{Arm, Burst, FaultKind, Scenario, Study};
 
 const TWO_SITES: &str = r#"
 about = "Two sites."

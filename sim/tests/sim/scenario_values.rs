@@ -2,9 +2,9 @@
 
 use std::fmt::Debug;
 
-use folklore_sim::{
+use folklore_sim::scenario::{
+    FaultKind::{self, *},
     Study,
-    scenario::FaultKind::{self, *},
 };
 
 /// Every table with values other than the defaults, in the form that `Study::to_toml` writes.

@@ -2,7 +2,10 @@
 
 use std::sync::Arc;
 
-use folklore_sim::{Arm, Study, report, runner, scenario::shipped};
+use folklore_sim::{
+    report, runner,
+    scenario::{Arm, Study, shipped},
+};
 
 fn built_in(name: &str) -> Study {
     Study::parse(name, shipped::text(name).unwrap()).unwrap()

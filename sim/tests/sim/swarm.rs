@@ -2,9 +2,10 @@
 //! is found and made small.
 
 use folklore_sim::{
-    Plant, Study,
     checks::HELD_IS_DURABLE,
     experiment::{NOTHING_FORGED, ROOTS_ARE_EQUAL},
+    plant::Plant,
+    scenario::Study,
     shrink::{MAX_RUNS, shrink_study},
     swarm::{self, draw},
 };

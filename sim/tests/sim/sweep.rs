@@ -1,6 +1,9 @@
 //! `run --sweep`.
 
-use folklore_sim::{Study, scenario::shipped, sweep::Sweep};
+use folklore_sim::{
+    scenario::{Study, shipped},
+    sweep::Sweep,
+};
 use serde_json::Value;
 
 use crate::cli::{SMALL, run, written};

@@ -2,7 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use folklore_sim::{Arm, Study, baseline, experiment::FINDINGS_ARE_EQUAL, plant::PolicyBug, runner, scenario::shipped};
+use folklore_sim::{
+    baseline,
+    experiment::FINDINGS_ARE_EQUAL,
+    plant::PolicyBug,
+    runner,
+    scenario::{Arm, Study, shipped},
+};
 
 const SEEDS: [u64; 3] = [1, 2, 3];
 

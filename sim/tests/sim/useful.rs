@@ -1,7 +1,7 @@
 //! Useful ones first: what a node has after a short contact is what it was worth having first.
 
 use folklore_protocol::{BankId, UnverifiedRecord, config::Config};
-use folklore_sim::{World, WorldConfig, world::lesson};
+use folklore_sim::world::{World, WorldConfig, lesson};
 
 const MINUTE: u64 = 60_000;
 /// Records in a row of one author, before the others teach: a bulk import.

@@ -1,6 +1,11 @@
 //! What simulated agents work on, and what they are given.
 
-use folklore_sim::{Arm, Observed, Study, agents::Families, runner};
+use folklore_sim::{
+    agents::families::Families,
+    observe::Observed,
+    runner,
+    scenario::{Arm, Study},
+};
 
 use crate::cli::{SMALL, run, written};
 

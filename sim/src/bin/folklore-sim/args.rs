@@ -3,7 +3,11 @@
 use std::path::PathBuf;
 
 use clap::{Args as ClapArgs, Parser, Subcommand, ValueEnum};
-use folklore_sim::{Arm, Plant, Study, plant::PolicyBug, scenario::units, sweep::Sweep};
+use folklore_sim::{
+    plant::{Plant, PolicyBug},
+    scenario::{Arm, Study, units},
+    sweep::Sweep,
+};
 
 const EXIT_CODES: &str = "Exit codes: 0 success · 1 an expectation or the run failed · 2 invalid arguments \
              or scenario · 4 scenario or file not found";

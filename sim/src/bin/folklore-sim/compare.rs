@@ -1,6 +1,10 @@
 //! `folklore-sim compare`.
 
-use folklore_sim::{Arm, Results, report::compare as comparing, results::ResultsError};
+use folklore_sim::{
+    report::compare as comparing,
+    results::{Results, ResultsError},
+    scenario::Arm,
+};
 
 use crate::{Failure, args::CompareArgs, say};
 

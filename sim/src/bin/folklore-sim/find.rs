@@ -3,8 +3,7 @@
 use std::path::Path;
 
 use folklore_sim::{
-    ScenarioError, Study,
-    scenario::shipped,
+    scenario::{ScenarioError, Study, shipped},
     swarm,
     trace::{Trace, TraceError},
 };

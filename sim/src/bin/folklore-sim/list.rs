@@ -1,6 +1,9 @@
 //! `folklore-sim scenarios` and `folklore-sim figures`.
 
-use folklore_sim::{Study, measure::figures, scenario::shipped};
+use folklore_sim::{
+    figures,
+    scenario::{Study, shipped},
+};
 
 use crate::{Failure, args::ScenariosArgs, say};
 

@@ -3,12 +3,12 @@
 use std::path::Path;
 
 use folklore_sim::{
-    Arm,
     real::{
         self,
         own_agent::{AgentArm, AgentError, AgentStudy},
     },
     report,
+    scenario::Arm,
 };
 
 use crate::{Failure, args::RunArgs, run};

@@ -2,7 +2,12 @@
 
 use std::io::{BufWriter, Write};
 
-use folklore_sim::{Arm, Observed, Observer, runner, swarm};
+use folklore_sim::{
+    observe::{Observed, Observer},
+    runner,
+    scenario::Arm,
+    swarm,
+};
 use serde::Serialize;
 
 use crate::{Failure, args::ReplayArgs, find, say};

@@ -10,12 +10,13 @@ use std::{
 };
 
 use folklore_sim::{
-    Arm, Study, StudyResults, agents, baseline,
+    agents, baseline,
     measure::summary::RunRow,
     real::{self, RealError},
     report,
+    results::StudyResults,
     runner::{self, RunnerError},
-    scenario::{MAX_SEEDS, Options},
+    scenario::{Arm, MAX_SEEDS, Options, Study},
 };
 use indicatif::{ProgressBar, ProgressStyle};
 use serde::Serialize;

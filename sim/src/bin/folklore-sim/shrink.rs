@@ -1,6 +1,6 @@
 //! `folklore-sim shrink`.
 
-use folklore_sim::{Study, shrink as shrinking};
+use folklore_sim::{scenario::Study, shrink as shrinking};
 use indicatif::ProgressBar;
 
 use crate::{Failure, args::ShrinkArgs, find, say};

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::Ordering;
 
-use folklore_sim::{Study, figures, report, sweep::Sweep};
+use folklore_sim::{figures, report, scenario::Study, sweep::Sweep};
 
 use crate::{
     Failure,

@@ -6,7 +6,7 @@ use folklore_protocol::LessonId;
 use rand_chacha::ChaCha8Rng;
 
 use crate::{
-    agents::{Families, Task},
+    agents::{Task, families::Families},
     observe::LessonEffect,
     scenario::TrialSetup,
     seeds, world,

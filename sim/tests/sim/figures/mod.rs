@@ -2,7 +2,10 @@
 #![allow(dead_code, reason = "each test uses one of them")]
 
 use folklore_protocol::{BankId, Claim, Evidence, Keypair, Record};
-use folklore_sim::{Link, World, WorldConfig, world::lesson};
+use folklore_sim::{
+    link::Link,
+    world::{World, WorldConfig, lesson},
+};
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};
 
@@ -121,7 +124,7 @@ fn copies_of(seed: u64, link: Link) -> f64 {
     assert!(world.agree(&bank, 0..MESH));
     let copies = (world.counters().record_copies - before.record_copies) as f64 / (200.0 * (MESH - 1) as f64);
     let spent = |kind: &str| {
-        let of = |counters: &folklore_sim::Counters| counters.messages.get(kind).copied().unwrap_or_default();
+        let of = |counters: &folklore_sim::world::Counters| counters.messages.get(kind).copied().unwrap_or_default();
         of(world.counters()) - of(&before)
     };
     let [push, records, have, graft, prune] = ["push", "records", "have", "graft", "prune"].map(spent);

@@ -3,7 +3,11 @@
 
 use std::collections::BTreeSet;
 
-use folklore_sim::{Arm, Class, Observed, Observer, Scenario, runner::Ending, scenario::FaultKind};
+use folklore_sim::{
+    observe::{Class, Observed, Observer},
+    runner::Ending,
+    scenario::{Arm, FaultKind, Scenario},
+};
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};
 
