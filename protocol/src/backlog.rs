@@ -38,7 +38,7 @@ impl Backlog {
         let storage_requests = SERVED_PER_PEER * self.connected + (MAX_ADMITTING + MAX_FETCH) * self.banks;
         let bounds = [
             ("peers", self.peers, MAX_PEERS),
-            ("storage_requests", self.storage_requests, storage_requests),
+            ("storage requests", self.storage_requests, storage_requests),
             ("wanted", self.wanted, MAX_WANTED),
             // Fetches in flight when the limit is reached may still return full batches.
             ("admitting", self.admitting, MAX_ADMITTING + REQUESTS_PER_PEER * MAX_FETCH * self.connected.max(1)),

@@ -138,8 +138,8 @@ pub use message::{Item, Message};
 pub use model::{
     admission::{AuthorUsage, Usage},
     bank::{
-        Access, BankId, DEFAULT_RECORDS_PER_AUTHOR, MAX_BANK_NAME_BYTES, MAX_POLICY_KEYS, MAX_PRINCIPAL_NAME_BYTES,
-        MAX_PRINCIPALS, PUBLIC_SALT, Policy, Principal,
+        Access, BankId, BankSalt, DEFAULT_RECORDS_PER_AUTHOR, MAX_BANK_NAME_BYTES, MAX_POLICY_KEYS,
+        MAX_PRINCIPAL_NAME_BYTES, MAX_PRINCIPALS, PUBLIC_SALT, Policy, Principal,
     },
     claim::{
         CREDIT_PREFIX, Claim, Evidence, MAX_INJECTED, MAX_NAME_BYTES, MAX_REASON_BYTES, Outcome, RunDigest, Verdict,

@@ -398,11 +398,7 @@ impl Catalogue {
     }
 
     /// A recallable lesson of `bank` that equals `lesson` after trivial normalisation; `lesson` itself if it is there.
-    pub fn equal_to(&self, bank: &BankId, lesson: &Lesson) -> Option<Lesson> {
-        self.equal_by_hash(bank, lesson, &text_hash(lesson))
-    }
-
-    /// Like [`Catalogue::equal_to`], given the lesson's [`text_hash`].
+    /// `hash` is the lesson's [`text_hash`](crate::sameness::text_hash).
     pub fn equal_by_hash(&self, bank: &BankId, lesson: &Lesson, hash: &[u8; 32]) -> Option<Lesson> {
         duplicates::equal_by_hash(&self.index, bank, lesson, hash)
     }
@@ -410,7 +406,7 @@ impl Catalogue {
     /// A recallable near-duplicate of `lesson` in `bank` that can be taught instead, or `lesson` itself if it is there.
     /// Teaching signs the whole text, so a longer lesson qualifies only if this node already trusts it.
     ///
-    /// The match is approximate and can miss a negation. Use [`Catalogue::equal_to`] for text that a person wrote.
+    /// The match is approximate and can miss a negation. Use [`Self::equal_by_hash`] for text that a person wrote.
     pub fn same_as(&self, bank: &BankId, lesson: &Lesson) -> Option<Lesson> {
         duplicates::same_as(&self.index, bank, lesson)
     }
@@ -469,14 +465,9 @@ impl Catalogue {
         neighbors::neighbors(&self.index, bank, text, k)
     }
 
-    /// From now on, `model` re-ranks the best hits of the queries that [ask for it](Query::rerank_within). The
-    /// thresholds suit `granite-embedding-30m-english`.
-    pub fn rerank_with(&self, model: Arc<dyn crate::search::embed::Embedder>) {
-        self.rerank_up_to(model, DEFAULT_RERANKED_LESSONS);
-    }
-
-    /// Like [`Catalogue::rerank_with`], for banks of at most `max_lessons`. A background thread embeds their lessons,
-    /// and the vectors are stored under the model's identity.
+    /// From now on, `model` re-ranks the best hits of the queries that [ask for it](Query::rerank_within), in banks of
+    /// at most `max_lessons`. A background thread embeds their lessons, and the vectors are stored under the model's
+    /// identity. The thresholds suit `granite-embedding-30m-english`.
     pub fn rerank_up_to(&self, model: Arc<dyn Embedder>, max_lessons: usize) {
         let _alone = self.spaces.lock();
         rerank_indexer::install(&self.index, model, max_lessons);

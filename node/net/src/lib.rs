@@ -61,7 +61,7 @@ pub use dht::MAX_PUBLISHED;
 pub use event::{DialError, DialTarget, DisconnectReason, NetworkEvent, Route, SendError, StartError};
 pub use frame::{FRAME_HEADER_BYTES, MAX_FRAME_BYTES};
 pub use handle::{Network, NetworkHandle};
-pub use identity::{PeerIdError, PeerKey, parse_peer_id, peer_id_text, peer_of_secret};
+pub use identity::{PeerKey, peer_id_text, peer_of_secret};
 pub use lookups::Discovery;
 pub use meter::WireCount;
 pub use send_queue::Queued;

@@ -343,15 +343,6 @@ pub struct BankCreateRequest {
     pub public: bool,
 }
 
-/// Request body of `bank invite`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub struct BankInviteRequest {
-    /// Bank name or id. Defaults to the home's own bank.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub bank: Option<String>,
-}
-
 /// Response of `bank invite`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct BankInviteResponse {
@@ -359,14 +350,6 @@ pub struct BankInviteResponse {
     pub ticket: String,
     /// Bank id.
     pub bank: String,
-}
-
-/// Request body of `bank join`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub struct BankJoinRequest {
-    /// A ticket from `bank invite`, or `OWNER/NAME` of a public bank.
-    pub ticket: String,
 }
 
 /// Response of `bank join`.

@@ -44,7 +44,7 @@ mod tests {
     use folklore_protocol::Keypair;
 
     use super::{manifest::MANIFEST, serving::DAEMON, *};
-    use crate::{api::ticket::Ticket, embedding::EmbedderOptions};
+    use crate::{api::ticket::Ticket, embedding::EmbedderSettings};
 
     fn fresh() -> (tempfile::TempDir, Home) {
         let dir = tempfile::tempdir().unwrap();
@@ -166,13 +166,14 @@ mod tests {
     fn recording_the_active_embedder_mends_its_damaged_file() {
         let (_dir, home) = fresh();
         let lock = home.lock().unwrap();
-        let options: EmbedderOptions = serde_json::from_str(r#"{"provider": "openai", "model": "small"}"#).unwrap();
-        home.mark_answering(&lock, &options).unwrap();
+        let options = serde_json::from_str(r#"{"provider": "openai", "model": "small"}"#).unwrap();
+        let settings = EmbedderSettings::Service(options);
+        home.set_active_embedder(&lock, &settings).unwrap();
         let path = home.dir().join("answering.json");
         fs::write(&path, fs::read_to_string(&path).unwrap().replace("small", "smell")).unwrap();
         assert_eq!(home.verify_files().1.len(), 1);
-        home.mark_answering(&lock, &options).unwrap();
-        assert_eq!(home.answering_embedder().unwrap(), options);
+        home.set_active_embedder(&lock, &settings).unwrap();
+        assert_eq!(home.active_embedder().unwrap(), settings);
         assert!(home.known_damage().is_empty());
     }
 

@@ -156,17 +156,6 @@ impl Policy {
         owner == author || self.readers.allows(author)
     }
 
-    /// The reader list, including `owner`.
-    pub fn readers_with(&self, owner: &AuthorId) -> Access {
-        let mut readers = self.readers.clone();
-        if let Access::Listed(authors) = &mut readers
-            && let Err(at) = authors.binary_search(owner)
-        {
-            authors.insert(at, *owner);
-        }
-        readers
-    }
-
     /// Whether `author` may write to a bank of `owner` under this policy.
     pub fn may_write(&self, owner: &AuthorId, author: &AuthorId) -> bool {
         owner == author || self.writers.allows(author)

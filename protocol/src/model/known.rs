@@ -126,11 +126,6 @@ impl Known {
         self.all.as_ref().unwrap_or(&self.held).for_each(each);
     }
 
-    /// Memory used by the cached cells and the difference estimator.
-    pub fn sketch_bytes(&self) -> usize {
-        self.sketch.bytes()
-    }
-
     /// Number of held and declined ids.
     pub fn known_len(&self) -> usize {
         self.sketch.len()

@@ -6,7 +6,7 @@ pub(crate) mod estimate;
 
 use self::{
     cells::{Cells, FAR, Salt},
-    estimate::{ESTIMATE_BYTES, Estimate},
+    estimate::Estimate,
 };
 use super::{id_tree::ShortId, record::RecordId};
 
@@ -176,11 +176,6 @@ impl Sketch {
     pub(crate) fn version(&self) -> u64 {
         self.version
     }
-
-    /// Memory used by the cells and the estimator, excluding the short id list.
-    pub(crate) fn bytes(&self) -> usize {
-        12 * self.cells.len() + ESTIMATE_BYTES
-    }
 }
 
 /// Cells of a whole set under a salt, made for one session.
@@ -253,10 +248,10 @@ mod tests {
 
     #[test]
     fn a_small_bank_keeps_little_and_a_large_one_is_bounded() {
-        let sized = |len: usize| Sketch { cells: Cells::new(cache_size(len)), ..Sketch::default() };
-        assert!(sized(0).bytes() <= 2 * 1024);
-        assert!(sized(1_000).bytes() <= 4 * 1024, "{}", sized(1_000).bytes());
-        assert!(sized(1_000_000).bytes() <= 64 * 1024);
-        assert!(sized(usize::MAX / 2).bytes() <= 64 * 1024);
+        let sized = |len: usize| 12 * cache_size(len) + estimate::ESTIMATE_BYTES;
+        assert!(sized(0) <= 2 * 1024);
+        assert!(sized(1_000) <= 4 * 1024, "{}", sized(1_000));
+        assert!(sized(1_000_000) <= 64 * 1024);
+        assert!(sized(usize::MAX / 2) <= 64 * 1024);
     }
 }

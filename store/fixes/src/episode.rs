@@ -81,7 +81,7 @@ pub struct Episode {
     pub changes: Vec<usize>,
     /// The program and subcommand that failed, or the tool's name. It holds no argument.
     pub subject: String,
-    /// The [`passing_tags`] entry of the failed command.
+    /// The tag of the failed command. A note about it carries the tag, and ends when the command passes.
     pub passing_tag: Option<String>,
 }
 
@@ -93,7 +93,7 @@ pub struct Progress {
     pub causes: Vec<Cause>,
     /// Whether it finished, and no error was seen. A pipe or a script may have hidden one.
     pub succeeded: bool,
-    /// The [`passing_tags`] of the programs whose success its exit status shows.
+    /// The [passing tags](Episode::passing_tag) of the programs whose success its exit status shows.
     pub passed: Vec<String>,
     /// The episodes that it ended, the latest failure's first.
     pub episodes: Vec<Episode>,
@@ -128,11 +128,6 @@ struct Tracked {
 pub fn episodes(steps: &[Step<'_>]) -> Vec<Episode> {
     let mut tracker = EpisodeTracker::default();
     steps.iter().flat_map(|step| tracker.push(&Analysis::of(step.action, step.observation)).episodes).collect()
-}
-
-/// A tag for each program that `action` runs. A note about a failing command carries one, and ends when it passes.
-pub fn passing_tags(action: &str) -> Vec<String> {
-    Action::parse(action).commands().iter().filter(|command| runs_program(command)).map(passing_tag).collect()
 }
 
 fn passing_tag(command: &Command) -> String {

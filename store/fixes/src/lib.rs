@@ -4,7 +4,7 @@
 //! evidence, so [`recoveries`] needs no outcome label and no model. The crate is deterministic and does no I/O.
 //!
 //! ```
-//! use folklore_fixes::{Step, lookup_tags, recoveries};
+//! use folklore_fixes::{lookup_tags, recoveries, step::Step};
 //!
 //! let steps = [
 //!     Step::new("", "cc area.c", "<returncode>1</returncode>\narea.c:(.text+0x1d): undefined reference to `sqrt'"),
@@ -71,7 +71,7 @@ pub use cause::{Cause, CauseKind, GeneralCause, causes_in};
 pub use conflict::{Demands, contradicts};
 pub use correction::corrections;
 pub use dependency::dependencies;
-pub use episode::{Dismissal, EPISODE_STEPS, Ending, Episode, EpisodeTracker, Progress, episodes, passing_tags};
+pub use episode::{Dismissal, EPISODE_STEPS, Ending, Episode, EpisodeTracker, Progress, episodes};
 pub use outcome::failure;
 pub use recovery::recoveries;
 pub use retry::same_goal;

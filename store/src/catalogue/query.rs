@@ -176,7 +176,7 @@ impl Query {
         Self { keeps_scores: true, ..self }
     }
 
-    /// Lets the catalogue's [re-ranker](super::Catalogue::rerank_with) take this long for all searches of the query
+    /// Lets the catalogue's [re-ranker](super::Catalogue::rerank_up_to) take this long for all searches of the query
     /// together. After that, the first ranking is the answer.
     #[must_use]
     pub fn rerank_within(self, time: Duration) -> Self {

@@ -6,7 +6,6 @@
 //! A lesson is advice for other tasks. A run that offers only its own patch or answer gives no lesson, and the reason
 //! is reported. Extraction is pure and deterministic; the simulator runs it too.
 
-mod blame;
 mod draft;
 /// Near-duplicate detection for lessons.
 pub mod merge {
@@ -19,7 +18,6 @@ mod rules;
 pub mod task;
 mod verdict;
 
-pub use blame::{Bounds, blamed_under};
 pub use draft::{CONTENT_BUDGET_BYTES, Draft, Given, INDUCED_BY, digest_together, evidence, is_relearned};
 pub use folklore_fixes::lesson_text::{JUDGED_LINE, PROOF_LINE};
 pub use rules::failing_tests_reason;

@@ -136,19 +136,6 @@ impl Wording {
         self.phrases.iter().any(|phrase| is_in(phrase, other)) || other.phrases.iter().any(|phrase| is_in(phrase, self))
     }
 
-    /// Whether `action` has a command, option, file or number of this lesson, other than those that bring it up.
-    pub fn is_used_by(&self, action: &str) -> bool {
-        let text = comparable(action);
-        // A small number is everywhere, so it needs one of the lesson's words beside it, as in `retries = 3`.
-        let is_in_context = |number: &str| {
-            let mut lines = action.lines().filter(|line| has_words(line, number)).take(MAX_WORDS);
-            lines.any(|line| {
-                terms(line).iter().any(|term| specificity(term) >= 1.0 && term != number && self.terms.contains(term))
-            })
-        };
-        self.remedies().any(|literal| has_words(&text, literal) && (literal.len() >= 3 || is_in_context(literal)))
-    }
-
     /// The literals other than those that bring the lesson up.
     fn remedies(&self) -> impl Iterator<Item = &String> {
         self.literals.iter().filter(|literal| !self.phrases.iter().any(|phrase| has_words(phrase, literal)))
@@ -415,13 +402,6 @@ mod tests {
     }
 
     #[test]
-    fn a_small_number_is_a_use_only_beside_a_word_of_the_lesson() {
-        let lesson = Wording::of_text("Exports retry 3 times, because the bank charges for each attempt.");
-        assert!(lesson.is_used_by("echo 'retries = 3' >> settings.toml"));
-        assert!(!lesson.is_used_by("git log -n 3"));
-    }
-
-    #[test]
     fn an_amendment_is_another_fact() {
         for (one, other) in [
             (KNOWN, "Run `make codegen` before the tests: the generated modules are missing in a fresh clone."),
@@ -438,15 +418,5 @@ mod tests {
             assert!(!wording(one).is_same_fact(&wording(other)), "{other}");
             assert!(!wording(other).is_same_fact(&wording(one)), "{other}");
         }
-    }
-
-    #[test]
-    fn repeating_the_trigger_is_no_use_of_a_lesson() {
-        let lesson = Wording {
-            phrases: vec![comparable("npm test")],
-            ..Wording::of_text("`npm test` hangs unless you pass --runInBand.")
-        };
-        assert!(!lesson.is_used_by("npm test"));
-        assert!(lesson.is_used_by("cd web && npm test -- --runInBand"));
     }
 }

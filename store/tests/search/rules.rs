@@ -1,7 +1,7 @@
 //! The label-based rules, on synthetic runs of a library desk.
 
 use folklore_protocol::{LessonKind, Outcome};
-use folklore_store::learn::{Bounds, NONE_GIVEN, blamed_under, explain_verdict, from_run, induce};
+use folklore_store::learn::{NONE_GIVEN, explain_verdict, from_run, induce};
 use folklore_store::run::{Run, RunOutcome, RunStatus, Step};
 use proptest::prelude::*;
 
@@ -134,14 +134,6 @@ fn a_lesson_is_not_learned_again_from_its_own_injection() {
     let induced = from_run(&later, &|_| Some(same.clone()));
     assert!(induced.lessons.is_empty() && induced.no_lesson[0].reason.contains("its own injection"));
     assert_eq!(from_run(&later, &|_| Some(other.clone())).lessons.len(), 1);
-}
-
-#[test]
-fn blame_goes_to_unsupported_numbers_then_to_an_error_then_to_the_last_message() {
-    let steps = [("respond: I will look it up.", ""), ("look()", "exitcode: 1"), ("respond: 12, 34 or 56", "")];
-    for n in 1..=3 {
-        assert_eq!(blamed_under(&failed(&steps[..n], &[]), Bounds { figures: 3, digits: 2 }), Some(n));
-    }
 }
 
 fn odd_text() -> impl Strategy<Value = String> {

@@ -7,10 +7,7 @@ use super::{
     error::{CORRECT_OR_REMOVE, HomeError},
     serving::HomeLock,
 };
-use crate::{
-    config::Config,
-    embedding::{EmbedderOptions, EmbedderSettings},
-};
+use crate::{config::Config, embedding::EmbedderSettings};
 
 const ANSWERING: &str = "answering.json";
 /// Values that redaction leaves alone, one a line.
@@ -22,16 +19,6 @@ impl Home {
     pub(crate) fn names_embedder(&self) -> bool {
         let in_file = Config::from_file(&self.dir).is_ok_and(|config| config.has_other_embedder());
         in_file || self.config().has_other_embedder()
-    }
-
-    /// The embedding service that last served queries; empty if the built-in embedder did.
-    pub fn answering_embedder(&self) -> Result<EmbedderOptions, HomeError> {
-        Ok(self.read_json(ANSWERING, "remove it")?.unwrap_or_default())
-    }
-
-    /// Records which embedding service serves queries.
-    pub fn mark_answering(&self, lock: &HomeLock, options: &EmbedderOptions) -> Result<(), HomeError> {
-        self.set_active_embedder(lock, &EmbedderSettings::Service(options.clone()))
     }
 
     /// The service or local model that last served queries.

@@ -10,7 +10,7 @@ use std::{
 
 use folklore_protocol::LessonId;
 use folklore_store::{
-    catalogue::{Catalogue, Query, RemoteHits, RerankError, Wish},
+    catalogue::{Catalogue, DEFAULT_RERANKED_LESSONS, Query, RemoteHits, RerankError, Wish},
     search::embed::{EmbedError, Embedder, EmbedderIdentity},
 };
 
@@ -58,7 +58,7 @@ fn favouring(favourite: &'static str) -> Arc<Model> {
 fn bench_favouring(favourite: &'static str) -> (Bench, Arc<Model>) {
     let bench = bench_with(&card_lessons());
     let model = favouring(favourite);
-    bench.catalogue.rerank_with(model.clone());
+    bench.catalogue.rerank_up_to(model.clone(), DEFAULT_RERANKED_LESSONS);
     await_vectors(&bench);
     (bench, model)
 }
@@ -76,7 +76,7 @@ fn restart(bench: &mut Bench, dir: &Path) -> usize {
     bench.catalogue = Catalogue::load(bench.store.clone(), key(1).author()).unwrap();
     bench.catalogue = Catalogue::open(bench.store.clone(), key(1).author(), dir).unwrap();
     let model = favouring("arrives by post");
-    bench.catalogue.rerank_with(model.clone());
+    bench.catalogue.rerank_up_to(model.clone(), DEFAULT_RERANKED_LESSONS);
     await_vectors(bench);
     assert_eq!(best(bench, &patient(LOST_CARD)), Some(card_lessons()[1].id()));
     model.read.lock().unwrap().len()
@@ -209,7 +209,7 @@ fn a_query_keeps_the_first_ranking_while_its_hits_wait_for_their_vectors() {
     }
     let model = favouring("arrives by post");
     let stall = model.read.lock().unwrap();
-    bench.catalogue.rerank_with(model.clone());
+    bench.catalogue.rerank_up_to(model.clone(), DEFAULT_RERANKED_LESSONS);
     let early = patient(LOST_CARD);
     assert_eq!(best(&bench, &early), Some(card_lessons()[0].id()));
     assert!(matches!(early.rerank_error(), Some(RerankError::Indexing)));
