@@ -10,7 +10,7 @@ use rand_core::Rng;
 
 use self::mix::Mix;
 use crate::{
-    scenario::{Options, Scenario, Study, Workload},
+    scenario::{Scenario, Workload},
     seeds::{self, Purpose, WORLD},
 };
 
@@ -36,38 +36,33 @@ pub struct Task {
     pub withdrawn_after_ms: Option<u64>,
 }
 
-/// The families of a study: those of its task file, or else the built-in ones.
-pub(crate) fn families_of(study: &Study) -> Result<Families, FamiliesError> {
-    let families = match &study.scenario.workload.tasks {
+/// The families of a scenario: those of its task file, or else the built-in ones.
+pub(crate) fn families_of(scenario: &Scenario) -> Result<Families, FamiliesError> {
+    let families = match &scenario.workload.tasks {
         Some(path) => Families::load(path)?,
         None => Families::builtin()?,
     };
-    for (name, site) in &study.options.sites {
+    for (name, site) in &scenario.options.sites {
         mix::check(&site.mix, &families)
             .map_err(|reason| FamiliesError::invalid(format!("the mix of site {name}"), reason))?;
     }
     Ok(families)
 }
 
-/// Checks the sites' mixes against the study's tasks, without running it.
-pub fn check_mixes(study: &Study) -> Result<(), FamiliesError> {
-    if study.options.has_mix() {
-        families_of(study)?;
+/// Checks the sites' mixes against the scenario's tasks, without running it.
+pub fn check_mixes(scenario: &Scenario) -> Result<(), FamiliesError> {
+    if scenario.options.has_mix() {
+        families_of(scenario)?;
     }
     Ok(())
 }
 
 /// All tasks of a run, by time: a function of scenario and seed, and so the same in every arm.
 pub fn schedule(scenario: &Scenario, seed: u64, families: &Families) -> Vec<Task> {
-    schedule_with(scenario, &Options::default(), seed, families)
-}
-
-/// Like [`schedule`], with each site's own mix of tasks.
-pub(crate) fn schedule_with(scenario: &Scenario, options: &Options, seed: u64, families: &Families) -> Vec<Task> {
     let order = by_frequency(seed, families);
     let mut mixes = Vec::new();
     for site in &scenario.sites {
-        let behaviour = options.sites.get(&site.name).cloned().unwrap_or_default();
+        let behaviour = scenario.options.sites.get(&site.name).cloned().unwrap_or_default();
         mixes.push(Mix::new(&behaviour.mix, &order, families, &scenario.workload));
     }
     let mut tasks: Vec<(u64, usize, u64, Task)> = Vec::new();
@@ -134,7 +129,7 @@ mod tests {
     fn tasks_come_at_the_rate_asked_for_and_the_commonest_family_as_often_as_zipf_says() {
         let text = "[run]\nduration = \"100h\"\n[[site]]\nname = \"a\"\nnodes = 20\n[workload]\nfamilies = 10\nzipf = 1.0\n\
                     task_every = \"5m\"\n";
-        let scenario = Study::parse("t", text).unwrap().scenario;
+        let scenario = Scenario::parse("t", text).unwrap();
         let families = Families::builtin().unwrap();
         let tasks = schedule(&scenario, 3, &families);
         assert_eq!(tasks, schedule(&scenario, 3, &families));

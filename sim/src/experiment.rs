@@ -31,7 +31,7 @@ use crate::{
     library::{Number, Numbers},
     link::{Burst, Link},
     observe::{Class, Observed, Observer, Sample},
-    scenario::{Arm, FaultKind, LinkSpec, Options, Scenario, Study},
+    scenario::{Arm, FaultKind, LinkSpec, Options, Scenario},
     seeds::{self, Purpose},
     trace::Trace,
     world::{Counters, World, WorldConfig, teaching},
@@ -139,9 +139,9 @@ enum Call {
 ///
 /// # Errors
 /// When the tasks or the contacts cannot be read, or recall fails.
-pub fn run_study(study: &Study, arm: Arm, seed: u64, observer: &mut dyn Observer) -> Result<RunEnd, RunError> {
-    let families = agents::families_of(study)?;
-    let mut experiment = Experiment::new(study, arm, seed, families, observer)?;
+pub fn run(scenario: &Scenario, arm: Arm, seed: u64, observer: &mut dyn Observer) -> Result<RunEnd, RunError> {
+    let families = agents::families_of(scenario)?;
+    let mut experiment = Experiment::new(scenario, arm, seed, families, observer)?;
     experiment.set_up()?;
     experiment.run()
 }
@@ -149,10 +149,10 @@ pub fn run_study(study: &Study, arm: Arm, seed: u64, observer: &mut dyn Observer
 /// The world of a scenario's Folklore arm after its first minute and before its agents work: for looking at what it takes.
 ///
 /// # Errors
-/// As [`run_study`].
+/// As [`run`].
 pub fn hold(scenario: &Scenario, seed: u64) -> Result<World, RunError> {
-    let (study, mut observer) = (scenario.clone().into(), ());
-    let mut experiment = Experiment::new(&study, Arm::Folklore, seed, Families::builtin()?, &mut observer)?;
+    let mut observer = ();
+    let mut experiment = Experiment::new(scenario, Arm::Folklore, seed, Families::builtin()?, &mut observer)?;
     experiment.set_up()?;
     experiment.world.run_to_call(FIRST_MINUTE_MS);
     experiment.world.take_facts(&mut Vec::new());
@@ -269,15 +269,15 @@ fn link_of(spec: &LinkSpec) -> Link {
     }
 }
 
-/// Gives the world the study's contact trace, if it has one.
-fn follow_trace(world: &mut World, study: &Study) -> Result<(), RunError> {
-    let Some(setup) = &study.options.contacts else { return Ok(()) };
+/// Gives the world the scenario's contact trace, if it has one.
+fn follow_trace(world: &mut World, scenario: &Scenario) -> Result<(), RunError> {
+    let Some(setup) = &scenario.options.contacts else { return Ok(()) };
     // `RunError` is exhaustive, so a trace shares the variant for an unreadable file of tasks.
-    let trace = Trace::load(setup, study).map_err(|error| FamiliesError::Unread {
+    let trace = Trace::load(setup, scenario).map_err(|error| FamiliesError::Unread {
         path: setup.file.display().to_string(),
         error: std::io::Error::other(error),
     })?;
-    let mobile = (0..world.len()).map(|n| !study.options.is_mailbox(n)).collect();
+    let mobile = (0..world.len()).map(|n| !scenario.options.is_mailbox(n)).collect();
     world.follow_contacts(mobile, trace.contacts);
     Ok(())
 }
@@ -297,13 +297,13 @@ fn class_of(kind: &str) -> Class {
 
 impl<'a> Experiment<'a> {
     fn new(
-        study: &'a Study,
+        scenario: &'a Scenario,
         arm: Arm,
         seed: u64,
         families: Families,
         observer: &'a mut dyn Observer,
     ) -> Result<Self, RunError> {
-        let Study { scenario, options } = study;
+        let options = &scenario.options;
         let names = other_names(scenario);
         let nodes = scenario.nodes() + names.len();
         if scenario.nodes() == 0 {
@@ -324,7 +324,7 @@ impl<'a> Experiment<'a> {
             if options.discovery {
                 world = world.with_discovery();
             }
-            follow_trace(&mut world, study)?;
+            follow_trace(&mut world, scenario)?;
         }
         let mailbox = options.mailbox.filter(|it| it.enabled && arm == Arm::Folklore);
         world.calls_after_writes = mailbox.is_some();
@@ -332,8 +332,8 @@ impl<'a> Experiment<'a> {
         site_of.extend(names.iter().map(|(_, face)| site_of[*face]).collect::<Vec<_>>());
         let mut hostile = scenario.hostile();
         hostile.resize(nodes, true);
-        let tasks = agents::schedule_with(scenario, options, seed, &families);
-        let trials = Trials::of(study, seed, nodes, &families, &tasks);
+        let tasks = agents::schedule(scenario, seed, &families);
+        let trials = Trials::of(scenario, seed, nodes, &families, &tasks);
         Ok(Self {
             tasks,
             bank: world.bank_of(OWNER),

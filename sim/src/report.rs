@@ -31,14 +31,14 @@ use crate::{results::StudyResults, scenario::Scenario};
 
 /// Writes a report into a directory, which is created if necessary. Each baseline gets a column in the page's tables,
 /// rows in the CSV files, and its own report in a subdirectory.
-pub fn write_study(directory: &Path, study: &StudyResults, scenario: &Scenario) -> io::Result<()> {
-    let write = |directory: &Path, study: &StudyResults, columns: &[Column<'_>]| {
+pub fn write(directory: &Path, study: &StudyResults, scenario: &Scenario) -> io::Result<()> {
+    let write_one = |directory: &Path, study: &StudyResults, columns: &[Column<'_>]| {
         write_files(directory, study, columns, &plots::all(study, scenario), &Setting::of(scenario))
     };
     for (name, baseline) in &study.baselines {
-        write(&directory.join(name), &baseline.clone().into(), &Column::of_baseline(name, baseline))?;
+        write_one(&directory.join(name), &baseline.clone().into(), &Column::of_baseline(name, baseline))?;
     }
-    write(directory, study, &Column::all(study))
+    write_one(directory, study, &Column::all(study))
 }
 
 fn write_files(

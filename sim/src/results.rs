@@ -12,7 +12,7 @@ use crate::{
         summary::{self, Band, BandSum, RunRow},
     },
     number::number,
-    scenario::{Arm, Bound, Scenario, Study},
+    scenario::{Arm, Bound, Scenario},
 };
 
 /// Version of the form of `results.json`.
@@ -53,7 +53,7 @@ pub struct Results {
     pub verdicts: Vec<Verdict>,
 }
 
-/// The results of a study's arms and of its [baselines](crate::baseline).
+/// The results of a scenario's arms and of its [baselines](crate::baseline).
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct StudyResults {
@@ -164,7 +164,7 @@ impl Gathering {
             program: format!("folklore-sim {}", env!("CARGO_PKG_VERSION")),
             scenario: scenario.name.clone(),
             about: scenario.about.clone(),
-            file: Study::from(scenario.clone()).to_toml(),
+            file: scenario.to_toml(),
 
             seeds,
             seeds_asked: scenario.run.seeds,

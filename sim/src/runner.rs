@@ -20,7 +20,7 @@ use crate::{
     measure::{Meter, summary::RunRow},
     observe::Observer,
     results::{Ended, Gathering, Results},
-    scenario::{Arm, Scenario, Study},
+    scenario::{Arm, Scenario},
 };
 
 /// How often a run that waits looks whether it is to stop.
@@ -65,27 +65,11 @@ pub enum RunnerError {
 
 /// Runs one seed of one arm and measures it. A panic is a check that failed, like any other.
 pub fn run_one(engine: Engine, scenario: &Scenario, arm: Arm, seed: u64) -> Result<Ended, String> {
-    measured(scenario, arm, seed, |meter| engine(scenario, arm, seed, meter))
-}
-
-/// Like [`run_one`], for a study on the simulator's own engine.
-pub fn run_seed(study: &Study, arm: Arm, seed: u64) -> Result<Ended, String> {
-    measured(&study.scenario, arm, seed, |meter| {
-        if let Some(mailbox) = study.options.mailbox {
-            meter.exclude(mailbox.host);
-        }
-        simulate(study, arm, seed, meter)
-    })
-}
-
-fn measured(
-    scenario: &Scenario,
-    arm: Arm,
-    seed: u64,
-    run: impl FnOnce(&mut Meter) -> Result<Ending, String>,
-) -> Result<Ended, String> {
     let mut meter = Meter::new(scenario, arm);
-    let ending = catch_unwind(AssertUnwindSafe(|| run(&mut meter)));
+    if let Some(mailbox) = scenario.options.mailbox {
+        meter.exclude(mailbox.host);
+    }
+    let ending = catch_unwind(AssertUnwindSafe(|| engine(scenario, arm, seed, &mut meter)));
     let ending = match ending {
         Ok(ending) => ending?,
         Err(panic) => {
@@ -124,31 +108,6 @@ pub fn in_parallel<J: Send, T: Send + 'static>(
 /// each run as it is taken in. `real` runs a seed on real processes, when all that is simulated is done and the machine is free.
 pub fn run_all(
     engine: Engine,
-    scenario: &Arc<Scenario>,
-    threads: usize,
-    stop: &Arc<AtomicBool>,
-    on_run: &mut dyn FnMut(&RunRow),
-    real: Option<&mut RealEngine<'_>>,
-) -> Result<Results, RunnerError> {
-    let shared = scenario.clone();
-    gather(move |arm, seed| run_one(engine, &shared, arm, seed), scenario, threads, stop, on_run, real)
-}
-
-/// Like [`run_all`], for a study on the simulator's own engine.
-pub fn run_study(
-    study: &Study,
-    threads: usize,
-    stop: &Arc<AtomicBool>,
-    on_run: &mut dyn FnMut(&RunRow),
-    real: Option<&mut RealEngine<'_>>,
-) -> Result<Results, RunnerError> {
-    let shared = study.clone();
-    let results = gather(move |arm, seed| run_seed(&shared, arm, seed), &study.scenario, threads, stop, on_run, real)?;
-    Ok(Results { file: study.to_toml(), ..results })
-}
-
-fn gather(
-    run: impl Fn(Arm, u64) -> Result<Ended, String> + Send + Sync + 'static,
     scenario: &Scenario,
     threads: usize,
     stop: &Arc<AtomicBool>,
@@ -157,10 +116,10 @@ fn gather(
 ) -> Result<Results, RunnerError> {
     let arms = scenario.run.arms.len();
     let jobs = scenario.run.seeds * arms;
-    let plan = scenario.run.clone();
+    let shared = scenario.clone();
     let receiver = in_parallel(0..jobs, threads.min(jobs), stop, move |job| {
-        let (arm, seed) = (plan.arms[job % arms], plan.first_seed + (job / arms) as u64);
-        (job, arm, seed, run(arm, seed))
+        let (arm, seed) = (shared.run.arms[job % arms], shared.run.first_seed + (job / arms) as u64);
+        (job, arm, seed, run_one(engine, &shared, arm, seed))
     });
     let (mut gathering, mut waiting, mut taken) = (Gathering::default(), BTreeMap::new(), 0);
     while taken < jobs && !stop.load(Ordering::Relaxed) {
@@ -196,10 +155,10 @@ fn gather(
     Ok(gathering.results(scenario))
 }
 
-/// The simulator's own engine: [`experiment::run_study`]. A partition that stopped no message is an error rather than a
+/// The simulator's own engine: [`experiment::run`]. A partition that stopped no message is an error rather than a
 /// violation, because the run then did not test what its scenario describes.
-pub fn simulate(study: &Study, arm: Arm, seed: u64, observer: &mut dyn Observer) -> Result<Ending, String> {
-    let end = experiment::run_study(study, arm, seed, observer).map_err(|error| error.to_string())?;
+pub fn simulate(scenario: &Scenario, arm: Arm, seed: u64, observer: &mut dyn Observer) -> Result<Ending, String> {
+    let end = experiment::run(scenario, arm, seed, observer).map_err(|error| error.to_string())?;
     if let Some(violation) = end.violations.iter().find(|violation| violation.check == experiment::CUT_CUTS) {
         return Err(format!("{}; schedule it while nodes are communicating", violation.detail));
     }

@@ -61,17 +61,7 @@ pub const MAX_NODES: usize = 100_000;
 /// Most seeds that one run takes.
 pub const MAX_SEEDS: usize = 100_000;
 
-/// A whole scenario file.
-#[derive(Debug, Clone, PartialEq)]
-#[non_exhaustive]
-pub struct Study {
-    /// The cluster, its faults and its workload.
-    pub scenario: Scenario,
-    /// All other settings. Functions that take only a [`Scenario`] use the defaults.
-    pub options: Options,
-}
-
-/// An experiment.
+/// An experiment: a whole scenario file.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Scenario {
     /// The file's name without its end.
@@ -92,6 +82,8 @@ pub struct Scenario {
     pub measure: Measure,
     /// What must come of it.
     pub expect: Expect,
+    /// How the central server, the agents and the bank behave.
+    pub options: Options,
 }
 
 /// `[run]`.
@@ -278,19 +270,13 @@ impl ScenarioError {
     }
 }
 
-impl From<Scenario> for Study {
-    fn from(scenario: Scenario) -> Self {
-        Self { scenario, options: Options::default() }
-    }
-}
-
-impl Study {
+impl Scenario {
     /// Parses the text of a scenario file. Errors: [`ScenarioError::At`].
     pub fn parse(name: &str, text: &str) -> Result<Self, ScenarioError> {
         Self::parse_with(name, text, &[])
     }
 
-    /// Like [`Study::parse`], after replacing the values at dotted paths: `(path, value)`.
+    /// Like [`Scenario::parse`], after replacing the values at dotted paths: `(path, value)`.
     pub(crate) fn parse_with(name: &str, text: &str, settings: &[(&str, &str)]) -> Result<Self, ScenarioError> {
         let mut document = deserializer::parse(text)?;
         for (path, value) in settings {
@@ -298,7 +284,7 @@ impl Study {
         }
         let root = Place::root(text, &document);
         let file = deserializer::deserialize(&document, &root)?;
-        read::study(name, file, &root)
+        read::scenario(name, file, &root)
     }
 
     /// Reads a file. Relative paths of tasks and contacts are resolved against its directory.
@@ -306,25 +292,23 @@ impl Study {
         let text = std::fs::read_to_string(path);
         let text = text.map_err(|error| ScenarioError::Unread { path: path.into(), error })?;
         let name = path.file_stem().map_or_else(|| "scenario".into(), |stem| stem.to_string_lossy());
-        let mut study = Self::parse(&name, &text)?;
-        if let (Some(tasks), Some(directory)) = (&mut study.scenario.workload.tasks, path.parent()) {
+        let mut scenario = Self::parse(&name, &text)?;
+        if let (Some(tasks), Some(directory)) = (&mut scenario.workload.tasks, path.parent()) {
             *tasks = directory.join(&tasks);
         }
-        if let Some(contacts) = &mut study.options.contacts {
+        if let Some(contacts) = &mut scenario.options.contacts {
             // The path is absolute so that the copy of the scenario in a report finds the trace too.
             let file = path.with_file_name("").join(&contacts.file);
             contacts.file = std::path::absolute(&file).unwrap_or(file);
         }
-        Ok(study)
+        Ok(scenario)
     }
 
-    /// The inverse of [`Study::parse`]. Omits default values.
+    /// The inverse of [`Scenario::parse`]. Omits default values.
     pub fn to_toml(&self) -> String {
-        write::study(self)
+        write::scenario(self)
     }
-}
 
-impl Scenario {
     /// How many nodes.
     pub fn nodes(&self) -> usize {
         self.sites.iter().map(|site| site.nodes).sum()

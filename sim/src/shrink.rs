@@ -5,8 +5,8 @@
 
 use crate::{
     runner::Engine,
-    scenario::{FaultKind, Options, Scenario, Study},
-    swarm::{Found, check, look, name_of},
+    scenario::{FaultKind, Scenario},
+    swarm::{Found, check, name_of},
 };
 
 /// Most runs of one shrinking.
@@ -28,27 +28,14 @@ pub struct Shrunk {
 /// Shrinks a scenario that fails; `None` if it does not. `on_run` is told of every run: how many there were, and how many
 /// nodes and faults are left.
 pub fn shrink(engine: Engine, scenario: &Scenario, on_run: &mut dyn FnMut(usize, &Scenario)) -> Option<Shrunk> {
-    minimise(&|study| look(engine, &study.scenario), &scenario.clone().into(), on_run).map(|(shrunk, _)| shrunk)
-}
-
-/// Like [`shrink`], for a study on the simulator's own engine. Also returns the smaller scenario's options.
-pub fn shrink_study(study: &Study, on_run: &mut dyn FnMut(usize, &Scenario)) -> Option<(Shrunk, Options)> {
-    minimise(&check, study, on_run)
-}
-
-fn minimise(
-    check: &dyn Fn(&Study) -> Found,
-    study: &Study,
-    on_run: &mut dyn FnMut(usize, &Scenario),
-) -> Option<(Shrunk, Options)> {
-    let found = check(study);
+    let found = check(engine, scenario);
     let wanted: Vec<String> = found.names().iter().map(|name| name.to_string()).collect();
     if wanted.is_empty() {
         return None;
     }
-    let mut best = study.clone();
-    best.scenario.run.seeds = 1;
-    let mut shrinking = Shrinking { check, wanted, best, found, runs: 1, on_run };
+    let mut best = scenario.clone();
+    best.run.seeds = 1;
+    let mut shrinking = Shrinking { engine, wanted, best, found, runs: 1, on_run };
     loop {
         let before = shrinking.best.clone();
         shrinking.faults();
@@ -62,14 +49,14 @@ fn minimise(
         }
     }
     let Shrinking { best, found, runs, .. } = shrinking;
-    Some((Shrunk { scenario: best.scenario, found, runs }, best.options))
+    Some(Shrunk { scenario: best, found, runs })
 }
 
 struct Shrinking<'a> {
-    check: &'a dyn Fn(&Study) -> Found,
+    engine: Engine,
     /// The checks that failed at first. A smaller scenario must fail one of them.
     wanted: Vec<String>,
-    best: Study,
+    best: Scenario,
     found: Found,
     runs: usize,
     on_run: &'a mut dyn FnMut(usize, &Scenario),
@@ -77,20 +64,20 @@ struct Shrinking<'a> {
 
 impl Shrinking<'_> {
     /// Goes on with a smaller scenario if it still fails.
-    fn keep_if_it_fails(&mut self, mut smaller: Study) -> bool {
-        let is_cut_short = smaller.options.changes.iter().any(|it| it.at_ms >= smaller.scenario.run.duration_ms);
-        if is_cut_short || smaller == self.best || smaller.scenario.nodes() == 0 {
+    fn keep_if_it_fails(&mut self, mut smaller: Scenario) -> bool {
+        let is_cut_short = smaller.options.changes.iter().any(|it| it.at_ms >= smaller.run.duration_ms);
+        if is_cut_short || smaller == self.best || smaller.nodes() == 0 {
             return false;
         }
-        let first = self.best.scenario.run.first_seed;
+        let first = self.best.run.first_seed;
         for seed in first..first + SEEDS {
             if self.runs >= MAX_RUNS {
                 return false;
             }
             self.runs += 1;
-            smaller.scenario.run.first_seed = seed;
-            let found = (self.check)(&smaller);
-            (self.on_run)(self.runs, &self.best.scenario);
+            smaller.run.first_seed = seed;
+            let found = check(self.engine, &smaller);
+            (self.on_run)(self.runs, &self.best);
             if found.violations.iter().any(|what| self.wanted.iter().any(|name| name == name_of(what))) {
                 self.best = smaller;
                 self.found = found;
@@ -102,12 +89,12 @@ impl Shrinking<'_> {
 
     /// Leaves out faults: halves, quarters, and so on to single ones.
     fn faults(&mut self) {
-        let mut size = self.best.scenario.faults.len();
+        let mut size = self.best.faults.len();
         while size > 0 {
             let mut at = 0;
-            while at < self.best.scenario.faults.len() {
+            while at < self.best.faults.len() {
                 let mut smaller = self.best.clone();
-                smaller.scenario.faults.drain(at..(at + size).min(smaller.scenario.faults.len()));
+                smaller.faults.drain(at..(at + size).min(smaller.faults.len()));
                 if !self.keep_if_it_fails(smaller) {
                     at += size;
                 }
@@ -130,14 +117,14 @@ impl Shrinking<'_> {
         if self.best.options.contacts.is_some() {
             return;
         }
-        for site in (0..self.best.scenario.sites.len()).rev() {
-            if self.best.scenario.sites.len() > 1 {
-                let gone = self.best.scenario.nodes_of(site);
+        for site in (0..self.best.sites.len()).rev() {
+            if self.best.sites.len() > 1 {
+                let gone = self.best.nodes_of(site);
                 self.keep_if_it_fails_without(|node| gone.contains(&node));
             }
         }
-        for node in (0..self.best.scenario.nodes()).rev() {
-            if self.best.scenario.nodes() > 1 && node < self.best.scenario.nodes() {
+        for node in (0..self.best.nodes()).rev() {
+            if self.best.nodes() > 1 && node < self.best.nodes() {
                 self.keep_if_it_fails_without(|gone| gone == node);
             }
         }
@@ -156,7 +143,7 @@ impl Shrinking<'_> {
         self.repeat_change(|s| s.workload.families = Some((s.workload.families.unwrap_or(64) / 2).max(1)));
         self.repeat_change(|s| s.workload.task_every_ms = (s.workload.task_every_ms * 2).min(s.run.duration_ms));
         // Where no node works but one, it is easier to see what it taught.
-        for site in 0..self.best.scenario.sites.len() {
+        for site in 0..self.best.sites.len() {
             self.try_change(|s| s.sites[site].agents = 0);
         }
     }
@@ -180,7 +167,7 @@ impl Shrinking<'_> {
             let end = s.faults.iter().map(|fault| fault.end_ms().unwrap_or(fault.at_ms) + 1).max().unwrap_or(1);
             s.run.duration_ms = (s.run.duration_ms / 2).max(end).max(s.workload.start_ms + 1);
         });
-        for fault in 0..self.best.scenario.faults.len() {
+        for fault in 0..self.best.faults.len() {
             self.repeat_change(|s| {
                 let fault = &mut s.faults[fault];
                 fault.for_ms = fault.for_ms.map(|ms| (ms / 2).max(1_000).min(ms));
@@ -195,7 +182,7 @@ impl Shrinking<'_> {
 
     fn try_change(&mut self, change: impl Fn(&mut Scenario)) -> bool {
         let mut smaller = self.best.clone();
-        change(&mut smaller.scenario);
+        change(&mut smaller);
         self.keep_if_it_fails(smaller)
     }
 
@@ -205,8 +192,7 @@ impl Shrinking<'_> {
 }
 
 /// A scenario without some of its nodes: sites, faults and the planted bug are about the others. `None` if nothing is left.
-fn without(study: &Study, gone: impl Fn(usize) -> bool) -> Option<Study> {
-    let scenario = &study.scenario;
+fn without(scenario: &Scenario, gone: impl Fn(usize) -> bool) -> Option<Scenario> {
     let mut smaller = scenario.clone();
     // Where each node that stays is found afterwards.
     let mut places = Vec::new();
@@ -239,7 +225,7 @@ fn without(study: &Study, gone: impl Fn(usize) -> bool) -> Option<Study> {
         Some(Plant::LoseTail(n)) => Some(Plant::LoseTail(place(n)?)),
         other => other,
     };
-    let mut options = study.options.clone();
+    let options = &mut smaller.options;
     let shifts = options.shifts.iter_mut().map(|shift| &mut shift.nodes);
     let liars = options.trials.iter_mut().map(|trials| &mut trials.liars);
     for set in options
@@ -259,7 +245,7 @@ fn without(study: &Study, gone: impl Fn(usize) -> bool) -> Option<Study> {
         mailbox.host = place(mailbox.host).filter(|host| *host != 0)?;
     }
     let lacks_owner = gone(0) && !options.changes.is_empty();
-    (kept > 0 && !lacks_owner).then_some(Study { scenario: smaller, options })
+    (kept > 0 && !lacks_owner).then_some(smaller)
 }
 
 /// Takes empty groups away; whether enough is left for a fault.

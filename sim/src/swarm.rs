@@ -5,9 +5,8 @@ use rand_core::{Rng, SeedableRng};
 
 use crate::{
     plant::Plant,
-    results::Ended,
-    runner::{Engine, run_one, run_seed},
-    scenario::{Action, Arm, Fault, FaultKind, LinkSpec, PolicyChange, Scenario, Study},
+    runner::{Engine, run_one},
+    scenario::{Action, Arm, Fault, FaultKind, LinkSpec, PolicyChange, Scenario},
     seeds::{self, Purpose, WORLD},
 };
 
@@ -74,7 +73,7 @@ fn draw_sized(seed: u64, plant: Option<Plant>, (least, most): (u64, u64)) -> Sce
         let share = nodes / sites + usize::from(site < nodes % sites);
         file.push_str(&format!("[[site]]\nname = \"s{site}\"\nnodes = {share}\n"));
     }
-    let Study { mut scenario, .. } = Study::parse(&format!("swarm-{seed}"), &file).unwrap_or_else(|error| {
+    let mut scenario = Scenario::parse(&format!("swarm-{seed}"), &file).unwrap_or_else(|error| {
         // The text above is made of numbers within the limits that it is read with.
         unreachable!("{error}: {file}")
     });
@@ -99,15 +98,15 @@ fn draw_sized(seed: u64, plant: Option<Plant>, (least, most): (u64, u64)) -> Sce
 }
 
 /// The scenario of [`draw`]. Two seeds in three also get invitations, ratings, corrections and policy changes.
-pub fn draw_study(seed: u64, plant: Option<Plant>) -> Study {
-    let mut study = Study::from(draw(seed, plant));
+pub fn draw_governed(seed: u64, plant: Option<Plant>) -> Scenario {
+    let mut scenario = draw(seed, plant);
     let mut draw = Draw(seeds::stream(seed, WORLD, Purpose::Faults));
     if draw.one_in(3) {
-        return study;
+        return scenario;
     }
-    let (nodes, options) = (study.scenario.nodes(), &mut study.options);
+    let (nodes, options) = (scenario.nodes(), &mut scenario.options);
     // A full mesh, because a removed node relays nothing and these nodes do not introduce each other.
-    for site in &mut study.scenario.sites {
+    for site in &mut scenario.sites {
         (site.known, site.gateways, site.uplinks) = (nodes, nodes, nodes);
     }
     options.bank.public = draw.one_in(3);
@@ -116,19 +115,18 @@ pub fn draw_study(seed: u64, plant: Option<Plant>) -> Study {
     options.agents.amend_ppm = 200_000;
     options.changes = (0..draw.from(1, 5)).map(|_| policy_change(&mut draw, nodes)).collect();
     options.changes.sort_by_key(|change| change.at_ms);
-    study
+    scenario
 }
 
 /// A larger scenario, whose nodes discover each other and bound their neighbours. Besides the faults of [`draw`], it has
 /// a partition that lasts until both sides have refilled their slots. Some seeds also restart many nodes at once, or
 /// remove a member.
-pub fn draw_fleet(seed: u64) -> Study {
-    let mut study = Study::from(draw_sized(seed, None, FLEET_NODES));
+pub fn draw_fleet(seed: u64) -> Scenario {
+    let mut scenario = draw_sized(seed, None, FLEET_NODES);
     let mut draw = Draw(seeds::stream(seed, WORLD, Purpose::Faults));
-    let Study { scenario, options, .. } = &mut study;
     let nodes = scenario.nodes();
     scenario.name = format!("fleet-{seed}");
-    options.discovery = true;
+    scenario.options.discovery = true;
 
     let boundary = draw.from(nodes as u64 / 3, nodes as u64 * 2 / 3) as usize;
     let groups = vec![(0..boundary).collect(), (boundary..nodes).collect()];
@@ -147,10 +145,10 @@ pub fn draw_fleet(seed: u64) -> Study {
     if scenario.faults.iter().all(|fault| fault.at_ms >= MEETING_MS) {
         let removed = vec![draw.from(1, nodes as u64 - 1) as usize];
         let at_ms = draw.from(MEETING_MS, FAULTS_OVER_MS);
-        options.bank.invited = (0..nodes).collect();
-        options.changes.push(PolicyChange { at_ms, action: Action::Remove, nodes: removed });
+        scenario.options.bank.invited = (0..nodes).collect();
+        scenario.options.changes.push(PolicyChange { at_ms, action: Action::Remove, nodes: removed });
     }
-    study
+    scenario
 }
 
 fn policy_change(draw: &mut Draw, nodes: usize) -> PolicyChange {
@@ -246,17 +244,8 @@ pub fn name_of(violation: &str) -> &str {
 
 /// Runs the Folklore arm of a scenario with its first seed and looks at what failed. A run that says nothing (a cut that cut
 /// nothing, since nothing was under way) found nothing.
-pub fn look(engine: Engine, scenario: &Scenario) -> Found {
-    findings(scenario, run_one(engine, scenario, Arm::Folklore, scenario.run.first_seed))
-}
-
-/// Like [`look`], for a study on the simulator's own engine.
-pub fn check(study: &Study) -> Found {
-    findings(&study.scenario, run_seed(study, Arm::Folklore, study.scenario.run.first_seed))
-}
-
-fn findings(scenario: &Scenario, ended: Result<Ended, String>) -> Found {
-    let Ok(ended) = ended else { return Found::default() };
+pub fn check(engine: Engine, scenario: &Scenario) -> Found {
+    let Ok(ended) = run_one(engine, scenario, Arm::Folklore, scenario.run.first_seed) else { return Found::default() };
     let mut violations = ended.row.violations;
     if scenario.expect.convergence && !ended.converged && violations.is_empty() {
         violations.push(format!("{NOT_CONVERGED}: honest nodes did not converge"));
@@ -272,11 +261,13 @@ mod tests {
     fn a_seed_always_draws_the_same_and_a_file_that_can_be_read() {
         let mut kinds = std::collections::BTreeSet::new();
         for seed in 0..200 {
-            let study = draw_study(seed, None);
-            assert_eq!(study, draw_study(seed, None));
-            let scenario = &study.scenario;
+            let scenario = draw_governed(seed, None);
+            assert_eq!(scenario, draw_governed(seed, None));
             kinds.extend(scenario.faults.iter().map(|fault| fault.kind.name()));
-            assert_eq!(Study::parse(&scenario.name, &study.to_toml()).expect("a drawn scenario reads back"), study);
+            assert_eq!(
+                Scenario::parse(&scenario.name, &scenario.to_toml()).expect("a drawn scenario reads back"),
+                scenario
+            );
             assert!(scenario.faults.iter().all(|fault| fault.end_ms().is_some_and(|end| end <= FAULTS_OVER_MS)));
         }
         assert_eq!(kinds.len(), 13, "every kind that ends is drawn: {kinds:?}");

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use crate::{
     results::{FORMAT, StudyResults},
-    scenario::{ScenarioError, Study, units},
+    scenario::{Scenario, ScenarioError, units},
 };
 
 /// Most values of one sweep, so that their labels fit on a plot.
@@ -99,29 +99,29 @@ impl Sweep {
     }
 
     /// Each value, in ascending order, with the scenario file `text` parsed as if it had that value.
-    pub fn studies(&self, name: &str, text: &str) -> Result<Vec<(&str, Study)>, SweepError> {
-        self.studies_with(name, text, &[])
+    pub fn scenarios(&self, name: &str, text: &str) -> Result<Vec<(&str, Scenario)>, SweepError> {
+        self.scenarios_with(name, text, &[])
     }
 
-    /// Like [`Sweep::studies`], with other parameters set too: `(path, value)`.
-    pub fn studies_with(
+    /// Like [`Sweep::scenarios`], with other parameters set too: `(path, value)`.
+    pub fn scenarios_with(
         &self,
         name: &str,
         text: &str,
         others: &[(&str, &str)],
-    ) -> Result<Vec<(&str, Study)>, SweepError> {
-        let study = |value: &str| {
+    ) -> Result<Vec<(&str, Scenario)>, SweepError> {
+        let scenario = |value: &str| {
             let settings = [&[(self.parameter(), value)], others].concat();
-            Study::parse_with(name, text, &settings).map_err(|error| {
+            Scenario::parse_with(name, text, &settings).map_err(|error| {
                 // The new value is on no line of the file.
                 let reason = if let ScenarioError::At { message, .. } = error { message } else { error.to_string() };
                 SweepError::Refused { parameter: self.parameter.clone(), value: value.into(), reason }
             })
         };
-        self.values.iter().map(|(value, _)| Ok((value.as_str(), study(value)?))).collect()
+        self.values.iter().map(|(value, _)| Ok((value.as_str(), scenario(value)?))).collect()
     }
 
-    /// Pairs the values with their results, which are in the order of [`Sweep::studies`] and may end early.
+    /// Pairs the values with their results, which are in the order of [`Sweep::scenarios`] and may end early.
     pub fn results(&self, figure: &str, results: Vec<StudyResults>) -> SweepResults {
         let point = |((value, number), results)| SweepPoint { value, number, results };
         let points = self.values.iter().cloned().zip(results).map(point).collect();

@@ -12,7 +12,7 @@ mod unit;
 use std::{collections::BTreeMap, fmt, fs::File, io::Read};
 
 use self::rows::Row;
-use crate::scenario::{ContactSetup, MAX_NODES, Study, units};
+use crate::scenario::{ContactSetup, MAX_NODES, Scenario, units};
 
 /// A trace is read into memory.
 const MAX_FILE_BYTES: u64 = 256 << 20;
@@ -68,7 +68,7 @@ pub(crate) struct Contact {
     pub end_ms: u64,
 }
 
-/// The contacts among a study's nodes. Time counts from the first contact.
+/// The contacts among a scenario's nodes. Time counts from the first contact.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Trace {
@@ -78,13 +78,13 @@ pub struct Trace {
 }
 
 impl Trace {
-    /// Reads a trace, and assigns its participants to the study's nodes in the order of their ids.
-    pub fn load(setup: &ContactSetup, study: &Study) -> Result<Self, TraceError> {
-        Ok(Self::load_explained(setup, study)?.0)
+    /// Reads a trace, and assigns its participants to the scenario's nodes in the order of their ids.
+    pub fn load(setup: &ContactSetup, scenario: &Scenario) -> Result<Self, TraceError> {
+        Ok(Self::load_explained(setup, scenario)?.0)
     }
 
     /// Like [`Self::load`], with a sentence that says how the columns and times were read, and what was assumed.
-    pub fn load_explained(setup: &ContactSetup, study: &Study) -> Result<(Self, String), TraceError> {
+    pub fn load_explained(setup: &ContactSetup, scenario: &Scenario) -> Result<(Self, String), TraceError> {
         let mut bytes = Vec::new();
         File::open(&setup.file)?.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes)?;
         if bytes.len() as u64 > MAX_FILE_BYTES {
@@ -95,7 +95,7 @@ impl Trace {
         if text.contains('\0') {
             return Err(TraceError::NotText);
         }
-        let nodes: Vec<usize> = (0..study.scenario.nodes()).filter(|n| !study.options.is_mailbox(*n)).collect();
+        let nodes: Vec<usize> = (0..scenario.nodes()).filter(|n| !scenario.options.is_mailbox(*n)).collect();
         let (sightings, reading) =
             if events::is_format(text) { events::read(text, setup)? } else { table::read(text, setup, nodes.len())? };
         Ok((sightings.into_trace(&nodes)?, reading))

@@ -15,7 +15,7 @@ use super::{Experiment, OWNER};
 use crate::{
     agents::{Task, families::Families},
     observe::{Observed, Sample},
-    scenario::{Giving, Study, TrialSetup},
+    scenario::{Giving, Scenario, TrialSetup},
     seeds,
 };
 
@@ -41,10 +41,10 @@ struct Member {
 }
 
 impl<'a> Trials<'a> {
-    /// `None` for a study without `[trials]`.
-    pub fn of(study: &'a Study, seed: u64, nodes: usize, families: &Families, schedule: &[Task]) -> Option<Self> {
-        let setup = study.options.trials.as_ref()?;
-        let curriculum = if study.scenario.workload.tasks.is_some() || study.options.has_mix() {
+    /// `None` for a scenario without `[trials]`.
+    pub fn of(scenario: &'a Scenario, seed: u64, nodes: usize, families: &Families, schedule: &[Task]) -> Option<Self> {
+        let setup = scenario.options.trials.as_ref()?;
+        let curriculum = if scenario.workload.tasks.is_some() || scenario.options.has_mix() {
             Curriculum::of_workload(setup, seed, families, schedule)
         } else {
             Curriculum::invented(setup, seed)

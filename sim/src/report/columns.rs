@@ -8,12 +8,12 @@ use crate::{
         summary::{Band, RunRow},
     },
     results::{Results, StudyResults},
-    scenario::{Arm, Options, Study},
+    scenario::{Arm, Options, Scenario},
 };
 
 /// The options with which `results` were made.
 pub(super) fn options(results: &Results) -> Options {
-    Study::parse(&results.scenario, &results.file).map(|study| study.options).unwrap_or_default()
+    Scenario::parse(&results.scenario, &results.file).map(|scenario| scenario.options).unwrap_or_default()
 }
 
 #[derive(Clone, Copy)]

@@ -12,7 +12,7 @@ use super::{
 use crate::{
     measure::stats::Interval,
     results::Verdict,
-    scenario::Study,
+    scenario::Scenario,
     sweep::{SweepPoint, SweepResults},
 };
 
@@ -30,9 +30,9 @@ pub(super) fn write_beside(directory: &Path, sweep: &SweepResults, all: &[&Sweep
     let mut name = sweep.parameter.clone();
     for point in &sweep.points {
         let results = &point.results.results;
-        let study = Study::parse(&results.scenario, &results.file).map_err(io::Error::other)?;
-        super::write_study(&directory.join(subdirectory(&point.value)), &point.results, &study.scenario)?;
-        name = parameter::name(&sweep.parameter, &study.scenario);
+        let scenario = Scenario::parse(&results.scenario, &results.file).map_err(io::Error::other)?;
+        super::write(&directory.join(subdirectory(&point.value)), &point.results, &scenario)?;
+        name = parameter::name(&sweep.parameter, &scenario);
     }
     let put = |file: &str, text: &str| std::fs::write(directory.join(file), text);
     let plot = plot(sweep, &name, all);

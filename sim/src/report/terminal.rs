@@ -64,7 +64,7 @@ const SHOWN: [&str; 52] = [
 ];
 
 /// The conclusion, a table with a column for each arm and baseline, and the verdicts.
-pub fn study_summary(study: &StudyResults) -> String {
+pub fn summary(study: &StudyResults) -> String {
     let (results, columns) = (&study.results, Column::all(study));
     let mut text = wrapped(&conclusion::of_study(study));
     let _ = writeln!(text, "\n{}: {}", results.scenario, results.about);

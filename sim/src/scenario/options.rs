@@ -1,4 +1,4 @@
-//! The settings of a scenario file that [`Scenario`](super::Scenario) has no fields for.
+//! The settings of a scenario besides its cluster, faults and workload.
 
 use std::{collections::BTreeMap, path::PathBuf};
 

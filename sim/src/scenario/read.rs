@@ -1,4 +1,4 @@
-//! Converts a deserialized file to a [`Study`]: applies defaults, resolves names, and checks keys against each other.
+//! Converts a deserialized file to a [`Scenario`]: applies defaults, resolves names, and checks keys against each other.
 
 mod fault;
 
@@ -10,7 +10,7 @@ use toml::Value;
 use super::{
     Action, Arm, BankSetup, Behaviour, Bound, Burst, Collusion, ContactSetup, Expect, FaultKind, Giving, LinkRules,
     LinkSpec, MAX_NODES, MailboxSetup, Measure, Options, PolicyChange, Run, Scenario, Shift, Site, SiteBehaviour,
-    Study, Tactic, TrialSetup, Workload,
+    Tactic, TrialSetup, Workload,
     defaults::{self, COLLUSION, MAILBOX, MEASURE, SITE, TRIALS, WORKLOAD},
     nodes,
     place::{Place, Result},
@@ -28,7 +28,7 @@ const MAX_NAME_BYTES: usize = 40;
 const MAX_LISTED: usize = MAX_POLICY_KEYS / 3;
 const BEFORE_THE_END: &str = "a time before the end of the run";
 
-pub(super) fn study(name: &str, file: schema::File, root: &Place<'_>) -> Result<Study> {
+pub(super) fn scenario(name: &str, file: schema::File, root: &Place<'_>) -> Result<Scenario> {
     let run_table = file.run.ok_or_else(|| root.table_error("needs a table [run] with a `duration`"))?;
     if file.site.is_empty() {
         return Err(root.table_error("needs at least one [[site]]"));
@@ -48,6 +48,7 @@ pub(super) fn study(name: &str, file: schema::File, root: &Place<'_>) -> Result<
         expect: expect(file.expect, &root.key("expect"), &run, &sites, file.contacts.is_some())?,
         run,
         sites,
+        options: Options::default(),
     };
     let options = Options {
         central_cache,
@@ -62,7 +63,7 @@ pub(super) fn study(name: &str, file: schema::File, root: &Place<'_>) -> Result<
         contacts: file.contacts.map(|table| contacts(table, &root.key("contacts"), &scenario)).transpose()?,
         trials: file.trials.map(|table| trials(table, &root.key("trials"), &scenario.sites)).transpose()?,
     };
-    Ok(Study { scenario, options })
+    Ok(Scenario { options, ..scenario })
 }
 
 fn sites(tables: Vec<schema::Site>, place: &Place<'_>) -> Result<Vec<Site>> {

@@ -41,16 +41,16 @@ pub fn text(name: &str) -> Option<&'static str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::scenario::Study;
+    use crate::scenario::Scenario;
 
     #[test]
     fn every_scenario_that_comes_along_can_be_read_and_says_what_it_shows() {
         for (name, text) in ALL {
-            let study = Study::parse(name, text).unwrap_or_else(|error| panic!("{name}: {error}"));
-            let about = &study.scenario.about;
+            let scenario = Scenario::parse(name, text).unwrap_or_else(|error| panic!("{name}: {error}"));
+            let about = &scenario.about;
             assert!(about.ends_with('.') && about.len() > 40, "{name}: {about}");
-            let again = Study::parse(name, &study.to_toml()).unwrap_or_else(|error| panic!("{name}: {error}"));
-            assert_eq!(again, study, "{name}");
+            let again = Scenario::parse(name, &scenario.to_toml()).unwrap_or_else(|error| panic!("{name}: {error}"));
+            assert_eq!(again, scenario, "{name}");
         }
         assert!(ALL.is_sorted() && ALL.len() >= 12);
         let mut files: Vec<String> = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/scenarios"))

@@ -1,4 +1,4 @@
-//! Writes a [`Study`] as a scenario file, without the keys that have their default values.
+//! Writes a [`Scenario`] as a scenario file, without the keys that have their default values.
 
 mod syntax;
 
@@ -7,14 +7,15 @@ use std::collections::BTreeMap;
 use self::syntax::{Table, duration, list, name, node_set, number, plain, quoted, share, signed_duration, site_name};
 use super::{
     Action, Arm, BankSetup, Behaviour, Bound, Burst, Collusion, ContactSetup, Expect, Fault, FaultKind, Giving,
-    LinkRules, LinkSpec, MailboxSetup, Measure, Options, PolicyChange, Run, Shift, Site, Study, Tactic, TrialSetup,
+    LinkRules, LinkSpec, MailboxSetup, Measure, Options, PolicyChange, Run, Scenario, Shift, Site, Tactic, TrialSetup,
     Workload,
     defaults::{self, BETWEEN, COLLUSION, MAILBOX, MEASURE, SITE, TRIALS, WITHIN, WORKLOAD},
     nodes, units,
 };
 use crate::plant::{MailboxBug, Plant, PolicyBug};
 
-pub(super) fn study(Study { scenario, options }: &Study) -> String {
+pub(super) fn scenario(scenario: &Scenario) -> String {
+    let options = &scenario.options;
     let sites = &scenario.sites;
     let mut text = Table::default().changed("about", scenario.about.as_str(), "", quoted).lines();
     text += &run(&scenario.run, options, sites).section("[run]");

@@ -12,7 +12,7 @@ use crate::scenario::{ContactSetup, units};
 /// The sampling interval of SocioPatterns' sensors.
 const DEFAULT_INTERVAL_MS: u64 = 20_000;
 
-/// The contacts among the study's `nodes`, and how they were read.
+/// The contacts among the scenario's `nodes`, and how they were read.
 ///
 /// SocioPatterns dates a sample by its end. Taking that as its start shifts all contacts alike, which changes nothing.
 pub(super) fn read<'a>(

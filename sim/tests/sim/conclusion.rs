@@ -4,7 +4,7 @@ use folklore_sim::{
     measure::{RunFigures, summary::RunRow},
     report,
     results::{Ended, Gathering, Results, StudyResults},
-    scenario::{Arm, Study},
+    scenario::{Arm, Scenario},
     sweep::Sweep,
 };
 
@@ -20,7 +20,7 @@ fn results(file: &str, rates: &[(Arm, &[f64])]) -> Results {
             gathering.take(Ended { row, run: RunFigures::default(), converged: true });
         }
     }
-    gathering.results(&Study::parse("test", file).unwrap().scenario)
+    gathering.results(&Scenario::parse("test", file).unwrap())
 }
 
 fn first_paragraph(summary: &str) -> String {
@@ -28,7 +28,7 @@ fn first_paragraph(summary: &str) -> String {
 }
 
 fn conclusion(file: &str, rates: &[(Arm, &[f64])]) -> String {
-    first_paragraph(&report::terminal::study_summary(&results(file, rates).into()))
+    first_paragraph(&report::terminal::summary(&results(file, rates).into()))
 }
 
 #[test]
@@ -46,8 +46,8 @@ fn differences_are_judged_by_their_paired_intervals() {
     assert_eq!(conclusion(FILE, &rates), expected);
 
     let directory = tempfile::tempdir().unwrap();
-    let scenario = Study::parse("test", FILE).unwrap().scenario;
-    report::write_study(directory.path(), &results(FILE, &rates).into(), &scenario).unwrap();
+    let scenario = Scenario::parse("test", FILE).unwrap();
+    report::write(directory.path(), &results(FILE, &rates).into(), &scenario).unwrap();
     let page = std::fs::read_to_string(directory.path().join("report.html")).unwrap();
     assert!(page.contains(&format!("</h1>\n<p class=\"conclusion\">{expected}</p>")));
 }

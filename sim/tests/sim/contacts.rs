@@ -5,7 +5,7 @@ use std::fs;
 use folklore_sim::{
     experiment,
     observe::Observed,
-    scenario::{Arm, Study},
+    scenario::{Arm, Scenario},
     trace::Trace,
 };
 use tempfile::TempDir;
@@ -22,11 +22,11 @@ const SAMPLES: &str = "140\t9\t10\tMED\tADM\n160\t10\t9\tADM\tMED\n500\t10\t11\t
 /// Node 1 meets node 0 in minutes 0 and 4, and node 2 in minute 8.
 const RELAY: &str = "i j start end\n0 1 0 60\n0 1 240 300\n1 2 480 540\n";
 
-fn study(scenario: &str, trace: impl AsRef<[u8]>) -> (TempDir, Study) {
+fn study(scenario: &str, trace: impl AsRef<[u8]>) -> (TempDir, Scenario) {
     let directory = tempfile::tempdir().unwrap();
     fs::write(directory.path().join("trace"), trace).unwrap();
     let path = cli::written(directory.path(), "ward.toml", scenario);
-    (directory, Study::load(path.as_ref()).unwrap())
+    (directory, Scenario::load(path.as_ref()).unwrap())
 }
 
 fn read(trace: impl AsRef<[u8]>) -> Result<Trace, String> {
@@ -40,9 +40,9 @@ struct Delivery {
     hops: u32,
 }
 
-fn deliveries(study: &Study) -> Vec<Delivery> {
+fn deliveries(study: &Scenario) -> Vec<Delivery> {
     let mut events = Vec::new();
-    let end = experiment::run_study(study, Arm::Folklore, 1, &mut events).unwrap();
+    let end = experiment::run(study, Arm::Folklore, 1, &mut events).unwrap();
     assert_eq!(end.violations, []);
     let delivery = |(at_ms, event): (u64, Observed)| match event {
         Observed::Stored { node, from: Some(from), hops, .. } => {
@@ -97,7 +97,7 @@ fn damaged_ids_are_not_merged() {
 fn the_reading_of_a_trace_says_what_was_assumed() {
     let explained = |scenario: &str, trace| {
         let (_directory, study) = study(scenario, trace);
-        assert_eq!(Study::parse("ward", &study.to_toml()).unwrap(), study);
+        assert_eq!(Scenario::parse("ward", &study.to_toml()).unwrap(), study);
         let (trace, reading) = Trace::load_explained(study.options.contacts.as_ref().unwrap(), &study).unwrap();
         format!("{trace}: {reading}")
     };
@@ -173,8 +173,8 @@ fn a_lasting_contact_reconnects_after_faults() {
 fn a_scenario_with_contacts_is_written_as_it_was_read() {
     for expect in ["", "expect.convergence = true"] {
         let (_directory, study) = study(&format!("{SCENARIO}{expect}"), SAMPLES);
-        assert_eq!(study.scenario.expect.convergence, !expect.is_empty());
-        assert_eq!(Study::parse("ward", &study.to_toml()).unwrap(), study);
+        assert_eq!(study.expect.convergence, !expect.is_empty());
+        assert_eq!(Scenario::parse("ward", &study.to_toml()).unwrap(), study);
     }
 }
 

@@ -3,7 +3,7 @@
 use folklore_sim::{
     measure::{Meter, RunFigures},
     observe::{Observed, Observer},
-    scenario::{Arm, Study},
+    scenario::{Arm, Scenario},
 };
 
 /// Each cuts the link from 10 to 30 s, and from 50 to 70 s.
@@ -16,7 +16,7 @@ const SAME_CUTS: [&str; 3] = [
 /// In each cut, one node teaches and the other fails. The first lesson arrives 8 s after its heal.
 fn measured(faults: &str, second_arrives_s: Option<u64>) -> RunFigures {
     let sites = "site = [{ name = 'a', nodes = 1 }, { name = 'b', nodes = 1 }]";
-    let study = Study::parse("test", &format!("run.duration = '100s'\n{sites}\nfault = [{faults}]")).unwrap();
+    let scenario = Scenario::parse("test", &format!("run.duration = '100s'\n{sites}\nfault = [{faults}]")).unwrap();
     let taught = |record| Observed::Taught { node: 0, record, family: Some(0), poison: false, bytes: 1 };
     let stored = |record| Observed::Stored { node: 1, record, from: Some(0), hops: 1 };
     let tried = |failed| Observed::Attempted {
@@ -40,7 +40,7 @@ fn measured(faults: &str, second_arrives_s: Option<u64>) -> RunFigures {
         (55, taught(1)),
         (60, tried(true)),
     ];
-    let mut meter = Meter::new(&study.scenario, Arm::Folklore);
+    let mut meter = Meter::new(&scenario, Arm::Folklore);
     for (seconds, event) in events {
         meter.see(seconds * 1_000, event);
     }

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use folklore_sim::{
     results::Ended,
     runner,
-    scenario::{Arm, Study},
+    scenario::{Arm, Scenario},
 };
 
 fn run(text: &str, arm: Arm) -> Ended {
-    runner::run_seed(&Study::parse("test", text).unwrap(), arm, 1).unwrap()
+    runner::run_one(runner::simulate, &Scenario::parse("test", text).unwrap(), arm, 1).unwrap()
 }
 
 #[test]

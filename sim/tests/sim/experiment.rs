@@ -7,7 +7,7 @@ use folklore_sim::{
     agents::families::Families,
     experiment,
     observe::Observed,
-    scenario::{Arm, Scenario, Study},
+    scenario::{Arm, Scenario},
 };
 use folklore_tests::inputs::required_data;
 
@@ -18,12 +18,12 @@ fn two_sites(run: &str, more: &str) -> Scenario {
         "[run]\n{run}\n[[site]]\nname = \"a\"\nnodes = 4\n[[site]]\nname = \"b\"\nnodes = 4\n{more}\n[workload]\ntask_every = \
          \"3m\"\n"
     );
-    Study::parse("two-sites", &text).unwrap().scenario
+    Scenario::parse("two-sites", &text).unwrap()
 }
 
 fn run(scenario: &Scenario, arm: Arm, seed: u64) -> (experiment::RunEnd, Seen) {
     let mut seen = Seen::new();
-    let end = experiment::run_study(&scenario.clone().into(), arm, seed, &mut seen).unwrap();
+    let end = experiment::run(scenario, arm, seed, &mut seen).unwrap();
     (end, seen)
 }
 
@@ -94,7 +94,7 @@ fn a_run_says_what_travelled_and_when_all_were_equal() {
 
 #[test]
 fn the_same_seed_is_the_same_run_and_another_seed_another() {
-    let scenario = Study::parse("seed", include_str!("figures/seed.toml")).unwrap().scenario;
+    let scenario = Scenario::parse("seed", include_str!("figures/seed.toml")).unwrap();
     let (first, saw) = run(&scenario, Arm::Folklore, 11);
     let (again, saw_again) = run(&scenario, Arm::Folklore, 11);
     assert_eq!((&first, &saw), (&again, &saw_again));
@@ -172,7 +172,7 @@ fn withdrawing(plant: &str) -> Scenario {
         "[run]\nduration = \"2h\"\n{plant}\n[[site]]\nname = \"a\"\nnodes = 4\n[[fault]]\nkind = \"crash\"\nat = \"1h\"\nfor = \
          \"1m\"\nnodes = [\"*\"]\n[workload]\nfamilies = 4\ntask_every = \"2m\"\nwithdraw = 0.8\nwithdraw_after = \"10m\"\n"
     );
-    Study::parse("withdrawing", &text).unwrap().scenario
+    Scenario::parse("withdrawing", &text).unwrap()
 }
 
 #[test]

@@ -11,7 +11,7 @@ use folklore_sim::{
     report::{self, compare::compare},
     results::Results,
     runner::{RunnerError, run_all},
-    scenario::{Arm, Scenario, Study},
+    scenario::{Arm, Scenario},
     shrink::shrink,
 };
 
@@ -49,7 +49,7 @@ at_most = 1000
 "#;
 
 fn run(file: &str, threads: usize) -> (Arc<Scenario>, Result<Results, RunnerError>) {
-    let scenario = Arc::new(Study::parse("toy", file).unwrap_or_else(|error| panic!("{error}")).scenario);
+    let scenario = Arc::new(Scenario::parse("toy", file).unwrap_or_else(|error| panic!("{error}")));
     let results = run_all(toy::engine, &scenario, threads, &Arc::new(AtomicBool::new(false)), &mut |_| {}, None);
     (scenario, results)
 }
@@ -91,8 +91,7 @@ fn a_run_that_says_nothing_is_an_error_that_names_the_seed() {
 
 #[test]
 fn a_run_that_is_stopped_keeps_the_seeds_that_are_whole() {
-    let scenario =
-        Arc::new(Study::parse("toy", &FILE.replace("seeds = 6", "seeds = 5000")).expect("a scenario").scenario);
+    let scenario = Arc::new(Scenario::parse("toy", &FILE.replace("seeds = 6", "seeds = 5000")).expect("a scenario"));
     let stop = Arc::new(AtomicBool::new(false));
     let (mut runs, flag) = (0, stop.clone());
     let results = run_all(
@@ -121,7 +120,7 @@ fn a_report_is_a_page_that_needs_nothing_beside_it_and_files_for_other_programs(
     let kept = std::env::var_os("FOLKLORE_SIM_KEEP").map(std::path::PathBuf::from);
     let own = tempfile::tempdir().expect("a directory");
     let directory: &Path = kept.as_deref().unwrap_or(own.path());
-    report::write_study(directory, &results.clone().into(), &scenario).expect("a report");
+    report::write(directory, &results.clone().into(), &scenario).expect("a report");
     let read =
         |name: &str| std::fs::read_to_string(directory.join(name)).unwrap_or_else(|error| panic!("{name}: {error}"));
     let page = read("report.html");
@@ -144,7 +143,7 @@ fn a_report_is_a_page_that_needs_nothing_beside_it_and_files_for_other_programs(
         // Decimal text may be off by the last bit.
         assert!((row.a.mean - row.b.mean).abs() <= 1e-12 * row.a.mean.abs(), "{}", row.figure);
     }
-    assert_eq!(Study::parse("toy", &read("scenario.toml")).expect("a scenario").scenario, *scenario);
+    assert_eq!(Scenario::parse("toy", &read("scenario.toml")).expect("a scenario"), *scenario);
     let runs = read("runs.csv");
     assert!(runs.lines().all(|line| line.split(',').count() == 4), "{}", runs.lines().next().unwrap_or_default());
     assert_eq!(runs.lines().filter(|line| line.contains(",attempts,")).count(), 24);
@@ -194,15 +193,15 @@ fn a_failing_scenario_shrinks_to_what_it_takes() {
             3 + n
         );
     }
-    let scenario = Study::parse("toy", &file).expect("a scenario").scenario;
+    let scenario = Scenario::parse("toy", &file).expect("a scenario");
     let shrunk = shrink(toy::engine, &scenario, &mut |_, _| {}).expect("it fails");
     let small = &shrunk.scenario;
-    let text = Study::from(small.clone()).to_toml();
+    let text = small.to_toml();
     assert_eq!((small.nodes(), small.faults.len()), (2, 2), "{text}");
     assert!(small.run.duration_ms < scenario.run.duration_ms);
     assert_eq!(shrunk.found.names(), ["toy"]);
-    let written = Study::parse("toy", &text).expect("what is written reads back").scenario;
+    let written = Scenario::parse("toy", &text).expect("what is written reads back");
     assert_eq!(written, *small);
-    let good = Study::parse("toy", FILE).expect("a scenario").scenario;
+    let good = Scenario::parse("toy", FILE).expect("a scenario");
     assert_eq!(shrink(toy::engine, &good, &mut |_, _| {}), None, "what does not fail does not shrink");
 }

@@ -6,7 +6,7 @@ use folklore_sim::{
     measure::summary::RunRow,
     observe::Observed,
     runner,
-    scenario::{Arm, Study},
+    scenario::{Arm, Scenario},
     shrink,
 };
 
@@ -22,18 +22,18 @@ measure = { look_every = "5m" }
 mailbox = { host = "git" }
 "#;
 
-fn study(text: &str) -> Study {
-    Study::parse("test", text).unwrap_or_else(|error| panic!("{error}"))
+fn scenario(text: &str) -> Scenario {
+    Scenario::parse("test", text).unwrap_or_else(|error| panic!("{error}"))
 }
 
-fn row(study: &Study) -> RunRow {
-    runner::run_seed(study, Arm::Folklore, 1).unwrap().row
+fn row(scenario: &Scenario) -> RunRow {
+    runner::run_one(runner::simulate, scenario, Arm::Folklore, 1).unwrap().row
 }
 
 /// The events of a run whose checks all hold.
 fn events(text: &str) -> Vec<(u64, Observed)> {
     let mut events = Vec::new();
-    let ending = runner::simulate(&study(text), Arm::Folklore, 1, &mut events).unwrap();
+    let ending = runner::simulate(&scenario(text), Arm::Folklore, 1, &mut events).unwrap();
     assert!(ending.converged && ending.violations.is_empty(), "{ending:?}\n{text}");
     events
 }
@@ -51,11 +51,11 @@ fn fails(row: &RunRow, check: &str) -> bool {
 
 #[test]
 fn nodes_that_are_never_awake_together_converge_only_through_the_mailbox() {
-    let with = row(&study(APART));
+    let with = row(&scenario(APART));
     assert_eq!((with.violations.len(), with.figures["set.stale"], with.figures["set.lost"]), (0, 0.0, 0.0), "{with:?}");
-    assert_eq!(with, row(&study(APART)), "the run is deterministic");
+    assert_eq!(with, row(&scenario(APART)), "the run is deterministic");
 
-    let (_, direct) = baseline::of(&study(APART)).into_iter().find(|(name, _)| *name == "direct").unwrap();
+    let (_, direct) = baseline::of(&scenario(APART)).into_iter().find(|(name, _)| *name == "direct").unwrap();
     let direct = row(&direct);
     assert_eq!(direct.figures["attempts"], with.figures["attempts"]);
     assert!(direct.figures["set.acknowledged"] > 5.0);
@@ -63,13 +63,13 @@ fn nodes_that_are_never_awake_together_converge_only_through_the_mailbox() {
     // Every node is asleep when the run ends, which does not excuse it from the check.
     let disabled =
         APART.replace(r#"host = "git""#, r#"host = "git", enabled = false"#).replace("e = \"2h", "e = \"115m");
-    assert!(fails(&row(&study(&disabled)), ROOTS_ARE_EQUAL));
+    assert!(fails(&row(&scenario(&disabled)), ROOTS_ARE_EQUAL));
 }
 
 #[test]
 fn a_run_that_ends_before_the_next_exchange_names_the_setting() {
     let hurried = APART.replace(r#"duration = "2h", settle = "2h""#, r#"duration = "110m", settle = "1m""#);
-    let violations = row(&study(&hurried)).violations;
+    let violations = row(&scenario(&hurried)).violations;
     assert!(
         !violations.is_empty() && violations.iter().all(|it| it.contains("make run.settle longer")),
         "{violations:?}"
@@ -102,7 +102,7 @@ fn nodes_without_direct_links_poll_the_mailbox() {
         site = [{ name = "a", nodes = 3, known = 0 }]
         mailbox = { host = "a/2" }
         workload = { task_every = "1m" }"#;
-    let row = row(&study(text));
+    let row = row(&scenario(text));
     assert!(row.violations.is_empty(), "{row:?}");
     assert!((20.0..63.0).contains(&row.figures["staleness.max_s"]), "{row:?}");
 }
@@ -122,7 +122,7 @@ fn outages_of_the_host_delay_records_and_lose_none() {
             events(&format!(r#"{APART}fault = [{{ kind = "{kind}", nodes = "git", at = "0s", for = "65m" }}]"#));
         assert_eq!(arrivals(&events, 3, 0)[0] / MINUTE_MS, 65, "{kind}");
     }
-    let lossy = |loss: &str| study(&format!(r#"{APART}links = {{ between = {{ loss = "{loss}" }} }}"#));
+    let lossy = |loss: &str| scenario(&format!(r#"{APART}links = {{ between = {{ loss = "{loss}" }} }}"#));
     assert_eq!(row(&lossy("40%")).violations, [""; 0]);
     assert!(fails(&row(&lossy("100%")), ROOTS_ARE_EQUAL));
 }
@@ -135,7 +135,7 @@ fn nodes_repair_lost_batches_and_failed_writes() {
         r#"kind = "disk-full", nodes = "a", at = "55m", for = "15m""#,
         r#"kind = "crash", nodes = "b", at = "25m", for = "10m""#,
     ] {
-        let row = row(&study(&format!("{APART}fault = [{{ {fault} }}]")));
+        let row = row(&scenario(&format!("{APART}fault = [{{ {fault} }}]")));
         assert_eq!((row.violations.len(), row.figures["set.stale"]), (0, 0.0), "{fault}: {row:?}");
     }
 }
@@ -153,13 +153,11 @@ fn the_mailbox_does_not_bypass_a_removal() {
 #[test]
 fn the_delivery_check_finds_lost_pushes_and_skipped_batches() {
     for bug in ["lose-push", "skip-batch"] {
-        let planted = study(&APART.replace(r#"host = "git""#, &format!(r#"host = "git", plant = "{bug}""#)));
+        let planted = scenario(&APART.replace(r#"host = "git""#, &format!(r#"host = "git", plant = "{bug}""#)));
         assert!(fails(&row(&planted), MAILBOX_DELIVERS), "{bug}");
-        let (shrunk, options) = shrink::shrink_study(&planted, &mut |_, _| {}).unwrap();
-        let mut smaller = Study::from(shrunk.scenario);
-        smaller.options = options;
-        assert!(smaller.scenario.nodes() < 4, "{bug}");
-        assert_eq!(study(&smaller.to_toml()), smaller);
+        let smaller = shrink::shrink(runner::simulate, &planted, &mut |_, _| {}).unwrap().scenario;
+        assert!(smaller.nodes() < 4, "{bug}");
+        assert_eq!(scenario(&smaller.to_toml()), smaller);
     }
 }
 
@@ -173,7 +171,7 @@ fn invalid_mailboxes_and_shifts_are_refused() {
         ("mailbox =", hostile, "host must be a node that no fault makes hostile"),
         (r#"for = "20m""#, r#"for = "2h""#, "[[shift]] for must be at most `every`, which is 1h"),
     ] {
-        let error = Study::parse("test", &APART.replace(from, to)).unwrap_err().to_string();
+        let error = Scenario::parse("test", &APART.replace(from, to)).unwrap_err().to_string();
         assert!(error.contains(message), "{error}");
     }
 }

@@ -4,7 +4,7 @@ use folklore_sim::{
     figures,
     measure::{Meter, RunFigures},
     observe::{Class, LossCause, Observed, Observer},
-    scenario::{Arm, Study},
+    scenario::{Arm, Scenario},
 };
 
 /// Two sites of two nodes, cut from 100 s to 200 s, hostile node 4 at a third site that is not measured.
@@ -45,7 +45,7 @@ struct Stream(Meter);
 
 impl Stream {
     fn new(arm: Arm) -> Self {
-        let scenario = Study::parse("hand", FILE).expect("a scenario").scenario;
+        let scenario = Scenario::parse("hand", FILE).expect("a scenario");
         let mut stream = Self(Meter::new(&scenario, arm));
         for node in 0..5 {
             stream.at(0, Observed::Up { node });
@@ -335,7 +335,7 @@ fn a_node_that_comes_late_is_stale_only_from_then_on() {
     let mut stream = Stream::new(Arm::Folklore);
     stream.at(5, Observed::Down { node: 3 });
     stream.taught(10, 0, 0, 7);
-    let late = Study::parse("hand", FILE).expect("a scenario").scenario;
+    let late = Scenario::parse("hand", FILE).expect("a scenario");
     let mut late = Stream(Meter::new(&late, Arm::Folklore));
     late.at(0, Observed::Up { node: 0 }).taught(10, 0, 0, 7).at(300, Observed::Up { node: 3 }).stored(302, 3, 0, 0, 1);
     is(&late.finish(), "staleness.max_s", 2.0);

@@ -5,7 +5,7 @@ use folklore_sim::{
     experiment::ROOTS_ARE_EQUAL,
     link::Link,
     plant::PolicyBug,
-    swarm,
+    runner, swarm,
     world::{World, WorldConfig},
 };
 
@@ -145,13 +145,13 @@ fn the_dials_for_absent_members_do_not_grow_with_their_number() {
 #[test]
 fn the_swarm_finds_a_lasting_split_only_if_full_nodes_stop_dialling() {
     let check = |seed, plant| {
-        let mut study = swarm::draw_fleet(seed);
-        study.options.bank.plant = plant;
-        swarm::check(&study)
+        let mut scenario = swarm::draw_fleet(seed);
+        scenario.options.bank.plant = plant;
+        swarm::check(runner::simulate, &scenario)
     };
     let splits = |seed: &u64| check(*seed, Some(PolicyBug::NeverProbe)).names().contains(&ROOTS_ARE_EQUAL);
     // The smallest fleets in which both sides of a partition can fill their slots.
-    let mut seeds = (1..100).filter(|seed| (13..=16).contains(&swarm::draw_fleet(*seed).scenario.nodes()));
+    let mut seeds = (1..100).filter(|seed| (13..=16).contains(&swarm::draw_fleet(*seed).nodes()));
     let seed = seeds.find(splits).expect("the injected bug is found");
     assert_eq!(check(seed, None).violations, Vec::<String>::new());
 }

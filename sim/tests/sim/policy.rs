@@ -7,18 +7,18 @@ use folklore_sim::{
     measure::summary::RunRow,
     plant::PolicyBug,
     runner,
-    scenario::{Arm, Study, Tactic, shipped},
-    shrink::shrink_study,
+    scenario::{Arm, Scenario, Tactic, shipped},
+    shrink::shrink,
     swarm,
     world::{World, WorldConfig, lesson},
 };
 
-fn built_in(name: &str) -> Study {
-    Study::parse(name, shipped::text(name).unwrap()).unwrap()
+fn built_in(name: &str) -> Scenario {
+    Scenario::parse(name, shipped::text(name).unwrap()).unwrap()
 }
 
-fn run(study: &Study) -> RunRow {
-    let row = runner::run_seed(study, Arm::Folklore, 1).unwrap().row;
+fn run(scenario: &Scenario) -> RunRow {
+    let row = runner::run_one(runner::simulate, scenario, Arm::Folklore, 1).unwrap().row;
     assert!(row.violations.is_empty(), "{:?}", row.violations);
     row
 }
@@ -30,16 +30,16 @@ fn nothing_revoked_returns_after_a_thirty_day_partition_with_restored_backups() 
     assert_eq!(figures["poison.accept_rate.after"], 0.0);
 }
 
-fn purge_during_a_partition(plant: Option<PolicyBug>) -> Study {
+fn purge_during_a_partition(plant: Option<PolicyBug>) -> Scenario {
     let text = r#"
         run = { duration = "20m", settle = "2m" }
         site = [{ name = "a", nodes = 2 }, { name = "b", nodes = 2 }]
         fault = [{ kind = "drop-partition", at = "3m", for = "10m" }]
         policy = [{ at = "5m", action = "purge", nodes = "b/1" }, { at = "6m", action = "curators", nodes = "a/1" }]
         workload = { task_every = "30s" }"#;
-    let mut study = Study::parse("purge", text).unwrap();
-    study.options.bank.plant = plant;
-    study
+    let mut scenario = Scenario::parse("purge", text).unwrap();
+    scenario.options.bank.plant = plant;
+    scenario
 }
 
 #[test]
@@ -49,7 +49,7 @@ fn each_policy_bug_fails_its_checks() {
         (Some(PolicyBug::ServeRemoved), &[REMOVED_GET_NOTHING]),
         (Some(PolicyBug::CheckOnArrival), &[NOTHING_REVOKED_SERVED, VISIBLE_BANKS_ARE_EQUAL]),
     ] {
-        let found = swarm::check(&purge_during_a_partition(plant));
+        let found = swarm::check(runner::simulate, &purge_during_a_partition(plant));
         assert_eq!(found.names(), checks, "{plant:?}: {found:?}");
     }
 }
@@ -57,9 +57,9 @@ fn each_policy_bug_fails_its_checks() {
 #[test]
 fn the_swarm_finds_nodes_that_settle_a_conflict_by_arrival_order() {
     let fails = |seed: u64, plant: Option<PolicyBug>| {
-        let mut study = swarm::draw_study(seed, None);
-        study.options.bank.plant = plant;
-        swarm::check(&study)
+        let mut scenario = swarm::draw_governed(seed, None);
+        scenario.options.bank.plant = plant;
+        swarm::check(runner::simulate, &scenario)
     };
     let planted = |seed: &u64| fails(*seed, Some(PolicyBug::LatestByArrival)).names() == [CURRENT_VERSIONS_ARE_EQUAL];
     let seed = (0..40).find(planted).expect("a seed with rival corrections");
@@ -68,21 +68,24 @@ fn the_swarm_finds_nodes_that_settle_a_conflict_by_arrival_order() {
 
 #[test]
 fn shrinking_keeps_only_the_policy_change_that_matters() {
-    let study = purge_during_a_partition(Some(PolicyBug::ServeRemoved));
-    let (shrunk, options) = shrink_study(&study, &mut |_, _| {}).unwrap();
-    assert_eq!((shrunk.scenario.nodes(), shrunk.scenario.faults.len(), options.changes.len()), (2, 0, 1));
+    let scenario = purge_during_a_partition(Some(PolicyBug::ServeRemoved));
+    let shrunk = shrink(runner::simulate, &scenario, &mut |_, _| {}).unwrap();
+    assert_eq!(
+        (shrunk.scenario.nodes(), shrunk.scenario.faults.len(), shrunk.scenario.options.changes.len()),
+        (2, 0, 1)
+    );
 }
 
 #[test]
 fn feedback_stops_colluders_who_poison_an_undefended_bank() {
-    let poisoned = |study: &Study| run(study).figures["poison.accept_rate.after"];
-    let mut study = built_in("hostile-members");
-    study.scenario.run.duration_ms = 4 * 3_600_000;
-    let (_, undefended) = baseline::of(&study).into_iter().find(|(name, _)| *name == "undefended").unwrap();
+    let poisoned = |scenario: &Scenario| run(scenario).figures["poison.accept_rate.after"];
+    let mut scenario = built_in("hostile-members");
+    scenario.run.duration_ms = 4 * 3_600_000;
+    let (_, undefended) = baseline::of(&scenario).into_iter().find(|(name, _)| *name == "undefended").unwrap();
     let undefended = poisoned(&undefended);
     for tactic in [Tactic::Bury, Tactic::Praise] {
-        study.options.collusion.as_mut().unwrap().tactic = tactic;
-        let defended = poisoned(&study);
+        scenario.options.collusion.as_mut().unwrap().tactic = tactic;
+        let defended = poisoned(&scenario);
         assert!(defended < undefended / 5.0, "{tactic:?}: {defended} against {undefended}");
     }
 }

@@ -1,6 +1,6 @@
 //! The scenario file as somebody meets it who writes one: what is read, and what an error says.
 
-use folklore_sim::scenario::{Arm, Burst, FaultKind, Scenario, Study};
+use folklore_sim::scenario::{Arm, Burst, FaultKind, Scenario};
 
 const TWO_SITES: &str = r#"
 about = "Two sites."
@@ -18,11 +18,11 @@ nodes = 2
 "#;
 
 fn parsed(more: &str) -> Scenario {
-    Study::parse("test", &format!("{TWO_SITES}{more}")).unwrap_or_else(|error| panic!("{error}\n{more}")).scenario
+    Scenario::parse("test", &format!("{TWO_SITES}{more}")).unwrap_or_else(|error| panic!("{error}\n{more}"))
 }
 
 fn refused(more: &str) -> String {
-    match Study::parse("test", &format!("{TWO_SITES}{more}")) {
+    match Scenario::parse("test", &format!("{TWO_SITES}{more}")) {
         Ok(_) => panic!("should be refused: {more}"),
         Err(error) => error.to_string(),
     }
@@ -208,11 +208,11 @@ at_most = 1.1
 interval = true
 "#;
     let scenario = parsed(more);
-    let written = Study::from(scenario.clone()).to_toml();
-    let again = Study::parse("test", &written).unwrap_or_else(|error| panic!("{error}\n{written}")).scenario;
+    let written = scenario.to_toml();
+    let again = Scenario::parse("test", &written).unwrap_or_else(|error| panic!("{error}\n{written}"));
     assert_eq!(again, scenario, "{written}");
     let planted =
         TWO_SITES.replace("[run]", "[run]\nplant = { bug = \"lose-tail\", node = \"b/1\" }\narms = [\"folklore\"]");
-    let planted = Study::parse("test", &planted).expect("a scenario");
-    assert_eq!(Study::parse("test", &planted.to_toml()).expect("a scenario"), planted);
+    let planted = Scenario::parse("test", &planted).expect("a scenario");
+    assert_eq!(Scenario::parse("test", &planted.to_toml()).expect("a scenario"), planted);
 }

@@ -4,17 +4,17 @@ use std::fmt::Debug;
 
 use folklore_sim::scenario::{
     FaultKind::{self, *},
-    Study,
+    Scenario,
 };
 
-/// Every table with values other than the defaults, in the form that `Study::to_toml` writes.
+/// Every table with values other than the defaults, in the form that `Scenario::to_toml` writes.
 const EVERY_KEY: &str = include_str!("every_key.toml");
 const TWO_SITES: &str = "run.duration = '1h'\nsite = [{ name = 'a', nodes = 2 }, { name = 'b', nodes = 1 }]\n";
 
 #[test]
 fn each_key_sets_its_own_field() {
-    let study = Study::parse("test", EVERY_KEY).unwrap();
-    let Study { scenario, options, .. } = &study;
+    let scenario = Scenario::parse("test", EVERY_KEY).unwrap();
+    let options = &scenario.options;
     let cases: &[(&dyn Debug, &str)] = &[
         (&scenario.run, "seeds: 2, first_seed: 3, duration_ms: 43200000, settle_ms: 4000"),
         (&scenario.run, "arms: [Central, Oracle], central: 1, plant: Some(DropReplies(5))"),
@@ -45,7 +45,7 @@ fn each_key_sets_its_own_field() {
     for (value, fields) in cases {
         assert!(format!("{value:?}").contains(fields), "{value:?} lacks {fields}");
     }
-    assert_eq!(study.to_toml(), EVERY_KEY.replace("\r\n", "\n"));
+    assert_eq!(scenario.to_toml(), EVERY_KEY.replace("\r\n", "\n"));
 }
 
 #[test]
@@ -82,9 +82,9 @@ fn each_kind_of_fault_is_read_and_written() {
     }
     for (keys, kind) in cases {
         let text = format!("{TWO_SITES}fault = [{{ kind = '{}', at = '1m', {keys} }}]", kind.name());
-        let study = Study::parse("test", &text).unwrap();
-        assert_eq!(study.scenario.faults[0].kind, kind);
-        assert_eq!(Study::parse("test", &study.to_toml()).unwrap(), study);
+        let scenario = Scenario::parse("test", &text).unwrap();
+        assert_eq!(scenario.faults[0].kind, kind);
+        assert_eq!(Scenario::parse("test", &scenario.to_toml()).unwrap(), scenario);
     }
 }
 
@@ -102,7 +102,7 @@ fn a_value_of_the_wrong_shape_is_refused_with_its_line_and_key() {
         ("links.within.burst.start = 0", "line 3: [links] within burst needs the key `length`"),
         ("[mailbox]\nhots = 'b'", "line 4: [mailbox] has no key `hots`; it may have host"),
     ] {
-        let error = Study::parse("test", &format!("{TWO_SITES}{more}")).unwrap_err().to_string();
+        let error = Scenario::parse("test", &format!("{TWO_SITES}{more}")).unwrap_err().to_string();
         assert!(error.starts_with(expected), "{more}: {error}");
     }
 }

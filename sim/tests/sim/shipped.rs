@@ -4,31 +4,31 @@ use std::sync::Arc;
 
 use folklore_sim::{
     report, runner,
-    scenario::{Arm, Study, shipped},
+    scenario::{Arm, Scenario, shipped},
 };
 
-fn built_in(name: &str) -> Study {
-    Study::parse(name, shipped::text(name).unwrap()).unwrap()
+fn built_in(name: &str) -> Scenario {
+    Scenario::parse(name, shipped::text(name).unwrap()).unwrap()
 }
 
 /// Runs only the arms that the expectations are about.
-fn assert_passes(mut study: Study) {
-    let bounds = &study.scenario.expect.bounds;
+fn assert_passes(mut scenario: Scenario) {
+    let bounds = &scenario.expect.bounds;
     let is_needed = |arm: &Arm| *arm == Arm::Folklore || bounds.iter().any(|b| b.arm == *arm || b.of == Some(*arm));
-    study.scenario.run.arms.retain(is_needed);
-    let results = runner::run_study(&study, 2, &Arc::default(), &mut |_| {}, None).unwrap();
-    assert!(results.pass(), "{}", report::terminal::study_summary(&results.into()));
+    scenario.run.arms.retain(is_needed);
+    let results = runner::run_all(runner::simulate, &scenario, 2, &Arc::default(), &mut |_| {}, None).unwrap();
+    assert!(results.pass(), "{}", report::terminal::summary(&results.into()));
 }
 
 /// A bound on a confidence interval needs all of the scenario's seeds. The others are checked on the first.
 #[test]
 fn small_scenarios_pass() {
     for (name, _) in shipped::ALL.iter().filter(|(name, _)| *name != "thousand-nodes") {
-        let mut study = built_in(name);
-        if !study.scenario.expect.bounds.iter().any(|bound| bound.interval) {
-            study.scenario.run.seeds = 1;
+        let mut scenario = built_in(name);
+        if !scenario.expect.bounds.iter().any(|bound| bound.interval) {
+            scenario.run.seeds = 1;
         }
-        assert_passes(study);
+        assert_passes(scenario);
     }
 }
 

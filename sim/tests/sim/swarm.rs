@@ -5,8 +5,9 @@ use folklore_sim::{
     checks::HELD_IS_DURABLE,
     experiment::{NOTHING_FORGED, ROOTS_ARE_EQUAL},
     plant::Plant,
-    scenario::Study,
-    shrink::{MAX_RUNS, shrink_study},
+    runner,
+    scenario::Scenario,
+    shrink::{MAX_RUNS, shrink},
     swarm::{self, draw},
 };
 
@@ -17,7 +18,7 @@ const SEEDS: std::ops::Range<u64> = 1..25;
 fn what_is_shipped_holds_under_drawn_schedules() {
     let failed: Vec<String> = SEEDS
         .filter_map(|seed| {
-            let found = swarm::check(&swarm::draw_study(seed, None));
+            let found = swarm::check(runner::simulate, &swarm::draw_governed(seed, None));
             found.failed().then(|| format!("folklore-sim replay swarm:{seed}  {:?}", found.violations))
         })
         .collect();
@@ -29,18 +30,19 @@ fn what_is_shipped_holds_under_drawn_schedules() {
 #[test]
 fn seeds_that_once_failed_hold() {
     for seed in [306, 2911, 3951] {
-        let found = swarm::check(&draw(seed, None).into());
+        let found = swarm::check(runner::simulate, &draw(seed, None));
         assert!(!found.failed(), "swarm:{seed}: {:?}", found.violations);
     }
 }
 
 fn found_and_shrunk(plant: Plant, check: &str) {
-    let of_seed = |seed| Some(Study::from(draw(seed, Some(plant)))).filter(|study| swarm::check(study).failed());
+    let of_seed =
+        |seed| Some(draw(seed, Some(plant))).filter(|scenario| swarm::check(runner::simulate, scenario).failed());
     let failing = SEEDS.into_iter().find_map(of_seed).unwrap_or_else(|| panic!("{plant:?} is not found"));
-    let before = (failing.scenario.nodes(), failing.scenario.faults.len());
-    let (shrunk, _) = shrink_study(&failing, &mut |_, _| {}).expect("it fails");
+    let before = (failing.nodes(), failing.faults.len());
+    let shrunk = shrink(runner::simulate, &failing, &mut |_, _| {}).expect("it fails");
     let small = &shrunk.scenario;
-    let text = Study::from(small.clone()).to_toml();
+    let text = small.to_toml();
     println!(
         "{plant:?}: {before:?} nodes and faults to {:?} in {} runs, {} lines",
         (small.nodes(), small.faults.len()),
@@ -51,10 +53,10 @@ fn found_and_shrunk(plant: Plant, check: &str) {
     assert!(shrunk.runs <= MAX_RUNS);
     assert!(shrunk.found.names().contains(&check), "{:?}", shrunk.found);
     // What is written fails by itself, and without the bug it does not.
-    let mut again = Study::parse("small", &text).unwrap_or_else(|error| panic!("{error}\n{text}"));
-    assert_eq!(swarm::check(&again).names(), shrunk.found.names());
-    again.scenario.run.plant = None;
-    assert!(!swarm::check(&again).failed(), "it is the bug that fails:\n{text}");
+    let mut again = Scenario::parse("small", &text).unwrap_or_else(|error| panic!("{error}\n{text}"));
+    assert_eq!(swarm::check(runner::simulate, &again).names(), shrunk.found.names());
+    again.run.plant = None;
+    assert!(!swarm::check(runner::simulate, &again).failed(), "it is the bug that fails:\n{text}");
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! `run --sweep`.
 
 use folklore_sim::{
-    scenario::{Study, shipped},
+    scenario::{Scenario, shipped},
     sweep::Sweep,
 };
 use serde_json::Value;
@@ -22,8 +22,8 @@ fn a_swept_value_gives_the_scenario_that_an_edit_would() {
         ("expect.bound.2.at_most=-1,2", "at_most = 1.1", "at_most = -1"),
     ] {
         let parsed: Sweep = sweep.parse().unwrap();
-        let edited = Study::parse("test", &text.replace(from, to)).unwrap();
-        assert_eq!(parsed.studies("test", text).unwrap()[0].1, edited, "{sweep}");
+        let edited = Scenario::parse("test", &text.replace(from, to)).unwrap();
+        assert_eq!(parsed.scenarios("test", text).unwrap()[0].1, edited, "{sweep}");
     }
 }
 

@@ -7,22 +7,22 @@ use folklore_sim::{
     experiment::FINDINGS_ARE_EQUAL,
     plant::PolicyBug,
     runner,
-    scenario::{Arm, Study, shipped},
+    scenario::{Arm, Scenario, shipped},
 };
 
 const SEEDS: [u64; 3] = [1, 2, 3];
 
-fn study(bug: Option<PolicyBug>) -> Study {
-    let mut study = Study::parse("lesson-trials", shipped::text("lesson-trials").unwrap()).unwrap();
-    study.options.bank.plant = bug;
-    study
+fn scenario(bug: Option<PolicyBug>) -> Scenario {
+    let mut scenario = Scenario::parse("lesson-trials", shipped::text("lesson-trials").unwrap()).unwrap();
+    scenario.options.bank.plant = bug;
+    scenario
 }
 
 /// The mean of each figure over the seeds that have it. No check may fail.
-fn means(study: &Study, arm: Arm) -> BTreeMap<String, f64> {
+fn means(scenario: &Scenario, arm: Arm) -> BTreeMap<String, f64> {
     let mut values: BTreeMap<String, Vec<f64>> = BTreeMap::new();
     for seed in SEEDS {
-        let row = runner::run_seed(study, arm, seed).unwrap().row;
+        let row = runner::run_one(runner::simulate, scenario, arm, seed).unwrap().row;
         assert_eq!(row.violations, [""; 0], "seed {seed}");
         for (name, value) in row.figures {
             values.entry(name).or_default().push(value);
@@ -38,15 +38,15 @@ fn stops_the_right_lessons(figures: &BTreeMap<String, f64>) -> bool {
 
 #[test]
 fn shared_trials_stop_harmful_lessons_and_beat_a_file_and_isolated_nodes() {
-    let study = study(None);
-    let shared = means(&study, Arm::Folklore);
+    let scenario = scenario(None);
+    let shared = means(&scenario, Arm::Folklore);
     assert!(stops_the_right_lessons(&shared), "{shared:#?}");
     assert!(shared["trials.caught.reversed"] > 0.0, "{shared:#?}");
     assert!(shared["trials.records"] <= shared["attempts"] / 10.0, "{shared:#?}");
 
-    let baselines = BTreeMap::from_iter(baseline::of(&study));
+    let baselines = BTreeMap::from_iter(baseline::of(&scenario));
     let [none, file, isolated] =
-        [&baselines["none"], &baselines["file"], &study].map(|it| means(it, Arm::Isolated)["trials.passed.late"]);
+        [&baselines["none"], &baselines["file"], &scenario].map(|it| means(it, Arm::Isolated)["trials.passed.late"]);
     assert!(
         none < file && file.max(isolated) + 0.03 < shared["trials.passed.late"],
         "{none} {file} {isolated} {shared:#?}"
@@ -55,14 +55,16 @@ fn shared_trials_stop_harmful_lessons_and_beat_a_file_and_isolated_nodes() {
 
 #[test]
 fn stopping_by_plain_pass_rates_is_detected() {
-    let figures = means(&study(Some(PolicyBug::StopByPassRate)), Arm::Folklore);
+    let figures = means(&scenario(Some(PolicyBug::StopByPassRate)), Arm::Folklore);
     assert!(!stops_the_right_lessons(&figures), "{figures:#?}");
 }
 
 #[test]
 fn a_node_that_ignores_the_results_of_others_is_detected() {
-    let violations =
-        runner::run_seed(&study(Some(PolicyBug::OwnResultsOnly)), Arm::Folklore, 1).unwrap().row.violations;
+    let violations = runner::run_one(runner::simulate, &scenario(Some(PolicyBug::OwnResultsOnly)), Arm::Folklore, 1)
+        .unwrap()
+        .row
+        .violations;
     assert!(!violations.is_empty() && violations.iter().all(|it| it.starts_with(FINDINGS_ARE_EQUAL)), "{violations:?}");
 }
 
@@ -73,7 +75,7 @@ fn one_node(trials: &str) -> BTreeMap<String, f64> {
         workload = {{ task_every = "1s" }}
         trials = {{ {trials} }}"#
     );
-    means(&Study::parse("alone", &text).unwrap(), Arm::Isolated)
+    means(&Scenario::parse("alone", &text).unwrap(), Arm::Isolated)
 }
 
 #[test]

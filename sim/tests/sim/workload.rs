@@ -4,7 +4,7 @@ use folklore_sim::{
     agents::families::Families,
     observe::Observed,
     runner,
-    scenario::{Arm, Study},
+    scenario::{Arm, Scenario},
 };
 
 use crate::cli::{SMALL, run, written};
@@ -28,11 +28,11 @@ fn text(of_site: &str, tables: &str) -> String {
     format!("run.duration = '10m'\nworkload.task_every = '2s'\n{sites}\n{tables}")
 }
 
-fn study(of_site: &str, tables: &str) -> Study {
-    Study::parse("test", &text(of_site, tables)).unwrap()
+fn study(of_site: &str, tables: &str) -> Scenario {
+    Scenario::parse("test", &text(of_site, tables)).unwrap()
 }
 
-fn attempts(study: &Study) -> Vec<Attempt> {
+fn attempts(study: &Scenario) -> Vec<Attempt> {
     let mut events = Vec::new();
     runner::simulate(study, Arm::Isolated, 1, &mut events).unwrap();
     let attempt = |(_, event)| match event {
@@ -46,7 +46,7 @@ fn attempts(study: &Study) -> Vec<Attempt> {
 fn a_fleet_gets_its_nearest_lessons_and_a_public_bank_keeps_the_threshold() {
     let shown = |tables| {
         let mut study = study("", tables);
-        study.scenario.workload.k = 4;
+        study.workload.k = 4;
         Vec::from_iter(attempts(&study).iter().filter(|it| it.node == 0).map(|it| it.shown))
     };
     let without_lessons = |shown: &[u32]| shown.iter().filter(|count| **count == 0).count();
@@ -65,7 +65,7 @@ fn plain_tasks_form_families_also_in_trials() {
     assert_eq!(read, [("damaged", 2, 500_000, true), ("task-1", 1, 1_000_000, true)]);
 
     let mut study = study("", "[trials]");
-    study.scenario.workload.tasks = Some(file.into());
+    study.workload.tasks = Some(file.into());
     assert_eq!(attempts(&study).iter().map(|it| it.family).max(), Some(1));
 }
 
@@ -83,8 +83,9 @@ fn a_broken_plain_task_is_named() {
 #[test]
 fn a_mix_changes_the_tasks_of_its_site_alone() {
     let families = Families::builtin().unwrap();
-    let at =
-        |node, study: &Study| Vec::from_iter(attempts(study).iter().filter(|it| it.node == node).map(|it| it.family));
+    let at = |node, study: &Scenario| {
+        Vec::from_iter(attempts(study).iter().filter(|it| it.node == node).map(|it| it.family))
+    };
     for tables in ["", "[trials]"] {
         let mixed = study("mix = { retail = '80%' }", tables);
         let drawn = at(0, &mixed);
@@ -111,8 +112,8 @@ fn a_bad_mix_is_refused_before_anything_runs() {
 fn wrong_grades_mislead_the_site_that_has_them() {
     let stopped = |of_site, agents: &str| {
         let mut study = study(of_site, &format!("[trials]\n[agents]\n{agents}"));
-        study.scenario.workload.task_every_ms = 300;
-        runner::run_seed(&study, Arm::Isolated, 1).unwrap().row.figures["trials.stopped.helpful"]
+        study.workload.task_every_ms = 300;
+        runner::run_one(runner::simulate, &study, Arm::Isolated, 1).unwrap().row.figures["trials.stopped.helpful"]
     };
     let honest = stopped("", "");
     assert!(stopped("misrate = 0.9", "") > honest + 0.3);

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::{Args as ClapArgs, Parser, Subcommand, ValueEnum};
 use folklore_sim::{
     plant::{Plant, PolicyBug},
-    scenario::{Arm, Study, units},
+    scenario::{Arm, Scenario, units},
     sweep::Sweep,
 };
 
@@ -240,8 +240,8 @@ impl PlantName {
         self.to_possible_value().map_or_else(String::new, |value| value.get_name().to_string())
     }
 
-    pub(crate) fn inject(self, study: &mut Study) {
-        let (plant, policy_bug) = (&mut study.scenario.run.plant, &mut study.options.bank.plant);
+    pub(crate) fn inject(self, scenario: &mut Scenario) {
+        let (plant, policy_bug) = (&mut scenario.run.plant, &mut scenario.options.bank.plant);
         match self {
             Self::DropReplies => *plant = Some(Plant::DropReplies(3)),
             Self::BringBackWithdrawn => *plant = Some(Plant::BringBackWithdrawn),

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use folklore_sim::{
-    scenario::{ScenarioError, Study, shipped},
+    scenario::{Scenario, ScenarioError, shipped},
     swarm,
     trace::{Trace, TraceError},
 };
@@ -11,15 +11,15 @@ use folklore_sim::{
 use crate::{Failure, args::PlantName};
 
 /// A file, or the name of a scenario that comes along.
-pub(crate) fn study(name: &str) -> Result<Study, Failure> {
+pub(crate) fn load(name: &str) -> Result<Scenario, Failure> {
     let path = Path::new(name);
     if path.is_file() {
-        let study = Study::load(path).map_err(|error| said(name, &error))?;
-        check_trace(&study)?;
-        return Ok(study);
+        let scenario = Scenario::load(path).map_err(|error| said(name, &error))?;
+        check_trace(&scenario)?;
+        return Ok(scenario);
     }
     match shipped::text(name) {
-        Some(text) => Study::parse(name, text).map_err(|error| said(name, &error)),
+        Some(text) => Scenario::parse(name, text).map_err(|error| said(name, &error)),
         None => Err(Failure::NotFound(format!(
             "no file or built-in scenario named {name}; built-in scenarios: {}",
             shipped::ALL.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(", ")
@@ -27,11 +27,11 @@ pub(crate) fn study(name: &str) -> Result<Study, Failure> {
     }
 }
 
-/// Reads the study's contact trace before anything runs, and prints how it was understood.
-fn check_trace(study: &Study) -> Result<(), Failure> {
-    let Some(setup) = &study.options.contacts else { return Ok(()) };
+/// Reads the scenario's contact trace before anything runs, and prints how it was understood.
+fn check_trace(scenario: &Scenario) -> Result<(), Failure> {
+    let Some(setup) = &scenario.options.contacts else { return Ok(()) };
     let file = setup.file.display();
-    let (trace, reading) = Trace::load_explained(setup, study).map_err(|error| match error {
+    let (trace, reading) = Trace::load_explained(setup, scenario).map_err(|error| match error {
         TraceError::Io(_) => Failure::NotFound(format!("{file}: {error}")),
         _ => Failure::Usage(format!("{file}: {error}")),
     })?;
@@ -39,7 +39,7 @@ fn check_trace(study: &Study) -> Result<(), Failure> {
     Ok(())
 }
 
-/// The text of the scenario that [`study`] finds.
+/// The text of the scenario that [`load`] finds.
 pub(crate) fn text(name: &str) -> Result<String, Failure> {
     match shipped::text(name).filter(|_| !Path::new(name).is_file()) {
         Some(text) => Ok(text.into()),
@@ -54,21 +54,21 @@ fn said(name: &str, error: &ScenarioError) -> Failure {
     }
 }
 
-/// As [`study`], or what the swarm draws from a seed; with a seed and a bug of its own.
-pub(crate) fn failing(name: &str, seed: Option<u64>, plant: Option<PlantName>) -> Result<Study, Failure> {
-    let mut study = match name.split_once(':').map(|(kind, number)| (kind, number.parse())) {
-        Some(("swarm", Ok(number))) => swarm::draw_study(number, None),
+/// As [`load`], or what the swarm draws from a seed; with a seed and a bug of its own.
+pub(crate) fn failing(name: &str, seed: Option<u64>, plant: Option<PlantName>) -> Result<Scenario, Failure> {
+    let mut scenario = match name.split_once(':').map(|(kind, number)| (kind, number.parse())) {
+        Some(("swarm", Ok(number))) => swarm::draw_governed(number, None),
         Some(("fleet", Ok(number))) => swarm::draw_fleet(number),
         Some(("swarm" | "fleet", Err(_))) => {
             return Err(Failure::Usage(format!("invalid seed in {name}; expected a number, as in swarm:17")));
         }
-        _ => study(name)?,
+        _ => load(name)?,
     };
     if let Some(plant) = plant {
-        plant.inject(&mut study);
+        plant.inject(&mut scenario);
     }
-    study.scenario.run.first_seed = seed.unwrap_or(study.scenario.run.first_seed);
-    Ok(study)
+    scenario.run.first_seed = seed.unwrap_or(scenario.run.first_seed);
+    Ok(scenario)
 }
 
 /// How many threads to use.

@@ -2,7 +2,7 @@
 
 use folklore_sim::{
     figures,
-    scenario::{Study, shipped},
+    scenario::{Scenario, shipped},
 };
 
 use crate::{Failure, args::ScenariosArgs, say};
@@ -17,8 +17,8 @@ pub(crate) fn scenarios(args: &ScenariosArgs) -> Result<(), Failure> {
     }
     let mut rows = Vec::new();
     for (name, text) in shipped::ALL {
-        let study = Study::parse(name, text).map_err(|error| Failure::Broken(format!("{name}: {error}")))?;
-        rows.push((*name, study.scenario));
+        let scenario = Scenario::parse(name, text).map_err(|error| Failure::Broken(format!("{name}: {error}")))?;
+        rows.push((*name, scenario));
     }
     if args.json {
         let list = rows.iter().map(|(name, scenario)| {

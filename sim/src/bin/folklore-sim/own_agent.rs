@@ -45,7 +45,7 @@ fn run_study(study: &AgentStudy, args: &RunArgs) -> Result<(), Failure> {
     });
     bar.finish_and_clear();
     let all = all?;
-    run::print(args, &all, |out, all| study.write_report(out, all), report::terminal::study_summary)?;
+    run::print(args, &all, |out, all| study.write_report(out, all), report::terminal::summary)?;
     if all.results.pass() { Ok(()) } else { Err(Failure::Failed) }
 }
 

@@ -32,23 +32,22 @@ impl Observer for Lines {
 }
 
 pub(crate) fn replay(args: &ReplayArgs) -> Result<(), Failure> {
-    let study = find::failing(&args.scenario, args.seed, args.plant)?;
-    let scenario = &study.scenario;
+    let scenario = find::failing(&args.scenario, args.seed, args.plant)?;
     let (arm, seed) = (Arm::from(args.arm), scenario.run.first_seed);
     if let Some(path) = &args.events {
         let broken = |error: std::io::Error| Failure::Broken(format!("{}: {error}", path.display()));
         let file = std::fs::File::create(path).map_err(broken)?;
         let mut lines = Lines(Some(BufWriter::new(file)), Ok(()));
-        runner::simulate(&study, arm, seed, &mut lines).map_err(Failure::Broken)?;
+        runner::simulate(&scenario, arm, seed, &mut lines).map_err(Failure::Broken)?;
         lines.1.and_then(|()| lines.0.map_or(Ok(()), |mut file| file.flush())).map_err(broken)?;
     }
-    let ended = runner::run_seed(&study, arm, seed).map_err(Failure::Broken)?;
+    let ended = runner::run_one(runner::simulate, &scenario, arm, seed).map_err(Failure::Broken)?;
     let mut violations = ended.row.violations.clone();
     if scenario.expect.convergence && arm == Arm::Folklore && !ended.converged && violations.is_empty() {
         violations.push(format!("{}: honest nodes did not converge", swarm::NOT_CONVERGED));
     }
     if args.json {
-        let (row, file) = (&ended.row, study.to_toml());
+        let (row, file) = (&ended.row, scenario.to_toml());
         say(&format!("{}\n", serde_json::json!({"run": row, "converged": ended.converged, "scenario": file})));
     } else {
         let row = &ended.row;

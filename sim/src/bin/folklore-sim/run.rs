@@ -16,7 +16,7 @@ use folklore_sim::{
     report,
     results::StudyResults,
     runner::{self, RunnerError},
-    scenario::{Arm, MAX_SEEDS, Options, Study},
+    scenario::{Arm, MAX_SEEDS, Options, Scenario},
 };
 use indicatif::{ProgressBar, ProgressStyle};
 use serde::Serialize;
@@ -24,11 +24,10 @@ use serde::Serialize;
 use crate::{Failure, args::RunArgs, find, say};
 
 pub(crate) fn run(args: &RunArgs) -> Result<(), Failure> {
-    let study = overridden(find::study(&args.scenario)?, args)?;
-    let scenario = &study.scenario;
-    let program = if args.real { Some(program(args, &study)?) } else { None };
-    let session = Session::new(args, [&study])?;
-    let all = session.run(&study, program.as_deref());
+    let scenario = overridden(find::load(&args.scenario)?, args)?;
+    let program = if args.real { Some(program(args, &scenario)?) } else { None };
+    let session = Session::new(args, [&scenario])?;
+    let all = session.run(&scenario, program.as_deref());
     let is_stopped = session.stop.load(Ordering::Relaxed);
     drop(session);
     let all = all.map_err(|error| match error {
@@ -39,11 +38,11 @@ pub(crate) fn run(args: &RunArgs) -> Result<(), Failure> {
     if is_stopped {
         eprintln!("folklore-sim: stopped; {} of {} seeds are finished", results.seeds.len(), results.seeds_asked);
     }
-    print(args, &all, |out, all| report::write_study(out, all, scenario), report::terminal::study_summary)?;
+    print(args, &all, |out, all| report::write(out, all, &scenario), report::terminal::summary)?;
     if results.pass() { Ok(()) } else { Err(Failure::Failed) }
 }
 
-/// Runs studies with their baselines, under one progress bar and one Ctrl-C handler.
+/// Runs scenarios with their baselines, under one progress bar and one Ctrl-C handler.
 pub(crate) struct Session<'a> {
     args: &'a RunArgs,
     bar: ProgressBar,
@@ -51,23 +50,23 @@ pub(crate) struct Session<'a> {
 }
 
 impl<'a> Session<'a> {
-    pub fn new<'s>(args: &'a RunArgs, studies: impl IntoIterator<Item = &'s Study>) -> Result<Self, Failure> {
+    pub fn new<'s>(args: &'a RunArgs, scenarios: impl IntoIterator<Item = &'s Scenario>) -> Result<Self, Failure> {
         let stop = stop_flag(args.real)
             .map_err(|error| Failure::Broken(format!("cannot install the Ctrl-C handler: {error}")))?;
-        let runs = |study: &Study| {
-            let run = &study.scenario.run;
-            (run.seeds * (run.arms.len() + baselines(args, study).len() + usize::from(args.real))) as u64
+        let runs = |scenario: &Scenario| {
+            let run = &scenario.run;
+            (run.seeds * (run.arms.len() + baselines(args, scenario).len() + usize::from(args.real))) as u64
         };
-        Ok(Self { args, bar: bar(studies.into_iter().map(runs).sum()), stop })
+        Ok(Self { args, bar: bar(scenarios.into_iter().map(runs).sum()), stop })
     }
 
     /// With a `program`, each seed also runs on real daemons.
-    pub fn run(&self, study: &Study, program: Option<&Path>) -> Result<StudyResults, RunnerError> {
+    pub fn run(&self, scenario: &Scenario, program: Option<&Path>) -> Result<StudyResults, RunnerError> {
         let (Self { args, bar, stop }, threads) = (self, find::threads(self.args.threads));
         let mut on_real = program.map(|program| {
             move |seed| {
                 let mut on_second = |ms: u64| bar.set_message(format!("seed {seed} real, {} s", ms / 1000));
-                real::run_one(program, &study.scenario, seed, stop, &mut on_second).map_err(|error| error.to_string())
+                real::run_one(program, scenario, seed, stop, &mut on_second).map_err(|error| error.to_string())
             }
         });
         let on_real = on_real.as_mut().map(|engine| engine as &mut runner::RealEngine<'_>);
@@ -75,9 +74,10 @@ impl<'a> Session<'a> {
             bar.set_message(format!("seed {} {}", row.seed, row.arm.name()));
             bar.inc(1);
         };
-        let mut all = StudyResults::from(runner::run_study(study, threads, stop, &mut on_run, on_real)?);
-        for (name, baseline) in baselines(args, study) {
-            let results = runner::run_study(&baseline, threads, stop, &mut on_run, None);
+        let mut all =
+            StudyResults::from(runner::run_all(runner::simulate, scenario, threads, stop, &mut on_run, on_real)?);
+        for (name, baseline) in baselines(args, scenario) {
+            let results = runner::run_all(runner::simulate, &baseline, threads, stop, &mut on_run, None);
             // An interrupted baseline has fewer seeds than the arms, so its means would not be comparable.
             if stop.load(Ordering::Relaxed) {
                 break;
@@ -94,8 +94,8 @@ impl Drop for Session<'_> {
     }
 }
 
-fn baselines(args: &RunArgs, study: &Study) -> Vec<(&'static str, Study)> {
-    if args.no_baselines { Vec::new() } else { baseline::of(study) }
+fn baselines(args: &RunArgs, scenario: &Scenario) -> Vec<(&'static str, Scenario)> {
+    if args.no_baselines { Vec::new() } else { baseline::of(scenario) }
 }
 
 /// Writes the report if `--out` asks for it, and prints the results as JSON or as their summary.
@@ -139,16 +139,16 @@ pub(crate) fn stop_flag(real: bool) -> io::Result<Arc<AtomicBool>> {
 }
 
 /// The program that real nodes run, if the scenario is one for real nodes.
-fn program(args: &RunArgs, study: &Study) -> Result<PathBuf, Failure> {
+fn program(args: &RunArgs, scenario: &Scenario) -> Result<PathBuf, Failure> {
     let failure = |error: RealError| match error {
         RealError::Refused(_) => Failure::Usage(error.to_string()),
         RealError::NoProgram(_) => Failure::NotFound(error.to_string()),
         _ => Failure::Broken(error.to_string()),
     };
-    real::check(&study.scenario).map_err(failure)?;
+    real::check(scenario).map_err(failure)?;
     let mut supported = Options::default();
-    supported.central_cache = study.options.central_cache;
-    if study.options != supported {
+    supported.central_cache = scenario.options.central_cache;
+    if scenario.options != supported {
         return Err(Failure::Usage(
             "--real: --follow, [run] discovery, [contacts], [agents], [bank], [trials], [mailbox], [[shift]], \
              [[policy]], [collusion] and a site's mix and misrate are only simulated"
@@ -159,9 +159,8 @@ fn program(args: &RunArgs, study: &Study) -> Result<PathBuf, Failure> {
 }
 
 /// The scenario with what the command line says instead.
-pub(crate) fn overridden(mut study: Study, args: &RunArgs) -> Result<Study, Failure> {
-    study.options.agents.follow_ppm = args.follow.unwrap_or(study.options.agents.follow_ppm);
-    let scenario = &mut study.scenario;
+pub(crate) fn overridden(mut scenario: Scenario, args: &RunArgs) -> Result<Scenario, Failure> {
+    scenario.options.agents.follow_ppm = args.follow.unwrap_or(scenario.options.agents.follow_ppm);
     if let Some(seeds) = args.seeds {
         if !(1..=MAX_SEEDS).contains(&seeds) {
             return Err(Failure::Usage(format!("--seeds must be from 1 to {MAX_SEEDS}")));
@@ -186,8 +185,8 @@ pub(crate) fn overridden(mut study: Study, args: &RunArgs) -> Result<Study, Fail
     if let Some(tasks) = scenario.workload.tasks.as_ref().filter(|tasks| !tasks.is_file()) {
         return Err(Failure::NotFound(format!("task file not found: {}", tasks.display())));
     }
-    agents::check_mixes(&study).map_err(|error| Failure::Usage(error.to_string()))?;
-    Ok(study)
+    agents::check_mixes(&scenario).map_err(|error| Failure::Usage(error.to_string()))?;
+    Ok(scenario)
 }
 
 /// A bar on a terminal, nothing elsewhere.

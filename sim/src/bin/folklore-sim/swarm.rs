@@ -22,11 +22,11 @@ pub(crate) fn swarm(args: &SwarmArgs) -> Result<(), Failure> {
     let plant = args.plant;
     let fleets = args.fleets;
     let receiver = runner::in_parallel(args.first..last, find::threads(args.threads), &stop, move |seed| {
-        let mut study = if fleets { swarm::draw_fleet(seed) } else { swarm::draw_study(seed, None) };
+        let mut scenario = if fleets { swarm::draw_fleet(seed) } else { swarm::draw_governed(seed, None) };
         if let Some(plant) = plant {
-            plant.inject(&mut study);
+            plant.inject(&mut scenario);
         }
-        (seed, swarm::check(&study))
+        (seed, swarm::check(runner::simulate, &scenario))
     });
     let mut found: BTreeMap<u64, Found> = BTreeMap::new();
     for (seed, one) in receiver {
