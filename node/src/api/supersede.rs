@@ -1,6 +1,5 @@
 //! Types and messages of `teach`, which may replace an earlier lesson.
 
-use folklore_fixes::lesson_text::superseded_by;
 use folklore_protocol::LessonId;
 use schemars::JsonSchema;
 use serde::{
@@ -9,7 +8,7 @@ use serde::{
 };
 use serde_json::{Map, Value};
 
-use super::{ApiError, LessonState, TeachRequest, TeachResponse, WithdrawRequest};
+use super::{ApiError, TeachRequest, TeachResponse};
 
 /// Request body of `teach`: a lesson, and the lessons that it replaces, if any.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -327,16 +326,6 @@ pub enum SupersedeEffect {
     RatedHurt,
     /// Nothing so far, for example because the new lesson is the same one or waits for a person.
     Unchanged,
-}
-
-/// The id of the lesson that takes the place of `old`. `None` if that is `old` itself, or cannot be recalled.
-pub(crate) fn successor<'a>(taught: &'a TeachResponse, old: &str) -> Option<&'a str> {
-    let id = taught.merged_into.as_ref().unwrap_or(&taught.id).as_str();
-    (id != old && !matches!(taught.state, Some(LessonState::Withdrawn | LessonState::Quarantined))).then_some(id)
-}
-
-pub(crate) fn withdrawal(old: &str, successor: &str) -> WithdrawRequest {
-    WithdrawRequest { id: old.into(), reason: Some(superseded_by(successor)) }
 }
 
 /// As for any other write, a public bank is never chosen implicitly.

@@ -66,8 +66,10 @@ pub(crate) struct Runs {
 }
 
 impl Runs {
-    /// Like [`Self::begin`], and notes the agent's system prompt and tools for the lessons of the run's bank.
-    pub fn begin_prompted(&self, request: api::PromptedBeginRequest, key: Option<&str>) -> Answer<api::BeginResponse> {
+    /// Begins a run, and notes the agent's system prompt and tools for the lessons of the run's bank.
+    ///
+    /// With an idempotency `key`, the run's id is derived from the request, so a retry finds the run that it began.
+    pub fn begin(&self, request: api::PromptedBeginRequest, key: Option<&str>) -> Answer<api::BeginResponse> {
         let api::PromptedBeginRequest { begin, system_prompt, tools } = request;
         let bank = self.banks.resolve(begin.bank.as_deref())?;
         let tools: Vec<String> = tools.into_iter().map(|tool| serde_json::Value::Object(tool).to_string()).collect();
@@ -87,11 +89,6 @@ impl Runs {
             self.reflections.note_operator(&begun.name, &text);
         }
         Ok(begun)
-    }
-
-    /// With an idempotency `key`, the run's id is derived from the request, so a retry finds the run that it began.
-    pub fn begin(&self, request: api::BeginRequest, key: Option<&str>) -> Answer<api::BeginResponse> {
-        self.begin_tagged(request, key, Vec::new())
     }
 
     /// The tags `work` are no part of the request, because an upcoming run's id is derived without them.
@@ -553,11 +550,6 @@ impl Runs {
             copy_of: run.copy_of.map(|node| node.to_string()).unwrap_or_default(),
             steps: run.steps,
         })
-    }
-
-    pub fn list(&self, request: &api::RunsRequest) -> api::RunsResponse {
-        let runs = self.banks.view.runs(&self.banks.store).into_iter().filter(|run| request.all || run.ended.is_none());
-        api::RunsResponse { runs: runs.map(to_summary).collect() }
     }
 }
 

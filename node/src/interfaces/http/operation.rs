@@ -207,10 +207,6 @@ impl Route {
         Self { has_large_response: true, ..self }
     }
 
-    pub fn is_json(&self) -> bool {
-        matches!(self.handler, Handler::Json(..))
-    }
-
     pub fn span(&self) -> tracing::Span {
         tracing::info_span!("request", route = %self.operation.path)
     }

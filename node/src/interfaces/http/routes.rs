@@ -559,7 +559,7 @@ fn publish_results(s: &Services) {
 
 async fn begin(s: Authorized, input: Input) -> Answer<api::BeginResponse> {
     let (request, key) = (parse_json(&input.body)?, idempotency_key(&input.headers)?);
-    s.blocking(move |s| s.runs.begin_prompted(request, key.as_deref())).await
+    s.blocking(move |s| s.runs.begin(request, key.as_deref())).await
 }
 
 fn idempotency_key(headers: &HeaderMap) -> Answer<Option<String>> {

@@ -257,11 +257,6 @@ impl Lessons {
         Ok(SupersedeResponse { bank: Some(bank.id.to_string()), bank_name: Some(bank.name), warning, ..response })
     }
 
-    /// Stores a lesson as it is given.
-    pub fn commit(&self, bank: &BankInfo, request: api::TeachRequest) -> Answer<api::TeachResponse> {
-        self.commit_draft(bank, Draft { fields: request.draft(), evidence: evidence(PERSON, request.evidence) })
-    }
-
     pub(super) fn commit_draft(&self, bank: &BankInfo, draft: Draft) -> Answer<api::TeachResponse> {
         self.ingest.check_may_write(&bank.id)?;
         Ok(self.ingest.teach(&bank.id, draft.fields, draft.evidence)?)
