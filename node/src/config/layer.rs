@@ -70,7 +70,7 @@ impl Entry {
     }
 }
 
-/// Reads UTF-8, or UTF-16 with a byte order mark as PowerShell writes it.
+/// Reads UTF-8, or UTF-16 as PowerShell writes it.
 pub(crate) fn read_text(path: &Path) -> io::Result<String> {
     let mut file = File::open(path)?.take(MAX_FILE_BYTES + 1);
     let mut bytes = Vec::new();
@@ -78,11 +78,7 @@ pub(crate) fn read_text(path: &Path) -> io::Result<String> {
     if file.limit() == 0 {
         return Err(io::Error::other("the file is larger than 1 MiB, the limit"));
     }
-    let (text, _encoding, is_malformed) = encoding_rs::UTF_8.decode(&bytes);
-    if is_malformed {
-        return Err(io::Error::other("the file is not valid text: save it as UTF-8"));
-    }
-    Ok(text.into_owned())
+    folklore_os::text::decode(&bytes).exact().map(str::to_owned)
 }
 
 pub(super) fn from_toml(path: &Path, text: &str) -> Answer<Layer> {
