@@ -2,6 +2,8 @@
 
 use std::fmt::Write;
 
+use textwrap::{Options, WordSplitter};
+
 use super::{columns::Column, conclusion, labels, number};
 use crate::results::{StudyResults, Verdict};
 
@@ -114,16 +116,6 @@ pub(super) fn aligned(rows: &[(String, Vec<String>)]) -> Vec<String> {
 }
 
 pub(super) fn wrapped(prose: &str) -> String {
-    let (mut text, mut used) = (String::new(), 0);
-    for word in prose.split(' ') {
-        let length = word.chars().count();
-        if used > 0 {
-            let fits = used + length <= WIDTH;
-            text.push(if fits { ' ' } else { '\n' });
-            used = if fits { used } else { 0 };
-        }
-        text.push_str(word);
-        used += length + 1;
-    }
-    text + "\n"
+    let options = Options::new(WIDTH).break_words(false).word_splitter(WordSplitter::NoHyphenation);
+    textwrap::fill(prose, options) + "\n"
 }
