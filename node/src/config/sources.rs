@@ -1,7 +1,6 @@
 //! Merges the sources of settings, and remembers where each value came from.
 
 use std::{
-    collections::BTreeMap,
     ffi::OsString,
     fmt,
     path::{Path, PathBuf},
