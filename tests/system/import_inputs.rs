@@ -44,7 +44,7 @@ fn one_run_teaches_its_fix_in_every_shape() {
         let node = Node::started("a");
         let done = import(&node, args);
         let notes = done["notes"].as_array().unwrap();
-        let notes: Vec<_> = notes.iter().map(|note| [&note["exact_kind"], &note["examples"]]).collect();
+        let notes: Vec<_> = notes.iter().map(|note| [&note["kind"], &note["examples"]]).collect();
         // One report also grades a run that is not imported.
         let unused =
             if args.contains("empty-patch") { json!([["unused_row", ["pottery__kiln-2"]]]) } else { json!([]) };

@@ -70,9 +70,6 @@ fn an_import_counts_what_lost_joiners() {
 
         let report = node.json(["import", file.to_str().unwrap()]);
         let note = &report["notes"][0];
-        assert_eq!(
-            json!([note["kind"], note["exact_kind"], note["count"]]),
-            json!(["passed_over", "respelled", count])
-        );
+        assert_eq!(json!([note["kind"], note["count"]]), json!(["respelled", count]));
     }
 }

@@ -26,38 +26,27 @@ pub enum NoteKind {
     Outdated,
     /// Lessons and runs that were kept from the readers of the import's bank, such as another project's.
     Withheld,
-    /// Lessons and note files that were imported without their invisible characters. It is sent only as `exact_kind`.
-    #[schemars(skip)]
+    /// Lessons and note files that were imported without their invisible characters.
     Respelled,
-    /// Triggers that a note file declares, and that its lessons lack. It is sent only as `exact_kind`.
-    #[schemars(skip)]
+    /// Triggers that a note file declares, and that its lessons lack.
     UnusedTrigger,
-    /// Tables whose rows became examples. The reason names the columns. It is sent only as `exact_kind`.
-    #[schemars(skip)]
+    /// Tables whose rows became examples. The reason names the columns.
     Table,
-    /// Rows of such tables that have no right answer. It is sent only as `exact_kind`.
-    #[schemars(skip)]
+    /// Rows of such tables that have no right answer.
     UnusedRow,
-    /// Runs with a score or a right answer that could not be used. It is sent only as `exact_kind`.
-    #[schemars(skip)]
+    /// Runs with a score or a right answer that could not be used.
     UnreadGrade,
-    /// Runs whose date was not understood. It is sent only as `exact_kind`.
-    #[schemars(skip)]
+    /// Runs whose date was not understood.
     UnreadDate,
-    /// Tables whose rows became graded cases. The reason names the columns. It is sent only as `exact_kind`.
-    #[schemars(skip)]
+    /// Tables whose rows became graded cases. The reason names the columns.
     Cases,
-    /// Cases that took the place of their earlier versions. It is sent only as `exact_kind`.
-    #[schemars(skip)]
+    /// Cases that took the place of their earlier versions.
     ReplacedCase,
-    /// Cases whose right answer was masked. It is sent only as `exact_kind`.
-    #[schemars(skip)]
+    /// Cases whose right answer was masked.
     MaskedAnswer,
-    /// Tables that may not mean what they were read as. It is sent only as `exact_kind`.
-    #[schemars(skip)]
+    /// Tables that may not mean what they were read as.
     Doubt,
-    /// The reason is a sentence about the whole import. It is sent only as `exact_kind`.
-    #[schemars(skip)]
+    /// The reason is a sentence about the whole import.
     Remark,
 }
 

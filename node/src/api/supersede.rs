@@ -181,9 +181,6 @@ pub struct SupersedeResponse {
     /// The danger for which the lesson waits for `approve`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub held: Option<String>,
-    /// Titles of the rules that a daemon up to release 0.1.0 retired for the new one. Now they are among `closest`.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub retired_rules: Vec<String>,
     /// Whether the text repeats a known lesson, which was confirmed instead. `id` is then that lesson's.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) confirmed: bool,
@@ -248,7 +245,6 @@ impl SupersedeResponse {
             bank_name: None,
             warning: None,
             held: None,
-            retired_rules: Vec::new(),
             confirmed: false,
             scope: None,
             projects: None,
@@ -308,7 +304,6 @@ impl SupersededLesson {
     pub(crate) fn outcome(&self) -> String {
         match (self.effect, &self.reason) {
             (SupersedeEffect::Withdrawn, _) => "is withdrawn".to_owned(),
-            (SupersedeEffect::RatedHurt, _) => "has another author, so it was rated 'hurt'".to_owned(),
             (SupersedeEffect::Unchanged, Some(reason)) => format!("is unchanged: {reason}"),
             (SupersedeEffect::Unchanged, None) => "is unchanged".to_owned(),
         }
@@ -322,8 +317,6 @@ impl SupersededLesson {
 pub enum SupersedeEffect {
     /// It is no longer recalled from its bank.
     Withdrawn,
-    /// Another author teaches it, so a daemon up to release 0.1.0 rated it `hurt`.
-    RatedHurt,
     /// Nothing so far, for example because the new lesson is the same one or waits for a person.
     Unchanged,
 }

@@ -210,8 +210,7 @@ pub(crate) enum SetAsideReason {
     Expired,
     /// The detail is the id of the lesson that replaces it.
     Replaced,
-    /// The detail is the id of the lesson that it is folded under. Released clients refuse a reason that they do not
-    /// know, so it is sent as `Replaced` with `folded`.
+    /// The detail is the id of the lesson that it is folded under. It is sent as `Replaced` with `folded`.
     #[serde(skip)]
     Folded,
     /// The detail is the other system or team that it is for. It is sent in a list of its own, `out_of_scope`.
@@ -230,8 +229,6 @@ pub(crate) enum SetAsideReason {
     Held,
     /// No source that the conversation trusts teaches or backs it. The detail is its bank's name.
     Untrusted,
-    /// Only from a daemon of an earlier release, which stopped the phrases of unused lessons. The detail is the phrase.
-    PhraseStopped,
     /// Its authors or a curator withdrew it. A temporary note is withdrawn when its command passes.
     Withdrawn,
     /// It matches a redaction rule, or awaits a curator's endorsement.

@@ -27,8 +27,8 @@ use super::{
 use crate::{
     api::{
         Answer, ApiError, BankLabel, DEFAULT_INDUCE, ImportBound, ImportEvent, ImportNote, ImportNotes, ImportReport,
-        ImportRequest, ImportResponse, ImportedFile, InBank, KnownKinds, Labels, NoLesson, NoteKind, Overruled,
-        Redacted, ResolvedBank, SentReport, Shard, ShardedImportRequest, Skipped, UndoRequest, Unlabelled,
+        ImportRequest, ImportResponse, ImportedFile, InBank, Labels, NoLesson, NoteKind, Overruled, Redacted,
+        ResolvedBank, Shard, ShardedImportRequest, Skipped, UndoRequest, Unlabelled,
     },
     interfaces::client::{Client, Download},
 };
@@ -205,27 +205,22 @@ pub(super) async fn run(mut args: ImportArgs, context: &mut Context) -> Answer<u
         notes.iter().for_each(|note| context.out.note(&format!("folklore: {}", note_line(note))));
     } else {
         done.notes.merge(notes);
-        let report = SentReport { totals: done.totals, notes: KnownKinds::WithWithheld.send(&done.notes) };
-        context.show_own(
-            &InBank { response: report, bank: target.map(|it| it.bank) },
-            |InBank { response, bank }| {
-                let ImportResponse { lessons, runs, queued, .. } = response.totals;
-                let has_added = !dry_run && lessons + runs + queued > 0;
-                let undo =
-                    bank.iter().filter(|_| has_added).map(|_| "; 'folklore import --undo' takes it back".to_owned());
-                let notes = done.notes.iter().map(|note| format!("\n  {}", note_line(note)));
-                let has_table = done.notes.iter().any(|note| note.kind == NoteKind::Table);
-                let examples = if has_table && has_added { EXAMPLES_HINT } else { "" };
-                [summary(&response.totals)]
-                    .into_iter()
-                    .chain(notes)
-                    .chain([examples.to_owned()])
-                    .chain([in_bank(bank.as_ref().map(|bank| target_label(bank, shard)).as_ref())])
-                    .chain(undo)
-                    .chain(team.filter(|_| response.totals.lessons > 0 && !personal).map(|team| team::hint(&team.bank)))
-                    .collect::<String>()
-            },
-        )?;
+        context.show_own(&InBank { response: done, bank: target.map(|it| it.bank) }, |InBank { response, bank }| {
+            let ImportResponse { lessons, runs, queued, .. } = response.totals;
+            let has_added = !dry_run && lessons + runs + queued > 0;
+            let undo = bank.iter().filter(|_| has_added).map(|_| "; 'folklore import --undo' takes it back".to_owned());
+            let notes = response.notes.iter().map(|note| format!("\n  {}", note_line(note)));
+            let has_table = response.notes.iter().any(|note| note.kind == NoteKind::Table);
+            let examples = if has_table && has_added { EXAMPLES_HINT } else { "" };
+            [summary(&response.totals)]
+                .into_iter()
+                .chain(notes)
+                .chain([examples.to_owned()])
+                .chain([in_bank(bank.as_ref().map(|bank| target_label(bank, shard)).as_ref())])
+                .chain(undo)
+                .chain(team.filter(|_| response.totals.lessons > 0 && !personal).map(|team| team::hint(&team.bank)))
+                .collect::<String>()
+        })?;
     }
     Ok(code)
 }

@@ -421,7 +421,7 @@ pub(super) fn consequences(response: &SupersedeResponse) -> String {
     let options = OptionNames { supersedes: "--supersedes", same_as: "--same-as" };
     let guidance = teach_guidance(response, &options).into_iter().map(|line| format!("  {line}"));
     let superseded = response.all_superseded();
-    let SupersedeResponse { taught: response, bank, bank_name, warning, held, retired_rules, .. } = response;
+    let SupersedeResponse { taught: response, bank, bank_name, warning, held, .. } = response;
     let label =
         bank.clone().zip(bank_name.clone()).map(|(bank, bank_name)| BankLabel { bank, bank_name, shard_of: None });
     let mut text = in_bank(label.as_ref());
@@ -440,7 +440,6 @@ pub(super) fn consequences(response: &SupersedeResponse) -> String {
     text.extend(
         held.iter().map(|danger| format!("\n  held: it {danger}; agents get it after 'folklore approve {id}'")),
     );
-    text.extend(retired_rules.iter().map(|rule| format!("\n  it replaces a lesson that it contradicts: {rule}")));
     text.extend(superseded.map(|old| format!("\n  the old lesson {} {}", old.id, old.outcome())));
     let merged = replaced(&response.replaced, len(&response.replaced));
     with_lines(text, merged.into_iter().chain(removed(&response.redacted)).chain(guidance))

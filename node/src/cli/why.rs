@@ -321,9 +321,6 @@ fn set_aside(SetAsideLesson { lesson, reason, detail, folded, stopped }: &SetAsi
         SetAsideReason::Untrusted => {
             format!("Its source in bank {detail} is not trusted here. See 'folklore show {id} --why'.")
         }
-        SetAsideReason::PhraseStopped => format!(
-            "Its phrase \"{detail}\" has stopped firing, because the lesson went unused. Teach it with a better phrase."
-        ),
         SetAsideReason::Withdrawn => format!("It was withdrawn. See 'folklore show {id} --why'."),
         SetAsideReason::Quarantined => format!("It is quarantined. See 'folklore show {id} --why'."),
     };

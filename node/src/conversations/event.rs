@@ -355,7 +355,6 @@ impl Event {
         self.read_only = false;
         self.not_latest = false;
         self.handoff = None;
-        self.origin.os = None;
     }
 
     /// The paths that the agent works on. A gateway does not report them.

@@ -26,10 +26,9 @@ fn bulk_commands_list_what_goes_where() {
     let said = machine.ok(&import).stdout;
     assert!(said.contains("kept back 1 item") && said.contains("another project"), "{said}");
     assert_eq!(machine.ok(&[&import[..], &["--json"]].concat()).json()["notes"][0]["kind"], "withheld");
-    // Like the released command lines, this client sends no User-Agent.
     let request = json!({"paths": [foreign], "bank": "shop"}).to_string();
     let sent = machine.node.door().request("POST", "/v1/import", &request).unwrap().1;
-    assert!(sent.contains(r#""kind":"passed_over""#) && sent.contains(r#""exact_kind":"withheld""#), "{sent}");
+    assert!(sent.contains(r#""kind":"withheld""#), "{sent}");
     assert!(!machine.pushed_to("acme/shop").contains("northwind"));
     machine.ok(&[&import[..], &["--personal"]].concat());
     assert!(machine.pushed_to("acme/shop").contains("northwind"));

@@ -111,7 +111,6 @@ impl Client {
         // The token is not sent after a redirect.
         let mut http = reqwest::Client::builder().no_proxy().redirect(Policy::none()).connect_timeout(CONNECT_TIMEOUT);
         http = http.pool_idle_timeout(POOL_IDLE_TIMEOUT);
-        // The daemon takes a caller without this header for the command line of an earlier release.
         http = http.user_agent(concat!("folklore/", env!("CARGO_PKG_VERSION")));
         if let Daemon::Remote(remote) = &daemon
             && let Some(proxy) = remote.route().proxy()

@@ -11,7 +11,7 @@ use std::{
 
 use axum::{
     body::{Body, Bytes},
-    http::{HeaderMap, StatusCode, header::USER_AGENT},
+    http::StatusCode,
 };
 use futures::{FutureExt, Stream, TryStreamExt, stream};
 use tokio::{io::AsyncBufRead, sync::mpsc};
@@ -25,8 +25,8 @@ use super::{
 };
 use crate::{
     api::{
-        Answer, ApiError, ImportEvent, ImportLine, ImportReport, ImportRequest, KnownKinds, NoteOrigin,
-        PrivateImportRequest, SentNote, SentReport, ShardedImportRequest,
+        Answer, ApiError, ImportEvent, ImportLine, ImportNotes, ImportReport, ImportRequest, NoteOrigin,
+        PrivateImportRequest, ShardedImportRequest,
     },
     interfaces::access::Authorized,
     learning::ingest::upload::{Upload, read_manifest},
@@ -40,13 +40,13 @@ pub(super) const NDJSON: &str = "application/x-ndjson";
 const MAX_WAITING_EVENTS: usize = 16;
 
 /// Imports files that the daemon can read.
-pub(super) async fn paths(s: Authorized, Call { headers, body, calls }: Call) -> Reply {
+pub(super) async fn paths(s: Authorized, Call { body, calls, .. }: Call) -> Reply {
     let request = parse(&body.read_all().await?)?;
-    start(calls, &headers, |events| async move { s.call(false, import(&s, request, None, events)).await }).await
+    start(calls, |events| async move { s.call(false, import(&s, request, None, events)).await }).await
 }
 
 /// Imports the files in the request body, once all of them have arrived.
-pub(super) async fn upload(s: Authorized, Call { headers, body, calls }: Call) -> Reply {
+pub(super) async fn upload(s: Authorized, Call { body, calls, .. }: Call) -> Reply {
     let mut body_error = None;
     let chunks = stream::try_unfold(body, |mut body| async { Ok(body.chunk().await?.map(|chunk| (chunk, body))) });
     let chunks = chunks.map_err(|error: RequestError| {
@@ -55,19 +55,13 @@ pub(super) async fn upload(s: Authorized, Call { headers, body, calls }: Call) -
     });
     let staged = stage(&s, pin!(StreamReader::new(chunks))).await;
     let upload = staged.map_err(|error| body_error.unwrap_or(error.into()))?;
-    start(calls, &headers, |events| import_staged(s, upload, events)).await
+    start(calls, |events| import_staged(s, upload, events)).await
 }
 
 /// Runs a private import and returns its report without streaming.
-pub(super) fn private(s: &Authorized, request: PrivateImportRequest) -> Answer<SentReport> {
+pub(super) fn private(s: &Authorized, request: PrivateImportRequest) -> Answer<ImportReport> {
     check(&request.to_import())?;
-    let ImportReport { totals, notes } = s.importer.import_private(&request)?;
-    Ok(SentReport { totals, notes: KnownKinds::First.send(&notes) })
-}
-
-/// The released command lines cannot be told apart, but they are the only usual clients without a `User-Agent`.
-fn known_kinds(headers: &HeaderMap) -> KnownKinds {
-    if headers.contains_key(USER_AGENT) { KnownKinds::WithNoteFiles } else { KnownKinds::First }
+    s.importer.import_private(&request)
 }
 
 /// Stages an upload, unless its bank is out of the caller's reach.
@@ -113,7 +107,7 @@ async fn import(
 /// Starts an import and streams its events. A failure before the first event is an ordinary error response; after that,
 /// the last line carries the result. A client disconnect or daemon shutdown closes the channel, which stops the import
 /// at the current file.
-pub(super) async fn start<F>(calls: Calls, headers: &HeaderMap, import: impl FnOnce(Events) -> F) -> Reply
+pub(super) async fn start<F>(calls: Calls, import: impl FnOnce(Events) -> F) -> Reply
 where
     F: Future<Output = Answer<ImportReport>> + Send + 'static,
 {
@@ -121,11 +115,10 @@ where
     let (import, stop, tasks) = (import(events.clone()).boxed(), calls.stop.clone(), calls.tasks.clone());
     let notes = Arc::new(OnceLock::new());
     let final_notes = notes.clone();
-    let known = known_kinds(headers);
     let finish = async move {
         let ended = calls.run(import).await;
         let last = ended.map_or_else(ImportEvent::Error, |report| {
-            final_notes.get_or_init(|| known.send(&report.notes));
+            final_notes.get_or_init(|| report.notes);
             ImportEvent::Done(Box::new(report.totals))
         });
         // The client may have disconnected.
@@ -162,7 +155,7 @@ fn lines(
     first: ImportEvent,
     received: mpsc::Receiver<ImportEvent>,
     stop: CancellationToken,
-    notes: Arc<OnceLock<Vec<SentNote>>>,
+    notes: Arc<OnceLock<ImportNotes>>,
 ) -> impl Stream<Item = Result<Bytes, Infallible>> {
     stream::unfold((Some(first), Some(received), stop, notes), |(waiting, received, stop, notes)| async move {
         let mut received = received?;
@@ -201,7 +194,7 @@ mod tests {
             events.closed().await;
             Err(ApiError::failed("cancelled"))
         };
-        start(calls.clone(), &HeaderMap::new(), import).await.unwrap_or_else(Response::from)
+        start(calls.clone(), import).await.unwrap_or_else(Response::from)
     }
 
     async fn assert_all_end(calls: Calls) {

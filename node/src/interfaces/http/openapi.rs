@@ -10,10 +10,7 @@ use super::{
     import::NDJSON,
     operation::{Content, Operation, Route},
 };
-use crate::{
-    api::{self, ErrorBody},
-    interfaces::access::Access,
-};
+use crate::{api::ErrorBody, interfaces::access::Access};
 
 /// The status, component name and meaning of each error response.
 const ERRORS: [(u16, &str, &str); 9] = [
@@ -44,7 +41,6 @@ pub(super) fn document(routes: &[Route]) -> Value {
     }
     let error = json!({"application/json": {"schema": responses.subschema_for::<ErrorBody>()}});
     let errors = ERRORS.map(|(_, name, meaning)| (name.to_owned(), json!({"description": meaning, "content": error})));
-    add_released_schemas(&mut requests, &mut responses);
     // For a type that goes both ways, the request's schema is the one that describes both.
     let mut schemas = responses.take_definitions(true);
     schemas.extend(requests.take_definitions(true));
@@ -65,16 +61,6 @@ pub(super) fn document(routes: &[Route]) -> Value {
             "schemas": schemas,
         },
     })
-}
-
-/// Generated clients name their types after the schemas, so a released name stays when its route gets a wider type.
-#[allow(deprecated, reason = "keeps the released names")]
-fn add_released_schemas(requests: &mut SchemaGenerator, responses: &mut SchemaGenerator) {
-    requests.subschema_for::<api::BankCreateRequest>();
-    requests.subschema_for::<api::ForgetRequest>();
-    responses.subschema_for::<api::ForgetResponse>();
-    responses.subschema_for::<api::ImportNotes>();
-    responses.subschema_for::<api::RunsResponse>();
 }
 
 fn describe(operation: &Operation, requests: &mut SchemaGenerator, responses: &mut SchemaGenerator) -> Value {
