@@ -35,7 +35,7 @@ pub(super) fn rule(action: &str, text: &str) -> Value {
 
 /// What a model might make of the wrong answer without a correction.
 pub(super) fn guess() -> Value {
-    let text = "State every dividend yield in whole percent.";
+    let text = "Give every answer in whole percent.";
     json!({"quote": "The dividend yield is 7 percent.", "action": "add", "kind": "strategy", "text": text})
 }
 

@@ -1,20 +1,19 @@
 //! Shows the writer runs with their grades.
 
 use folklore_protocol::Outcome;
+use folklore_store::run::MAX_REASON_BYTES;
 
 use crate::learning::{
     render::{Detail, MIN_SHARED_BYTES, Section, Voice, WHOLE, corrected_details, quoted, shortened},
     writer::{grade::Correction, input::JobInput, job_context::ShownRun},
 };
 
-const REASON_BYTES: usize = 4_000;
-
 /// The only run of a prompt.
 pub(crate) fn render_one(run: &ShownRun, detail: &Detail, shows_reason: bool) -> String {
     let mut text = run.transcript.render(detail) + "\n";
     text.extend(run.grade.correction.as_ref().map(render_correction));
     if shows_reason {
-        text += &format!("THE GRADER'S REASON\n{}\n", quoted(&shortened(&run.grade.reason, REASON_BYTES), WHOLE));
+        text += &format!("THE GRADER'S REASON\n{}\n", quoted(&shortened(&run.grade.reason, MAX_REASON_BYTES), WHOLE));
     }
     if run.grade.outcome != Outcome::Unknown {
         text += &format!("The task's reported outcome: {}.\n", describe_grade(run));
@@ -65,7 +64,9 @@ pub(crate) fn render_remarks(run: &ShownRun, detail: &Detail) -> String {
         }
         Some(correction) => render_correction(correction),
         None if run.grade.reason.is_empty() => "\n".into(),
-        None => format!("the grader's reason:\n{}\n", quoted(&shortened(&run.grade.reason, REASON_BYTES / 2), WHOLE)),
+        None => {
+            format!("the grader's reason:\n{}\n", quoted(&shortened(&run.grade.reason, MAX_REASON_BYTES / 2), WHOLE))
+        }
     }
 }
 
