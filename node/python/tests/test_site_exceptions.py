@@ -336,18 +336,38 @@ def test_its_cases_count_at_its_site_and_are_not_pooled(shops: Shops) -> None:
     assert not a.site.daemon.has_on_disk(b"Larkspur")
 
 
-def test_a_gateway_with_a_token_for_one_bank_gets_it_but_no_other_personal_lesson(shops: Shops) -> None:
+def test_a_gateway_gets_it_but_no_other_personal_lesson(shops: Shops) -> None:
     a, b = shops
     b.make_exception(700)
     b.cli("teach", "--personal", "--bank", "fleet", "--project", "desk", "--when", "kettle", "I prefer green tea.")
     a.write(rewrite(60))
     sync(shops)
-    assert "green tea" in b.told()
+    assert b.limits() == [700]
+    assert "green tea" not in b.told()
     token = b.cli("token", "create", "agents", "--bank", "fleet")["token"]
     flags = (f"--url={b.site.daemon.url}", "--bank=fleet")
     with gateway(b.site.daemon, b.model.url, *flags, FOLKLORE_TOKEN=token) as b.url:
         assert b.limits() == [700]
         assert "green tea" not in b.told()
+
+
+def test_a_fleets_agents_get_nothing_of_the_nodes_other_banks(shops: Shops) -> None:
+    b = shops[1]
+    b.cli("bank", "create", "deals")
+    for bank, word in [("deals", "ninety"), ("hooks-local", "Larkspur"), ("fleet", "receipt")]:
+        b.cli("teach", "--bank", bank, "--project", "desk", f"Mention {word} in each answer.")
+        b.cli("teach", "--bank", bank, "--project", "desk", "--when", "kettle", f"A kettle needs {word}.")
+    b.cli("teach", "--personal", "--bank", "fleet", "--all-projects", "I prefer green tea.")
+    request = {"query": KETTLE, "project": "desk", "bank": "fleet"}
+    upcoming = {"key": "later", "begin": {"task": KETTLE, "bank": "fleet"}}
+    for told in [
+        b.told(),
+        b.site.post("context", **request)["text"],
+        b.site.post("context", explicit=True, **request)["text"],
+        b.site.post("context", upcoming_run=upcoming, other_banks="own", **request)["text"],
+    ]:
+        assert "receipt" in told
+        assert not re.search("ninety|Larkspur|green tea", told), told
 
 
 def test_a_recorded_run_gets_it_unless_other_sites_can_read_its_steps(shops: Shops) -> None:

@@ -192,9 +192,10 @@ impl Contexts {
             }
         };
         // What a run is given may end up in its steps and lessons, which is harmless only if its bank is never shared.
-        let may_leak = run.is_some() && !local_bank::is_local(&bank) && request.other_banks.reads_private();
+        let is_for_run = run.is_some() || request.upcoming_run.is_some();
+        let may_leak = is_for_run && !local_bank::is_local(&bank) && request.other_banks.reads_private();
         let is_confined = self.banks.view.bank.is_some() || may_leak;
-        let is_runs_task = (run.is_some() || request.upcoming_run.is_some()) && request.budget.is_none();
+        let is_runs_task = is_for_run && request.budget.is_none();
         let domain = run.map(|run| &run.domain).or(request.upcoming_run.as_ref().map(|run| &run.begin.domain));
         // MCP's `begin_run` asks explicitly, but for the lessons of the run's task.
         let is_opening = request.k.is_none() && run.is_some_and(|run| run.steps == 0);
@@ -208,7 +209,8 @@ impl Contexts {
             is_fleet: (is_opening || !request.explicit) && is_fleet,
             nearest: request.k.unwrap_or(recall::NEAREST_LESSONS),
             work: run.iter().flat_map(|run| recall::kind_of_work::work_tags(&run.tags)).cloned().collect(),
-            gets_personal: self.gets_personal(&bank, run.is_some())?,
+            // A fleet's agents serve others than the node's user.
+            gets_personal: !is_fleet && self.gets_personal(&bank, is_for_run)?,
             // The steps of a shared run may quote an exception, and other sites can read them.
             gets_exceptions: is_fleet && run.is_none_or(|run| !run.shared),
             projects,

@@ -35,13 +35,17 @@ pub(crate) struct Routing {
 }
 
 impl Routing {
-    /// Joining a project's team overrides the bank that the hooks were installed with. Returns the team's mailbox.
+    /// Joining a project's team overrides the bank that the hooks were installed with, but not a gateway's, whose
+    /// callers name their projects. Returns the team's mailbox.
     pub(super) fn route_to_team(&self, origin: &mut Origin) -> Option<Arc<Link>> {
         // Tags are scanned for secrets, which every event would otherwise pay for.
         if origin.confined || origin.is_mixed() || self.mailboxes.all().is_empty() {
             return None;
         }
         let team = self.mailboxes.of_project(&origin.projects())?;
+        if is_bound_to_bank(origin) && self.bank_of(origin).to_string() != team.settings.bank {
+            return None;
+        }
         origin.bank = team.settings.bank.get(..BANK_PREFIX_CHARS).map(Into::into);
         Some(team)
     }
@@ -49,7 +53,13 @@ impl Routing {
     /// The audience for which a conversation's lessons are selected, as if it had been given none yet.
     pub(super) fn audience<'a>(&self, session: &'a Session) -> Audience<'a> {
         let bank = self.chosen_bank(&session.origin).ok().flatten().map(|bank| bank.id);
-        let other_banks = if session.origin.confined { OtherBanks::None } else { OtherBanks::Own };
+        let other_banks = if session.origin.confined {
+            OtherBanks::None
+        } else if is_bound_to_bank(&session.origin) {
+            OtherBanks::Followed
+        } else {
+            OtherBanks::Own
+        };
         Audience {
             projects: session.projects(),
             missing: &session.missing,
@@ -149,4 +159,9 @@ impl Routing {
     pub(crate) fn project_history(&self) -> &project::ProjectHistory {
         self.mailboxes.history()
     }
+}
+
+/// An agent without a user may serve strangers. Once it has a bank, the node's other private banks are not its own.
+fn is_bound_to_bank(origin: &Origin) -> bool {
+    origin.unattended && origin.bank.is_some()
 }
