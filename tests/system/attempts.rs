@@ -1,14 +1,16 @@
 //! Attempts at one task, at every node that shares its bank.
 
-use std::{ffi::OsString, time::Duration};
+use std::{ffi::OsString, fs, time::Duration};
 
 use folklore_tests::{
     Node,
     inputs::{hotel_file, hotel_run, write},
-    node::{join, text},
+    node::{join, same_root, text},
     until,
 };
 use serde_json::{Value, json};
+
+use crate::import_cases::fixture;
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -31,6 +33,14 @@ fn import(node: &Node, runs: &[Value], more: &[&str]) {
     let args = ["import".into(), file.into_os_string(), "--induce".into(), "none".into()];
     let args = args.into_iter().chain(more.iter().map(OsString::from));
     assert_eq!(node.json(args)["runs"], runs.len());
+}
+
+/// Only such a bank shares all its imported runs.
+fn join_without_customers(owner: &Node, member: &Node) -> String {
+    let bank = join(owner, member);
+    owner.json(["bank", "policy", &bank, "--customer-data", "no"]);
+    same_root(owner, member, &bank);
+    bank
 }
 
 /// The run and the step of a prompt in which a guest was moved to this room.
@@ -61,7 +71,7 @@ fn seen(node: &Node, task: &str) -> (Vec<(String, Value)>, Value, Value) {
 #[test]
 fn attempts_that_taught_nothing_are_seen_and_compared_across_nodes() {
     let (mut a, b) = (Node::started("a"), Node::started("b"));
-    let bank = join(&a, &b);
+    let bank = join_without_customers(&a, &b);
     import(&a, &[hotel_run(1)], &[]);
     import(&b, &[hotel_solved()], &[]);
     assert!(a.lesson_ids().is_empty() && b.lesson_ids().is_empty());
@@ -121,9 +131,37 @@ fn attempts_that_taught_nothing_are_seen_and_compared_across_nodes() {
 }
 
 #[test]
+fn imported_runs_stay_at_their_site_while_they_may_hold_customers_data() {
+    let (a, b) = (Node::started("a"), Node::started("b"));
+    let bank = join(&a, &b);
+    import(&a, &[hotel_run(1), hotel_solved()], &[]);
+    a.run_with(["import", "-"], &fs::read_to_string(fixture("claude-code-fix.jsonl")).unwrap()).ok();
+    let own = a.json(["attempts", "hotel-1"]);
+    let ids: Vec<String> = own["tasks"][0]["runs"].as_array().unwrap().iter().map(|run| text(&run["run"])).collect();
+    let contrast =
+        |runs: &[String]| b.door().post("induce", &json!({"runs": runs, "ask": "contrast", "backend": "agent"})).0;
+    let readable = || [contrast(&["hotel-1".into()]), contrast(&[words(1)]), contrast(&ids)].map(|code| code == 200);
+    let is_listed = |task: &str| {
+        let (code, attempts) = b.door().post("attempts", &json!({"task": task}));
+        code == 200 && attempts["tasks"][0]["runs"] != json!([])
+    };
+    let coding_task = "The kiln timer rounds 90 seconds down to 1 minute. It should round up.";
+
+    assert_eq!(readable(), [false; 3]);
+    assert!(b.run(["attempts", "hotel-1"]).code(4).stderr.contains("customers' data"));
+    assert!(is_listed(coding_task), "a coding run has no customer");
+
+    a.json(["bank", "policy", &bank, "--customer-data", "no"]);
+    assert_eq!(readable(), [true; 3]);
+    a.json(["bank", "policy", &bank, "--customer-data", "identifiers"]);
+    assert_eq!(readable(), [false; 3]);
+    assert!(!is_listed("hotel-1") && !is_listed(coding_task));
+}
+
+#[test]
 fn runs_that_are_private_or_in_a_public_bank_are_told_to_nobody() {
     let (a, b, c) = (Node::started("a"), Node::started("b"), Node::started("c"));
-    join(&a, &b);
+    join_without_customers(&a, &b);
     // Its home's bank is shared, but it was begun for nobody.
     let begun = a.json(["begin", "Write my diary"]);
     a.json(["end", &text(&begun["run"]), "--outcome", "success"]);

@@ -48,7 +48,8 @@ impl TaskMatches {
             ));
         }
         ApiError::not_found(format!(
-            "no attempt at that task is known here or at a peer: give its key, part of it, or all of its words{silent}"
+            "no attempt at that task is known here or at a peer: give its key, part of it, or all of its words{silent}{}",
+            withheld_imports_note(peers)
         ))
     }
 }
@@ -179,7 +180,7 @@ impl RunFinder {
             [one] if !is_id(one) => self.runs_of_task(one, ask, ask_peers).await?,
             _ => (self.runs_by_id(names, ask_peers).await?, api::AskedPeers::default()),
         };
-        let silent = silent_peers_note(&peers);
+        let silent = format!("{}{}", silent_peers_note(&peers), withheld_imports_note(&peers));
         let selected = self.pool.run(self, move |this| this.check_selection(selected, ask, &silent)).await?;
         Ok((selected, peers))
     }
@@ -304,6 +305,11 @@ impl RunFinder {
         self.ingest.check_may_write(&first.bank.id)?;
         Ok(selected)
     }
+}
+
+/// A peer does not say which runs it keeps to itself.
+fn withheld_imports_note(peers: &api::AskedPeers) -> &'static str {
+    if peers.asked.is_empty() { "" } else { "; peers keep imported runs that may hold customers' data to themselves" }
 }
 
 /// Whether a text looks like a run id or id prefix.

@@ -9,7 +9,7 @@ use folklore_store::run::{Run, Step};
 
 use super::{
     readers::PRIVATE_TAG,
-    sanitize::{Caller, GATEWAY_AGENT, is_local_work, is_shell_command},
+    sanitize::{Caller, GATEWAY_AGENT, Strictness, is_local_work, is_shell_command},
 };
 
 /// The domain of a coding agent's runs.
@@ -51,6 +51,10 @@ impl RunKind {
         }
     }
 
+    fn of(run: &Run) -> Self {
+        Self::new(&run.agent, run.tags.has(UNATTENDED_TAG), &run.domain)
+    }
+
     /// For a record that keeps only the agent's name.
     pub fn of_agent(agent: &str) -> Self {
         Self::new(agent, false, "")
@@ -82,7 +86,7 @@ pub(crate) struct RunPolicy {
 
 impl RunPolicy {
     pub fn of(run: &Run, bank: BankUse) -> Self {
-        let kind = RunKind::new(&run.agent, run.tags.has(UNATTENDED_TAG), &run.domain);
+        let kind = RunKind::of(run);
         let is_coding = kind == RunKind::Coding;
         let (serves_callers, is_fleet_agent) = match kind {
             RunKind::Gateway | RunKind::Unattended => (true, true),
@@ -143,12 +147,45 @@ impl RunPolicy {
     }
 }
 
+/// Which of a bank's imported runs its other members can list and fetch. It is decided at each request, so it covers the
+/// runs that are stored already, and follows the bank's policy.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum SharedImports {
+    #[default]
+    None,
+    /// Only coding runs and reasoning traces, which serve no callers.
+    WithoutCallers,
+    All,
+}
+
+impl SharedImports {
+    pub fn of(strictness: Strictness, bank: BankUse) -> Self {
+        match bank {
+            _ if !strictness.removes_customer_data() => Self::All,
+            BankUse::General => Self::WithoutCallers,
+            BankUse::Fleet => Self::None,
+        }
+    }
+
+    /// Whether a finished run may leave this node. For a recorded run, that was chosen when it began.
+    pub fn allow(self, run: &Run) -> bool {
+        if is_own_work(run) {
+            return !run.is_private();
+        }
+        match self {
+            Self::None => false,
+            Self::WithoutCallers => RunKind::of(run) == RunKind::Coding || run.tags.has(REASONING_TRACE),
+            Self::All => true,
+        }
+    }
+}
+
 /// The name under which a run was recorded or privately imported.
 pub(crate) fn recorded_name(run: &Run) -> Option<&str> {
     [true, false].into_iter().find_map(|shared| run.source.strip_prefix(&Run::recorded("", shared)))
 }
 
-/// Whether a run was recorded or privately imported. Any member can fetch the other imports whole.
+/// Whether a run was recorded or privately imported.
 fn is_own_work(run: &Run) -> bool {
     run.is_private() || run.source.starts_with(&Run::recorded("", true))
 }

@@ -24,6 +24,7 @@ use super::{
 use crate::{
     api::ReportCounts,
     banks::engine::Adviser,
+    privacy::run_policy::SharedImports,
     scope::{PATHS_TAG, TEAM_TAG},
 };
 
@@ -140,7 +141,17 @@ impl Holder {
     }
 }
 
+impl Library {
+    pub fn shared_imports(&self, bank: &BankId) -> SharedImports {
+        SharedImports::of(self.strictness(bank), self.bank_use(bank))
+    }
+}
+
 impl Adviser for Holder {
+    fn shared_imports(&self, bank: &BankId) -> SharedImports {
+        self.library.shared_imports(bank)
+    }
+
     fn serve_search(&self, bank: &BankId, mut search: Search) -> SearchHits {
         let library = &self.library;
         if let Some(mut found) = examples::serve(library, bank, &search) {

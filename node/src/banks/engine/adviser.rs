@@ -1,8 +1,11 @@
-//! What the engine asks of the layers above it when it answers a routed query.
+//! What the engine asks of the layers above it when it answers a peer.
 
 use folklore_protocol::{BankId, LessonId, Record, Search, SearchHits};
 
-/// The part of routed queries that needs a bank's results and pins, which the catalogue does not know. Each method blocks.
+use crate::privacy::run_policy::SharedImports;
+
+/// The part of an answer that needs a bank's results, pins or policy, which the catalogue does not know. Each method
+/// blocks.
 pub(crate) trait Adviser: Send + Sync {
     /// Like `Catalogue::serve_search`.
     fn serve_search(&self, bank: &BankId, search: Search) -> SearchHits;
@@ -10,4 +13,5 @@ pub(crate) trait Adviser: Send + Sync {
     fn changed_claims(&self, bank: &BankId, lessons: &[(LessonId, u32)]) -> Vec<(LessonId, u32, Vec<Record>)>;
     /// Stores those of a holder's records that are context. Returns false if a write failed.
     fn keep_context(&self, bank: &BankId, records: &[Record]) -> bool;
+    fn shared_imports(&self, bank: &BankId) -> SharedImports;
 }

@@ -1,6 +1,7 @@
 //! Serves listings and contents of finished runs to peers.
 //!
-//! Private runs are never served. Neither is a run that matches a redaction rule added since it was stored.
+//! Private runs are never served, and [imported ones](SharedImports) only if they cannot hold customers' data. Neither
+//! is a run that matches a redaction rule added since it was stored.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -23,10 +24,10 @@ use folklore_store::{
 };
 use parking_lot::{Mutex, MutexGuard};
 
-use super::{Engine, run_access::may_read};
+use super::{Adviser, Engine, run_access::may_read};
 use crate::{
     banks::archive::{self, task_in_bank},
-    privacy::sanitize::redact_run,
+    privacy::{run_policy::SharedImports, sanitize::redact_run},
 };
 
 /// Tasks per bank that are indexed by text, at the cost of loading one run each. Others are found only by key.
@@ -114,6 +115,11 @@ pub(super) fn may_read_runs(store: &Store, catalogue: &Catalogue, bank: &BankId,
     !public && may_read(catalogue, bank, peer)
 }
 
+/// A daemon that is starting or stopping has no adviser, and shares no imports.
+pub(super) fn shared_imports(adviser: Option<&dyn Adviser>, bank: &BankId) -> SharedImports {
+    adviser.map(|adviser| adviser.shared_imports(bank)).unwrap_or_default()
+}
+
 /// A key and its suffixes after each slash, such as `airline/17` of `tau-bench/airline/17`, except very short ones.
 fn key_suffixes(key: &str) -> impl Iterator<Item = &str> {
     let suffixes = key.match_indices('/').filter_map(move |(at, slash)| key.get(at + slash.len()..));
@@ -126,6 +132,7 @@ pub(super) fn list_tasks(
     known: &TaskNames,
     peer: &AuthorId,
     bank: &BankId,
+    imports: SharedImports,
     names: Vec<TaskName>,
 ) -> Vec<ToldTask> {
     if !may_read_runs(store, catalogue, bank, peer) {
@@ -148,7 +155,7 @@ pub(super) fn list_tasks(
         if tasks.len() == MAX_TOLD_TASKS {
             break;
         }
-        tasks.extend(list_task(store, &key, &mut budget));
+        tasks.extend(list_task(store, &key, imports, &mut budget));
     }
     tasks
 }
@@ -160,7 +167,7 @@ struct ResponseBudget {
     read: u64,
 }
 
-fn list_task(store: &Store, key: &str, budget: &mut ResponseBudget) -> Option<ToldTask> {
+fn list_task(store: &Store, key: &str, imports: SharedImports, budget: &mut ResponseBudget) -> Option<ToldTask> {
     let mut listing: Option<ToldTask> = None;
     let mut more = 0_u32;
     for digest in store.run_digests_of_task(key) {
@@ -170,7 +177,7 @@ fn list_task(store: &Store, key: &str, budget: &mut ResponseBudget) -> Option<To
             continue;
         }
         budget.read -= size;
-        let Some(run) = read(store, &digest).filter(|run| !run.is_private()) else { continue };
+        let Some(run) = read(store, &digest).filter(|run| imports.allow(run)) else { continue };
         let attempt = Attempt {
             run: digest,
             outcome: run.outcome.status.into(),
@@ -233,6 +240,7 @@ impl RunTransfers {
         (store, catalogue): (&Store, &Catalogue),
         peer: &AuthorId,
         (bank, run): (BankId, RunDigest),
+        imports: SharedImports,
         offset: u32,
         budget: usize,
     ) -> (Vec<u8>, u32) {
@@ -242,7 +250,7 @@ impl RunTransfers {
         let is_wanted = |transfer: &Transfer| transfer.bank == bank && transfer.run == run;
         let entries =
             self.entries().iter().find(|transfer| is_wanted(transfer)).map(|transfer| Arc::clone(&transfer.bytes));
-        let Some(bytes) = entries.or_else(|| export(store, &bank, &run)) else { return (Vec::new(), 0) };
+        let Some(bytes) = entries.or_else(|| export(store, &bank, &run, imports)) else { return (Vec::new(), 0) };
         let rest = bytes.get(offset as usize..).unwrap_or_default();
         let (piece, left) = rest.split_at(rest.len().min(budget));
         let mut entries = self.entries();
@@ -269,9 +277,11 @@ fn make_room(entries: &mut Vec<Transfer>) {
 impl Engine {
     pub(super) fn serve_listing(&self, effect_id: EffectId, peer: AuthorId, bank: BankId, names: Vec<TaskName>) {
         let known = Arc::clone(&self.task_names);
+        let adviser = self.adviser();
         let failed = Event::AttemptsFound { effect_id, tasks: Vec::new() };
         self.spawn_read(effect_id, failed, move |store, catalogue| {
-            let tasks = list_tasks((store, catalogue), &known, &peer, &bank, names);
+            let imports = shared_imports(adviser.as_deref(), &bank);
+            let tasks = list_tasks((store, catalogue), &known, &peer, &bank, imports, names);
             Event::AttemptsFound { effect_id, tasks }
         });
     }
@@ -285,22 +295,24 @@ impl Engine {
         budget: usize,
     ) {
         let transfers = Arc::clone(&self.transfers);
+        let adviser = self.adviser();
         let failed = Event::AttemptLoaded { effect_id, bytes: Vec::new(), left: 0 };
         self.spawn_read(effect_id, failed, move |store, catalogue| {
-            let (bytes, left) = transfers.piece((store, catalogue), &peer, run, offset, budget);
+            let imports = shared_imports(adviser.as_deref(), &run.0);
+            let (bytes, left) = transfers.piece((store, catalogue), &peer, run, imports, offset, budget);
             Event::AttemptLoaded { effect_id, bytes, left }
         });
     }
 }
 
 /// Encodes a run for a peer, if it may be served.
-fn export(store: &Store, bank: &BankId, digest: &RunDigest) -> Option<Arc<[u8]>> {
+fn export(store: &Store, bank: &BankId, digest: &RunDigest, imports: SharedImports) -> Option<Arc<[u8]>> {
     // A cheap first check; the stored size is rounded up.
     if store.run_bytes(digest)? > 2 * MAX_GIVEN_RUN_BYTES as u64 {
         return None;
     }
     let (mut run, task_key) = archive::load(store, digest).ok()?;
-    if !task_key.starts_with(&task_in_bank(bank, "")) || run.is_private() {
+    if !task_key.starts_with(&task_in_bank(bank, "")) || !imports.allow(&run) {
         return None;
     }
     // Do not reveal local file names.

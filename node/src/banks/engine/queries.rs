@@ -32,7 +32,7 @@ impl Engine {
         self.execute_effects();
     }
 
-    fn adviser(&self) -> Option<Arc<dyn Adviser>> {
+    pub(super) fn adviser(&self) -> Option<Arc<dyn Adviser>> {
         self.adviser.lock().as_ref().and_then(Weak::upgrade)
     }
 

@@ -14,8 +14,8 @@ use folklore_store::{
 use serde::{Serialize, de::DeserializeOwned};
 
 use super::{
-    Command, Engine, EngineHandle, RunTransfers, Stopped, TaskNames, TaskResult,
-    finished_runs::{list_tasks, may_read_runs},
+    Adviser, Command, Engine, EngineHandle, RunTransfers, Stopped, TaskNames, TaskResult,
+    finished_runs::{list_tasks, may_read_runs, shared_imports},
 };
 use crate::api::Answer;
 use crate::banks::{
@@ -97,6 +97,7 @@ impl Engine {
             now_ms: self.clock.now().0,
             task_names: Arc::clone(&self.task_names),
             transfers: Arc::clone(&self.transfers),
+            adviser: self.adviser(),
             threads: self.thread_store(),
             grades: self.grade_receiver.lock().as_ref().and_then(Weak::upgrade),
         };
@@ -121,6 +122,7 @@ struct Responder {
     now_ms: u64,
     task_names: Arc<TaskNames>,
     transfers: Arc<RunTransfers>,
+    adviser: Option<Arc<dyn Adviser>>,
     threads: Option<Arc<ThreadStore>>,
     grades: Option<Arc<dyn GradeReceiver>>,
 }
@@ -132,6 +134,7 @@ impl Responder {
         if !may_read_runs(store, catalogue, &bank, &peer) {
             return Ok(Vec::new());
         }
+        let imports = || shared_imports(self.adviser.as_deref(), &bank);
         let payload = match question {
             Question::Runs(filter) => {
                 let listing = self.list(store, &filter);
@@ -153,12 +156,13 @@ impl Responder {
                 Some(canonical::encode(&true))
             }
             Question::Attempts(names) => {
-                let tasks = list_tasks((store, catalogue), &self.task_names, &peer, &bank, names);
+                let tasks = list_tasks((store, catalogue), &self.task_names, &peer, &bank, imports(), names);
                 (!tasks.is_empty()).then(|| canonical::encode(&tasks))
             }
             Question::Attempt { run, offset, bytes } => {
                 let budget = ITEMS_BUDGET_BYTES.min(bytes as usize);
-                let (piece, left) = self.transfers.piece((store, catalogue), &peer, (bank, run), offset, budget);
+                let (piece, left) =
+                    self.transfers.piece((store, catalogue), &peer, (bank, run), imports(), offset, budget);
                 (!piece.is_empty()).then(|| canonical::encode(&(piece, left)))
             }
             Question::Thread { key, digest } => match &self.threads {

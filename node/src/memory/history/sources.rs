@@ -163,7 +163,7 @@ impl History {
             task: self.title(&found.run),
             task_key: redacted(&found.run.task_key),
             bank: found.bank.id.to_string(),
-            shared: !found.run.is_private(),
+            shared: self.finder.ingest.library().shared_imports(&found.bank.id).allow(&found.run),
             agent: redacted(&found.run.agent),
             steps: u32::try_from(found.run.steps.len()).unwrap_or(u32::MAX),
             state: String::new(),
