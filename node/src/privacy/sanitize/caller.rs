@@ -44,6 +44,8 @@ const MAX_SETTING_DIGITS: usize = 5;
 const CHOICES: [&str; 4] = ["one of", "valid values", "allowed values", "supported values"];
 /// Words in the names of the fields in which a service says why a call failed.
 const MESSAGE_FIELDS: [&str; 5] = ["error", "errors", "message", "msg", "detail"];
+/// What stands between the words of one name.
+const JOINERS: [&str; 3] = [" ", "-", "_"];
 
 /// Whom an agent works for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -63,6 +65,8 @@ pub(super) struct CallerData {
     words: BTreeSet<String>,
     /// Capitalised words that are names, although some are in the vocabulary.
     names: BTreeSet<String>,
+    /// Adjacent capitalised words of a prompt or of a name's field, in lower case. They are a name in any case.
+    name_pairs: BTreeSet<[String; 2]>,
     /// Whole values of fields. One that is made of common words is recognised only in quotes.
     values: BTreeSet<String>,
     /// The application's own words, in lower case.
@@ -108,7 +112,7 @@ impl CallerData {
             if has_shell {
                 self.add_unlisted_names(prompt);
             } else {
-                self.read_text(prompt);
+                self.read_prompt(prompt);
             }
         }
     }
@@ -130,7 +134,7 @@ impl CallerData {
             let messages = sources.steps.iter().filter(|step| !step.is_call());
             let replies = messages.flat_map(|step| [step.words().unwrap_or_default(), &step.observation]);
             for prompt in sources.tasks.iter().map(String::as_str).chain(replies) {
-                self.read_text(prompt);
+                self.read_prompt(prompt);
             }
         }
     }
@@ -244,6 +248,7 @@ impl CallerData {
                 }
                 if key.to_lowercase().ends_with("name") {
                     self.names.extend(segments(text).filter(|word| is_capitalised(word)).map(str::to_owned));
+                    self.add_name_pairs(text);
                 }
             }
             Json::Number(number) if Role::of(key) != Role::Setting || number.to_string().len() > MAX_SETTING_DIGITS => {
@@ -255,6 +260,15 @@ impl CallerData {
 
     fn add_schema(&mut self, name: &str) {
         self.schema.extend(segments(name).chain(pieces(name)).map(str::to_lowercase));
+    }
+
+    fn read_prompt(&mut self, prompt: &str) {
+        self.read_text(prompt);
+        self.add_name_pairs(prompt);
+    }
+
+    fn add_name_pairs(&mut self, text: &str) {
+        self.name_pairs.extend(adjacent_pairs(text, &proper_names(text)).map(|(pair, _)| pair));
     }
 
     fn read_text(&mut self, text: &str) {
@@ -304,6 +318,13 @@ impl CallerData {
         };
         let mut ranges: Vec<_> = word_ranges(text).filter(|range| is_private(&text[range.clone()])).collect();
         ranges.extend(numbers(text).filter(|number| is_private(&fold(number))).map(|number| range_in(text, number)));
+        if !self.name_pairs.is_empty() {
+            let is_name = |pair: &[String; 2]| {
+                self.name_pairs.contains(pair) && !pair.iter().all(|word| self.is_applications(word))
+            };
+            let words: Vec<_> = word_ranges(text).collect();
+            ranges.extend(adjacent_pairs(text, &words).filter(|(pair, _)| is_name(pair)).map(|(_, range)| range));
+        }
         // The common words of an id such as `mark_green_7731` are private too.
         for range in &mut ranges {
             let whole = identifier_around(text, range);
@@ -319,6 +340,12 @@ impl CallerData {
         ranges.extend(quotes.windows(2).map(|pair| pair[0] + 1..pair[1]).filter(is_value));
         ranges
     }
+}
+
+/// Each two of `words` that only a space, a hyphen or an underscore separates, in lower case and with their place.
+fn adjacent_pairs(text: &str, words: &[Range<usize>]) -> impl Iterator<Item = ([String; 2], Range<usize>)> {
+    let adjacent = words.windows(2).filter(|pair| JOINERS.contains(&&text[pair[0].end..pair[1].start]));
+    adjacent.map(|pair| ([0, 1].map(|at| text[pair[at].clone()].to_lowercase()), pair[0].start..pair[1].end))
 }
 
 /// Also those in another script's digits, and those that touch a word without case.
@@ -347,7 +374,7 @@ fn is_ordinary(word: &str) -> bool {
 fn joined(text: &str, mut ranges: Vec<Range<usize>>) -> Vec<Span> {
     ranges.sort_by_key(|range| range.start);
     ranges.dedup_by(|next, kept| {
-        let is_adjacent = next.start <= kept.end || [" ", "-", "_"].contains(&&text[kept.end..next.start]);
+        let is_adjacent = next.start <= kept.end || JOINERS.contains(&&text[kept.end..next.start]);
         if is_adjacent {
             kept.end = kept.end.max(next.end);
         }

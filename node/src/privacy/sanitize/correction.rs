@@ -219,7 +219,7 @@ fn is_ordinary(rule: &Identifiers, sentence: &Sentence, at: usize) -> bool {
         Case::Capitalised if at > 0 => names_thing(rule, sentence, at),
         Case::Capitalised if sentence.starts_with_plural_subject() => !rule.is_said_as_name(word),
         Case::Upper => sentence.is_common_noun(at) || word.rest.starts_with('('),
-        _ => rule.is_said_as_word(word),
+        _ => rule.is_said_as_word(word) && !rule.is_in_full_name(sentence, at),
     }
 }
 

@@ -10,6 +10,7 @@
 //! or name, and is judged by the second step. Secrets are found by [`mod@super::scan`], as in any bank.
 
 mod caseless;
+mod full_names;
 mod memo;
 mod records;
 mod run_words;
@@ -30,7 +31,7 @@ use super::{
     lexicon::{Lexicon, WordClass, has_form_of, is_everyday_word, stem},
     operator::Operator,
     placeholder,
-    script::{find_folded, fold, is_stop_word},
+    script::{find_folded, fold, is_inflected, is_stop_word, without_case},
     sentence::{Case, MAX_ACRONYM_BYTES, Sentence, Word, sentences, tokens},
     shape::{LONG_WORD_LETTERS, is_unlike_english},
     sources::Sources,
@@ -50,7 +51,6 @@ const MAX_ID_PARTS: usize = 8;
 /// The digits of a phone number that is written in one piece, and of one in groups.
 const MIN_PHONE_DIGITS: usize = 9;
 const MIN_GROUPED_PHONE_DIGITS: usize = 7;
-const MAX_ENDING_LETTERS: usize = 3;
 const MAX_PARTICLE_BYTES: usize = 2;
 /// A run with more words in its names has listed many records. A lesson shares everyday words with those by chance.
 const MAX_NAME_WORDS_OF_ONE_CASE: usize = 24;
@@ -94,10 +94,7 @@ impl Part<'_, '_> {
         let lower = self.text.to_lowercase();
         // The first word of a sentence has its capital anyway.
         let min_shared = if self.at == 0 { 4 } else { 3 };
-        names.iter().any(|name| {
-            let shared = name.chars().zip(lower.chars()).take_while(|(one, other)| one == other).count();
-            shared >= min_shared && name.chars().count().max(lower.chars().count()) <= shared + MAX_ENDING_LETTERS
-        })
+        names.iter().any(|name| is_inflected(&lower, name, min_shared))
     }
 
     fn is_joined(&self) -> bool {
@@ -202,6 +199,10 @@ impl Identifiers {
         has_form_of(&self.run.said_as_words, &word.lower) && !self.is_said_as_name(word)
     }
 
+    pub fn is_in_full_name(&self, sentence: &Sentence, at: usize) -> bool {
+        self.run.full_names.includes(sentence, at)
+    }
+
     pub fn is_offered(&self, word: &Word) -> bool {
         self.run.offered.contains(&key_of(word.text))
     }
@@ -274,7 +275,8 @@ impl Identifiers {
         if !self.run.names.contains(&lower) {
             // A lesson may inflect a name, or drop its accents.
             let is_rare = part.class != WordClass::Common && !self.run.nouns.contains(&lower);
-            return is_rare && self.run.name_stems.contains(&stem(&lower)) || part.declines(&self.run.names);
+            let is_form = || [stem(&lower), without_case(part.text)].iter().any(|it| self.run.name_stems.contains(it));
+            return is_rare && is_form() || part.declines(&self.run.names);
         }
         if part.class == WordClass::Name || !is_everyday_word(&lower, part.class) && !self.run.nouns.contains(&lower) {
             return true;
@@ -294,6 +296,9 @@ impl Identifiers {
         let word = &sentence.words[at];
         if self.judgement.clears(word.text) || self.is_offered(word) {
             return false;
+        }
+        if self.is_in_full_name(sentence, at) {
+            return true;
         }
         let mut numbers = word.text.split('/').chain(word.text.split(['/', '-', '_'])).chain([word.text]);
         if numbers.any(|number| self.is_doubtful_number(number, is_amount(word))) {
@@ -325,7 +330,11 @@ impl Identifiers {
     }
 
     fn is_proper_name(&self, part: &Part) -> bool {
-        part.class == WordClass::Name || self.run.proper_names.contains(&part.text.to_lowercase())
+        part.class == WordClass::Name || self.is_runs_proper_name(part)
+    }
+
+    fn is_runs_proper_name(&self, part: &Part) -> bool {
+        [part.text.to_lowercase(), without_case(part.text)].iter().any(|form| self.run.proper_names.contains(form))
     }
 
     fn is_doubtful_word(&self, part: &Part) -> bool {
@@ -351,7 +360,9 @@ impl Identifiers {
                 && !run.offered.contains(&phrase);
         }
         if !run.said.contains(&lower) {
-            return part.is_written_as_name() && self.may_be_copied(&lower) || part.declines(&run.proper_names);
+            let is_copied_name = part.is_written_as_name() && self.may_be_copied(&lower);
+            let is_in_other_case = !part.text.is_ascii() && self.is_runs_proper_name(part);
+            return is_copied_name || is_in_other_case || part.declines(&run.proper_names);
         }
         // Such as an abbreviation in a path, or the Spanish "al".
         let is_particle = part.text == lower && lower.len() <= MAX_PARTICLE_BYTES;

@@ -6,6 +6,8 @@ use unicode_general_category::{GeneralCategory, get_general_category};
 use unicode_normalization::{UnicodeNormalization, char::is_combining_mark};
 use unicode_segmentation::UnicodeSegmentation;
 
+const MAX_ENDING_LETTERS: usize = 3;
+
 /// Whether a character is a letter of a script without capitals.
 pub(super) fn is_caseless(c: char) -> bool {
     !c.is_ascii() && get_general_category(c) == GeneralCategory::OtherLetter && !c.is_lowercase()
@@ -22,6 +24,22 @@ pub(super) fn is_stop_word(word: &str) -> bool {
 /// A text with ASCII's digits and punctuation, and with one form of each letter.
 pub(super) fn fold(text: &str) -> String {
     if text.is_ascii() { text.to_owned() } else { text.graphemes(true).map(fold_grapheme).collect() }
+}
+
+/// A form that is equal for a word in any letter case. Capitals drop accents in Greek, and do not keep `ß` or `ı`.
+pub(super) fn without_case(word: &str) -> String {
+    if word.is_ascii() {
+        return word.to_ascii_lowercase();
+    }
+    word.to_uppercase().nfd().filter(|c| !is_combining_mark(*c)).flat_map(char::to_lowercase).collect()
+}
+
+/// Whether a word in an alphabet such as Cyrillic or Greek is `name` with any ending: ольге for ольга.
+pub(super) fn is_inflected(word: &str, name: &str, min_root_letters: usize) -> bool {
+    let root = name.chars().zip(word.chars()).take_while(|(one, other)| one == other).count();
+    root >= min_root_letters
+        && name.chars().count().max(word.chars().count()) <= root + MAX_ENDING_LETTERS
+        && !word.contains(|c: char| c.is_ascii())
 }
 
 /// Searches the [folded](fold) text, and returns the ranges of the original.

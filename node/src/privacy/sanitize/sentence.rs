@@ -122,6 +122,11 @@ impl Word<'_> {
         self.text.len() > 2 && is_function_word(self.text) && !is_english_function_word(self.text)
     }
 
+    /// Whether it names a field, a variable or a function.
+    pub fn is_key(&self) -> bool {
+        self.rest.trim_start_matches(['"', '\'']).starts_with([':', '=', '('])
+    }
+
     pub fn is_possessive(&self) -> bool {
         ["'s ", "’s "].iter().any(|ending| self.rest.starts_with(ending))
     }

@@ -10,6 +10,7 @@ use unicode_normalization::char::is_combining_mark;
 
 use super::{
     caseless::{CaselessWords, units},
+    full_names::FullNames,
     records::{self, ValueKind},
 };
 use crate::privacy::sanitize::{
@@ -20,7 +21,7 @@ use crate::privacy::sanitize::{
     lexicon::{Lexicon, WordClass, is_everyday_word, stem},
     operator::Operator,
     persons::{given_name, may_be_foreign_words},
-    script::{fold, is_caseless},
+    script::{fold, is_caseless, without_case},
     sentence::{Case, Sentence, Word, sentences, tokens},
     sources::{Sources, plain},
     span::is_within,
@@ -85,6 +86,7 @@ pub(super) struct RunWords {
     /// Who first wrote each token with a digit.
     pub suppliers: HashMap<String, Side>,
     pub caseless: CaselessWords,
+    pub full_names: FullNames,
 }
 
 impl RunWords {
@@ -162,6 +164,7 @@ impl Reader {
         for word in self.words.offered.iter().filter(|word| word.starts_with(is_caseless)) {
             self.words.caseless.forget(word);
         }
+        self.words.full_names.finish(&self.words.offered);
         self.words
     }
 
@@ -194,6 +197,7 @@ impl Reader {
             }
         }
         self.words.offered.extend(operator.labels().chain(operator.numbered_labels().in_text(lesson)).map(key_of));
+        operator.sentences().for_each(|sentence| self.words.full_names.read_prompt(sentence));
         let mut relevant = BTreeSet::new();
         for word in &prompted {
             let has_word = |sentence: &&str| {
@@ -228,6 +232,7 @@ impl Reader {
             }
         }
         for sentence in sentences(&text, &mut self.lexicon) {
+            self.words.full_names.read(&sentence, side);
             let mut name = 0..0;
             for (at, word) in sentence.words.iter().enumerate() {
                 if let Some(given) =
@@ -270,9 +275,13 @@ impl Reader {
             ValueKind::Description => return false,
             ValueKind::Doubtful if self.reads_as_full_name(value) => self.add_name(value),
             ValueKind::Doubtful if value.contains(char::is_uppercase) => {
-                self.words.proper_names.extend(pieces(value).map(key_of));
+                self.add_proper_name(value);
+                self.words.full_names.add(value);
             }
-            ValueKind::Doubtful => self.words.suspects.extend(tokens(value).map(key_of)),
+            ValueKind::Doubtful => {
+                self.words.suspects.extend(tokens(value).map(key_of));
+                self.words.full_names.add(value);
+            }
             ValueKind::Names => value.split(['"', ',', '|']).for_each(|name| self.add_name(name)),
             ValueKind::Ids => {
                 // An item of several words is a description, apart from its numbers.
@@ -307,13 +316,18 @@ impl Reader {
                 }
             }
         }
+        self.words.full_names.add(&words.join(" "));
         self.words.name_pairs.extend(words.windows(2).map(|pair| key_of(&pair.concat())));
         for word in &words {
             if !self.is_everyday(word) {
-                self.words.name_stems.extend([stem(&word.to_lowercase()), word.to_lowercase()]);
+                self.words.name_stems.extend([stem(&word.to_lowercase()), word.to_lowercase(), without_case(word)]);
             }
         }
         self.words.names.extend(words.into_iter().filter(|word| word.chars().count() > 1).map(key_of));
+    }
+
+    fn add_proper_name(&mut self, name: &str) {
+        self.words.proper_names.extend(pieces(name).flat_map(|word| [key_of(word), without_case(word)]));
     }
 
     fn add_id(&mut self, id: &str) {
@@ -377,7 +391,7 @@ impl Reader {
     fn read_capitals(&mut self, sentence: &Sentence, at: usize, side: Side) {
         let word = &sentence.words[at];
         if word.case == Case::Upper && side == Side::Customer && is_among_upper_case(sentence, at) {
-            self.words.proper_names.insert(key_of(word.text));
+            self.words.proper_names.extend([key_of(word.text), without_case(word.text)]);
         }
         // German nouns have a capital too.
         if word.case != Case::Capitalised || !sentence.is_english && sentence.is_common_noun(at) {
@@ -390,7 +404,7 @@ impl Reader {
         let is_among_capitals = at > 0 && range.len() > 1;
         let is_in_correction = side == Side::Grader && at > 0 && !word.gap.ends_with(['"', '\'', '`']);
         if is_in_prose || is_subject || is_rare_value || is_among_capitals || is_in_correction {
-            self.words.proper_names.extend(pieces(word.text).map(key_of));
+            self.add_proper_name(word.text);
         }
         let name = &sentence.words[sentence.capitalised_around(at)];
         let phrase: String = name.iter().map(|word| key_of(word.text)).collect();
@@ -404,7 +418,7 @@ impl Reader {
     fn read_usage(&mut self, sentence: &Sentence, at: usize, side: Side) {
         let word = &sentence.words[at];
         let parts = || pieces(word.text).map(key_of);
-        let is_key = word.rest.trim_start_matches(['"', '\'']).starts_with([':', '=', '(']);
+        let is_key = word.is_key();
         if is_quoted(word) || is_key || word.text.contains('_') && word.case == Case::Joined && side != Side::Grader {
             self.words.quoted.insert(key_of(word.text));
         }
