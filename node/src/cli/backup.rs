@@ -25,6 +25,7 @@ use crate::{
         backup::{self, Restored},
         cannot,
         container::{Container, Kind},
+        revocations::Revocations,
     },
 };
 
@@ -134,7 +135,17 @@ fn describe(restored: &Restored) -> String {
     }
     lines.push("hook conversations dropped since the backup are back: check 'folklore runs --all'".into());
     lines.push("a fleet's graded cases erased since the backup are back: repeat 'folklore runs drop --words'".into());
-    lines.push("tokens revoked since the backup are valid again: check 'folklore token list'".into());
+    let Revocations { revocations_kept, revoked_tokens, kept_secrets } = &restored.revocations;
+    if !revoked_tokens.is_empty() {
+        lines.push(format!("left out the tokens that the replaced home no longer had: {}", revoked_tokens.join(", ")));
+    }
+    if !kept_secrets.is_empty() {
+        lines.push(format!("kept the replaced home's newer secrets: {}", kept_secrets.join(", ")));
+    }
+    if !revocations_kept {
+        lines.push("tokens revoked since the backup may be valid again: check 'folklore token list'".into());
+        lines.push("members removed and tickets revoked since the backup may be back until the next sync".into());
+    }
     lines.push("start the node with 'folklore up', but never while the original runs: they share one identity".into());
     lines.join("\n")
 }

@@ -23,7 +23,7 @@ pub(crate) use self::{
     manifest::Membership,
     repair::Repair,
     serving::LOCK,
-    tokens::{TOKENS, has_tokens},
+    tokens::{TOKENS, drop_tokens_missing_from, has_tokens},
 };
 pub use self::{
     directory::Home,
@@ -34,6 +34,8 @@ pub use self::{
 
 /// Name of the bank that a fresh home owns.
 pub const DEFAULT_BANK: &str = super::settings::DEFAULT_BANK_NAME;
+/// The default file with a private network's key.
+pub(crate) const SWARM_KEY: &str = "swarm.key";
 /// Store setting with the id of the default bank, unless one is pinned.
 pub(crate) const DEFAULT_BANK_SETTING: &str = "default-bank";
 

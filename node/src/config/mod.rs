@@ -16,6 +16,7 @@ mod reference;
 mod schema;
 pub mod settings;
 mod sources;
+mod supplied_tokens;
 mod token_file;
 mod toml_edit;
 pub(crate) mod toml_file;
@@ -24,6 +25,7 @@ mod typed;
 pub(crate) use self::{
     layer::{check_setting, read_text},
     sources::ShownSetting,
+    supplied_tokens::SuppliedTokens,
     token_file::TokenFile,
     toml_edit::{Change, TomlEdit},
     toml_file::{add_section, check_file},

@@ -9,7 +9,10 @@ use tokio::sync::mpsc;
 
 use super::error::{DaemonError, blocking, system};
 use crate::{
-    config::{home::Home, settings::UpOptions},
+    config::{
+        home::{Home, SWARM_KEY},
+        settings::UpOptions,
+    },
     stats::metrics::Metrics,
 };
 
@@ -20,7 +23,6 @@ const OPENED: &str = "listen-opened";
 const OPENING_WARNING: &str = "this node listens for peers on every interface, because of mdns or a relay in via. \
     Up to release 0.0.2 these left it on loopback: to go back, set network.listen = [\"127.0.0.1:0\"]";
 /// The pre-shared key of a private network, if the home has one.
-const KEY_FILE: &str = "swarm.key";
 /// Lets the system choose a free port.
 const ANY_PORT: u16 = 0;
 const LISTEN_WAIT: Duration = Duration::from_secs(5);
@@ -35,7 +37,7 @@ pub(super) async fn start(
 ) -> Result<Network, DaemonError> {
     let by_default = options.listen.is_empty() && !options.no_listen;
     let mut config = NetworkConfig::new(key.seed());
-    let key_file = options.psk.clone().or(Some(home.dir().join(KEY_FILE)).filter(|file| file.exists()));
+    let key_file = options.psk.clone().or(Some(home.dir().join(SWARM_KEY)).filter(|file| file.exists()));
     config.psk = key_file.map(|path| read_psk(&path)).transpose()?;
     if config.psk.is_some() {
         tracing::info!("a pre-shared key is in use: only nodes with the same one can connect, and QUIC is off");

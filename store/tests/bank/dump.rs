@@ -25,7 +25,7 @@ fn a_dump_includes_values_that_are_added_replaced_and_removed_while_it_runs() {
     });
     dumped.unwrap();
     let load = |name, skip| {
-        Store::load_dump(&dir.path().join(name), entries.iter().skip(skip).cloned().map(Ok), None, |_| false)
+        Store::load_dump(&dir.path().join(name), entries.iter().skip(skip).cloned().map(Ok), None, &[], |_| false)
     };
     assert!(load("partial", 1).unwrap_err().to_string().contains("damaged"));
     assert_eq!(load("copy", 0).unwrap(), store.counts());

@@ -60,7 +60,7 @@ fn plain_and_compressed_packs_are_read_together_and_compaction_compresses_all() 
         Ok(())
     };
     store.dump(keep).unwrap();
-    let counts = Store::load_dump(&restored.path().join("copy"), entries.into_iter().map(Ok), None, |_| false);
+    let counts = Store::load_dump(&restored.path().join("copy"), entries.into_iter().map(Ok), None, &[], |_| false);
     assert_eq!(counts.unwrap(), store.counts());
     drop(store);
     let files = verify_files(dir.path(), |_| ()).unwrap();

@@ -5,6 +5,7 @@ mod bundle;
 mod erasure;
 mod export;
 mod full_disk;
+mod revocations;
 
 use folklore_tests::{
     Node,

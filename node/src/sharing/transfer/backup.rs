@@ -19,6 +19,7 @@ use walkdir::WalkDir;
 use super::{
     cannot,
     container::{Container, Entries, Kind, MAX_ENTRY_BYTES, Writer, invalid},
+    revocations::{self, Memberships, Revocations},
 };
 use crate::{
     api::{Answer, ApiError},
@@ -125,6 +126,8 @@ pub(crate) struct Restored {
     pub replaced: Option<PathBuf>,
     /// Whether the replaced home's erasures were applied to the restored one.
     pub erasures_kept: bool,
+    #[serde(flatten)]
+    pub revocations: Revocations,
 }
 
 /// Restores a backup into `dir`. An existing home needs `force`, and is moved aside once the new one is verified.
@@ -133,7 +136,7 @@ pub(crate) fn restore(file: &File, dir: &Path, force: bool) -> Answer<Restored> 
     let mut container = Container::verify(Kind::Backup, file).map_err(&failed)?;
     private::create_dir(dir).map_err(&failed)?;
     let home = Home::at(dir);
-    let _lock = home.lock()?;
+    let lock = home.lock()?;
     let existing = names_in(dir, |name| name == STORE || is_copied(name)).map_err(&failed)?;
     if !existing.is_empty() && !force {
         return Err(ApiError::refused(format!(
@@ -147,12 +150,14 @@ pub(crate) fn restore(file: &File, dir: &Path, force: bool) -> Answer<Restored> 
     threads::keep_erasures(dir, staged.dir()).map_err(&failed)?;
     // This also refuses a newer layout.
     staged.bank()?;
-    let node = staged.node()?.to_string();
     // A store that cannot be opened is a common reason to restore.
     let previous = home.store_dir().exists().then(|| open_store(&home, true).ok()).flatten();
+    let memberships = previous.as_ref().map(Memberships::of).unwrap_or_default();
+    let revocations = revocations::apply(&home, &lock, &staged, &memberships)?;
+    let node = staged.node()?.to_string();
     let dump = std::iter::from_fn(|| entries.next_in_section().transpose());
     let mut erased_runs = 0;
-    let loaded = Store::load_dump(&staged.store_dir(), dump, previous.as_ref(), |run| {
+    let loaded = Store::load_dump(&staged.store_dir(), dump, previous.as_ref(), &memberships.records, |run| {
         // Import erases a transcript's run when it stores a longer version, which the backup lacks.
         let keep = previous.as_ref().is_some_and(|store| is_continued(store, run));
         erased_runs += u64::from(!keep);
@@ -169,6 +174,7 @@ pub(crate) fn restore(file: &File, dir: &Path, force: bool) -> Answer<Restored> 
         erased_runs,
         replaced,
         erasures_kept,
+        revocations,
     })
 }
 

@@ -9,6 +9,7 @@ pub(crate) mod container;
 pub(crate) mod contribution;
 pub(crate) mod export;
 pub(crate) mod markdown;
+pub(crate) mod revocations;
 
 use crate::api::ApiError;
 

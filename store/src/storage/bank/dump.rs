@@ -7,8 +7,10 @@
 
 use std::{collections::BTreeSet, fs, io, path::Path};
 
+use folklore_protocol::Record;
+
 use super::{
-    OpenOptions, Store,
+    Incoming, OpenOptions, Store,
     compaction::{Fresh, Noting},
     count::{Count, CountFile},
     group_commit::{BETWEEN, Log},
@@ -67,11 +69,13 @@ impl Store {
 
     /// Builds a store in the new directory `dir` from the entries of a [dump](Self::dump), and verifies it. Lessons and
     /// runs that were erased in `successor`, a later state of the store, are erased again, except the runs that
-    /// `keep_run` accepts. The next open reports the restore and skips sequence numbers.
+    /// `keep_run` accepts. Those of `later_records` that belong to the dump's banks are added. The next open reports the
+    /// restore and skips sequence numbers.
     pub fn load_dump(
         dir: &Path,
         entries: impl Iterator<Item = io::Result<Vec<u8>>>,
         successor: Option<&Self>,
+        later_records: &[Record],
         mut keep_run: impl FnMut(&RunRow) -> bool,
     ) -> io::Result<super::Counts> {
         fs::create_dir(dir)?;
@@ -91,6 +95,11 @@ impl Store {
             drop(index);
             runs.retain(|digest| store.run(digest).ok().flatten().is_none_or(|run| !keep_run(&run)));
             store.erase_runs(&Vec::from_iter(runs)).map_err(io::Error::other)?;
+        }
+        for bank in store.banks() {
+            let records = later_records.iter().filter(|record| record.bank() == bank.id);
+            let incoming = records.map(|record| Incoming { record: record.clone(), body: None }).collect();
+            store.admit(bank.id, incoming).map_err(io::Error::other)?;
         }
         let counts = store.counts();
         drop(store);
