@@ -8,7 +8,7 @@ use std::{
 };
 
 use folklore_protocol::{Claim, Record, Statement};
-use folklore_store::bank::Store;
+use folklore_store::storage::bank::Store;
 use serde::Serialize;
 
 use super::cannot;
