@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{BankJoinResponse, BankListResponse, Shard, ShardedBank};
+use super::{BankInfo, BankJoinResponse, Shard, ShardedBank};
 
 /// A request that names only a bank.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
@@ -80,11 +80,11 @@ pub(crate) struct ResolvedBank {
     pub shared: bool,
 }
 
-/// Response of `banks`.
+/// Response of `bank list`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct DetailedBankList {
-    #[serde(flatten)]
-    pub list: BankListResponse,
+pub(crate) struct BankListResponse {
+    /// The banks on this node.
+    pub banks: Vec<BankInfo>,
     /// Ids of the banks that this node only queries. Their counts cover its own part.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub query_only: Vec<String>,

@@ -6,15 +6,15 @@ use folklore_protocol::Outcome;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{ApiError, DEFAULT_INDUCE, ModelRequest, PromptView, Redacted, Replaced, schema};
+use super::{ApiError, CaseOptions, DEFAULT_INDUCE, ModelRequest, PromptView, Redacted, Replaced, Shard, schema};
 
 /// Maximum number of merged lessons listed in one response. Further ones are only counted.
 pub const MAX_REPLACED: usize = 1_000;
 
 /// Request body of `import`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct ImportRequest {
+pub(crate) struct ImportRequest {
     /// Absolute paths of files or directories, readable by the daemon.
     pub paths: Vec<PathBuf>,
     /// Format name. Detected from the content by default.
@@ -41,6 +41,20 @@ pub struct ImportRequest {
     /// Report the expected results and cost without writing anything or calling a model.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub dry_run: bool,
+    /// Import only part I of N, written `I/N`. Parts are assigned by content.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<String>")]
+    pub shard: Option<Shard>,
+    /// Also put personal notes into the bank, and what comes from excluded folders or, for a team, from other projects.
+    /// Otherwise they go to the node's local bank.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub personal: bool,
+    /// The project that gets the files' cases and examples. In a bank with examples, they are then read as tables.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub project: Option<String>,
+    /// The columns of tables of past cases, and their agent's system prompt.
+    #[serde(default, skip_serializing_if = "CaseOptions::is_default")]
+    pub cases: CaseOptions,
 }
 
 /// `import/private`: learns from files. The lessons are shared as usual, but no peer can fetch the runs.
@@ -77,6 +91,10 @@ impl PrivateImportRequest {
             max_calls: None,
             max_tokens: None,
             dry_run: false,
+            shard: None,
+            personal: false,
+            project: None,
+            cases: CaseOptions::default(),
         }
     }
 }

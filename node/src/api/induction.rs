@@ -194,8 +194,8 @@ pub struct JobView {
 }
 
 /// Response of `jobs`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct JobsResponse {
+#[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct JobsResponse {
     /// The jobs, oldest first.
     pub jobs: Vec<JobView>,
     /// Number of waiting or running jobs.
@@ -206,14 +206,6 @@ pub struct JobsResponse {
     pub error: Option<String>,
     /// Seconds until the next retry.
     pub retry_in_s: Option<u64>,
-}
-
-/// Response of `jobs`.
-#[derive(Debug, Serialize, Deserialize, JsonSchema)]
-#[schemars(rename = "JobsResponse")]
-pub(crate) struct JobsReport {
-    #[serde(flatten)]
-    pub queue: JobsResponse,
     /// The lessons that wait in `review` because of a word that may be private, if any do.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waiting_lessons: Option<u64>,

@@ -146,9 +146,9 @@ pub struct TeachResponse {
 }
 
 /// Request body of `show`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct ShowRequest {
+pub(crate) struct ShowRequest {
     /// Lesson id or prefix.
     pub id: String,
     /// Maximum number of claims, up to a [limit](super::MAX_CLAIMS_LIMIT).
@@ -158,12 +158,18 @@ pub struct ShowRequest {
     /// Number of claims to skip.
     #[serde(default)]
     pub offset: usize,
+    /// Bank name or id, if several hold the lesson.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub bank: Option<String>,
+    /// Explain the lesson's state.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub why: bool,
 }
 
 impl ShowRequest {
     /// Requests the first page for a lesson id or prefix.
     pub fn new(id: impl Into<String>) -> Self {
-        Self { id: id.into(), limit: DEFAULT_CLAIMS_LIMIT, offset: 0 }
+        Self { id: id.into(), limit: DEFAULT_CLAIMS_LIMIT, offset: 0, bank: None, why: false }
     }
 }
 
@@ -206,27 +212,6 @@ pub struct ClaimView {
     /// Present for `taught` claims.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub evidence: Option<EvidenceView>,
-}
-
-/// Response of `show`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct ShowResponse {
-    /// The lesson.
-    pub lesson: LessonView,
-    /// The lesson's reputation.
-    pub standing: Standing,
-    /// Node ids of the lesson's authors.
-    pub authors: Vec<String>,
-    /// One page of claims, ordered by author and sequence number.
-    pub claims: Vec<ClaimView>,
-    /// Total number of claims.
-    #[serde(default)]
-    pub total: u64,
-    /// Offset of the next page. Null on the last page.
-    #[serde(default)]
-    pub next: Option<usize>,
-    /// Id of the lesson's bank.
-    pub bank: String,
 }
 
 /// Request body of `list`.
@@ -321,8 +306,8 @@ pub struct WithdrawRequest {
 }
 
 /// Response of `forget`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct ForgetResponse {
+#[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct ForgetResponse {
     /// The full lesson id.
     pub id: String,
     /// Whether stored text was erased. A tombstone is recorded either way.
@@ -332,6 +317,12 @@ pub struct ForgetResponse {
     pub again: bool,
     /// Places in the home where the text may remain, with reasons. Empty if erasure is complete.
     pub left: Vec<String>,
+    /// With `everywhere`, one entry for each bank that has the lesson.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub banks: Vec<BankErasure>,
+    /// With `everywhere`, the lessons that were forgotten with it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub copies: Vec<ForgottenCopy>,
 }
 
 /// Request body of `forget`, which may concern all members.
@@ -344,19 +335,6 @@ pub(crate) struct ForgetRequest {
     /// may.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub everywhere: bool,
-}
-
-/// Response of `forget`, with the effect on other members.
-#[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct DetailedForget {
-    #[serde(flatten)]
-    pub forgotten: ForgetResponse,
-    /// With `everywhere`, one entry for each bank that has the lesson.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub banks: Vec<BankErasure>,
-    /// With `everywhere`, the lessons that were forgotten with it.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub copies: Vec<ForgottenCopy>,
 }
 
 /// A lesson that gives the same advice as a forgotten one in the same project, or another version of it.

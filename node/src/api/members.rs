@@ -5,7 +5,7 @@ use std::num::{NonZeroU32, NonZeroU64};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{BankInviteResponse, BankLabel, TimeMs};
+use super::{BankLabel, TimeMs};
 
 /// Request body of `bank invite`. Without terms, an open bank gives a plain ticket.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
@@ -39,9 +39,11 @@ impl InviteRequest {
 
 /// Response of `bank invite`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct Invited {
-    #[serde(flatten)]
-    pub ticket: BankInviteResponse,
+pub(crate) struct BankInviteResponse {
+    /// The ticket with which another node can join.
+    pub ticket: String,
+    /// Bank id.
+    pub bank: String,
     /// Id of the invitation. Null for a plain ticket.
     pub invitation: Option<String>,
     /// What may keep its limits from being enforced.

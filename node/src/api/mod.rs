@@ -100,7 +100,7 @@ pub use runs::*;
 pub(crate) use shard::*;
 pub(crate) use state::*;
 pub(crate) use stats::*;
-pub(crate) use status::{RerankingInfo, StatusResponse};
+pub(crate) use status::RerankingInfo;
 pub(crate) use step_usage::*;
 pub(crate) use store_errors::unresolved;
 pub(crate) use supersede::ClosestLesson;
@@ -271,7 +271,7 @@ mod tests {
 
     #[test]
     fn a_recall_answer_says_null_where_there_is_no_reason() {
-        let answer = DetailedRecall {
+        let answer = RecallResponse {
             hits: vec![],
             reason: None,
             embedder: None,

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, net::SocketAddr};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::TimeMs;
+use super::{RerankingInfo, ThreadCounts, TimeMs};
 
 /// The embedder in use.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -283,8 +283,8 @@ pub struct Verifying {
 }
 
 /// Response of `status`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Status {
+#[derive(Serialize, Deserialize, JsonSchema)]
+pub(crate) struct Status {
     /// This node's id.
     pub node: String,
     /// Version of the program.
@@ -323,33 +323,36 @@ pub struct Status {
     /// Connectivity details.
     #[serde(default)]
     pub network: NetworkInfo,
-}
-
-/// Response of `bank list`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct BankListResponse {
-    /// The banks on this node.
-    pub banks: Vec<BankInfo>,
+    /// The commit that the daemon was built from. Null if it is unknown.
+    #[serde(default)]
+    pub commit: Option<String>,
+    /// Peer traffic with encryption, keep-alives and an estimate of packet headers, whereas `traffic` counts only
+    /// messages. Null for a token that is limited to one bank.
+    #[serde(default)]
+    pub wire_traffic: Option<Traffic>,
+    /// The number of lessons that `review` lists for a conflict, in the banks that the caller sees.
+    #[serde(default)]
+    pub lessons_in_conflict: u64,
+    /// The threads of checkpointers, in the banks that the token reaches.
+    #[serde(default)]
+    pub threads: ThreadCounts,
+    /// Null while no model re-ranks hits, and for a token that is limited to one bank.
+    #[serde(default)]
+    pub reranking: Option<RerankingInfo>,
 }
 
 /// Request body of `bank create`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct BankCreateRequest {
+pub(crate) struct BankCreateRequest {
     /// Bank name, at most 64 bytes.
     pub name: String,
     /// Whether anyone who knows the owner and name can find the bank through the DHT. Cannot be changed later.
     #[serde(default)]
     pub public: bool,
-}
-
-/// Response of `bank invite`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct BankInviteResponse {
-    /// The ticket with which another node can join.
-    pub ticket: String,
-    /// Bank id.
-    pub bank: String,
+    /// Split the bank into 2 to 32 shards. This node holds the first, which the response describes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shards: Option<usize>,
 }
 
 /// Response of `bank join`.

@@ -241,7 +241,7 @@ pub struct UnansweredBank {
 /// A [`Hit`] with its origin. In JSON, all fields are on one level.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
-pub struct DetailedHit {
+pub struct SourcedHit {
     /// The lesson and its scores.
     #[serde(flatten)]
     pub hit: Hit,
@@ -288,7 +288,7 @@ pub(crate) struct Rival {
     pub content: String,
 }
 
-impl From<Hit> for DetailedHit {
+impl From<Hit> for SourcedHit {
     fn from(hit: Hit) -> Self {
         Self {
             hit,
@@ -306,9 +306,9 @@ impl From<Hit> for DetailedHit {
 /// Response of `recall`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
-pub struct DetailedRecall {
+pub struct RecallResponse {
     /// The hits, best first.
-    pub hits: Vec<DetailedHit>,
+    pub hits: Vec<SourcedHit>,
     /// Why there are no hits. Null if there are any.
     #[schemars(with = "Option<schema::EmptyReason>")]
     pub reason: Option<EmptyReason>,
@@ -330,7 +330,7 @@ pub struct DetailedRecall {
     pub gives_examples: bool,
 }
 
-impl DetailedRecall {
+impl RecallResponse {
     /// Takes the hits out, without their origins.
     pub(crate) fn take_hits(&mut self) -> Vec<Hit> {
         self.hits.drain(..).map(|detailed| detailed.hit).collect()

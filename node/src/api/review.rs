@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{BankLabel, ShowRequest, ShowResponse, Span, TimeMs};
+use super::{BankLabel, ClaimView, LessonView, Span, Standing, TimeMs};
 
 /// Marks a lesson that is offered to a public bank's curators. It is stored in signed lessons, so never edit it.
 pub(crate) const CONTRIBUTION_TAG: &str = "contribution";
@@ -236,25 +236,25 @@ pub(crate) enum ConflictKind {
     Folded,
 }
 
-/// Request body of `show`.
-#[derive(Debug, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct DetailedShowRequest {
-    #[serde(flatten)]
-    pub request: ShowRequest,
-    /// Bank name or id, if several hold the lesson.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub bank: Option<String>,
-    /// Explain the lesson's state.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub why: bool,
-}
-
 /// Response of `show`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct DetailedShow {
-    #[serde(flatten)]
-    pub shown: ShowResponse,
+pub(crate) struct ShowResponse {
+    /// The lesson.
+    pub lesson: LessonView,
+    /// The lesson's reputation.
+    pub standing: Standing,
+    /// Node ids of the lesson's authors.
+    pub authors: Vec<String>,
+    /// One page of claims, ordered by author and sequence number.
+    pub claims: Vec<ClaimView>,
+    /// Total number of claims.
+    #[serde(default)]
+    pub total: u64,
+    /// Offset of the next page. Null on the last page.
+    #[serde(default)]
+    pub next: Option<usize>,
+    /// Id of the lesson's bank.
+    pub bank: String,
     /// Present if requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<TrustExplanation>,

@@ -7,8 +7,6 @@ use folklore_store::storage::bank::BankInfo;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{BankCreateRequest, CaseOptions, ImportRequest};
-
 /// A node's handshake names at most 256 banks, so no member could query many more shards.
 const MAX_SHARDS: u64 = 200;
 
@@ -84,17 +82,6 @@ impl From<Shard> for String {
     }
 }
 
-/// Request body of `bank create`.
-#[derive(Debug, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct ShardedCreateRequest {
-    #[serde(flatten)]
-    pub request: BankCreateRequest,
-    /// Split the bank into 2 to 32 shards. This node holds the first, which the response describes.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub shards: Option<usize>,
-}
-
 /// A bank that is split into shards.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct ShardedBank {
@@ -122,26 +109,4 @@ pub(crate) struct ShardHealth {
     pub holders: Vec<String>,
     /// Why copies are missing, with a remedy. Null if there are enough.
     pub problem: Option<String>,
-}
-
-/// Request body of `import`.
-#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct ShardedImportRequest {
-    #[serde(flatten)]
-    pub request: ImportRequest,
-    /// Import only part I of N, written `I/N`. Parts are assigned by content.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<String>")]
-    pub shard: Option<Shard>,
-    /// Also put personal notes into the bank, and what comes from excluded folders or, for a team, from other projects.
-    /// Otherwise they go to the node's local bank.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub personal: bool,
-    /// The project that gets the files' cases and examples. In a bank with examples, they are then read as tables.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub project: Option<String>,
-    /// The columns of tables of past cases, and their agent's system prompt.
-    #[serde(default, skip_serializing_if = "CaseOptions::is_default")]
-    pub cases: CaseOptions,
 }

@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{
     api::{
-        Answer, ApiError, ImportReport, JobRequest, JobState, JobsReport, LessonPage, LessonQuery, LessonState,
+        Answer, ApiError, ImportReport, JobRequest, JobState, JobsResponse, LessonPage, LessonQuery, LessonState,
         MAX_LIST_LIMIT, MAX_STATS_DAYS, NoteKind, ReviewQueue, ShowRequest, ShowResponse, Stats, StatsRequest,
     },
     config::private_files as files,
@@ -176,7 +176,7 @@ async fn await_jobs(client: &Client, planned: usize, observer: &mut dyn Observer
     let mut fewest_open = usize::MAX;
     let mut failing_since = None;
     loop {
-        let JobsReport { queue, .. } = typed(&client.get("jobs").await?)?;
+        let queue: JobsResponse = typed(&client.get("jobs").await?)?;
         let open = queue.jobs.iter().filter(|job| matches!(job.state, JobState::Waiting | JobState::Running)).count();
         let total = planned.max(open);
         observer.progress("Writing rules", total - open, total);

@@ -258,7 +258,7 @@ impl Banks {
         self.describe(&api::BankRequest { bank: None })
     }
 
-    pub fn list(&self) -> Answer<api::DetailedBankList> {
+    pub fn list(&self) -> Answer<api::BankListResponse> {
         let banks = self.infos(&wait(self.engine.snapshot())?);
         let queried = self.all().into_iter().filter(|bank| self.catalogue.query_only(&bank.id).is_some());
         let query_only = queried.map(|bank| bank.id.to_string()).collect();
@@ -272,7 +272,7 @@ impl Banks {
             }
         }
         let sharded = sharded_banks(&all);
-        Ok(api::DetailedBankList { list: api::BankListResponse { banks }, query_only, shards, sharded, incomplete })
+        Ok(api::BankListResponse { banks, query_only, shards, sharded, incomplete })
     }
 
     pub(crate) fn infos(&self, snapshot: &Snapshot) -> Vec<api::BankInfo> {

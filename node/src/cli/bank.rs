@@ -20,8 +20,8 @@ use super::{
 };
 use crate::{
     api::{
-        Answer, ApiError, BankCreateRequest, BankInfo, CommunityRequest, DefaultChange, DetailedBankList, JoinRequest,
-        Joined, LeftBank, NamedBankRequest, ResolvedBank, Shard, ShardedCreateRequest, Tickets,
+        Answer, ApiError, BankCreateRequest, BankInfo, BankListResponse, CommunityRequest, DefaultChange, JoinRequest,
+        Joined, LeftBank, NamedBankRequest, ResolvedBank, Shard, Tickets,
     },
     interfaces::client::{Client, typed},
 };
@@ -94,7 +94,7 @@ pub(super) enum BankCommand {
 pub(super) async fn run(command: BankCommand, context: &mut Context) -> Answer<u8> {
     match command {
         BankCommand::Create { name, public, shards, holder } => {
-            let request = ShardedCreateRequest { request: BankCreateRequest { name, public }, shards };
+            let request = BankCreateRequest { name, public, shards };
             match shards {
                 None => context.post("bank/create", &request, created).await,
                 Some(_) => shards::create(request, holder, context).await,
@@ -209,8 +209,8 @@ fn joined(response: &Joined) -> String {
     format!("joined bank {}\n{about}{notice}{change}", response.name)
 }
 
-fn list(DetailedBankList { list, query_only, .. }: &DetailedBankList) -> String {
-    table(list.banks.iter().map(|bank| row(bank, query_only.contains(&bank.id), format!("of {}", bank.owner))))
+fn list(BankListResponse { banks, query_only, .. }: &BankListResponse) -> String {
+    table(banks.iter().map(|bank| row(bank, query_only.contains(&bank.id), format!("of {}", bank.owner))))
 }
 
 /// A bank in `bank list` and `status`.

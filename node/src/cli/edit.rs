@@ -16,8 +16,8 @@ use super::{
 };
 use crate::{
     api::{
-        Answer, ApiError, DetailedShowRequest, EditLessonRequest, EditedLesson, RemovalEffect, RemovedLesson,
-        RestoreRequest, ShowRequest, ShowResponse,
+        Answer, ApiError, EditLessonRequest, EditedLesson, RemovalEffect, RemovedLesson, RestoreRequest, ShowRequest,
+        ShowResponse,
     },
     interfaces::{client::typed, http::MAX_TEACH_BYTES},
 };
@@ -55,7 +55,7 @@ pub(super) async fn run(args: EditArgs, context: &mut Context) -> Answer<u8> {
     let content = match text.join(" ").as_str() {
         "-" => read_text(&mut context.input, MAX_TEACH_BYTES, "the lesson")?,
         _ if text.is_empty() => {
-            let request = DetailedShowRequest { request: ShowRequest::new(&id), bank: bank.clone(), why: false };
+            let request = ShowRequest { bank: bank.clone(), ..ShowRequest::new(&id) };
             let old = typed::<ShowResponse>(&client.post("show", &request).await?)?.lesson.fields.content;
             let new = if title.is_some() { old.clone() } else { in_editor(&old, context)? };
             if title.is_none() && new.trim() == old {

@@ -23,9 +23,9 @@ use super::{
 };
 use crate::{
     api::{
-        Answer, ApiError, BankChange, BankCreateRequest, BankInfo, BankRequest, BankState, EXAMPLES_NEED_DECLARATION,
-        InviteRequest, Invited, JoinRequest, Joined, MemberList, NetworkHealth, PolicyUpdate, Status, Tickets, TimeMs,
-        ticket::TicketError,
+        Answer, ApiError, BankChange, BankCreateRequest, BankInfo, BankInviteResponse, BankRequest, BankState,
+        EXAMPLES_NEED_DECLARATION, InviteRequest, JoinRequest, Joined, MemberList, NetworkHealth, PolicyUpdate, Status,
+        Tickets, TimeMs, ticket::TicketError,
     },
     interfaces::client::{Client, typed},
     memory::advice::limitation,
@@ -178,9 +178,9 @@ async fn init(args: InitArgs, context: &mut Context) -> Answer<u8> {
         expires_in_seconds: NonZeroU64::new(TICKET_DAYS * 24 * 3600),
         ..InviteRequest::default()
     };
-    let invited: Invited = typed(&context.client()?.post("bank/invite", &request).await?)?;
+    let invited: BankInviteResponse = typed(&context.client()?.post("bank/invite", &request).await?)?;
     site::use_bank(&bank, context).await?;
-    let report = Report::of_site(context).await?.with_ticket(invited.ticket.ticket.clone());
+    let report = Report::of_site(context).await?.with_ticket(invited.ticket.clone());
     if !context.out.is_json() {
         let head = if is_new { "Started a fleet." } else { "The fleet is set up." };
         context.out.note(&report.after_init(head));
@@ -189,12 +189,12 @@ async fn init(args: InitArgs, context: &mut Context) -> Answer<u8> {
         context.out.note(&format!("folklore: warning: {warning}"));
     }
     // Nothing but the ticket on stdout, so that it can go straight into a variable.
-    context.show_own(&report, |_| invited.ticket.ticket)
+    context.show_own(&report, |_| invited.ticket)
 }
 
 /// Returns the id of this node's bank of that name, which may exist already.
 async fn create_bank(client: &Client, name: &str) -> Answer<String> {
-    let request = BankCreateRequest { name: name.to_owned(), public: false };
+    let request = BankCreateRequest { name: name.to_owned(), public: false, shards: None };
     Ok(typed::<BankInfo>(&client.post("bank/create", &request).await?)?.id)
 }
 

@@ -4,7 +4,7 @@ use clap::Args;
 
 use super::Context;
 use crate::{
-    api::{Answer, BankErasure, DetailedForget, ForgetRequest},
+    api::{Answer, BankErasure, ForgetRequest, ForgetResponse},
     privacy::sanitize::brief,
 };
 
@@ -22,7 +22,8 @@ pub(super) async fn run(args: ForgetArgs, context: &mut Context) -> Answer<u8> {
     context.post("forget", &request, text).await
 }
 
-fn text(DetailedForget { forgotten: response, banks, copies }: &DetailedForget) -> String {
+fn text(response: &ForgetResponse) -> String {
+    let ForgetResponse { banks, copies, .. } = response;
     let what = match (response.erased, response.again) {
         (true, _) => "its text was erased from this node",
         (false, true) if response.left.is_empty() => "it was already forgotten and no text remains",

@@ -26,9 +26,9 @@ use super::{
 };
 use crate::{
     api::{
-        Answer, ApiError, BankLabel, DEFAULT_INDUCE, ImportBound, ImportEvent, ImportNote, ImportNotes, ImportReport,
-        ImportRequest, ImportResponse, ImportedFile, InBank, Labels, NoLesson, NoteKind, Overruled, Redacted,
-        ResolvedBank, Shard, ShardedImportRequest, Skipped, UndoRequest, Unlabelled,
+        Answer, ApiError, BankLabel, CaseOptions, DEFAULT_INDUCE, ImportBound, ImportEvent, ImportNote, ImportNotes,
+        ImportReport, ImportRequest, ImportResponse, ImportedFile, InBank, Labels, NoLesson, NoteKind, Overruled,
+        Redacted, ResolvedBank, Shard, Skipped, UndoRequest, Unlabelled,
     },
     interfaces::client::{Client, Download},
 };
@@ -131,12 +131,11 @@ pub(super) async fn run(mut args: ImportArgs, context: &mut Context) -> Answer<u
     let ImportArgs { events: events_wanted, dry_run, shard, personal, yes, .. } = args;
     let _spool = spool_stdin(&mut args, context)?;
     let mut notes = ImportNotes::default();
-    let project = args.project.take();
     let cases = args.table.options()?;
     if !cases.mapping().is_empty() {
         args.paths = tables_in(&args.paths)?;
     }
-    let (request, mut unsent) = request(args)?;
+    let (mut request, mut unsent) = request(args, cases)?;
     if request.paths.is_empty() {
         return Err(ApiError::bad_request("none of the paths is UTF-8 text: rename the files"));
     }
@@ -144,7 +143,6 @@ pub(super) async fn run(mut args: ImportArgs, context: &mut Context) -> Answer<u
     let mut target = resolve_target(&client, request.bank.clone(), shard).await;
     let is_other = |team: &ResolvedBank| target.as_ref().is_some_and(|it| it.bank.bank != team.bank.bank);
     let mut team = team::of_paths(&client, &request, context).await.filter(is_other);
-    let mut request = ShardedImportRequest { request, shard, personal, project, cases };
     // Any other caller gets the line once the request is accepted, so that a refusal stays its only output.
     let is_watched = prompt::is_interactive(context);
     let mut has_agreed = yes;
@@ -152,7 +150,7 @@ pub(super) async fn run(mut args: ImportArgs, context: &mut Context) -> Answer<u
     if let Some(team) = team.take_if(|_| is_watched && !yes && !dry_run && !personal)
         && team::ask(&client, &request, &team.bank, context).await?
     {
-        request.request.bank = Some(team.bank.bank.clone());
+        request.bank = Some(team.bank.bank.clone());
         target = Some(team);
         has_agreed = true;
     }
@@ -257,7 +255,7 @@ fn announce(target: &ResolvedBank, shard: Option<Shard>, dry_run: bool, is_strea
 /// Sends the request, with its files if the daemon is remote.
 async fn start(
     client: &Client,
-    request: ShardedImportRequest,
+    request: ImportRequest,
     context: &Context,
     unsent: &mut Vec<Skipped>,
     notes: &mut ImportNotes,
@@ -321,7 +319,7 @@ fn note_line(note: &ImportNote) -> String {
 }
 
 /// Builds the request, skipping paths that are not UTF-8.
-fn request(args: ImportArgs) -> Answer<(ImportRequest, Vec<Skipped>)> {
+fn request(args: ImportArgs, cases: CaseOptions) -> Answer<(ImportRequest, Vec<Skipped>)> {
     let absolute = |path: &Path| {
         std::path::absolute(path)
             .map_err(|error| ApiError::bad_request(format!("'{}' is not a usable path: {error}", path.display())))
@@ -340,9 +338,24 @@ fn request(args: ImportArgs) -> Answer<(ImportRequest, Vec<Skipped>)> {
     if let Some(path) = outcomes.iter().find(|path| path.to_str().is_none()) {
         return Err(ApiError::bad_request(format!("the name of '{}' is not UTF-8 text: rename it", path.display())));
     }
-    let ImportArgs { format, induce, model, bank, max_calls, max_tokens, dry_run, .. } = args;
+    let ImportArgs { format, induce, model, bank, max_calls, max_tokens, dry_run, shard, personal, project, .. } = args;
     let model = model.into();
-    Ok((ImportRequest { paths, format, outcomes, induce, model, bank, max_calls, max_tokens, dry_run }, skipped))
+    let request = ImportRequest {
+        paths,
+        format,
+        outcomes,
+        induce,
+        model,
+        bank,
+        max_calls,
+        max_tokens,
+        dry_run,
+        shard,
+        personal,
+        project,
+        cases,
+    };
+    Ok((request, skipped))
 }
 
 /// Displays progress: a bar on a terminal, otherwise one line per file. With `--json`, only skipped items are printed,

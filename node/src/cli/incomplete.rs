@@ -2,7 +2,7 @@
 
 use super::Context;
 use crate::{
-    api::{Answer, DetailedBankList},
+    api::{Answer, BankListResponse},
     interfaces::client::{Client, typed},
     privacy::sanitize::brief,
 };
@@ -19,13 +19,13 @@ pub(super) enum Taken {
 /// Prints and returns a warning if this node does not store all that `output` should have.
 pub(super) async fn warn(taken: Taken, output: &str, context: &mut Context) -> Answer<Option<String>> {
     let client = context.client()?;
-    let banks: DetailedBankList = typed(&client.get("banks").await?)?;
+    let banks: BankListResponse = typed(&client.get("banks").await?)?;
     if banks.query_only.is_empty() && banks.incomplete.is_empty() {
         return Ok(None);
     }
     let ids = taken_ids(&client, taken, &banks).await?;
     let names = |among: &[String]| {
-        let found = banks.list.banks.iter().filter(|bank| ids.contains(&bank.id) && among.contains(&bank.id));
+        let found = banks.banks.iter().filter(|bank| ids.contains(&bank.id) && among.contains(&bank.id));
         let mut names: Vec<String> = found.map(|bank| format!("'{}'", brief(&bank.name))).collect();
         names.sort();
         (!names.is_empty()).then(|| names.join(", "))
@@ -50,13 +50,13 @@ pub(super) async fn warn(taken: Taken, output: &str, context: &mut Context) -> A
 
 /// Whether this node holds a copy of the shard with this id that may lack lessons.
 pub(super) async fn is_incomplete(client: &Client, shard: &str) -> Answer<bool> {
-    let banks: DetailedBankList = typed(&client.get("banks").await?)?;
+    let banks: BankListResponse = typed(&client.get("banks").await?)?;
     Ok(banks.incomplete.iter().any(|id| id == shard))
 }
 
-async fn taken_ids(client: &Client, taken: Taken, banks: &DetailedBankList) -> Answer<Vec<String>> {
+async fn taken_ids(client: &Client, taken: Taken, banks: &BankListResponse) -> Answer<Vec<String>> {
     Ok(match taken {
-        Taken::AllBanks => banks.list.banks.iter().map(|bank| bank.id.clone()).collect(),
+        Taken::AllBanks => banks.banks.iter().map(|bank| bank.id.clone()).collect(),
         Taken::One(name) => vec![client.resolve_bank(name).await?.bank.bank],
         Taken::Named(name) => {
             let label = client.resolve_bank(Some(name.clone())).await?.bank;

@@ -6,7 +6,7 @@ use super::{
     Context,
     words::{count, table},
 };
-use crate::api::{Answer, JobRequest, JobResponse, JobState, JobView, JobsReport};
+use crate::api::{Answer, JobRequest, JobResponse, JobState, JobView, JobsResponse};
 
 #[derive(Debug, Args)]
 pub(super) struct JobsArgs {
@@ -52,7 +52,8 @@ fn changed(response: &JobResponse, effect: &str) -> String {
     response.jobs.iter().map(|id| format!("{id} {effect}")).collect::<Vec<_>>().join("\n")
 }
 
-fn text(JobsReport { queue: response, waiting_lessons, load }: &JobsReport) -> String {
+fn text(response: &JobsResponse) -> String {
+    let JobsResponse { waiting_lessons, load, .. } = response;
     let mut parts = vec![format!("{} waiting, {} failed", count(response.waiting, "job"), response.failed)];
     let again = response.retry_in_s.map_or_else(String::new, |seconds| format!(" (again in {seconds} s)"));
     parts.extend(response.error.as_ref().map(|error| format!("{error}{again}")));

@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{
     api::{
-        Answer, BankLabel, BankPolicy, BankRequest, DEFAULT_LIST_LIMIT, DetailedBankList, LessonOrder, LessonPage,
+        Answer, BankLabel, BankListResponse, BankPolicy, BankRequest, DEFAULT_LIST_LIMIT, LessonOrder, LessonPage,
         LessonQuery, LessonState, LessonSummary, ListedLesson, MAX_LIST_LIMIT, TimeMs,
     },
     banks::engine::local_bank,
@@ -96,10 +96,10 @@ async fn preview(client: &Client, requested: Option<String>, destination: &str) 
     let page: LessonPage = typed(&client.post("lessons", &query).await?)?;
     let listed = page.total + page.unsearched;
     let mut lessons = listed;
-    let banks: DetailedBankList = typed(&client.get("banks").await?)?;
+    let banks: BankListResponse = typed(&client.get("banks").await?)?;
     if shard_of.is_some() {
         // The page covers all shards.
-        lessons = banks.list.banks.iter().find(|bank| bank.id == id).map_or(0, |bank| bank.lessons);
+        lessons = banks.banks.iter().find(|bank| bank.id == id).map_or(0, |bank| bank.lessons);
     }
     let is_partial = banks.query_only.contains(&id) || banks.incomplete.contains(&id);
     let part = if is_partial { "This node's part" } else { "All" };

@@ -15,10 +15,7 @@ use super::{
     words::{author, count, fields},
 };
 use crate::{
-    api::{
-        Answer, Author, ClaimView, DEFAULT_CLAIMS_LIMIT, DetailedShow, DetailedShowRequest, MAX_CLAIMS_LIMIT,
-        ShowRequest,
-    },
+    api::{Answer, Author, ClaimView, DEFAULT_CLAIMS_LIMIT, MAX_CLAIMS_LIMIT, ShowRequest, ShowResponse},
     interfaces::client::typed,
     timing,
     workspace::project::{Checkout, ProjectHistory, anchors, lack_notice},
@@ -47,13 +44,13 @@ pub(super) struct ShowArgs {
 
 pub(super) async fn run(args: ShowArgs, context: &mut Context) -> Answer<u8> {
     let ShowArgs { id, limit, offset, why, bank } = args;
-    let request = DetailedShowRequest { request: ShowRequest { id, limit, offset }, bank, why };
+    let request = ShowRequest { id, limit, offset, bank, why };
     let here = Here::find(context);
     let client = context.client()?;
     let answer = client.post("show", &request).await?;
     let wants_history = limit > 0 && offset == 0 && !context.out.is_json();
     let versions = if wants_history { history::section(&client, &typed(&answer)?).await? } else { String::new() };
-    let shown = |it: &DetailedShow| {
+    let shown = |it: &ShowResponse| {
         let why = it.why.as_ref().map(|why| format!("\n\n{}", standing::explanation(why, it)));
         let notice = here.and_then(|here| here.lack_notices(std::slice::from_ref(it)).into_values().next());
         text(it, &notice.unwrap_or_default(), &versions) + &why.unwrap_or_default()
@@ -78,22 +75,22 @@ impl Here {
     }
 
     /// By lesson id, a sentence about the anchors that the checkout lacks.
-    fn lack_notices(&self, lessons: &[DetailedShow]) -> BTreeMap<String, String> {
+    fn lack_notices(&self, lessons: &[ShowResponse]) -> BTreeMap<String, String> {
         let mut recorded = BTreeMap::new();
         for lesson in lessons {
             let own = self.tags.iter().filter_map(|tag| lesson.anchors.get(tag));
-            recorded.insert(lesson.shown.lesson.id.clone(), own.flat_map(|names| anchors::decode(names)).collect());
+            recorded.insert(lesson.lesson.id.clone(), own.flat_map(|names| anchors::decode(names)).collect());
         }
         self.checkout.lacking(recorded).into_iter().map(|(id, gone)| (id, lack_notice(&gone))).collect()
     }
 }
 
 /// Fetches lessons without their claims. Each has an id, and perhaps a bank.
-pub(super) async fn fetch(lessons: Vec<(String, Option<String>)>, context: &mut Context) -> Answer<Vec<DetailedShow>> {
+pub(super) async fn fetch(lessons: Vec<(String, Option<String>)>, context: &mut Context) -> Answer<Vec<ShowResponse>> {
     let client = context.client()?;
     let mut shown = Vec::new();
     for (id, bank) in lessons {
-        let request = DetailedShowRequest { request: ShowRequest { id, limit: 0, offset: 0 }, bank, why: false };
+        let request = ShowRequest { id, limit: 0, offset: 0, bank, why: false };
         // An erased lesson cannot be shown.
         if let Ok(answer) = client.post("show", &request).await {
             shown.push(typed(&answer)?);
@@ -103,7 +100,7 @@ pub(super) async fn fetch(lessons: Vec<(String, Option<String>)>, context: &mut 
 }
 
 /// By lesson id, the warnings that `show` would print for these lessons.
-pub(super) fn warnings(lessons: &[DetailedShow], context: &Context) -> BTreeMap<String, String> {
+pub(super) fn warnings(lessons: &[ShowResponse], context: &Context) -> BTreeMap<String, String> {
     Here::find(context).map(|here| here.lack_notices(lessons)).unwrap_or_default()
 }
 
@@ -127,15 +124,15 @@ fn claimant(claim: &ClaimView, members: &[Author]) -> String {
     }
 }
 
-fn text(detailed: &DetailedShow, warning: &str, versions: &str) -> String {
-    let DetailedShow { shown: response, members, reports, replaced_by, trail, .. } = detailed;
+fn text(response: &ShowResponse, warning: &str, versions: &str) -> String {
+    let ShowResponse { members, reports, replaced_by, trail, .. } = response;
     let authors: Vec<_> = response.authors.iter().map(|node| teacher(node, members, &response.claims)).collect();
     let lesson = &response.lesson.fields;
     let about = fields(&[
         ("id", &response.lesson.id),
         ("bank", &response.bank),
         ("taught by", &authors.join(", ")),
-        ("state", &standing::state(detailed)),
+        ("state", &standing::state(response)),
         ("reports", &standing::reports(reports)),
         ("replaced by", replaced_by.as_deref().unwrap_or_default()),
         ("warning", warning),

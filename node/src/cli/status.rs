@@ -6,7 +6,7 @@ use super::{
     words::{bytes, count, fields, indent, short_node, table, with_lines},
 };
 use crate::api::{
-    Answer, EmbeddingInfo, InductionInfo, NatKind, NetworkInfo, StatusResponse, StorageInfo, ThreadCounts, Traffic,
+    Answer, EmbeddingInfo, InductionInfo, NatKind, NetworkInfo, Status, StorageInfo, ThreadCounts, Traffic,
 };
 
 pub(super) async fn run(context: &mut Context) -> Answer<u8> {
@@ -15,8 +15,8 @@ pub(super) async fn run(context: &mut Context) -> Answer<u8> {
     Ok(code)
 }
 
-pub(super) fn text(response: &StatusResponse) -> String {
-    let StatusResponse { status: s, commit, wire_traffic, lessons_in_conflict, threads, reranking } = response;
+pub(super) fn text(s: &Status) -> String {
+    let Status { commit, wire_traffic, lessons_in_conflict, threads, reranking, .. } = s;
     let commit = commit.as_ref().map(|commit| format!("commit {commit}, ")).unwrap_or_default();
     let listening = if s.listening.is_empty() { "nowhere".to_owned() } else { s.listening.join("\n") };
     let about = fields(&[

@@ -15,7 +15,7 @@ use tokio_util::io::ReaderStream;
 use crate::{
     api::{
         Answer, ApiError, ImportNotes, ImportRequest, MAX_UPLOAD_BYTES, MAX_UPLOAD_FILES, NoteKind, NoteOrigin,
-        ShardedImportRequest, Skipped, UploadFile, UploadManifest,
+        Skipped, UploadFile, UploadManifest,
     },
     interfaces::client::UPLOAD_CHUNK_BYTES,
     workspace::{coding_agents::Survey, notes::is_note_file},
@@ -41,11 +41,25 @@ impl Source {
 
 /// A body that streams the request's files from disk. Files that cannot be read are added to `skipped`.
 pub(super) fn body(
-    ShardedImportRequest { request, shard, personal, project, cases }: ShardedImportRequest,
+    request: ImportRequest,
     skipped: &mut Vec<Skipped>,
     notes: &mut ImportNotes,
 ) -> Answer<reqwest::Body> {
-    let ImportRequest { paths, format, outcomes, induce, model, bank, max_calls, max_tokens, dry_run } = request;
+    let ImportRequest {
+        paths,
+        format,
+        outcomes,
+        induce,
+        model,
+        bank,
+        max_calls,
+        max_tokens,
+        dry_run,
+        shard,
+        personal,
+        project,
+        cases,
+    } = request;
     if !model.is_default() {
         return Err(ApiError::bad_request("a remote import uses the daemon's model settings: omit the model options"));
     }

@@ -101,9 +101,9 @@ pub(super) async fn run(WhyArgs { conversation, any_project }: WhyArgs, context:
     let others = others.map(|it| (it.lesson.id.clone(), Some(it.bank.clone())));
     lessons.extend(show::fetch(others.collect(), context).await?);
     let packages = conversation.as_ref().map(|it| versions::find(it, &lessons)).unwrap_or_default();
-    let withdrawn = lessons.iter().filter(|it| it.shown.standing.state == LessonState::Withdrawn);
-    let withdrawn = withdrawn.map(|it| it.shown.lesson.id.clone()).collect();
-    let trails = lessons.into_iter().filter_map(|it| Some((it.shown.lesson.id, it.trail?))).collect();
+    let withdrawn = lessons.iter().filter(|it| it.standing.state == LessonState::Withdrawn);
+    let withdrawn = withdrawn.map(|it| it.lesson.id.clone()).collect();
+    let trails = lessons.into_iter().filter_map(|it| Some((it.lesson.id, it.trail?))).collect();
     let project = request.project;
     let report = Report {
         project,

@@ -95,7 +95,7 @@ pub struct Outcome {
     pub seconds: f64,
 }
 
-/// The measurements of all scenes. [`Outcome`] is released, so it cannot get further fields.
+/// The measurements of all scenes.
 #[derive(Debug, Serialize)]
 pub(crate) struct Report {
     #[serde(flatten)]
@@ -106,11 +106,6 @@ pub(crate) struct Report {
 }
 
 /// Runs the demo, passing each line of narration to `say`.
-pub async fn run(say: &mut dyn FnMut(&str)) -> Step<Outcome> {
-    Ok(play(say).await?.outcome)
-}
-
-/// Like [`run`], with the results of all scenes.
 pub(crate) async fn play(say: &mut dyn FnMut(&str)) -> Step<Report> {
     let dir = tempfile::Builder::new()
         .prefix("folklore-demo-")

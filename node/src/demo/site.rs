@@ -18,8 +18,8 @@ use tokio::{
 use super::{DemoError, Step};
 use crate::{
     api::{
-        Answer, BankInviteResponse, BeginResponse, BlockRequest, ContextResponse, DetailedShow, DoctorResponse,
-        LessonTrail, ListResponse, Status, TeachResponse,
+        Answer, BankInviteResponse, BeginResponse, BlockRequest, ContextResponse, DoctorResponse, LessonTrail,
+        ListResponse, ShowResponse, Status, TeachResponse,
     },
     config::home::{DEFAULT_BANK, Home},
     interfaces::client::{Client, detach, lifeline::Lifeline, typed},
@@ -164,7 +164,7 @@ impl Site {
         self.send("sync", &json!({})).await
     }
 
-    async fn show(&self, id: &str) -> Step<DetailedShow> {
+    async fn show(&self, id: &str) -> Step<ShowResponse> {
         self.parse(self.client.post("show", &json!({"id": id})).await)
     }
 
@@ -195,7 +195,7 @@ impl Site {
         let listed: ListResponse = self.parse(self.client.post("list", &json!({})).await)?;
         let mut texts = Vec::new();
         for lesson in listed.lessons {
-            texts.push(self.show(&lesson.id).await?.shown.lesson.fields.content);
+            texts.push(self.show(&lesson.id).await?.lesson.fields.content);
         }
         Ok(texts)
     }

@@ -55,8 +55,8 @@ impl Admin {
         Ok(wait(self.banks.engine.snapshot())?)
     }
 
-    pub fn status_response(&self) -> Answer<api::StatusResponse> {
-        let mut response = api::StatusResponse::from(self.status()?);
+    pub fn status(&self) -> Answer<api::Status> {
+        let mut response = self.visible_status()?;
         response.lessons_in_conflict =
             self.banks.all().iter().map(|bank| self.review.in_conflict(bank).len() as u64).sum();
         response.threads = self.threads.counts()?.0;
@@ -68,7 +68,7 @@ impl Admin {
         Ok(response)
     }
 
-    pub fn status(&self) -> Answer<api::Status> {
+    fn visible_status(&self) -> Answer<api::Status> {
         let status = self.node_status(&self.snapshot()?);
         if self.banks.view.bank.is_none() {
             return Ok(status);
@@ -78,6 +78,7 @@ impl Admin {
         Ok(api::Status {
             node: status.node,
             version: status.version,
+            commit: status.commit,
             pid: status.pid,
             http: status.http,
             banks: status.banks,
@@ -93,6 +94,10 @@ impl Admin {
             storage: api::StorageInfo::default(),
             traffic: api::Traffic::default(),
             network: api::NetworkInfo::default(),
+            wire_traffic: None,
+            lessons_in_conflict: 0,
+            threads: api::ThreadCounts::default(),
+            reranking: None,
         })
     }
 
@@ -116,6 +121,11 @@ impl Admin {
             redaction: api::RedactionInfo { rules_version: RULES_VERSION },
             traffic: api::Traffic { bytes_in: counters.total.bytes_in, bytes_out: counters.total.bytes_out },
             network: self.peers.network_info(snapshot),
+            commit: api::version::Build::current().commit,
+            wire_traffic: None,
+            lessons_in_conflict: 0,
+            threads: api::ThreadCounts::default(),
+            reranking: None,
         }
     }
 

@@ -58,13 +58,14 @@ impl Jobs {
             failed: progress.failed as u64,
             error: progress.error,
             retry_in_s: progress.rests_s,
+            ..Default::default()
         }
     }
 
     /// [`Self::list`] with the model's load. That covers all banks, so the caller of one bank does not get it.
-    pub fn report(&self) -> api::JobsReport {
+    pub fn report(&self) -> api::JobsResponse {
         let load = if self.banks.view.bank.is_none() { self.model_load() } else { api::ModelLoad::default() };
-        api::JobsReport { queue: self.list(), waiting_lessons: self.waiting_lessons(), load }
+        api::JobsResponse { waiting_lessons: self.waiting_lessons(), load, ..self.list() }
     }
 
     fn waiting_lessons(&self) -> Option<u64> {

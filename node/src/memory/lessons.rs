@@ -195,7 +195,7 @@ impl Lessons {
         Ok(standing)
     }
 
-    pub fn forget(&self, request: &api::ForgetRequest) -> Answer<api::DetailedForget> {
+    pub fn forget(&self, request: &api::ForgetRequest) -> Answer<api::ForgetResponse> {
         if request.everywhere {
             return self.forget_everywhere(&request.id);
         }
@@ -212,7 +212,7 @@ impl Lessons {
                 .left
                 .push("the bank's git mailbox and this node's copy of it keep the text: use --everywhere".into());
         }
-        Ok(api::DetailedForget { forgotten, banks: Vec::new(), copies: Vec::new() })
+        Ok(forgotten)
     }
 
     /// Erases a lesson and its `copies` in one compaction. Their records stay, so the bank still converges with peers.
@@ -221,7 +221,7 @@ impl Lessons {
         let again = self.banks.store.is_forgotten(&id);
         let was_cached = self.banks.catalogue.lesson(&id).is_ok_and(|lesson| lesson.is_some());
         let (erased, left) = self.erase_texts(&ids)?;
-        Ok(api::ForgetResponse { id: id.to_string(), erased: was_cached || erased, again, left })
+        Ok(api::ForgetResponse { id: id.to_string(), erased: was_cached || erased, again, left, ..Default::default() })
     }
 
     /// Returns whether the store had any of the texts, and a warning for each place where one may remain.
@@ -271,13 +271,12 @@ impl Lessons {
         Ok(InBank { response, bank: Some(bank.into()) })
     }
 
-    pub fn show(&self, request: api::DetailedShowRequest, runs: Option<RunLookup<'_>>) -> Answer<api::DetailedShow> {
-        let api::DetailedShowRequest { request, bank, why } = request;
-        let shown = self.read(&request, bank.as_deref())?;
+    pub fn show(&self, request: api::ShowRequest, runs: Option<RunLookup<'_>>) -> Answer<api::ShowResponse> {
+        let shown = self.read(&request)?;
         let id = self.resolve(&shown.lesson.id)?;
         let bank = self.banks.resolve(Some(&shown.bank))?;
         let replaced_by = self.replaced_by(bank.id, id);
-        let why = if why {
+        let why = if request.why {
             let mut explanation = self.review.explain(&id, &shown.bank, request.limit)?;
             explanation.injectable &= replaced_by.is_none();
             Some(explanation)
@@ -287,6 +286,7 @@ impl Lessons {
         let roster = self.banks.roster(&bank);
         let keys: BTreeSet<_> = shown.authors.iter().chain(shown.claims.iter().map(|claim| &claim.author)).collect();
         let members = keys.iter().filter_map(|key| Some(to_author(&roster, &key.parse().ok()?, &self.banks.me)));
+        let members = members.collect();
         let held = match self.banks.catalogue.lesson(&id)? {
             Some(lesson) if shown.standing.state != api::LessonState::Withdrawn => self.held(&lesson),
             _ => None,
@@ -295,7 +295,7 @@ impl Lessons {
         let reports = self.ingest.library().reports(&bank.id)?.total(id, &roster);
         // A caller that wants no claims wants no runs either, and finding those lists all conversations.
         let trail = Some(self.trail(&bank, &id, if request.limit > 0 { runs } else { None })?);
-        Ok(api::DetailedShow { members: members.collect(), reports, held, replaced_by, shown, why, anchors, trail })
+        Ok(api::ShowResponse { members, reports, held, replaced_by, why, anchors, trail, ..shown })
     }
 
     fn anchors_by_project(&self, id: &LessonId, bank: &BankInfo) -> Answer<BTreeMap<String, Vec<String>>> {
@@ -315,12 +315,12 @@ impl Lessons {
     }
 
     /// A lesson and one page of its claims.
-    pub(super) fn read(&self, request: &api::ShowRequest, bank: Option<&str>) -> Answer<api::ShowResponse> {
+    fn read(&self, request: &api::ShowRequest) -> Answer<api::ShowResponse> {
         if request.limit > api::MAX_CLAIMS_LIMIT {
             return Err(ApiError::bad_request(format!("limit is 0 to {}", api::MAX_CLAIMS_LIMIT)));
         }
         let id = self.resolve(&request.id)?;
-        let bank = self.banks.of_lesson(&id, bank)?;
+        let bank = self.banks.of_lesson(&id, request.bank.as_deref())?;
         self.check_readable(id, &bank)?;
         let (_, state, standing) = self
             .banks
@@ -346,6 +346,13 @@ impl Lessons {
             total: total as u64,
             next: (end < total && !claims.is_empty()).then_some(end),
             bank: bank.id.to_string(),
+            why: None,
+            members: Vec::new(),
+            reports: api::ReportCounts::default(),
+            held: None,
+            replaced_by: None,
+            anchors: BTreeMap::new(),
+            trail: None,
         })
     }
 

@@ -142,7 +142,7 @@ impl Memory {
     }
 
     /// Recalls without side effects: nothing is counted, recorded in a run or hinted to peers.
-    pub(crate) async fn search(&self, request: api::RecallRequest) -> Answer<api::DetailedRecall> {
+    pub(crate) async fn search(&self, request: api::RecallRequest) -> Answer<api::RecallResponse> {
         if request.run.is_some() {
             return Err(ApiError::bad_request("a search takes no run: use /v1/recall"));
         }

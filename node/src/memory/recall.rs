@@ -60,7 +60,7 @@ pub(crate) struct Recall {
 
 impl Recall {
     /// Serves a `recall` request, and measures its latency.
-    pub async fn answer(self: &Arc<Self>, request: api::RecallRequest) -> Answer<api::DetailedRecall> {
+    pub async fn answer(self: &Arc<Self>, request: api::RecallRequest) -> Answer<api::RecallResponse> {
         let is_network = request.scope == api::Scope::Network;
         let began = Instant::now();
         let response = self.deliver(request).await?;
@@ -69,7 +69,7 @@ impl Recall {
     }
 
     /// Recalls and updates the usage statistics. A request for explanations comes from a person, and is not counted.
-    pub(super) async fn deliver(self: &Arc<Self>, request: api::RecallRequest) -> Answer<api::DetailedRecall> {
+    pub(super) async fn deliver(self: &Arc<Self>, request: api::RecallRequest) -> Answer<api::RecallResponse> {
         let response = self.recall(request.clone()).await?;
         if request.explain {
             return Ok(response);
@@ -88,7 +88,7 @@ impl Recall {
         self.pool.run(self, count).await
     }
 
-    pub(super) async fn recall(self: &Arc<Self>, request: api::RecallRequest) -> Answer<api::DetailedRecall> {
+    pub(super) async fn recall(self: &Arc<Self>, request: api::RecallRequest) -> Answer<api::RecallResponse> {
         let attempts = request.attempts;
         let (plan, lookup) = self.pool.run(self, move |this| this.prepare(request)).await?;
         let responses = plan.ask(&self.banks.engine).await;
@@ -104,7 +104,7 @@ impl Recall {
     }
 
     /// The lessons for a resumed run's task.
-    pub(super) fn for_resume(&self, task: &str, options: Wish, lease: &Lease) -> Answer<api::DetailedRecall> {
+    pub(super) fn for_resume(&self, task: &str, options: Wish, lease: &Lease) -> Answer<api::RecallResponse> {
         let lookup = Lookup { query: Query::new(task), options, is_step: false, lease: Some(lease.clone()) };
         let responses = wait(self.plan(&lookup, api::Scope::Local, None).ask(&self.banks.engine));
         self.rank(lookup, responses)
@@ -154,7 +154,7 @@ impl Recall {
     }
 
     /// Ranks local and remote candidates together. Caches the remote hits, so that the caller can show and rate them.
-    fn rank(&self, lookup: Lookup, responses: Responses) -> Answer<api::DetailedRecall> {
+    fn rank(&self, lookup: Lookup, responses: Responses) -> Answer<api::RecallResponse> {
         let Lookup { query, mut options, is_step, lease } = lookup;
         let catalogue = &self.banks.catalogue;
         let query = query.rerank_within(timing::wait(RERANK_EXPLICIT));
@@ -293,7 +293,7 @@ impl Recall {
         })
     }
 
-    fn to_response(&self, recalled: Recalled, gathered: &Gathered, explain: bool) -> api::DetailedRecall {
+    fn to_response(&self, recalled: Recalled, gathered: &Gathered, explain: bool) -> api::RecallResponse {
         let explanation = if explain { Some(explain_query(&recalled)) } else { None };
         let hits = recalled.hits.into_iter().map(|hit| api::Hit {
             lesson: to_view(&hit.lesson),
@@ -317,7 +317,7 @@ impl Recall {
         let unanswered = gathered.unanswered.iter();
         let unanswered =
             unanswered.map(|it| api::UnansweredBank { bank: it.id.to_string(), bank_name: it.name.clone() });
-        api::DetailedRecall {
+        api::RecallResponse {
             hits: hits.map(Into::into).collect(),
             reason: match recalled.reason {
                 // Reporting `Filtered` to a single-bank token would reveal that another bank has a match.

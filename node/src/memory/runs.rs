@@ -439,7 +439,7 @@ impl Runs {
         let Checkpoint { info, steps, uncertain, beyond } = without_state(self.banks.store.checkpoint(&lease.name)?);
         let options = Wish { k: request.k, bank: Some(info.bank), ..Wish::default() };
         let mut answer = (request.k > 0).then(|| self.recall.for_resume(&info.task, options, &lease)).transpose()?;
-        let hits = answer.as_mut().map(api::DetailedRecall::take_hits).unwrap_or_default();
+        let hits = answer.as_mut().map(api::RecallResponse::take_hits).unwrap_or_default();
         let given = if answer.is_some() { self.earlier_lessons(&lease, &info, &hits)? } else { Vec::new() };
         for lesson in hits.iter().map(|hit| &hit.lesson).chain(&given) {
             self.ingest.usage().gave_lesson(info.bank, lesson);

@@ -49,7 +49,7 @@ pub(crate) fn publish(community: &Community, request: FolderRequest) -> Answer<P
             (bank, Some(link))
         }
         None => {
-            let created = banks.create(&BankCreateRequest { name: folder.name.clone(), public: true })?;
+            let created = banks.create(&BankCreateRequest { name: folder.name.clone(), public: true, shards: None })?;
             (banks.resolve(Some(&created.id))?, None)
         }
     };

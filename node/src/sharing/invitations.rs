@@ -40,7 +40,12 @@ pub(crate) struct Invitations {
 
 impl Invitations {
     /// The ticket of an ordinary bank, or of one shard. `secret` is the key of its invitation, if it needs one.
-    pub(super) fn invite_to(&self, bank: BankInfo, request: &InviteRequest, secret: &Keypair) -> Answer<api::Invited> {
+    pub(super) fn invite_to(
+        &self,
+        bank: BankInfo,
+        request: &InviteRequest,
+        secret: &Keypair,
+    ) -> Answer<api::BankInviteResponse> {
         let members = Members::of(&self.banks, bank)?;
         let Members { bank, roster, .. } = &members;
         local_bank::check_shareable(bank)?;
@@ -66,9 +71,10 @@ impl Invitations {
         if !is_plain {
             ticket = ticket.with_credential(self.issue(&members, request, secret)?).map_err(failed)?;
         }
-        Ok(api::Invited {
+        Ok(api::BankInviteResponse {
             invitation: ticket.credential().map(|credential| credential.terms.id.to_string()),
-            ticket: api::BankInviteResponse { ticket: ticket.to_string(), bank: bank.id.to_string() },
+            ticket: ticket.to_string(),
+            bank: bank.id.to_string(),
             warnings: warnings(&members, request),
         })
     }

@@ -31,8 +31,8 @@ static JOINING: Mutex<()> = Mutex::new(());
 
 impl Joining {
     /// Creates a bank. Of a sharded one, this node holds the first shard. Idempotent.
-    pub fn create(&self, request: &api::ShardedCreateRequest) -> Answer<api::BankInfo> {
-        let mut create = request.request.clone();
+    pub fn create(&self, request: &api::BankCreateRequest) -> Answer<api::BankInfo> {
+        let mut create = request.clone();
         if let Some(count) = request.shards {
             create.name = self.first_shard_name(&normalise(&create.name, Lines::One), count)?;
         } else {
@@ -216,7 +216,7 @@ fn held_shard(tickets: &Tickets, shard: api::Shard, request: &api::JoinRequest) 
 
 impl Invitations {
     /// The ticket of a whole bank. The name of one shard gives only its part, which earlier releases can read.
-    pub fn invite(&self, request: &api::InviteRequest) -> Answer<api::Invited> {
+    pub fn invite(&self, request: &api::InviteRequest) -> Answer<api::BankInviteResponse> {
         let own = self.banks.view.bank.unwrap_or(self.banks.home.bank()?.id).to_string();
         let name = request.bank.as_ref().unwrap_or(&own);
         let bank = self.banks.resolve(Some(name))?;
@@ -227,9 +227,9 @@ impl Invitations {
         }
         let shards = bank.shards().into_iter().map(|shard| self.invite_to(shard, request, &secret));
         let mut all = shards.collect::<Answer<Vec<_>>>()?;
-        let ticket = Tickets::join(&all.iter().map(|it| it.ticket.ticket.clone()).collect::<Vec<_>>());
+        let ticket = Tickets::join(&all.iter().map(|it| it.ticket.clone()).collect::<Vec<_>>());
         let mut whole = all.remove(0);
-        whole.ticket.ticket = ticket;
+        whole.ticket = ticket;
         add_new(&mut whole.warnings, all.into_iter().flat_map(|it| it.warnings));
         Ok(whole)
     }

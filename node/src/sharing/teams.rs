@@ -126,7 +126,9 @@ impl Teams {
         let name = names
             .find(|name| taken.iter().all(|bank| bank.name != *name && !is_whole_name(&taken, bank, name)))
             .unwrap_or_default();
-        let bank = self.banks.resolve(Some(&self.banks.create(&api::BankCreateRequest { name, public: false })?.id))?;
+        let bank = self
+            .banks
+            .resolve(Some(&self.banks.create(&api::BankCreateRequest { name, public: false, shards: None })?.id))?;
         let mut claims = self.banks.roster(&bank).close(&[]).claims;
         claims.push(Statement::EnrolmentOpened.to_claim());
         self.ingest.claim(&bank.id, claims)?;

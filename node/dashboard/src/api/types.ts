@@ -18,7 +18,7 @@ type WithPresent<T, Keys extends keyof T> = Omit<T, Keys> & { [K in Keys]-?: Non
 export interface Routes extends DeclaredRoutes {
   // Only earlier releases omit `ranking` and `trail`, and a daemon serves the dashboard of its own release.
   stats: [Schemas["StatsRequest"], WithPresent<Schemas["Stats"], "ranking">];
-  show: [Schemas["DetailedShowRequest"] & { why: true }, WithPresent<Schemas["DetailedShow"], "trail" | "why">];
+  show: [Schemas["ShowRequest"] & { why: true }, WithPresent<Schemas["ShowResponse"], "trail" | "why">];
   review: [Schemas["ReviewRequest"], Omit<Schemas["ReviewQueue"], "lessons"> & { lessons: ReviewItem[] }];
 }
 
@@ -42,7 +42,7 @@ export type GivenPrecedent = Schemas["GivenPrecedent"];
 export type GradeStats = Schemas["GradeStats"];
 export type GradedRuns = Schemas["GradedRuns"];
 export type Handbook = Schemas["Handbook"];
-export type Hit = Schemas["DetailedHit"];
+export type Hit = Schemas["SourcedHit"];
 export type Job = Schemas["JobView"];
 export type Lesson = Schemas["LessonView"];
 export type LessonKind = Schemas["LessonKind"];

@@ -5,7 +5,7 @@ use std::num::{NonZeroU32, NonZeroU64};
 use clap::Args;
 
 use crate::{
-    api::{Answer, InviteRequest, Invited, Tickets},
+    api::{Answer, BankInviteResponse, InviteRequest, Tickets},
     cli::{Context, input::seconds, reachability},
     interfaces::client::typed,
 };
@@ -41,8 +41,8 @@ pub(super) async fn run(args: InviteArgs, context: &mut Context) -> Answer<u8> {
 pub(super) async fn print_ticket(request: &InviteRequest, context: &mut Context) -> Answer<u8> {
     let answer = context.client()?.post("bank/invite", request).await?;
     // Nothing but the ticket on stdout, so that it can go straight into a variable.
-    let code = context.show_with_warnings(&answer, |it: &Invited| it.ticket.ticket.clone())?;
-    if let Ok(tickets) = typed::<Invited>(&answer)?.ticket.ticket.parse::<Tickets>() {
+    let code = context.show_with_warnings(&answer, |it: &BankInviteResponse| it.ticket.clone())?;
+    if let Ok(tickets) = typed::<BankInviteResponse>(&answer)?.ticket.parse::<Tickets>() {
         reachability::warn_about_ticket(tickets.first(), context);
     }
     Ok(code)

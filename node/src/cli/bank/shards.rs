@@ -7,7 +7,7 @@ use folklore_net::Address;
 
 use super::invite;
 use crate::{
-    api::{Answer, ApiError, BankInfo, InviteRequest, Shard, ShardedCreateRequest},
+    api::{Answer, ApiError, BankCreateRequest, BankInfo, InviteRequest, Shard},
     cli::{Context, background, import},
     interfaces::client::typed,
 };
@@ -52,7 +52,7 @@ impl HolderArgs {
 }
 
 /// Prints the ticket before the import, so that the other holders can start at once.
-pub(super) async fn create(request: ShardedCreateRequest, holder: HolderArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn create(request: BankCreateRequest, holder: HolderArgs, context: &mut Context) -> Answer<u8> {
     holder.start_daemon(context).await?;
     let bank: BankInfo = typed(&context.client()?.post("bank/create", &request).await?)?;
     invite::print_ticket(&InviteRequest { bank: Some(bank.id.clone()), ..InviteRequest::default() }, context).await?;

@@ -6,8 +6,8 @@ use serde::Serialize;
 
 use crate::{
     api::{
-        Answer, ApiError, BundleReport, DetailedBankList, DetailedShow, DetailedShowRequest, EndorseRequest, ErrorCode,
-        LessonState, ShowRequest,
+        Answer, ApiError, BankListResponse, BundleReport, EndorseRequest, ErrorCode, LessonState, ShowRequest,
+        ShowResponse,
     },
     cli::{
         Context, EXIT_SKIPPED, prompt,
@@ -51,14 +51,14 @@ pub(super) async fn take_in(signed: &SignedContribution, endorse: bool, context:
         return skip(&report, "the bank's membership, policy or quotas do not allow it", context);
     }
     let shown = match show(&client, &report.lesson, &bank).await {
-        Ok(shown) if shown.shown.standing.state == LessonState::Withdrawn => {
+        Ok(shown) if shown.standing.state == LessonState::Withdrawn => {
             return skip(&report, "the lesson was withdrawn", context);
         }
         Err(error) if error.code == ErrorCode::NotFound => return skip(&report, "the lesson was erased", context),
         shown => shown?,
     };
     if is_dispute {
-        return context.show_own(&report, |report| dispute_text(report, shown.shown.standing.state));
+        return context.show_own(&report, |report| dispute_text(report, shown.standing.state));
     }
     if let Some(danger) = &shown.held {
         context.out.note(&format!("Each follower must approve it, and the bank's page omits it, because it {danger}."));
@@ -78,8 +78,8 @@ fn skip(report: &Report, reason: &str, context: &mut Context) -> Answer<u8> {
 
 /// Agents get the lessons of a private bank without a review.
 async fn check_public(client: &Client, id: &str) -> Answer<()> {
-    let banks: DetailedBankList = typed(&client.get("banks").await?)?;
-    if banks.list.banks.iter().any(|bank| bank.id == id && bank.public) {
+    let banks: BankListResponse = typed(&client.get("banks").await?)?;
+    if banks.banks.iter().any(|bank| bank.id == id && bank.public) {
         return Ok(());
     }
     Err(ApiError::not_found(format!(
@@ -95,9 +95,9 @@ async fn store(client: &Client, bundle: &[u8]) -> Answer<BundleReport> {
     typed(&client.post_file("bundle/read", file).await?)
 }
 
-async fn show(client: &Client, id: &str, bank: &str) -> Answer<DetailedShow> {
-    let request = ShowRequest { id: id.to_owned(), limit: 0, offset: 0 };
-    typed(&client.post("show", &DetailedShowRequest { request, bank: Some(bank.to_owned()), why: true }).await?)
+async fn show(client: &Client, id: &str, bank: &str) -> Answer<ShowResponse> {
+    let request = ShowRequest { id: id.to_owned(), limit: 0, offset: 0, bank: Some(bank.to_owned()), why: true };
+    typed(&client.post("show", &request).await?)
 }
 
 fn dispute_text(Report { bundle, lesson, author, .. }: &Report, state: LessonState) -> String {

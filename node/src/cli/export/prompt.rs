@@ -9,7 +9,7 @@ use std::{
 
 use super::{Lessons, writer};
 use crate::{
-    api::{Answer, DetailedBankList, LessonLine},
+    api::{Answer, BankListResponse, LessonLine},
     cli::{
         Context,
         files::{is_stdio, replacement},
@@ -21,8 +21,8 @@ use crate::{
 
 /// The names of the banks that strangers may teach in.
 pub(super) async fn public_banks(context: &Context) -> Answer<BTreeSet<String>> {
-    let banks: DetailedBankList = typed(&context.client()?.get("banks").await?)?;
-    Ok(banks.list.banks.into_iter().filter(|bank| bank.public).map(|bank| bank.name).collect())
+    let banks: BankListResponse = typed(&context.client()?.get("banks").await?)?;
+    Ok(banks.banks.into_iter().filter(|bank| bank.public).map(|bank| bank.name).collect())
 }
 
 /// Only a file gets the markers by which the next export replaces this one.

@@ -4,10 +4,7 @@ use std::fs;
 
 use super::{note_line, start};
 use crate::{
-    api::{
-        Answer, BankLabel, ImportEvent, ImportNotes, ImportReport, ImportRequest, ImportedFile, NoteKind,
-        ShardedImportRequest,
-    },
+    api::{Answer, BankLabel, ImportEvent, ImportNotes, ImportReport, ImportRequest, ImportedFile, NoteKind},
     cli::{
         Context,
         prompt::{confirm, declined},
@@ -24,7 +21,7 @@ const MAX_COUNTED_BYTES: u64 = 16 * 1024 * 1024;
 /// Fails if the import is large and the user does not agree to it.
 pub(super) async fn ask(
     client: &Client,
-    request: &ShardedImportRequest,
+    request: &ImportRequest,
     bank: &BankLabel,
     context: &mut Context,
 ) -> Answer<()> {
@@ -37,12 +34,8 @@ pub(super) async fn ask(
 }
 
 /// The size of the import in words, if it is large.
-async fn large_amount(
-    client: &Client,
-    request: &ShardedImportRequest,
-    context: &mut Context,
-) -> Answer<Option<String>> {
-    let files = folklore_formats::expand(&request.request.paths);
+async fn large_amount(client: &Client, request: &ImportRequest, context: &mut Context) -> Answer<Option<String>> {
+    let files = folklore_formats::expand(&request.paths);
     let size: u64 = files.iter().filter_map(|file| fs::metadata(&file.path).ok()).map(|it| it.len()).sum();
     if size > MAX_COUNTED_BYTES {
         return Ok(Some(format!("{} ({})", count(len(&files), "file"), bytes(size))));
@@ -64,11 +57,10 @@ async fn large_amount(
 /// The files and the report of a dry run. `None` if it did not finish.
 pub(super) async fn preview(
     client: &Client,
-    request: &ShardedImportRequest,
+    request: &ImportRequest,
     context: &Context,
 ) -> Answer<Option<(Vec<ImportedFile>, ImportReport)>> {
-    let trial =
-        ShardedImportRequest { request: ImportRequest { dry_run: true, ..request.request.clone() }, ..request.clone() };
+    let trial = ImportRequest { dry_run: true, ..request.clone() };
     let mut events = start(client, trial, context, &mut Vec::new(), &mut ImportNotes::default()).await?;
     let mut files = Vec::new();
     while let Some((event, json)) = events.next_event().await? {

@@ -4,7 +4,7 @@
 
 use super::{consent::preview, name_of, note_line};
 use crate::{
-    api::{Answer, BankLabel, ImportRequest, NoteKind, ResolvedBank, ShardedImportRequest},
+    api::{Answer, BankLabel, ImportRequest, NoteKind, ResolvedBank},
     cli::{
         Context,
         prompt::confirm,
@@ -34,15 +34,13 @@ pub(super) async fn of_paths(client: &Client, request: &ImportRequest, context: 
 /// Shows what the team would get and what it would not, and returns whether the user agrees.
 pub(super) async fn ask(
     client: &Client,
-    request: &ShardedImportRequest,
+    request: &ImportRequest,
     team: &BankLabel,
     context: &mut Context,
 ) -> Answer<bool> {
-    let for_team = ImportRequest { bank: Some(team.bank.clone()), ..request.request.clone() };
+    let for_team = ImportRequest { bank: Some(team.bank.clone()), ..request.clone() };
     // A member who may not write to the team's bank is not asked.
-    let Ok(Some((mut files, report))) =
-        preview(client, &ShardedImportRequest { request: for_team, ..request.clone() }, context).await
-    else {
+    let Ok(Some((mut files, report))) = preview(client, &for_team, context).await else {
         return Ok(false);
     };
     files.retain(|file| file.runs > 0 || !file.lessons.is_empty());

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::{InstallArgs, Target};
 use crate::{
-    api::{Answer, ApiError, DetailedBankList, ErrorCode, MIN_ID_PREFIX, ShardedBank, ticket::Ticket},
+    api::{Answer, ApiError, BankListResponse, ErrorCode, MIN_ID_PREFIX, ShardedBank, ticket::Ticket},
     banks::{engine::local_bank, shards::whole_bank},
     cli::{Context, background, installed, prompt::ask, words::short_node},
     config::home::{Home, HomeError},
@@ -140,8 +140,8 @@ fn choose_remote(banks: &[Bank], name: Option<&str>) -> Answer<Bank> {
 }
 
 async fn daemon_banks(context: &Context) -> Answer<Vec<Bank>> {
-    let DetailedBankList { list, sharded, .. } = typed(&context.client()?.get("banks").await?)?;
-    let banks = list.banks.into_iter().map(|bank| {
+    let BankListResponse { banks, sharded, .. } = typed(&context.client()?.get("banks").await?)?;
+    let banks = banks.into_iter().map(|bank| {
         let shard_of = sharded.iter().find(|whole| whole.shards.contains(&bank.id)).cloned();
         Bank { id: bank.id, name: bank.name, owner: bank.owner, public: bank.public, shard_of }
     });

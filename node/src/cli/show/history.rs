@@ -4,7 +4,7 @@ use folklore_store::run::shorten;
 
 use crate::{
     api::{
-        Answer, DetailedShow, MAX_SOURCE_RUNS, RuleChange, RuleChangeKind, RuleHistory, RuleHistoryRequest, SourceRun,
+        Answer, MAX_SOURCE_RUNS, RuleChange, RuleChangeKind, RuleHistory, RuleHistoryRequest, ShowResponse, SourceRun,
         SourcedChange, Span, VersionStatus, WriterKind,
     },
     cli::{
@@ -20,11 +20,11 @@ const RUNS: usize = 3;
 const MAX_ANSWER_BYTES: usize = 200;
 
 /// A section that ends in a blank line. Empty for a lesson with one version and no corrected run.
-pub(super) async fn section(client: &Client, lesson: &DetailedShow) -> Answer<String> {
-    let id = &lesson.shown.lesson.id;
+pub(super) async fn section(client: &Client, lesson: &ShowResponse) -> Answer<String> {
+    let id = &lesson.lesson.id;
     let mut request = RuleHistoryRequest {
         id: id.clone(),
-        bank: Some(lesson.shown.bank.clone()),
+        bank: Some(lesson.bank.clone()),
         from: None,
         limit: Some(VERSIONS),
         runs: Some(if lesson.why.is_some() { MAX_SOURCE_RUNS } else { RUNS }),

@@ -2,14 +2,14 @@
 
 use super::claims::deed;
 use crate::{
-    api::{DetailedShow, LessonState, ReportCounts, Standing, TrustExplanation, VoteInfo},
+    api::{LessonState, ReportCounts, ShowResponse, Standing, TrustExplanation, VoteInfo},
     cli::words::{author, count, fields, short_id, short_node, with_lines},
 };
 
 /// Whether agents get the lesson, and on a second line who backs it.
-pub(super) fn state(lesson: &DetailedShow) -> String {
-    let standing = &lesson.shown.standing;
-    let id = short_id(&lesson.shown.lesson.id);
+pub(super) fn state(lesson: &ShowResponse) -> String {
+    let standing = &lesson.standing;
+    let id = short_id(&lesson.lesson.id);
     let state = match (standing.state, &lesson.held) {
         (LessonState::Withdrawn, _) => "It is withdrawn, so it is never recalled.".to_owned(),
         (_, Some(danger)) => format!("It is held, because it {danger}. Agents get it after 'folklore approve {id}'."),
@@ -22,7 +22,7 @@ pub(super) fn state(lesson: &DetailedShow) -> String {
     with_lines(state, tally(standing))
 }
 
-fn is_stopped(lesson: &DetailedShow) -> bool {
+fn is_stopped(lesson: &ShowResponse) -> bool {
     lesson.trail.as_ref().is_some_and(|trail| trail.stopped)
 }
 
@@ -48,13 +48,13 @@ fn enumerate(clauses: &[String]) -> Option<String> {
 }
 
 /// The rows that `--why` adds.
-pub(super) fn explanation(why: &TrustExplanation, lesson: &DetailedShow) -> String {
+pub(super) fn explanation(why: &TrustExplanation, lesson: &ShowResponse) -> String {
     let refusal = match &why.held {
         Some(danger) => Some(format!("it {danger}. See 'folklore review'")),
         None if why.injectable => None,
         None if lesson.replaced_by.is_some() => Some("a correction replaces it".to_owned()),
         None if is_stopped(lesson) => Some("its results have stopped it".to_owned()),
-        None => Some(match lesson.shown.standing.state {
+        None => Some(match lesson.standing.state {
             LessonState::Trusted | LessonState::Unproven => {
                 "it needs the backing of this node, a curator or a trusted member".to_owned()
             }
@@ -74,7 +74,7 @@ pub(super) fn explanation(why: &TrustExplanation, lesson: &DetailedShow) -> Stri
     fields(&[("why", &why.summary), ("score factor", &weight), ("injection", &injection), ("votes", &votes)])
 }
 
-fn vote(vote: &VoteInfo, lesson: &DetailedShow) -> String {
+fn vote(vote: &VoteInfo, lesson: &ShowResponse) -> String {
     let voter = lesson.members.iter().find(|it| it.node == vote.node).map_or_else(|| short_node(&vote.node), author);
     let ignored = vote.ignored.as_ref().map(|reason| format!(" This vote does not count: {reason}."));
     format!("{voter} {} (voice: {}).{}", deed(&vote.vote), vote.voice, ignored.unwrap_or_default())

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use folklore_store::run::one_line;
 
 use crate::{
-    api::{ConversationReport, DetailedShow},
+    api::{ConversationReport, ShowResponse},
     cli::words::table,
     packages::{PackageVersions, package_of},
     workspace::{
@@ -19,14 +19,14 @@ use crate::{
 pub(super) type Versions = BTreeMap<String, BTreeSet<VersionInUse>>;
 
 /// Empty outside the conversation's project. The daemon cannot tell, because it may be on another machine.
-pub(super) fn find(conversation: &ConversationReport, lessons: &[DetailedShow]) -> Versions {
+pub(super) fn find(conversation: &ConversationReport, lessons: &[ShowResponse]) -> Versions {
     let mut versions = Versions::new();
     let Ok(folder) = std::env::current_dir() else { return versions };
     let project = Project::of(&folder);
     if !project.names().contains(&conversation.project) {
         return versions;
     }
-    let given = lessons.iter().filter_map(|it| package_of(&it.shown.lesson.fields));
+    let given = lessons.iter().filter_map(|it| package_of(&it.lesson.fields));
     // A scope is in words, one of which may be a package.
     let set_aside = conversation.out_of_scope.iter().flat_map(|it| it.scope.split(' '));
     let mut dependencies = Dependencies::at(&project.root, &Vec::from_iter(from_root(&project, &folder)));

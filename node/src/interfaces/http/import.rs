@@ -26,7 +26,7 @@ use super::{
 use crate::{
     api::{
         Answer, ApiError, ImportEvent, ImportLine, ImportNotes, ImportReport, ImportRequest, NoteOrigin,
-        PrivateImportRequest, ShardedImportRequest,
+        PrivateImportRequest,
     },
     interfaces::access::Authorized,
     learning::ingest::upload::{Upload, read_manifest},
@@ -95,11 +95,11 @@ async fn import_staged(s: Authorized, upload: Upload, events: Events) -> Answer<
 
 async fn import(
     s: &Authorized,
-    request: ShardedImportRequest,
+    request: ImportRequest,
     uploaded: Option<BTreeMap<PathBuf, NoteOrigin>>,
     events: Events,
 ) -> Answer<ImportReport> {
-    let ShardedImportRequest { request, shard, personal, project, cases } = request;
+    let ImportRequest { shard, personal, project, cases, .. } = request.clone();
     let options = ImportOptions { shard, personal, project, cases, uploaded, ..Default::default() };
     s.blocking(move |s| s.importer.import(&request, &options, Some(&events))).await
 }
@@ -132,9 +132,9 @@ where
     }
 }
 
-pub(super) fn parse(body: &[u8]) -> Answer<ShardedImportRequest> {
-    let request: ShardedImportRequest = parse_json(body)?;
-    check(&request.request).map(|()| request)
+pub(super) fn parse(body: &[u8]) -> Answer<ImportRequest> {
+    let request: ImportRequest = parse_json(body)?;
+    check(&request).map(|()| request)
 }
 
 pub(super) fn check(request: &ImportRequest) -> Answer<()> {

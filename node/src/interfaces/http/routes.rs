@@ -177,7 +177,7 @@ fn learning() -> Vec<Route> {
         streamed("/v1/import", ReadServerPath, "Import files from the daemon's file system", events, |s, call| {
             import::paths(s, call).boxed()
         })
-        .request(Content::json::<api::ShardedImportRequest>()),
+        .request(Content::json::<api::ImportRequest>()),
         streamed("/v1/import/upload", WriteLessons, "Import files from the request body", events, |s, call| {
             import::upload(s, call).boxed()
         })
@@ -350,7 +350,7 @@ fn administration() -> Vec<Route> {
         streamed("/metrics", InspectNode, export, Content::of::<String>(PROMETHEUS_TEXT), |s, call| {
             metrics(s, call).boxed()
         }),
-        get("/v1/status", ReadBank, "Show the node's status", |s| s.admin.status_response()).watch_reads(false),
+        get("/v1/status", ReadBank, "Show the node's status", |s| s.admin.status()).watch_reads(false),
         post("/v1/doctor", ManageNode, "Run health checks", |s, q| {
             let last_run = Vec::from_iter(s.history.check_last_run(&s.conversations));
             let precedents = Vec::from_iter(s.history.check_precedents(retention(s).limits_cases()));
@@ -371,7 +371,7 @@ fn require_query(s: &Authorized, explain: bool, run: Option<&String>) -> Answer<
     explain.then_some(Explain).into_iter().chain(run.map(|_| RecordRuns)).try_for_each(|action| s.require(action))
 }
 
-async fn recall(s: Authorized, input: Input) -> Answer<api::DetailedRecall> {
+async fn recall(s: Authorized, input: Input) -> Answer<api::RecallResponse> {
     #[derive(Deserialize)]
     struct Explicit {
         scope: Option<api::Scope>,
@@ -382,7 +382,7 @@ async fn recall(s: Authorized, input: Input) -> Answer<api::DetailedRecall> {
     s.recall.answer(if has_scope { request.with_explicit_scope() } else { request }).await
 }
 
-async fn search(s: Authorized, request: api::RecallRequest) -> Answer<api::DetailedRecall> {
+async fn search(s: Authorized, request: api::RecallRequest) -> Answer<api::RecallResponse> {
     require_query(&s, request.explain, request.run.as_ref())?;
     s.memory.search(request).await
 }
@@ -475,13 +475,12 @@ fn revoke_token(s: &Authorized, request: api::TokenRevokeRequest) -> Answer<api:
     }
 }
 
-fn forget(s: &Authorized, request: api::ForgetRequest) -> Answer<api::DetailedForget> {
+fn forget(s: &Authorized, request: api::ForgetRequest) -> Answer<api::ForgetResponse> {
     if let Some(id) = s.waiting.discard(&request.id)? {
-        let forgotten = api::ForgetResponse { id: id.to_string(), erased: true, again: false, left: Vec::new() };
-        return Ok(api::DetailedForget { forgotten, banks: Vec::new(), copies: Vec::new() });
+        return Ok(api::ForgetResponse { id: id.to_string(), erased: true, ..Default::default() });
     }
     let mut answer = s.lessons.forget(&request)?;
-    answer.forgotten.left.extend(erase_copies(s));
+    answer.left.extend(erase_copies(s));
     Ok(answer)
 }
 
@@ -589,7 +588,7 @@ fn error_sources(s: &Authorized) -> Vec<Source> {
     sources.into_iter().filter(|it| s.require(it.1).is_ok()).map(|(source, _)| source).collect()
 }
 
-fn show(s: &Authorized, request: api::DetailedShowRequest) -> Answer<api::DetailedShow> {
+fn show(s: &Authorized, request: api::ShowRequest) -> Answer<api::ShowResponse> {
     if s.require(ReadConversations).is_err() {
         return s.lessons.show(request, None);
     }

@@ -16,8 +16,8 @@ use tokio::{
 
 use crate::{
     api::{
-        Answer, ApiError, ImportRequest, MAX_UPLOAD_BYTES, MAX_UPLOAD_FILES, ModelRequest, NoteOrigin,
-        ShardedImportRequest, UploadFile, UploadManifest, json,
+        Answer, ApiError, ImportRequest, MAX_UPLOAD_BYTES, MAX_UPLOAD_FILES, ModelRequest, NoteOrigin, UploadFile,
+        UploadManifest, json,
     },
     privacy::sanitize::brief,
 };
@@ -83,7 +83,7 @@ impl Upload {
     }
 
     /// The import of the staged files.
-    pub(crate) fn request(&self) -> ShardedImportRequest {
+    pub(crate) fn request(&self) -> ImportRequest {
         let UploadManifest {
             files,
             outcomes,
@@ -103,7 +103,7 @@ impl Upload {
         let roots = files.iter().filter_map(|file| file.name.split('/').next()).filter(|root| seen.insert(*root));
         let paths = roots.map(|root| files_dir.join(root)).collect();
         let outcomes = outcomes.map(|table| outcomes_dir.join(table.name));
-        let request = ImportRequest {
+        ImportRequest {
             paths,
             format,
             outcomes,
@@ -113,8 +113,11 @@ impl Upload {
             max_calls,
             max_tokens,
             dry_run,
-        };
-        ShardedImportRequest { request, shard, personal, project, cases }
+            shard,
+            personal,
+            project,
+            cases,
+        }
     }
 
     /// Where the staged notes came from.

@@ -25,7 +25,7 @@ const REQUESTS_PER_COMMIT: usize = 256;
 impl Lessons {
     /// Requests the erasure of a lesson, its copies and their [versions](Self::versions_to_erase) in each bank where
     /// this node may, and then forgets them all. Safe to repeat.
-    pub(super) fn forget_everywhere(&self, text: &str) -> Answer<api::DetailedForget> {
+    pub(super) fn forget_everywhere(&self, text: &str) -> Answer<api::ForgetResponse> {
         let id = self.resolve(text)?;
         let was_stored = self.banks.catalogue.lesson(&id)?.is_some();
         let again = self.banks.store.is_forgotten(&id);
@@ -59,7 +59,7 @@ impl Lessons {
         forgotten.again = again;
         forgotten.left.extend(self.unnamed("copies in other projects or banks", copies.elsewhere, &forgotten.left));
         forgotten.left.extend(self.unnamed("lessons that quote it", copies.quoting, &forgotten.left));
-        Ok(api::DetailedForget { forgotten, banks, copies: erased_copies })
+        Ok(api::ForgetResponse { banks, copies: erased_copies, ..forgotten })
     }
 
     /// Requests the erasure of exactly these lessons where this node may, and forgets them all in one compaction.
