@@ -4,11 +4,11 @@
 //!
 //! | part | job |
 //! | --- | --- |
-//! | [`cli`], [`demo`], `backtest` | the subcommands |
+//! | [`cli`], `demo`, `backtest` | the subcommands |
 //! | [`daemon`] | starts and stops everything below |
 //! | `migrations` | converts what earlier releases have left in a home |
 //! | `interfaces` | HTTP, MCP, hooks and the gateway |
-//! | [`memory`] | answers requests about lessons and runs, by combining the parts below |
+//! | `memory` | answers requests about lessons and runs, by combining the parts below |
 //! | `conversations` | follows what an agent does, and replies with lessons and requests |
 //! | `advisor` | decides what a run is given at each event |
 //! | `sharing` | invitations, teams, git mailboxes and files |
@@ -29,12 +29,12 @@ pub mod cli;
 pub mod config;
 mod conversations;
 pub mod daemon;
-pub mod demo;
+mod demo;
 pub mod embedding;
 mod integrity;
 mod interfaces;
 pub mod learning;
-pub mod memory;
+mod memory;
 mod migrations;
 mod packages;
 mod precedents;
@@ -47,13 +47,3 @@ mod stats;
 mod tables;
 mod timing;
 mod workspace;
-
-pub use api::ticket;
-pub use banks::engine;
-pub use config::{home, settings};
-pub use folklore_formats as formats;
-pub use folklore_models as service;
-pub use folklore_net as network;
-pub use interfaces::http;
-pub use learning::induction;
-pub use stats::metrics;

@@ -39,7 +39,7 @@
 //! 4. [`Effect::Send`] may be dropped: requests time out, and anti-entropy repairs lost broadcasts.
 //! 5. Admit records with [`Usage::screen`]. Call [`Node::set_roster`] before opening a bank and before reporting a
 //!    stored control record, and then send [`Event::PolicyChanged`].
-//! 6. Drop a frame for which [`Message::is_unknown_kind`] holds, instead of reporting it as malformed.
+//! 6. Drop a frame for which [`message::Message::is_unknown_kind`] holds, instead of reporting it as malformed.
 //! 7. For routed queries, announce [`Capabilities::QUERIES`], try [`QueryMessage::decode`] on each frame first, and
 //!    drain [`Node::next_query_effect`] after [`Node::next_effect`].
 //! 8. Pass on a lesson's body only if its [`Disclosure`] is `Shared`. Report the others with [`Node::withhold_bodies`]
@@ -95,14 +95,14 @@ mod backlog;
 mod broadcast;
 pub mod config;
 mod context;
-pub mod event;
+mod event;
 mod fetch;
 mod membership;
 mod model;
-pub mod node;
+mod node;
 mod outbox;
 mod overlay;
-pub mod peers;
+mod peers;
 mod presence;
 mod query;
 mod query_event;
@@ -116,7 +116,7 @@ mod thread_event;
 mod threads;
 mod wire;
 
-pub use model::{bank, canonical, claim, identity, known, lesson, record, results, tally, time};
+pub use model::{canonical, results};
 pub use wire::{attempts, message, run_log};
 
 /// Threads: the checkpoints of agent frameworks, and their replication.
@@ -132,9 +132,7 @@ pub mod thread {
 }
 
 pub use backlog::Backlog;
-pub use config::{Config, DIAL_TIMEOUT_MS, PING_INTERVAL_MS, PING_TIMEOUT_MS, SILENCE_CHECK_MS};
 pub use event::{Admission, Answer, Effect, EffectId, Event, Incoming, TaskAnswer};
-pub use message::{Item, Message};
 pub use model::{
     admission::{AuthorUsage, Usage},
     bank::{

@@ -10,9 +10,8 @@ mod storage;
 
 use std::collections::BTreeMap;
 
-pub use crate::backlog::Backlog;
-
 use crate::{
+    backlog::Backlog,
     config::Config,
     context::Context,
     event::{Admission, Effect, EffectId, Event},

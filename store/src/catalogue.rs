@@ -73,7 +73,7 @@ pub use self::{
     erasure::TracesLeft,
     indexing::Analysis,
     lifecycle::{Opening, Preparation},
-    name_match::{NameMatcher, NameMatcher as Failure},
+    name_match::NameMatcher,
     query::Query,
     remote::{
         merge::{RemoteHits, RemoteLesson},
@@ -86,7 +86,6 @@ use self::{
     erasure::Erasure, governance::Screening, index::Index, maintenance::Maintenance, remote::query_only,
     saving::CatalogueFile, spaces::VectorSpaces,
 };
-pub use crate::sameness::text_hash;
 use crate::{
     example::{MARKER_TAG, Sample, SituationKey},
     learn,

@@ -6,8 +6,6 @@
 //!
 //! Each format has a module that declares its identifying fields and converts an item to a [`Run`] or to lessons,
 //! without I/O.
-//!
-//! Items that are hidden from this documentation serve `folklore-node` alone, and may change in any release.
 
 mod adk;
 mod agent_log;
@@ -22,10 +20,8 @@ mod call_marks;
 mod chat;
 mod checkout;
 mod claude_code;
-#[doc(hidden)]
 pub mod codex;
 mod codex_exec;
-#[doc(hidden)]
 mod comparison;
 pub mod copilot;
 mod cq;
@@ -36,7 +32,6 @@ mod dynamic_cheatsheet;
 mod error;
 mod events;
 mod folklore;
-#[doc(hidden)]
 pub mod gemini_cli;
 mod grade_notes;
 mod grading;
@@ -45,13 +40,11 @@ mod harbor;
 mod identifier;
 mod input;
 mod inspect_ai;
-#[doc(hidden)]
 pub mod json;
 mod langfuse;
 mod langsmith;
 mod lats;
 mod lats_log;
-#[doc(hidden)]
 pub mod markdown;
 mod memento;
 mod messages;
@@ -61,10 +54,8 @@ mod notes;
 mod openai_agents;
 mod opencode;
 mod openhands;
-#[doc(hidden)]
 pub mod otlp;
 pub mod outcomes;
-#[doc(hidden)]
 pub mod page;
 mod parts;
 mod paths;
@@ -84,20 +75,15 @@ mod spans;
 mod spelling;
 mod split;
 mod spreadsheet;
-#[doc(hidden)]
 pub mod steps;
 mod swe_agent;
-#[doc(hidden)]
 pub mod table;
-#[doc(hidden)]
 pub mod task;
 mod tau2;
 mod tau_bench;
 mod timestamp;
 mod traces;
-#[doc(hidden)]
 pub mod turns;
-#[doc(hidden)]
 pub mod usage;
 mod value;
 mod verdict;
@@ -107,18 +93,14 @@ mod who_and_when;
 mod workflow;
 mod zip_archive;
 
-#[doc(hidden)]
 pub use details::RunDetails;
 pub use error::FileError;
 pub use notes::{ImportNote, ImportNotes, NoteKind};
-pub use outcomes::{Outcomes, OutcomesError};
 pub use parts::{BankLesson, IMPORTED};
 pub use reasoning_traces::REASONING_TRACE;
-#[doc(hidden)]
 pub use spelling::dropped_characters;
 pub use split::MAX_VALUE_BYTES;
 pub use walk::{Found, MAX_WALK_DEPTH, MAX_WALK_FILES, expand};
-#[doc(hidden)]
 pub use {
     checkout::is_checkout, folklore::EXPORTED, paths::file_name, session::session_id, value::brief,
     walk::expand_with_notes,
@@ -256,7 +238,7 @@ pub struct ReadOptions<'a> {
     /// Read as this format whatever the content looks like.
     pub format: Option<&'static Format>,
     /// Labels for runs whose files have none.
-    pub outcomes: Option<&'a Outcomes>,
+    pub outcomes: Option<&'a outcomes::Outcomes>,
     /// Where to keep account of the bytes read so far; the sink may look at it.
     pub position: Option<&'a Cell<u64>>,
 }
@@ -312,7 +294,6 @@ type ItemSink<'a> = dyn FnMut(Item) -> ControlFlow<()> + 'a;
 type Sink<'a> = dyn FnMut(Item, RunDetails) -> ControlFlow<()> + 'a;
 
 /// Like [`read_path`], and reports input that was passed over or only partly understood.
-#[doc(hidden)]
 pub fn read_with_notes(
     path: &Path,
     options: &ReadOptions<'_>,
@@ -325,7 +306,6 @@ pub fn read_with_notes(
 /// Like [`read_with_notes`], and passes on what the file says about each run beyond what a [`Run`] can hold.
 ///
 /// A chat that has a right answer but no answer of its own is a run without steps.
-#[doc(hidden)]
 pub fn read_with_details(
     path: &Path,
     options: &ReadOptions<'_>,

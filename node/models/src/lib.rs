@@ -3,8 +3,6 @@
 //! [`call`] sends one JSON request with retries. [`chat`] builds completions on it, and [`embed`] embeds texts through
 //! a [`Provider`]. `headless` runs the user's coding agent in place of a chat service.
 //! Services are untrusted: responses are size-limited and validated, and every request has a timeout.
-//!
-//! Items that are hidden from this documentation serve `folklore-node` alone, and may change in any release.
 
 mod auth;
 pub mod call;
@@ -13,18 +11,11 @@ mod chat_provider;
 mod diagnosis;
 pub mod embed;
 mod endpoint;
-#[doc(hidden)]
 pub mod error;
-#[doc(hidden)]
 pub mod headless;
-#[doc(hidden)]
 pub mod hour;
 
 pub use auth::Secret;
-pub use call::{CallError, Patience, Service};
-pub use chat::{ChatConfig, ChatModel, ChatProvider};
-pub use embed::{EmbedConfig, Purpose, RemoteEmbedder};
-#[doc(hidden)]
 pub use {diagnosis::Cause, endpoint::Endpoint};
 
 /// The interface that a service speaks.

@@ -165,7 +165,7 @@ impl Node {
             metrics: metrics.clone(),
             shows_work: options.fetch_near,
         };
-        let engine = engine::start_as(parts, Some(identity));
+        let engine = engine::start(parts, Some(identity));
         let memory = Memory::new(memory::Parts {
             home: home.clone(),
             lock: lock.clone(),

@@ -76,5 +76,4 @@ pub use outcome::failure;
 pub use recovery::recoveries;
 pub use retry::same_goal;
 pub use signature::{ErrorSignature, lookup_tags};
-pub use step::Step;
 pub use tool_error::ToolError;

@@ -7,10 +7,6 @@
 //! is reported. Extraction is pure and deterministic; the simulator runs it too.
 
 mod draft;
-/// Near-duplicate detection for lessons.
-pub mod merge {
-    pub use crate::sameness::{Gist, adds_nothing};
-}
 pub mod moves;
 pub mod quote;
 mod recovery;
@@ -19,7 +15,6 @@ pub mod task;
 mod verdict;
 
 pub use draft::{CONTENT_BUDGET_BYTES, Draft, Given, INDUCED_BY, digest_together, evidence, is_relearned};
-pub use folklore_fixes::lesson_text::{JUDGED_LINE, PROOF_LINE};
 pub use rules::failing_tests_reason;
 pub use verdict::{Comparison, Difference, compare, explain_verdict};
 

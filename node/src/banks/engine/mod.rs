@@ -59,7 +59,6 @@ use address_book::AddressBook;
 pub(crate) use adviser::Adviser;
 pub use clock::Clock;
 use discovery::Listings;
-pub use discovery::dht_key;
 use erasure::Sweeper;
 use fetch_order::FetchOrder;
 use finished_runs::RunTransfers;
@@ -75,7 +74,7 @@ pub use replies::{Answers, BankPeers, TaskAnswers};
 pub(crate) use replies::{BankPresence, CopyEvidence, CopyStatus, OtherShards};
 use requests::Waiter;
 use shard_copies::ShardCopies;
-pub use snapshot::{BankView, DialView, PeerView, Snapshot};
+pub use snapshot::{DialView, PeerView, Snapshot};
 use storage::{complete_records, load, search};
 pub(crate) use surveys::decode_reply;
 pub use transport::split_address;
@@ -112,12 +111,7 @@ pub struct Parts {
 }
 
 /// Starts the engine; the handle stops it when dropped.
-pub fn start(parts: Parts) -> EngineHandle {
-    start_as(parts, None)
-}
-
-/// Like [`start`]. With an identity, the node also takes part in the sub-protocols that need its signature.
-pub(crate) fn start_as(parts: Parts, identity: Option<Identity>) -> EngineHandle {
+pub(crate) fn start(parts: Parts, identity: Option<Identity>) -> EngineHandle {
     let clock = Clock::start();
     let (commands, receiver) = mpsc::channel(COMMAND_QUEUE);
     let (done, results) = mpsc::unbounded_channel();

@@ -9,7 +9,7 @@
 //!                             └── objection ←────┘  once
 //! ```
 //!
-//! Ingest never waits for a model. Each request is a job in a durable queue ([`folklore_store::storage::jobs`]) that [`worker`]
+//! Ingest never waits for a model. Each request is a job in a durable queue ([`folklore_store::storage::jobs`]) that [`worker`](super::worker)
 //! processes. Replies are untrusted: they are size-limited, and a lesson must quote its run verbatim. Prompts are
 //! redacted before they are sent ([`folklore_models::chat`]).
 
@@ -20,24 +20,6 @@ pub mod prompt;
 pub(crate) mod quotation;
 pub(super) mod schema;
 pub(crate) mod trace;
-
-/// Renders runs for a prompt. Every line is quoted, so that a run cannot pose as an instruction.
-pub mod render {
-    pub use crate::learning::render::{QUOTE, quoted, run};
-}
-
-/// The queue of model jobs, with its budget and retry state.
-pub mod worker {
-    pub use crate::{
-        learning::worker::{Induction, OpenImport, Progress},
-        stats::metrics::induction::{Meter, Used},
-    };
-}
-
-pub use super::worker::{Induction, Plan, Work, budget, compared};
-pub use crate::config::induction::{self as config, InductionOptions, Target};
-pub use crate::stats::metrics::induction::{Meter, Used};
-pub use prompt::Ask;
 
 /// The backend without a model.
 pub const EXTRACTIVE: &str = "extractive";

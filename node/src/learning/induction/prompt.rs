@@ -8,12 +8,13 @@ use folklore_models::chat::Prompt;
 use folklore_store::run::{Run, RunOutcome, RunStatus, Step};
 
 use super::trace;
-pub use crate::api::Ask;
-pub use crate::banks::archive::MAX_GROUP;
-pub use crate::learning::worker::objection;
-use crate::learning::{
-    obstacle::has_obstacle,
-    render::{self, PromptBudget},
+use crate::{
+    api::Ask,
+    banks::archive::MAX_GROUP,
+    learning::{
+        obstacle::has_obstacle,
+        render::{self, PromptBudget},
+    },
 };
 
 /// The most lessons from one run.

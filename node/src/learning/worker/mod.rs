@@ -55,10 +55,10 @@ pub use self::{
     question::objection,
     work::{Plan, Work},
 };
-pub use crate::stats::metrics::induction::{Meter, Used};
 use crate::{
     api::{Ask, TimeMs},
     config::induction::{DEFAULT_CALLS_AN_HOUR, DEFAULT_TOKENS_AN_HOUR, InductionOptions, Target, Tuning},
+    stats::metrics::induction::{Meter, Used},
     stats::usage::Usage,
 };
 

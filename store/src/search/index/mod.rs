@@ -9,8 +9,6 @@ pub mod tokens;
 
 use std::cmp::Ordering;
 
-pub use dense::SlotSet;
-
 /// Selects the slots that may be returned. Called once per candidate, from several threads in large scans.
 pub type Filter<'a> = dyn Fn(u32) -> bool + Sync + 'a;
 
