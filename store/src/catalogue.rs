@@ -64,9 +64,7 @@ use folklore_protocol::{
 };
 use parking_lot::RwLockReadGuard;
 
-#[doc(hidden)]
 pub use self::bank_state::VersionOverride;
-#[doc(hidden)]
 pub use self::example_search::{ExampleQuery, NearestExamples, StoredExample};
 pub use self::{
     embedders::{Embedding, Unembedded},
@@ -502,7 +500,6 @@ impl Catalogue {
 }
 
 /// Examples. They are stored like lessons, but no listing, count, tag or search of lessons includes them.
-#[doc(hidden)]
 impl Catalogue {
     /// The number of situations that have a current example in a bank.
     pub fn example_count(&self, bank: &BankId) -> usize {

@@ -45,6 +45,7 @@ const MAX_RECENT_CALLS: usize = 256;
 /// A command that has ended, from an `item_completed` event.
 #[non_exhaustive]
 pub struct CommandItem {
+    /// The item's id.
     pub id: String,
     /// `{command, workdir}`.
     pub arguments: Value,
@@ -72,6 +73,7 @@ impl CommandItem {
         })
     }
 
+    /// Its output and exit code, as a tool's result.
     pub fn result(&self) -> Value {
         json!({"output": self.output, "exit_code": self.exit_code})
     }

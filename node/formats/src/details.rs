@@ -11,7 +11,6 @@ const UNREAD_DATE: &str = "a run's date was not understood, so it keeps its plac
                            2026-06-01 or 2026-06-01T10:00:00Z";
 
 /// What a file says about a run beyond what `Run` can hold.
-#[doc(hidden)]
 #[derive(Debug, Clone, Default)]
 #[non_exhaustive]
 pub struct RunDetails {

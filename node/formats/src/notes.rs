@@ -75,19 +75,17 @@ impl ImportNotes {
     }
 
     /// Counts one occurrence. `reason` must not quote the input, so that the list stays short.
-    #[doc(hidden)]
     pub fn add(&mut self, kind: NoteKind, reason: &str, example: &str) {
         let examples = vec![folklore_store::run::one_line(example)];
         self.merge(Self(vec![ImportNote { kind, reason: reason.to_owned(), count: 1, examples }]));
     }
 
     /// Counts a lesson or a note file that had [invisible characters](crate::dropped_characters).
-    #[doc(hidden)]
     pub fn add_respelled(&mut self, example: &str) {
         self.add(NoteKind::Respelled, RESPELLED, example);
     }
 
-    #[doc(hidden)]
+    /// Adds other notes, joining those of the same kind and reason.
     pub fn merge(&mut self, other: Self) {
         for mut note in other.0 {
             let Some(known) = self.0.iter_mut().find(|known| known.kind == note.kind && known.reason == note.reason)

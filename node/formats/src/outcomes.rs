@@ -9,7 +9,6 @@ mod row;
 mod spreadsheet;
 
 pub use crate::scores::MAX_CORRECTION_BYTES;
-#[doc(hidden)]
 pub use crate::verdict::verdict_words;
 pub(super) use row::{is_verdict_column, verdict_in};
 
@@ -87,7 +86,7 @@ impl Outcomes {
         Self::read_with_notes(path, &mut ImportNotes::default())
     }
 
-    #[doc(hidden)]
+    /// Like [`Self::read`], and reports input that was passed over.
     pub fn read_with_notes(path: &Path, notes: &mut ImportNotes) -> Result<Self, OutcomesError> {
         let folder = file_name(path);
         let mut table = Loader::new(&folder);
@@ -121,7 +120,6 @@ impl Outcomes {
     }
 
     /// The labels as rows that [`Self::parse`] reads back.
-    #[doc(hidden)]
     pub fn to_json(&self) -> Value {
         let mut rows = Vec::new();
         for (id, agents) in &self.corrections {
@@ -207,14 +205,12 @@ impl Outcomes {
     }
 
     /// The right answer of a run, if the table has one.
-    #[doc(hidden)]
     #[must_use]
     pub fn expected(&self, run: &Run) -> Option<&str> {
         self.find(&self.expected, run).map(String::as_str)
     }
 
     /// The one of [`Self::task_keys`] that names a run.
-    #[doc(hidden)]
     #[must_use]
     pub fn key_of(&self, run: &Run) -> Option<&str> {
         let labelled = self.entry(&self.labels, run).map(|(key, _)| key.as_str());

@@ -37,7 +37,6 @@ mod wrapper;
 
 use std::path::Path;
 
-#[doc(hidden)]
 pub use self::exported::{EXPORT_HEADER, export_row};
 pub use self::{
     cases::{BadRow, CaseRow, CaseTable},

@@ -33,11 +33,13 @@ pub struct TokenUsage {
 }
 
 impl TokenUsage {
+    /// Counts that a service has reported. The cached tokens are part of the input.
     pub fn reported(input_tokens: u64, cached_input_tokens: u64, output_tokens: u64) -> Self {
         let cached_input_tokens = cached_input_tokens.min(input_tokens);
         Self { input_tokens, cached_input_tokens, output_tokens, estimated: false }
     }
 
+    /// Counts that are estimated from the lengths of the texts.
     pub fn estimate(input_bytes: u64, output_bytes: u64) -> Self {
         Self {
             input_tokens: input_bytes.div_ceil(BYTES_PER_TOKEN),

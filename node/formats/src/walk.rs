@@ -46,7 +46,6 @@ impl Found {
     }
 
     /// Reports a file that [`Self::passes_over`] ignores.
-    #[doc(hidden)]
     pub fn note_passed_over(&self, error: &FileError, notes: &mut ImportNotes) {
         let reason = match error {
             FileError::NotARunFile { what, .. } => what,
@@ -57,7 +56,6 @@ impl Found {
     }
 
     /// Whether the file is read together with a run file, rather than by itself.
-    #[doc(hidden)]
     pub fn is_companion(&self) -> bool {
         self.walked && TrialFile::of(&self.path, Path::new(""), Path::is_file) == Some(TrialFile::Result)
     }

@@ -39,7 +39,6 @@ impl Secret {
     }
 
     /// A key that is read again for each request, because access tokens expire.
-    #[doc(hidden)]
     pub fn from_file(file: &Path) -> Result<Self, ConfigError> {
         read_key(file).map(|_| Self(Source::File(file.to_owned())))
     }

@@ -114,7 +114,6 @@ impl CallError {
     }
 
     /// Whether the service got the request and may still have been working on it.
-    #[doc(hidden)]
     pub fn timed_out(&self) -> bool {
         matches!(self, Self::Unreachable { reason, unsent: false, .. } if reason == TIMED_OUT)
     }
@@ -128,7 +127,7 @@ impl CallError {
         }
     }
 
-    #[doc(hidden)]
+    /// Why the call failed, if its message shows that.
     pub fn cause(&self) -> Option<Cause> {
         match self {
             Self::Refused { status: 413, .. } => Some(Cause::Overflow),
@@ -317,7 +316,6 @@ impl Service {
 }
 
 /// An HTTP client that uses the environment's proxy, unless `url` is on this machine.
-#[doc(hidden)]
 pub fn client_for(url: &Url, configure: impl Fn(ClientBuilder) -> ClientBuilder) -> reqwest::Result<Client> {
     let builder = || {
         let builder = configure(Client::builder().connect_timeout(Duration::from_secs(10)));
@@ -391,7 +389,6 @@ pub(super) fn excerpt(bytes: &[u8]) -> String {
 }
 
 /// The innermost reason of an error, without the address that the message names already.
-#[doc(hidden)]
 pub fn reason(error: &reqwest::Error) -> String {
     if error.is_timeout() {
         return TIMED_OUT.into();
@@ -404,7 +401,6 @@ pub fn reason(error: &reqwest::Error) -> String {
 }
 
 /// Between half of `pause` and all of it.
-#[doc(hidden)]
 pub fn half_random(pause: Duration) -> Duration {
     let mut bytes = [0; 2];
     // Without randomness the pause is whole: only the spreading is lost.

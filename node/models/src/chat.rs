@@ -29,10 +29,8 @@ use folklore_store::{
 };
 use serde_json::Value;
 
-#[doc(hidden)]
 pub use self::check::ModelProblem;
 pub use self::dialect::Manner;
-#[doc(hidden)]
 pub use self::request::{Sampling, Schemas};
 use self::{
     dialect::{Dialect, Limit},
@@ -89,11 +87,9 @@ impl Prompt {
     }
 }
 
-#[doc(hidden)]
 pub use hashes::without_hashes;
 
 /// Estimates by character class: the digits and punctuation of logs cost far more than prose.
-#[doc(hidden)]
 pub fn estimate_tokens(text: &str) -> u64 {
     let eighths = |byte: u8| match byte {
         b' ' => 1,
@@ -111,7 +107,6 @@ pub(super) fn outgoing(text: &str) -> String {
 }
 
 /// A model's name becomes part of a URL or a command line, so it must not be able to lead elsewhere.
-#[doc(hidden)]
 pub fn check_model_name(name: &str) -> Result<(), ConfigError> {
     let sound = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.' | ':' | '/' | '@' | '~');
     if name.is_empty() || !name.chars().all(sound) || name.contains("..") {
@@ -180,20 +175,18 @@ impl ChatModel {
         Self { manner, ..self }
     }
 
-    #[doc(hidden)]
+    /// The same model, asked with these sampling settings.
     pub fn with_sampling(self, sampling: Sampling) -> Self {
         Self { sampling, ..self }
     }
 
     /// The same model in the role of the user's agent. Its prompts lose only credentials, because an address or a path
     /// may decide a task.
-    #[doc(hidden)]
     pub fn for_agent(self) -> Self {
         Self { keeps_personal_data: true, ..self }
     }
 
     /// A model that sends the same requests through the Folklore gateway at `url`, as the run `run_name`.
-    #[doc(hidden)]
     pub fn through_gateway(&self, url: &str, run_name: &str) -> Result<Self, String> {
         Ok(Self {
             service: self.service.clone(),
@@ -211,19 +204,16 @@ impl ChatModel {
 
     /// The context window in tokens, or the account's tokens per minute if those are fewer, once the service has
     /// revealed either.
-    #[doc(hidden)]
     pub fn context_window(&self) -> Option<u64> {
         self.manner.window().into_iter().chain(self.manner.request_size()).min()
     }
 
     /// The tokens that a prompt should leave for the next answer.
-    #[doc(hidden)]
     pub fn answer_limit(&self) -> u32 {
         self.manner.dialect().needed()
     }
 
     /// The wait that the service asked for.
-    #[doc(hidden)]
     pub fn retry_delay(&self) -> Duration {
         self.recipient().retry_delay()
     }
@@ -259,7 +249,6 @@ impl ChatModel {
     }
 
     /// Like [`ChatModel::ask_while`], with the strictest of `schemas` that the service accepts.
-    #[doc(hidden)]
     pub async fn ask_for(
         &self,
         schemas: Option<&Schemas>,

@@ -140,7 +140,7 @@ impl RemoteEmbedder {
         format!("{} {} at {}", self.config.provider.as_str(), self.config.model, self.service.base())
     }
 
-    #[doc(hidden)]
+    /// How long to wait before the next attempt.
     pub fn retry_delay(&self) -> std::time::Duration {
         self.service.retry_delay()
     }

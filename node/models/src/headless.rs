@@ -25,11 +25,15 @@ pub fn is_inside_client() -> bool {
     std::env::var_os(GUARD).is_some_and(|value| !value.is_empty())
 }
 
+/// A coding agent's program that can answer a prompt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Client {
+    /// Claude Code.
     ClaudeCode,
+    /// OpenAI's Codex CLI.
     Codex,
+    /// Gemini CLI.
     GeminiCli,
 }
 
@@ -45,6 +49,7 @@ impl Client {
         }
     }
 
+    /// The inverse of [`Self::name`].
     pub fn named(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|client| client.name() == name)
     }
@@ -54,10 +59,12 @@ impl Client {
         format!("client:{}", self.name())
     }
 
+    /// The inverse of [`Self::url`].
     pub fn at(url: &str) -> Option<Self> {
         Self::named(url.strip_prefix("client:")?)
     }
 
+    /// The provider of its maker's models.
     pub fn provider(self) -> ChatProvider {
         match self {
             Self::ClaudeCode => ChatProvider::Anthropic,
@@ -88,23 +95,34 @@ impl Client {
     }
 }
 
+/// Why a client gave no answer.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ClientError {
+    /// It is not on the daemon's `PATH`.
     #[error(
         "'{}' is not on the daemon's PATH: install it, or restart the daemon from a shell that finds it{}",
         .0.program(), .0.api_hint()
     )]
     Missing(Client),
+    /// Its process could not be started.
     #[error("cannot run '{program}': {1}", program = .0.program())]
     Start(Client, #[source] io::Error),
+    /// It ran and reported a failure.
     #[error(
         "'{program}' failed ({message}); run it in a terminal to check that it is logged in and up to date",
         program = .client.program()
     )]
-    Failed { client: Client, message: String },
+    Failed {
+        /// The client that ran.
+        client: Client,
+        /// What it said about the failure.
+        message: String,
+    },
+    /// Its output is unusable.
     #[error("'{program}' printed {1}", program = .0.program())]
     BadOutput(Client, &'static str),
+    /// It did not answer in time.
     #[error("'{}' did not answer in time", .0.program())]
     TimedOut(Client),
 }
@@ -112,10 +130,13 @@ pub enum ClientError {
 /// A client's answer, and the tokens that it reports.
 #[non_exhaustive]
 pub struct Completion {
+    /// The answer.
     pub text: String,
+    /// The tokens used, if the client reports them.
     pub tokens: Option<u64>,
 }
 
+/// A model that is reached by running a [`Client`].
 #[derive(Debug)]
 pub struct ClientModel {
     client: Client,
@@ -127,6 +148,7 @@ pub struct ClientModel {
 }
 
 impl ClientModel {
+    /// An empty `model` leaves the choice to the client. Each run gets a temporary folder in `scratch`.
     pub fn new(client: Client, model: String, scratch: PathBuf) -> Self {
         Self { client, model, scratch, exceptions: Exceptions { keys: false, folder: true, configured: Vec::new() } }
     }

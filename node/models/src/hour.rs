@@ -9,6 +9,7 @@ const HOUR: Duration = Duration::from_secs(3600);
 pub struct Hour(Instant);
 
 impl Hour {
+    /// The hour that begins now.
     pub fn begin() -> Self {
         Self(Instant::now())
     }
@@ -25,10 +26,12 @@ impl Hour {
         now_ms.saturating_sub(u64::try_from(self.0.elapsed().as_millis()).unwrap_or(u64::MAX))
     }
 
+    /// Whether a full hour has passed.
     pub fn is_over(self) -> bool {
         self.0.elapsed() >= HOUR
     }
 
+    /// When it is over.
     pub fn end(self) -> Instant {
         self.0 + HOUR
     }

@@ -169,7 +169,6 @@ impl NetworkHandle {
     }
 
     /// Sets the public banks whose holders are looked up in the DHT without announcing this node.
-    #[doc(hidden)]
     pub fn look_for(&self, keys: Vec<DhtKey>) {
         let _ = self.commands.send(Command::LookFor(keys));
     }

@@ -65,7 +65,6 @@ pub use identity::{PeerKey, peer_id_text, peer_of_secret};
 pub use lookups::Discovery;
 pub use meter::WireCount;
 pub use send_queue::Queued;
-#[doc(hidden)]
 pub use status::LimitHits;
 pub use status::{DhtKey, DhtView, Nat, Reach, Serving};
 pub use traffic::{Counters, TrafficCount};

@@ -42,13 +42,13 @@ const MAX_SAMPLED: usize = 2 * Sample::SIZE;
 const MAX_RERANKED_BYTES: usize = 1_024;
 
 /// A search for examples.
-#[doc(hidden)]
 #[non_exhaustive]
 pub struct ExampleQuery<'a> {
     /// A bank, or all its shards.
     pub banks: &'a [BankId],
     /// The reader's project tags. Without any, the examples of every project apply.
     pub projects: &'a [String],
+    /// The task that the reader faces.
     pub situation: &'a Situation,
     /// The situation's key, from before any of its text was cut.
     pub key: SituationKey,
@@ -61,6 +61,7 @@ pub struct ExampleQuery<'a> {
 }
 
 impl<'a> ExampleQuery<'a> {
+    /// A query from a reader with no known template or agent.
     pub fn new(banks: &'a [BankId], projects: &'a [String], situation: &'a Situation, rerank_within: Duration) -> Self {
         Self {
             banks,
@@ -75,23 +76,25 @@ impl<'a> ExampleQuery<'a> {
 }
 
 /// An example in a bank.
-#[doc(hidden)]
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub struct StoredExample {
+    /// The bank or shard that holds it.
     pub bank: BankId,
+    /// The lesson as which it is stored.
     pub lesson: Lesson,
+    /// What that lesson encodes.
     pub example: Example,
 }
 
 impl StoredExample {
+    /// `None` if the lesson is no example.
     pub fn of(bank: BankId, lesson: Lesson) -> Option<Self> {
         Some(Self { bank, example: Example::of(&lesson)?, lesson })
     }
 }
 
 /// The result of an [`ExampleQuery`].
-#[doc(hidden)]
 #[derive(Debug, Default)]
 #[non_exhaustive]
 pub struct NearestExamples {

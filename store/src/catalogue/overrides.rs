@@ -15,7 +15,6 @@ use super::{
 use crate::storage::bank::Store;
 
 /// Overrides of versions.
-#[doc(hidden)]
 impl Catalogue {
     /// Replaces all overrides of a bank. They last until the catalogue is closed.
     pub fn set_overrides(&self, bank: &BankId, overrides: BTreeMap<LessonId, VersionOverride>) {

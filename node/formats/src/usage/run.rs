@@ -29,8 +29,11 @@ pub struct ModelCall {
     pub id: Option<u64>,
     /// The number of steps before it.
     pub after_step: u32,
+    /// When it began, in Unix milliseconds.
     pub began_ms: Option<u64>,
+    /// How long the model took.
     pub duration_ms: Option<u64>,
+    /// The tokens that it used.
     pub tokens: TokenUsage,
     /// Whether it is an agent's span, which adds up the calls that were made meanwhile.
     pub is_total: bool,
@@ -42,6 +45,7 @@ pub struct ModelCall {
 pub struct UsageTotal {
     /// The number of calls, if it is known.
     pub calls: Option<u32>,
+    /// The tokens of all calls.
     pub tokens: TokenUsage,
 }
 
@@ -49,6 +53,7 @@ pub struct UsageTotal {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct RunUsage {
+    /// The calls that the file lists.
     pub calls: Vec<ModelCall>,
     /// It takes precedence over the sum of `calls`.
     pub total: Option<UsageTotal>,
@@ -65,6 +70,7 @@ impl RunUsage {
         usage
     }
 
+    /// Whether the file says nothing about them.
     pub fn is_empty(&self) -> bool {
         self.calls.is_empty() && self.total.is_none()
     }

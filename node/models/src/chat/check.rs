@@ -65,7 +65,6 @@ impl ListedModel {
 
 impl ChatModel {
     /// Returns the model's problem, if it has one. `now` is an RFC 3339 time, and `timeout` limits each request.
-    #[doc(hidden)]
     pub async fn check(&self, now: &str, timeout: Duration) -> Option<ModelProblem> {
         let models = match self.list_models(now, timeout).await {
             Ok(models) => models,

@@ -52,7 +52,6 @@ impl RemoteHits {
     }
 
     /// The examples that holders have sent.
-    #[doc(hidden)]
     pub fn examples(&self) -> &[RemoteLesson] {
         &self.examples
     }
