@@ -329,13 +329,6 @@ pub struct RunSummary {
     pub copy_of: Option<String>,
 }
 
-/// Response of `runs`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct RunsResponse {
-    /// Active runs first, then ordered by most recent write.
-    pub runs: Vec<RunSummary>,
-}
-
 /// The branch that has replaced a run.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct Successor {
