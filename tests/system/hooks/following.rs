@@ -180,10 +180,29 @@ fn a_checkout_that_has_not_fetched_does_not_doubt_a_teammates_new_lesson() {
     let id = teach_on_branch(&Checkout::of(&a), "unpushed", &["--bank", &bank]);
     same_root(&a, &b, &bank);
     let checkout = Checkout::of(&b);
-    assert!(checkout.run(&["show", &id], "").ok().stdout.contains("the checkout may be behind"));
+    let shown = checkout.run(&["show", &id], "").ok().stdout;
+    assert!(shown.contains("may be for another branch, or the checkout may be behind"), "{shown}");
     let work = checkout.json(&["tidy", "--bank", &bank]);
     assert_eq!(work["groups"], json!([]));
     assert!(work["warnings"].to_string().contains("may be behind"), "{work}");
+}
+
+#[test]
+fn a_lesson_that_is_written_after_its_branch_was_left_warns_of_that_branchs_file() {
+    let node = Node::started("a");
+    let checkout = Checkout::of(&node);
+    let early = teach_on_branch(&checkout, "maps", &[]);
+    checkout.json(&["remove", &early]);
+    let advice = "Draw the atlas with scripts/tiles.sh, e.g. before a release.";
+    checkout.teach("atlas is empty", advice, &[]);
+
+    let warning = "lacks `scripts/tiles.sh`, which only another branch has: `maps`.";
+    let given = agent(&node).tool("pytest", 1, "atlas is empty").gives(advice).context().to_owned();
+    assert!(given.contains(warning), "{given}");
+    for format in ["prompt", "compact"] {
+        let block = checkout.run(&["recall", "--format", format, advice], "").ok().stdout;
+        assert!(block.contains(warning), "{block}");
+    }
 }
 
 #[test]

@@ -91,9 +91,19 @@ impl Checkout {
         explained.filter(|(_, lacks)| !lacks.is_empty()).collect()
     }
 
-    /// Keeps the anchors that are present, and drops the groups without one.
-    pub fn having<K: Ord>(&self, groups: BTreeMap<K, Vec<Anchor>>) -> BTreeMap<K, Vec<Anchor>> {
-        self.keep(groups, Presence::Present)
+    /// Keeps the anchors that are present, and drops the groups without one. A path that only another local branch has
+    /// counts too, because a lesson may be written after its author has left that branch.
+    pub fn having<K: Ord + Clone>(&self, groups: BTreeMap<K, Vec<Anchor>>) -> BTreeMap<K, Vec<Anchor>> {
+        let mut found = self.keep(groups.clone(), Presence::Present);
+        let present = BTreeSet::from_iter(found.values().flatten().cloned());
+        let elsewhere = self.on_local_branches(groups.values().flatten().filter(|it| !present.contains(*it)).collect());
+        for (key, mut anchors) in groups {
+            anchors.retain(|anchor| elsewhere.contains(anchor));
+            if !anchors.is_empty() {
+                found.entry(key).or_default().extend(anchors);
+            }
+        }
+        found
     }
 
     fn keep<K: Ord>(&self, mut groups: BTreeMap<K, Vec<Anchor>>, wanted: Presence) -> BTreeMap<K, Vec<Anchor>> {

@@ -66,6 +66,21 @@ impl Checkout {
         causes
     }
 
+    /// The paths among `absent` that an unmerged local branch has added.
+    pub(super) fn on_local_branches(&self, mut absent: BTreeSet<&Anchor>) -> BTreeSet<Anchor> {
+        absent.retain(|anchor| anchor.kind == Kind::Path);
+        if absent.is_empty() || !self.root.join(".git").exists() {
+            return BTreeSet::new();
+        }
+        // Most of them only look like paths. One listing rules those out, so that no branch is searched for them.
+        let selection = ["--format=", "--name-only", "--diff-filter=A", "--branches", "--not", "HEAD", "--"];
+        let added = self.git(&[&["log"], &PLAIN_DIFF[..], &selection].concat()).unwrap_or_default();
+        absent.retain(|anchor| added.lines().any(|file| has_whole(file, &anchor.name, |byte| byte != b'/')));
+        let mut causes = self.causes(absent);
+        causes.retain(|_, cause| matches!(cause, Cause::OnBranch(_) | Cause::Behind(_)));
+        causes.into_keys().collect()
+    }
+
     fn git(&self, args: &[&str]) -> Option<String> {
         query(&self.root, args, self.deadline)
     }

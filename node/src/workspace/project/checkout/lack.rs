@@ -15,7 +15,7 @@ pub(crate) enum Cause {
     Behind(String),
     /// This other branch has added it.
     OnBranch(String),
-    /// No commit of the checkout has had it. Its author's commit may not have been fetched.
+    /// No commit of the checkout has had it. Its author's commit may not have been fetched, or its branch was abandoned.
     NeverCommitted,
 }
 
@@ -56,7 +56,10 @@ pub(crate) fn lack_notice(lacks: &[Lack]) -> String {
                 format!("This checkout lacks {names}, which only another branch has: {}.", quoted(branch))
             }
             Cause::NeverCommitted => {
-                format!("This checkout lacks {names}. No commit here has had that, so the checkout may be behind.")
+                format!(
+                    "This checkout lacks {names}. That is missing from its history too, so the note may be for \
+                     another branch, or the checkout may be behind."
+                )
             }
         }
     };
