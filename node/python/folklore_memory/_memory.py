@@ -204,7 +204,7 @@ class Memory:
         min_score: float | None = None,
         scope: Literal["local", "network"] | None = None,
     ) -> Found[Hit]:
-        """Search `bank`, or all banks. The hits are not filtered by trust or danger: use `context` for prompts."""
+        """Search `bank`, or all banks. Agents may get the hits, but those are not quoted: use `context` for prompts."""
         return self._hits(
             "recall",
             task=query,

@@ -69,6 +69,10 @@ pub struct RecallRequest {
     /// Include score breakdowns, and the closest lesson if there are no hits.
     #[serde(default, skip_serializing_if = "is_false")]
     pub explain: bool,
+    /// Also return the held, disputed, unbacked and outdated lessons that no agent gets, for a person to read.
+    /// `explain` implies this. Neither has that effect with a `run`.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub include_withheld: bool,
     /// Treat the task as a subquestion within a run: return up to `k` procedures, then up to `k` other lessons. If
     /// `kinds` is set, only those kinds are returned.
     #[serde(default, skip_serializing_if = "is_false")]
@@ -99,6 +103,7 @@ impl RecallRequest {
             attempts: None,
             exclude_tasks: Vec::new(),
             explain: false,
+            include_withheld: false,
             step: false,
             run: None,
         }
@@ -254,7 +259,7 @@ pub struct SourcedHit {
     /// Whether the lesson carries the signature of an error in the query.
     #[serde(default)]
     pub error_match: bool,
-    /// The danger for which the lesson waits for `approve`. Until then it is not injected, whatever its state.
+    /// Why the lesson waits for `approve`, whatever its state. Only `include_withheld` and `explain` return such a hit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub held: Option<String>,
     /// Other corrections of the same lesson, which contradict this one until one lesson replaces them all.

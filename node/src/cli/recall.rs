@@ -1,13 +1,15 @@
 //! `folklore recall`: find lessons for a task or an error.
 
-use std::{ffi::OsString, time::Duration};
+use std::{collections::BTreeMap, ffi::OsString, time::Duration};
 
 use clap::{Args, ValueEnum};
+use folklore_fixes::tags::Tags;
 use folklore_protocol::LessonKind;
 
 use super::{
     Context,
     input::{kinds, number, read_bytes, scopes},
+    show,
     words::{count, fields, indent, len, standing, state},
 };
 use crate::{
@@ -40,7 +42,8 @@ pub(super) struct RecallArgs {
     /// evaluations
     #[arg(long, value_name = "X", value_parser = score)]
     min_score: Option<f32>,
-    /// Output format: text for people, prompt or the shorter compact for an agent's prompt, or json
+    /// Output format: text for people, prompt or the shorter compact for an agent's prompt, or json. Only text and json
+    /// show lessons that agents do not get, and not with --run, --step or several attempts
     #[arg(long, value_enum, default_value_t = Format::Text)]
     format: Format,
     /// Maximum size of a compact block, in characters
@@ -182,8 +185,12 @@ pub(super) async fn run(args: RecallArgs, context: &mut Context) -> Answer<u8> {
             context.out.note(&format!("folklore: {}", nothing(&response)));
         }
     } else {
+        let warnings = checkout_warnings(&response.hits, context).await?;
         for hit in &mut response.hits {
             hit.hit.lesson.fields.content = with_rivals(hit);
+            if let (Some(reliance), Some(warning)) = (&mut hit.reliance, warnings.get(&hit.hit.lesson.id)) {
+                reliance.remark = format!("{} {warning}", reliance.remark);
+            }
         }
         let all_hits = &response.hits;
         let mut blocks = Vec::new();
@@ -202,6 +209,14 @@ pub(super) async fn run(args: RecallArgs, context: &mut Context) -> Answer<u8> {
         context.out.text(&examples);
     }
     Ok(0)
+}
+
+/// By lesson id, what the checkout in the current folder lacks of the names in a project's lessons.
+async fn checkout_warnings(hits: &[SourcedHit], context: &mut Context) -> Answer<BTreeMap<String, String>> {
+    let of_projects = hits.iter().filter(|it| it.hit.lesson.fields.tags.has_project());
+    let lessons =
+        show::fetch(of_projects.map(|it| (it.hit.lesson.id.clone(), it.bank.clone())).collect(), context).await?;
+    Ok(if lessons.is_empty() { BTreeMap::new() } else { show::warnings(&lessons, context) })
 }
 
 /// The block of examples for a run's task. Empty if there are none.
@@ -250,11 +265,13 @@ fn request(args: RecallArgs, context: &mut Context) -> Answer<RecallRequest> {
     };
     let asked = task.trim().to_owned();
     let excluded = |text: String| if text.is_empty() { asked.clone() } else { text };
+    let is_for_person = matches!(args.format, Format::Text | Format::Json) && attempts.is_none() && !args.step;
     Ok(RecallRequest {
+        include_withheld: is_for_person && args.run.is_none(),
         exclude_tasks: args.exclude_task.into_iter().map(excluded).collect(),
         diverse,
         attempts,
-        explain: args.explain,
+        explain: args.explain && matches!(args.format, Format::Text | Format::Json),
         step: args.step,
         run: args.run,
         task: asked.clone(),

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use folklore_protocol::{BankId, Basis, Lesson, LessonId};
+use folklore_protocol::{BankId, Basis, Claim, Lesson, LessonId};
 use folklore_store::storage::bank::BankInfo;
 
 use crate::{
@@ -12,6 +12,7 @@ use crate::{
     recall::{
         Approval, Approvals, ApproveRequest, Danger, Harm, HeldLesson,
         decisions::{Decision, has_decisions},
+        leftovers::Leftover,
         shown_text,
     },
 };
@@ -28,6 +29,14 @@ impl Curation {
     pub fn approve(&self, request: &ApproveRequest) -> Answer<Approval> {
         let lesson = self.approvals.find(&request.id)?;
         let id = lesson.id();
+        if !request.revoke
+            && let Some(leftover) = self.approvals.leftovers().holding(&lesson)
+        {
+            let approval = self.release_leftover(&lesson, leftover, request.local)?;
+            if self.approvals.holds(&lesson).is_none() {
+                return Ok(approval);
+            }
+        }
         let mut curated = if request.local { Vec::new() } else { self.curated_banks() };
         curated.retain(|bank| self.banks.catalogue.standing(&id, Some(&bank.id)).is_some());
         let proposed_in = self.decide_proposal(&curated, id, request.revoke)?;
@@ -54,6 +63,28 @@ impl Curation {
         }
         let lesson = self.approvals.set(&lesson, described, !request.revoke)?;
         Ok(Approval { lesson, banks: curated.iter().map(BankLabel::from).collect(), stored_in: None, proposed_in })
+    }
+
+    /// Records that a person has read a later version of an erased lesson.
+    fn release_leftover(&self, lesson: &Lesson, leftover: Leftover, is_local: bool) -> Answer<Approval> {
+        let id = lesson.id();
+        let reason = Danger::Leftover.to_string();
+        let mut released = HeldLesson { id: id.to_string(), reason, text: shown_text(lesson), approved: true };
+        let mut decided_in = Vec::new();
+        if !leftover.is_everywhere {
+            released = self.approvals.set(lesson, released, true)?;
+        } else if is_local && leftover.is_erased_here {
+            return Err(ApiError::refused(
+                "this node has erased an earlier version everywhere, so it decides for all members: leave out --local",
+            ));
+        } else {
+            let bank = self.banks.of_lesson(&id, None)?;
+            self.ingest.claim(&bank.id, vec![Claim::Endorsed { lesson_id: id }])?;
+            if leftover.is_erased_here {
+                decided_in.push(BankLabel::from(&bank));
+            }
+        }
+        Ok(Approval { lesson: released, banks: Vec::new(), stored_in: None, proposed_in: decided_in })
     }
 
     /// Approves a lesson, or revokes that, in those of the `curated` banks where it is a change. Returns them.

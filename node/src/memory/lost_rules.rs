@@ -24,7 +24,7 @@ use crate::{
     },
     privacy::sanitize::is_automatic,
     recall::{
-        fallbacks::proposal_tag,
+        proposals::proposal_tag,
         relearning_counts::RelearningCounts,
         review::Review,
         rules::{Loss, RULE_TAG, evidence_in, is_copy_of_unknown_version, restored_from},

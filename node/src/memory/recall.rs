@@ -1,14 +1,16 @@
 //! The recall service: searches local banks and the holders of query-only banks, or of all banks.
 
-use std::{panic::resume_unwind, slice, sync::Arc, thread, time::Instant};
+mod search;
 
-use folklore_protocol::{BankId, Lesson, LessonId, LessonKind, Standing, message::MAX_NEAR_BYTES};
+use std::{collections::BTreeSet, sync::Arc, time::Instant};
+
+use folklore_protocol::{BankId, Lesson, LessonId, Standing, message::MAX_NEAR_BYTES};
 use folklore_store::{
-    catalogue::{Explained, Hit, Query, Recalled, RemoteHits, RemoteLesson, Wish},
-    search::recall::TASK_KINDS,
+    catalogue::{Explained, Query, Recalled, RemoteHits, Wish},
     storage::runs::log::{Lease, RunInfo},
 };
 
+use self::search::{Filtered, Reader, Search, Withheld};
 use crate::{
     api::{self, Answer, ApiError},
     banks::{
@@ -22,7 +24,7 @@ use crate::{
     learning::teaching::Teacher,
     privacy::sanitize::redacted,
     recall::{
-        Approvals, Audience, Candidate, Library, Recipients,
+        Approvals, Audience, Eligibility, Library, Recipients,
         deliveries::Deliveries,
         embedders::{Embedders, to_embedder},
         network_recall::{Gathered, Plan, Policy, RERANK_EXPLICIT, Responses},
@@ -34,8 +36,6 @@ use crate::{
 
 /// Default diversity when recalling for several attempts.
 const ATTEMPTS_DIVERSITY: f32 = 0.5;
-/// With at least this many hits, a second thread helps to check them for danger.
-const CONCURRENT_HITS: usize = 6;
 
 /// A validated request.
 struct Lookup {
@@ -45,6 +45,7 @@ struct Lookup {
     is_step: bool,
     /// The run that the hits are recorded in.
     lease: Option<Lease>,
+    reader: Reader,
 }
 
 pub(crate) struct Recall {
@@ -105,7 +106,8 @@ impl Recall {
 
     /// The lessons for a resumed run's task.
     pub(super) fn for_resume(&self, task: &str, options: Wish, lease: &Lease) -> Answer<api::RecallResponse> {
-        let lookup = Lookup { query: Query::new(task), options, is_step: false, lease: Some(lease.clone()) };
+        let lease = Some(lease.clone());
+        let lookup = Lookup { query: Query::new(task), options, is_step: false, lease, reader: Reader::Agent };
         let responses = wait(self.plan(&lookup, api::Scope::Local, None).ask(&self.banks.engine));
         self.rank(lookup, responses)
     }
@@ -144,7 +146,9 @@ impl Recall {
             exclude_tasks: request.exclude_tasks.iter().flat_map(|task| stored_forms(task)).collect(),
             explain: request.explain,
         };
-        let lookup = Lookup { query, options, is_step, lease };
+        let is_for_person = (request.include_withheld || request.explain) && lease.is_none();
+        let reader = if is_for_person { Reader::Person } else { Reader::Agent };
+        let lookup = Lookup { query, options, is_step, lease, reader };
         Ok((self.plan(&lookup, request.scope, request.deadline_ms), lookup))
     }
 
@@ -155,53 +159,43 @@ impl Recall {
 
     /// Ranks local and remote candidates together. Caches the remote hits, so that the caller can show and rate them.
     fn rank(&self, lookup: Lookup, responses: Responses) -> Answer<api::RecallResponse> {
-        let Lookup { query, mut options, is_step, lease } = lookup;
+        let Lookup { query, mut options, is_step, lease, reader } = lookup;
         let catalogue = &self.banks.catalogue;
         let query = query.rerank_within(timing::wait(RERANK_EXPLICIT));
         let gathered = responses.judge(catalogue, &query);
-        let substituted = self.teacher.fallbacks().substituted();
-        let stopped = self.stopped(options.bank, &gathered.hits)?;
+        let eligibility = self.eligibility(options.bank).with_remote(gathered.hits.clone());
         let shards = options.bank.map(|bank| Shards::of(&self.banks.store, &bank));
         options.bank = shards.as_ref().map(Shards::whole_id);
-        let with_stopped = options.clone();
-        // A person who asks for explanations sees a stopped lesson and a held version too.
-        if !options.explain {
-            options.exclude.extend(stopped.iter().copied().chain(substituted));
+        let shows_all = reader == Reader::Person && options.explain;
+        if !shows_all {
+            options.exclude.extend(self.teacher.fallbacks().substituted());
         }
-        let of_kinds = |kinds: &[LessonKind]| Wish { kinds: kinds.to_vec(), ..options.clone() };
-        let rankings = if is_step {
-            vec![of_kinds(&[LessonKind::Procedure]), of_kinds(TASK_KINDS)]
-        } else {
-            vec![options.clone()]
+        let search = Search {
+            catalogue,
+            approvals: &self.approvals,
+            eligibility: &eligibility,
+            query: &query,
+            remote: &gathered.hits,
+            is_step,
+            reader,
         };
-        let mut ranked = catalogue.recall_query(&query, &rankings, &gathered.hits);
-        let mut recalled = ranked.pop().unwrap_or_default();
-        if let Some(procedures) = ranked.pop().filter(|procedures| !procedures.hits.is_empty()) {
-            recalled.hits.splice(0..0, procedures.hits);
-            recalled.reason = None;
-        }
+        let Filtered { mut recalled, withheld } = search.run(options.clone());
+        let mut withheld_note = None;
         // An agent that gets other lessons is not distracted with this.
-        let names_stopped = options.explain || recalled.hits.is_empty();
+        if options.explain || recalled.hits.is_empty() {
+            withheld_note = withheld.first().map(Withheld::note);
+        }
         let run = lease.as_ref().map(|lease| self.deliveries.leased_run(lease)).transpose()?;
-        let run_in_trials = run.as_ref().filter(|run| self.library.runs_trials(&run.bank));
-        let mut stopped_hits: Vec<Hit> = if options.explain && !is_step {
-            recalled.hits.iter().filter(|hit| stopped.contains(&hit.lesson.id())).cloned().collect()
-        } else if names_stopped || run_in_trials.is_some() {
-            self.stopped_hits(&query, &with_stopped, &gathered.hits, &stopped)
-        } else {
-            Vec::new()
-        };
-        let stop_note = if names_stopped { stop_note(&stopped_hits) } else { None };
-        if let Some(run) = run_in_trials {
-            self.withhold(run, &mut stopped_hits);
-            self.withhold(run, &mut recalled.hits);
+        if let Some(run) = run.as_ref().filter(|run| self.library.runs_trials(&run.bank)) {
+            self.enter_trials(run, withheld.iter().filter(|it| it.is_stopped()).map(|it| it.id));
+            let denied = self.enter_trials(run, recalled.hits.iter().map(|hit| hit.lesson.id()));
+            recalled.hits.retain(|hit| !denied.contains(&hit.lesson.id()));
         }
         if let Some(lease) = &lease {
             self.deliveries.record(lease, &recalled)?;
         }
         let ids: Vec<LessonId> = recalled.hits.iter().map(|hit| hit.lesson.id()).collect();
         catalogue.cache_used(&gathered.hits, &ids);
-        let dangers = self.dangers(&recalled.hits);
         let standings: Vec<Standing> = recalled.hits.iter().map(|hit| hit.standing.clone()).collect();
         let lessons: Vec<Lesson> = recalled.hits.iter().map(|hit| hit.lesson.clone()).collect();
         let mut response = self.to_response(recalled, &gathered, options.explain);
@@ -209,11 +203,11 @@ impl Recall {
             run.is_some_and(|run| self.library.has_examples(&run.bank) || self.library.keeps_cases(&run.bank));
         let rerank_note = query.rerank_error().map(|error| format!("not re-ranked: {error}"));
         response.note =
-            [response.note, rerank_note, stop_note].into_iter().flatten().reduce(|a, b| format!("{a}; {b}"));
+            [response.note, rerank_note, withheld_note].into_iter().flatten().reduce(|a, b| format!("{a}; {b}"));
         let banks = catalogue.banks();
-        for (((hit, lesson), danger), standing) in response.hits.iter_mut().zip(lessons).zip(dangers).zip(standings) {
+        for ((hit, lesson), standing) in response.hits.iter_mut().zip(lessons).zip(standings) {
             let id = lesson.id();
-            hit.held = danger;
+            hit.held = self.approvals.holds(&lesson).map(|danger| danger.to_string());
             hit.error_match = query.matches_signature(&hit.hit.lesson.fields);
             let from_peer = || gathered.hits.get(&id)?.records.iter().find(|it| it.claim().body().is_some()).cloned();
             let shard = shards.as_ref().map(|shards| shards.holding(catalogue, &id));
@@ -224,48 +218,25 @@ impl Recall {
                 hit.rivals = self.rivals(record.bank(), &lesson, &gathered.hits);
                 let is_private = banks.iter().any(|bank| bank.id == record.bank() && !bank.is_public());
                 let mut reliance = self.library.reliance(&record.bank(), &lesson, &standing, is_private);
-                // Hits are not filtered, so this one may be a lesson that no agent would be given unasked.
-                let assessment = catalogue.assess(&record.bank(), &id);
-                reliance.team &= hit.held.is_none() && assessment.is_some_and(|it| it.injectable(!is_private));
+                reliance.team &= reader == Reader::Agent || eligibility.allows(&id);
                 hit.reliance = Some(reliance);
             }
         }
         Ok(response)
     }
 
-    /// The stopped lessons among `remote`, and those of one bank or of all that the caller sees.
-    fn stopped(&self, only: Option<BankId>, remote: &RemoteHits) -> Answer<Vec<LessonId>> {
-        let mut stopped = Vec::new();
-        for RemoteLesson { offer, bank, assessment, .. } in remote.iter() {
-            let candidate =
-                Candidate { lesson: offer.lesson.clone(), bank: *bank, standing: assessment.standing.clone() };
-            if self.library.stops(&candidate) {
-                stopped.push(offer.lesson.id());
-            }
-        }
-        for bank in self.banks.within(only) {
-            stopped.extend(self.library.stopped(&bank.id, Recipients::ThisNode)?);
-        }
-        Ok(stopped)
+    /// The filter for an agent that asks for the lessons of one bank, or of all.
+    pub(super) fn eligibility(&self, only: Option<BankId>) -> Eligibility<'_> {
+        let other_banks = if only.is_some() { api::OtherBanks::None } else { api::OtherBanks::All };
+        self.teacher.eligibility(Audience { is_explicit: true, ..Audience::new(only, other_banks) })
     }
 
-    /// The hits that the query would have if their lessons were not stopped. This is a second search.
-    fn stopped_hits(&self, query: &Query, options: &Wish, remote: &RemoteHits, stopped: &[LessonId]) -> Vec<Hit> {
-        if stopped.is_empty() {
-            return Vec::new();
-        }
-        let ranked = self.banks.catalogue.recall_query(query, slice::from_ref(options), remote);
-        ranked.into_iter().flat_map(|it| it.hits).filter(|hit| stopped.contains(&hit.lesson.id())).collect()
-    }
-
-    /// Enters a run in the trials of its hits, and drops those that it is denied.
-    fn withhold(&self, run: &RunInfo, hits: &mut Vec<Hit>) {
+    /// Enters a run in the trials of these lessons, and returns those that it is denied.
+    fn enter_trials(&self, run: &RunInfo, ids: impl Iterator<Item = LessonId>) -> BTreeSet<LessonId> {
         let shards = Shards::of(&self.banks.store, &run.bank);
-        let ids = hits.iter().map(|hit| hit.lesson.id());
         let mut lessons: Vec<_> = ids.map(|id| (shards.holding(&self.banks.catalogue, &id), id)).collect();
         lessons.retain(|(shard, id)| self.library.may_withhold(shard, id, Recipients::ThisNode));
-        let withheld = self.library.withhold(&TrialRun::of(run), lessons);
-        hits.retain(|hit| !withheld.contains(&hit.lesson.id()));
+        self.library.withhold(&TrialRun::of(run), lessons)
     }
 
     /// Caches the remote rivals too, so that the caller can settle the conflict.
@@ -275,22 +246,7 @@ impl Recall {
             return Vec::new();
         }
         self.banks.catalogue.cache_used(remote, &ids);
-        let audience = Audience { is_explicit: true, ..Audience::new(Some(bank), api::OtherBanks::None) };
-        self.teacher.eligibility(audience).with_remote(remote.clone()).describe_rivals(&lesson.id())
-    }
-
-    /// Why each hit is held back, if it is. Judging ten hits takes longer than finding them in most banks.
-    fn dangers(&self, hits: &[Hit]) -> Vec<Option<String>> {
-        let danger = |hit: &Hit| self.approvals.holds(&hit.lesson).map(|danger| danger.to_string());
-        let judge = |hits: &[Hit]| hits.iter().map(danger).collect::<Vec<_>>();
-        if hits.len() < CONCURRENT_HITS {
-            return judge(hits);
-        }
-        let (first, second) = hits.split_at(hits.len().div_ceil(2));
-        thread::scope(|scope| {
-            let Ok(helper) = thread::Builder::new().spawn_scoped(scope, || judge(second)) else { return judge(hits) };
-            [judge(first), helper.join().unwrap_or_else(|panic| resume_unwind(panic))].concat()
-        })
+        self.eligibility(Some(bank)).with_remote(remote.clone()).describe_rivals(&lesson.id())
     }
 
     fn to_response(&self, recalled: Recalled, gathered: &Gathered, explain: bool) -> api::RecallResponse {
@@ -334,14 +290,6 @@ impl Recall {
             gives_examples: false,
         }
     }
-}
-
-fn stop_note(stopped_hits: &[Hit]) -> Option<String> {
-    let id = stopped_hits.first()?.lesson.id().to_string();
-    let id = api::short_id(&id);
-    Some(format!(
-        "lesson {id} matches, but no agent gets it: its results have stopped it, as `folklore show {id}` explains"
-    ))
 }
 
 fn explain_query(recalled: &Recalled) -> api::RecallExplanation {

@@ -15,7 +15,7 @@ mod states;
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use folklore_protocol::{AuthorId, BankId, Lesson, LessonId, Outcome, RunDigest, State};
+use folklore_protocol::{AuthorId, BankId, Lesson, LessonId, Outcome, RunDigest};
 use folklore_store::{
     catalogue::Wish,
     run::{self, Run, Step, digest_hex},
@@ -49,7 +49,7 @@ use crate::{
         writer::{CapturedRun, Reflections},
     },
     privacy::sanitize::{OperatorText, Redactions, altered, brief, placeholder, redacted},
-    recall::{Recipients, deliveries::Deliveries, results::TrialRun},
+    recall::{deliveries::Deliveries, results::TrialRun},
     stats::{errors::Source, run_ledger::RunKey},
 };
 
@@ -477,23 +477,20 @@ impl Runs {
         })
     }
 
-    /// The latest lessons delivered under earlier leases, except withdrawn and stopped ones and those among `hits`.
+    /// The latest lessons delivered under earlier leases, if agents still get them and `hits` lacks them.
     fn earlier_lessons(&self, lease: &Lease, info: &RunInfo, hits: &[api::Hit]) -> Answer<Vec<api::LessonView>> {
         let in_answer: BTreeSet<&str> =
             hits.iter().flat_map(|hit| hit.also.iter().chain([&hit.lesson.id])).map(String::as_str).collect();
         let catalogue = &self.banks.catalogue;
-        let stopped = self.ingest.library().stopped(&info.bank, Recipients::ThisNode)?;
+        let eligibility = self.recall.eligibility(Some(info.bank));
+        let is_due = |id: &&LessonId| {
+            !in_answer.contains(id.to_string().as_str())
+                && eligibility.allows(id)
+                && catalogue.kept_back_by(id).is_none()
+        };
         let mut given = Vec::new();
-        for id in info.given.iter().rev().filter(|id| !stopped.contains(id)) {
-            let is_live = catalogue
-                .standing(id, Some(&self.ingest.shard_of(&info.bank, id)))
-                .is_some_and(|(_, state, _)| state != State::Withdrawn);
-            if given.len() == MAX_REDELIVERED || in_answer.contains(id.to_string().as_str()) || !is_live {
-                continue;
-            }
-            if catalogue.kept_back_by(id).is_none() {
-                given.extend(catalogue.lesson(id)?);
-            }
+        for id in info.given.iter().rev().filter(is_due).take(MAX_REDELIVERED) {
+            given.extend(catalogue.lesson(id)?);
         }
         self.deliveries.add(lease, &given.iter().map(Lesson::id).collect::<Vec<_>>());
         given.reverse();

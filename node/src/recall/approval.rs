@@ -29,6 +29,7 @@ use super::{
     danger::{self, Danger, RISKY_TAG},
     earlier_holds,
     findings::Findings,
+    leftovers::Leftovers,
     library::Library,
     local_pins::Pins,
     triggers,
@@ -71,7 +72,8 @@ pub(crate) struct Approval {
     /// Present if the lesson had waited on this node for a word that may be private: the bank that now has it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stored_in: Option<BankLabel>,
-    /// The banks whose changes need approval, and in which this node decided about the proposal for all members.
+    /// The banks in which this node decided for all members: about a proposal, or about a later version of a lesson that
+    /// it has erased.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub proposed_in: Vec<BankLabel>,
 }
@@ -112,6 +114,7 @@ pub(crate) struct Approvals {
     /// Whether only a lesson's prose holds it, by the same key.
     only_prose: Arc<Memo<(LessonId, bool), bool>>,
     findings: Arc<Findings>,
+    leftovers: Arc<Leftovers>,
 }
 
 /// The progress of the search for dangerous lessons. Lessons are immutable, so each is read once.
@@ -125,10 +128,12 @@ impl Approvals {
     pub(crate) fn new(home: &Path, library: Library, accepts_curators: bool) -> Self {
         let dir = home.join(HOOKS_DIR);
         let findings = Arc::new(Findings::open(home, || earlier_holds::find(home, &library, judged_text)));
+        let approved = LessonSet(dir.join("approved"));
         Self {
+            leftovers: Arc::new(Leftovers::new(library.clone(), approved.clone())),
             library,
             home: home.to_owned(),
-            approved: LessonSet(dir.join("approved")),
+            approved,
             accepts_curators,
             refused: LessonSet(dir.join("refused")),
             taught_by_agent: LessonSet(dir.join("taught-by-agent")),
@@ -144,6 +149,10 @@ impl Approvals {
         &self.findings
     }
 
+    pub(crate) fn leftovers(&self) -> &Leftovers {
+        &self.leftovers
+    }
+
     pub(crate) fn announced(&self) -> &LessonSet {
         &self.announced
     }
@@ -157,9 +166,11 @@ impl Approvals {
     pub(crate) fn holds(&self, lesson: &Lesson) -> Option<Danger> {
         self.holds_for_danger(lesson)
             .or_else(|| self.library.holds_as_proposal(&lesson.id()).then_some(Danger::Proposed))
+            .or_else(|| self.leftovers.holding(lesson).map(|_| Danger::Leftover))
     }
 
-    /// Like [`Self::holds`], whether or not the lesson is a [proposal](super::proposals).
+    /// Like [`Self::holds`], whether or not the lesson is a [proposal](super::proposals) or a
+    /// [leftover](super::leftovers).
     pub(crate) fn holds_for_danger(&self, lesson: &Lesson) -> Option<Danger> {
         let danger = self.danger(lesson)?;
         if self.is_approved(lesson) { None } else { Some(danger) }
@@ -323,6 +334,7 @@ impl Approvals {
             }
             self.approved.remove(id)?;
         }
+        self.leftovers.note_approval();
         Ok(HeldLesson { approved, ..held })
     }
 

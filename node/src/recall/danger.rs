@@ -70,6 +70,8 @@ pub(crate) enum Danger {
     HeldBefore,
     /// Its bank's changes need approval, whatever they say.
     Proposed,
+    /// It descends from an erased lesson.
+    Leftover,
 }
 
 /// A danger that a model can see in advice. The names and their order are stored.
@@ -168,6 +170,7 @@ impl fmt::Display for Danger {
             Self::Judged(harm) => return write!(f, "{harm}, as this node's model reads it"),
             Self::Verdict(harm) => return write!(f, "{harm}, by a member's verdict"),
             Self::Proposed => "is a change that needs a curator's approval",
+            Self::Leftover => "may repeat the text of an erased lesson",
             Self::HeldBefore => "was held before, although the current rules find no danger in it",
         };
         f.write_str(text)

@@ -1,4 +1,5 @@
-//! The checks that every lesson must pass, whichever search found it.
+//! The one filter before agents: the checks that every lesson must pass, whichever search found it and whichever
+//! output would carry it.
 //!
 //! A lesson becomes a [`Candidate`] only if its source is trusted. It is then eligible if it is
 //! [valid](super::validity), new to the conversation, not [held for approval](super::approval), and not
@@ -13,7 +14,7 @@ use std::{
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Lesson, LessonId, Record};
 use folklore_store::{
-    catalogue::{RemoteHits, RemoteLesson},
+    catalogue::{Query, RemoteHits, RemoteLesson},
     sameness::{Profile, identity},
 };
 
@@ -21,6 +22,7 @@ use super::{
     approval::Approvals,
     audience::{Audience, Seen},
     danger::Danger,
+    extracted_fix::ExtractedFix,
     fallbacks::Fallbacks,
     library::Library,
     package_banks::PackageBank,
@@ -34,8 +36,10 @@ use crate::{
 
 /// The outcome of the checks for one candidate.
 #[derive(PartialEq, Eq)]
-pub(super) enum Status {
+pub(crate) enum Status {
     Eligible,
+    /// It is disputed, or nobody whom the audience trusts backs it.
+    Untrusted,
     /// The conversation has the lesson or its advice already.
     Repeated,
     Invalid,
@@ -175,7 +179,18 @@ impl<'a> Eligibility<'a> {
 
     /// Whether the lesson with this id is trusted and passes every check.
     pub fn allows(&self, id: &LessonId) -> bool {
-        self.load(id).is_some_and(|candidate| self.status(&candidate) == Status::Eligible)
+        self.status_of(id) == Status::Eligible
+    }
+
+    pub fn status_of(&self, id: &LessonId) -> Status {
+        self.load(id).map_or(Status::Untrusted, |candidate| self.status(&candidate))
+    }
+
+    /// Whether a lesson that a search for `query` has found may come only for an error which `query` lacks.
+    pub fn waits_for_other_error(&self, lesson: &Lesson, query: &Query) -> bool {
+        let has_error = query.matches_signature(lesson.fields())
+            || ExtractedFix::of(lesson).is_some_and(|fix| fix.is_error_in(query.text()));
+        !has_error && self.load(&lesson.id()).is_some_and(|candidate| self.waits_for_error(&candidate))
     }
 
     pub(super) fn status(&self, candidate: &Candidate) -> Status {
@@ -304,6 +319,11 @@ impl<'a> Eligibility<'a> {
     /// Whether results have shown that a lesson hurts, so that the audience does not get it.
     pub(super) fn is_stopped(&self, candidate: &Candidate) -> bool {
         self.library.stops(candidate)
+    }
+
+    /// Whether a lesson is held or stopped.
+    pub(super) fn is_withheld(&self, candidate: &Candidate) -> bool {
+        self.is_held(&candidate.lesson) || self.is_stopped(candidate)
     }
 
     /// Whether the conversation was given this lesson or its advice earlier.

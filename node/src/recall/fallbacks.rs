@@ -20,7 +20,6 @@ use super::{
     proposals::Proposal,
     rules::RULE_TAG,
 };
-use crate::api::short_id;
 
 #[derive(Clone, Copy)]
 pub(crate) struct Fallbacks<'a> {
@@ -203,11 +202,6 @@ impl Library {
         }
         found
     }
-}
-
-/// The tag of a held lesson that is to replace `old`.
-pub(crate) fn proposal_tag(old: &LessonId) -> String {
-    format!("{PROPOSES_PREFIX}{}", short_id(&old.to_string()))
 }
 
 fn is_replacement(lesson: &Lesson) -> bool {

@@ -58,10 +58,12 @@ impl<'a> FollowerView<'a> {
         if !assessment.is_some_and(|it| it.injectable(true)) {
             return Ok(None);
         }
-        if self.eligibility.library.is_stopped(&self.bank.id, id, Recipients::OtherNodes) {
+        let Eligibility { library, approvals, .. } = &self.eligibility;
+        if library.is_stopped(&self.bank.id, id, Recipients::OtherNodes) || approvals.leftovers().is_held_for_others(id)
+        {
             return Ok(None);
         }
-        let is_harmless = |lesson: &Lesson| self.eligibility.approvals.inherent_danger(lesson).is_none();
+        let is_harmless = |lesson: &Lesson| approvals.inherent_danger(lesson).is_none();
         Ok(catalogue.lesson(id)?.filter(|lesson| is_harmless(lesson) && self.eligibility.is_valid(lesson)))
     }
 }

@@ -1,4 +1,4 @@
-//! Chooses the lessons that an agent is given. The gateway, hooks, MCP, `/v1/context` and exports share these rules.
+//! Chooses the lessons that an agent is given. Every output that is meant for agents passes [`Eligibility`].
 //!
 //! # Vocabulary
 //!
@@ -51,6 +51,7 @@ mod freshness;
 mod growth_tests;
 mod guidance;
 pub(crate) mod kind_of_work;
+pub(crate) mod leftovers;
 mod lesson_use;
 mod library;
 mod local_pins;
@@ -99,7 +100,7 @@ pub(crate) use self::{
     audience::{Audience, NEAREST_LESSONS, Seen},
     danger::RISKY_TAG,
     danger::{Danger, Harm, is_hold_tag, ran, recommended},
-    eligibility::Eligibility,
+    eligibility::{Eligibility, Status},
     findings::Finding,
     folding::folds_tag,
     followers::FollowerView,

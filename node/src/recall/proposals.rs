@@ -6,6 +6,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use folklore_fixes::tags::PROPOSES_PREFIX;
 use folklore_protocol::{BankId, Claim, LessonId};
 use folklore_store::{catalogue::Wish, storage::bank::BankInfo};
 
@@ -48,6 +49,11 @@ impl Proposal {
             format!("A curator approves it with 'folklore approve {id}', or rejects it with 'folklore withdraw {id}'")
         }
     }
+}
+
+/// The tag of a held lesson that is to replace `old`.
+pub(crate) fn proposal_tag(old: &LessonId) -> String {
+    format!("{PROPOSES_PREFIX}{}", short(old))
 }
 
 fn short(id: &LessonId) -> String {

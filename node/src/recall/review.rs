@@ -5,7 +5,7 @@ mod contenders;
 mod examples;
 mod exceptions;
 mod leftovers;
-mod lineage;
+pub(super) mod lineage;
 mod mentions;
 mod suspects;
 
@@ -18,7 +18,7 @@ use std::{
 use folklore_protocol::{Assessment, AuthorId, LessonId, State, Vote, results::Evaluation};
 use folklore_store::storage::bank::BankInfo;
 
-use self::{conflicts::Party, examples::Doubt, exceptions::SharedRule, leftovers::Leftover};
+use self::{conflicts::Party, examples::Doubt, exceptions::SharedRule};
 pub(crate) use self::{
     conflicts::{Conflicts, Parties},
     lineage::{Lineage, Removal, Restoration},
@@ -30,8 +30,17 @@ use crate::{
         views::{to_claim, voice_name},
     },
     recall::{
-        Approvals, Library, Recipients, backlogs::Backlog, danger::held_words, examples::corrected::ScanAge,
-        fallbacks::Fallbacks, proposals::Proposal, reliance, results::wording, rule_versions::Regression, shown_text,
+        Approvals, Audience, Eligibility, Library, Recipients,
+        backlogs::Backlog,
+        danger::held_words,
+        examples::corrected::ScanAge,
+        fallbacks::Fallbacks,
+        leftovers::{Leftover, LeftoverMap},
+        proposals::Proposal,
+        reliance,
+        results::wording,
+        rule_versions::Regression,
+        shown_text,
     },
     workspace::project,
 };
@@ -84,7 +93,8 @@ impl Review {
         let banks = self.banks.within(self.banks.search_filter(request.bank.as_deref())?);
         let partial = !self.approvals.scan(request.allow_partial.then(|| Instant::now() + PARTIAL_SCAN));
         self.fallbacks().refresh();
-        let leftovers = self.leftovers()?;
+        let leftovers = self.approvals.leftovers();
+        let leftovers = if request.allow_partial { leftovers.known()? } else { leftovers.all()? };
         let mut waiting = Vec::new();
         for bank in &banks {
             waiting.extend(self.waiting(bank, request, &leftovers)?.into_iter().map(|entry| (bank, entry)));
@@ -117,7 +127,7 @@ impl Review {
     pub fn counts(&self) -> Answer<Vec<(BankInfo, QueueCounts)>> {
         let request = api::ReviewRequest { allow_partial: true, ..api::ReviewRequest::default() };
         self.fallbacks().refresh();
-        let leftovers = self.leftovers()?;
+        let leftovers = self.approvals.leftovers().known()?;
         let mut banks = Vec::new();
         for bank in self.banks.all() {
             let mut counts = QueueCounts::default();
@@ -151,7 +161,7 @@ impl Review {
         &self,
         bank: &BankInfo,
         request: &api::ReviewRequest,
-        leftovers: &BTreeMap<LessonId, Leftover>,
+        leftovers: &LeftoverMap,
     ) -> Answer<Vec<(LessonId, Waiting)>> {
         let all = request.all;
         let dangerous = self.approvals.in_bank(bank)?.into_iter().filter(|(_, held)| all || !held.approved);
@@ -273,14 +283,17 @@ impl Review {
         Fallbacks::new(&self.library, &self.approvals)
     }
 
+    /// Whether a bank's agents may get a lesson, wherever it applies.
+    fn is_given(&self, bank: &BankInfo, id: &LessonId) -> bool {
+        let audience = Audience::new(Some(bank.id), api::OtherBanks::None);
+        let eligibility = Eligibility::new(&self.library, &self.approvals, audience);
+        eligibility.load(id).is_some_and(|candidate| !eligibility.is_withheld(&candidate))
+    }
+
     /// Names the earlier versions that agents get in place of a held replacement.
     fn versions_in_use(&self, bank: &BankInfo, id: &LessonId) -> Option<String> {
         let held = self.fallbacks().held_versions(&bank.id).into_iter().find(|held| held.id == *id)?;
-        let is_given = |old: &&LessonId| {
-            self.library
-                .current(&bank.id, old)
-                .is_some_and(|it| !self.library.stops(&it) && self.approvals.holds(&it.lesson).is_none())
-        };
+        let is_given = |old: &&LessonId| self.is_given(bank, old);
         let ids = Vec::from_iter(held.earlier.iter().filter(is_given).map(|old| short_id(&old.to_string()).to_owned()));
         if ids.is_empty() { None } else { Some(format!("agents get {} in its place", ids.join(", "))) }
     }
@@ -394,9 +407,7 @@ impl Review {
             summary: assessment.basis.to_string(),
             weight: assessment.weight,
             backed: assessment.backed,
-            injectable: held.is_none()
-                && assessment.injectable(bank.is_public())
-                && !self.library.is_stopped(&bank.id, id, Recipients::ThisNode),
+            injectable: self.is_given(&bank, id),
             held: held.as_ref().map(ToString::to_string),
             votes: assessment.votes.iter().take(limit).map(describe).collect::<Answer<_>>()?,
             total_votes: assessment.votes.len(),

@@ -17,7 +17,7 @@ impl Eligibility<'_> {
         {
             let known = rivals.iter().map(|it| &it.lesson).chain([lesson]);
             let is_repeat = known.into_iter().any(|it| has_same_advice(it, &rival.lesson));
-            if !is_repeat && self.applies(&rival.lesson) && !self.is_held(&rival.lesson) && !self.is_stopped(&rival) {
+            if !is_repeat && self.applies(&rival.lesson) && !self.is_withheld(&rival) {
                 rivals.push(rival);
             }
             if rivals.len() == MAX_RIVALS {

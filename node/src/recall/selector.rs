@@ -106,7 +106,7 @@ impl<'a> Selector<'a> {
                 Status::Repeated => {
                     self.selection.found_again.insert(candidate.lesson.id());
                 }
-                Status::Held(_) | Status::Invalid => {}
+                Status::Held(_) | Status::Invalid | Status::Untrusted => {}
             }
         }
         injected

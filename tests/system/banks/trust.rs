@@ -112,6 +112,8 @@ fn a_guests_copies_of_a_task_do_not_crowd_out_the_backed_lesson() {
         assert_eq!(guest.door().post("teach", &copy).0, 200);
     }
     same_root(&owner, &guest, &bank);
-    assert_eq!(owner.recall(&json!({"task": TASK, "k": 50}))["hits"][30]["lesson"]["id"], good, "it ranks last");
+    let for_person = owner.recall(&json!({"task": TASK, "k": 50, "include_withheld": true}));
+    assert_eq!(for_person["hits"][30]["lesson"]["id"], good, "it ranks last");
+    assert_eq!(owner.recall(&json!({"task": TASK}))["hits"][0]["lesson"]["id"], good);
     assert_eq!(injected(&owner, &bank), json!([good]));
 }

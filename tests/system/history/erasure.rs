@@ -29,12 +29,21 @@ fn leftovers(member: &Member) -> Vec<String> {
     ids
 }
 
+/// Whether agents get a wording of the secret. A prompt's block and a recall must agree.
+#[track_caller]
+fn is_given(member: &Member) -> bool {
+    let in_block = member.advice(PHRASE).contains("insolvent");
+    let recalled = member.call("recall", &json!({"task": "orchard account invoices", "min_score": 0}));
+    assert_eq!(recalled["hits"].to_string().contains("insolvent"), in_block, "{recalled}");
+    in_block
+}
+
 fn wait_until_erased(member: &Member, id: &str) {
     until("the erasure", PATIENCE, || member.node.run(["show", id]).stderr.contains("text is erased").then_some(()));
 }
 
 #[test]
-fn a_later_wording_that_arrives_after_the_erasure_is_named_until_it_is_erased_too() {
+fn a_later_wording_that_arrives_after_the_erasure_is_held_and_named_until_it_is_erased_too() {
     let [owner, ann, bob, eve] = &team(["owner", "ann", "bob", "eve"]);
     let old = ann.note(PHRASE, SECRET, &[]);
     meet(&[owner, ann, bob, eve]);
@@ -46,10 +55,10 @@ fn a_later_wording_that_arrives_after_the_erasure_is_named_until_it_is_erased_to
     for member in [owner, bob, eve] {
         wait_until_erased(member, &old);
     }
-    for member in [owner, ann, bob] {
+    for member in [owner, ann, bob, eve] {
+        assert!(!is_given(member));
         assert_eq!(leftovers(member), [new.as_str()]);
     }
-    assert!(leftovers(eve).is_empty(), "she can do nothing about it");
     assert!(ann.node.run(["review"]).stdout.contains("ask its author or a curator"));
     let checks = ann.call("doctor", &json!({}))["checks"].take();
     assert!(checks.as_array().unwrap().iter().any(|check| check["name"] == "erased text" && check["ok"] == false));
@@ -60,6 +69,41 @@ fn a_later_wording_that_arrives_after_the_erasure_is_named_until_it_is_erased_to
         wait_until_erased(member, &new);
         assert!(leftovers(member).is_empty() && !member.advice(PHRASE).contains("insolvent"));
     }
+}
+
+#[test]
+fn a_member_that_never_had_the_erased_text_holds_its_successor_until_the_eraser_approves_it() {
+    let [owner, ann, late] = &team(["owner", "ann", "late"]);
+    let old = owner.note(PHRASE, SECRET, &[]);
+    meet(&[owner, ann]);
+    let new = edit(ann, &old, REWORDED);
+    ann.node.json(["endorse", &new]);
+    meet(&[owner, ann]);
+    erase(owner, &old);
+    meet(&[owner, ann]);
+    wait_until_erased(ann, &old);
+    meet(&[owner, ann, late]);
+    assert_eq!([owner, ann, late].map(is_given), [false; 3], "an endorsement from before the erasure releases nothing");
+
+    ann.node.json(["approve", &new]);
+    meet(&[owner, ann, late]);
+    assert_eq!([owner, ann, late].map(is_given), [false, true, false]);
+    assert!(owner.node.run(["approve", &new]).ok().stdout.contains("for all members"));
+    meet(&[owner, ann, late]);
+    assert_eq!([owner, ann, late].map(is_given), [true; 3]);
+}
+
+#[test]
+fn a_lesson_that_one_node_has_forgotten_holds_its_successor_only_there() {
+    let [owner, ann] = &team(["owner", "ann"]);
+    let old = owner.note(PHRASE, SECRET, &[]);
+    meet(&[owner, ann]);
+    ann.node.json(["forget", &old]);
+    let new = edit(owner, &old, REWORDED);
+    meet(&[owner, ann]);
+    assert_eq!([owner, ann].map(is_given), [true, false]);
+    ann.node.json(["approve", &new, "--local"]);
+    assert!(is_given(ann));
 }
 
 #[test]

@@ -6,3 +6,4 @@ mod erasure;
 pub mod member;
 mod property;
 mod routes;
+mod withheld;

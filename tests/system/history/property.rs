@@ -113,7 +113,7 @@ impl Trial {
     /// The ids and scores of the unrated lessons, in the order of a search by similarity.
     fn hits(&self, member: &Member) -> Vec<(String, Value)> {
         let task = "How many rows may a batch for the ledger export have?";
-        let answer = member.call("recall", &json!({"task": task, "k": 100, "min_score": 0}));
+        let answer = member.call("recall", &json!({"task": task, "k": 100, "min_score": 0, "include_withheld": true}));
         let hits =
             answer["hits"].as_array().unwrap().iter().map(|hit| (text(&hit["lesson"]["id"]), hit["score"].clone()));
         let hits: Vec<_> = hits.filter(|(id, _)| !self.rated.contains(id)).collect();

@@ -10,6 +10,7 @@ mod shard_copies;
 mod sharded_bank;
 mod sharded_commands;
 mod shards;
+mod withheld;
 
 use folklore_tests::{Node, node::text};
 use serde_json::{Value, json};

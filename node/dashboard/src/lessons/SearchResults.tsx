@@ -18,6 +18,7 @@ export function SearchResults({ query, kind }: { query: string; kind?: string })
     k: MATCHES,
     kinds: kind ? [kind as LessonKind] : KINDS,
     explain: may("read", "node"),
+    include_withheld: true,
   };
   // Not polled, because an embedding service may charge for each query.
   const matches = useQuery("search", request, { live: false });

@@ -10,7 +10,7 @@ use folklore_store::storage::bank::BankInfo;
 
 use super::{Routing, is_awaited, logged, notice, read_lesson};
 use crate::{
-    api::Answer,
+    api::{Answer, short_id},
     conversations::{
         event::{Event, Kind, Origin},
         journal::Journal,
@@ -85,7 +85,12 @@ impl Notices {
         let banks = only.map_or_else(|| catalogue.banks(), BankInfo::shards).into_iter();
         let holders: Vec<_> = banks.filter(|bank| catalogue.teaches(&bank.id, id)).map(|bank| bank.name).collect();
         let lesson = read_lesson(&self.ingest, id)?;
-        let mut text = format!("{} (bank {})", notice("learned", &lesson), holders.join(", "));
+        let learned = match self.teacher.approvals().holds(&lesson) {
+            // Without the title, which states the advice: some agents can read these lines.
+            Some(danger) => format!("Folklore learned [{}], and holds it: it {danger}", short_id(&id.to_string())),
+            None => notice("learned", &lesson),
+        };
+        let mut text = format!("{learned} (bank {})", holders.join(", "));
         if personal::words_from_prompt(&lesson).is_some() && personal::names_bank(&lesson.tags) {
             text += ". It stays on this machine. If it holds for the whole project, share it with `folklore teach`.";
         }

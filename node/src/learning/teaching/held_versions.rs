@@ -6,11 +6,7 @@ use folklore_protocol::{BankId, Claim, Evidence, History, Lesson, LessonDraft, L
 use super::{Replaced, Teacher};
 use crate::{
     api::Answer,
-    recall::{
-        Recipients,
-        fallbacks::{Fallbacks, proposal_tag},
-        rules::restored_from,
-    },
+    recall::{Recipients, fallbacks::Fallbacks, proposals::proposal_tag, rules::restored_from},
 };
 
 impl Teacher {

@@ -18,7 +18,7 @@ use crate::{
         Answer, ApiError, ClosestLesson, SupersedeEffect, SupersedeResponse, SupersededLesson, TeachResponse, supersede,
     },
     privacy::personal::PERSONAL_TAG,
-    recall::{fallbacks::proposal_tag, folds_tag, triggers},
+    recall::{folds_tag, proposals::proposal_tag, triggers},
     scope::Scope,
 };
 

@@ -70,7 +70,8 @@ impl Lessons {
         if !later.is_empty() {
             let ids: Vec<_> = later.iter().map(ToString::to_string).collect();
             lines.push(format!(
-                "later wordings or merges remain, and may still hold the text: {}. Read them with 'folklore review'",
+                "later wordings or merges remain, and may still hold the text: {}. No agent gets them until you have read \
+                 and endorsed them: see 'folklore review'",
                 ids.join(", ")
             ));
         }

@@ -10,7 +10,7 @@ use crate::{
     memory::Services,
     privacy::sanitize::is_automatic,
     recall::{
-        fallbacks::proposal_tag,
+        proposals::proposal_tag,
         review::Restoration,
         rules::{evidence_in, written_ms},
     },

@@ -19,7 +19,6 @@ mod undo;
 
 use std::sync::Arc;
 
-use folklore_protocol::State;
 use folklore_store::phrases::without_phrases;
 use parking_lot::Mutex;
 
@@ -105,8 +104,10 @@ impl Tidy {
     pub fn proposal(&self, conversations: &Conversations, request: &TidyRequest) -> Answer<api::TidyProposal> {
         let pass = self.pass(conversations, request)?;
         let mut lines = Vec::new();
-        for (Candidate { lesson, .. }, state) in pass.lessons(&mut Vec::new())? {
-            if state != State::Disputed && pass.journal.judgement(&lesson.id()).is_some_and(|it| it.is_proposed) {
+        let eligibility = self.teacher.eligibility(pass.audience.clone());
+        for (Candidate { lesson, .. }, _) in pass.lessons(&mut Vec::new())? {
+            let id = lesson.id();
+            if pass.journal.judgement(&id).is_some_and(|it| it.is_proposed) && eligibility.allows_in_advance(&id) {
                 lines.push(agents_md_line(&without_phrases(&redacted(&lesson))));
             }
         }

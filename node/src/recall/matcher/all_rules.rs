@@ -83,7 +83,7 @@ impl Selector<'_> {
             Status::Eligible => self.is_new(&it.lesson),
             // A run on a stopped rule's subject counts as a run without it.
             Status::Stopped => is_only_rule,
-            Status::Repeated | Status::Invalid | Status::Held(_) => false,
+            Status::Untrusted | Status::Repeated | Status::Invalid | Status::Held(_) => false,
         });
         let selected = &self.selection.injected;
         let size: usize = selected.iter().chain(&rules).map(|it| compact::size(it.lesson.fields())).sum();

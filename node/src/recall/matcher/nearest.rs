@@ -161,7 +161,7 @@ impl Selector<'_> {
             return None;
         }
         let fit = self.eligibility.fit(lesson);
-        let is_available = !self.eligibility.is_held(lesson) && !self.eligibility.is_stopped(&candidate);
+        let is_available = !self.eligibility.is_withheld(&candidate);
         let id = lesson.id();
         let mut neighbor = Neighbor::new(candidate, id, scored, fit);
         neighbor.is_available = is_available;

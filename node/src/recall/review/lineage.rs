@@ -22,8 +22,8 @@ use self::sequences::Sequences;
 pub(crate) use self::{removals::Removal, restorations::Restoration};
 use crate::{
     api::Answer,
-    banks::{service::Banks, shards::Shards},
-    recall::{Library, fallbacks::proposal_tag, relearning_counts::RelearningCounts, rules::Loss},
+    banks::{service::Banks, shards::Shards, visibility::View},
+    recall::{Library, proposals::proposal_tag, relearning_counts::RelearningCounts, rules::Loss},
     scope::exception_tag,
 };
 
@@ -47,6 +47,10 @@ struct Edges {
     own_removals: BTreeMap<(BankId, LessonId), usize>,
     /// Likewise for the first record that names a lesson as a successor.
     arrivals: BTreeMap<(BankId, LessonId), usize>,
+    /// Likewise for the latest request to erase a lesson.
+    erasures: BTreeMap<(BankId, LessonId), usize>,
+    /// Likewise for this node's latest endorsement of a lesson.
+    own_endorsements: BTreeMap<(BankId, LessonId), usize>,
     withdrawals: usize,
     /// Only for private banks, since no others have restorations.
     sequences: Sequences,
@@ -58,15 +62,33 @@ struct Edges {
 
 /// The lineage as of [`Lineage::read`]. It holds a lock.
 pub(crate) struct Versions<'a> {
-    banks: &'a Banks,
+    store: &'a Store,
+    catalogue: &'a Catalogue,
+    view: View,
     edges: MutexGuard<'a, Edges>,
 }
 
 impl Lineage {
     pub fn read<'a>(&'a self, banks: &'a Banks) -> Answer<Versions<'a>> {
-        let mut edges = self.0.lock();
-        edges.catch_up(&banks.store, banks.all(), banks.me)?;
-        Ok(Versions { banks, edges })
+        self.read_through(banks.view, &banks.store, &banks.catalogue, banks.me)
+    }
+
+    /// Like [`Self::read`], for a caller that sees every bank.
+    pub fn read_all<'a>(&'a self, library: &'a Library) -> Answer<Versions<'a>> {
+        self.read_through(View::default(), &library.store, &library.catalogue, library.me)
+    }
+
+    fn read_through<'a>(
+        &'a self,
+        view: View,
+        store: &'a Store,
+        catalogue: &'a Catalogue,
+        me: AuthorId,
+    ) -> Answer<Versions<'a>> {
+        let mut versions = Versions { store, catalogue, view, edges: self.0.lock() };
+        let banks = versions.banks();
+        versions.edges.catch_up(store, banks, me)?;
+        Ok(versions)
     }
 }
 
@@ -108,6 +130,15 @@ impl Edges {
                         self.own_removals.insert((bank.id, lesson), position);
                     }
                 }
+                match record.claim() {
+                    Claim::Withdrawn { lesson_id, .. } if record.claim().is_erasure() => {
+                        self.erasures.insert((bank.id, *lesson_id), position);
+                    }
+                    Claim::Endorsed { lesson_id } if record.author() == me => {
+                        self.own_endorsements.insert((bank.id, *lesson_id), position);
+                    }
+                    _ => {}
+                }
                 if let Some((old, new)) = record.claim().lesson_id().zip(record.claim().successor()) {
                     self.successors.entry(old).or_default().insert(new);
                     self.predecessors.entry(new).or_default().insert(old);
@@ -121,6 +152,11 @@ impl Edges {
 }
 
 impl Versions<'_> {
+    /// The visible banks that this node has not left.
+    pub fn banks(&self) -> Vec<BankInfo> {
+        self.view.banks(self.store).into_iter().filter(|bank| !self.catalogue.has_left(&bank.id)).collect()
+    }
+
     /// Grows with each replacement, withdrawal and restoration, and when a gap before a restoration is filled.
     pub fn revision(&self) -> usize {
         let Edges { withdrawals, restorations, sequences, .. } = &*self.edges;
@@ -140,10 +176,37 @@ impl Versions<'_> {
         self.edges.lost_ids.contains(id)
     }
 
+    /// The lessons that anyone has asked to erase, whether or not the request is in force.
+    pub fn named_in_erasures(&self) -> impl Iterator<Item = LessonId> {
+        self.edges.erasures.keys().map(|(_, id)| *id)
+    }
+
+    /// Whether this node has endorsed a lesson in `bank` after any request to erase `erased` had arrived there.
+    pub fn is_endorsed_here_since(&self, bank: &BankId, id: &LessonId, erased: &LessonId) -> bool {
+        let Some(endorsement) = self.edges.own_endorsements.get(&(*bank, *id)) else { return false };
+        self.edges.erasures.get(&(*bank, *erased)).is_none_or(|request| request < endorsement)
+    }
+
+    /// Whether a claim or a tag links a lesson, whose own text may be gone, to another version.
+    pub fn has_other_versions(&self, id: &LessonId) -> bool {
+        self.edges.successors.contains_key(id)
+            || self.edges.predecessors.contains_key(id)
+            || successor_tags(id).iter().any(|tag| self.catalogue.has_tagged(&[tag]))
+    }
+
     /// The rewordings, corrections, exceptions and merges that descend from a lesson. One that `is_end` is left out,
     /// with its own descendants.
     pub fn later(&self, id: &LessonId, is_end: impl Fn(&LessonId) -> Answer<bool>) -> Answer<BTreeSet<LessonId>> {
         self.walk(id, is_end, |old| Ok(self.with_tagged_successors(old, self.claimed_successors(old))))
+    }
+
+    /// Like [`Self::later`], but only by each successor's own tags.
+    pub fn later_by_tags(
+        &self,
+        id: &LessonId,
+        is_end: impl Fn(&LessonId) -> Answer<bool>,
+    ) -> Answer<BTreeSet<LessonId>> {
+        self.walk(id, is_end, |old| Ok(self.with_tagged_successors(old, Vec::new())))
     }
 
     /// Like [`Self::later`], but only by the word of each successor's own author. A person's node also declares
@@ -154,7 +217,7 @@ impl Versions<'_> {
         id: &LessonId,
         is_end: impl Fn(&LessonId) -> Answer<bool>,
     ) -> Answer<BTreeSet<LessonId>> {
-        let banks = self.banks.all();
+        let banks = self.banks();
         self.walk(id, is_end, |old| {
             let mut claimed = Vec::new();
             for new in self.claimed_successors(old) {
@@ -173,9 +236,8 @@ impl Versions<'_> {
     }
 
     fn with_tagged_successors(&self, old: &LessonId, mut next: Vec<LessonId>) -> Vec<LessonId> {
-        let catalogue = &self.banks.catalogue;
-        let tags = [History::tag(old), proposal_tag(old), exception_tag(old)];
-        let tagged: Vec<_> = tags.iter().flat_map(|tag| catalogue.tagged_ids(&[tag])).collect();
+        let catalogue = self.catalogue;
+        let tagged: Vec<_> = successor_tags(old).iter().flat_map(|tag| catalogue.tagged_ids(&[tag])).collect();
         // A successor also inherits such tags. It descends from `old` only through the lesson that it replaces.
         let successors = |id: &LessonId| catalogue.tagged_ids(&[&History::tag(id)]);
         let indirect: BTreeSet<_> = next.iter().chain(&tagged).flat_map(successors).collect();
@@ -187,7 +249,7 @@ impl Versions<'_> {
     pub fn earlier(&self, id: &LessonId, is_end: impl Fn(&LessonId) -> Answer<bool>) -> Answer<BTreeSet<LessonId>> {
         self.walk(id, is_end, |new| {
             let mut next = Vec::from_iter(self.edges.predecessors.get(new).into_iter().flatten().copied());
-            next.extend(named_in_tags(&self.banks.catalogue, new)?);
+            next.extend(named_in_tags(self.catalogue, new)?);
             Ok(next)
         })
     }
@@ -209,7 +271,7 @@ impl Versions<'_> {
                 }
             }
         }
-        let Banks { view, store, catalogue, .. } = self.banks;
+        let Self { view, store, catalogue, .. } = self;
         let shards = view.bank.map(|bank| Shards::of(store, &bank));
         found.retain(|id| {
             let shard = shards.as_ref().map(|shards| shards.holding(catalogue, id));
@@ -217,6 +279,11 @@ impl Versions<'_> {
         });
         Ok(found)
     }
+}
+
+/// The tags with which a lesson names `old` as an earlier version.
+fn successor_tags(old: &LessonId) -> [String; 3] {
+    [History::tag(old), proposal_tag(old), exception_tag(old)]
 }
 
 fn named_in_tags(catalogue: &Catalogue, id: &LessonId) -> Answer<Vec<LessonId>> {
