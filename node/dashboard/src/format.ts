@@ -1,4 +1,4 @@
-import type { Author, Draft, GradeCounts } from "./api/types";
+import type { Author, Draft, GradeCounts, ListedLesson } from "./api/types";
 
 // With options, `toLocaleDateString` would build a formatter at each call.
 const SHORT_DATE = new Intl.DateTimeFormat("en", { month: "short", day: "numeric", timeZone: "UTC" });
@@ -53,6 +53,12 @@ export function sentence(text: string): string {
 /** This node is not called "you", because its model and its agents also write in its name. */
 export function authorName({ name, node, own }: Author): string {
   return own ? "this site" : (name ?? shortNode(node));
+}
+
+/** A lesson's author, with what wrote it there if that is known, as in "ann (model)". */
+export function writerName({ author, writer }: Pick<ListedLesson, "author" | "writer">): string {
+  if (writer === "unknown") return authorName(author);
+  return `${authorName(author)} (${writer === "folklore" ? "extractor" : writer})`;
 }
 
 /** Drops the host from the name of a git remote. */

@@ -17,12 +17,15 @@ _FIELD_HEADING = re.compile(r"^#+ *(Title|Description|Content)\b:?", re.MULTILIN
 # In the ledger, this takes the place of the id of an invalid lesson.
 _REFUSED = "-"
 _DOMAIN = re.compile(r"reasoning-bank-[0-9a-f]{16}")
+_MAX_LISTED = 1000
+# A model wrote the items. Without this, they would count as a person's words.
+_EVIDENCE = {"agent": "reasoning-bank"}
 # The daemon's limits on a lesson's fields.
 _MAX_BYTES = {"title": 200, "applies_when": 1024, "content": 8192, "task": 2048}
 
 
 def lessons(entry: Json) -> Iterator[Json]:
-    """The items of an entry, as arguments of `Memory.teach`."""
+    """The items of an entry, as fields of lessons."""
     # `memory_items` is a model's Markdown answer, split at blank lines and not between items.
     items = entry.get("memory_items") or []
     markdown = items if isinstance(items, str) else "\n\n".join(item for item in items if isinstance(item, str))
@@ -69,7 +72,9 @@ def teach_new(memory: Memory, entries: Sequence[Json], ledger: Path, *, shared: 
                 if key in taught:
                     continue
                 try:
-                    taught[key] = memory.teach(kind=kind, domain=domain, **item)
+                    lesson = {"kind": kind, "domain": domain, "bank": memory.bank, "evidence": _EVIDENCE, **item}
+                    reply = memory.request("teach", lesson)
+                    taught[key] = reply["merged_into"] or reply["id"]
                 except BadRequestError as error:
                     logger.warning("Skipping a memory item of task %s: %s", entry.get("task_id"), error)
                     taught[key] = _REFUSED
@@ -79,13 +84,23 @@ def teach_new(memory: Memory, entries: Sequence[Json], ledger: Path, *, shared: 
 
 
 def nearest(memory: Memory, entries: Sequence[Json], query: str, ledger: Path) -> list[Json]:
-    """The entries that have one of the best lessons for `query`, best first, however distant they are."""
+    """The entries that have one of the best lessons for `query`, best first, however distant they are.
+
+    An entry is given whole, so it is left out while any of its lessons is held.
+    """
     domain, ids = teach_new(memory, entries, ledger, shared=False)
     search = {"task": clip(query), "k": MAX_HITS, "bank": memory.bank, "domain": domain, "min_score": 0}
     hits = memory.request("search", search | {"scope": "local"})["hits"]
     ranks = {hit["lesson"]["id"]: rank for rank, hit in enumerate(hits)}
     best = [min((ranks.get(lesson, MAX_HITS) for lesson in own), default=MAX_HITS) for own in ids]
-    return [entries[at] for at in sorted(range(len(entries)), key=best.__getitem__) if best[at] < MAX_HITS]
+    held = _held(memory, domain)
+    found = [at for at, own in enumerate(ids) if best[at] < MAX_HITS and held.isdisjoint(own)]
+    return [entries[at] for at in sorted(found, key=best.__getitem__)]
+
+
+def _held(memory: Memory, domain: str) -> set[str]:
+    page = memory.request("lessons", {"bank": memory.bank, "domain": domain, "held": True, "limit": _MAX_LISTED})
+    return {lesson for listed in page["lessons"] for lesson in [listed["id"], *listed["copies"]]}
 
 
 def _hash(value: object) -> str:

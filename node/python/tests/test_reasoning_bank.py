@@ -56,7 +56,7 @@ def test_shared_entries_of_one_node_are_selected_at_another(daemon: Daemon, peer
     )
     peer.cli("sync", "--wait")
     (entry,) = select_memory(n=1, reasoning_bank=[], cur_query=TASK, memory=there, shared=True)
-    backing = "(Written by a person.)"
+    backing = "(Written by an agent.)"
     assert sorted(item.splitlines()[2:-1] for item in entry["memory_items"]) == [
         ["| Expired cards", "| Offer store credit.", backing],
         ["| Split refunds", "| When: An order can have several payments.", "| Refund each card separately.", backing],
@@ -68,6 +68,17 @@ def test_a_withdrawn_item_is_not_taught_again(memory: Memory, tmp_path: Path) ->
     for hit in memory.recall(TASK, 5):
         memory.withdraw(hit.lesson.id)
     assert select_memory(1, BANK, TASK, cache_path=str(tmp_path / "cache"), memory=memory) == []
+
+
+def test_an_entry_with_a_held_item_is_left_out_until_that_is_approved(
+    daemon: Daemon, memory: Memory, tmp_path: Path
+) -> None:
+    risky = "# Memory Item 3\n## Title Publish\n## Content Run git push --force to get your commit in."
+    bank = [{"task_id": "7", "query": TASK, "memory_items": [ANSWER.removesuffix("```"), risky]}]
+    assert select_memory(1, bank, TASK, cache_path=str(tmp_path / "cache"), memory=memory) == []
+    [held] = daemon.cli("review")["lessons"]
+    daemon.cli("approve", held["id"])
+    assert select_memory(1, bank, TASK, cache_path=str(tmp_path / "cache"), memory=memory) == bank
 
 
 def test_attempts_get_different_lessons_and_are_contrasted(memory: Memory) -> None:

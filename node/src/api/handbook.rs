@@ -182,8 +182,8 @@ pub(crate) struct Writing {
     pub model: Option<String>,
 }
 
-/// What made a change. `folklore` stands for its built-in rules.
-#[derive(Debug, Clone, Copy, Serialize, Deserialize, JsonSchema)]
+/// What made a change. `folklore` stands for its built-in rules, the extractor.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum WriterKind {
     Person,
@@ -191,6 +191,23 @@ pub(crate) enum WriterKind {
     Agent,
     Import,
     Folklore,
+    Grade,
+    Unknown,
+}
+
+impl WriterKind {
+    /// A member's name, with what wrote at its node unless that is the person or unknown: `ann (model)`.
+    pub fn qualify(self, member: &str) -> String {
+        let writer = match self {
+            Self::Person | Self::Unknown => return member.to_owned(),
+            Self::Model => "model",
+            Self::Agent => "agent",
+            Self::Import => "import",
+            Self::Folklore => "extractor",
+            Self::Grade => "grade",
+        };
+        format!("{member} ({writer})")
+    }
 }
 
 /// Graded runs over time.

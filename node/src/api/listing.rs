@@ -133,6 +133,8 @@ pub(crate) struct ListedLesson {
     pub date: TimeMs,
     /// The member that taught it first.
     pub author: Author,
+    /// What wrote it at that member's node.
+    pub writer: super::WriterKind,
     /// Null if it belongs to no project.
     pub project: Option<String>,
     /// How often this node gave it or a copy to an agent.

@@ -76,6 +76,8 @@ pub(crate) struct LineEvidence {
     pub attempts: Option<u32>,
     pub agent: String,
     pub judged_by: String,
+    /// What wrote the lesson. An import ignores this, and counts as the writer itself.
+    pub writer: Option<super::WriterKind>,
 }
 
 /// Request body of `bundle/write`.

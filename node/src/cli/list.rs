@@ -6,7 +6,7 @@ use folklore_protocol::LessonKind;
 use super::{
     Context,
     input::{kinds, number, one_of, project, time},
-    words::{author, count, len, short_id, table, with_lines},
+    words::{count, len, short_id, table, with_lines, written_by},
 };
 use crate::{
     api::{
@@ -206,7 +206,7 @@ fn row(lesson: &ListedLesson) -> Vec<String> {
         short_id(id).to_owned(),
         format!("{:.10}", lesson.date.to_string()),
         project.to_owned(),
-        author(&lesson.author),
+        written_by(&lesson.author, lesson.writer),
         match lesson.given_elsewhere {
             0 => lesson.given.to_string(),
             elsewhere => format!("{} (+{elsewhere} elsewhere)", lesson.given),

@@ -12,11 +12,12 @@ use folklore_store::example::{Situation, SituationKey};
 use super::{
     Context,
     input::number,
-    words::{author, count, fields},
+    words::{author, count, fields, written_by},
 };
 use crate::{
     api::{Answer, Author, ClaimView, DEFAULT_CLAIMS_LIMIT, MAX_CLAIMS_LIMIT, ShowRequest, ShowResponse},
     interfaces::client::typed,
+    recall::authorship::Writer,
     timing,
     workspace::project::{Checkout, ProjectHistory, anchors, lack_notice},
 };
@@ -110,18 +111,24 @@ fn member(node: &str, members: &[Author]) -> String {
     known.map_or_else(|| node.to_owned(), author)
 }
 
-/// Like [`member`], but this node is "you" only if one of `claims` shows that a person taught the lesson here.
+/// Like [`member`], with what wrote the lesson there according to `claims`.
 fn teacher(node: &str, members: &[Author], claims: &[ClaimView]) -> String {
-    let is_own = members.iter().any(|it| it.node == node && it.own);
-    let mut teachings = claims.iter().filter(|it| it.author == node).filter_map(|it| it.evidence.as_ref());
-    if is_own && teachings.all(claims::is_machine_written) { "this node".to_owned() } else { member(node, members) }
+    let teaching = claims.iter().filter(|it| it.author == node).find_map(|it| it.evidence.as_ref());
+    let writer = teaching.map_or(Writer::Unknown, |evidence| Writer::named(&evidence.induced_by)).kind();
+    match members.iter().find(|it| it.node == node && it.own) {
+        Some(own) => written_by(own, writer),
+        None => writer.qualify(&member(node, members)),
+    }
 }
 
+/// A node also rates and withdraws lessons by itself, so it is "you" only in the claims that a person must have made.
 fn claimant(claim: &ClaimView, members: &[Author]) -> String {
-    match claim.evidence {
-        Some(_) => teacher(&claim.author, members, std::slice::from_ref(claim)),
-        None => member(&claim.author, members),
-    }
+    let is_persons = match &claim.evidence {
+        Some(evidence) => Writer::named(&evidence.induced_by) == Writer::Person,
+        None => ["endorsed", "disputed"].contains(&claim.claim.as_str()),
+    };
+    let is_own = members.iter().any(|it| it.node == claim.author && it.own);
+    if is_own && is_persons { "you".to_owned() } else { member(&claim.author, members) }
 }
 
 fn text(response: &ShowResponse, warning: &str, versions: &str) -> String {

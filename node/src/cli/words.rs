@@ -1,6 +1,6 @@
 //! Formatting helpers for text output.
 
-use crate::api::{Author, BankLabel, Redacted, Replaced, Standing, TimeMs};
+use crate::api::{Author, BankLabel, Redacted, Replaced, Standing, TimeMs, WriterKind};
 
 /// Characters of a lesson id in a list: 7 are the same for all, 13 remain to tell a million apart.
 const SHORT_LESSON_ID: usize = 20;
@@ -61,14 +61,19 @@ pub(super) fn short_node(id: &str) -> String {
     }
 }
 
-/// `you`, a member's name, or else the end of its node id.
+/// `this node`, a member's name, or else the end of its node id. A node's model and agents also write in its name.
 pub(super) fn author(author: &Author) -> String {
     match &author.name {
-        _ if author.own => "you".to_owned(),
+        _ if author.own => "this node".to_owned(),
         // A member chooses its own name.
-        Some(name) if !name.eq_ignore_ascii_case("you") => one_line(name),
+        Some(name) if !["you", "this node"].contains(&one_line(name).to_lowercase().as_str()) => one_line(name),
         _ => short_node(&author.node),
     }
+}
+
+/// `you` if this node's user is the writer, and otherwise the member with what wrote there, as in `this node (model)`.
+pub(super) fn written_by(member: &Author, writer: WriterKind) -> String {
+    if member.own && writer == WriterKind::Person { "you".to_owned() } else { writer.qualify(&author(member)) }
 }
 
 /// `bank team (0123456789ab)`. Names are not unique: every node starts with a bank called `home`.

@@ -44,8 +44,8 @@ use crate::{
     },
     config::home::files::{self, Eraser},
     learning::{episodes::Episodes, ingest::Ingest, teaching::Teacher, writer::Reflections},
-    privacy::sanitize::Redactions,
-    recall::review::Review,
+    privacy::sanitize::{Redactions, redacted},
+    recall::{authorship, review::Review, rules::evidence_in},
     sharing::mailbox::Mailboxes,
 };
 
@@ -338,13 +338,21 @@ impl Lessons {
         };
         let (claims, total) = self.banks.catalogue.claims_page(&bank.id, &id, request.offset, request.limit)?;
         let end = request.offset.saturating_add(claims.len());
+        let describe = |record| {
+            let mut claim = to_claim(record);
+            if let (Some(view), Some(evidence)) = (&mut claim.evidence, evidence_in(record)) {
+                view.induced_by = redacted(authorship::induced_by(evidence, &lesson.fields.tags));
+            }
+            claim
+        };
+        let claims: Vec<_> = claims.iter().map(describe).collect();
         Ok(api::ShowResponse {
             lesson,
             standing: to_standing(state, &standing),
             authors: standing.authors.iter().map(ToString::to_string).collect(),
-            claims: claims.iter().map(to_claim).collect(),
             total: total as u64,
             next: (end < total && !claims.is_empty()).then_some(end),
+            claims,
             bank: bank.id.to_string(),
             why: None,
             members: Vec::new(),

@@ -1,16 +1,26 @@
 //! Tells from a lesson's evidence what wrote it.
 
+use folklore_fixes::tags::Tags;
 use folklore_formats::{EXPORTED, IMPORTED};
-use folklore_store::example;
+use folklore_protocol::{Claim, Evidence, Record};
+use folklore_store::{example, learn};
 
-use super::results::TIDY_AUTHOR;
-use crate::api::{EvidenceView, MCP_AGENT, SHELL_AGENT, WriterKind};
+use super::{Library, results::TIDY_AUTHOR, rules::RESTORED};
+use crate::api::{CONTRIBUTION_TAG, MCP_AGENT, SHELL_AGENT, WriterKind};
+
+/// The evidence of a lesson from a published folder has this before the hash of its path, in place of an agent.
+pub(crate) const FILE_PREFIX: &str = "file:";
+/// In place of an agent, this marks the evidence of a public copy that names its original's writer.
+const SHARED: &str = "shared";
+const PERSON: &str = "person";
+const AGENT: &str = "agent";
+/// A public copy does not reveal which model a site uses.
+const UNNAMED_MODEL: &str = "unnamed";
 
 /// What wrote the lesson that a piece of evidence teaches.
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Writer<'a> {
     Unknown,
-    /// It comes from runs, but the evidence does not say how.
-    UnnamedLearner,
     Grade,
     Extractor,
     Person,
@@ -21,27 +31,76 @@ pub(crate) enum Writer<'a> {
 }
 
 impl<'a> Writer<'a> {
-    pub fn of(evidence: &'a EvidenceView) -> Self {
-        match evidence.induced_by.as_str() {
-            "" if evidence.attempts == 0 => Self::Unknown,
-            "" => Self::UnnamedLearner,
+    /// `tags` are the lesson's.
+    pub fn of(evidence: &'a Evidence, tags: &[String]) -> Self {
+        Self::named(induced_by(evidence, tags))
+    }
+
+    /// The writer that a value of [`induced_by`] stands for.
+    pub fn named(induced_by: &'a str) -> Self {
+        match induced_by {
+            "" | RESTORED => Self::Unknown,
             example::INDUCED_BY => Self::Grade,
-            "extractive" => Self::Extractor,
-            "person" if ![MCP_AGENT, SHELL_AGENT].contains(&evidence.agent.as_str()) => Self::Person,
-            "person" | "agent" => Self::Agent,
+            learn::INDUCED_BY => Self::Extractor,
+            PERSON => Self::Person,
             IMPORTED | EXPORTED => Self::Import,
             TIDY_AUTHOR => Self::Tidy,
+            name if name.split(':').next() == Some(AGENT) => Self::Agent,
             model => Self::Model(model),
         }
     }
 
-    pub fn kind(&self) -> WriterKind {
+    pub fn kind(self) -> WriterKind {
         match self {
-            Self::Unknown | Self::Person => WriterKind::Person,
+            Self::Unknown => WriterKind::Unknown,
+            Self::Person => WriterKind::Person,
             Self::Tidy | Self::Model(_) => WriterKind::Model,
             Self::Agent => WriterKind::Agent,
             Self::Import => WriterKind::Import,
-            Self::UnnamedLearner | Self::Grade | Self::Extractor => WriterKind::Folklore,
+            Self::Grade => WriterKind::Grade,
+            Self::Extractor => WriterKind::Folklore,
         }
+    }
+}
+
+/// The evidence's `induced_by`, unless that says `person` only because a lesson was handed in as finished text.
+pub(crate) fn induced_by<'a>(evidence: &'a Evidence, tags: &[String]) -> &'a str {
+    if evidence.induced_by != PERSON {
+        return &evidence.induced_by;
+    }
+    match evidence.agent.as_str() {
+        MCP_AGENT | SHELL_AGENT => AGENT,
+        agent if agent.starts_with(FILE_PREFIX) => IMPORTED,
+        SHARED => PERSON,
+        // Up to release 0.1.7, every public copy was signed as a person's.
+        _ if tags.has(CONTRIBUTION_TAG) => "",
+        // Without a run, the caller can only have named an agent as the source.
+        agent if !agent.is_empty() && evidence.attempts == 0 => AGENT,
+        _ => PERSON,
+    }
+}
+
+/// The evidence for a lesson's public copy. It tells only what kind of writer the original had.
+pub(crate) fn shared_evidence(original: &[Evidence], tags: &[String]) -> Evidence {
+    // A person who teaches a model's text again has not written it.
+    let writer = original.iter().map(|it| Writer::of(it, tags)).min_by_key(|it| *it == Writer::Person);
+    let name = match writer {
+        None | Some(Writer::Unknown | Writer::Grade) => "",
+        Some(Writer::Extractor) => learn::INDUCED_BY,
+        Some(Writer::Person) => PERSON,
+        Some(Writer::Agent) => AGENT,
+        Some(Writer::Import) => IMPORTED,
+        Some(Writer::Tidy) => TIDY_AUTHOR,
+        Some(Writer::Model(_)) => UNNAMED_MODEL,
+    };
+    Evidence { agent: SHARED.into(), ..Evidence::told(name) }
+}
+
+impl Library {
+    /// What wrote the lesson that a record teaches. `None` for any other claim.
+    pub fn writer<'a>(&self, record: &'a Record) -> Option<Writer<'a>> {
+        let Claim::Taught { lesson_id, evidence } = record.claim() else { return None };
+        let lesson = self.catalogue.lesson(lesson_id).ok().flatten();
+        Some(Writer::of(evidence, lesson.as_ref().map(|it| it.tags.as_slice()).unwrap_or_default()))
     }
 }

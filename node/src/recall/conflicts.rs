@@ -30,6 +30,7 @@ impl Library {
             None if roster.role(&record.author()).voice == Voice::Owner => "the bank's owner".to_owned(),
             None => format!("node …{}", &author.node[author.node.len().saturating_sub(NODE_CHARS)..]),
         };
+        let name = self.writer(record)?.kind().qualify(&name);
         Some(format!("{name}, {:.10}", TimeMs(record.fields().at_ms).to_string()))
     }
 }

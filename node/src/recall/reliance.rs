@@ -6,18 +6,19 @@ use std::sync::Arc;
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{
-    BankId, Evidence, Lesson, Standing,
+    BankId, Lesson, Standing,
     results::{Evaluation, Finding, PassRate},
 };
 use folklore_store::storage::bank::BankInfo;
 
 use super::{
     Candidate, Danger, Library, Selector,
+    authorship::Writer,
     compact::FROM_ONE_RUN,
     results::may_be_persons_word,
     rules::{CORRECTED_TAG, RULE_TAG},
 };
-use crate::{api::Reliance, banks::visibility::short_bank_id, privacy::sanitize::is_automatic};
+use crate::{api::Reliance, banks::visibility::short_bank_id};
 
 /// `judged_by` of a lesson that a model wrote from a failure without a correction. Stored, so never reword it.
 pub(crate) const FROM_VERDICT: &str = "a guess from a failed run";
@@ -72,7 +73,7 @@ impl Library {
             Some(record) if is_unconfirmed_fix => format!("Record: {} {UNCONFIRMED_FIX}", record.advice()),
             Some(record) => format!("Record: {}", record.advice()),
             None if is_unconfirmed_fix && team => UNCONFIRMED_FIX.to_owned(),
-            None => confirmation(standing, team),
+            None => confirmation(lesson, standing, team),
         };
         if self.site_exceptions().contains(&lesson.id()) {
             remark = format!("{remark} {SITE_EXCEPTION}");
@@ -177,28 +178,30 @@ fn fraction(rate: PassRate) -> String {
 }
 
 /// The strongest backing of a lesson without results. What strangers say about their own lessons is left out.
-fn confirmation(standing: &Standing, is_team: bool) -> String {
-    let has = |is_wanted: fn(&Evidence) -> bool| standing.evidence.iter().any(is_wanted);
+fn confirmation(lesson: &Lesson, standing: &Standing, is_team: bool) -> String {
+    let writers = Vec::from_iter(standing.evidence.iter().map(|evidence| Writer::of(evidence, &lesson.tags)));
     let members = standing.taught_by.saturating_sub(1).max(standing.helped).max(standing.endorsed);
     let runs: u64 = standing.evidence.iter().map(|evidence| u64::from(evidence.attempts)).sum();
     if standing.endorsed_by_curator {
         "Endorsed by a curator.".into()
     } else if !is_team {
         "Not confirmed by your team.".into()
-    } else if has(|evidence| !is_automatic(evidence) && evidence.induced_by == "person") {
+    } else if writers.contains(&Writer::Person) {
         "Written by a person.".into()
     } else if members > 0 {
         format!("Confirmed by {members} {}.", if members == 1 { "member" } else { "members" })
     } else if runs > 1 {
         // A replacement inherits the count of the lesson that it replaces, so the count does not confirm its text.
         format!("Seen {runs} times, counting earlier versions.")
-    } else if has(|evidence| evidence.judged_by == FROM_VERDICT) {
+    } else if standing.evidence.iter().any(|evidence| evidence.judged_by == FROM_VERDICT) {
         "Untried. A graded run failed without it, and this is the likeliest cause.".into()
-    } else if has(|evidence| !is_automatic(evidence)) {
+    } else if writers.contains(&Writer::Import) {
         "Imported.".into()
-    } else if runs == 0 {
+    } else if runs > 0 {
+        FROM_ONE_RUN.into()
+    } else if writers.contains(&Writer::Agent) || writers.contains(&Writer::Tidy) {
         "Written by an agent.".into()
     } else {
-        FROM_ONE_RUN.into()
+        "Not confirmed.".into()
     }
 }

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use folklore_fixes::tags::{NEEDS_PREFIX, SUPERSEDES_PREFIX};
-use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonDraft, LessonId, State};
+use folklore_protocol::{BankId, Claim, Lesson, LessonDraft, LessonId, State};
 use folklore_store::{example::is_example, storage::bank::BankInfo};
 
 use super::{
@@ -21,6 +21,7 @@ use crate::{
         readers::{Readers, Source, public},
         sanitize::Redactions,
     },
+    recall::authorship::shared_evidence,
     workspace::{notes::NAME_PREFIX, project::remote},
 };
 
@@ -135,7 +136,8 @@ impl Community {
     /// Shows the public copy of a lesson, and writes it if the request confirms that very copy.
     pub fn share(&self, id: &LessonId, request: &api::ShareRequest) -> Answer<api::Contribution> {
         let (source, bank) = (self.banks.of_lesson(id, None)?, self.public_bank(request.bank.as_deref())?);
-        let state = self.banks.catalogue.standing(id, Some(&source.id)).map(|(_, state, _)| state);
+        let standing = self.banks.catalogue.standing(id, Some(&source.id));
+        let state = standing.as_ref().map(|(_, state, _)| *state);
         let original =
             self.banks.catalogue.lesson(id)?.filter(|_| !matches!(state, Some(State::Withdrawn | State::Quarantined)));
         let original =
@@ -163,7 +165,8 @@ impl Community {
         let mut text = None;
         if shared {
             let id = copy.id();
-            self.ingest.teach_stored(&bank.id, vec![(copy, Evidence::told("person"))])?;
+            let teachings = standing.map(|(.., standing)| standing.evidence).unwrap_or_default();
+            self.ingest.teach_stored(&bank.id, vec![(copy, shared_evidence(&teachings, &original.tags))])?;
             if !self.banks.catalogue.may_share(&bank.id, &id) {
                 return Err(ApiError::refused("the bank's curators have withdrawn this lesson"));
             }

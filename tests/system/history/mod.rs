@@ -7,3 +7,4 @@ pub mod member;
 mod property;
 mod routes;
 mod withheld;
+mod writers;

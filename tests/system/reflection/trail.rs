@@ -139,7 +139,8 @@ fn show_credits_the_person_only_with_their_own_words() {
     let site = Site::new("a");
     let node = &site.node;
     let drawn = learn(&site, &node.default_bank(), "freight rate", GOOD);
-    assert_prints(node, &["show", &drawn], &["taught by this node", "this node taught it", "The model"]);
+    assert_prints(node, &["show", &drawn], &["taught by this node (model)", "this node taught it", "The model"]);
+    assert_prints(node, &["list"], &["this node (model)"]);
     assert_prints(node, &["show", &drawn, "--limit", "0"], &["taught by this node"]);
     let rule = node.teach(&json!({"kind": "strategy", "title": "Greetings", "content": "Greet callers by name."}));
     assert_prints(node, &["show", &rule], &["taught by you", "you taught it"]);

@@ -7,6 +7,8 @@ const WRITERS: Record<Change["writer"], string> = {
   agent: "an agent",
   import: "an import",
   folklore: "Folklore",
+  grade: "a grade",
+  unknown: "an unknown writer",
 };
 
 /** Who wrote a version, and where. */

@@ -1,6 +1,6 @@
 import { bankName, useNode } from "../api/node";
 import type { ListedLesson } from "../api/types";
-import { authorName, number, plural, shortProject } from "../format";
+import { number, plural, shortProject, writerName } from "../format";
 import { lessonHref } from "../router";
 import { Ago } from "../ui/Ago";
 import { Badge } from "../ui/Badge";
@@ -53,7 +53,7 @@ export function LessonTable({ lessons, selected, onSelect }: Props) {
               {lesson.project && shortProject(lesson.project)}
             </td>
             <td class="name" title={lesson.author.node}>
-              {authorName(lesson.author)}
+              {writerName(lesson)}
             </td>
             <td>
               <Ago time={lesson.date} />

@@ -31,19 +31,14 @@ fn evidence(evidence: &EvidenceView) -> Vec<String> {
     [authorship(evidence), judgement(evidence)].into_iter().flatten().collect()
 }
 
-/// Whether a model, an agent or the built-in rules wrote the lesson that this evidence teaches.
-pub(super) fn is_machine_written(evidence: &EvidenceView) -> bool {
-    !matches!(Writer::of(evidence), Writer::Unknown | Writer::Person | Writer::Import)
-}
-
 fn authorship(evidence: &EvidenceView) -> Option<String> {
-    let writing = match Writer::of(evidence) {
-        Writer::Unknown => return None,
+    let writing = match Writer::named(&evidence.induced_by) {
+        Writer::Unknown if evidence.attempts == 0 => return None,
         Writer::Grade if evidence.outcome == Outcome::Success => {
             return Some("A grade or a table says that this answer is right.".to_owned());
         }
         Writer::Grade => return Some("No run at that site supports this answer.".to_owned()),
-        Writer::UnnamedLearner => "It was learned".to_owned(),
+        Writer::Unknown => "It was learned".to_owned(),
         Writer::Extractor => "Folklore's built-in extractor learned it".to_owned(),
         Writer::Person => "A person wrote it".to_owned(),
         Writer::Agent => "An agent wrote it".to_owned(),
@@ -124,7 +119,7 @@ mod tests {
             "The model m wrote it from a run. It rests on a correction of the run."
         );
         assert_eq!(said(Outcome::Unknown, 0, ["", "", "person"]), "A person wrote it.");
-        assert_eq!(said(Outcome::Unknown, 0, ["mcp", "", "person"]), "An agent wrote it.");
+        assert_eq!(said(Outcome::Unknown, 0, ["mcp", "", "agent"]), "An agent wrote it.");
         assert_eq!(
             said(Outcome::Unknown, 0, ["", "author:ann", IMPORTED]),
             "It was imported. It was first taught by ann."

@@ -87,6 +87,8 @@ fn headline(RuleChange { id, kind, writing, replaces, restores, status, unapprov
         WriterKind::Agent => "an agent",
         WriterKind::Import => "an import",
         WriterKind::Folklore => "Folklore",
+        WriterKind::Grade => "a grade",
+        WriterKind::Unknown => "an unknown writer",
     };
     let status = match status {
         VersionStatus::Current => " (current)",

@@ -183,14 +183,13 @@ impl ChangeReader<'_> {
     }
 
     pub fn writing(&self, record: &Record) -> api::Writing {
-        let claim = to_claim(record);
-        let (writer, model) = match claim.evidence.as_ref().map(Writer::of) {
+        let (writer, model) = match self.library.writer(record) {
             _ if original(record).is_some() => (WriterKind::Person, None),
-            Some(Writer::Model(name)) => (WriterKind::Model, Some(name.to_owned())),
+            Some(Writer::Model(name)) => (WriterKind::Model, Some(redacted(name))),
             Some(writer) => (writer.kind(), None),
             None => (remover(record.claim()), None),
         };
-        api::Writing { at: claim.at, site: self.names.of(&record.author()), writer, model }
+        api::Writing { at: api::TimeMs(record.fields().at_ms), site: self.names.of(&record.author()), writer, model }
     }
 }
 

@@ -22,7 +22,7 @@ use crate::{
         views::{to_author, to_summary},
     },
     privacy::{personal::PERSONAL_TAG, sanitize::redacted},
-    recall::{Audience, Recipients, examples, review::Parties},
+    recall::{Audience, Recipients, authorship::Writer, examples, review::Parties, rules::evidence_in},
     workspace::project,
 };
 
@@ -39,6 +39,7 @@ struct Row<'a> {
     bank: &'a BankInfo,
     date: TimeMs,
     author: api::Author,
+    writer: api::WriterKind,
 }
 
 /// The rows that were read for a query.
@@ -249,7 +250,8 @@ impl Lessons {
         if let Some(credited) = credited_author(&first) {
             author = api::Author { name: Some(credited), own: false, ..author };
         }
-        Ok(Some(Row { listed, bank, date: TimeMs(first.fields().at_ms), author }))
+        let writer = evidence_in(&first).map_or(Writer::Unknown, |it| Writer::of(it, &listed.lesson.tags)).kind();
+        Ok(Some(Row { listed, bank, date: TimeMs(first.fields().at_ms), author, writer }))
     }
 
     /// The earliest teaching that its author has not taken back, or else any teaching.
@@ -403,13 +405,14 @@ impl Lessons {
     }
 
     fn describe(&self, group: &[Row<'_>], conflicts: &BTreeMap<BankId, Parties>) -> api::ListedLesson {
-        let Row { listed, bank, date, author } = &group[0];
+        let Row { listed, bank, date, author, writer } = &group[0];
         let (helped, hurt) = ratings(group);
         api::ListedLesson {
             summary: to_summary(listed),
             bank: (*bank).into(),
             date: *date,
             author: author.clone(),
+            writer: *writer,
             project: projects(&listed.lesson).next().map(redacted),
             given: self.given(group),
             given_elsewhere: self.given_elsewhere(group),
@@ -475,7 +478,7 @@ fn is_called(author: &api::Author, wanted: &str) -> bool {
     let node = wanted.trim_start_matches('…');
     let name = author.name.as_deref().map(str::to_lowercase);
     let is_name = name.is_some_and(|name| name == lower || name.split([' ', '@']).any(|part| part == lower));
-    let is_self = author.own && ["me", "you"].contains(&lower.as_str());
+    let is_self = author.own && ["me", "you", "this node"].contains(&lower.as_str());
     let is_node = node.len() >= MIN_NODE_CHARS && author.node.contains(node);
     is_name || is_self || is_node
 }

@@ -2,7 +2,6 @@
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
-use folklore_formats::{EXPORTED, IMPORTED};
 use folklore_protocol::{
     AuthorId, BankId, Claim, Evidence, Lesson, LessonId, Outcome,
     results::{Evaluation, Finding, LessonResults},
@@ -13,11 +12,11 @@ use super::Lessons;
 use crate::{
     api::{self, Answer, MAX_TRAIL_SITES, TimeMs},
     banks::names::SiteNames,
-    privacy::sanitize::is_automatic,
     recall::{
         Recipients,
+        authorship::Writer,
         reliance::{self, LessonRecord},
-        results::{FROM_CONVERSATION, FROM_CORRECTION, FROM_PAST_CASES, TIDY_AUTHOR, wording},
+        results::{FROM_CONVERSATION, FROM_CORRECTION, FROM_PAST_CASES, wording},
     },
 };
 
@@ -116,7 +115,7 @@ impl Lessons {
             (
                 0.0,
                 format!(
-                    "{switch}. It is never withheld, because it is a person's word, a pin or a warning about harm."
+                    "{switch}. It is never withheld, because it is a person's word, an import, a pin or a warning about harm."
                 ),
             )
         } else if evaluation.is_stopped() {
@@ -158,7 +157,7 @@ impl Lessons {
         let Some(record) = self.first_teaching(bank, id, &standing)? else { return Ok(None) };
         let Claim::Taught { evidence, .. } = record.claim() else { return Ok(None) };
         let site = names.of(&record.author());
-        let (cause, from_run) = cause(evidence);
+        let (cause, from_run) = cause(evidence, self.ingest.library().writer(&record).unwrap_or(Writer::Unknown));
         Ok(Some(api::LessonOrigin {
             cause,
             from_run,
@@ -202,17 +201,22 @@ fn remedy(
 }
 
 /// What a lesson was learned from, and whether that is a run. No text of its author enters it.
-fn cause(evidence: &Evidence) -> (String, bool) {
+fn cause(evidence: &Evidence, writer: Writer<'_>) -> (String, bool) {
     let has_run = evidence.attempts > 0 || evidence.run_digest.is_some();
     let (cause, from_run) = match evidence.judged_by.as_str() {
-        _ if [IMPORTED, EXPORTED].contains(&evidence.induced_by.as_str()) => ("an import", false),
-        _ if evidence.induced_by == TIDY_AUTHOR => ("a tidy pass", false),
+        _ if writer == Writer::Import => ("an import", false),
+        _ if writer == Writer::Tidy => ("a tidy pass", false),
         FROM_CORRECTION if evidence.attempts <= 1 => ("a corrected run", true),
         FROM_PAST_CASES if evidence.attempts <= 1 => ("an imported case", true),
         FROM_CONVERSATION | "the user" => ("a conversation", true),
         reliance::FROM_VERDICT => ("a failed run", true),
-        _ if !is_automatic(evidence) && evidence.run_digest.is_none() => ("a person", false),
-        _ if !has_run => ("an agent", false),
+        _ if writer == Writer::Person && evidence.run_digest.is_none() => ("a person", false),
+        _ if !has_run => match writer {
+            Writer::Agent => ("an agent", false),
+            Writer::Model(_) => ("a model", false),
+            Writer::Extractor => ("the extractor", false),
+            _ => ("an unknown source", false),
+        },
         _ if evidence.attempts > 1 => return (format!("{} runs", evidence.attempts), true),
         _ if evidence.outcome == Outcome::Failure => ("a failed run", true),
         _ if evidence.outcome == Outcome::Success => ("a successful run", true),

@@ -7,9 +7,8 @@ use std::{collections::BTreeMap, path::Path};
 
 use folklore_protocol::{Evidence, canonical::shorten};
 
-use crate::{api::TimeMs, privacy::sanitize::redacted, workspace::project::read_git};
+use crate::{api::TimeMs, privacy::sanitize::redacted, recall::authorship::FILE_PREFIX, workspace::project::read_git};
 
-const FILE_PREFIX: &str = "file:";
 pub(super) const MAX_AUTHOR_BYTES: usize = 100;
 
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -18,7 +18,7 @@ use crate::{
         readers::{Readers, Source},
         sanitize::{Redactions, redacted},
     },
-    recall::{Approvals, Audience, Eligibility},
+    recall::{Approvals, Audience, Eligibility, authorship::Writer},
     workspace::project,
 };
 
@@ -118,6 +118,7 @@ impl Export<'_> {
             attempts: Some(evidence.attempts),
             agent: redacted(&evidence.agent),
             judged_by: redacted(&evidence.judged_by),
+            writer: Some(Writer::of(evidence, &lesson.tags).kind()),
         });
         Ok(Some(ExportLine::Lesson(Box::new(LessonLine {
             id: Some(shown.id().to_string()),
