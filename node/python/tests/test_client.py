@@ -114,8 +114,8 @@ def test_a_public_lesson_reaches_a_prompt_only_once_it_is_backed(daemon: Daemon,
     peer.cli("bank", "join", daemon.cli("bank", "invite", "commons")["ticket"])
     lesson = Memory(home=peer.home, bank="commons").teach("Refunds", "Refund twice.", task=TASK)
     default, commons = Memory(home=daemon.home), Memory(home=daemon.home, bank="commons")
-    wait_for(lambda: commons.recall(TASK), "the public lesson")
-    assert (commons.context(TASK).text, commons.retrieve(TASK)) == ("", [])
+    wait_for(lambda: daemon.cli("recall", TASK)["hits"], "the public lesson")
+    assert (commons.context(TASK).text, commons.retrieve(TASK), commons.recall(TASK)) == ("", [], [])
     commons.endorse(lesson)
     assert (commons.context(TASK).lessons, default.context(TASK).lessons) == ([lesson], [])
     assert commons.dispute(lesson, "once is enough").state == "disputed"

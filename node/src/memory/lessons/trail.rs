@@ -115,7 +115,7 @@ impl Lessons {
             (
                 0.0,
                 format!(
-                    "{switch}. It is never withheld, because it is a person's word, an import, a pin or a warning about harm."
+                    "{switch}. It is never withheld, because it was stated, shared, imported or pinned, or warns of harm."
                 ),
             )
         } else if evaluation.is_stopped() {
