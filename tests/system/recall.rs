@@ -40,8 +40,9 @@ fn recovery(error: &str, fix: &str) -> Value {
     json!({"kind": "pitfall", "title": fix, "task": error, "content": content, "tags": tags})
 }
 
+/// The ranking, whether or not agents get each lesson.
 fn ids(node: &Node, task: &str, k: usize) -> Vec<String> {
-    let answer = node.recall(&json!({"task": task, "k": k}));
+    let answer = node.recall(&json!({"task": task, "k": k, "include_withheld": true}));
     answer["hits"].as_array().expect("hits").iter().map(|hit| text(&hit["lesson"]["id"])).collect()
 }
 

@@ -126,12 +126,12 @@ impl Shared {
         Self {
             reranker: Arc::new(Reranker::new(parts.home.config().reranking(parts.home.reranks_by_default()))),
             evaluations: EvaluationQueue::open(parts.home.dir()),
+            lineage: approvals.leftovers().lineage.clone(),
             parts,
             ingest,
             approvals,
             episodes,
             teacher,
-            lineage: reflections.lineage(),
             reflections,
             deliveries,
             mailboxes,

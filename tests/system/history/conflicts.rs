@@ -45,7 +45,7 @@ fn rivals_are_given_together_and_marked_until_one_lesson_replaces_both() {
     let mut parties = [at_ann.clone(), at_bob.clone()].map(|id| (id, "rivals".to_owned()));
     parties.sort();
     let advice = owner.advice(PHRASE);
-    for expected in [&limit(200), &limit(50), "CONFLICT with", "is by ann, 2", "is by bob, 2"] {
+    for expected in [&limit(200), &limit(50), "CONFLICT with", "is by ann (agent), 2", "is by bob (agent), 2"] {
         assert!(advice.contains(expected), "{expected}: {advice}");
     }
     for member in [owner, ann, bob] {

@@ -95,7 +95,6 @@ use crate::{
     learning::worker::{Induction, Plan},
     precedents::{CaseId, Origin},
     privacy::sanitize::OperatorText,
-    recall::review::Lineage,
     stats::ended_runs::EndedKind,
 };
 
@@ -129,13 +128,9 @@ impl Reflections {
             corrections: KeptCorrections::new(home),
             author: models.author().cloned(),
         });
-        let known = Arc::new(KnownLessons { ingest: ingest.clone(), teacher, lineage: Arc::default() });
+        let lineage = teacher.approvals().leftovers().lineage.clone();
+        let known = Arc::new(KnownLessons { ingest: ingest.clone(), teacher, lineage });
         Self { intake, queue, known, ingest, episodes, models, erasing: Arc::default() }
-    }
-
-    /// The daemon's one index of replacements.
-    pub fn lineage(&self) -> Arc<Lineage> {
-        self.known.lineage.clone()
     }
 
     /// The configured models for the runs that end on this node.
