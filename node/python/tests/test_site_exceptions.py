@@ -248,12 +248,13 @@ def test_it_outranks_a_rule_that_is_learned_again_until_the_operator_names_that(
     else:
         a.cli("runs", "drop", a.run, "--lessons", "--yes")
     wait_for(lambda: sync(shops) == [], "the rule to go")
-    assert (a.limits(), b.limits()) == ([], [700])
     assert "is gone" in b.notes(exception)
     if how == "erased":
         # Only a person can tell whether the exception repeats the erased text.
         wait_for(lambda: [item for item in b.review() if item.get("erased")], "the exception as a leftover")
+        assert b.limits() == []
         b.cli("endorse", exception)
+    assert (a.limits(), b.limits()) == ([], [700])
 
     a.write(lambda prompt: [rule("A kettle gets a repair once it is over 60 days old.", when=["kettle"])])
     [relearned] = sync(shops)

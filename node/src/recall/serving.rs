@@ -160,7 +160,11 @@ impl Adviser for Holder {
         }
         let stopped = library.stopped(bank, Recipients::OtherNodes).unwrap_or_default();
         Fallbacks::new(library, &self.approvals).refresh();
-        let withheld = [stopped.clone(), library.proposed_ids(bank)].concat();
+        // The member lacks the records that show a leftover, so it cannot hold one itself.
+        let leftovers = self.approvals.leftovers();
+        let is_leftover = |id: &LessonId| leftovers.is_held_for_others(id);
+        let mut withheld = [stopped.clone(), library.proposed_ids(bank)].concat();
+        withheld.extend(leftovers.known().unwrap_or_default().keys().copied().filter(is_leftover));
         search.exclude.extend(&withheld);
         let mut ranking = None;
         let mut leading = Vec::new();
@@ -170,7 +174,7 @@ impl Adviser for Holder {
                 search.project.as_ref().filter(|_| search.is_for_ranking() && library.is_private(bank))
             {
                 let mut ranked = self.ranking(bank, project);
-                ranked.retain(|it| !withheld.contains(&it.id));
+                ranked.retain(|it| !withheld.contains(&it.id) && !is_leftover(&it.id));
                 // The two lists take turns, so that neither crowds the other out of the message.
                 let mut to_cache = self.to_cache(bank, project).into_iter();
                 for candidate in &ranked {
@@ -183,7 +187,7 @@ impl Adviser for Holder {
         }
         let mut found = library.catalogue.serve_search_after(bank, &search, &leading);
         // Rivals are added whatever the search excludes.
-        found.lessons.retain(|(lesson, _)| !withheld.contains(&lesson.id()));
+        found.lessons.retain(|(lesson, _)| !withheld.contains(&lesson.id()) && !is_leftover(&lesson.id()));
         if !search.takes_context {
             return found;
         }
@@ -205,6 +209,9 @@ impl Adviser for Holder {
     fn changed_claims(&self, bank: &BankId, lessons: &[(LessonId, u32)]) -> Vec<(LessonId, u32, Vec<Record>)> {
         let mut pins = self.library.pin_records(bank);
         let changed = |(id, known): &(LessonId, u32)| {
+            if self.approvals.leftovers().is_held_for_others(id) {
+                return Some((*id, SearchHits::UNCACHEABLE, Vec::new()));
+            }
             self.library.changed_lesson(bank, id, *known, pins.remove(id).unwrap_or_default())
         };
         lessons.iter().filter_map(changed).collect()
