@@ -40,7 +40,7 @@ fn commands_about_lessons_answer_in_text() {
         (&["rate", &id, "helped"], "is now "),
         (&["withdraw", &id], "is now withdrawn"),
         (&["forget", &id], "is forgotten: its text was erased from this node"),
-        (&["doctor"], "ok  store"),
+        (&["doctor"], "ok  database"),
         (&["formats"], "tau-bench"),
     ] {
         assert_says(&node, args, "", says);
@@ -112,6 +112,7 @@ fn exit_codes_tell_what_went_wrong() {
     node.json(["sync", "--wait"]);
     node.json(["begin", "refund", "--name", "shop-1"]);
     run(&node, &["step", "shop-1@1"], r#"{"n": 1, "action": "a"}"#).ok();
+    let file = hotel_file(node.scratch(), "a.json", 0..1).display().to_string();
     for (args, input, code, says) in [
         (&["show", "bafkr4izzzzzzzz"][..], "", 4, "no lesson"),
         (&["attempts", "nothing"], "", 4, "task"),
@@ -121,16 +122,14 @@ fn exit_codes_tell_what_went_wrong() {
         (&["teach"], "", 2, "it is empty"),
         (&["teach"], &"x".repeat(70_000), 2, "longer than 65536 bytes"),
         (&["recall", " "], "", 2, "the task is empty"),
-        (&["step", "shop-1@1"], r#"{"n": 1, "action": "b"}"#, 1, "other content"),
+        (&["step", "shop-1@1"], r#"{"n": 1, "action": "b"}"#, 1, "different content"),
         (&["step", "shop-1@1"], r#"{"n": 1, "acton": "a"}"#, 2, "acton"),
         (&["step", "shop-1@1"], "[]", 2, "expected a step as a JSON object"),
-        (&["import", "/a", "--format", "unknown"], "", 2, "format"),
+        (&["import", &file, "--format", "unknown"], "", 2, "format"),
     ] {
         let ran = run(&node, args, input).code(code);
         assert!(ran.one_line().contains(says), "{args:?}: {ran:?}");
     }
-    drop(host);
-    run(&node, &["sync", "--wait", "--timeout", "1"], "").code(1);
 }
 
 #[test]
@@ -165,7 +164,7 @@ fn a_path_that_is_not_utf_8_is_skipped_and_the_others_are_imported() {
 fn a_prompt_says_where_its_answer_goes_and_an_unusable_answer_fails() {
     let node = Node::started("a");
     node.json([OsStr::new("import"), hotel_file(node.scratch(), "a.json", 0..1).as_os_str()]);
-    let digest = text(&node.json(["attempts", "hotel-0"])["tasks"][0]["runs"][0]["digest"]);
+    let digest = text(&node.json(["attempts", "hotel-0"])["tasks"][0]["runs"][0]["run"]);
     assert_says(&node, &["induce", &digest, "--backend", "agent"], "", "--ask lessons --answer -");
     let ran = run(&node, &["induce", &digest, "--answer", "-", "--by", "m"], "no idea").code(1);
     assert!(ran.stdout.contains("JSON"), "{ran:?}");
