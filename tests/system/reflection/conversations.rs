@@ -149,6 +149,56 @@ fn a_reopened_conversation_is_neither_paid_for_nor_counted_twice() {
 }
 
 #[test]
+fn the_assistants_repetition_of_a_lesson_does_not_confirm_it() {
+    let site = Site::new("a");
+    let reflect = |calls: usize| {
+        let agent = Conversation::new(&site.node, "app");
+        meet_stale_theme(&agent);
+        conclude(&agent, &format!("As the team knows: {REFRESH}"));
+        site.reflected(calls);
+        site.published_count()
+    };
+    site.answer(&[add_refresh()]);
+    assert_eq!(reflect(1), 1);
+    site.answer_about("refresh-theme", json!({"quote": "calls the theme manifest stale", "action": "confirm"}));
+    assert_eq!(reflect(2), 1);
+    site.answer_about("refresh-theme", json!({"quote": STALE, "action": "confirm"}));
+    assert_eq!(reflect(3), 2);
+}
+
+#[test]
+fn the_model_is_shown_removed_advice_on_its_subject_and_project_until_that_is_erased() {
+    let site = Site::new("a");
+    let reflect = |project: &str, calls: usize| {
+        let agent = Conversation::new(&site.node, project);
+        meet_stale_theme(&agent);
+        agent.end();
+        site.reflected(calls)
+    };
+    let unrelated = json!({"quote": STALE, "action": "add", "kind": "strategy", "text": "Walruses audit invoices."});
+    site.answer(&[add_refresh(), unrelated]);
+    assert!(!reflect("app", 1).contains("REFUSED BY A PERSON"));
+    site.answer(&[]);
+    let ids = site.node.lesson_ids();
+    assert_eq!(ids.len(), 2);
+    for id in &ids {
+        site.node.run(["withdraw", id, "--reason", "It wipes the sketches."]).ok();
+    }
+
+    let prompt = reflect("app", 2);
+    for part in [REFRESH, "It wipes the sketches.", "is later than this decision", "Do not bring it back"] {
+        assert!(prompt.contains(part), "{part} is not in {prompt}");
+    }
+    assert!(!prompt.contains("Walruses"), "{prompt}");
+    assert!(!reflect("other", 3).contains("REFUSED BY A PERSON"));
+
+    for id in &ids {
+        site.node.run(["forget", id]).ok();
+    }
+    assert!(!reflect("app", 4).contains("REFUSED BY A PERSON"));
+}
+
+#[test]
 fn a_long_conversation_is_covered_whole() {
     let site = Site::new("a");
     let send = |id: usize, kind: serde_json::Value| {

@@ -250,8 +250,8 @@ impl Committer {
             return Ok(None);
         }
         let similar = self.teacher.closest(&source.bank, &source.projects, &note.text, MAX_COMPARED);
-        lesson.counted =
-            similar.iter().map(|known| known.lesson.id()).filter(|id| self.has_counted(input, id)).collect();
+        let proves_nothing = |id: &LessonId| note.is_assistants_word || self.has_counted(input, id);
+        lesson.counted = similar.iter().map(|known| known.lesson.id()).filter(proves_nothing).collect();
         let SupersedeResponse { taught, confirmed, .. } = self.teacher.teach_project(lesson)?;
         let Ok(id) = taught.merged_into.as_ref().unwrap_or(&taught.id).parse::<LessonId>() else { return Ok(None) };
         if taught.state == Some(LessonState::Withdrawn) {

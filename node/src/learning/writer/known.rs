@@ -6,7 +6,7 @@ mod rules;
 use std::{cmp::Reverse, sync::Arc};
 
 use folklore_fixes::tags::{CORRECTION, DECISION, FACT, Tags};
-use folklore_protocol::{BankId, Claim, LessonDraft, LessonId, canonical::shorten};
+use folklore_protocol::{BankId, Claim, Lesson, LessonDraft, LessonId, canonical::shorten};
 use folklore_store::{catalogue::RemoteHits, sameness::Wording};
 
 use super::{
@@ -166,14 +166,18 @@ impl KnownLessons {
         }
     }
 
+    fn may_show(&self, source: &Source, candidate: &Candidate) -> bool {
+        self.ingest.is_same_bank(&source.bank, &candidate.bank) && self.may_show_lesson(source, &candidate.lesson)
+    }
+
     /// The local bank also has personal notes and the lessons of other projects and forks. A model could repeat them in
     /// a lesson that the project's team gets later.
-    fn may_show(&self, source: &Source, candidate: &Candidate) -> bool {
+    fn may_show_lesson(&self, source: &Source, lesson: &Lesson) -> bool {
         let is_local =
             self.ingest.store().banks().iter().any(|bank| bank.id == source.bank && local_bank::is_local(bank));
-        let origin = readers::Source::of_stored(&candidate.lesson, &Readers::ThisNode);
+        let origin = readers::Source::of_stored(lesson, &Readers::ThisNode);
         let is_projects = Readers::Team(vec![source.projects.clone()]).admit(&origin).is_ok();
-        self.ingest.is_same_bank(&source.bank, &candidate.bank) && (is_projects || source.is_private || !is_local)
+        is_projects || source.is_private || !is_local
     }
 
     /// The best match of each query, then the second best of each, and so on.

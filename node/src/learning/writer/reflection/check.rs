@@ -198,6 +198,8 @@ impl Reflection {
             match checker.operation(value) {
                 // A verdict confirms nothing, and that is not worth a second call.
                 Ok(Operation::Confirm(_)) if self.input.source.inquiry.is_some() => {}
+                // Neither does the assistant's repetition of a lesson.
+                Ok(Operation::Confirm(_)) if checker.quotes_only_assistant(value) => {}
                 Ok(operation) if checked.operations.iter().any(|earlier| overlap(earlier, &operation)) => {
                     checked.problems.push(format!("operation {number}: an earlier one is about the same lesson"));
                     checked.lose(value);
@@ -268,6 +270,12 @@ impl Checker<'_> {
             }
             _ => self.reflection.checks.operation(self, &Change { action, value, voices, old }),
         }
+    }
+
+    /// Whether an operation rests on nothing but the assistant's own words, which no grade bears out.
+    fn quotes_only_assistant(&self, operation: &Value) -> bool {
+        let voices = self.voices_of(operation["quote"].as_str().unwrap_or_default()).unwrap_or_default();
+        !self.reflection.input.learns_from_grade() && voices.iter().all(|voice| *voice == Voice::Assistant)
     }
 
     fn replaceable(&self, labels: Vec<String>, voices: &[Voice]) -> Result<Vec<&KnownLesson>, String> {
@@ -385,6 +393,7 @@ impl Checker<'_> {
         let is_plain_merge = old.len() > 1 && written.runs.as_array().is_some_and(Vec::is_empty);
         Ok(Note {
             replaces: old.iter().map(|old| old.id).collect(),
+            is_assistants_word: self.quotes_only_assistant(value),
             disagrees: false,
             reversals: 0,
             runs: if runs.is_empty() && !is_plain_merge { None } else { Some(runs) },

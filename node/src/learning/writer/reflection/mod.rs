@@ -147,6 +147,8 @@ impl Operation {
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct Note {
     pub replaces: Vec<LessonId>,
+    /// It rests only on what the assistant said, so it does not confirm a lesson that it repeats.
+    pub is_assistants_word: bool,
     /// It disputes another site's version. It replaces only this site's former one, and so becomes a rival.
     pub disagrees: bool,
     /// See [`KnownLesson::reversals`].

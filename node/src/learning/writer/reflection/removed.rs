@@ -4,7 +4,7 @@ use folklore_protocol::LessonId;
 
 use crate::learning::{
     render::{WHOLE, quoted, shortened},
-    writer::job_context::ShownRun,
+    writer::{input::JobInput, job_context::ShownRun},
 };
 
 /// The most room for their texts and reasons.
@@ -44,6 +44,20 @@ pub(crate) fn fitting(rules: &[RemovedRule], mut room: usize) -> Vec<RemovedRule
 
 /// `runs` are all those of the prompt.
 pub(crate) fn render(rules: &[RemovedRule], runs: &[ShownRun]) -> String {
+    render_with(rules, |decided_ms| format!("Graded after this decision: {}.", newer_runs(decided_ms, runs)))
+}
+
+/// For a prompt about one conversation, which need not have a grade.
+pub(crate) fn render_for_conversation(rules: &[RemovedRule], input: &JobInput) -> String {
+    let dated_ms = input.source.began_ms.max(input.grade.graded_ms);
+    render_with(rules, |decided_ms| {
+        let order = if dated_ms > decided_ms { "later" } else { "earlier" };
+        format!("The conversation is {order} than this decision.")
+    })
+}
+
+/// `order` says which runs are later than a decision, given its time.
+fn render_with(rules: &[RemovedRule], order: impl Fn(u64) -> String) -> String {
     if rules.is_empty() {
         return String::new();
     }
@@ -57,7 +71,7 @@ pub(crate) fn render(rules: &[RemovedRule], runs: &[ShownRun]) -> String {
         if !rule.reason.is_empty() {
             text += &format!("The person's reason:\n{}", quoted(&rule.reason, WHOLE));
         }
-        text += &format!("Graded after this decision: {}.\n\n", newer_runs(rule.at_ms, runs));
+        text += &format!("{}\n\n", order(rule.at_ms));
     }
     text
 }

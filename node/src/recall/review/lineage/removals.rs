@@ -2,7 +2,7 @@
 //!
 //! An erasure request is no removal, because it also follows the erasure of a run, whose rules are learned again.
 
-use std::{cmp::Reverse, collections::BTreeSet};
+use std::{cell::LazyCell, cmp::Reverse, collections::BTreeSet};
 
 use folklore_protocol::{BankId, Claim, Disclosure, LessonId, Record, Roster, State};
 use folklore_store::example;
@@ -62,18 +62,32 @@ pub(super) fn is_persons_refusal(claim: &Claim) -> bool {
 }
 
 impl Lineage {
-    /// The removals that are in force in any bank, the latest first.
+    /// The removals of rules that are in force in any bank, the latest first.
     pub fn removals(&self, library: &Library) -> Answer<Vec<Removal>> {
+        let catalogue = &library.catalogue;
+        let rules = LazyCell::new(|| BTreeSet::from_iter(catalogue.tagged_ids(&[RULE_TAG])));
+        // A lesson without its text has no tags to go by.
+        self.removals_among(library, |_, id| rules.contains(id) || !catalogue.holds(id))
+    }
+
+    /// Like [`Self::removals`], for all lessons whose text is here, in the banks that `is_wanted` accepts.
+    pub fn removals_of_any_lesson(
+        &self,
+        library: &Library,
+        is_wanted: impl Fn(&BankId) -> bool,
+    ) -> Answer<Vec<Removal>> {
+        self.removals_among(library, |bank, id| is_wanted(bank) && library.catalogue.holds(id))
+    }
+
+    fn removals_among(
+        &self,
+        library: &Library,
+        is_wanted: impl Fn(&BankId, &LessonId) -> bool,
+    ) -> Answer<Vec<Removal>> {
         let mut edges = self.0.lock();
         edges.catch_up(&library.store, library.store.banks(), library.me)?;
-        if edges.refused.is_empty() {
-            return Ok(Vec::new());
-        }
-        let catalogue = &library.catalogue;
-        let rules = BTreeSet::from_iter(catalogue.tagged_ids(&[RULE_TAG]));
         let mut candidates = Vec::from_iter(&edges.refused);
-        // A lesson without its text has no tags to go by.
-        candidates.retain(|((_, id), _)| rules.contains(id) || !catalogue.holds(id));
+        candidates.retain(|((bank, id), _)| is_wanted(bank, id));
         candidates.sort_by_key(|(_, at_ms)| Reverse(**at_ms));
         let mut found = Vec::new();
         for ((bank, id), _) in candidates.into_iter().take(MAX_REMOVALS) {
@@ -97,7 +111,7 @@ impl Lineage {
     /// Notes an erasure by words for [`Self::last_erasure_ms`].
     pub fn note_erased_words(&self, library: &Library, now_ms: u64, has_words: impl Fn(&str) -> bool) -> Answer<()> {
         let mut at_ms = now_ms.max(words_erased_ms(library));
-        for removal in self.removals(library)? {
+        for removal in self.removals_among(library, |_, _| true)? {
             // The clock of the person's node may be ahead.
             if has_words(&removal.reason) {
                 at_ms = at_ms.max(removal.at_ms);

@@ -6,11 +6,12 @@ use folklore_store::catalogue::RemoteHits;
 
 use super::{Conversation, check::LIMITS};
 use crate::{
+    api::Answer,
     learning::writer::{
         input::JobInput,
         known::{KnownLessons, LessonSelection},
         ledger::{self, Ledger},
-        reflection::{KnownLesson, Replaceable},
+        reflection::{KnownLesson, RemovedRule, Replaceable},
         source::{Inquiry, Source},
     },
     privacy::sanitize::is_automatic,
@@ -21,6 +22,10 @@ impl LessonSelection for Conversation {
     fn choose(&self, known: &KnownLessons, input: &JobInput, remote: &RemoteHits) -> Vec<KnownLesson> {
         let candidates = known.candidates(input, remote, Vec::new());
         candidates.iter().map(|it| known.describe(input, it, replaceable(known, input, it))).collect()
+    }
+
+    fn removed(&self, known: &KnownLessons, input: &JobInput) -> Answer<Vec<RemovedRule>> {
+        known.removed_advice(input)
     }
 }
 

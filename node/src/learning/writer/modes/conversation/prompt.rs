@@ -9,7 +9,7 @@ use crate::learning::{
     render::{DETAILS, Detail, PromptBudget, Transcript},
     writer::{
         input::JobInput,
-        reflection::{PASSED, Prompts, RECOVERED, REVISION, Reflection, Sections, runs},
+        reflection::{PASSED, Prompts, RECOVERED, REVISION, Reflection, Sections, removed, runs},
         source::Inquiry,
     },
 };
@@ -21,7 +21,8 @@ const CONTEXT_TOKENS: u64 = 1_000;
 impl Prompts for Conversation {
     fn fit(&self, reflection: &Reflection, budget: PromptBudget) -> Option<(Prompt, Reflection)> {
         let mut shown = reflection.clone();
-        let (prompt, ..) = shown.shrink(reflection.details(), budget, 0, render)?;
+        let (prompt, ..) =
+            shown.shrink(reflection.details(), budget, removed::MAX_BYTES.min(budget.bytes / 8), render)?;
         Some((prompt, shown))
     }
 }
@@ -34,14 +35,15 @@ fn render(reflection: &Reflection, detail: Detail, instructions_bytes: usize) ->
         [only] => runs::render_one(only, &detail, input.shown_reason().is_some()),
         _ => runs::render_attempts(attempts, &detail, false),
     };
+    let about_lessons = if reflection.removed.is_empty() { Vec::new() } else { vec![prompt!("removed")] };
     reflection.assemble(Sections {
         role: ROLE,
         instructions_heading: "INSTRUCTION FILES",
         instructions_bytes,
-        background: String::new(),
+        background: removed::render_for_conversation(&reflection.removed, input),
         about_lesson: |_| String::new(),
         new_runs,
-        question: reflection.question(about_runs(input), Vec::new()),
+        question: reflection.question(about_runs(input), about_lessons),
     })
 }
 
