@@ -9,7 +9,7 @@ mod message;
 mod role;
 mod tool_call;
 
-pub(super) use message::{body, is_result};
+pub(super) use message::{DENIED_OUTPUT, body, function_response, is_result};
 pub(super) use role::Role;
 pub(super) use tool_call::{CALL_IDS, ToolCall};
 

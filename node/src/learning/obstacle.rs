@@ -1,6 +1,6 @@
 //! Tells a run that met an obstacle from one that went smoothly.
 
-use folklore_fixes::failure;
+use folklore_fixes::{failure, is_refused_call};
 use folklore_store::run::Step;
 
 use crate::privacy::sanitize::words::pieces;
@@ -24,7 +24,8 @@ pub(crate) fn has_obstacle(steps: &[Step]) -> bool {
 
 /// A sentence in any language counts if the very same call got another answer later.
 fn was_refused(call: &Step, later: &[&Step]) -> bool {
-    if !is_bare_message(&call.observation) && !call.status().is_failure() {
+    let may_be_error = is_bare_message(&call.observation) || call.status().is_failure();
+    if !may_be_error || is_refused_call(&call.observation) {
         return false;
     }
     let is_plain_refusal = call.status().is_failure() || is_refusal(&call.observation);
@@ -34,13 +35,14 @@ fn was_refused(call: &Step, later: &[&Step]) -> bool {
     })
 }
 
-/// Whether a result is a short sentence, as the bare message of an exception is.
+/// Whether a result is a short sentence, as the bare message of an exception is. A person's refusal is none.
 pub(crate) fn is_bare_message(result: &str) -> bool {
     let result = result.trim();
     result.len() <= MAX_MESSAGE_BYTES
         && !result.starts_with(['{', '[', '<'])
         && !result.contains('\n')
         && result.split_whitespace().count() >= MIN_MESSAGE_WORDS
+        && !is_refused_call(result)
 }
 
 pub(crate) fn is_refusal(result: &str) -> bool {
@@ -66,6 +68,7 @@ mod tests {
             (vec![("close {}", "The ticket is closed."), ("notify {}", "sent")], false),
             (vec![("find {\"n\":1}", "It has been shipped."), ("find {\"n\":2}", "It has been paid.")], false),
             (vec![("pay {\"n\":1}", "That card has expired."), ("pay {\"n\":2}", "paid")], true),
+            (vec![("pay {}", "The tool call was denied."), ("unlock {}", "ok"), ("pay {}", "paid")], false),
             (vec![("pay {}", "Das Konto ist gesperrt."), ("unlock {}", "ok"), ("pay {}", "bezahlt")], true),
         ] {
             let step =

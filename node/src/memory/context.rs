@@ -5,7 +5,7 @@ mod examples;
 use std::{collections::BTreeMap, sync::Arc, time::Instant};
 
 use folklore_fixes::{
-    Analysis, ToolKind,
+    Analysis, ToolKind, is_refused_call,
     step::{StepKind, StepStatus},
     tags::Tags,
 };
@@ -256,7 +256,7 @@ fn advise_on_call(advisor: &mut Advisor<'_>, action: &str, observation: &str, ha
     if !action.is_empty() && !shows_file {
         failure = Some(Analysis::of(action, observation)).filter(|analysis| analysis.as_failure().is_some());
     }
-    if has_failed && failure.is_none() {
+    if has_failed && failure.is_none() && !is_refused_call(observation) {
         failure = Some(Analysis::of_output(observation));
     }
     let call = Call { action, observation, failure: failure.as_ref(), has_shell };

@@ -1,13 +1,11 @@
 //! Reads a fix that the extractor wrote. Only its text says what failed and what to do, also in earlier releases.
 
 use folklore_fixes::{
-    ToolKind,
-    lesson_text::{FixAdvice, FixCondition, leading_code, set_up_script},
-    tags::{RECOVERY, Tags},
+    ToolKind, is_mistaken_error,
+    lesson_text::{FixAdvice, FixCondition, leading_code, rejection_in},
+    tags::{EPISODE, RECOVERY, Tags, UNPROMPTED},
 };
 use folklore_protocol::Lesson;
-
-use crate::privacy::sanitize::words::{is_function_word, pieces};
 
 /// The starts of a remedy that calls another tool.
 const CALLS: [&str; 2] = ["call `", "first call `"];
@@ -15,8 +13,17 @@ const CALLS: [&str; 2] = ["call `", "first call `"];
 const ARGUMENT_CHANGES: [&str; 3] = ["pass `", "pass a smaller `", "write `"];
 /// Programs that print pages, messages, records or files, although their names have no verb that says so.
 const READERS: &str = "curl wget http https xh lynx w3m gh glab jira ssh nc mail psql mysql sqlite3 head tail less jq";
-/// A shorter word occurs in both an error and a command by chance.
-const MIN_WORD_BYTES: usize = 3;
+
+/// The line that a lesson was learned from, if that is no error: a person's refusal of a call, or a test that passed.
+/// Earlier releases have stored such lessons, and their nodes still send them.
+pub(super) fn mistaken_error(lesson: &Lesson) -> Option<&str> {
+    let error = if lesson.tags.fix().is_some() || lesson.tags.has(EPISODE) {
+        FixCondition::parse(&lesson.applies_when)?.error
+    } else {
+        rejection_in(&lesson.content)?
+    };
+    is_mistaken_error(error).then_some(error)
+}
 
 /// The parts of a fix. Those that cannot be read are empty.
 pub(super) struct ExtractedFix<'a> {
@@ -25,6 +32,8 @@ pub(super) struct ExtractedFix<'a> {
     error: &'a str,
     /// Without the diff or caveat that may follow it.
     remedy: &'a str,
+    /// Whether its run is known to have had no output that named the remedy.
+    is_unprompted: bool,
 }
 
 impl<'a> ExtractedFix<'a> {
@@ -37,6 +46,7 @@ impl<'a> ExtractedFix<'a> {
             subject: leading_code(&lesson.applies_when),
             error: FixCondition::parse(&lesson.applies_when).map_or("", |condition| condition.error),
             remedy: FixAdvice::parse(&lesson.content).and_then(|it| it.remedy.lines().next()).unwrap_or_default(),
+            is_unprompted: lesson.tags.has(UNPROMPTED),
         })
     }
 
@@ -65,28 +75,16 @@ impl<'a> ExtractedFix<'a> {
     /// Whether an outsider's text may have posed as the error, and ordered the remedy.
     ///
     /// Any tool may pass such text on, and so does a program that fetches or shows data. Other programs mostly print
-    /// their own messages, so their fixes are suspect only if the remedy takes a word from the error.
+    /// their own messages, so their fixes are suspect only if an output named the remedy, or if that is unknown.
     pub fn may_be_dictated(&self) -> bool {
         let is_unreadable = self.error.is_empty() || self.remedy.is_empty();
-        // Redaction may have taken the very command out of the error.
-        let may_hide_order = self.error.contains('…') && set_up_script(self.remedy).is_some();
-        is_unreadable || may_hide_order || self.is_for_tool() || self.is_for_reader() || self.repeats_error()
+        !self.is_unprompted || is_unreadable || self.is_for_tool() || self.is_for_reader()
     }
 
     fn is_for_reader(&self) -> bool {
         let Some(program) = self.subject.and_then(|command| command.split(' ').next()) else { return false };
         READERS.split(' ').any(|reader| reader == program)
             || matches!(ToolKind::of_tool(program), ToolKind::Read | ToolKind::Search)
-    }
-
-    fn repeats_error(&self) -> bool {
-        let has_word = |text: &str, word: &str| pieces(text).any(|piece| piece.eq_ignore_ascii_case(word));
-        let is_from_error = |word: &str| {
-            let is_telling = word.len() >= MIN_WORD_BYTES && !is_function_word(word);
-            is_telling && has_word(self.error, word) && !has_word(self.subject.unwrap_or_default(), word)
-        };
-        let mut advised = self.code_spans().filter(|(before, _)| !before.ends_with("instead of "));
-        advised.any(|(_, code)| pieces(code).any(is_from_error))
     }
 
     /// The remedy's code spans, each after the words that lead up to it.

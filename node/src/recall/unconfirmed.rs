@@ -2,8 +2,8 @@
 //!
 //! A fetched page can pose as an error and give an order. If one run obeys, the extractor sees a failure and its fix.
 //! Repetition, ratings and grades confirm nothing, because the same page produces those too. So such a fix is
-//! *unconfirmed* until a person or a model has vouched for it. That is decided here and not when the lesson is written,
-//! so it also holds for stored lessons and for those of other nodes.
+//! *unconfirmed* until a person or a model has vouched for it. A fix is suspect unless it shows the opposite, so
+//! this also holds for the lessons of earlier releases.
 
 use folklore_protocol::{BankId, Evidence, Lesson, LessonId, Standing};
 use folklore_store::learn::INDUCED_BY;

@@ -8,7 +8,7 @@ use folklore_fixes::{
 use folklore_protocol::{History, Lesson, LessonId};
 use folklore_store::sameness::wording_tag;
 
-use super::eligibility::Eligibility;
+use super::{eligibility::Eligibility, extracted_fix::mistaken_error};
 use crate::{
     api::{SetAsideReason, TimeMs},
     workspace::notes,
@@ -53,6 +53,9 @@ impl Eligibility<'_> {
     pub(super) fn defect(&self, lesson: &Lesson) -> Option<(SetAsideReason, String)> {
         if let Some(last_day) = self.expired_on(lesson) {
             return Some((SetAsideReason::Expired, last_day.to_owned()));
+        }
+        if let Some(line) = mistaken_error(lesson) {
+            return Some((SetAsideReason::Withdrawn, line.to_owned()));
         }
         let missing = self.audience.missing;
         if !missing.is_empty()

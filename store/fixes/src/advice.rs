@@ -1,7 +1,7 @@
 //! Writes a fix as advice.
 
 use crate::action::Action;
-use crate::fix::{Instruction, Repair, first_code, wording};
+use crate::fix::{Instruction, Repair, first_code, is_unprompted, wording};
 use crate::input::TaskInput;
 use crate::lesson_text::{FixAdvice, FixCondition};
 use crate::shell::is_interpreter;
@@ -32,6 +32,8 @@ pub struct Recovery {
     pub fixed_step: usize,
     /// Whether this run alone shows that the fix is right. Otherwise, other tasks should confirm it first.
     pub is_conclusive: bool,
+    /// Whether the agent found the fix itself. Otherwise an output has named it, and that may be a stranger's order.
+    pub is_unprompted: bool,
 }
 
 impl Recovery {
@@ -71,6 +73,7 @@ impl Recovery {
             failed_step: repair.failed.at,
             fixed_step: repair.retry.at,
             is_conclusive: confidence::is_conclusive(repair, fix, &steps),
+            is_unprompted: is_unprompted(repair, fix),
         }
     }
 }

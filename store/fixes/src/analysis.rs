@@ -46,6 +46,7 @@ impl Analysis {
             && action != Action::Message
             && !has_failure_status(output.start())
             && !did_not_finish(output.start())
+            && !output.is_refusal()
             && !awaits_input(observation);
         let is_doubtful = succeeded
             && action.commands().iter().any(|command| command.hides_status)

@@ -13,6 +13,7 @@ use crate::outcome::{
     Outcome, did_not_finish, is_failed_check, is_launch_error, is_missing_dependency, is_rejected_option,
     is_runtime_bug, is_syntax_error, is_unresolved, ran_tests, shows_failure_of,
 };
+use crate::passed_tests::without_passed_tests;
 use crate::platform::restate;
 use crate::shell::Command;
 use crate::signature::{ErrorSignature, Output};
@@ -114,8 +115,8 @@ pub(crate) fn of_output(raw: &Output<'_>) -> Vec<Cause> {
 pub(crate) fn of_step(action: &Action, raw: &Output<'_>, outcome: &Outcome) -> Vec<Cause> {
     let start = raw.start();
     let has_status = has_failure_status(start);
-    let is_refused = *outcome == Outcome::Unknown && did_not_finish(start) && !is_guard(start);
-    if *action == Action::Message || is_refused {
+    let was_stopped = *outcome == Outcome::Unknown && did_not_finish(start) && !is_guard(start);
+    if *action == Action::Message || was_stopped || raw.is_refusal() {
         return Vec::new();
     }
     let commands = action.commands();
@@ -139,11 +140,15 @@ pub(crate) fn of_step(action: &Action, raw: &Output<'_>, outcome: &Outcome) -> V
         _ if hides_status => own_message().into_iter().collect(),
         _ => Vec::new(),
     };
-    errors.iter().map(|error| Cause::of_error(error, classify(action, error, &output))).collect()
+    errors.iter().map(|error| Cause::of_error(error, classify(action, error, &output, raw))).collect()
 }
 
-/// The output without colours, carriage returns and its exit code. The markup of clients stays.
+/// The output without colours, carriage returns, its exit code and the tests that passed. The markup of clients stays.
 fn plain(output: &str) -> String {
+    without_passed_tests(&without_colours(output)).into_owned()
+}
+
+fn without_colours(output: &str) -> String {
     regex!(r"\x1b\[[0-9;]*[A-Za-z]").replace_all(without_exit_code(output), "").replace("\r\n", "\n")
 }
 
@@ -209,11 +214,11 @@ fn failed_tests(output: &str) -> Option<ErrorSignature> {
     Some(ErrorSignature::from_line(report.as_str().to_owned()))
 }
 
-fn classify(action: &Action, error: &ErrorSignature, output: &str) -> CauseKind {
+fn classify(action: &Action, error: &ErrorSignature, output: &str, raw: &Output<'_>) -> CauseKind {
     let line = error.line();
     let is_compiler = regex!(r"\.\w+[:(][0-9]+[:,)]|error( TS|\[E)[0-9]").is_match(line)
         || regex!(r"(?m)^\S+\.\w+:[0-9]+:[0-9]+: ").is_match(output);
-    let is_test_run = ran_tests(output) || failed_tests(output).is_some();
+    let is_test_run = ran_tests(&without_colours(raw.text)) || failed_tests(output).is_some();
     if is_slip(action, error, output) {
         CauseKind::Slip
     } else if is_failed_check(error) || output.contains("--- FAIL") {

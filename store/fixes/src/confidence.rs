@@ -6,6 +6,7 @@
 
 use crate::action::{Action, ToolKind};
 use crate::applied::applies_fix;
+use crate::error_line::is_stack_frame;
 use crate::fix::{Attempt, Basis, Instruction, Kind, Repair, reached_goal};
 use crate::goal::runs_tests;
 use crate::outcome::{Outcome, has_complaint, is_launch_error, is_unresolved};
@@ -48,7 +49,6 @@ fn is_plain_experiment(repair: &Repair<'_>, fix: &[Instruction]) -> bool {
     let is_task_value =
         |word: &str| regex!(r"[/#]|\w\.[A-Za-z_]").is_match(word) && !word.starts_with("./") && !repair.suggests(word);
     let names_file = |command: &Command| command.operands().any(|word| word.contains('/'));
-    let is_stack_frame = |line: &str| regex!(r#"^\s+(at |File ")"#).is_match(line);
     let lines = repair.output().lines().filter(|line| !line.trim().is_empty() && !is_stack_frame(line)).count();
     repair.retry.at - repair.failed.at <= MAX_EXPERIMENT_STEPS
         && is_single(repair.failed)

@@ -1,5 +1,6 @@
 //! Finds the lines of tool output that state an error.
 
+use crate::passed_tests::without_passed_tests;
 use crate::platform::MARK;
 use crate::text::head;
 
@@ -41,6 +42,7 @@ pub(crate) fn plain(output: &str) -> String {
 ///
 /// The last exception is the one that ended the program. The first diagnostic is the cause of those that follow.
 pub(crate) fn error_lines(plain: &str) -> Vec<(Confidence, String)> {
+    let plain = without_passed_tests(plain);
     let lines: Vec<&str> =
         plain.split('\n').map(|line| head(line, MAX_LINE_CHARS)).filter(|line| !line.trim().is_empty()).collect();
     let mut found = Vec::new();
@@ -101,6 +103,10 @@ fn without_log_prefix(line: &str) -> &str {
     let line = line.trim_start_matches(MARK).trim();
     let prefix = regex!(r"^(E\s{2,}|(Output|Stdout|Stderr): |\[?[0-9]{4}[-/][0-9/T :.,+Z-]{12,}\]?\s*)").find(line);
     &line[prefix.map_or(0, |prefix| prefix.end())..]
+}
+
+pub(crate) fn is_stack_frame(line: &str) -> bool {
+    regex!(r#"^\s+(at |File ")"#).is_match(line)
 }
 
 fn is_exception(line: &str) -> bool {

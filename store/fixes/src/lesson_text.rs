@@ -12,6 +12,7 @@
 //! | content of a user's rule | `A user's standing rule: RULE` |
 //! | condition with an example | `CONDITION For example: REQUEST` |
 //! | content about a declined request | `ADVICE, with this reason: "REASON"` |
+//! | content about a rejected call | `` `TOOL` can be rejected with "ERROR". `` |
 //! | evidence in the content | a line that starts with `Seen: ` or `Judged a ` |
 //! | reason of a withdrawal | `superseded by ID` |
 
@@ -35,6 +36,7 @@ const SET_UP_START: &str = "first run `";
 const RULE_START: &str = "A user's standing rule: ";
 const BEFORE_EXAMPLE: &str = " For example: ";
 const BEFORE_REASON: &str = ", with this reason: ";
+const BEFORE_REJECTION: &str = "` can be rejected with \"";
 const BEFORE_SUCCESSOR: &str = "superseded by ";
 
 /// The `applies_when` of a fix.
@@ -173,6 +175,17 @@ pub fn before_reason(content: &str) -> Option<&str> {
     content.split_once(BEFORE_REASON).map(|(advice, _)| advice)
 }
 
+/// The sentence that says with which error a tool may reject a call.
+pub fn rejection(tool: &str, error: &str) -> String {
+    format!("`{tool}{BEFORE_REJECTION}{error}\".")
+}
+
+/// The error of the first [`rejection`] in a lesson's content.
+pub fn rejection_in(content: &str) -> Option<&str> {
+    let (_, rest) = content.split_once(BEFORE_REJECTION)?;
+    rest.split_once("\".").map(|(error, _)| error)
+}
+
 /// Whether a line of a lesson's content cites its run instead of giving advice.
 pub fn is_evidence(line: &str) -> bool {
     line.starts_with(PROOF_LINE) || line.starts_with(JUDGED_LINE)
@@ -221,6 +234,7 @@ mod tests {
         assert_eq!(rule_in(&standing_rule("Use pnpm.")), Some("Use pnpm."));
         assert_eq!(before_example(&with_example("An order is late.", "Where is it?")), Some("An order is late."));
         assert_eq!(before_reason(&with_reason("Decline", "It cannot be changed.")), Some("Decline"));
+        assert_eq!(rejection_in(&rejection("refund", "The order is closed.")), Some("The order is closed."));
         assert_eq!(successor_in(&superseded_by(7)), Some(7_u32));
     }
 
@@ -232,6 +246,7 @@ mod tests {
             (standing_rule("R"), "A user's standing rule: R"),
             (with_example("C.", "R"), "C. For example: R"),
             (with_reason("A", "R"), "A, with this reason: \"R\""),
+            (rejection("T", "E"), "`T` can be rejected with \"E\"."),
             (superseded_by("ID"), "superseded by ID"),
         ] {
             assert_eq!(rendered, stored);

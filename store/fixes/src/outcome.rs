@@ -3,6 +3,8 @@
 use crate::action::{Action, Call, ToolKind};
 use crate::error_line::{ends_with_traceback, plain};
 use crate::goal::runs_tests;
+use crate::passed_tests::{is_passed_test, without_passed_tests};
+use crate::refusal::is_refused_call;
 use crate::shell::Command;
 use crate::signature::{ErrorSignature, Output};
 use crate::status::{has_failure_status, starts_with_error};
@@ -23,11 +25,16 @@ pub fn failure(action: &str, observation: &str) -> Option<ErrorSignature> {
     Outcome::of(&Action::parse(action), &Output::new(observation)).error()
 }
 
+/// Whether a line that an earlier release took for an error is a person's refusal, or reports a test that passed.
+pub fn is_mistaken_error(line: &str) -> bool {
+    is_refused_call(line) || is_passed_test(line)
+}
+
 impl Outcome {
     pub fn of(action: &Action, output: &Output<'_>) -> Self {
         let start = output.start();
         let observation = output.text;
-        if *action == Action::Message || did_not_finish(start) || awaits_input(observation) {
+        if *action == Action::Message || did_not_finish(start) || output.is_refusal() || awaits_input(observation) {
             return Self::Unknown;
         }
         let only_looks = matches!(action, Action::Shell(commands)
@@ -127,7 +134,8 @@ fn ends_with_pass(output: &str) -> bool {
 }
 
 fn reports_failures(output: &str) -> bool {
-    regex!(r"FAIL|\b[1-9][0-9]* (fail|error)|(?im:\b(fail(ed|ures)?|errors):? +[1-9][0-9]*(,|$))").is_match(output)
+    regex!(r"FAIL|\b[1-9][0-9]* (fail|error)|(?im:\b(fail(ed|ures)?|errors):? +[1-9][0-9]*(,|$))")
+        .is_match(&without_passed_tests(&plain(output)))
 }
 
 /// A check ran and found a wrong result. The change that makes it pass is the task's own work.

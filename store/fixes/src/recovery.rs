@@ -29,8 +29,13 @@ pub fn recoveries(task: &str, steps: &[Step<'_>]) -> Vec<Recovery> {
             |other: &&mut Recovery| other.error_tag == recovery.error_tag && other.fix_tag == recovery.fix_tag;
         match found.iter_mut().find(is_same) {
             None => found.push(recovery),
-            Some(earlier) if recovery.is_conclusive && !earlier.is_conclusive => *earlier = recovery,
-            Some(_) => {}
+            Some(earlier) => {
+                let is_unprompted = earlier.is_unprompted && recovery.is_unprompted;
+                if recovery.is_conclusive && !earlier.is_conclusive {
+                    *earlier = recovery;
+                }
+                earlier.is_unprompted = is_unprompted;
+            }
         }
     }
     found

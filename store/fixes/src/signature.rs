@@ -10,6 +10,7 @@ use crate::error_tag;
 use crate::json_error::JsonError;
 use crate::lesson_text::HIDDEN_ERROR;
 use crate::platform::restate;
+use crate::refusal::is_refused_call;
 use crate::status::{has_failure_status, starts_with_error};
 use crate::step::without_exit_code;
 use crate::text::{among, basename, has_extension, head, mentions};
@@ -64,16 +65,22 @@ pub(crate) struct Output<'a> {
     /// The confidence of the best line, and the errors.
     parsed: OnceCell<(Confidence, Vec<ErrorSignature>)>,
     json_error: OnceCell<Option<JsonError>>,
+    is_refusal: OnceCell<bool>,
 }
 
 impl<'a> Output<'a> {
     pub fn new(text: &'a str) -> Self {
-        Self { text, parsed: OnceCell::new(), json_error: OnceCell::new() }
+        Self { text, parsed: OnceCell::new(), json_error: OnceCell::new(), is_refusal: OnceCell::new() }
     }
 
     /// The start of the output, where clients put the status.
     pub fn start(&self) -> &'a str {
         head(self.text.trim_start(), 300)
+    }
+
+    /// Whether a person did not allow the call.
+    pub fn is_refusal(&self) -> bool {
+        *self.is_refusal.get_or_init(|| is_refused_call(self.text))
     }
 
     /// The first few distinct errors that lines clearly state.

@@ -4,6 +4,8 @@
 pub const RECOVERY: &str = "recovery";
 /// Marks a recovery draft whose run leaves doubt. A node teaches it, without this tag, once other tasks confirm it.
 pub const UNCONFIRMED: &str = "unconfirmed";
+/// Marks a recovery whose remedy no output of its run had named. Releases up to 0.1.7 did not check that.
+pub const UNPROMPTED: &str = "unprompted";
 /// Marks a standing correction from a user.
 pub const CORRECTION: &str = "correction";
 /// Followed by the hash of a normalised error line.

@@ -6,6 +6,7 @@
 use crate::action::Action;
 use crate::error_line::plain;
 use crate::lesson_text::{FixCondition, leading_code};
+use crate::refusal::is_refused_call;
 use crate::signature::{ErrorSignature, Output};
 use crate::wrapper::{Wrapped, is_same_tool};
 
@@ -49,6 +50,9 @@ impl ToolError {
     }
 
     fn parse(tool: Option<&str>, output: &str, is_marked: bool) -> Option<Self> {
+        if is_refused_call(output) {
+            return None;
+        }
         let output = plain(output);
         if let Some(tool) = tool
             && is_marked

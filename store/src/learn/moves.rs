@@ -2,7 +2,7 @@
 
 use crate::run::Step;
 use folklore_fixes::step::{StepStatus, message_words};
-use folklore_fixes::{ErrorSignature, ToolKind};
+use folklore_fixes::{ErrorSignature, ToolKind, is_refused_call};
 use serde_json::{Map, Value};
 
 /// A step's parsed action.
@@ -108,6 +108,9 @@ pub fn effect(tool: &str) -> Effect {
 /// Teaching it otherwise would change which steps get error tags.
 #[must_use]
 pub fn error_line(observation: &str) -> Option<&str> {
+    if is_refused_call(observation) {
+        return None;
+    }
     let text = observation.trim_start();
     let failed = StepStatus::of(text).is_failure();
     let first = text.lines().next().unwrap_or_default();
@@ -264,7 +267,10 @@ pub fn is_path(word: &str) -> bool {
 #[must_use]
 pub fn went_through(step: &Step) -> bool {
     let status = step.status();
-    !status.is_failure() && status != StepStatus::Running && error_line(&step.observation).is_none()
+    !status.is_failure()
+        && status != StepStatus::Running
+        && !is_refused_call(&step.observation)
+        && error_line(&step.observation).is_none()
 }
 
 #[cfg(test)]
@@ -297,6 +303,7 @@ mod tests {
     fn the_line_that_says_what_went_wrong_is_found() {
         assert_eq!(error_line("Error: payment does not add up\nmore"), Some("Error: payment does not add up"));
         assert_eq!(error_line("fine"), None);
+        assert_eq!(error_line(r#"{"error": "This tool call is rejected."}"#), None);
         assert_eq!(error_line("{\"status\": \"no error\"}"), None);
         let trace = "Traceback (most recent call last):\n  File \"a.py\", line 3\nValueError: bad\n";
         assert_eq!(error_line(trace), Some("ValueError: bad"));

@@ -47,6 +47,9 @@ fn of_recovery(recovery: Recovery) -> LessonDraft {
     if !recovery.is_conclusive {
         tags.push(tags::UNCONFIRMED.to_owned());
     }
+    if recovery.is_unprompted {
+        tags.push(tags::UNPROMPTED.to_owned());
+    }
     LessonDraft {
         kind: LessonKind::Pitfall,
         title: shorten(&one_line(&recovery.title), MAX_TITLE_BYTES),

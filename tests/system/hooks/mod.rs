@@ -29,6 +29,7 @@ mod scope;
 mod sharing;
 mod similar;
 mod slow_disk;
+mod stored_fixes;
 pub mod triggers;
 mod unasked;
 pub(crate) mod unattended;

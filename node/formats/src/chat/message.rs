@@ -12,6 +12,8 @@ use serde_json::Value;
 const OWN_RESULTS: [&str; 3] = ["result", "output", "error"];
 /// The result that the OpenAI Agents SDK gives a call that the user has rejected.
 const NOT_APPROVED: &str = "Tool execution was not approved.";
+/// The type that the Vercel AI SDK gives the output of such a call.
+pub(crate) const DENIED_OUTPUT: &str = "execution-denied";
 
 /// A message without LangChain's serialisation wrapper.
 pub(crate) fn body(message: &Value) -> &Value {
@@ -24,7 +26,7 @@ pub(crate) fn is_result(part: &Value) -> bool {
         || function_response(part).is_object()
 }
 
-fn function_response(part: &Value) -> &Value {
+pub(crate) fn function_response(part: &Value) -> &Value {
     field(part, &["functionResponse", "function_response"])
 }
 
@@ -202,7 +204,7 @@ impl Chat {
         } else {
             (part, field(part, &["content", "output", "response", "result"]), part["is_error"] == true)
         };
-        if *result == NOT_APPROVED {
+        if *result == NOT_APPROVED || result["type"] == DENIED_OUTPUT {
             return self.refused(string(part, &CALL_IDS));
         }
         self.result(string(part, &CALL_IDS), string(part, &["name"]), result, failed);

@@ -88,6 +88,38 @@ fn a_call_that_waits_for_approval_or_was_rejected_is_no_success() {
 }
 
 #[test]
+fn a_typed_refusal_is_a_call_that_never_ran_whatever_its_words() {
+    let reason = "Error: not before Monday";
+    let vercel = json!({"messages": [
+        {"role": "user", "content": "Ship it."},
+        {"role": "assistant", "content": [
+            {"type": "tool-call", "toolCallId": "a", "toolName": "ship_order", "input": {"order": 12}},
+        ]},
+        {"role": "tool", "content": [
+            {"type": "tool-result", "toolCallId": "a", "output": {"type": "execution-denied", "reason": reason}},
+        ]},
+    ]});
+    assert_eq!(steps_of(&vercel), [["", ""]]);
+
+    let adk = |answer: Value| {
+        let event = |role: &str, part: Value| json!({"content": {"role": role, "parts": [part]}});
+        let call = json!({"id": "a", "name": "ship_order", "args": {"order": 12}});
+        let name = "adk_request_confirmation";
+        json!({"id": "s", "appName": "yard", "events": [
+            event("user", json!({"text": "Ship it."})),
+            event("model", json!({"functionCall": call})),
+            event("model", json!({"functionCall": {"id": "b", "name": name, "args": {"originalFunctionCall": call}}})),
+            event("user", json!({"functionResponse": {"id": "b", "name": name, "response": answer}})),
+            event("user", json!({"functionResponse": {"id": "a", "name": "ship_order", "response": {"error": reason}}})),
+        ]})
+    };
+    for answer in [json!({"confirmed": false}), json!({"response": r#"{"confirmed": false}"#})] {
+        assert_eq!(steps_of(&adk(answer)), [["", ""]]);
+    }
+    assert_eq!(steps_of(&adk(json!({"confirmed": true}))), [[SHIP.to_owned(), format!("{FAILED}\n{reason}")]]);
+}
+
+#[test]
 fn results_inside_their_calls_come_before_the_reply() {
     let calls = json!([
         {"name": "ship_order", "arguments": {"order": 12}, "result": null, "error": "no label"},

@@ -6,12 +6,14 @@ mod command;
 mod confounder;
 mod diff;
 mod file;
+mod origin;
 mod remedy;
 mod setup;
 mod transfer;
 
 pub(crate) use clause::{Clause, Verb};
 pub(crate) use diff::is_import;
+pub(crate) use origin::is_unprompted;
 pub(crate) use setup::install;
 
 use crate::action::Action;

@@ -7,7 +7,7 @@ use crate::learn::draft::Advice;
 use crate::learn::moves::{Effect, error_line};
 use crate::learn::quote::sentences;
 use crate::learn::verdict::differences;
-use folklore_fixes::lesson_text::with_reason;
+use folklore_fixes::lesson_text::{self, with_reason};
 use folklore_protocol::LessonKind;
 
 /// Length of a quoted restriction.
@@ -54,8 +54,7 @@ fn rejection(call: &Call<'_>, reference: Option<&Reference<'_>>) -> Option<Advic
     }
     let tool = call.tool;
     let title = format!("Before `{tool}`, rule out \"{rule}\"");
-    let mut line =
-        format!("`{tool}` can be rejected with \"{rule}\". Check for that before calling it or promising a result.");
+    let mut line = lesson_text::rejection(tool, &rule) + " Check for that before calling it or promising a result.";
     let mut calls = vec![call];
     if let Some(reference) = reference {
         if let Some(due) = reference.calls_of(tool).next() {
