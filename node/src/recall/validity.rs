@@ -55,7 +55,7 @@ impl Eligibility<'_> {
             return Some((SetAsideReason::Expired, last_day.to_owned()));
         }
         if let Some(line) = mistaken_error(lesson) {
-            return Some((SetAsideReason::Withdrawn, line.to_owned()));
+            return Some((SetAsideReason::OutOfScope, format!("a result that is no error: {line}")));
         }
         let missing = self.audience.missing;
         if !missing.is_empty()
