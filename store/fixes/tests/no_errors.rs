@@ -1,6 +1,6 @@
 //! Invented results that look like errors and are none: a person's refusal, and what passing tests print.
 
-use folklore_fixes::{Analysis, Step, causes, episodes, failure, is_mistaken_error, is_refused_call, recoveries};
+use folklore_fixes::{Analysis, causes, episodes, failure, is_mistaken_error, is_refused_call, recoveries, step::Step};
 
 const CALL: &str = r#"fire_kiln {"id":12}"#;
 const REAL: &str = "error: the glaze table is missing";
