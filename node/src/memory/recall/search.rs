@@ -62,7 +62,7 @@ impl Withheld {
             Status::Stopped => format!("its results have stopped it, as `folklore show {id}` explains"),
             Status::Held(danger) => format!("it is held for a person's review, because it {danger}"),
             Status::Untrusted => "it is disputed, or no trusted member backs it".to_owned(),
-            Status::Invalid | Status::Repeated => "it has expired or has been replaced".to_owned(),
+            Status::Invalid | Status::Repeated => "it has expired, has been replaced, or fixes no real error".to_owned(),
             Status::Eligible => return format!("lesson {id} matches, but is unconfirmed and comes only at its error"),
         };
         format!("lesson {id} matches, but no agent gets it: {reason}")

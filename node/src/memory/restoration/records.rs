@@ -207,8 +207,8 @@ mod tests {
         with_services(|services| {
             let bank = services.banks.resolve(None).unwrap();
             let lesson = json!({"kind": "strategy", "title": "Shipping", "content": "Ship parcels by rail."});
-            let taught = services.lessons.commit(&bank, serde_json::from_value(lesson).unwrap()).unwrap();
-            let part = services.lessons.resolve(&taught.id).unwrap();
+            let taught = services.lessons.teach(None, serde_json::from_value(lesson).unwrap()).unwrap();
+            let part = services.lessons.resolve(&taught.taught.id).unwrap();
             let follow_plan = || {
                 let step =
                     Step { bank: bank.id, restored: vec![part], ended: Vec::new(), winner: None, is_overruling: true };
