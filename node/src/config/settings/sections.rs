@@ -40,8 +40,8 @@ section! {
         /// Give agents the held lessons that a [curator has approved](../concepts/banks.md#pins-and-approvals), in every
         /// private bank of this node. The `fleet` commands set it in a home that they create.
         pub accept_approvals: bool,
-        /// Publish how often runs passed with each lesson in public banks too, and take part in their
-        /// [trials](../concepts/results.md). Anyone can read these counts.
+        /// In public banks too, publish how often runs passed with each lesson, rate the fixes that agents apply, and
+        /// take part in [trials](../concepts/results.md). Anyone can read these counts and ratings.
         pub share_results: bool,
     }
 }
