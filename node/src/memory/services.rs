@@ -44,7 +44,8 @@ use crate::{
         Approvals,
         deliveries::Deliveries,
         embedders::Embedders,
-        review::{Conflicts, Lineage, Review},
+        lineage::Lineage,
+        review::{Conflicts, Review},
         serving::Holder,
     },
     sharing::{

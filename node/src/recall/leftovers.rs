@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use super::{
     Library,
     coauthors::copy_request,
-    review::lineage::{Lineage, Versions},
+    lineage::{Lineage, Versions},
     rules::{Loss, evidence_in, is_writers, restored_from},
 };
 use crate::{

@@ -54,6 +54,7 @@ pub(crate) mod kind_of_work;
 pub(crate) mod leftovers;
 mod lesson_use;
 mod library;
+pub(crate) mod lineage;
 mod local_pins;
 mod matcher;
 mod neighbor_cache;

@@ -5,7 +5,6 @@ mod contenders;
 mod examples;
 mod exceptions;
 mod leftovers;
-pub(super) mod lineage;
 mod mentions;
 mod suspects;
 
@@ -18,11 +17,8 @@ use std::{
 use folklore_protocol::{Assessment, AuthorId, LessonId, State, Vote, results::Evaluation};
 use folklore_store::storage::bank::BankInfo;
 
+pub(crate) use self::conflicts::{Conflicts, Parties};
 use self::{conflicts::Party, examples::Doubt, exceptions::SharedRule};
-pub(crate) use self::{
-    conflicts::{Conflicts, Parties},
-    lineage::{Lineage, Removal, Restoration},
-};
 use crate::{
     api::{self, Answer, ApiError, CONTRIBUTION_TAG, ConflictKind, Span, short_id},
     banks::{
@@ -36,6 +32,7 @@ use crate::{
         examples::corrected::ScanAge,
         fallbacks::Fallbacks,
         leftovers::{Leftover, LeftoverMap},
+        lineage::Lineage,
         proposals::Proposal,
         reliance,
         results::wording,

@@ -21,8 +21,9 @@ use crate::{
     learning::{ingest::Ingest, teaching::Teacher},
     privacy::readers::{self, Readers},
     recall::{
-        Audience, Candidate, redacted,
-        review::Lineage,
+        Audience, Candidate,
+        lineage::Lineage,
+        redacted,
         rules::{RULE_TAG, reversals_of, track_of},
         support, triggers,
     },

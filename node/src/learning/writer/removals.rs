@@ -16,7 +16,7 @@ use crate::{
     api::Answer,
     learning::ingest::WaitingLesson,
     recall::{
-        review::Removal,
+        lineage::Removal,
         rules::{RULE_TAG, written_ms},
     },
 };

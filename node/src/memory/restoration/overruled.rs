@@ -12,7 +12,7 @@ use super::{
 use crate::{
     api::{self, Answer},
     memory::Services,
-    recall::{Candidate, results::may_be_persons_word, review::Restoration},
+    recall::{Candidate, lineage::Restoration, results::may_be_persons_word},
 };
 
 /// Ends the rewrites that lose to a removal, or to a restoration if this node has made either of the two.

@@ -10,8 +10,8 @@ use crate::{
     memory::Services,
     privacy::sanitize::is_automatic,
     recall::{
+        lineage::Restoration,
         proposals::proposal_tag,
-        review::Restoration,
         rules::{evidence_in, written_ms},
     },
 };

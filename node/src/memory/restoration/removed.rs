@@ -11,7 +11,7 @@ use super::plan::Planner;
 use crate::{
     api::Answer,
     memory::Services,
-    recall::{Recipients, retraction::BUILT_ON_REMOVED, review::Removal, rules::evidence_in},
+    recall::{Recipients, lineage::Removal, retraction::BUILT_ON_REMOVED, rules::evidence_in},
 };
 
 /// Earlier releases let such a rewrite stand, and an upgrade must not change rules that have long been in use.

@@ -20,7 +20,7 @@ use crate::{
             support::has_other_use,
         },
     },
-    recall::{review::Restoration, rules::written_ms},
+    recall::{lineage::Restoration, rules::written_ms},
 };
 
 /// The agents that a rule is for.

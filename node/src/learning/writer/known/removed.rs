@@ -12,7 +12,7 @@ use super::KnownLessons;
 use crate::{
     api::Answer,
     learning::writer::{input::JobInput, reflection::RemovedRule},
-    recall::{redacted, review::Removal},
+    recall::{lineage::Removal, redacted},
 };
 
 const MAX_REMOVED: usize = 12;
