@@ -24,7 +24,7 @@ pub(crate) use self::{
     stated::StatedScope,
 };
 use crate::{
-    api::{Answer, ApiError, short_id},
+    api::{ApiError, ApiResult, short_id},
     packages::{PACKAGE_LINE, PACKAGE_TAG, PackageVersions, package_of},
     privacy::personal::is_personal,
 };
@@ -161,12 +161,12 @@ pub(crate) fn own_not_when(lesson: &LessonDraft) -> String {
 
 /// Limits a lesson to these patterns, in place of any that it had. None, or one that matches everything, lifts the
 /// limit. After an error the lesson is unchanged.
-pub(crate) fn set_paths(lesson: &mut LessonDraft, patterns: &[String]) -> Answer<()> {
+pub(crate) fn set_paths(lesson: &mut LessonDraft, patterns: &[String]) -> ApiResult<()> {
     let texts: Vec<&str> = patterns.iter().flat_map(|it| split_patterns(it)).take(MAX_PATTERNS + 1).collect();
     if texts.len() > MAX_PATTERNS {
         return Err(ApiError::bad_request(format!("a lesson takes at most {MAX_PATTERNS} paths: name their folder")));
     }
-    let mut paths = texts.into_iter().map(PathPattern::parse).collect::<Answer<Vec<_>>>()?;
+    let mut paths = texts.into_iter().map(PathPattern::parse).collect::<ApiResult<Vec<_>>>()?;
     paths.sort_by(|one, other| one.as_str().cmp(other.as_str()));
     paths.dedup();
     let is_limited = !paths.is_empty() && !paths.iter().any(PathPattern::matches_everything);
@@ -178,7 +178,7 @@ pub(crate) fn set_paths(lesson: &mut LessonDraft, patterns: &[String]) -> Answer
     Ok(())
 }
 
-pub(crate) fn set_os(lesson: &mut LessonDraft, os: Option<Os>) -> Answer<()> {
+pub(crate) fn set_os(lesson: &mut LessonDraft, os: Option<Os>) -> ApiResult<()> {
     set_line(lesson, OS_LINE, os.map(|os| os.to_string()))?;
     lesson.tags.retain(|tag| !tag.starts_with(OS_PREFIX));
     if let Some(os) = os {
@@ -187,7 +187,7 @@ pub(crate) fn set_os(lesson: &mut LessonDraft, os: Option<Os>) -> Answer<()> {
     Ok(())
 }
 
-pub(crate) fn set_package(lesson: &mut LessonDraft, package: Option<&PackageVersions>) -> Answer<()> {
+pub(crate) fn set_package(lesson: &mut LessonDraft, package: Option<&PackageVersions>) -> ApiResult<()> {
     set_line(lesson, PACKAGE_LINE, package.map(|package| format!("{package}`")))?;
     lesson.tags.retain(|tag| tag != PACKAGE_TAG);
     if package.is_some() {
@@ -197,7 +197,7 @@ pub(crate) fn set_package(lesson: &mut LessonDraft, package: Option<&PackageVers
 }
 
 /// Replaces or removes the line of `not_when` that begins with `start`.
-fn set_line(lesson: &mut LessonDraft, start: &str, value: Option<String>) -> Answer<()> {
+fn set_line(lesson: &mut LessonDraft, start: &str, value: Option<String>) -> ApiResult<()> {
     let line = value.map(|value| format!("{start}{value}"));
     let kept = lesson.not_when.lines().filter(|line| !line.starts_with(start));
     let mut lines: Vec<&str> = kept.chain(line.as_deref()).collect();

@@ -49,7 +49,7 @@ pub enum Admission {
 
 /// One peer's response to a lesson query.
 #[derive(Debug, Clone)]
-pub struct Answer {
+pub struct PeerAnswer {
     /// The responding peer.
     pub peer: AuthorId,
     /// Records with bodies; nothing in them is verified yet.
@@ -295,7 +295,7 @@ pub enum Effect {
     /// The result of an [`Event::Ask`].
     Answered {
         ask: u64,
-        answers: Vec<Answer>,
+        answers: Vec<PeerAnswer>,
         /// Queried peers that did not respond.
         silent: Vec<AuthorId>,
     },

@@ -123,8 +123,8 @@ pub use wire::{attempts, message, run_log};
 pub mod thread {
     pub use crate::{
         model::thread::{
-            Address, Content, Entry, ItemId, MAX_DATA_BYTES, MAX_DROPPED, MAX_REFS, Merge, Payload, Rank, Summary,
-            Sweep, ThreadIndex, ThreadItem, ThreadKey,
+            Address, Content, ItemId, MAX_DATA_BYTES, MAX_DROPPED, MAX_REFS, Merge, Payload, Rank, Summary, Sweep,
+            ThreadEntry, ThreadIndex, ThreadItem, ThreadKey,
         },
         thread_event::{StoreOutcome, ThreadEffect, ThreadEvent, ThreadStatus},
         wire::threads::{LogReply, LogRequest},
@@ -132,7 +132,7 @@ pub mod thread {
 }
 
 pub use backlog::Backlog;
-pub use event::{Admission, Answer, Effect, EffectId, Event, Incoming, TaskAnswer};
+pub use event::{Admission, Effect, EffectId, Event, Incoming, PeerAnswer, TaskAnswer};
 pub use model::{
     admission::{AuthorUsage, Usage},
     bank::{

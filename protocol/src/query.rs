@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::{
     config::MAX_ASKS,
     context::Context,
-    event::{Answer, Effect, EffectId, TaskAnswer},
+    event::{Effect, EffectId, PeerAnswer, TaskAnswer},
     model::{bank::BankId, identity::AuthorId, time::Time},
     outbox::{StorageRequest, Timer},
     wire::{
@@ -21,7 +21,7 @@ use crate::{
 #[derive(Debug)]
 enum Answers {
     /// Lessons similar to a text.
-    Lessons(Vec<Answer>),
+    Lessons(Vec<PeerAnswer>),
     /// Runs of a task.
     Tasks(Vec<TaskAnswer>),
 }
@@ -123,7 +123,7 @@ impl Queries {
         records: u64,
     ) {
         self.gather(cx, peer, bank, request, |answers| match answers {
-            Answers::Lessons(answers) => answers.push(Answer { peer, items, records }),
+            Answers::Lessons(answers) => answers.push(PeerAnswer { peer, items, records }),
             Answers::Tasks(_) => {}
         });
     }

@@ -11,7 +11,7 @@ use crate::disk::Stored;
 pub(crate) struct EventQueue {
     now_ms: u64,
     sequence: u64,
-    heap: BinaryHeap<Reverse<Entry>>,
+    heap: BinaryHeap<Reverse<ScheduledEvent>>,
 }
 
 impl EventQueue {
@@ -36,11 +36,11 @@ impl EventQueue {
 
     pub(crate) fn schedule_at(&mut self, at_ms: u64, happening: Happening) {
         let sequence = self.next_sequence();
-        self.heap.push(Reverse(Entry { at_ms, sequence, happening }));
+        self.heap.push(Reverse(ScheduledEvent { at_ms, sequence, happening }));
     }
 
     /// Removes the next event and moves the clock to it, unless it is due after `end_ms`.
-    pub(crate) fn pop_until(&mut self, end_ms: u64) -> Option<Entry> {
+    pub(crate) fn pop_until(&mut self, end_ms: u64) -> Option<ScheduledEvent> {
         if self.heap.peek()?.0.at_ms > end_ms {
             return None;
         }
@@ -208,33 +208,33 @@ impl Happening {
 
 /// Something to come, and when.
 #[derive(Debug)]
-pub(crate) struct Entry {
+pub(crate) struct ScheduledEvent {
     pub(crate) at_ms: u64,
     pub(crate) sequence: u64,
     pub(crate) happening: Happening,
 }
 
-impl Entry {
+impl ScheduledEvent {
     fn key(&self) -> (u64, u64) {
         (self.at_ms, self.sequence)
     }
 }
 
-impl PartialEq for Entry {
+impl PartialEq for ScheduledEvent {
     fn eq(&self, other: &Self) -> bool {
         self.key() == other.key()
     }
 }
 
-impl Eq for Entry {}
+impl Eq for ScheduledEvent {}
 
-impl PartialOrd for Entry {
+impl PartialOrd for ScheduledEvent {
     fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
         Some(self.cmp(other))
     }
 }
 
-impl Ord for Entry {
+impl Ord for ScheduledEvent {
     fn cmp(&self, other: &Self) -> std::cmp::Ordering {
         self.key().cmp(&other.key())
     }
@@ -246,6 +246,6 @@ mod tests {
 
     #[test]
     fn what_the_heap_moves_about_is_small() {
-        assert!(std::mem::size_of::<Entry>() <= 56, "{} bytes", std::mem::size_of::<Entry>());
+        assert!(std::mem::size_of::<ScheduledEvent>() <= 56, "{} bytes", std::mem::size_of::<ScheduledEvent>());
     }
 }

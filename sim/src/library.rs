@@ -14,7 +14,7 @@ const MAX_FORGED: usize = 1 << 14;
 
 /// A record and the body it names.
 #[derive(Debug, Clone)]
-struct Entry {
+struct StoredRecord {
     record: Record,
     body: Option<Arc<[u8]>>,
 }
@@ -22,7 +22,7 @@ struct Entry {
 /// All records that some disk of the world holds or held.
 #[derive(Debug, Default)]
 pub struct Library {
-    entries: Vec<Entry>,
+    entries: Vec<StoredRecord>,
     by_id: BTreeMap<RecordId, Number>,
     /// By the end of the signature, which is at the end of the bytes and alike for no two records but by design.
     by_tail: BTreeMap<[u8; 8], Number>,
@@ -47,7 +47,7 @@ impl Library {
         if let Some(tail) = record.bytes().last_chunk() {
             self.by_tail.insert(*tail, number);
         }
-        self.entries.push(Entry { record, body });
+        self.entries.push(StoredRecord { record, body });
         number
     }
 

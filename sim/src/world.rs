@@ -24,7 +24,7 @@ use std::{
 };
 
 use folklore_protocol::{
-    Admission, Answer, AuthorId, BankId, Claim, Event, Lesson, LessonId, Node, Record, RecordId, Root, Time,
+    Admission, AuthorId, BankId, Claim, Event, Lesson, LessonId, Node, PeerAnswer, Record, RecordId, Root, Time,
     message::Message,
 };
 
@@ -341,7 +341,7 @@ impl World {
     }
 
     /// The answers to a finished query, and the peers that did not answer.
-    pub fn answered(&self, n: usize, ask: u64) -> Option<&(Vec<Answer>, Vec<AuthorId>)> {
+    pub fn answered(&self, n: usize, ask: u64) -> Option<&(Vec<PeerAnswer>, Vec<AuthorId>)> {
         self.hosts[n].answered.get(&ask)
     }
 

@@ -78,7 +78,7 @@ pub use self::{
         query_only::QueryOnly,
     },
     reranking::{DEFAULT_RERANKED_LESSONS, RerankError, RerankProgress},
-    types::{Explained, FindError, Hit, Listed, Offered, Recalled, Wish},
+    types::{Explained, FindError, Hit, Listed, Offered, QueryOptions, Recalled},
 };
 use self::{
     erasure::Erasure, governance::Screening, index::Index, maintenance::Maintenance, remote::query_only,
@@ -321,12 +321,12 @@ impl Catalogue {
     }
 
     /// One page of lessons in id order, without withdrawn and quarantined ones, and the total count.
-    pub fn list(&self, options: &Wish, offset: usize, limit: usize) -> Result<(Vec<Listed>, usize), ReadError> {
+    pub fn list(&self, options: &QueryOptions, offset: usize, limit: usize) -> Result<(Vec<Listed>, usize), ReadError> {
         listing::list(&self.index, options, offset, limit)
     }
 
     /// Like [`Catalogue::list`], with the most recently indexed lessons first.
-    pub fn newest(&self, options: &Wish, offset: usize, limit: usize) -> (Vec<Listed>, usize) {
+    pub fn newest(&self, options: &QueryOptions, offset: usize, limit: usize) -> (Vec<Listed>, usize) {
         listing::newest(&self.index, options, offset, limit)
     }
 
@@ -341,7 +341,7 @@ impl Catalogue {
 
     /// Up to `options.k` recallable lessons that carry all of `tags` and pass the filters of `options`, best supported
     /// first. No tags match no lesson.
-    pub fn tagged(&self, tags: &[&str], options: &Wish) -> Vec<Listed> {
+    pub fn tagged(&self, tags: &[&str], options: &QueryOptions) -> Vec<Listed> {
         tags::tagged(&self.index, &self.index.read(), tags, options)
     }
 
@@ -383,7 +383,7 @@ impl Catalogue {
     pub fn phrase_candidates(&self, text: &Haystack, own_tags: &[String]) -> Vec<LessonId> {
         let inner = self.index.read();
         let mut found = inner.cache.phrase_candidates(text);
-        found.extend(phrase_match::stored(&inner, text, own_tags, &Wish::default()));
+        found.extend(phrase_match::stored(&inner, text, own_tags, &QueryOptions::default()));
         let mut seen = BTreeSet::new();
         found.retain(|id| seen.insert(*id));
         found
@@ -418,41 +418,41 @@ impl Catalogue {
 /// Recall.
 impl Catalogue {
     /// The best lessons for a task or for error output, among the local banks and `offered`.
-    pub fn recall(&self, query: &str, options: &Wish, offered: &[Offered]) -> Result<Recalled, ReadError> {
+    pub fn recall(&self, query: &str, options: &QueryOptions, offered: &[Offered]) -> Result<Recalled, ReadError> {
         let reads = self.index.store.watch_reads();
         let recalled = self.recall_each(query, std::slice::from_ref(options), offered).pop().unwrap_or_default();
         reads.check().map(|()| recalled)
     }
 
     /// Like [`Catalogue::recall`], with one result per set of options. An external embedder is called only once.
-    pub fn recall_each(&self, query: &str, options: &[Wish], offered: &[Offered]) -> Vec<Recalled> {
+    pub fn recall_each(&self, query: &str, options: &[QueryOptions], offered: &[Offered]) -> Vec<Recalled> {
         recall::recall_each(&self.index, query, options, offered)
     }
 
     /// The local lessons for the error in a tool's `output`; empty if it has none. Never calls an external embedder.
-    pub fn recall_error(&self, output: &str, options: &Wish) -> Vec<Hit> {
+    pub fn recall_error(&self, output: &str, options: &QueryOptions) -> Vec<Hit> {
         self.recall_output(&Query::from_output(output), options, &RemoteHits::default())
     }
 
     /// Like [`Catalogue::recall_error`] for an analysed query, among the local banks and `remote`.
-    pub fn recall_output(&self, query: &Query, options: &Wish, remote: &RemoteHits) -> Vec<Hit> {
+    pub fn recall_output(&self, query: &Query, options: &QueryOptions, remote: &RemoteHits) -> Vec<Hit> {
         recall::recall_output(&self.index, query, options, remote)
     }
 
     /// Up to `options.k` stored lessons that quote `error` and are not the rules' fix for any error. Much faster than
     /// [`Catalogue::recall_output`].
-    pub fn quoting(&self, error: &folklore_fixes::ErrorSignature, options: &Wish) -> Vec<Listed> {
+    pub fn quoting(&self, error: &folklore_fixes::ErrorSignature, options: &QueryOptions) -> Vec<Listed> {
         quoting::quoting(&self.index, error, options)
     }
 
     /// Up to `options.k` stored lessons for the same message of the same tool, however a framework wrapped it. Nothing
     /// is ranked.
-    pub fn for_tool_error(&self, error: &folklore_fixes::ToolError, options: &Wish) -> Vec<Listed> {
+    pub fn for_tool_error(&self, error: &folklore_fixes::ToolError, options: &QueryOptions) -> Vec<Listed> {
         tool_match::for_tool_error(&self.index, &self.index.read(), error, options)
     }
 
     /// Like [`Catalogue::recall_each`] for an analysed query, among the local banks and `remote`.
-    pub fn recall_query(&self, query: &Query, options: &[Wish], remote: &RemoteHits) -> Vec<Recalled> {
+    pub fn recall_query(&self, query: &Query, options: &[QueryOptions], remote: &RemoteHits) -> Vec<Recalled> {
         recall::recall_query(&self.index, query, options, remote)
     }
 

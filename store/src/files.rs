@@ -17,7 +17,7 @@ use crate::{
     storage::{
         bank::{run_logs, summary},
         jobs::Job,
-        runs::log::{Entry, RunInfo},
+        runs::log::{RunInfo, RunLogEntry},
     },
 };
 
@@ -76,7 +76,7 @@ pub fn job(bytes: &[u8]) -> Option<Vec<u8>> {
 /// An entry of the log of a run under way.
 #[must_use]
 pub fn run_log_entry(bytes: &[u8]) -> Option<Vec<u8>> {
-    Entry::from_bytes(bytes).ok().map(|entry| entry.to_bytes())
+    RunLogEntry::from_bytes(bytes).ok().map(|entry| entry.to_bytes())
 }
 
 /// The runs that entries make, met in this order when a bank is opened.

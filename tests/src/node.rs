@@ -17,7 +17,7 @@ use tempfile::TempDir;
 use crate::{
     PATIENCE, Ran,
     command::{KilledOnDrop, bare, call, finish, folklore},
-    door::Door,
+    http_client::HttpClient,
     ports::reserved_port,
     program::program,
     until,
@@ -40,7 +40,7 @@ pub struct Node {
 
 struct Daemon {
     process: KilledOnDrop,
-    door: Door,
+    http: HttpClient,
     pid: u32,
     ready: Value,
 }
@@ -166,9 +166,9 @@ impl Node {
             panic!("{} did not come up\nstdout: {}\nstderr: {}", self.name, line.trim_end(), self.logged());
         };
         let notice = self.notice().expect("a daemon that is ready has left its notice");
-        let door = Door::new(notice.0, &notice.1);
+        let http = HttpClient::new(notice.0, &notice.1);
         let pid = u32::try_from(pid).expect("a pid fits");
-        self.daemon = Some(Daemon { process, door, pid, ready });
+        self.daemon = Some(Daemon { process, http, pid, ready });
     }
 
     /// What the log says so far.
@@ -190,14 +190,8 @@ impl Node {
 
     /// A client for the HTTP API of the running daemon.
     #[track_caller]
-    pub fn http(&self) -> &Door {
-        &self.daemon().door
-    }
-
-    /// The older name of [`Node::http`].
-    #[track_caller]
-    pub fn door(&self) -> &Door {
-        self.http()
+    pub fn http(&self) -> &HttpClient {
+        &self.daemon().http
     }
 
     /// Process id of the running daemon.
@@ -272,7 +266,7 @@ impl Node {
     /// `status`.
     #[track_caller]
     pub fn status(&self) -> Value {
-        let (code, status) = self.door().get("status");
+        let (code, status) = self.http().get("status");
         assert_eq!(code, 200, "{status}");
         status
     }
@@ -337,7 +331,7 @@ impl Node {
     pub fn lessons(&self) -> Vec<Value> {
         let mut lessons = Vec::new();
         loop {
-            let (code, page) = self.door().post("list", &json!({"limit": 1000, "offset": lessons.len()}));
+            let (code, page) = self.http().post("list", &json!({"limit": 1000, "offset": lessons.len()}));
             assert_eq!(code, 200, "{page}");
             let found = page["lessons"].as_array().expect("a list has lessons");
             lessons.extend(found.iter().cloned());
@@ -356,7 +350,7 @@ impl Node {
     /// `show` of a lesson.
     #[track_caller]
     pub fn show(&self, id: &str) -> Value {
-        let (code, shown) = self.door().post("show", &json!({"id": id}));
+        let (code, shown) = self.http().post("show", &json!({"id": id}));
         assert_eq!(code, 200, "{shown}");
         shown
     }
@@ -364,7 +358,7 @@ impl Node {
     /// `recall` with this request.
     #[track_caller]
     pub fn recall(&self, request: &Value) -> Value {
-        let (code, answer) = self.door().post("recall", request);
+        let (code, answer) = self.http().post("recall", request);
         assert_eq!(code, 200, "{answer}");
         answer
     }

@@ -139,10 +139,10 @@ fn imported_runs_stay_at_their_site_while_they_may_hold_customers_data() {
     let own = a.json(["attempts", "hotel-1"]);
     let ids: Vec<String> = own["tasks"][0]["runs"].as_array().unwrap().iter().map(|run| text(&run["run"])).collect();
     let contrast =
-        |runs: &[String]| b.door().post("induce", &json!({"runs": runs, "ask": "contrast", "backend": "agent"})).0;
+        |runs: &[String]| b.http().post("induce", &json!({"runs": runs, "ask": "contrast", "backend": "agent"})).0;
     let readable = || [contrast(&["hotel-1".into()]), contrast(&[words(1)]), contrast(&ids)].map(|code| code == 200);
     let is_listed = |task: &str| {
-        let (code, attempts) = b.door().post("attempts", &json!({"task": task}));
+        let (code, attempts) = b.http().post("attempts", &json!({"task": task}));
         code == 200 && attempts["tasks"][0]["runs"] != json!([])
     };
     let coding_task = "The kiln timer rounds 90 seconds down to 1 minute. It should round up.";

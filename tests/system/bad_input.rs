@@ -268,8 +268,8 @@ fn a_request_that_cannot_be_meant_is_a_usage_error_and_changes_nothing() {
 #[test]
 fn a_door_that_is_talked_nonsense_to_answers_and_lives_on() {
     let node = Node::started("a");
-    let address = node.door().address;
-    let bearer = format!("Host: {address}\r\nAuthorization: Bearer {}\r\n", node.door().token());
+    let address = node.http().address;
+    let bearer = format!("Host: {address}\r\nAuthorization: Bearer {}\r\n", node.http().token());
     let body = |body: &[u8]| {
         let head =
             format!("POST /v1/teach HTTP/1.1\r\n{bearer}Content-Length: {}\r\nConnection: close\r\n\r\n", body.len());
@@ -282,7 +282,7 @@ fn a_door_that_is_talked_nonsense_to_answers_and_lives_on() {
         ("nesting", body("[".repeat(30_000).as_bytes()), "400"),
         ("a body beyond the limit", too_long, "413"),
     ] {
-        let answer = node.door().raw(&bytes).unwrap_or_default();
+        let answer = node.http().raw(&bytes).unwrap_or_default();
         let answer = String::from_utf8_lossy(&answer);
         // A body beyond the limit may be answered by closing the connection before all of it was sent.
         let code = answer.split(' ').nth(1).unwrap_or_default();

@@ -7,8 +7,8 @@ use std::fs;
 use folklore_tests::{
     Node, PATIENCE, Ran,
     command::finish,
-    door::Door,
     folklore,
+    http_client::HttpClient,
     inputs::{lesson, write},
     node::{same_root, text},
     until,
@@ -147,7 +147,7 @@ fn a_ticket_joins_once_without_the_inviter_and_never_undoes_leaving() {
     let file = write(node.data(), "ticket", format!("\u{feff}{ticket}\r\n").as_bytes());
     node.up();
     assert_eq!(node.default_bank(), bank);
-    assert_eq!(Door::new(node.door().address, "").request("GET", "/readyz", "").unwrap().0, 200);
+    assert_eq!(HttpClient::new(node.http().address, "").request("GET", "/readyz", "").unwrap().0, 200);
     let taught = node.teach(&lesson("north"));
     let root = node.held_root(&bank);
     node.kill();
@@ -177,7 +177,7 @@ fn a_configured_token_has_its_scope_and_ends_with_its_setting() {
     let mut node = configured("[tokens.ci]\nfile = 'token'\nscope = 'read'\nbank = 'home'");
     write(node.data(), "token", format!("{TOKEN}\n").as_bytes());
     node.up();
-    let client = Door::new(node.door().address, TOKEN);
+    let client = HttpClient::new(node.http().address, TOKEN);
     assert_eq!([client.get("status").0, client.get("health").0, client.post("teach", &lesson("a")).0], [200, 403, 403]);
     node.json(["token", "create", "saved"]);
     assert!(node.run(["token", "revoke", "ci"]).stderr.contains("remove tokens.ci"));
@@ -185,7 +185,7 @@ fn a_configured_token_has_its_scope_and_ends_with_its_setting() {
     node.kill();
     write(node.data(), "folklore.toml", b"");
     node.up();
-    assert_eq!(Door::new(node.door().address, TOKEN).get("status").0, 401);
+    assert_eq!(HttpClient::new(node.http().address, TOKEN).get("status").0, 401);
 }
 
 #[test]
@@ -205,5 +205,5 @@ fn settings_that_have_no_effect_are_reported() {
     assert_eq!(serde_json::from_str::<Value>(&logged).unwrap()["level"], "ERROR");
     node.kill();
     node.up();
-    assert_eq!(Door::new(node.door().address, TOKEN).get("banks").1["banks"][0]["owner"], owner.id());
+    assert_eq!(HttpClient::new(node.http().address, TOKEN).get("banks").1["banks"][0]["owner"], owner.id());
 }

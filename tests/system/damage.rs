@@ -60,7 +60,7 @@ fn a_damaged_bank_says_so_uses_no_number_twice_and_gets_everything_back_from_a_p
         let link = Link::between(&mut a, &mut b);
         let bank = join(&a, &b);
         let file = hotel_file(a.scratch(), "desk.json", 0..40);
-        let last = a.door().import(&json!({"paths": [file]})).last().expect("events");
+        let last = a.http().import(&json!({"paths": [file]})).last().expect("events");
         assert_eq!(last["event"], "done", "{last}");
         link.heal_to_equal(&a, &b, &bank);
         let mut whole: BTreeSet<String> = a.lesson_ids().into_iter().collect();

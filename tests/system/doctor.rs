@@ -19,13 +19,13 @@ fn failed_checks(report: &Value) -> String {
 }
 
 fn trouble(node: &Node) -> String {
-    failed_checks(&node.door().post("doctor", &json!({})).1)
+    failed_checks(&node.http().post("doctor", &json!({})).1)
 }
 
 #[track_caller]
 fn wait_for_state(node: &Node, bank: &str, state: &str) -> Value {
     let is_it = |health: &&Value| health["id"] == bank && health["state"] == state;
-    until(state, PATIENCE, || node.door().get("health").1["banks"].as_array()?.iter().find(is_it).cloned())
+    until(state, PATIENCE, || node.http().get("health").1["banks"].as_array()?.iter().find(is_it).cloned())
 }
 
 #[test]
@@ -41,7 +41,7 @@ fn one_bank_that_is_cut_off_is_reported_while_another_is_in_sync() {
     let report = failed_checks(&node.run(["doctor"]).code(1).json());
     assert!(report.starts_with(&format!("sync home ({lost:.8}): cut off")) && report.lines().count() == 1, "{report}");
 
-    let metrics = node.door().request("GET", "/metrics", "").unwrap().1;
+    let metrics = node.http().request("GET", "/metrics", "").unwrap().1;
     let banks_with_one = |name| metrics.lines().filter(|line| line.starts_with(name) && line.ends_with(" 1")).count();
     assert_eq!(["folklore_bank_known_peers", "folklore_bank_connected_peers"].map(banks_with_one), [2, 1]);
 

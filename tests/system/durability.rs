@@ -28,7 +28,7 @@ fn named(event: &Value) -> Vec<String> {
 
 #[track_caller]
 fn import_all(node: &Node, files: &[PathBuf]) -> Value {
-    let last = node.door().import(&json!({"paths": files})).last().expect("events");
+    let last = node.http().import(&json!({"paths": files})).last().expect("events");
     assert_eq!(last["event"], "done", "{last}");
     last
 }
@@ -54,7 +54,7 @@ fn kill_imports(seeds: &[u64]) {
         let mut dice = Dice(seed);
         let mut node = Node::started("killed");
         let files = run_files(&node);
-        let mut events = node.door().import(&json!({"paths": files}));
+        let mut events = node.http().import(&json!({"paths": files}));
         let (wanted, pause) = (dice.below(FILES - 4), Duration::from_micros(dice.below(30_000)));
         let mut reported = BTreeSet::new();
         let mut seen = 0;
@@ -123,12 +123,12 @@ fn what_teach_acknowledged_survives_a_kill() {
 }
 
 /// The call that answered on the connection that asked with `request`, and the call that read the question.
-fn exchange<'t>(calls: &'t [trace::Call], door: &str, request: &str) -> (&'t trace::Call, Vec<&'t trace::Call>) {
-    let at_door = |call: &&trace::Call| call.on.contains(&format!("[{door}->"));
-    let asked = calls.iter().filter(at_door).find(|call| call.reads() && call.shown.contains(request));
+fn exchange<'t>(calls: &'t [trace::Call], http: &str, request: &str) -> (&'t trace::Call, Vec<&'t trace::Call>) {
+    let over_http = |call: &&trace::Call| call.on.contains(&format!("[{http}->"));
+    let asked = calls.iter().filter(over_http).find(|call| call.reads() && call.shown.contains(request));
     let asked = asked.unwrap_or_else(|| panic!("the trace does not show the question {request}"));
     let answers =
-        calls.iter().filter(at_door).filter(|call| call.writes() && call.on == asked.on && call.began > asked.began);
+        calls.iter().filter(over_http).filter(|call| call.writes() && call.on == asked.on && call.began > asked.began);
     (asked, answers.collect())
 }
 
@@ -156,9 +156,9 @@ fn a_durable_sync_stands_before_every_acknowledgement() {
     node.up();
     let id = node.teach(&lesson("zirconium"));
     let other = node.teach(&lesson("ytterbium"));
-    let (code, rated) = node.door().post("rate", &json!({"id": id, "verdict": "helped"}));
+    let (code, rated) = node.http().post("rate", &json!({"id": id, "verdict": "helped"}));
     assert_eq!(code, 200, "{rated}");
-    let (code, withdrawn) = node.door().post("withdraw", &json!({"id": other, "reason": "praseodymium was meant"}));
+    let (code, withdrawn) = node.http().post("withdraw", &json!({"id": other, "reason": "praseodymium was meant"}));
     assert_eq!(code, 200, "{withdrawn}");
     for (verb, request) in [
         ("begin", json!({"task": "promethium is to be found", "name": "a"})),
@@ -167,13 +167,13 @@ fn a_durable_sync_stands_before_every_acknowledgement() {
         ("resume", json!({"run": "a", "k": 0})),
         ("end", json!({"run": "a@2", "outcome": "failure", "reason": "europium was found"})),
     ] {
-        let (code, done) = node.door().post(verb, &request);
+        let (code, done) = node.http().post(verb, &request);
         assert_eq!(code, 200, "{done}");
     }
     let files: Vec<PathBuf> =
         (0..3).map(|n| hotel_file(node.scratch(), &format!("{n}.json"), n * 5 + 70..n * 5 + 75)).collect();
     import_all(&node, &files);
-    let door = node.door().address.to_string();
+    let http = node.http().address.to_string();
     node.stop();
 
     let calls = trace::calls(&trace);
@@ -188,14 +188,14 @@ fn a_durable_sync_stands_before_every_acknowledgement() {
         ("POST /v1/resume", None),
         ("POST /v1/end", Some("europium")),
     ] {
-        let (asked, answers) = exchange(&calls, &door, request);
+        let (asked, answers) = exchange(&calls, &http, request);
         let answer = answers.first().unwrap_or_else(|| panic!("no answer to {request}"));
         assert!(answer.shown.contains("HTTP/1.1 200"), "{}", answer.shown);
         assert_eq!(synced_between(&calls, asked.began, answer.began, mark), Ok(()), "{request}");
         // Nothing else is being written meanwhile, so all of it must be synced.
         assert_eq!(synced_between(&calls, asked.began, answer.began, None), Ok(()), "{request}");
     }
-    let (asked, answers) = exchange(&calls, &door, "POST /v1/import");
+    let (asked, answers) = exchange(&calls, &http, "POST /v1/import");
     for (n, file) in files.iter().enumerate() {
         // As strace shows it; several events may be in one write.
         let event = format!(r#"\"event\":\"file\",\"path\":\"{}\""#, file.display());

@@ -37,7 +37,7 @@ fn begin(node: &Node, bank: &str) -> String {
 }
 
 fn try_step(node: &Node, run: &str, n: u32, action: &str) -> (u16, Value) {
-    node.door().post("step", &json!({"run": run, "n": n, "action": action, "observation": "done"}))
+    node.http().post("step", &json!({"run": run, "n": n, "action": action, "observation": "done"}))
 }
 
 #[track_caller]
@@ -47,7 +47,7 @@ fn step(node: &Node, run: &str, n: u32, action: &str) {
 }
 
 fn runs(node: &Node) -> Vec<Value> {
-    node.door().post("runs", &json!({})).1["runs"].as_array().expect("a list").clone()
+    node.http().post("runs", &json!({})).1["runs"].as_array().expect("a list").clone()
 }
 
 fn shown_runs(node: &Node) -> String {
@@ -83,7 +83,7 @@ fn a_run_survives_two_failovers_and_its_end_reaches_a_node_that_returns() {
     let (hub, bank, [mut a, mut b, mut c]) = star(["a", "b", "c"]);
     let first = begin(&a, &bank);
     let long = "get order ".repeat(12_000);
-    a.door().post("step", &json!({"run": first, "n": 2, "action": "refund", "started": true}));
+    a.http().post("step", &json!({"run": first, "n": 2, "action": "refund", "started": true}));
     step(&a, &first, 1, &long);
     await_copy(&hub, &a, 1);
     a.kill();
@@ -142,7 +142,7 @@ fn a_live_agent_is_fenced_and_can_take_its_run_back() {
     let other = text(&b.json(["begin", TASK, "--bank", &bank])["run"]);
     step(&b, &other, 1, "refund");
     b.json(["end", &other, "--outcome", "success"]);
-    let (code, prompt) = b.door().post("induce", &json!({"runs": [TASK], "ask": "contrast", "backend": "agent"}));
+    let (code, prompt) = b.http().post("induce", &json!({"runs": [TASK], "ask": "contrast", "backend": "agent"}));
     assert!(code == 200 && prompt.to_string().contains("ask the clerk"), "{prompt}");
 }
 

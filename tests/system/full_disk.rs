@@ -112,7 +112,7 @@ fn on_a_small_disk() {
     println!("{} lessons, then: {line}", acknowledged.len());
     assert!(line.contains("full") && line.contains("restart"), "{line}");
     assert!(acknowledged.len() > 50, "{}", acknowledged.len());
-    let probe = |node: &Node, path| node.door().request("GET", path, "").unwrap().0;
+    let probe = |node: &Node, path| node.http().request("GET", path, "").unwrap().0;
     assert_eq!([probe(&node, "/healthz"), probe(&node, "/readyz")], [200, 503]);
     // It still answers, and from what it holds.
     let held = |node: &Node| {

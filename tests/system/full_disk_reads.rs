@@ -28,7 +28,7 @@ fn no_read_is_silently_short_on_a_full_disk() {
 
 fn teach(node: &Node, name: &str, content: &str) -> Option<(String, String)> {
     let (code, answer) =
-        node.door().post("teach", &json!({"kind": "strategy", "title": name, "task": name, "content": content}));
+        node.http().post("teach", &json!({"kind": "strategy", "title": name, "task": name, "content": content}));
     (code == 200).then(|| (name.to_owned(), text(&answer["id"])))
 }
 
@@ -50,7 +50,7 @@ fn reads_fail(lessons: usize, words: usize) -> bool {
         failed |= found.is_none();
     };
     let post =
-        |route: &str, request: Value| Some(node.door().post(route, &request)).filter(|it| it.0 == 200).map(|it| it.1);
+        |route: &str, request: Value| Some(node.http().post(route, &request)).filter(|it| it.0 == 200).map(|it| it.1);
     let export = node.run(["export"]);
     check("export", (export.code == Some(0)).then(|| export.stdout.lines().count()), taught.len());
     let listed = post("list", json!({"limit": 1000}));

@@ -2,13 +2,13 @@
 
 use std::{env, fs, process::Command};
 
-use folklore_tests::{Node, command::finish, door::Door, folklore, program::workspace};
+use folklore_tests::{Node, command::finish, folklore, http_client::HttpClient, program::workspace};
 use serde_json::Value;
 
 #[test]
 fn the_committed_openapi_description_is_the_served_one() {
     let node = Node::started("a");
-    let (status, body) = Door::new(node.door().address, "none").request("GET", "/openapi.json", "").unwrap();
+    let (status, body) = HttpClient::new(node.http().address, "none").request("GET", "/openapi.json", "").unwrap();
     assert_eq!(status, 200, "{body}");
     assert!(!body.contains("[`") && !body.contains("::"), "the description has a rustdoc link or a Rust path");
     let mut document: Value = serde_json::from_str(&body).unwrap();

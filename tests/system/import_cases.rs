@@ -17,7 +17,7 @@ fn lessons(file: &str, labels: Option<&str>) -> Vec<String> {
 }
 
 fn import(node: &Node, request: Value) -> Value {
-    let done = node.door().import(&request).last().expect("events");
+    let done = node.http().import(&request).last().expect("events");
     assert_eq!((&done["runs"], &done["skipped"]), (&json!(1), &json!([])), "{done}");
     done
 }

@@ -76,7 +76,7 @@ fn an_import_that_is_cut_short_in_the_middle_of_a_file_is_repeated_to_the_end() 
     const RUNS: u64 = 200;
     let node = Node::started("a");
     let path = many(&node, RUNS);
-    let mut events = node.door().import(&json!({"paths": [path]}));
+    let mut events = node.http().import(&json!({"paths": [path]}));
     let mut seen: Vec<Value> = Vec::new();
     for event in &mut events {
         let inside = event["event"] == "progress" && event["done_bytes"] != 0;

@@ -15,7 +15,7 @@ const FIX: &str = "pip install pyyaml";
 
 #[track_caller]
 fn post(node: &Node, route: &str, request: Value) -> Value {
-    let (status, response) = node.door().post(route, &request);
+    let (status, response) = node.http().post(route, &request);
     assert_eq!(status, 200, "{response}");
     response
 }
@@ -174,7 +174,7 @@ fn a_privately_imported_run_stays_hidden_from_peers_when_it_gets_a_label() {
     same_root(&a, &b, &bank);
     assert!(b.show(&b.lesson_ids()[0]).to_string().contains("project:report"));
     let task = text(&a.json(["attempts", "Build the report"])["tasks"][0]["key"]);
-    let listed_at_peer = || b.door().post("attempts", &json!({"task": task, "scope": "network"})).0;
+    let listed_at_peer = || b.http().post("attempts", &json!({"task": task, "scope": "network"})).0;
     assert_eq!(listed_at_peer(), 404);
     let table = write(a.scratch(), "labels.json", json!({&task: true}).to_string().as_bytes());
     assert_eq!(a.json(["import".into(), transcript(&a), "--outcomes".into(), table.into()])["runs"], 1);

@@ -5,8 +5,8 @@ use std::{fs, process::Command};
 use folklore_tests::{
     Node, PATIENCE, Ran,
     command::finish,
-    door::Door,
     folklore,
+    http_client::HttpClient,
     node::{same_root, text},
     until,
 };
@@ -168,7 +168,7 @@ fn a_teammates_lessons_are_named_filtered_and_removed_without_harm_to_the_rest()
     }
     let [lint, tabs, deploy] = ["lint", "tabs", "deploy"].map(|word| listed_id(&bob, word));
     assert!(run(&bob, &["show", &lint]).ok().stdout.contains("ann taught it"));
-    let only_own = bob.door().post("lessons/remove", &json!({"ids": [lint], "only_own": true})).1;
+    let only_own = bob.http().post("lessons/remove", &json!({"ids": [lint], "only_own": true})).1;
     assert_eq!(only_own["removed"][0]["effect"], Value::from("kept"));
 
     // A database that a recovery has set aside still has the erased texts.
@@ -221,7 +221,7 @@ fn a_lesson_that_a_teammate_edits_leaves_the_list_and_names_its_current_version(
 fn teach_in(node: &Node, bank: &str, project: &str, content: &str) -> String {
     let tags = [format!("project:{project}")];
     let lesson = json!({"kind": "strategy", "title": content, "content": content, "tags": tags, "bank": bank});
-    let (status, taught) = node.door().post("teach", &lesson);
+    let (status, taught) = node.http().post("teach", &lesson);
     assert_eq!(status, 200, "{taught}");
     text(&taught["id"])
 }
@@ -256,7 +256,7 @@ fn a_token_for_one_bank_cannot_tell_which_projects_other_banks_have() {
     node.json(["bank", "create", "team"]);
     teach_in(&node, "team", "example.com/acme/app-docs", "Wrap lines.");
     let token = node.json(["token", "create", "reader", "--scope", "read", "--bank", "team"]);
-    let reader = Door::new(node.door().address, &text(&token["token"]));
+    let reader = HttpClient::new(node.http().address, &text(&token["token"]));
     let listed = || reader.post("lessons", &json!({"project": "example.com/acme/app"})).1;
     let before = listed();
     assert_eq!(before["total"], 1, "{before}");

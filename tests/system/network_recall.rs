@@ -54,7 +54,7 @@ fn what_is_not_here_yet_comes_from_the_peer_that_has_it() {
     link.cut();
     link.seen_as_cut(&a, &b);
     let file = lesson_file(a.scratch(), 1_000);
-    let last = a.door().import(&json!({"paths": [file]})).last().expect("events");
+    let last = a.http().import(&json!({"paths": [file]})).last().expect("events");
     assert_eq!(last["event"], "done", "{last}");
     // So slow a link that the backlog takes long, and a question with its answer does not.
     link.limit(Some(40_000));

@@ -19,7 +19,7 @@ fn a_second_daemon_on_a_home_is_told_what_to_do() {
     assert!(line.contains(&node.pid().to_string()) && line.contains("stop it"), "{line}");
     // The first one does not mind.
     node.teach(&lesson("north"));
-    assert_eq!(node.notice().map(|notice| notice.0), Some(node.door().address));
+    assert_eq!(node.notice().map(|notice| notice.0), Some(node.http().address));
 }
 
 #[test]
@@ -107,7 +107,7 @@ fn a_signal_during_an_import_ends_it_between_files_and_loses_nothing_reported() 
     let mut node = Node::started("a");
     let files: Vec<_> =
         (0..40).map(|n| hotel_file(node.scratch(), &format!("{n:02}.json"), n * 10..n * 10 + 10)).collect();
-    let mut events = node.door().import(&json!({"paths": files}));
+    let mut events = node.http().import(&json!({"paths": files}));
     let first = events.find(|event| event["event"] == "file").expect("a file is reported");
     node.signal("TERM");
     let rest: Vec<_> = events.collect();
@@ -128,7 +128,7 @@ fn a_signal_during_an_import_ends_it_between_files_and_loses_nothing_reported() 
 fn a_reader_that_goes_away_is_no_error() {
     let node = Node::started("a");
     for n in 0..30 {
-        let (code, taught) = node.door().post("teach", &lesson(&format!("word{n}")));
+        let (code, taught) = node.http().post("teach", &lesson(&format!("word{n}")));
         assert_eq!(code, 200, "{taught}");
     }
     for json in [true, false] {
@@ -159,11 +159,11 @@ fn a_daemon_whose_log_nobody_reads_works_on() {
 #[test]
 fn the_door_opens_to_the_token_on_loopback_only() {
     let node = Node::started("a");
-    let (address, token) = (node.door().address, node.door().token().to_owned());
+    let (address, token) = (node.http().address, node.http().token().to_owned());
     assert!(address.ip().is_loopback());
     let ask = |headers: &str| {
         let request = format!("GET /v1/status HTTP/1.1\r\n{headers}Connection: close\r\n\r\n");
-        let answer = node.door().raw(request.as_bytes()).expect("an answer");
+        let answer = node.http().raw(request.as_bytes()).expect("an answer");
         String::from_utf8_lossy(&answer).split(' ').nth(1).map(str::to_owned).unwrap_or_default()
     };
     let (host, bearer) = (format!("Host: {address}\r\n"), format!("Authorization: Bearer {token}\r\n"));

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 /// Imports at `node` over HTTP and calls `seen` with each file's event. Returns the last event.
 #[track_caller]
 fn import(node: &Node, request: &Value, mut seen: impl FnMut(&Value)) -> Value {
-    for event in node.door().import(request) {
+    for event in node.http().import(request) {
         match event["event"].as_str() {
             Some("file") => seen(&event),
             Some("progress") => {}

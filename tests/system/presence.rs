@@ -24,7 +24,7 @@ fn start(name: &str, always_on: bool, listens: bool) -> Node {
 }
 
 fn health(node: &Node, bank: &str) -> Value {
-    let health = node.door().get("health").1;
+    let health = node.http().get("health").1;
     health["banks"].as_array().unwrap().iter().find(|it| it["id"] == bank).unwrap().clone()
 }
 
@@ -61,7 +61,7 @@ fn a_split_is_named_and_dated_and_outlasts_a_restart() {
     assert!(report.contains(&format!("split since {since}: no path to 2 of 3")) && report.contains("east"), "{report}");
     assert_eq!(near.json(["peers"])["banks"][0]["split_since"], since);
     assert!(near.run(["sync", "--wait"]).ok().stderr.contains("is split since"));
-    let metrics = near.door().request("GET", "/metrics", "").unwrap().1;
+    let metrics = near.http().request("GET", "/metrics", "").unwrap().1;
     for series in [r#"state="behind"} 1"#, r#"state="cut-off"} 2"#, r#"we\"st",version="#] {
         assert!(metrics.contains(series), "{series} in {metrics}");
     }

@@ -141,7 +141,7 @@ fn a_megabyte_of_coloured_output_finds_a_peers_lesson_after_a_restart() {
     assert_eq!(hit["taught_at"], a.show(&id)["claims"][0]["at"]);
     let shown = printed(&b, &[NO_YAML]);
     assert!(shown.contains(&text(&hit["taught_at"])[..10]) && shown.contains(&text(&hit["bank_name"])), "{shown}");
-    assert_eq!(b.door().post("recall", &json!({"task": output.repeat(2)})).0, 400);
+    assert_eq!(b.http().post("recall", &json!({"task": output.repeat(2)})).0, 400);
 }
 
 #[test]

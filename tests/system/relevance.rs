@@ -59,7 +59,7 @@ fn answered(node: &Node, queries: &[String], wanted: bool) -> f64 {
 fn off_topic_queries_get_nothing_and_paraphrases_get_an_answer_from_the_shared_runs() {
     let data = required_data("");
     let node = Node::started("a");
-    let last = node.door().import(&import_shared(&data)).last().expect("events");
+    let last = node.http().import(&import_shared(&data)).last().expect("events");
     assert_eq!(last["event"], "done", "{last}");
     let off = off_topic();
     assert!(off.len() >= 200, "{}", off.len());
@@ -83,7 +83,7 @@ fn off_topic_queries_get_nothing_and_the_demo_questions_get_an_answer_from_the_s
     let node = Node::started("a");
     let request =
         json!({"paths": [demo.join("coding"), demo.join("shop.json")], "outcomes": demo.join("coding/outcomes.json")});
-    let last = node.door().import(&request).last().expect("events");
+    let last = node.http().import(&request).last().expect("events");
     assert_eq!((&last["event"], &last["skipped"]), (&json!("done"), &json!([])), "{last}");
     let text = fs::read_to_string(demo.join("queries.json")).expect("the demo's questions");
     let questions = texts(&serde_json::from_str(&text).expect("JSON"));

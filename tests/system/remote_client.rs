@@ -132,7 +132,7 @@ fn a_flag_overrides_the_environment() {
     assert_eq!(node(&["status", "--json"]), setup.server.id());
     assert_eq!(node(&["status", "--json", "--data", data]), setup.machine.id());
     assert_eq!(node(&["--data", data, "status", "--json"]), setup.machine.id());
-    let plain = format!("http://{}/", setup.server.door().address);
+    let plain = format!("http://{}/", setup.server.http().address);
     assert_eq!(node(&["--url", &plain, "status", "--json", "--data", data]), setup.server.id());
     setup.url.clear();
     assert_eq!(setup.run(&["status", "--json"]).ok().json()["node"], setup.machine.id());
@@ -216,7 +216,7 @@ fn a_remote_daemon_hears_once_of_the_events_that_a_hook_has_dropped() {
     for command in ["pwd", "date"] {
         assert_eq!(setup.hook(&tool_event("s", command, None)).stderr, "");
     }
-    assert_eq!(setup.server.door().get("health").1["load"]["dropped_events"]["remote"]["count"], 1);
+    assert_eq!(setup.server.http().get("health").1["load"]["dropped_events"]["remote"]["count"], 1);
 }
 
 #[test]

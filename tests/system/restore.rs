@@ -89,7 +89,7 @@ fn a_copy_made_while_the_node_was_writing_can_be_put_back() {
     let bank = join(&a, &b);
     let files: Vec<_> =
         (0..20).map(|n| hotel_file(a.scratch(), &format!("{n:02}.json"), n * 10..n * 10 + 10)).collect();
-    let mut events = a.door().import(&json!({"paths": files}));
+    let mut events = a.http().import(&json!({"paths": files}));
     events.by_ref().filter(|event| event["event"] == "file").nth(3).expect("files are reported");
     let kept = a.scratch().join("copy");
     copy(a.data(), &kept);

@@ -10,8 +10,8 @@ use std::{
 
 use folklore_tests::{
     Node,
-    door::Door,
     figures::counted,
+    http_client::HttpClient,
     inputs::{Dice, lesson},
     node::text,
 };
@@ -70,25 +70,25 @@ struct Agent {
 }
 
 impl Agent {
-    fn begin(door: &Door, name: &str) -> Self {
-        let (code, begun) = door.post("begin", &json!({"task": TASK, "name": name}));
+    fn begin(http: &HttpClient, name: &str) -> Self {
+        let (code, begun) = http.post("begin", &json!({"task": TASK, "name": name}));
         assert_eq!(code, 200, "{begun}");
         Self { name: name.into(), run: text(&begun["run"]), acknowledged: 0, state: text(&begun["state"]) }
     }
 
     /// Records steps until the daemon is gone.
-    fn work(&mut self, door: &Door) {
+    fn work(&mut self, http: &HttpClient) {
         while self.acknowledged < LONG + 20 {
             let n = self.acknowledged + 1;
             let asked = if n.is_multiple_of(3) {
                 let mut mark = with_run(json!({"n": n, "action": format!("act {} {n}", self.name)}), &self.run);
                 mark["started"] = json!(true);
-                door.try_post("step", &mark).map(|_| ())
+                http.try_post("step", &mark).map(|_| ())
             } else {
                 Ok(())
             };
             let Ok((code, done)) =
-                asked.and_then(|()| door.try_post("step", &with_run(step(&self.name, n), &self.run)))
+                asked.and_then(|()| http.try_post("step", &with_run(step(&self.name, n), &self.run)))
             else {
                 return;
             };
@@ -99,8 +99,8 @@ impl Agent {
     }
 
     /// Resumes after a kill: everything acknowledged is there, nothing twice, and at most what was under way besides.
-    fn resume(&mut self, door: &Door, seen: &mut Seen) {
-        let (code, held) = door.post("resume", &json!({"run": self.name, "k": 0}));
+    fn resume(&mut self, http: &HttpClient, seen: &mut Seen) {
+        let (code, held) = http.post("resume", &json!({"run": self.name, "k": 0}));
         assert_eq!(code, 200, "{held}");
         let steps = held["steps"].as_array().expect("steps");
         let actions: BTreeSet<String> = steps.iter().map(|step| text(&step["action"])).collect();
@@ -127,12 +127,12 @@ impl Agent {
             assert_eq!(mark["n"], next, "{}: uncertain of what is done: {mark}", self.name);
         }
         // The agent that was killed with the daemon and comes back to life.
-        let (code, fenced) = door.post("step", &with_run(step(&self.name, next), &self.run));
+        let (code, fenced) = http.post("step", &with_run(step(&self.name, next), &self.run));
         assert_eq!(code, 403, "{fenced}");
         self.run = text(&held["run"]);
         // What was under way is repeated, and is one step.
         for n in self.acknowledged.max(1)..=next {
-            let (code, done) = door.post("step", &with_run(step(&self.name, n), &self.run));
+            let (code, done) = http.post("step", &with_run(step(&self.name, n), &self.run));
             assert_eq!((code, &done["known"]), (200, &json!(n < next)), "{done}");
             self.state = text(&done["state"]);
         }
@@ -141,16 +141,16 @@ impl Agent {
 }
 
 /// The state after the same steps without any interruption.
-fn uninterrupted(door: &Door, agent: &Agent, as_name: &str) -> String {
-    let (code, begun) = door.post("begin", &json!({"task": TASK, "name": as_name}));
+fn uninterrupted(http: &HttpClient, agent: &Agent, as_name: &str) -> String {
+    let (code, begun) = http.post("begin", &json!({"task": TASK, "name": as_name}));
     assert_eq!(code, 200, "{begun}");
     let mut state = text(&begun["state"]);
     for n in 1..=agent.acknowledged {
-        let (code, done) = door.post("step", &with_run(step(&agent.name, n), &text(&begun["run"])));
+        let (code, done) = http.post("step", &with_run(step(&agent.name, n), &text(&begun["run"])));
         assert_eq!(code, 200, "{done}");
         state = text(&done["state"]);
     }
-    let (code, ended) = door.post("end", &json!({"run": begun["run"], "outcome": "unknown"}));
+    let (code, ended) = http.post("end", &json!({"run": begun["run"], "outcome": "unknown"}));
     assert_eq!((code, &ended["state"]), (200, &json!(state)), "{ended}");
     state
 }
@@ -159,16 +159,16 @@ fn uninterrupted(door: &Door, agent: &Agent, as_name: &str) -> String {
 fn steps_survive_kills_at_any_moment_and_none_is_doubled() {
     let mut dice = Dice(20);
     let mut node = Node::started("killed");
-    let mut agents: Vec<Agent> = (0..RUNS).map(|n| Agent::begin(node.door(), &format!("run-0-{n}"))).collect();
+    let mut agents: Vec<Agent> = (0..RUNS).map(|n| Agent::begin(node.http(), &format!("run-0-{n}"))).collect();
     let (mut seen, mut ended) = (Seen::default(), 0);
     for moment in 1..=moments() {
         let working = Arc::new(Mutex::new(Vec::new()));
         let threads: Vec<_> = agents
             .drain(..)
             .map(|mut agent| {
-                let (door, done) = (node.door().clone(), Arc::clone(&working));
+                let (http, done) = (node.http().clone(), Arc::clone(&working));
                 thread::spawn(move || {
-                    agent.work(&door);
+                    agent.work(&http);
                     done.lock().unwrap().push(agent);
                 })
             })
@@ -182,21 +182,21 @@ fn steps_survive_kills_at_any_moment_and_none_is_doubled() {
         let recovery = &node.status()["recovery"];
         assert!(recovery.is_null(), "moment {moment}: {recovery}");
         for (at, agent) in agents.iter_mut().enumerate() {
-            agent.resume(node.door(), &mut seen);
+            agent.resume(node.http(), &mut seen);
             if agent.acknowledged >= LONG {
-                assert_eq!(uninterrupted(node.door(), agent, &format!("whole-{moment}-{at}")), agent.state);
-                let (code, done) = node.door().post("end", &json!({"run": agent.run, "outcome": "unknown"}));
+                assert_eq!(uninterrupted(node.http(), agent, &format!("whole-{moment}-{at}")), agent.state);
+                let (code, done) = node.http().post("end", &json!({"run": agent.run, "outcome": "unknown"}));
                 assert_eq!(
                     (code, &done["state"], &done["steps"]),
                     (200, &json!(agent.state), &json!(agent.acknowledged))
                 );
                 ended += 1;
-                *agent = Agent::begin(node.door(), &format!("run-{moment}-{at}"));
+                *agent = Agent::begin(node.http(), &format!("run-{moment}-{at}"));
             }
         }
     }
     for (at, agent) in agents.iter().enumerate() {
-        assert_eq!(uninterrupted(node.door(), agent, &format!("whole-end-{at}")), agent.state);
+        assert_eq!(uninterrupted(node.http(), agent, &format!("whole-end-{at}")), agent.state);
     }
     assert_eq!(node.json(["doctor", "--verify"])["ok"], true);
     seen.say();

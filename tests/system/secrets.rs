@@ -98,11 +98,11 @@ fn nowhere_in(path: &Path, secrets: &[Secret]) -> (usize, u64) {
 
 /// What the door shows at `/metrics`.
 fn metrics(node: &Node) -> String {
-    let (address, token) = (node.door().address, node.door().token());
+    let (address, token) = (node.http().address, node.http().token());
     let request = format!(
         "GET /metrics HTTP/1.1\r\nHost: {address}\r\nAuthorization: Bearer {token}\r\nConnection: close\r\n\r\n"
     );
-    String::from_utf8_lossy(&node.door().raw(request.as_bytes()).expect("an answer")).into_owned()
+    String::from_utf8_lossy(&node.http().raw(request.as_bytes()).expect("an answer")).into_owned()
 }
 
 #[test]
@@ -147,13 +147,13 @@ fn plant_and_search(of_each: usize) {
     // Taught badly: what is refused is not to be found either.
     for secret in &secrets {
         let (code, answer) =
-            a.door().post("teach", &json!({"kind": "pitfall", "title": "t", "content": "c", secret.text.as_str(): 1}));
+            a.http().post("teach", &json!({"kind": "pitfall", "title": "t", "content": "c", secret.text.as_str(): 1}));
         assert_eq!(code, 400, "{answer}");
-        a.door()
+        a.http()
             .raw(
                 format!(
                     "POST /v1/teach HTTP/1.1\r\nHost: {}\r\nConnection: close\r\n\r\n{}",
-                    a.door().address,
+                    a.http().address,
                     secret.text
                 )
                 .as_bytes(),
@@ -170,7 +170,7 @@ fn plant_and_search(of_each: usize) {
         let stays = secret.is_identity();
         let text_of = |what: &str| format!("{what} {n}: {}", secret.text);
         let post = |verb: &str, request: Value| {
-            let (code, answer) = if stays { &b } else { &a }.door().post(verb, &request);
+            let (code, answer) = if stays { &b } else { &a }.http().post(verb, &request);
             assert_eq!(code, 200, "{}: {answer}", secret.what);
             answer
         };
@@ -271,7 +271,7 @@ fn plant_and_search(of_each: usize) {
     for (n, (secret, id)) in secrets.iter().zip(&ids).enumerate() {
         let task = format!("log the boiler in with {}", secret.text);
         let post = |node: &Node, verb: &str, request: Value| {
-            let (code, answer) = node.door().post(verb, &request);
+            let (code, answer) = node.http().post(verb, &request);
             assert_eq!(code, 200, "{}: {verb}: {answer}", secret.what);
             answer.to_string()
         };
@@ -282,7 +282,7 @@ fn plant_and_search(of_each: usize) {
                 answers += &post(node, "recall", json!({"task": task, "k": 8, "scope": scope, "explain": true}));
             }
             // No run has these words, and what is said then repeats nothing either.
-            answers += &node.door().post("attempts", &json!({"task": task})).1.to_string();
+            answers += &node.http().post("attempts", &json!({"task": task})).1.to_string();
         }
         // The command itself for one of each kind: its own texts and errors go to the same places.
         if n >= CREDENTIAL_KINDS + IDENTITY_KINDS {
@@ -297,9 +297,9 @@ fn plant_and_search(of_each: usize) {
     }
     for node in [&a, &b] {
         for verb in ["status", "jobs", "peers"] {
-            answers += &node.door().get(verb).1.to_string();
+            answers += &node.http().get(verb).1.to_string();
         }
-        answers += &node.door().post("runs", &json!({"all": true})).1.to_string();
+        answers += &node.http().post("runs", &json!({"all": true})).1.to_string();
         answers += &serde_json::Value::from(node.lessons()).to_string();
     }
     assert!(answers.len() > 100_000, "{} bytes of answers say little", answers.len());
@@ -315,7 +315,7 @@ fn plant_and_search(of_each: usize) {
 
     // The texts of the bank, and what was asked at B, which looks for lessons when a run is resumed.
     for run in &resumed {
-        let (code, held) = b.door().post("resume", &json!({"run": run}));
+        let (code, held) = b.http().post("resume", &json!({"run": run}));
         assert_eq!(code, 200, "{held}");
     }
     let embedded = embedder.heard();
@@ -350,12 +350,12 @@ fn plant_and_search(of_each: usize) {
             assert!(log.len() > 10_000, "the log says little, so searching it shows nothing");
             assert_eq!(found_in(&log, &everything), None, "in the log");
         };
-        let token = node.door().token().to_owned();
+        let token = node.http().token().to_owned();
         look(node);
         node.kill();
         look(node);
         node.up();
-        let later = node.door().token().to_owned();
+        let later = node.http().token().to_owned();
         node.stop();
         look(node);
         let log = fs::read(node.log()).expect("a log");

@@ -38,8 +38,8 @@ fn a_file_imported_twice_adds_nothing_and_says_so() {
 #[test]
 fn a_lesson_taught_twice_at_one_node_is_one_claim() {
     let node = Node::started("a");
-    let (code, first) = node.door().post("teach", &lesson("north"));
-    let (_, second) = node.door().post("teach", &lesson("north"));
+    let (code, first) = node.http().post("teach", &lesson("north"));
+    let (_, second) = node.http().post("teach", &lesson("north"));
     assert_eq!((code, &first["new"], &second["new"]), (200, &json!(true), &json!(false)));
     assert_eq!(first["id"], second["id"]);
     let shown = node.show(&text(&first["id"]));

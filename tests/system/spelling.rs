@@ -49,7 +49,7 @@ fn a_tidy_plan_names_the_dropped_joiners() {
     let node = Node::started("node");
     let id = text(&node.json(["teach", "--project", PROJECT, "Run the tests."])["id"]);
     let request = json!({"pass": {"project": PROJECT}, "plan": {"changes": [{"ids": [id], "text": JOINED}]}});
-    let (_, preview) = node.door().post("tidy/apply", &request);
+    let (_, preview) = node.http().post("tidy/apply", &request);
     assert!(preview["changes"][0]["notes"].to_string().contains(WARNING), "{preview}");
 }
 

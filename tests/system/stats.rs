@@ -16,7 +16,7 @@ const ERROR: &str = "ModuleNotFoundError: No module named 'yaml'";
 
 #[track_caller]
 fn post(node: &Node, route: &str, request: Value) -> Value {
-    let (status, response) = node.door().post(route, &request);
+    let (status, response) = node.http().post(route, &request);
     assert_eq!(status, 200, "{route}: {response}");
     response
 }
@@ -40,12 +40,12 @@ fn fail_in_hook(node: &Node, error: &str) -> Value {
 fn recall_over_mcp(node: &Node) {
     let params = json!({"name": "recall", "arguments": {"query": ERROR}});
     let body = json!({"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": params}).to_string();
-    let (host, token, length) = (node.door().address, node.door().token(), body.len());
+    let (host, token, length) = (node.http().address, node.http().token(), body.len());
     let request = format!(
         "POST /mcp HTTP/1.1\r\nHost: {host}\r\nAuthorization: Bearer {token}\r\nContent-Type: application/json\r\n\
          Accept: application/json, text/event-stream\r\nContent-Length: {length}\r\nConnection: close\r\n\r\n{body}"
     );
-    assert!(String::from_utf8(node.door().raw(request.as_bytes()).unwrap()).unwrap().contains("pyyaml"));
+    assert!(String::from_utf8(node.http().raw(request.as_bytes()).unwrap()).unwrap().contains("pyyaml"));
 }
 
 #[test]

@@ -20,13 +20,13 @@ fn step(n: usize) -> Value {
 
 fn record(node: &Node, run: &str, mut step: Value) -> Value {
     step["run"] = json!(run);
-    let (code, done) = node.door().post("step", &step);
+    let (code, done) = node.http().post("step", &step);
     assert_eq!(code, 200, "{done}");
     done
 }
 
 fn post(node: &Node, verb: &str, request: Value) -> Value {
-    let (code, answer) = node.door().post(verb, &request);
+    let (code, answer) = node.http().post(verb, &request);
     assert_eq!(code, 200, "{verb}: {answer}");
     answer
 }
@@ -84,7 +84,7 @@ fn a_run_goes_on_elsewhere_as_a_branch_and_both_count() {
     // The first site comes back: its agent is stopped, but can still end its branch.
     a.up();
     same_root(&a, &b, &bank);
-    let (code, refused) = a.door().post("step", &json!({"run": run, "n": 6, "action": "move 6"}));
+    let (code, refused) = a.http().post("step", &json!({"run": run, "n": 6, "action": "move 6"}));
     assert_eq!(code, 403, "{refused}");
     let seen = until("the branch at a", PATIENCE, || copies(&a).into_iter().find(|run| run["steps"] == 7));
     assert_eq!((&seen["branch"]["from"], &seen["branch"]["steps"]), (&json!(first_site), &json!(5)));

@@ -8,8 +8,8 @@ use std::{collections::BTreeMap, fs, path::PathBuf};
 use folklore_tests::{
     Node, PATIENCE,
     command::SPEEDUP,
-    door::Door,
     files::{self, find},
+    http_client::HttpClient,
     node::text,
     program::workspace,
     trace, until,
@@ -34,13 +34,13 @@ fn node() -> Node {
 }
 
 /// The client of a new bank's token.
-fn exporter(node: &Node, bank: &str) -> Door {
-    assert_eq!(node.door().post("bank/create", &json!({"name": bank})).0, 200);
-    Door::new(node.door().address, &text(&node.json(["token", "create", bank, "--bank", bank])["token"]))
+fn exporter(node: &Node, bank: &str) -> HttpClient {
+    assert_eq!(node.http().post("bank/create", &json!({"name": bank})).0, 200);
+    HttpClient::new(node.http().address, &text(&node.json(["token", "create", bank, "--bank", bank])["token"]))
 }
 
 /// Returns the status and the whole response. Each of `headers` ends with a line break.
-fn send(client: &Door, signal: &str, headers: &str, body: &[u8]) -> (u16, String) {
+fn send(client: &HttpClient, signal: &str, headers: &str, body: &[u8]) -> (u16, String) {
     let head = format!(
         "POST /v1/{signal} HTTP/1.1\r\nHost: {}\r\nAuthorization: Bearer {}\r\nConnection: close\r\n\
          Content-Length: {}\r\n{headers}\r\n",
@@ -57,7 +57,7 @@ fn request(spans: &[Value]) -> Value {
 }
 
 #[track_caller]
-fn send_spans(client: &Door, spans: &[Value]) {
+fn send_spans(client: &HttpClient, spans: &[Value]) {
     assert_eq!(client.post("traces", &request(spans)), (200, json!({})));
 }
 
@@ -100,7 +100,7 @@ fn wait_until_recorded(node: &Node) {
 }
 
 /// The contents of the lessons that a client can list.
-fn lessons(client: &Door) -> Vec<String> {
+fn lessons(client: &HttpClient) -> Vec<String> {
     let listed = client.post("list", &json!({})).1;
     let show = |lesson: &Value| text(&client.post("show", &json!({"id": lesson["id"]})).1["lesson"]["content"]);
     listed["lessons"].as_array().unwrap().iter().map(show).collect()
@@ -108,14 +108,14 @@ fn lessons(client: &Door) -> Vec<String> {
 
 /// The number of steps of each conversation, in ascending order.
 fn steps(node: &Node) -> Vec<u64> {
-    let runs = node.door().post("runs", &json!({"all": true})).1;
+    let runs = node.http().post("runs", &json!({"all": true})).1;
     let mut steps: Vec<_> = runs["runs"].as_array().unwrap().iter().map(|run| run["steps"].as_u64().unwrap()).collect();
     steps.sort_unstable();
     steps
 }
 
 /// Sends the requests of each instrumentation to a bank of its own, and waits until they are recorded.
-fn send_fixtures(node: &Node, exporters: &mut BTreeMap<String, Door>) {
+fn send_fixtures(node: &Node, exporters: &mut BTreeMap<String, HttpClient>) {
     for path in files::files(&fixtures()).unwrap() {
         let name = path.file_name().unwrap().to_str().unwrap();
         let [row, signal, encoding, "gz"] = name.split('.').collect::<Vec<_>>()[..] else { panic!("{name}") };
@@ -153,9 +153,9 @@ fn every_real_instrumentation_teaches_its_lessons_in_its_tokens_bank() {
 
 /// Each conversation's number of turns and the steps before each turn, in ascending order.
 fn reported_turns(node: &Node) -> Vec<(u64, Vec<u64>)> {
-    let runs = node.door().post("runs", &json!({"all": true})).1;
+    let runs = node.http().post("runs", &json!({"all": true})).1;
     let turns_of = |run: &Value| {
-        let page = node.door().post("runs/show", &json!({"id": run["id"]})).1;
+        let page = node.http().post("runs/show", &json!({"id": run["id"]})).1;
         assert_eq!(page["cost"]["estimated"], false, "{page}");
         let places = page["turns"].as_array().unwrap().iter().map(|turn| turn["after_step"].as_u64().unwrap());
         (page["cost"]["turns"].as_u64().unwrap(), places.collect())
@@ -178,10 +178,10 @@ fn an_agents_total_that_comes_after_its_calls_were_recorded_adds_nothing() {
     };
     let calls = vec![timed(7, "chat", 100, [2, 3]), timed(8, "chat", 150, [4, 6])];
     for spans in [calls, vec![timed(9, "invoke_agent", 250, [1, 7])]] {
-        send_spans(node.door(), &[spans, link_fix("a1"), vec![root("a1")]].concat());
+        send_spans(node.http(), &[spans, link_fix("a1"), vec![root("a1")]].concat());
         wait_until_recorded(&node);
     }
-    let id = text(&node.door().post("runs", &json!({"all": true})).1["runs"][0]["id"]);
+    let id = text(&node.http().post("runs", &json!({"all": true})).1["runs"][0]["id"]);
     let cost = &node.json(["why", &id])["run"]["cost"];
     assert_eq!([&cost["turns"], &cost["input_tokens"], &cost["duration_ms"]], [2, 250, 4_000]);
 }
@@ -190,19 +190,19 @@ fn an_agents_total_that_comes_after_its_calls_were_recorded_adds_nothing() {
 fn batches_that_are_reordered_repeated_and_cut_by_a_crash_give_one_conversation() {
     let mut node = node();
     let spans = link_fix("a1");
-    send_spans(node.door(), &spans[1..]);
-    send_spans(node.door(), &spans[1..]);
+    send_spans(node.http(), &spans[1..]);
+    send_spans(node.http(), &spans[1..]);
     node.kill();
     node.up();
-    send_spans(node.door(), &[spans[0].clone(), root("a1")]);
+    send_spans(node.http(), &[spans[0].clone(), root("a1")]);
     wait_until_recorded(&node);
-    let learned = lessons(node.door());
+    let learned = lessons(node.http());
     assert!(learned.len() == 1 && learned[0].contains("-lz"), "{learned:?}");
 
     // A retry that comes after the trace was recorded.
-    send_spans(node.door(), &[spans[0].clone(), root("a1")]);
+    send_spans(node.http(), &[spans[0].clone(), root("a1")]);
     wait_until_recorded(&node);
-    assert_eq!((steps(&node), lessons(node.door())), (vec![2], learned));
+    assert_eq!((steps(&node), lessons(node.http())), (vec![2], learned));
 }
 
 #[test]
@@ -215,11 +215,11 @@ fn a_retry_that_comes_after_its_failure_was_recorded_proves_the_fix() {
     let spans = tool_spans("a1", &calls.map(|(tool, result)| (tool, json!({"release": "12"}), result)));
     // The second round repeats both requests.
     for part in [&spans[..1], &spans[1..], &spans[..1], &spans[1..]] {
-        send_spans(node.door(), part);
+        send_spans(node.http(), part);
         wait_until_recorded(&node);
     }
     assert_eq!(steps(&node), [3]);
-    let learned = lessons(node.door()).concat();
+    let learned = lessons(node.http()).concat();
     assert!(learned.contains("request_approval"), "{learned}");
 }
 
@@ -228,11 +228,11 @@ fn a_trace_without_its_root_is_recorded_later_and_a_gateways_agent_gets_the_less
     let mut node = Node::new("fleet");
     node.env.push((SPEEDUP.into(), "100".into()));
     node.up();
-    send_spans(node.door(), &link_fix("a1"));
+    send_spans(node.http(), &link_fix("a1"));
     wait_until_recorded(&node);
     let origin = json!({"agent": "gateway", "session": "next", "project": "gateway", "unattended": true});
     let kind = json!({"type": "tool", "action": "cc pack.c -o pack", "observation": LINK_ERROR});
-    let reply = node.door().post("hook", &json!({"id": "1", "origin": origin, "kind": kind})).1;
+    let reply = node.http().post("hook", &json!({"id": "1", "origin": origin, "kind": kind})).1;
     assert!(reply["context"].as_str().is_some_and(|context| context.contains("-lz")), "{reply}");
 }
 
@@ -243,21 +243,21 @@ fn no_secret_reaches_the_disk_and_no_customer_a_lesson() {
     let order = json!({"order": "12", "token": secret});
     let refusal = "Error: the card of Ilse Vandermolen is blocked, call unblock_card first";
     let calls = [("charge", order.clone(), refusal), ("unblock_card", json!({}), "ok"), ("charge", order, "paid")];
-    send_spans(node.door(), &tool_spans("a1", &calls));
+    send_spans(node.http(), &tool_spans("a1", &calls));
     assert!(files::contains(&node.data().join("hooks/traces"), "unblock_card"));
     assert!(!files::contains(node.data(), &secret));
-    send_spans(node.door(), &[root("a1")]);
+    send_spans(node.http(), &[root("a1")]);
     wait_until_recorded(&node);
-    let learned = lessons(node.door()).concat();
+    let learned = lessons(node.http()).concat();
     assert!(learned.contains("unblock_card") && !learned.contains("Vandermolen"), "{learned}");
 }
 
 #[test]
 fn other_spans_are_dropped_and_a_trace_without_messages_is_reported() {
     let node = node();
-    send_spans(node.door(), &[span("a1", 1, &[("http.route", "/cart".into())]), root("a1")]);
+    send_spans(node.http(), &[span("a1", 1, &[("http.route", "/cart".into())]), root("a1")]);
     assert_eq!(waiting(&node), Vec::<PathBuf>::new());
-    send_spans(node.door(), &[span("a2", 1, &[("gen_ai.request.model", "m".into())]), root("a2")]);
+    send_spans(node.http(), &[span("a2", 1, &[("gen_ai.request.model", "m".into())]), root("a2")]);
     wait_until_recorded(&node);
     assert!(node.logged().contains("OTEL_INSTRUMENTATION_GENAI_CAPTURE_MESSAGE_CONTENT"), "{}", node.logged());
     assert_eq!(steps(&node), Vec::<u64>::new());
@@ -279,11 +279,11 @@ fn a_bad_request_is_refused_with_its_reason() {
         (format!("{JSON}Folklore-Project: {}\r\n", "p".repeat(201)), b"{}", 400, "at most 200 bytes"),
     ];
     for (headers, body, expected, reason) in cases {
-        let (status, response) = send(node.door(), "traces", &headers, body);
+        let (status, response) = send(node.http(), "traces", &headers, body);
         assert!(status == expected && response.contains(reason), "{headers}: {response}");
     }
-    assert_eq!(send(&Door::new(node.door().address, "wrong"), "traces", PROTOBUF, b"").0, 401);
-    assert_eq!(send(node.door(), "logs", PROTOBUF, b"").0, 200);
+    assert_eq!(send(&HttpClient::new(node.http().address, "wrong"), "traces", PROTOBUF, b"").0, 401);
+    assert_eq!(send(node.http(), "logs", PROTOBUF, b"").0, 200);
 }
 
 #[test]
@@ -291,7 +291,7 @@ fn an_oversized_span_is_rejected_and_the_rest_is_kept() {
     let node = node();
     let mut spans = link_fix("a1");
     spans.push(span("a2", 1, &[("gen_ai.input.messages", format!("[{}0]", "0,".repeat(250_000)))]));
-    let (status, response) = node.door().post("traces", &request(&spans));
+    let (status, response) = node.http().post("traces", &request(&spans));
     assert_eq!((status, &response["partialSuccess"]["rejectedSpans"]), (200, &json!("1")), "{response}");
     assert_eq!(waiting(&node).len(), 1);
 }
@@ -301,8 +301,8 @@ fn a_full_buffer_asks_the_exporter_to_retry() {
     let mut node = Node::new("fleet");
     fs::write(node.data().join("folklore.toml"), "[hooks]\nmax_bytes = 4096\n").unwrap();
     node.up();
-    send_spans(node.door(), &link_fix("a1"));
-    let (status, response) = node.door().post("traces", &request(&link_fix("a2")));
+    send_spans(node.http(), &link_fix("a1"));
+    let (status, response) = node.http().post("traces", &request(&link_fix("a2")));
     assert!(status == 503 && response.to_string().contains("hooks.max_bytes"), "{response}");
 }
 
@@ -313,7 +313,7 @@ fn a_trace_and_its_name_are_synced_before_the_acknowledgement() {
     let output = node.scratch().join("trace");
     node.wrapper = trace::wrapper(&output).expect("strace is installed and may trace");
     node.up();
-    send_spans(node.door(), &link_fix("a1"));
+    send_spans(node.http(), &link_fix("a1"));
     node.stop();
 
     let calls = trace::calls(&output);

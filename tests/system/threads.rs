@@ -26,7 +26,7 @@ const SECRET_CHUNK: &str = "31662348653509d9e3f3715d82948bb7";
 
 #[track_caller]
 fn call(node: &Node, operation: &str, request: Value) -> Value {
-    let (status, reply) = node.door().post(&format!("threads/{operation}"), &request);
+    let (status, reply) = node.http().post(&format!("threads/{operation}"), &request);
     assert_eq!(status, 200, "{reply}\n{}", node.logged());
     reply
 }
@@ -78,7 +78,7 @@ fn doctor_reports(node: &Node, finding: &str) -> bool {
 }
 
 fn doctor_check(node: &Node) -> Value {
-    let report = node.door().post("doctor", &json!({})).1;
+    let report = node.http().post("doctor", &json!({})).1;
     report["checks"].as_array().unwrap().iter().find(|check| check["name"] == "threads").cloned().unwrap_or_default()
 }
 
@@ -108,7 +108,7 @@ fn a_heal_keeps_both_sides_and_stops_the_agent_whose_fork_lost() {
     write_chain(&b, &bank, Some("root"), &["b1"]);
     assert_eq!(a.status()["threads"]["too_few_copies"], 1);
     assert_eq!(doctor_check(&a)["ok"], false);
-    assert!(a.door().request("GET", "/metrics", "").unwrap().1.contains("folklore_threads_too_few_copies 1"));
+    assert!(a.http().request("GET", "/metrics", "").unwrap().1.contains("folklore_threads_too_few_copies 1"));
 
     link.heal_to_equal(&a, &b, &bank);
     b.run(["sync", "--wait"]).ok();
@@ -116,7 +116,7 @@ fn a_heal_keeps_both_sides_and_stops_the_agent_whose_fork_lost() {
     let page = read(&b, &bank);
     assert_eq!((&page["latest"], &page["tips"], ids(&page).len()), (&json!("a3"), &json!(["a3", "b1"]), 5));
     assert_eq!(page, read(&a, &bank));
-    assert_eq!(b.door().post("threads/write", &step(&bank, "b2", Some("b1"))).0, 409);
+    assert_eq!(b.http().post("threads/write", &step(&bank, "b2", Some("b1"))).0, 409);
     assert_eq!(b.status()["threads"]["too_few_copies"], 0);
     assert_eq!(doctor_check(&b)["ok"], true);
 }
@@ -132,7 +132,7 @@ fn a_read_sees_the_latest_write_through_a_member_that_may_only_read() {
     }
     write_chain(&writer, &bank, None, &["1", "2"]);
     assert_eq!(ids(&read(&hub, &bank)), ["2", "1"]);
-    assert_eq!(hub.door().post("threads/write", &step(&bank, "3", Some("2"))).0, 403);
+    assert_eq!(hub.http().post("threads/write", &step(&bank, "3", Some("2"))).0, 403);
 
     // The only copy is now at the member that may not write.
     let mut owner = owner;
@@ -161,7 +161,7 @@ fn query_only_members_other_banks_and_read_tokens_get_no_thread() {
     assert_eq!((ids(&page).len(), &page["incomplete"]), (0, &json!(true)));
 
     let token = text(&a.json(["token", "create", "viewer", "--scope", "read"])["token"]);
-    let viewer = folklore_tests::door::Door::new(a.notice().unwrap().0, &token);
+    let viewer = folklore_tests::http_client::HttpClient::new(a.notice().unwrap().0, &token);
     assert_eq!(viewer.post("threads/read", &json!({"key": KEY})).0, 403);
 }
 
@@ -188,7 +188,7 @@ fn pruned_and_deleted_bytes_leave_every_disk_and_a_partition_does_not_bring_them
         assert!(!contains(node.data(), SECRET.1));
     }
     let late = json!({"bank": bank, "key": KEY, "generation": 0, "checkpoints": [{"id": "4"}]});
-    assert_eq!(b.door().post("threads/write", &late).0, 409);
+    assert_eq!(b.http().post("threads/write", &late).0, 409);
     write_chain(&b, &bank, None, &["1"]);
     assert_eq!(ids(&read(&a, &bank)), ["1"]);
 }
@@ -199,7 +199,7 @@ fn every_acknowledged_write_survives_a_kill_whole() {
     let bank = node.default_bank();
     let acknowledged = AtomicUsize::new(0);
     for round in 1..=5 {
-        let door = node.door().clone();
+        let http = node.http().clone();
         thread::scope(|scope| {
             scope.spawn(|| {
                 for number in acknowledged.load(Ordering::SeqCst).. {
@@ -208,7 +208,7 @@ fn every_acknowledged_write_survives_a_kill_whole() {
                     request["writes"] = json!([{"checkpoint": id, "data": "AAAA".repeat(5_000)}]);
                     // Every tenth write has the file rewritten.
                     request["drop"] = if number % 10 == 9 { json!([{"id": format!("x{id}")}]) } else { json!([]) };
-                    if !door.try_post("threads/write", &request).is_ok_and(|(status, _)| status == 200) {
+                    if !http.try_post("threads/write", &request).is_ok_and(|(status, _)| status == 200) {
                         break;
                     }
                     acknowledged.store(number + 1, Ordering::SeqCst);
@@ -261,7 +261,7 @@ fn damage_is_reported_and_repaired_from_a_member() {
     bytes[at] ^= 1;
     fs::write(&file, bytes).unwrap();
 
-    let (status, reply) = a.door().post("threads/read", &json!({"bank": bank, "key": KEY, "id": "2"}));
+    let (status, reply) = a.http().post("threads/read", &json!({"bank": bank, "key": KEY, "id": "2"}));
     assert!(status == 500 && reply.to_string().contains("damaged"), "{reply}");
     let page = read(&a, &bank);
     assert_eq!((ids(&page), &page["incomplete"]), (vec!["3".to_owned(), "1".to_owned()], &json!(true)));
@@ -374,7 +374,7 @@ fn a_bad_write_stores_nothing_and_a_repeated_one_stores_nothing_more() {
     ] {
         let mut request = step(&bank, "1", None);
         request[field] = value;
-        assert_eq!(node.door().post("threads/write", &request).0, status, "{field}");
+        assert_eq!(node.http().post("threads/write", &request).0, status, "{field}");
     }
     assert_eq!(node.status()["threads"]["bytes"], 0);
     write_chain(&node, &bank, None, &["1", "2"]);

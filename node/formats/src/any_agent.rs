@@ -23,13 +23,13 @@ pub(super) const FORMAT: Format = Format {
 #[derive(Deserialize)]
 struct Document<'a> {
     #[serde(borrow)]
-    spans: Vec<Entry<'a>>,
+    spans: Vec<SpanRow<'a>>,
     #[serde(default)]
     final_output: Value,
 }
 
 #[derive(Deserialize)]
-struct Entry<'a> {
+struct SpanRow<'a> {
     #[serde(default)]
     name: String,
     #[serde(default)]

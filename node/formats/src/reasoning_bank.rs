@@ -16,7 +16,7 @@ pub(super) const FORMAT: Format = Format {
 };
 
 #[derive(Deserialize)]
-struct Entry {
+struct MemoryRow {
     task_id: Option<Value>,
     query: String,
     think_list: Option<Vec<Option<String>>>,
@@ -28,7 +28,7 @@ struct Entry {
 }
 
 fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Parsed {
-    let entry: Entry = decode(bytes)?;
+    let entry: MemoryRow = decode(bytes)?;
     let items = memory_items(&entry.memory_items);
     let has_run = entry.action_list.is_some() || entry.think_list.is_some();
     if items.is_empty() && !has_run {
@@ -54,7 +54,7 @@ fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Parsed {
     Ok(())
 }
 
-fn to_run(entry: Entry) -> Run {
+fn to_run(entry: MemoryRow) -> Run {
     let thinks = entry.think_list.unwrap_or_default();
     let actions = entry.action_list.unwrap_or_default();
     let count = thinks.len().max(actions.len());

@@ -27,7 +27,7 @@ struct Document {
     question_id: Option<Value>,
     #[serde(default)]
     ground_truth: Value,
-    history: Vec<Entry>,
+    history: Vec<HistoryMessage>,
     #[serde(default, alias = "is_corrected")]
     is_correct: Option<bool>,
     mistake_agent: Option<String>,
@@ -38,7 +38,7 @@ struct Document {
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Entry {
+struct HistoryMessage {
     content: Value,
     role: String,
     name: Option<String>,

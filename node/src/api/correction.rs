@@ -2,7 +2,7 @@
 
 use folklore_formats::outcomes::MAX_CORRECTION_BYTES;
 
-use super::{Answer, ApiError, NoExample};
+use super::{ApiError, ApiResult, NoExample};
 
 /// The reply to a correction that no model will read.
 pub(crate) const NO_AUTHOR: &str = "the correction was not kept, because no model reads ended runs: configure \
@@ -46,7 +46,7 @@ pub(crate) fn is_about_correction(reason: &str) -> bool {
 }
 
 /// Refuses a correction that is too long. A blank one counts as none.
-pub(crate) fn checked_correction(correction: Option<String>) -> Answer<Option<String>> {
+pub(crate) fn checked_correction(correction: Option<String>) -> ApiResult<Option<String>> {
     match correction {
         Some(text) if text.len() > MAX_CORRECTION_BYTES => Err(ApiError::bad_request(format!(
             "the correction has {} bytes, the limit is {MAX_CORRECTION_BYTES}: shorten it and send it again",

@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize, de::Error};
 use serde_json::{Map, Value};
 
-use super::{Answer, ApiError, EndRequest, EndResponse, InBank, checked_correction, schema, supersede::take_field};
+use super::{ApiError, ApiResult, EndRequest, EndResponse, InBank, checked_correction, schema, supersede::take_field};
 
 /// Introduces the expected answer in a correction. Kept runs have it, so never reword it.
 pub(crate) const EXPECTED_ANSWER: &str = "The expected answer is: ";
@@ -108,7 +108,7 @@ impl Grade {
     }
 
     /// Validates the grade, and replaces its pass mark by an outcome.
-    pub fn checked(mut self) -> Answer<Self> {
+    pub fn checked(mut self) -> ApiResult<Self> {
         self.correction = checked_correction(self.correction)?;
         self.expected.take_if(|text| text.trim().is_empty());
         if self.expected.as_ref().is_some_and(|text| text.len() > MAX_CORRECTION_BYTES) {
@@ -131,7 +131,7 @@ impl Grade {
     }
 
     /// Adds an outcome that the request states in a second way. The two must agree.
-    pub fn with_outcome(self, outcome: Outcome) -> Answer<Self> {
+    pub fn with_outcome(self, outcome: Outcome) -> ApiResult<Self> {
         if self.outcome != Outcome::Unknown && self.outcome != outcome {
             let stated = self.outcome;
             return Err(ApiError::bad_request(format!(

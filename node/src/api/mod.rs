@@ -234,7 +234,7 @@ pub struct ErrorBody {
 }
 
 /// The result of an API call.
-pub type Answer<T> = Result<T, ApiError>;
+pub type ApiResult<T> = Result<T, ApiError>;
 
 #[cfg(test)]
 mod tests {

@@ -17,7 +17,7 @@ use super::{
     site::{Gateway, Models, Site},
 };
 use crate::{
-    api::{Answer, ApiError, GivenState, TimeMs, WhyRequest, WhyResponse},
+    api::{ApiError, ApiResult, GivenState, TimeMs, WhyRequest, WhyResponse},
     config::induction::{DEFAULT_TIMEOUT_S, InductionOptions},
     interfaces::client::{Client, typed},
     precedents::Precedent,
@@ -76,7 +76,7 @@ struct Given {
 
 impl Agent {
     /// Finds the key as a site's writer does.
-    pub fn new(models: &Models) -> Answer<Self> {
+    pub fn new(models: &Models) -> ApiResult<Self> {
         let options = InductionOptions {
             provider: Some(models.api),
             url: Some(models.url.clone()),
@@ -164,7 +164,7 @@ async fn call(model: &ChatModel, prompt: &Prompt) -> Result<Completion, Failure>
 }
 
 impl Memory {
-    pub async fn start(site: &Site, arm: Arm, rules: Vec<Rule>) -> Answer<Self> {
+    pub async fn start(site: &Site, arm: Arm, rules: Vec<Rule>) -> ApiResult<Self> {
         let gateway = site.serve(arm.has_precedents()).await?;
         Ok(Self { gateway, daemon: site.client()?, rules, started: TimeMs::now(), runs: Cell::new(0) })
     }

@@ -18,11 +18,11 @@ use super::{
     failure::{Failure, Scope, stopped},
     folder::digest,
     grader::Grader,
-    journal::{Entry, Journal},
+    journal::{Journal, JournalLine},
     learning::Calls,
     system_prompt::SystemPrompt,
 };
-use crate::api::{Answer, ApiError};
+use crate::api::{ApiError, ApiResult};
 
 /// After this many failures in a row in one arm, the cause is hardly the cases, and no further call is started.
 const MAX_FAILURES_IN_A_ROW: usize = 8;
@@ -86,7 +86,7 @@ impl<'a> Answering<'a> {
     }
 
     /// Gets one of the baseline's answers graded, so that a bad key or grader shows before the writer is paid.
-    pub async fn probe(&self, observer: &mut dyn Observer) -> Answer<()> {
+    pub async fn probe(&self, observer: &mut dyn Observer) -> ApiResult<()> {
         let mut last_error = String::new();
         for (earlier_probes, case) in self.cases.iter().take(PROBES).enumerate() {
             let Some(failure) = self.attempt(Call { case, arm: Arm::None }, None).await? else { return Ok(()) };
@@ -104,7 +104,7 @@ impl<'a> Answering<'a> {
         arms: &BTreeSet<Arm>,
         memories: &BTreeMap<Arm, Memory>,
         observer: &mut dyn Observer,
-    ) -> Answer<()> {
+    ) -> ApiResult<()> {
         let mut open: Vec<Call<'a>> = self.calls().filter(|call| self.result(*call).passed.is_none()).collect();
         let mut done = self.calls().count() - open.len();
         open.retain(|call| arms.contains(&call.arm));
@@ -138,7 +138,7 @@ impl<'a> Answering<'a> {
         memories: &BTreeMap<Arm, Memory>,
         done: &mut usize,
         observer: &mut dyn Observer,
-    ) -> Answer<Pass<'a>> {
+    ) -> ApiResult<Pass<'a>> {
         let total = self.calls().count();
         let mut pass = Pass::default();
         let mut started = 0;
@@ -200,7 +200,7 @@ impl<'a> Answering<'a> {
     }
 
     fn unanswered(&self) -> impl Iterator<Item = Call<'a>> {
-        self.calls().filter(|call| !matches!(self.journal.get(&self.key(*call)), Some(Entry::Reply(_))))
+        self.calls().filter(|call| !matches!(self.journal.get(&self.key(*call)), Some(JournalLine::Reply(_))))
     }
 
     fn prompt(&self, case: &TestCase) -> Prompt {
@@ -223,13 +223,13 @@ impl<'a> Answering<'a> {
     }
 
     /// Gets what the call lacks, and saves it. Returns why that failed, if it did. An error is one of the disk.
-    async fn attempt(&self, call: Call<'_>, memory: Option<&Memory>) -> Answer<Option<Failure>> {
+    async fn attempt(&self, call: Call<'_>, memory: Option<&Memory>) -> ApiResult<Option<Failure>> {
         let key = self.key(call);
-        if !matches!(self.journal.get(&key), Some(Entry::Reply(_))) {
+        if !matches!(self.journal.get(&key), Some(JournalLine::Reply(_))) {
             match self.agent.ask(&self.prompt(call.case), memory).await {
-                Ok(reply) => self.journal.put(key, Entry::Reply(reply))?,
+                Ok(reply) => self.journal.put(key, JournalLine::Reply(reply))?,
                 Err(failure) => {
-                    self.journal.put(key, Entry::Error(failure.reason.clone()))?;
+                    self.journal.put(key, JournalLine::Error(failure.reason.clone()))?;
                     return Ok(Some(failure));
                 }
             }
@@ -238,7 +238,8 @@ impl<'a> Answering<'a> {
             && let Attempt { answer: Some(answer), passed: None, .. } = self.result(call)
         {
             let grade = grader.judge(call.case, &answer).await;
-            self.journal.put(grader.key(call.case, &answer), grade.map_or_else(Entry::Error, Entry::Passed))?;
+            self.journal
+                .put(grader.key(call.case, &answer), grade.map_or_else(JournalLine::Error, JournalLine::Passed))?;
         }
         Ok(self.result(call).error.map(Failure::from))
     }
@@ -246,8 +247,8 @@ impl<'a> Answering<'a> {
     /// What the journal knows of a call.
     fn result(&self, call: Call<'_>) -> Attempt {
         match self.journal.get(&self.key(call)) {
-            Some(Entry::Reply(reply)) => self.graded(call.case, reply),
-            Some(Entry::Error(error)) => Attempt { error: Some(error), ..Attempt::default() },
+            Some(JournalLine::Reply(reply)) => self.graded(call.case, reply),
+            Some(JournalLine::Error(error)) => Attempt { error: Some(error), ..Attempt::default() },
             _ => Attempt::default(),
         }
     }
@@ -259,8 +260,8 @@ impl<'a> Answering<'a> {
             _ if unanswered.is_some() => (Some(false), None),
             Grader::ByValue => (Some(is_same_answer(&answer, &case.expected)), None),
             Grader::Command(grader) => match self.journal.get(&grader.key(case, &answer)) {
-                Some(Entry::Passed(passed)) => (Some(passed), None),
-                Some(Entry::Error(error)) => (None, Some(error)),
+                Some(JournalLine::Passed(passed)) => (Some(passed), None),
+                Some(JournalLine::Error(error)) => (None, Some(error)),
                 _ => (None, None),
             },
         };

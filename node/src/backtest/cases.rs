@@ -11,7 +11,7 @@ use folklore_store::run::RunStatus;
 
 use super::wording::count;
 use crate::{
-    api::{Answer, ApiError, TimeMs},
+    api::{ApiError, ApiResult, TimeMs},
     tables::{lacks_column, read_cases},
 };
 
@@ -28,7 +28,7 @@ pub(super) struct Table {
 }
 
 /// Like an import, this takes a row once even if several files have it, and goes on after a file that lacks a column.
-pub(super) fn read(files: &[PathBuf], mapping: &Mapping) -> Answer<Table> {
+pub(super) fn read(files: &[PathBuf], mapping: &Mapping) -> ApiResult<Table> {
     let mut table = Table { rows: Vec::new(), readings: Vec::new(), warnings: Vec::new() };
     let mut keys = HashSet::new();
     let mut refusal = None;
@@ -100,7 +100,7 @@ pub(super) struct Split {
 
 impl Split {
     /// Rows of one date keep their order. Those without a date count as the oldest.
-    pub fn new(mut rows: Vec<CaseRow>, wanted: Option<usize>) -> Answer<Self> {
+    pub fn new(mut rows: Vec<CaseRow>, wanted: Option<usize>) -> ApiResult<Self> {
         rows.sort_by_key(|row| row.at_ms);
         let testable: Vec<usize> = (0..rows.len()).filter(|&at| right_answer(&rows[at]).is_some()).collect();
         let size = wanted.unwrap_or((testable.len() / DEFAULT_TEST_DIVISOR).min(MAX_DEFAULT_TEST));

@@ -7,7 +7,7 @@ use tokio::time::sleep;
 
 use super::Observer;
 use crate::{
-    api::{Answer, ApiError},
+    api::{ApiError, ApiResult},
     timing,
 };
 
@@ -52,7 +52,7 @@ impl Failure {
     }
 
     /// Returns once calls may go on, after `earlier_waits` that brought no answer. Fails if the backtest must stop.
-    pub async fn wait_out(&self, earlier_waits: usize, observer: &mut dyn Observer) -> Answer<()> {
+    pub async fn wait_out(&self, earlier_waits: usize, observer: &mut dyn Observer) -> ApiResult<()> {
         let reason = &self.reason;
         match self.scope {
             Scope::Call => Ok(()),

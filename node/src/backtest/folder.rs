@@ -9,7 +9,7 @@ use folklore_os::{dirs, lock, private};
 
 use super::{Options, wording::quoted};
 use crate::{
-    api::{Answer, ApiError},
+    api::{ApiError, ApiResult},
     config::private_files as files,
 };
 
@@ -25,7 +25,7 @@ pub(super) struct Folder {
 }
 
 impl Folder {
-    pub fn open(options: &Options) -> Answer<Self> {
+    pub fn open(options: &Options) -> ApiResult<Self> {
         let path = match &options.dir {
             Some(dir) => files::at(dir, || std::path::absolute(dir))?,
             None => default_path(options)?,
@@ -83,7 +83,7 @@ impl Folder {
 }
 
 /// One folder for each set of files and model, so that two models can be tested at once.
-fn default_path(options: &Options) -> Answer<PathBuf> {
+fn default_path(options: &Options) -> ApiResult<PathBuf> {
     let cache = dirs::cache().filter(|dir| dir.is_absolute());
     let cache = cache.ok_or_else(|| ApiError::bad_request("HOME is not set: name a folder with --dir"))?;
     let mut parts = Vec::from_iter(options.models.iter().flat_map(|models| [models.url.clone(), models.agent.clone()]));

@@ -16,7 +16,7 @@ use super::{
     folder::digest,
     system_prompt::are_labels,
 };
-use crate::api::{Answer, ApiError};
+use crate::api::{ApiError, ApiResult};
 
 /// A grader may ask a model.
 const TIMEOUT: Duration = Duration::from_secs(600);
@@ -39,7 +39,7 @@ pub(super) struct GraderCommand {
 
 impl Grader {
     /// Refuses answers in prose unless there is a command, because nearly all would count as wrong.
-    pub fn new(command: Option<&str>, split: &Split) -> Answer<Self> {
+    pub fn new(command: Option<&str>, split: &Split) -> ApiResult<Self> {
         if let Some(line) = command {
             let mut parts = vec![line.as_bytes().to_vec()];
             parts.extend(shlex::Shlex::new(line).filter_map(|word| script(Path::new(&word))));

@@ -5,11 +5,11 @@ use std::{cell::RefCell, collections::HashMap, path::PathBuf};
 use serde::{Deserialize, Serialize};
 
 use super::agent::Reply;
-use crate::{api::Answer, config::private_files as files, integrity};
+use crate::{api::ApiResult, config::private_files as files, integrity};
 
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Entry {
+pub(super) enum JournalLine {
     Reply(Reply),
     Passed(bool),
     /// Why a call or a grading failed. The next run tries it again.
@@ -19,17 +19,17 @@ pub(super) enum Entry {
 #[derive(Serialize, Deserialize)]
 struct Line {
     key: String,
-    entry: Entry,
+    entry: JournalLine,
 }
 
 pub(super) struct Journal {
     path: PathBuf,
-    entries: RefCell<HashMap<String, Entry>>,
+    entries: RefCell<HashMap<String, JournalLine>>,
 }
 
 impl Journal {
     /// Leaves out a line that a crash has torn.
-    pub fn open(path: PathBuf) -> Answer<Self> {
+    pub fn open(path: PathBuf) -> ApiResult<Self> {
         let content = files::read(&path)?;
         if content.is_none() {
             files::replace(&path, &[])?;
@@ -39,12 +39,12 @@ impl Journal {
         Ok(Self { path, entries: RefCell::new(entries) })
     }
 
-    pub fn get(&self, key: &str) -> Option<Entry> {
+    pub fn get(&self, key: &str) -> Option<JournalLine> {
         self.entries.borrow().get(key).cloned()
     }
 
     /// Returns once the entry is synced to disk. It replaces any earlier one with its key.
-    pub fn put(&self, key: String, entry: Entry) -> Answer<()> {
+    pub fn put(&self, key: String, entry: JournalLine) -> ApiResult<()> {
         let line = Line { key, entry };
         files::at(&self.path, || files::append_lines(&self.path, &[&line])?.sync_data())?;
         self.entries.borrow_mut().insert(line.key, line.entry);

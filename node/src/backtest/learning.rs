@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{
     api::{
-        Answer, ApiError, ImportReport, JobRequest, JobState, JobsResponse, LessonPage, LessonQuery, LessonState,
+        ApiError, ApiResult, ImportReport, JobRequest, JobState, JobsResponse, LessonPage, LessonQuery, LessonState,
         MAX_LIST_LIMIT, MAX_STATS_DAYS, NoteKind, ReviewQueue, ShowRequest, ShowResponse, Stats, StatsRequest,
     },
     config::private_files as files,
@@ -101,7 +101,7 @@ impl Learned {
 }
 
 /// Creates the site and estimates the writer's calls, unless an earlier run has.
-pub(super) async fn set_up(site: &Site, observer: &mut dyn Observer) -> Answer<Stage> {
+pub(super) async fn set_up(site: &Site, observer: &mut dyn Observer) -> ApiResult<Stage> {
     let path = site.file(STAGE_FILE);
     if let Some(stage) = files::read(&path)?.and_then(|bytes| integrity::decode(&path, &bytes).ok()) {
         return Ok(stage);
@@ -120,7 +120,7 @@ pub(super) async fn set_up(site: &Site, observer: &mut dyn Observer) -> Answer<S
 
 /// Fails if something went wrong and left the site without a rule, because a test would then only seem to show that
 /// memory is useless. The next run goes on from there.
-pub(super) async fn learn(site: &Site, planned: Calls, observer: &mut dyn Observer) -> Answer<Learned> {
+pub(super) async fn learn(site: &Site, planned: Calls, observer: &mut dyn Observer) -> ApiResult<Learned> {
     site.ensure_writer().await?;
     let client = site.client()?;
     client.post("jobs/retry", &JobRequest { id: "all".into() }).await?;
@@ -140,7 +140,7 @@ pub(super) async fn learn(site: &Site, planned: Calls, observer: &mut dyn Observ
 }
 
 /// Creates a site without a writer and gives it the training cases, unless an earlier run has.
-pub(super) async fn import_only(site: &Site, observer: &mut dyn Observer) -> Answer<()> {
+pub(super) async fn import_only(site: &Site, observer: &mut dyn Observer) -> ApiResult<()> {
     let marker = site.file(IMPORTED_FILE);
     if files::read(&marker)?.is_none() {
         observer.note("Setting up a second private site, which has only precedents.");
@@ -151,14 +151,14 @@ pub(super) async fn import_only(site: &Site, observer: &mut dyn Observer) -> Ans
     Ok(())
 }
 
-async fn import(site: &Site, observer: &mut dyn Observer) -> Answer<()> {
+async fn import(site: &Site, observer: &mut dyn Observer) -> ApiResult<()> {
     if let Some(skipped) = site.import(false).await?.totals.skipped.first() {
         observer.warn(&format!("the site did not import all of the older cases: {}", skipped.reason));
     }
     Ok(())
 }
 
-fn check_nothing_went_wrong(learned: &Learned, site: &Site) -> Answer<()> {
+fn check_nothing_went_wrong(learned: &Learned, site: &Site) -> ApiResult<()> {
     let cause = learned.shortcomings().join(", and ");
     let problem = if !learned.rules.is_empty() {
         let folklore = format!("folklore --data {}", quoted(&site.home().to_string_lossy()));
@@ -172,7 +172,7 @@ fn check_nothing_went_wrong(learned: &Learned, site: &Site) -> Answer<()> {
 }
 
 /// Waits until no job can run any more, and returns the reason for each that is left.
-async fn await_jobs(client: &Client, planned: usize, observer: &mut dyn Observer) -> Answer<Vec<String>> {
+async fn await_jobs(client: &Client, planned: usize, observer: &mut dyn Observer) -> ApiResult<Vec<String>> {
     let mut fewest_open = usize::MAX;
     let mut failing_since = None;
     loop {
@@ -200,7 +200,7 @@ async fn await_jobs(client: &Client, planned: usize, observer: &mut dyn Observer
 }
 
 /// The site's current lessons, and those that wait outside its bank.
-async fn rules(client: &Client) -> Answer<Vec<Rule>> {
+async fn rules(client: &Client) -> ApiResult<Vec<Rule>> {
     let review = review_after_verdicts(client).await?;
     let query = LessonQuery { limit: MAX_LIST_LIMIT, ..LessonQuery::default() };
     let page: LessonPage = typed(&client.post("lessons", &query).await?)?;
@@ -225,7 +225,7 @@ async fn rules(client: &Client) -> Answer<Vec<Rule>> {
 }
 
 /// A real site's model gets the time to lift a false hold, so this one does too.
-async fn review_after_verdicts(client: &Client) -> Answer<ReviewQueue> {
+async fn review_after_verdicts(client: &Client) -> ApiResult<ReviewQueue> {
     let deadline = Instant::now() + timing::interval(MAX_VERDICT_WAIT);
     loop {
         let review: ReviewQueue = typed(&client.post("review", &json!({ "limit": MAX_LIST_LIMIT })).await?)?;

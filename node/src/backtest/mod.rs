@@ -54,7 +54,7 @@ use self::{
 };
 use folklore_formats::table::Mapping;
 
-use crate::{api::Answer, config::private_files as files};
+use crate::{api::ApiResult, config::private_files as files};
 
 /// What the command line asks for.
 pub(crate) struct Options {
@@ -112,7 +112,7 @@ pub(crate) struct Backtest {
 
 impl Backtest {
     /// Reads and checks the cases, locks the folder, and finds the precedents. Starts no process, and calls no model.
-    pub fn open(options: Options, observer: &mut dyn Observer) -> Answer<Self> {
+    pub fn open(options: Options, observer: &mut dyn Observer) -> ApiResult<Self> {
         let table = cases::read(&options.files, &options.mapping)?;
         for reading in &table.readings {
             observer.note(reading);
@@ -143,7 +143,7 @@ impl Backtest {
     }
 
     /// `None` without a model. Sets a site up if it is new, which may cost one short prompt to check the model.
-    pub async fn plan(&self, observer: &mut dyn Observer) -> Answer<Option<Plan>> {
+    pub async fn plan(&self, observer: &mut dyn Observer) -> ApiResult<Option<Plan>> {
         match &self.trial {
             Some(trial) => trial.plan(&self.study, observer).await.map(Some),
             None => Ok(None),
@@ -151,7 +151,7 @@ impl Backtest {
     }
 
     /// Makes the planned calls, and writes the report into the folder.
-    pub async fn run(&self, observer: &mut dyn Observer) -> Answer<Report> {
+    pub async fn run(&self, observer: &mut dyn Observer) -> ApiResult<Report> {
         let mut outcome = None;
         if let Some(trial) = &self.trial {
             outcome = Some(trial.run(&self.study, observer).await?);
@@ -164,7 +164,7 @@ impl Backtest {
     }
 
     /// Returns once the sites' processes have ended.
-    pub async fn close(self) -> Answer<()> {
+    pub async fn close(self) -> ApiResult<()> {
         match self.trial {
             Some(trial) => trial.close().await,
             None => Ok(()),

@@ -9,7 +9,7 @@ use super::{
     history::{Forecast, History, Holding, Prediction},
     wording::{count, percent, points},
 };
-use crate::api::{Answer, ApiError};
+use crate::api::{ApiError, ApiResult};
 
 const MAX_POINTS: usize = 8;
 /// A shorter history than this for each site is not plotted, unless it is the whole.
@@ -37,7 +37,7 @@ pub(crate) struct Point {
 }
 
 impl Pooling {
-    pub(super) fn check(sites: usize, older_cases: usize) -> Answer<()> {
+    pub(super) fn check(sites: usize, older_cases: usize) -> ApiResult<()> {
         if sites > older_cases {
             let cases = count(older_cases, "older case");
             return Err(ApiError::bad_request(format!("cannot deal {cases} out to {sites} sites: lower --sites")));

@@ -18,7 +18,7 @@ use super::{
     warnings,
     wording::{count, points},
 };
-use crate::api::{Answer, ApiError};
+use crate::api::{ApiError, ApiResult};
 
 #[derive(Serialize)]
 pub(crate) struct Report {
@@ -109,7 +109,7 @@ pub(crate) struct Comparison {
 
 impl Report {
     /// Fails if no case is paired. The plots are left empty.
-    pub(super) fn new(setup: Setup, study: &Study, outcome: Option<Outcome>) -> Answer<Self> {
+    pub(super) fn new(setup: Setup, study: &Study, outcome: Option<Outcome>) -> ApiResult<Self> {
         let Study { split, forecast, .. } = study;
         let (learned, attempts) = outcome.map(|outcome| (outcome.learned, outcome.attempts)).unzip();
         let (learned, writer_error) = match learned.transpose() {

@@ -27,7 +27,7 @@ use super::{
     system_prompt::SystemPrompt,
 };
 use crate::{
-    api::{Answer, ApiError, ErrorBody, ImportReport, TimeMs, version},
+    api::{ApiError, ApiResult, ErrorBody, ImportReport, TimeMs, version},
     config::{Change, TomlEdit, private_files as files},
     interfaces::client::{Client, detach, lifeline::Lifeline},
 };
@@ -97,7 +97,7 @@ impl Site {
         has_writer: bool,
         training: &[CaseRow],
         system: &SystemPrompt,
-    ) -> Answer<Self> {
+    ) -> ApiResult<Self> {
         let rows_have_prompts = system.is_from_rows();
         let cases = training_file(training, rows_have_prompts).map_err(|error| ApiError::failed(error.to_string()))?;
         let server = format!("{} {} {}", *version::TEXT, models.api.as_str(), models.url);
@@ -122,12 +122,12 @@ impl Site {
         &self.models.writer
     }
 
-    pub fn client(&self) -> Answer<Client> {
+    pub fn client(&self) -> ApiResult<Client> {
         Client::find(&self.home())
     }
 
     /// Makes a new home with `fleet init`, in place of any that an interrupted run has left.
-    pub async fn create(&self) -> Answer<()> {
+    pub async fn create(&self) -> ApiResult<()> {
         self.stop().await?;
         let home = self.home();
         files::at(&home, || files::optional(fs::remove_dir_all(&home)))?;
@@ -140,7 +140,7 @@ impl Site {
 
     /// Starts the daemon with the writer and its present key, unless [`Self::create`] just has. The daemon goes on with
     /// any jobs that it has.
-    pub async fn ensure_writer(&self) -> Answer<()> {
+    pub async fn ensure_writer(&self) -> ApiResult<()> {
         if self.is_new.get() {
             return Ok(());
         }
@@ -150,7 +150,7 @@ impl Site {
     }
 
     /// Imports the training cases, also for any writer. A repeated import adds nothing.
-    pub async fn import(&self, is_dry_run: bool) -> Answer<ImportReport> {
+    pub async fn import(&self, is_dry_run: bool) -> ApiResult<ImportReport> {
         let mut args = vec!["import", TRAINING_FILE];
         if self.has_writer {
             args.extend(["--induce", self.models.api.as_str()]);
@@ -165,7 +165,7 @@ impl Site {
     }
 
     /// Starts the daemon without a writer, and a gateway. No model can then read a run that passes through it.
-    pub async fn serve(&self, gives_precedents: bool) -> Answer<Gateway> {
+    pub async fn serve(&self, gives_precedents: bool) -> ApiResult<Gateway> {
         #[derive(Deserialize)]
         struct Ready {
             url: String,
@@ -194,14 +194,14 @@ impl Site {
     }
 
     /// Returns once no daemon serves the home. That of a killed backtest may still be stopping.
-    pub async fn stop(&self) -> Answer<()> {
+    pub async fn stop(&self) -> ApiResult<()> {
         if detach::is_active(&self.home()).unwrap_or(true) {
             self.run::<IgnoredAny>(&["down"]).await?;
         }
         Ok(())
     }
 
-    async fn run_with_writer(&self, subcommand: &[&str]) -> Answer<()> {
+    async fn run_with_writer(&self, subcommand: &[&str]) -> ApiResult<()> {
         let Models { api, url, writer, key_file, .. } = &self.models;
         let mut args: Vec<OsString> = subcommand.iter().map(OsString::from).collect();
         args.extend([format!("--upstream={url}"), format!("--model={writer}")].map(OsString::from));
@@ -213,12 +213,12 @@ impl Site {
     }
 
     /// Runs a subcommand to its end, and returns its result or its error.
-    async fn run<T: DeserializeOwned>(&self, args: &[impl AsRef<OsStr>]) -> Answer<T> {
+    async fn run<T: DeserializeOwned>(&self, args: &[impl AsRef<OsStr>]) -> ApiResult<T> {
         let output = self.command(args)?.output().await.map_err(|error| cannot_run(&self.dir, &error))?;
         parse(&output.stdout, &format!("{}: {}", output.status, String::from_utf8_lossy(&output.stderr)))
     }
 
-    fn command(&self, args: &[impl AsRef<OsStr>]) -> Answer<Command> {
+    fn command(&self, args: &[impl AsRef<OsStr>]) -> ApiResult<Command> {
         let mut command = detach::command(&self.home()).map_err(|error| cannot_run(&self.dir, &error))?;
         command.arg("--json").args(args).current_dir(&self.dir);
         for (name, _) in env::vars_os().filter(|(name, _)| is_users_setting(name)) {
@@ -246,7 +246,7 @@ fn cannot_run(dir: &Path, error: &std::io::Error) -> ApiError {
 }
 
 /// Reads what a subcommand prints with `--json`. `detail` explains a missing result.
-fn parse<T: DeserializeOwned>(stdout: &[u8], detail: &str) -> Answer<T> {
+fn parse<T: DeserializeOwned>(stdout: &[u8], detail: &str) -> ApiResult<T> {
     if let Ok(ErrorBody { error }) = serde_json::from_slice(stdout) {
         return Err(error);
     }

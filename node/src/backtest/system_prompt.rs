@@ -12,7 +12,7 @@ use super::{
     cases::{Split, TestCase},
     wording::count,
 };
-use crate::api::{Answer, ApiError};
+use crate::api::{ApiError, ApiResult};
 
 /// The commonest labels that the default prompt lists.
 const MAX_LABELS: usize = 500;
@@ -34,7 +34,7 @@ enum Source {
 
 impl SystemPrompt {
     /// Only the training cases shape the shared prompt, because the writer reads it.
-    pub fn choose(file: Option<&Path>, split: &Split) -> Answer<Self> {
+    pub fn choose(file: Option<&Path>, split: &Split) -> ApiResult<Self> {
         if let Some(file) = file {
             let refused = |reason: &str| ApiError::bad_request(format!("--system {}: {reason}", file.display()));
             let shared = folklore_os::text::read_to_string(file).map_err(|error| refused(&error.to_string()))?;

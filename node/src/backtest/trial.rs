@@ -17,7 +17,7 @@ use super::{
     learning::{self, Calls, Learned, Rule, Stage},
     site::{Models, Site},
 };
-use crate::api::Answer;
+use crate::api::ApiResult;
 
 pub(super) struct Trial {
     agent: Agent,
@@ -38,7 +38,7 @@ pub(super) struct Outcome {
 
 impl Trial {
     /// Starts no process, and calls no model.
-    pub fn open(options: &Options, models: &Models, grader: Grader, study: &Study, folder: &Folder) -> Answer<Self> {
+    pub fn open(options: &Options, models: &Models, grader: Grader, study: &Study, folder: &Folder) -> ApiResult<Self> {
         let Study { split, system, .. } = study;
         Ok(Self {
             agent: Agent::new(models)?,
@@ -50,7 +50,7 @@ impl Trial {
         })
     }
 
-    pub async fn plan(&self, study: &Study, observer: &mut dyn Observer) -> Answer<Plan> {
+    pub async fn plan(&self, study: &Study, observer: &mut dyn Observer) -> ApiResult<Plan> {
         let (writer, learned) = match learning::set_up(&self.with_rules, observer).await? {
             Stage::Planned(calls) => (calls, None),
             Stage::Learned(learned) => (Calls::default(), Some(learned)),
@@ -61,7 +61,7 @@ impl Trial {
         Ok(Plan { writer, agent, saved_answers })
     }
 
-    pub async fn run(&self, study: &Study, observer: &mut dyn Observer) -> Answer<Outcome> {
+    pub async fn run(&self, study: &Study, observer: &mut dyn Observer) -> ApiResult<Outcome> {
         let learned = match learning::set_up(&self.with_rules, observer).await? {
             Stage::Learned(learned) => Ok(learned),
             Stage::Planned(calls) => {
@@ -95,12 +95,12 @@ impl Trial {
     }
 
     /// Returns once the sites' processes have ended.
-    pub async fn close(self) -> Answer<()> {
+    pub async fn close(self) -> ApiResult<()> {
         let (first, second) = tokio::join!(self.with_rules.stop(), self.without_rules.stop());
         first.and(second)
     }
 
-    async fn serve(&self, arm: Arm, rules: &[Rule], observer: &mut dyn Observer) -> Answer<Memory> {
+    async fn serve(&self, arm: Arm, rules: &[Rule], observer: &mut dyn Observer) -> ApiResult<Memory> {
         if arm.has_rules() {
             return Memory::start(&self.with_rules, arm, rules.to_vec()).await;
         }

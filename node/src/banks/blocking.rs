@@ -5,7 +5,7 @@ use std::sync::Arc;
 use parking_lot::{Condvar, Mutex};
 use tokio::{sync::RwLock, task::JoinError};
 
-use crate::api::{Answer, ApiError};
+use crate::api::{ApiError, ApiResult};
 
 /// The services' blocking tasks. Each holds a read lock until it ends, even if its request was cancelled.
 #[derive(Clone, Default)]
@@ -16,8 +16,8 @@ impl BlockingPool {
     pub async fn run<S: Send + Sync + 'static, T: Send + 'static>(
         &self,
         service: &Arc<S>,
-        work: impl FnOnce(&S) -> Answer<T> + Send + 'static,
-    ) -> Answer<T> {
+        work: impl FnOnce(&S) -> ApiResult<T> + Send + 'static,
+    ) -> ApiResult<T> {
         let (service, running) = (service.clone(), self.0.clone().read_owned().await);
         let span = tracing::Span::current();
         let task = tokio::task::spawn_blocking(move || {

@@ -13,14 +13,14 @@ use super::{
     shard_copy::{Gap, Replies},
     shard_probe::{Probe, ProbeReply},
 };
-use crate::{api::Answer, privacy::sanitize::brief};
+use crate::{api::ApiResult, privacy::sanitize::brief};
 
 const PROBE_DEADLINE_MS: u64 = 1_000;
 
 impl Banks {
     /// Why this node's copy of a shard may lack records, after asking the other holders if necessary. `None` for a
     /// complete copy, and for anything but a shard that this node holds.
-    pub async fn check_copy(&self, shard: &BankInfo) -> Answer<Option<Gap>> {
+    pub async fn check_copy(&self, shard: &BankInfo) -> ApiResult<Option<Gap>> {
         let Some(name) = self.shard(shard) else { return Ok(None) };
         let status = self.engine.review_copy(shard.id, None).await?;
         if matches!(status.gap, None | Some(Gap::Downloading)) {
@@ -52,13 +52,13 @@ impl Banks {
     }
 
     /// Takes this node's copy of a shard, if it has one, for the whole shard. Blocks.
-    pub fn assume_complete(&self, shard: &BankId) -> Answer<()> {
+    pub fn assume_complete(&self, shard: &BankId) -> ApiResult<()> {
         wait(self.engine.review_copy(*shard, Some(CopyEvidence::Declared)))?;
         Ok(())
     }
 
     /// An import restores a shard whose copies are lost. It cannot bring a stale copy up to date. Blocks.
-    pub fn note_imported(&self, shard: &BankId) -> Answer<()> {
+    pub fn note_imported(&self, shard: &BankId) -> ApiResult<()> {
         if matches!(wait(self.engine.review_copy(*shard, None))?.gap, Some(Gap::NoSource | Gap::Restored)) {
             self.assume_complete(shard)?;
         }

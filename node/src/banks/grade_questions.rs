@@ -8,7 +8,7 @@ use folklore_store::run::digest_hex;
 use serde::{Deserialize, Serialize};
 
 use super::archive;
-use crate::api::Answer;
+use crate::api::ApiResult;
 
 /// An X25519 public key.
 pub(crate) type ExchangeKey = [u8; 32];
@@ -65,5 +65,5 @@ pub(crate) struct Offer {
 /// Answers these questions for the engine, which does not know conversations.
 pub(crate) trait GradeReceiver: Send + Sync {
     /// The reply's payload, or `None` if there is nothing to report. Blocks.
-    fn answer(&self, bank: BankId, question: GradeQuestion) -> Answer<Option<Vec<u8>>>;
+    fn answer(&self, bank: BankId, question: GradeQuestion) -> ApiResult<Option<Vec<u8>>>;
 }

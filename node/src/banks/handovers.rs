@@ -110,12 +110,12 @@ impl RecordedBranch {
 }
 
 /// The handovers that a bank's roster admits.
-pub(crate) struct Lineage {
+pub(crate) struct HandoverChain {
     pub handovers: Arc<Handovers>,
     pub roster: Arc<Roster>,
 }
 
-impl Lineage {
+impl HandoverChain {
     pub fn branch(&self, id: RunId) -> Option<RecordedBranch> {
         let takeover = self.handovers.takeovers.get(&id).filter(|(record, _)| self.roster.admits(record).is_ok());
         let end = self.handovers.ends.get(&id).filter(|(record, _)| self.roster.admits(record).is_ok());
@@ -195,7 +195,7 @@ mod tests {
     fn current<'a>(records: impl Iterator<Item = &'a Record>) -> RunId {
         let mut handovers = Handovers::default();
         records.for_each(|record| handovers.add(record));
-        let lineage = Lineage { handovers: Arc::new(handovers), roster: Arc::new(Roster::new(key(1).author())) };
+        let lineage = HandoverChain { handovers: Arc::new(handovers), roster: Arc::new(Roster::new(key(1).author())) };
         lineage.current(id(1)).unwrap().id
     }
 

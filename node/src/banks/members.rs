@@ -15,7 +15,7 @@ use super::{
     views::{to_author, voice_name},
 };
 use crate::{
-    api::{self, Answer, TimeMs},
+    api::{self, ApiResult, TimeMs},
     privacy::sanitize::redacted,
 };
 
@@ -30,12 +30,12 @@ pub(crate) struct Members {
 
 impl Members {
     /// Blocks.
-    pub(crate) fn of(banks: &Banks, bank: BankInfo) -> Answer<Self> {
+    pub(crate) fn of(banks: &Banks, bank: BankInfo) -> ApiResult<Self> {
         Self::at(banks, bank, &wait(banks.engine.snapshot())?)
     }
 
     /// Blocks.
-    pub(crate) fn at(banks: &Banks, bank: BankInfo, snapshot: &Snapshot) -> Answer<Self> {
+    pub(crate) fn at(banks: &Banks, bank: BankInfo, snapshot: &Snapshot) -> ApiResult<Self> {
         let (mut peers, roster) = (wait(banks.engine.bank_peers(bank.id))?, banks.roster(&bank));
         // To a removed node, members act as if they lacked the bank. The owner cannot have left it.
         let owner = snapshot.peers.iter().find(|peer| peer.id == roster.owner());

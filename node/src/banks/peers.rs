@@ -15,7 +15,7 @@ use super::{
     engine::{DialView, EngineHandle, Snapshot},
 };
 use crate::{
-    api::{self, Answer, ApiError},
+    api::{self, ApiError, ApiResult},
     privacy::sanitize::brief,
 };
 
@@ -35,7 +35,7 @@ pub(crate) struct Peers {
 }
 
 impl Peers {
-    pub fn list(&self) -> Answer<api::PeersResponse> {
+    pub fn list(&self) -> ApiResult<api::PeersResponse> {
         let snapshot = wait(self.engine.snapshot())?;
         Ok(api::PeersResponse {
             peers: self.peer_infos(&snapshot, &self.network.counters()),
@@ -107,7 +107,7 @@ impl Peers {
         }
     }
 
-    pub async fn sync(&self, request: api::SyncRequest) -> Answer<api::SyncResponse> {
+    pub async fn sync(&self, request: api::SyncRequest) -> ApiResult<api::SyncResponse> {
         let only = request.peer.as_deref().map(parse_node_id).transpose()?;
         let before = self.engine.snapshot().await?;
         if let Some(peer) = only
@@ -147,7 +147,7 @@ impl Peers {
     }
 
     /// A sync with a peer is complete only once both sides also have each other's threads.
-    async fn check_threads(&self, now: &Snapshot, began: Time, answer: &mut api::SyncResponse) -> Answer<()> {
+    async fn check_threads(&self, now: &Snapshot, began: Time, answer: &mut api::SyncResponse) -> ApiResult<()> {
         let Some(store) = self.engine.threads() else { return Ok(()) };
         let is_scanned = store.is_scanned();
         let mut behind = BTreeSet::new();
@@ -179,7 +179,7 @@ impl Peers {
         shared.iter().all(has_gone) && self.catalogue.banks().iter().any(|bank| has_gone(&bank.id))
     }
 
-    pub fn block(&self, request: &api::BlockRequest) -> Answer<api::BlockResponse> {
+    pub fn block(&self, request: &api::BlockRequest) -> ApiResult<api::BlockResponse> {
         let (peer, blocked) = (parse_node_id(&request.peer)?, request.blocked);
         self.network.block(peer.0, blocked);
         if !blocked {
@@ -246,7 +246,7 @@ fn sync_progress(
     api::SyncResponse { complete: missing.is_empty() && !peers.is_empty(), missing, peers }
 }
 
-pub(crate) fn parse_node_id(text: &str) -> Answer<AuthorId> {
+pub(crate) fn parse_node_id(text: &str) -> ApiResult<AuthorId> {
     text.parse().map_err(|_| {
         ApiError::bad_request(format!("'{}' is not a node id: 'folklore peers' shows the ids", brief(text)))
     })

@@ -31,7 +31,7 @@ use super::{
     service::Banks,
 };
 use crate::{
-    api::{self, Answer},
+    api::{self, ApiResult},
     privacy::sanitize::redact_run,
 };
 
@@ -104,7 +104,7 @@ impl RemoteRuns {
         only: Option<BankId>,
         groups: &[TaskRuns],
         within_ms: u64,
-    ) -> Answer<(RemoteTasks, api::AskedPeers)> {
+    ) -> ApiResult<(RemoteTasks, api::AskedPeers)> {
         let words = outgoing(text, usize::MAX);
         let named = [Run::key_from_task(&words), words];
         let named: BTreeSet<TaskName> =
@@ -128,7 +128,7 @@ impl RemoteRuns {
     }
 
     /// Asks the neighbours directly, which every release understands, and all other members in a survey.
-    async fn ask_members(&self, bank: BankId, names: Vec<TaskName>, within_ms: u64) -> Answer<TaskAnswers> {
+    async fn ask_members(&self, bank: BankId, names: Vec<TaskName>, within_ms: u64) -> ApiResult<TaskAnswers> {
         let engine = &self.banks.engine;
         let question = Question::Attempts(names.clone());
         let asking = try_join(engine.ask_attempts(bank, names, within_ms), engine.survey(bank, &question, within_ms));
@@ -144,7 +144,7 @@ impl RemoteRuns {
     }
 
     /// Merges the valid listings by task.
-    fn merge_answers(&self, answers: Vec<(BankId, TaskAnswer)>) -> Answer<RemoteTasks> {
+    fn merge_answers(&self, answers: Vec<(BankId, TaskAnswer)>) -> ApiResult<RemoteTasks> {
         let mut listed = RemoteTasks::new();
         for (bank, TaskAnswer { peer, tasks }) in answers {
             if tasks.is_empty() || !self.is_writer(&bank, &peer) {
@@ -181,7 +181,7 @@ impl RemoteRuns {
         self: &Arc<Self>,
         bank: &BankInfo,
         runs: Vec<(RunDigest, Vec<AuthorId>)>,
-    ) -> Answer<Vec<BankRun>> {
+    ) -> ApiResult<Vec<BankRun>> {
         if runs.is_empty() {
             return Ok(Vec::new());
         }
@@ -201,7 +201,7 @@ impl RemoteRuns {
         bank: BankInfo,
         digest: RunDigest,
         nodes: Vec<AuthorId>,
-    ) -> Answer<Option<BankRun>> {
+    ) -> ApiResult<Option<BankRun>> {
         let engine = &self.banks.engine;
         let end_ms = engine.clock.now().0.saturating_add(FETCH_TIMEOUT_MS);
         for node in nodes {
@@ -232,7 +232,7 @@ impl RemoteRuns {
         run: RunDigest,
         route: &[AuthorId],
         end_ms: u64,
-    ) -> Answer<Option<Vec<u8>>> {
+    ) -> ApiResult<Option<Vec<u8>>> {
         let mut bytes = Vec::new();
         while bytes.len() <= MAX_GIVEN_RUN_BYTES {
             let question = Question::Attempt { run, offset: bytes.len() as u32, bytes: u32::MAX };
@@ -253,7 +253,7 @@ impl RemoteRuns {
         digest: RunDigest,
         node: AuthorId,
         fetched: Option<Vec<u8>>,
-    ) -> Answer<Option<Run>> {
+    ) -> ApiResult<Option<Run>> {
         let Some(bytes) = fetched else { return Ok(None) };
         let verify = move |this: &Self| Ok(this.is_writer(&bank, &node).then(|| verify_run(&bank, &digest, &bytes)));
         match self.pool.run(self, verify).await? {

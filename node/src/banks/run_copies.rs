@@ -22,7 +22,7 @@ use super::{
     run_questions::{Question, RunFilter, RunListing},
     service::Banks,
 };
-use crate::api::Answer;
+use crate::api::ApiResult;
 
 /// How long a node that has just started waits for its first sync.
 const FIRST_SYNC_WAIT: Duration = Duration::from_secs(3);
@@ -61,7 +61,7 @@ impl RunCopy {
     }
 
     /// Reads or downloads the steps. `None` if the member does not deliver them, or they are invalid.
-    pub fn read(&self, banks: &Banks) -> Answer<Option<Checkpoint>> {
+    pub fn read(&self, banks: &Banks) -> ApiResult<Option<Checkpoint>> {
         if self.route.is_empty() {
             return Ok(Some(banks.store.checkpoint_of(&self.info.id)?));
         }
@@ -72,7 +72,7 @@ impl RunCopy {
         Ok(Checkpoint::from_peer(self.info.clone(), &head, about, &steps))
     }
 
-    fn download_steps(&self, banks: &Banks, count: usize) -> Answer<Option<Vec<Vec<u8>>>> {
+    fn download_steps(&self, banks: &Banks, count: usize) -> ApiResult<Option<Vec<Vec<u8>>>> {
         let deadline = Instant::now() + DOWNLOAD_TIMEOUT;
         let mut steps = Vec::new();
         let mut partial = Vec::new();
@@ -111,7 +111,12 @@ pub(crate) struct RemoteCopies {
 }
 
 /// Asks all reachable members. Only writers are believed.
-pub(crate) fn find_remote(banks: &Banks, bank: &BankInfo, filter: RunFilter, within_ms: u64) -> Answer<RemoteCopies> {
+pub(crate) fn find_remote(
+    banks: &Banks,
+    bank: &BankInfo,
+    filter: RunFilter,
+    within_ms: u64,
+) -> ApiResult<RemoteCopies> {
     let outcome = wait(banks.engine.survey(bank.id, &Question::Runs(filter), within_ms))?;
     let roster = banks.roster(bank);
     let answered = outcome.replies.iter().map(|reply| reply.member).collect();
@@ -132,7 +137,7 @@ pub(crate) fn find_remote(banks: &Banks, bank: &BankInfo, filter: RunFilter, wit
 
 /// Waits briefly until the bank has synced once. An agent that restarts together with its node would otherwise resume
 /// its run a moment before the news of a takeover arrives.
-pub(crate) fn await_first_sync(banks: &Banks, bank: &BankId) -> Answer<()> {
+pub(crate) fn await_first_sync(banks: &Banks, bank: &BankId) -> ApiResult<()> {
     let deadline = Instant::now() + FIRST_SYNC_WAIT;
     let members = wait(banks.engine.bank_peers(*bank))?.sharing;
     while !members.is_empty() && Instant::now() < deadline {
@@ -149,7 +154,7 @@ pub(crate) fn await_first_sync(banks: &Banks, bank: &BankId) -> Answer<()> {
 }
 
 /// Whether every member that may have copied a local run, which has ended, confirms that its copy is gone.
-pub(crate) fn confirm_deletion(banks: &Banks, run: &RunInfo) -> Answer<bool> {
+pub(crate) fn confirm_deletion(banks: &Banks, run: &RunInfo) -> ApiResult<bool> {
     let key = RunKey(run.id.0);
     let Some(holders) = wait(banks.engine.run_holders(run.bank, key))? else { return Ok(false) };
     let question = Question::DeleteCopy(key);

@@ -23,7 +23,7 @@ use super::{
     visibility::View,
 };
 use crate::{
-    api::{self, Answer, ApiError},
+    api::{self, ApiError, ApiResult},
     config::home::{DEFAULT_BANK_SETTING, Home, HomeLock, refuse_secret},
     privacy::sanitize::brief,
 };
@@ -78,12 +78,12 @@ impl Banks {
     }
 
     /// Whether this node holds a copy of a shard that may lack records. Blocks.
-    pub fn is_incomplete(&self, bank: &BankInfo) -> Answer<bool> {
+    pub fn is_incomplete(&self, bank: &BankInfo) -> ApiResult<bool> {
         Ok(self.shard(bank).is_some() && wait(self.engine.review_copy(bank.id, None))?.gap.is_some())
     }
 
     /// Resolves a bank name, id or id prefix; `None` gives the default bank. A sharded bank gives its first shard.
-    pub fn resolve(&self, name: Option<&str>) -> Answer<BankInfo> {
+    pub fn resolve(&self, name: Option<&str>) -> ApiResult<BankInfo> {
         let banks = self.all();
         let Some(name) = name else {
             let default = self.default_bank()?;
@@ -124,12 +124,12 @@ impl Banks {
     }
 
     /// The bank to restrict a search to: the named one, or else the only visible one.
-    pub fn search_filter(&self, name: Option<&str>) -> Answer<Option<BankId>> {
+    pub fn search_filter(&self, name: Option<&str>) -> ApiResult<Option<BankId>> {
         name.map_or(Ok(self.view.bank), |name| Ok(Some(self.resolve(Some(name))?.id)))
     }
 
     /// Like [`Self::search_filter`], as the catalogue's filter for all shards of that bank.
-    pub fn catalogue_filter(&self, name: Option<&str>) -> Answer<Option<BankId>> {
+    pub fn catalogue_filter(&self, name: Option<&str>) -> ApiResult<Option<BankId>> {
         Ok(self.search_filter(name)?.map(|bank| Shards::of(&self.store, &bank).whole_id()))
     }
 
@@ -140,7 +140,7 @@ impl Banks {
 
     /// The name of the whole bank, if a request that resolved to `bank` means all shards: it gave that name, or none. A
     /// shard's own name or id means that shard. Blocks.
-    pub fn whole_name(&self, requested: Option<&str>, bank: &BankInfo) -> Answer<Option<String>> {
+    pub fn whole_name(&self, requested: Option<&str>, bank: &BankInfo) -> ApiResult<Option<String>> {
         let Some(shard) = self.shard(bank) else { return Ok(None) };
         let is_whole = match requested {
             Some(name) => name == shard.bank,
@@ -150,7 +150,7 @@ impl Banks {
     }
 
     /// False while the other shards have no holder, so that this one is all there is.
-    fn has_other_held_shard(&self, bank: &BankInfo) -> Answer<bool> {
+    fn has_other_held_shard(&self, bank: &BankInfo) -> ApiResult<bool> {
         for other in self.within(Some(bank.id)).iter().filter(|other| other.id != bank.id) {
             if self.catalogue.query_only(&other.id).is_none()
                 || !wait(self.engine.bank_peers(other.id))?.sharing.is_empty()
@@ -162,7 +162,7 @@ impl Banks {
     }
 
     /// Refuses a request for [all shards](Self::whole_name) where a `container` has room for only one. Blocks.
-    pub fn check_one_shard(&self, requested: Option<&str>, bank: &BankInfo, container: &str) -> Answer<()> {
+    pub fn check_one_shard(&self, requested: Option<&str>, bank: &BankInfo, container: &str) -> ApiResult<()> {
         let Some(whole) = self.whole_name(requested, bank)? else { return Ok(()) };
         let (whole, count) = (brief(&whole), bank.shards().len());
         Err(ApiError::bad_request(format!(
@@ -172,20 +172,20 @@ impl Banks {
     }
 
     /// Parses `NAME@LEASE` of a visible run.
-    pub fn lease(&self, text: &str) -> Answer<Lease> {
+    pub fn lease(&self, text: &str) -> ApiResult<Lease> {
         let lease: Lease = text.parse()?;
         self.view.run(&self.store, &lease.name)?;
         Ok(lease)
     }
 
     /// The bank of a visible run, given as `NAME@LEASE`.
-    pub fn of_run(&self, run: &str) -> Answer<BankInfo> {
+    pub fn of_run(&self, run: &str) -> ApiResult<BankInfo> {
         let run = self.view.run(&self.store, &run.parse::<Lease>()?.name)?;
         self.resolve(Some(&run.bank.to_string()))
     }
 
     /// The named bank, or else all: the default bank, the private ones, and then the public ones.
-    pub fn preferred(&self, name: Option<&str>) -> Answer<Vec<BankInfo>> {
+    pub fn preferred(&self, name: Option<&str>) -> ApiResult<Vec<BankInfo>> {
         let (only, default) = (self.search_filter(name)?, self.default_bank().ok());
         let mut banks = self.within(only);
         banks.sort_by_key(|bank| (Some(bank.id) != default, bank.is_public(), bank.id));
@@ -193,7 +193,7 @@ impl Banks {
     }
 
     /// The named bank if it has records of the lesson. Without a name, prefers the default bank, then a private one.
-    pub fn of_lesson(&self, id: &LessonId, name: Option<&str>) -> Answer<BankInfo> {
+    pub fn of_lesson(&self, id: &LessonId, name: Option<&str>) -> ApiResult<BankInfo> {
         self.preferred(name)?.into_iter().find(|bank| self.catalogue.standing(id, Some(&bank.id)).is_some()).ok_or_else(
             || {
                 ApiError::not_found(match name {
@@ -220,7 +220,7 @@ impl Banks {
     }
 
     /// The pinned bank, else the one last joined by ticket, else the home's own. Never a public bank.
-    pub fn default_bank(&self) -> Answer<BankId> {
+    pub fn default_bank(&self) -> ApiResult<BankId> {
         if let Some(fixed) = self.view.bank.or(self.home.pinned_bank()?) {
             return Ok(fixed);
         }
@@ -229,14 +229,14 @@ impl Banks {
         set.filter(held).map_or_else(|| Ok(self.home.bank()?.id), Ok)
     }
 
-    pub fn describe(&self, request: &api::BankRequest) -> Answer<api::ResolvedBank> {
+    pub fn describe(&self, request: &api::BankRequest) -> ApiResult<api::ResolvedBank> {
         let bank = self.resolve(request.bank.as_deref())?;
         let pinned = self.home.pinned_bank()? == Some(bank.id);
         Ok(api::ResolvedBank { bank: self.label(&bank), pinned, shared: self.is_shared(&bank)? })
     }
 
     /// Whether other nodes receive a bank, as far as this node knows: an unused plain ticket leaves no trace. Blocks.
-    pub fn is_shared(&self, bank: &BankInfo) -> Answer<bool> {
+    pub fn is_shared(&self, bank: &BankInfo) -> ApiResult<bool> {
         if local_bank::is_local(bank) {
             return Ok(false);
         }
@@ -249,7 +249,7 @@ impl Banks {
     }
 
     /// Makes a bank the default, whatever is joined later.
-    pub fn pin(&self, request: &api::NamedBankRequest) -> Answer<api::ResolvedBank> {
+    pub fn pin(&self, request: &api::NamedBankRequest) -> ApiResult<api::ResolvedBank> {
         let bank = self.resolve(Some(&request.bank))?;
         if bank.is_public() {
             return Err(ApiError::refused("a public bank cannot be the default: name it with --bank in each write"));
@@ -258,7 +258,7 @@ impl Banks {
         self.describe(&api::BankRequest { bank: None })
     }
 
-    pub fn list(&self) -> Answer<api::BankListResponse> {
+    pub fn list(&self) -> ApiResult<api::BankListResponse> {
         let banks = self.infos(&wait(self.engine.snapshot())?);
         let queried = self.all().into_iter().filter(|bank| self.catalogue.query_only(&bank.id).is_some());
         let query_only = queried.map(|bank| bank.id.to_string()).collect();
@@ -296,13 +296,13 @@ impl Banks {
     }
 
     /// Idempotent: returns this node's own bank of that name, if there is one.
-    pub fn create(&self, request: &api::BankCreateRequest) -> Answer<api::BankInfo> {
+    pub fn create(&self, request: &api::BankCreateRequest) -> ApiResult<api::BankInfo> {
         let id = self.find_or_add(&request.name, request.public)?.to_string();
         let found = self.infos(&wait(self.engine.snapshot())?).into_iter().find(|bank| bank.id == id);
         found.ok_or_else(|| ApiError::failed("the bank was made but is not open yet: see 'folklore bank list'"))
     }
 
-    fn find_or_add(&self, name: &str, public: bool) -> Answer<BankId> {
+    fn find_or_add(&self, name: &str, public: bool) -> ApiResult<BankId> {
         let name = normalise(name, Lines::One);
         if name.is_empty() || name.len() > MAX_BANK_NAME_BYTES {
             return Err(ApiError::bad_request(format!("a bank's name has 1 to {MAX_BANK_NAME_BYTES} bytes")));
@@ -334,7 +334,7 @@ impl Banks {
     }
 
     /// Adds a bank durably and opens it. Returns false if it already exists.
-    pub fn open_bank(&self, info: &BankInfo) -> Answer<bool> {
+    pub fn open_bank(&self, info: &BankInfo) -> ApiResult<bool> {
         if self.store.banks().iter().any(|b| b.id == info.id) {
             return Ok(false);
         }
@@ -346,7 +346,7 @@ impl Banks {
     }
 
     /// The bank that a task's storage key belongs to.
-    pub fn of_task(&self, task_key: &str) -> Answer<BankInfo> {
+    pub fn of_task(&self, task_key: &str) -> ApiResult<BankInfo> {
         let place = task_key.split('/').next().unwrap_or_default();
         let bank = self.all().into_iter().find(|bank| bank.id.to_string().starts_with(place));
         bank.ok_or_else(|| ApiError::not_found("the bank of that task is gone"))

@@ -8,8 +8,8 @@ use super::{
     words::{count, len, one_line, short_id, short_node, table},
 };
 use crate::api::{
-    Answer, AskedPeers, AttemptView, AttemptsRequest, AttemptsResponse, ElsewhereView, RefineRequest, RefineResponse,
-    Scope, TaskAttempts,
+    ApiResult, AskedPeers, AttemptView, AttemptsRequest, AttemptsResponse, ElsewhereView, RefineRequest,
+    RefineResponse, Scope, TaskAttempts,
 };
 
 /// Characters of a judge's reason shown in text output.
@@ -28,7 +28,7 @@ pub(super) struct AttemptsArgs {
     scope: Scope,
 }
 
-pub(super) async fn run(args: AttemptsArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(args: AttemptsArgs, context: &mut Context) -> ApiResult<u8> {
     let request = AttemptsRequest { task: args.task.join(" "), bank: args.bank, scope: args.scope, deadline_ms: None };
     context.post("attempts", &request, text).await
 }
@@ -120,7 +120,7 @@ pub(super) struct RefineArgs {
     lessons: usize,
 }
 
-pub(super) async fn refine(args: RefineArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn refine(args: RefineArgs, context: &mut Context) -> ApiResult<u8> {
     let request = RefineRequest { run: args.run, round: args.round, lessons: args.lessons };
     context.post("refine", &request, |response: &RefineResponse| response.prompt.clone()).await
 }

@@ -9,7 +9,7 @@ use std::{
 
 use super::EXIT_USAGE;
 use crate::{
-    api::{Answer, ApiError, ErrorCode, UpReady},
+    api::{ApiError, ApiResult, ErrorCode, UpReady},
     interfaces::client::{
         Client,
         detach::{self, DetachError},
@@ -22,7 +22,7 @@ const TIMEOUT: Duration = Duration::from_secs(300);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Starts a daemon unless one runs, and waits until it answers. The flag says whether this call started it.
-pub(super) async fn ensure_running(dir: &Path, flags: &[OsString]) -> Answer<(UpReady, bool)> {
+pub(super) async fn ensure_running(dir: &Path, flags: &[OsString]) -> ApiResult<(UpReady, bool)> {
     await_ready(dir, None, || detach::spawn(dir, flags)).await
 }
 
@@ -31,7 +31,7 @@ pub(super) async fn await_ready(
     dir: &Path,
     mut child: Option<Child>,
     spawn: impl Fn() -> Result<Option<Child>, DetachError>,
-) -> Answer<(UpReady, bool)> {
+) -> ApiResult<(UpReady, bool)> {
     let began = Instant::now();
     loop {
         if child.is_none() {
@@ -53,7 +53,7 @@ pub(super) async fn await_ready(
 }
 
 /// The daemon that answers for the home in `dir`, if one does.
-pub(super) async fn probe(dir: &Path) -> Answer<Option<UpReady>> {
+pub(super) async fn probe(dir: &Path) -> ApiResult<Option<UpReady>> {
     match async { Client::find(dir)?.get("status").await }.await {
         // The status has every field of `UpReady`.
         Ok(status) => typed(&status).map(Some),
@@ -63,7 +63,7 @@ pub(super) async fn probe(dir: &Path) -> Answer<Option<UpReady>> {
 }
 
 /// Sleeps between two polls, or fails if the daemon has had enough time for `action`.
-pub(super) async fn pause(began: Instant, action: &str) -> Answer<()> {
+pub(super) async fn pause(began: Instant, action: &str) -> ApiResult<()> {
     if began.elapsed() > TIMEOUT {
         return Err(ApiError::failed(format!("the daemon did not {action} in {} s: see its log", TIMEOUT.as_secs())));
     }

@@ -11,11 +11,11 @@ pub(super) use self::args::BacktestArgs;
 use self::progress::Progress;
 use super::{Context, EXIT_SKIPPED, prompt};
 use crate::{
-    api::{Answer, ApiError, ErrorCode},
+    api::{ApiError, ApiResult, ErrorCode},
     backtest::{Backtest, Models, Report},
 };
 
-pub(super) async fn run(args: BacktestArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(args: BacktestArgs, context: &mut Context) -> ApiResult<u8> {
     let options = args.options()?;
     let models = options.models.clone();
     let backtest = Backtest::open(options, &mut Progress::new(context))?;
@@ -36,7 +36,7 @@ async fn confirm_and_run(
     models: Option<&Models>,
     yes: bool,
     context: &mut Context,
-) -> Answer<Report> {
+) -> ApiResult<Report> {
     let plan = backtest.plan(&mut Progress::new(context)).await?;
     let Some((plan, models)) = plan.zip(models) else {
         return backtest.run(&mut Progress::new(context)).await;

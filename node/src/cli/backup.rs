@@ -15,7 +15,7 @@ use super::{
     words::{bytes, count, fields, indent},
 };
 use crate::{
-    api::{Answer, ErrorCode},
+    api::{ApiResult, ErrorCode},
     config::home::{
         Home,
         files::{self, Backup, HomeFile},
@@ -48,7 +48,7 @@ pub(super) struct RestoreArgs {
     force: bool,
 }
 
-pub(super) async fn backup(args: BackupArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn backup(args: BackupArgs, context: &mut Context) -> ApiResult<u8> {
     let Some(file) = args.file else { return list(context) };
     let (dir, failed) = (context.data()?, cannot(format!("write {}", file.display())));
     if is_stdio(&file) {
@@ -81,7 +81,7 @@ struct Unlisted {
     backup: Backup,
 }
 
-fn list(context: &mut Context) -> Answer<u8> {
+fn list(context: &mut Context) -> ApiResult<u8> {
     let describe = |path: String| {
         let backup = if files::is_copied(&path) { Backup::Copied } else { Backup::LeftOut };
         Unlisted { path, backup }
@@ -109,7 +109,7 @@ fn listing_text(listing: &Listing) -> String {
     sections.join("\n")
 }
 
-async fn write(dir: &Path, out: &mut dyn Write) -> Answer<()> {
+async fn write(dir: &Path, out: &mut dyn Write) -> ApiResult<()> {
     match async { Client::find(dir)?.download("backup", None).await }.await {
         Ok(download) => download.copy_to(out).await,
         Err(error) if error.code == ErrorCode::Unavailable => backup::write_offline(&Home::open(dir)?, out),
@@ -117,7 +117,7 @@ async fn write(dir: &Path, out: &mut dyn Write) -> Answer<()> {
     }
 }
 
-pub(super) fn restore(args: &RestoreArgs, context: &mut Context) -> Answer<u8> {
+pub(super) fn restore(args: &RestoreArgs, context: &mut Context) -> ApiResult<u8> {
     let file = open_seekable(&args.file, &mut context.input)?;
     let restored = backup::restore(&file, &context.data()?, args.force)?;
     context.show_own(&restored, describe)

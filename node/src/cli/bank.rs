@@ -20,8 +20,8 @@ use super::{
 };
 use crate::{
     api::{
-        Answer, ApiError, BankCreateRequest, BankInfo, BankListResponse, CommunityRequest, DefaultChange, JoinRequest,
-        Joined, LeftBank, NamedBankRequest, ResolvedBank, Shard, Tickets,
+        ApiError, ApiResult, BankCreateRequest, BankInfo, BankListResponse, CommunityRequest, DefaultChange,
+        JoinRequest, Joined, LeftBank, NamedBankRequest, ResolvedBank, Shard, Tickets,
     },
     interfaces::client::{Client, typed},
 };
@@ -91,7 +91,7 @@ pub(super) enum BankCommand {
     Member(members::MemberCommand),
 }
 
-pub(super) async fn run(command: BankCommand, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(command: BankCommand, context: &mut Context) -> ApiResult<u8> {
     match command {
         BankCommand::Create { name, public, shards, holder } => {
             let request = BankCreateRequest { name, public, shards };
@@ -172,7 +172,7 @@ fn default_bank(default: &ResolvedBank) -> String {
 }
 
 /// On a terminal, the default bank moves only if the user agrees.
-pub(super) async fn join(client: &Client, request: JoinRequest, context: &mut Context) -> Answer<Box<RawValue>> {
+pub(super) async fn join(client: &Client, request: JoinRequest, context: &mut Context) -> ApiResult<Box<RawValue>> {
     if !request.keep_default && prompt::is_interactive(context) {
         let kept = client.post("bank/join", &JoinRequest { keep_default: true, ..request.clone() }).await?;
         let Joined { joined, default_change, .. } = typed(&kept)?;
@@ -183,7 +183,7 @@ pub(super) async fn join(client: &Client, request: JoinRequest, context: &mut Co
     client.post("bank/join", &request).await
 }
 
-pub(super) fn confirm_default(name: &str, context: &mut Context) -> Answer<bool> {
+pub(super) fn confirm_default(name: &str, context: &mut Context) -> ApiResult<bool> {
     prompt::confirm(context, &format!("Make '{name}' the default bank, so that its members receive new lessons?"))
 }
 

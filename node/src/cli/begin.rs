@@ -8,7 +8,7 @@ use super::{
     words::{bank_label, removed},
 };
 use crate::{
-    api::{Answer, BeginRequest, BeginResponse},
+    api::{ApiResult, BeginRequest, BeginResponse},
     interfaces::{client, http::MAX_BODY_BYTES},
 };
 
@@ -38,7 +38,7 @@ pub(super) struct BeginArgs {
     tag: Vec<String>,
 }
 
-pub(super) async fn run(args: BeginArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(args: BeginArgs, context: &mut Context) -> ApiResult<u8> {
     let client = context.client()?;
     let words = args.task.join(" ");
     let task = if words == "-" { read_text(&mut context.input, MAX_BODY_BYTES / 2, "the task")? } else { words };

@@ -18,7 +18,7 @@ use super::{
     words::{bytes, count, short_hash},
 };
 use crate::{
-    api::{Answer, ApiError, BundleReport, BundleRequest},
+    api::{ApiError, ApiResult, BundleReport, BundleRequest},
     interfaces::client::typed,
     sharing::transfer::{
         armor::{self, MAX_TEXT_BYTES},
@@ -48,7 +48,7 @@ pub(super) enum BundleCommand {
     },
 }
 
-pub(super) async fn run(command: BundleCommand, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(command: BundleCommand, context: &mut Context) -> ApiResult<u8> {
     match command {
         BundleCommand::Write { file, bank } => write(&file, bank, context).await,
         BundleCommand::Read { file, endorse } => match open(&file, &mut context.input)? {
@@ -67,7 +67,7 @@ enum Input {
 }
 
 /// Reads no more of an input that is no bundle than a contribution can have.
-fn open(path: &Path, stdin: &mut dyn Read) -> Answer<Input> {
+fn open(path: &Path, stdin: &mut dyn Read) -> ApiResult<Input> {
     let failed = cannot(format!("read {}", path.display()));
     let mut file;
     let input: &mut dyn Read = if is_stdio(path) {
@@ -87,7 +87,7 @@ fn open(path: &Path, stdin: &mut dyn Read) -> Answer<Input> {
     open_seekable(source, &mut head.as_slice().chain(input)).map(Input::Bundle)
 }
 
-async fn write(path: &Path, bank: Option<String>, context: &mut Context) -> Answer<u8> {
+async fn write(path: &Path, bank: Option<String>, context: &mut Context) -> ApiResult<u8> {
     let request = BundleRequest { bank };
     let download = context.client()?.download("bundle/write", Some(json!(request))).await?;
     incomplete::warn(Taken::One(request.bank.clone()), "the bundle", context).await?;
@@ -108,7 +108,7 @@ async fn write(path: &Path, bank: Option<String>, context: &mut Context) -> Answ
     })
 }
 
-async fn read(path: &Path, mut file: File, context: &mut Context) -> Answer<u8> {
+async fn read(path: &Path, mut file: File, context: &mut Context) -> ApiResult<u8> {
     let failed = cannot(format!("read {}", path.display()));
     // The daemon checks again. This keeps a mistaken file, such as a backup, from leaving the machine.
     Container::verify(Kind::Bundle, &file).map_err(&failed)?;

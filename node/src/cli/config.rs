@@ -9,7 +9,7 @@ use super::{
     words::table,
 };
 use crate::{
-    api::Answer,
+    api::ApiResult,
     config::{ShownSetting, home::Home},
     daemon::Provision,
 };
@@ -26,7 +26,7 @@ struct Shown {
     settings: Vec<ShownSetting>,
 }
 
-pub(super) fn run(ConfigCommand::Show(args): ConfigCommand, context: &mut Context) -> Answer<u8> {
+pub(super) fn run(ConfigCommand::Show(args): ConfigCommand, context: &mut Context) -> ApiResult<u8> {
     let dir = context.data()?;
     let config = args.config(&dir)?;
     config.sources.warnings().for_each(|warning| context.out.note(&format!("folklore: warning: {warning}")));

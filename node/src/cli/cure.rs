@@ -16,7 +16,7 @@ use super::{
     words::{indent, table},
 };
 use crate::{
-    api::{Answer, ApiError, Cure, CureRequest, Cures, ErrorCode, MAX_RECALL_QUERY_BYTES},
+    api::{ApiError, ApiResult, Cure, CureRequest, Cures, ErrorCode, MAX_RECALL_QUERY_BYTES},
     interfaces::client::{Client, typed},
     sharing::transfer::cannot,
     workspace::project::Project,
@@ -51,7 +51,7 @@ struct Outcome {
     written: Option<String>,
 }
 
-pub(super) async fn run(args: CureArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(args: CureArgs, context: &mut Context) -> ApiResult<u8> {
     let project = Project::of(&std::env::current_dir().map_err(cannot("locate the current directory"))?);
     let mut request = CureRequest { bank: args.bank, project: Some(project.name), ..CureRequest::default() };
     match args.subject {
@@ -83,9 +83,9 @@ pub(super) async fn run(args: CureArgs, context: &mut Context) -> Answer<u8> {
     Ok(0)
 }
 
-async fn find(mut request: CureRequest, in_checkout: bool, context: &Context) -> Answer<Vec<Cure>> {
+async fn find(mut request: CureRequest, in_checkout: bool, context: &Context) -> ApiResult<Vec<Cure>> {
     let ask = async |client: &Client, request: &CureRequest| {
-        Answer::Ok(typed::<Cures>(&client.post("cure", request).await?)?.cures)
+        ApiResult::Ok(typed::<Cures>(&client.post("cure", request).await?)?.cures)
     };
     let found = async {
         let client = context.client()?;
@@ -111,7 +111,7 @@ fn is_unknown(cure: &Cure) -> bool {
     cure.count == 0 && cure.lesson.is_none() && cure.held.is_none()
 }
 
-fn line(cure: &Cure) -> Answer<&str> {
+fn line(cure: &Cure) -> ApiResult<&str> {
     cure.agents_md.as_deref().ok_or_else(|| match &cure.held {
         Some(id) => ApiError::refused(format!("its lesson {id} is held as dangerous: see 'folklore review'")),
         None => ApiError::not_found(

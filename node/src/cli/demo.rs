@@ -2,11 +2,11 @@
 
 use super::Context;
 use crate::{
-    api::{Answer, ApiError},
+    api::{ApiError, ApiResult},
     demo,
 };
 
-pub(super) async fn run(context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(context: &mut Context) -> ApiResult<u8> {
     let json = context.out.is_json();
     let out = &mut context.out;
     let mut say = |line: &str| {

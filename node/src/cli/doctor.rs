@@ -14,7 +14,7 @@ use super::{
     words::{count, table},
 };
 use crate::{
-    api::{Answer, ApiError, Check, DoctorRequest, DoctorResponse, ErrorCode, Status, StorageInfo},
+    api::{ApiError, ApiResult, Check, DoctorRequest, DoctorResponse, ErrorCode, Status, StorageInfo},
     config::{
         self,
         home::{Home, HomeError, HomeLock, Repair},
@@ -43,7 +43,7 @@ pub(super) struct DoctorArgs {
     secrets: bool,
 }
 
-pub(super) async fn run(args: DoctorArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(args: DoctorArgs, context: &mut Context) -> ApiResult<u8> {
     let mut checks = Vec::new();
     let request = DoctorRequest { verify: args.verify, secrets: args.secrets };
     if context.remote()?.is_some() {
@@ -98,7 +98,7 @@ fn look_at_home(dir: &Path, checks: &mut Vec<Check>) -> Option<Home> {
 }
 
 /// Has the daemon run its checks.
-async fn ask(client: &Client, request: &DoctorRequest, bar: Option<&ProgressBar>) -> Answer<Vec<Check>> {
+async fn ask(client: &Client, request: &DoctorRequest, bar: Option<&ProgressBar>) -> ApiResult<Vec<Check>> {
     tokio::select! {
         answer = client.post_long("doctor", request, VERIFY_TIMEOUT) => Ok(client::typed::<DoctorResponse>(&answer?)?.checks),
         Some(never) = async { Some(watch(client, bar?).await) } => match never {},

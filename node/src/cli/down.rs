@@ -11,7 +11,7 @@ use super::{
     installed,
 };
 use crate::{
-    api::{Answer, ApiError},
+    api::{ApiError, ApiResult},
     config::home::LOCK,
     interfaces::client::detach,
 };
@@ -22,7 +22,7 @@ struct Report {
     pid: Option<u32>,
 }
 
-pub(super) async fn run(context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(context: &mut Context) -> ApiResult<u8> {
     let pid = stop(&context.data()?).await?;
     installed::note_stop(&context.data()?);
     context.show_own(&Report { stopped: pid.is_some(), pid }, |report| match report.pid {
@@ -31,7 +31,7 @@ pub(super) async fn run(context: &mut Context) -> Answer<u8> {
     })
 }
 
-pub(super) async fn stop(dir: &Path) -> Answer<Option<u32>> {
+pub(super) async fn stop(dir: &Path) -> ApiResult<Option<u32>> {
     let began = Instant::now();
     // A restart would otherwise start a daemon after this command has returned.
     while detach::is_restarting(dir) {
@@ -41,7 +41,7 @@ pub(super) async fn stop(dir: &Path) -> Answer<Option<u32>> {
 }
 
 /// The pid comes from the daemon's own answer: the one in a stale `daemon.json` may belong to another process by now.
-pub(super) async fn stop_running(dir: &Path) -> Answer<Option<u32>> {
+pub(super) async fn stop_running(dir: &Path) -> ApiResult<Option<u32>> {
     let (began, mut signalled) = (Instant::now(), None);
     while detach::is_active(dir).map_err(|error| ApiError::failed(format!("{}: {error}", dir.display())))? {
         match (signalled, probe(dir).await) {
@@ -58,7 +58,7 @@ pub(super) async fn stop_running(dir: &Path) -> Answer<Option<u32>> {
     Ok(signalled)
 }
 
-pub(super) fn terminate(dir: &Path, pid: u32) -> Answer<()> {
+pub(super) fn terminate(dir: &Path, pid: u32) -> ApiResult<()> {
     let failed = |reason: String| ApiError::failed(format!("cannot stop the daemon (pid {pid}): {reason}"));
     // A daemon in a container reports a pid of its own namespace.
     if !process::may_have_open(pid, &dir.join(LOCK)) {

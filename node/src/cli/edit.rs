@@ -16,8 +16,8 @@ use super::{
 };
 use crate::{
     api::{
-        Answer, ApiError, EditLessonRequest, EditedLesson, RemovalEffect, RemovedLesson, RestoreRequest, ShowRequest,
-        ShowResponse,
+        ApiError, ApiResult, EditLessonRequest, EditedLesson, RemovalEffect, RemovedLesson, RestoreRequest,
+        ShowRequest, ShowResponse,
     },
     interfaces::{client::typed, http::MAX_TEACH_BYTES},
 };
@@ -45,7 +45,7 @@ pub(super) struct EditArgs {
     confirmation: Confirmation,
 }
 
-pub(super) async fn run(args: EditArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(args: EditArgs, context: &mut Context) -> ApiResult<u8> {
     let EditArgs { id, text, title, bank, restore, confirmation } = args;
     if restore {
         let request = RestoreRequest { id: Some(id), bank, ..RestoreRequest::default() };
@@ -74,7 +74,7 @@ pub(super) async fn run(args: EditArgs, context: &mut Context) -> Answer<u8> {
 }
 
 /// Lets the user change `text` in a private temporary file.
-fn in_editor(text: &str, context: &Context) -> Answer<String> {
+fn in_editor(text: &str, context: &Context) -> ApiResult<String> {
     let chosen =
         ["VISUAL", "EDITOR"].into_iter().find_map(|name| env::var(name).ok().filter(|it| !it.trim().is_empty()));
     let editor = chosen.or_else(|| prompt::is_interactive(context).then(|| DEFAULT_EDITOR.to_owned()));

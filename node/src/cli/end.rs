@@ -11,7 +11,7 @@ use super::{
     words::{count, in_bank, len, removed, replaced, with_lines},
 };
 use crate::api::{
-    Answer, Grade, GradeRequest, Graded, InBank, NO_AUTHOR, NoExample, OLDEST_LEFT_OUT, is_about_run, outcome_words,
+    ApiResult, Grade, GradeRequest, Graded, InBank, NO_AUTHOR, NoExample, OLDEST_LEFT_OUT, is_about_run, outcome_words,
     parse_outcome,
 };
 
@@ -50,7 +50,7 @@ fn outcomes() -> impl TypedValueParser<Value = Outcome> {
     PossibleValuesParser::new(values).try_map(|word| parse_outcome(&word).ok_or("not an outcome"))
 }
 
-pub(super) async fn run(args: EndArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(args: EndArgs, context: &mut Context) -> ApiResult<u8> {
     let EndArgs { run, outcome, score, pass_mark, reward_milli, reason, correction, expected, judged_by } = args;
     let outcome = outcome.unwrap_or(Outcome::Unknown);
     let grade = Grade { outcome, score, pass_mark, reward_milli, reason, judged_by, correction, expected }.checked()?;

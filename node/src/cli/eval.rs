@@ -17,7 +17,7 @@ use super::{
     input::one_of,
     words::{count, table},
 };
-use crate::api::{Answer, ApiError, EmbedderInfo};
+use crate::api::{ApiError, ApiResult, EmbedderInfo};
 
 /// More resamples take minutes without improving the intervals.
 const MAX_RESAMPLES: usize = 100_000;
@@ -118,7 +118,7 @@ struct EvalResponse {
     skipped: Vec<LeftOut>,
 }
 
-pub(super) fn run(args: EvalArgs, context: &mut Context) -> Answer<u8> {
+pub(super) fn run(args: EvalArgs, context: &mut Context) -> ApiResult<u8> {
     let options = EvalOptions { seed: args.seed, resamples: args.resamples, half: args.half };
     let (sets, skipped) = sets(&args)?;
     let embedder: Arc<dyn Embedder> = match (args.embedder.as_str(), args.embedder_model.as_deref()) {
@@ -151,7 +151,7 @@ pub(super) fn run(args: EvalArgs, context: &mut Context) -> Answer<u8> {
 }
 
 /// Returns the loaded and the skipped sets. A missing set is an error if it was requested by name.
-fn sets(args: &EvalArgs) -> Answer<(Vec<Set>, Vec<LeftOut>)> {
+fn sets(args: &EvalArgs) -> ApiResult<(Vec<Set>, Vec<LeftOut>)> {
     let (mut sets, mut skipped) = (Vec::new(), Vec::new());
     let all = args.sets.is_empty() && args.file.is_empty();
     let known: Vec<&str> = std::iter::once(OWN).chain(eval::all_shared()).collect();
@@ -189,7 +189,7 @@ fn sets(args: &EvalArgs) -> Answer<(Vec<Set>, Vec<LeftOut>)> {
     Ok((sets, skipped))
 }
 
-fn own_set(file: &Path) -> Answer<Set> {
+fn own_set(file: &Path) -> ApiResult<Set> {
     let text = folklore_os::text::read_to_string(file)
         .map_err(|error| ApiError::not_found(format!("cannot read {}: {error}", file.display())))?;
     let name = file.file_name().and_then(|name| name.to_str()).unwrap_or("file");

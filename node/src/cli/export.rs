@@ -28,7 +28,7 @@ use super::{
     words::count,
 };
 use crate::{
-    api::{Answer, ApiError, ExportLine, ExportRequest, LessonLine, LessonQuery},
+    api::{ApiError, ApiResult, ExportLine, ExportRequest, LessonLine, LessonQuery},
     interfaces::client::Download,
     recall::triggers,
     sharing::transfer::{cannot, markdown},
@@ -113,7 +113,7 @@ impl Lessons {
     }
 }
 
-pub(super) async fn run(args: ExportArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(args: ExportArgs, context: &mut Context) -> ApiResult<u8> {
     let ExportArgs { bank, format, out, kind, project, answer, from } = args;
     let examples = format == Format::Examples;
     if answer.is_some() && !examples {
@@ -173,7 +173,7 @@ pub(super) async fn run(args: ExportArgs, context: &mut Context) -> Answer<u8> {
     Ok(0)
 }
 
-fn export_folder(folder: &Path, format: Format, dir: &Path, context: &mut Context) -> Answer<u8> {
+fn export_folder(folder: &Path, format: Format, dir: &Path, context: &mut Context) -> ApiResult<u8> {
     if format != Format::Skill {
         return Err(ApiError::bad_request("--from needs --format skill"));
     }

@@ -8,14 +8,14 @@ use std::{
 
 use folklore_os::{Replacement, dirs};
 
-use crate::{api::Answer, sharing::transfer::cannot};
+use crate::{api::ApiResult, sharing::transfer::cannot};
 
 pub(super) fn is_stdio(path: &Path) -> bool {
     path == Path::new("-")
 }
 
 /// Opens an input that can be read more than once. Pipes are copied to a temporary file.
-pub(super) fn open_seekable(path: &Path, stdin: &mut dyn Read) -> Answer<File> {
+pub(super) fn open_seekable(path: &Path, stdin: &mut dyn Read) -> ApiResult<File> {
     let spool = |input: &mut dyn Read| {
         let mut file = tempfile::tempfile()?;
         io::copy(input, &mut file).map(|_| file)

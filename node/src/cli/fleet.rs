@@ -23,7 +23,7 @@ use super::{
 };
 use crate::{
     api::{
-        Answer, ApiError, BankChange, BankCreateRequest, BankInfo, BankInviteResponse, BankRequest, BankState,
+        ApiError, ApiResult, BankChange, BankCreateRequest, BankInfo, BankInviteResponse, BankRequest, BankState,
         EXAMPLES_NEED_DECLARATION, InviteRequest, JoinRequest, Joined, MemberList, NetworkHealth, PolicyUpdate, Status,
         Tickets, TimeMs, ticket::TicketError,
     },
@@ -87,7 +87,7 @@ pub(super) struct InitArgs {
 
 impl InitArgs {
     /// Asks for what the command line leaves out.
-    fn ask(&mut self, context: &mut Context) -> Answer<()> {
+    fn ask(&mut self, context: &mut Context) -> ApiResult<()> {
         self.site.ask_for_models(context)?;
         self.site.ask_for_address(context)?;
         let trials = "Turn trials on? Some graded runs then go without a lesson, to find the lessons that do harm.";
@@ -103,7 +103,7 @@ impl InitArgs {
     }
 }
 
-pub(super) async fn run(command: FleetCommand, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(command: FleetCommand, context: &mut Context) -> ApiResult<u8> {
     match command {
         FleetCommand::Init(args) => init(args, context).await,
         FleetCommand::Join { ticket, site } => {
@@ -119,7 +119,7 @@ pub(super) async fn run(command: FleetCommand, context: &mut Context) -> Answer<
 }
 
 /// Joins with the ticket. Without one, starts a fleet unless the site is in one. Prints nothing on stdout.
-pub(super) async fn set_up(mut site: SiteArgs, ticket: Option<&str>, context: &mut Context) -> Answer<()> {
+pub(super) async fn set_up(mut site: SiteArgs, ticket: Option<&str>, context: &mut Context) -> ApiResult<()> {
     if let Some(ticket) = ticket {
         let (_, head) = join_bank(ticket, site, context).await?;
         context.out.note(&head);
@@ -133,12 +133,12 @@ pub(super) async fn set_up(mut site: SiteArgs, ticket: Option<&str>, context: &m
     Ok(())
 }
 
-fn is_member(context: &Context) -> Answer<bool> {
+fn is_member(context: &Context) -> ApiResult<bool> {
     Ok(home_config(&context.data()?)?.gateway.bank.is_some())
 }
 
 /// Applies the options, and returns the id of the fleet's bank, which is created if need be.
-async fn prepare_bank(mut args: InitArgs, context: &mut Context) -> Answer<String> {
+async fn prepare_bank(mut args: InitArgs, context: &mut Context) -> ApiResult<String> {
     let settings = home_config(&context.data()?)?.gateway;
     args.site.fix_gateway_port(&settings);
     let is_new = settings.bank.is_none();
@@ -169,7 +169,7 @@ async fn prepare_bank(mut args: InitArgs, context: &mut Context) -> Answer<Strin
     Ok(bank)
 }
 
-async fn init(args: InitArgs, context: &mut Context) -> Answer<u8> {
+async fn init(args: InitArgs, context: &mut Context) -> ApiResult<u8> {
     let is_new = !is_member(context)?;
     let bank = prepare_bank(args, context).await?;
     let request = InviteRequest {
@@ -193,13 +193,19 @@ async fn init(args: InitArgs, context: &mut Context) -> Answer<u8> {
 }
 
 /// Returns the id of this node's bank of that name, which may exist already.
-async fn create_bank(client: &Client, name: &str) -> Answer<String> {
+async fn create_bank(client: &Client, name: &str) -> ApiResult<String> {
     let request = BankCreateRequest { name: name.to_owned(), public: false, shards: None };
     Ok(typed::<BankInfo>(&client.post("bank/create", &request).await?)?.id)
 }
 
 /// Admits only invited nodes from now on, and applies the owner's choices.
-async fn close(client: &Client, bank: &str, args: &InitArgs, is_new_bank: bool, context: &mut Context) -> Answer<()> {
+async fn close(
+    client: &Client,
+    bank: &str,
+    args: &InitArgs,
+    is_new_bank: bool,
+    context: &mut Context,
+) -> ApiResult<()> {
     let had_members = client.resolve_bank(Some(bank.to_owned())).await?.shared;
     let update = PolicyUpdate {
         bank: Some(bank.to_owned()),
@@ -219,7 +225,7 @@ async fn close(client: &Client, bank: &str, args: &InitArgs, is_new_bank: bool, 
 }
 
 /// Returns the site's set-up, and a sentence on how far the first sync got.
-async fn join_bank(ticket: &str, mut site: SiteArgs, context: &mut Context) -> Answer<(Report, String)> {
+async fn join_bank(ticket: &str, mut site: SiteArgs, context: &mut Context) -> ApiResult<(Report, String)> {
     // Terminals and mail programs wrap long lines.
     let ticket: String = ticket.split_whitespace().collect();
     let tickets: Tickets = ticket.parse().map_err(|error: TicketError| ApiError::bad_request(error.to_string()))?;
@@ -256,7 +262,7 @@ async fn join_bank(ticket: &str, mut site: SiteArgs, context: &mut Context) -> A
 }
 
 /// Returns the state of the least advanced shard that has a holder, and warns of those that have none.
-async fn await_all_shards(client: &Client, tickets: &Tickets, context: &mut Context) -> Answer<BankState> {
+async fn await_all_shards(client: &Client, tickets: &Tickets, context: &mut Context) -> ApiResult<BankState> {
     let deadline = Instant::now() + timing::wait(SYNC_WAIT);
     let mut reached = Vec::new();
     let mut silent = Vec::new();
@@ -278,7 +284,7 @@ async fn await_all_shards(client: &Client, tickets: &Tickets, context: &mut Cont
 }
 
 /// Returns the bank's state once it is in sync, or at the deadline. Fails if the members refuse this node.
-async fn await_first_sync(client: &Client, bank: &str, deadline: Instant) -> Answer<BankState> {
+async fn await_first_sync(client: &Client, bank: &str, deadline: Instant) -> ApiResult<BankState> {
     let mut refused_since = None;
     loop {
         let health: NetworkHealth = typed(&client.get("health").await?)?;

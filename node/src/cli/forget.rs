@@ -4,7 +4,7 @@ use clap::Args;
 
 use super::Context;
 use crate::{
-    api::{Answer, BankErasure, ForgetRequest, ForgetResponse},
+    api::{ApiResult, BankErasure, ForgetRequest, ForgetResponse},
     privacy::sanitize::brief,
 };
 
@@ -17,7 +17,7 @@ pub(super) struct ForgetArgs {
     everywhere: bool,
 }
 
-pub(super) async fn run(args: ForgetArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(args: ForgetArgs, context: &mut Context) -> ApiResult<u8> {
     let request = ForgetRequest { id: args.id, everywhere: args.everywhere };
     context.post("forget", &request, text).await
 }

@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use super::{Context, words::table};
-use crate::api::Answer;
+use crate::api::ApiResult;
 
 #[derive(Serialize)]
 struct Known {
@@ -20,7 +20,7 @@ struct Shown {
     from_description: bool,
 }
 
-pub(super) fn run(context: &mut Context) -> Answer<u8> {
+pub(super) fn run(context: &mut Context) -> ApiResult<u8> {
     let shown = |f: &folklore_formats::Format| {
         let folklore_formats::Format { name, shape, gives, from_description, .. } = *f;
         Shown { name, shape, gives, from_description }

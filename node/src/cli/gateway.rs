@@ -15,7 +15,7 @@ use super::{
     words::{bank_label, short_hash},
 };
 use crate::{
-    api::{Answer, ApiError, DEFAULT_PROJECT, ErrorCode, ResolvedBank},
+    api::{ApiError, ApiResult, DEFAULT_PROJECT, ErrorCode, ResolvedBank},
     banks::engine::local_bank,
     config::{
         TokenFile,
@@ -96,7 +96,7 @@ pub(super) fn init_log(verbose: u8, context: &mut Context) {
     }
 }
 
-pub(super) fn run(args: GatewayArgs, context: &mut Context) -> Answer<u8> {
+pub(super) fn run(args: GatewayArgs, context: &mut Context) -> ApiResult<u8> {
     process::raise_open_file_limit();
     let runtime = tokio::runtime::Runtime::new().map_err(|error| ApiError::failed(format!("cannot start: {error}")))?;
     let result = runtime.block_on(serve(args, context));
@@ -105,7 +105,7 @@ pub(super) fn run(args: GatewayArgs, context: &mut Context) -> Answer<u8> {
     result.map(|()| 0)
 }
 
-async fn serve(args: GatewayArgs, context: &mut Context) -> Answer<()> {
+async fn serve(args: GatewayArgs, context: &mut Context) -> ApiResult<()> {
     let saved = saved_settings(&args, context)?;
     let GatewayArgs { project, tls_cert, tls_key, behind_proxy, allowed_hosts, .. } = args;
     let address = args.listen.unwrap_or(saved.address());
@@ -156,7 +156,7 @@ async fn resolve_bank(
     remote: Option<Client>,
     daemon: &DaemonWatch,
     context: &mut Context,
-) -> Answer<ResolvedBank> {
+) -> ApiResult<ResolvedBank> {
     if let Some(client) = remote {
         let resolved = tokio::time::timeout(timing::wait(REMOTE_WAIT), async {
             daemon.refresh().await;
@@ -174,7 +174,7 @@ async fn resolve_bank(
 }
 
 /// The settings describe the local daemon's gateway, so they do not apply with `--url`.
-fn saved_settings(args: &GatewayArgs, context: &mut Context) -> Answer<GatewaySettings> {
+fn saved_settings(args: &GatewayArgs, context: &mut Context) -> ApiResult<GatewaySettings> {
     if context.remote()?.is_some() {
         return Ok(GatewaySettings::default());
     }
@@ -190,7 +190,7 @@ fn saved_settings(args: &GatewayArgs, context: &mut Context) -> Answer<GatewaySe
 }
 
 /// The bank that `gateway.bank` names, if that is set.
-pub(super) async fn configured_bank(context: &Context) -> Answer<Option<ResolvedBank>> {
+pub(super) async fn configured_bank(context: &Context) -> ApiResult<Option<ResolvedBank>> {
     let Some(bank) = home_config(&context.data()?)?.gateway.bank else { return Ok(None) };
     match context.client()?.resolve_bank(Some(bank)).await {
         Err(error) if error.code == ErrorCode::NotFound => Err(unknown_bank(context)),

@@ -14,7 +14,7 @@ use serde_json::Value;
 
 use super::{Cli, Context, Global};
 use crate::{
-    api::{Answer, ApiError},
+    api::{ApiError, ApiResult},
     interfaces::hooks::{ClientError, Deadline, Drops, Ending, FailureLog, Progress, Source, client},
     sharing::mailbox::SandboxTeams,
     timing,
@@ -73,7 +73,7 @@ pub(super) fn run(args: HookArgs, context: &mut Context) -> u8 {
     0
 }
 
-fn respond(HookArgs { client, mut bank, checkout }: HookArgs, context: &mut Context) -> Answer<()> {
+fn respond(HookArgs { client, mut bank, checkout }: HookArgs, context: &mut Context) -> ApiResult<()> {
     let start = Instant::now();
     let input = before(limit(start, STDIN_TIMEOUT), "stdin", || client::read_input(io::stdin()));
     if folklore_models::headless::is_inside_client() || checkout && !context.enter_checkout(client, None, &mut bank) {
@@ -130,7 +130,7 @@ fn handle(
     })
 }
 
-fn print(output: &Value, context: &mut Context) -> Answer<()> {
+fn print(output: &Value, context: &mut Context) -> ApiResult<()> {
     // Cursor does not display this field after every event, but it logs stderr.
     if let Some(notices) = output["user_message"].as_str() {
         context.out.note(notices);

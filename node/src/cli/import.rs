@@ -26,7 +26,7 @@ use super::{
 };
 use crate::{
     api::{
-        Answer, ApiError, BankLabel, CaseOptions, DEFAULT_INDUCE, ImportBound, ImportEvent, ImportNote, ImportNotes,
+        ApiError, ApiResult, BankLabel, CaseOptions, DEFAULT_INDUCE, ImportBound, ImportEvent, ImportNote, ImportNotes,
         ImportReport, ImportRequest, ImportResponse, ImportedFile, InBank, Labels, NoLesson, NoteKind, Overruled,
         Redacted, ResolvedBank, Shard, Skipped, UndoRequest, Unlabelled,
     },
@@ -121,7 +121,7 @@ impl ImportArgs {
     }
 }
 
-pub(super) async fn run(mut args: ImportArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(mut args: ImportArgs, context: &mut Context) -> ApiResult<u8> {
     if let Some(id) = args.undo {
         return history::undo(UndoRequest { id, bank: args.bank }, context).await;
     } else if args.list {
@@ -259,7 +259,7 @@ async fn start(
     context: &Context,
     unsent: &mut Vec<Skipped>,
     notes: &mut ImportNotes,
-) -> Answer<Download> {
+) -> ApiResult<Download> {
     match context.remote()? {
         Some(_) => client.upload(upload::body(request, unsent, notes)?).await,
         None => client.download("import", Some(serde_json::json!(request))).await,
@@ -267,7 +267,7 @@ async fn start(
 }
 
 /// Replaces the path `-` with a private copy of standard input, because importers read their input more than once.
-fn spool_stdin(args: &mut ImportArgs, context: &mut Context) -> Answer<Option<TempDir>> {
+fn spool_stdin(args: &mut ImportArgs, context: &mut Context) -> ApiResult<Option<TempDir>> {
     let all = args.paths.iter_mut().chain(&mut args.outcomes);
     let mut named = all.filter(|path| matches!(path.to_str(), Some("-" | "/dev/stdin")));
     let Some(path) = named.next() else { return Ok(None) };
@@ -319,7 +319,7 @@ fn note_line(note: &ImportNote) -> String {
 }
 
 /// Builds the request, skipping paths that are not UTF-8.
-fn request(args: ImportArgs, cases: CaseOptions) -> Answer<(ImportRequest, Vec<Skipped>)> {
+fn request(args: ImportArgs, cases: CaseOptions) -> ApiResult<(ImportRequest, Vec<Skipped>)> {
     let absolute = |path: &Path| {
         std::path::absolute(path)
             .map_err(|error| ApiError::bad_request(format!("'{}' is not a usable path: {error}", path.display())))

@@ -2,7 +2,7 @@
 
 use super::Context;
 use crate::{
-    api::{Answer, BankListResponse},
+    api::{ApiResult, BankListResponse},
     interfaces::client::{Client, typed},
     privacy::sanitize::brief,
 };
@@ -17,7 +17,7 @@ pub(super) enum Taken {
 }
 
 /// Prints and returns a warning if this node does not store all that `output` should have.
-pub(super) async fn warn(taken: Taken, output: &str, context: &mut Context) -> Answer<Option<String>> {
+pub(super) async fn warn(taken: Taken, output: &str, context: &mut Context) -> ApiResult<Option<String>> {
     let client = context.client()?;
     let banks: BankListResponse = typed(&client.get("banks").await?)?;
     if banks.query_only.is_empty() && banks.incomplete.is_empty() {
@@ -49,12 +49,12 @@ pub(super) async fn warn(taken: Taken, output: &str, context: &mut Context) -> A
 }
 
 /// Whether this node holds a copy of the shard with this id that may lack lessons.
-pub(super) async fn is_incomplete(client: &Client, shard: &str) -> Answer<bool> {
+pub(super) async fn is_incomplete(client: &Client, shard: &str) -> ApiResult<bool> {
     let banks: BankListResponse = typed(&client.get("banks").await?)?;
     Ok(banks.incomplete.iter().any(|id| id == shard))
 }
 
-async fn taken_ids(client: &Client, taken: Taken, banks: &BankListResponse) -> Answer<Vec<String>> {
+async fn taken_ids(client: &Client, taken: Taken, banks: &BankListResponse) -> ApiResult<Vec<String>> {
     Ok(match taken {
         Taken::AllBanks => banks.banks.iter().map(|bank| bank.id.clone()).collect(),
         Taken::One(name) => vec![client.resolve_bank(name).await?.bank.bank],

@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     api::{
-        Answer, ApiError, Ask, InduceAnswerRequest, InduceAnswerResponse, InduceRequest, InduceResponse,
+        ApiError, ApiResult, Ask, InduceAnswerRequest, InduceAnswerResponse, InduceRequest, InduceResponse,
         MAX_INDUCED_ANSWER_BYTES, ModelRequest, PromptView, Scope,
     },
     interfaces::client,
@@ -79,7 +79,7 @@ pub(super) struct InduceArgs {
     by: Option<String>,
 }
 
-pub(super) async fn run(args: InduceArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(args: InduceArgs, context: &mut Context) -> ApiResult<u8> {
     if let Some(file) = &args.answer {
         let answer = read_answer(file, context)?;
         let request = InduceAnswerRequest { runs: args.runs, ask: args.ask, answer, by: args.by };
@@ -94,7 +94,7 @@ pub(super) async fn run(args: InduceArgs, context: &mut Context) -> Answer<u8> {
     context.post("induce", &request, text).await
 }
 
-fn read_answer(file: &PathBuf, context: &mut Context) -> Answer<String> {
+fn read_answer(file: &PathBuf, context: &mut Context) -> ApiResult<String> {
     if file.as_os_str() == "-" {
         return read_text(&mut context.input, MAX_INDUCED_ANSWER_BYTES, "the answer");
     }

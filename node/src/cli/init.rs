@@ -9,7 +9,7 @@ use serde::Serialize;
 use super::{Context, bank, prompt, reachability, words::fields};
 use crate::{
     api::{
-        Answer, ApiError, DefaultChange, JoinRequest, Joined, Tickets, TimeMs,
+        ApiError, ApiResult, DefaultChange, JoinRequest, Joined, Tickets, TimeMs,
         ticket::{Ticket, TicketError},
     },
     config::home::{DEFAULT_BANK, Home, HomeError},
@@ -46,7 +46,7 @@ struct Named {
     name: String,
 }
 
-pub(super) async fn run(args: InitArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(args: InitArgs, context: &mut Context) -> ApiResult<u8> {
     let dir = context.data()?;
     // Parse the ticket first, so that an invalid one leaves no partial home.
     let parse = |text: &String| text.parse().map_err(|error: TicketError| ApiError::bad_request(error.to_string()));
@@ -83,7 +83,7 @@ fn is_saved(dir: &Path, ticket: &Ticket) -> bool {
 }
 
 /// Passes the ticket to the running daemon, or saves it for the next start. Returns whether the default bank moves.
-async fn join(home: &Home, tickets: &Tickets, context: &mut Context) -> Answer<bool> {
+async fn join(home: &Home, tickets: &Tickets, context: &mut Context) -> ApiResult<bool> {
     let lock = match home.lock() {
         Err(HomeError::Served { .. }) => {
             let request = JoinRequest { ticket: tickets.to_string(), keep_mode: true, ..JoinRequest::default() };

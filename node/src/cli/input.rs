@@ -6,7 +6,7 @@ use clap::builder::{PossibleValuesParser, TypedValueParser};
 use folklore_protocol::LessonKind;
 
 use crate::{
-    api::{Answer, ApiError, Scope, TimeMs},
+    api::{ApiError, ApiResult, Scope, TimeMs},
     workspace::project::{Project, remote},
 };
 
@@ -68,7 +68,7 @@ pub(super) fn time(text: &str) -> Result<TimeMs, &'static str> {
 }
 
 /// The project of a folder, if `text` is an absolute path or starts with a dot, and else the project of that name.
-pub(super) fn project(text: &str) -> Answer<Project> {
+pub(super) fn project(text: &str) -> ApiResult<Project> {
     let path = Path::new(text);
     if !path.is_absolute() && !text.starts_with('.') {
         return Ok(Project { name: remote::normalise(text), aliases: Vec::new(), root: path.into(), opted_out: false });
@@ -77,7 +77,7 @@ pub(super) fn project(text: &str) -> Answer<Project> {
 }
 
 /// Reads all of `input`, which may have up to `limit` bytes. `what` names it in errors.
-pub(super) fn read_bytes(input: &mut dyn Read, limit: usize, what: &str) -> Answer<Vec<u8>> {
+pub(super) fn read_bytes(input: &mut dyn Read, limit: usize, what: &str) -> ApiResult<Vec<u8>> {
     let mut bytes = Vec::new();
     let read = input.take(limit as u64 + 1).read_to_end(&mut bytes);
     if read.map_err(|error| ApiError::failed(format!("cannot read {what} from stdin: {error}")))? > limit {
@@ -86,7 +86,7 @@ pub(super) fn read_bytes(input: &mut dyn Read, limit: usize, what: &str) -> Answ
     Ok(bytes)
 }
 
-pub(super) fn read_text(input: &mut dyn Read, limit: usize, what: &str) -> Answer<String> {
+pub(super) fn read_text(input: &mut dyn Read, limit: usize, what: &str) -> ApiResult<String> {
     let bytes = read_bytes(input, limit, what)?;
     let text = folklore_os::text::decode(&bytes).exact().map(str::to_owned);
     text.map_err(|_| ApiError::bad_request(format!("{what} on stdin is not UTF-8 text")))

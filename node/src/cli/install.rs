@@ -13,7 +13,7 @@ use serde::Serialize;
 pub(super) use self::sandbox::enable_committed_hooks;
 use super::{Context, EXIT_SKIPPED, reachability};
 use crate::{
-    api::{Answer, ApiError},
+    api::{ApiError, ApiResult},
     interfaces::{
         hooks::FailureLog,
         install::{
@@ -107,12 +107,12 @@ struct Installed {
 }
 
 impl Target {
-    fn project_dir(&self) -> Answer<Option<PathBuf>> {
+    fn project_dir(&self) -> ApiResult<Option<PathBuf>> {
         self.project.then(|| locate("the current directory", std::env::current_dir())).transpose()
     }
 
     /// Installs the commands, or with `None` removes them. No file is written if one is invalid.
-    fn edit(&self, scope: Scope<'_>, installation: Option<(&Setup, (&HookCommand, &McpCommand))>) -> Answer<Edit> {
+    fn edit(&self, scope: Scope<'_>, installation: Option<(&Setup, (&HookCommand, &McpCommand))>) -> ApiResult<Edit> {
         let (client, (setup, commands)) = (self.client, installation.unzip());
         let edit_hooks = |dry_run| set_hooks(client, scope, commands.map(|(hook, _)| hook), dry_run);
         let edit_mcp = |dry_run| if self.no_mcp { Ok(false) } else { set_mcp_server(client, scope, commands, dry_run) };
@@ -136,7 +136,7 @@ impl Target {
     }
 }
 
-pub(super) async fn install(args: InstallArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn install(args: InstallArgs, context: &mut Context) -> ApiResult<u8> {
     let target = &args.target;
     if args.ci {
         return sandbox::write_hooks(target, context);
@@ -191,7 +191,7 @@ pub(super) async fn install(args: InstallArgs, context: &mut Context) -> Answer<
 }
 
 /// Installs a client's hooks and MCP server for the user and the local home, without a bank.
-pub(super) fn connect(client: Agent, context: &Context) -> Answer<()> {
+pub(super) fn connect(client: Agent, context: &Context) -> ApiResult<()> {
     let (data, program) =
         (locate("the home", std::path::absolute(context.data()?))?, locate("this program", program_path())?);
     let (hook, server) =
@@ -201,7 +201,7 @@ pub(super) fn connect(client: Agent, context: &Context) -> Answer<()> {
     target.edit(Scope::choose(client, None), Some((&setup, (&hook, &server)))).map(drop)
 }
 
-pub(super) fn uninstall(target: &Target, context: &mut Context) -> Answer<u8> {
+pub(super) fn uninstall(target: &Target, context: &mut Context) -> ApiResult<u8> {
     let edit = target.edit(Scope::choose(target.client, target.project_dir()?.as_deref()), None)?;
     if let (false, Ok(dir)) = (target.dry_run, context.data()) {
         FailureLog::new(&dir, target.client).reset();
@@ -221,7 +221,7 @@ pub(super) fn program_path() -> io::Result<PathBuf> {
     Ok(links.find(|link| folklore_os::dirs::canonicalize(link).is_ok_and(|file| file == program)).unwrap_or(program))
 }
 
-fn locate(what: &str, path: io::Result<PathBuf>) -> Answer<PathBuf> {
+fn locate(what: &str, path: io::Result<PathBuf>) -> ApiResult<PathBuf> {
     path.map_err(|error| ApiError::failed(format!("cannot locate {what}: {error}")))
 }
 

@@ -7,7 +7,7 @@ use folklore_os::dirs;
 
 use super::{Context, background};
 use crate::{
-    api::Answer,
+    api::ApiResult,
     banks::engine::local_bank,
     config::{home::Home, private_files as files},
     interfaces::{
@@ -26,7 +26,7 @@ pub(super) fn starts_daemon(subcommand: &str) -> bool {
 }
 
 /// Starts the daemon of a home that has hooks, as the next hook call would, unless `folklore down` stopped it.
-pub(super) async fn start_daemon(dir: &Path) -> Answer<()> {
+pub(super) async fn start_daemon(dir: &Path) -> ApiResult<()> {
     let is_running = detach::is_active(dir).unwrap_or(true) && Client::find(dir).is_ok();
     if is_running || stop_marker(dir).exists() || hooks_of(dir).is_empty() {
         return Ok(());

@@ -6,7 +6,7 @@ use super::{
     Context,
     words::{count, table},
 };
-use crate::api::{Answer, JobRequest, JobResponse, JobState, JobView, JobsResponse};
+use crate::api::{ApiResult, JobRequest, JobResponse, JobState, JobView, JobsResponse};
 
 #[derive(Debug, Args)]
 pub(super) struct JobsArgs {
@@ -32,7 +32,7 @@ struct JobArgs {
     id: String,
 }
 
-pub(super) async fn run(args: JobsArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(args: JobsArgs, context: &mut Context) -> ApiResult<u8> {
     let (route, id, effect) = match args.command.unwrap_or(JobsCommand::List) {
         JobsCommand::List => return context.get("jobs", text).await,
         JobsCommand::Retry(JobArgs { id }) => ("jobs/retry", id, "waits again"),

@@ -5,7 +5,7 @@ use serde::Serialize;
 
 use super::Context;
 use crate::{
-    api::{Answer, ApiError},
+    api::{ApiError, ApiResult},
     config::home::{Home, HomeError},
     sharing::rotation,
 };
@@ -25,7 +25,7 @@ struct Rotated {
     previous: String,
 }
 
-pub(super) fn run(command: KeyCommand, context: &mut Context) -> Answer<u8> {
+pub(super) fn run(command: KeyCommand, context: &mut Context) -> ApiResult<u8> {
     let home = Home::open(&context.data()?)?;
     let lock = home.lock().map_err(|error| match error {
         HomeError::Served { .. } => ApiError::failed("the daemon is using the key: run 'folklore down' first"),

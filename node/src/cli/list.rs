@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{
     api::{
-        Answer, BankLabel, BankListResponse, BankPolicy, BankRequest, DEFAULT_LIST_LIMIT, LessonOrder, LessonPage,
+        ApiResult, BankLabel, BankListResponse, BankPolicy, BankRequest, DEFAULT_LIST_LIMIT, LessonOrder, LessonPage,
         LessonQuery, LessonState, LessonSummary, ListedLesson, MAX_LIST_LIMIT, TimeMs,
     },
     banks::engine::local_bank,
@@ -87,7 +87,7 @@ pub(super) async fn preview_bank(bank: Option<String>, destination: &str, contex
 }
 
 /// `None` for what cannot go anywhere: the local bank, and all shards of a bank at once.
-async fn preview(client: &Client, requested: Option<String>, destination: &str) -> Answer<Option<String>> {
+async fn preview(client: &Client, requested: Option<String>, destination: &str) -> ApiResult<Option<String>> {
     let BankLabel { bank: id, bank_name: name, shard_of } = client.resolve_bank(requested.clone()).await?.bank;
     if name == local_bank::NAME || shard_of.as_ref().is_some_and(|whole| requested.as_ref() == Some(&whole.name)) {
         return Ok(None);
@@ -116,7 +116,7 @@ async fn preview(client: &Client, requested: Option<String>, destination: &str) 
     Ok(Some(text))
 }
 
-pub(super) async fn run(args: ListArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(args: ListArgs, context: &mut Context) -> ApiResult<u8> {
     let ListArgs {
         words,
         project: name,

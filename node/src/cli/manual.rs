@@ -8,7 +8,7 @@ use clap_mangen::Man;
 use serde_json::json;
 
 use super::{Cli, Context, help::with_examples};
-use crate::api::{Answer, ApiError};
+use crate::api::{ApiError, ApiResult};
 
 #[derive(Debug, Args)]
 pub(super) struct CompletionsArgs {
@@ -23,13 +23,13 @@ pub(super) struct ManArgs {
     out: Option<PathBuf>,
 }
 
-pub(super) fn completions(args: &CompletionsArgs, context: &mut Context) -> Answer<u8> {
+pub(super) fn completions(args: &CompletionsArgs, context: &mut Context) -> ApiResult<u8> {
     let mut script = Vec::new();
     clap_complete::generate(args.shell, &mut Cli::command(), "folklore", &mut script);
     print(&script, context)
 }
 
-pub(super) fn man(args: &ManArgs, context: &mut Context) -> Answer<u8> {
+pub(super) fn man(args: &ManArgs, context: &mut Context) -> ApiResult<u8> {
     let Some(dir) = &args.out else {
         let mut page = Vec::new();
         let rendered = Man::new(Cli::command().disable_help_subcommand(true)).render(&mut page);
@@ -44,7 +44,7 @@ pub(super) fn man(args: &ManArgs, context: &mut Context) -> Answer<u8> {
     Ok(0)
 }
 
-fn print(bytes: &[u8], context: &mut Context) -> Answer<u8> {
+fn print(bytes: &[u8], context: &mut Context) -> ApiResult<u8> {
     let text = String::from_utf8_lossy(bytes);
     context.show_own(&json!({"text": text}), |_| text.to_string())?;
     Ok(0)

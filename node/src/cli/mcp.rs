@@ -15,7 +15,7 @@ use rmcp::{
 
 use super::{Context, background::await_ready, up::home_config};
 use crate::{
-    api::{Answer, ApiError, ErrorCode},
+    api::{ApiError, ApiResult, ErrorCode},
     banks::engine::local_bank,
     config::{environment::STARTED_BY_MCP, home::Home},
     embedding::reranker::download_notice,
@@ -39,7 +39,7 @@ pub(super) struct McpArgs {
     checkout: Option<Agent>,
 }
 
-pub(super) async fn run(mut args: McpArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(mut args: McpArgs, context: &mut Context) -> ApiResult<u8> {
     if folklore_models::headless::is_inside_client() {
         return Ok(0);
     }
@@ -76,7 +76,7 @@ impl ServerHandler for NoTools {
     }
 }
 
-async fn serve(server: impl ServerHandler) -> Answer<u8> {
+async fn serve(server: impl ServerHandler) -> ApiResult<u8> {
     let failed = |error: &dyn std::error::Error| ApiError::failed(format!("the MCP connection failed: {error}"));
     match rmcp::serve_server(server, stdio_pipes()).await {
         Ok(service) => service.waiting().await.map(|_| 0).map_err(|error| failed(&error)),
@@ -97,7 +97,7 @@ enum Location {
 }
 
 impl Daemon {
-    async fn connect(&self) -> Answer<Client> {
+    async fn connect(&self) -> ApiResult<Client> {
         match &self.location {
             Location::Home(home) => connect_local(home).await,
             Location::Remote(remote) => Ok(Client::remote(remote)?),
@@ -105,7 +105,7 @@ impl Daemon {
     }
 }
 
-async fn connect_local(home: &Path) -> Answer<Client> {
+async fn connect_local(home: &Path) -> ApiResult<Client> {
     let dir = home.to_owned();
     if let Ok(Some(warning)) = tokio::task::spawn_blocking(move || outdated::restart(&dir)).await {
         tracing::warn!("{warning}");
@@ -126,7 +126,7 @@ async fn connect_local(home: &Path) -> Answer<Client> {
 }
 
 impl Backend for Daemon {
-    async fn execute<Q: Operation>(&self, request: Q) -> Answer<Q::Response> {
+    async fn execute<Q: Operation>(&self, request: Q) -> ApiResult<Q::Response> {
         let cached = self.client.lock().clone();
         if let Some(client) = cached {
             match client.post(Q::PATH, &request).await {

@@ -95,7 +95,7 @@ use serde::{Serialize, de::DeserializeOwned};
 use serde_json::value::RawValue;
 
 use crate::{
-    api::{Answer, ApiError, ErrorBody, ErrorCode, version},
+    api::{ApiError, ApiResult, ErrorBody, ErrorCode, version},
     config::home::Home,
     interfaces::client::{self, Client, lifeline, outdated, remote::Remote},
 };
@@ -339,22 +339,22 @@ struct Context {
 }
 
 impl Context {
-    fn data(&self) -> Answer<PathBuf> {
+    fn data(&self) -> ApiResult<PathBuf> {
         Ok(self.data.clone().map_or_else(Home::default_dir, Ok)?)
     }
 
     /// The daemon to use instead of the home's, if any.
-    fn remote(&self) -> Answer<Option<Remote>> {
+    fn remote(&self) -> ApiResult<Option<Remote>> {
         self.remote.parse()
     }
 
     /// Whether the command uses the home's own daemon, and that home has settings for a gateway.
-    fn has_gateway(&self) -> Answer<bool> {
+    fn has_gateway(&self) -> ApiResult<bool> {
         let config = self.data().and_then(|dir| up::home_config(&dir));
         Ok(self.remote()?.is_none() && config.is_ok_and(|config| config.gateway.is_set_up()))
     }
 
-    fn client(&self) -> Answer<Client> {
+    fn client(&self) -> ApiResult<Client> {
         match self.remote()? {
             Some(remote) => Ok(Client::remote(&remote)?),
             None => Client::find(&self.data()?),
@@ -373,7 +373,7 @@ impl Context {
     }
 
     /// Calls a `GET` route and [shows](Self::show) its response.
-    async fn get<T: DeserializeOwned>(&mut self, route: &str, text: impl FnOnce(&T) -> String) -> Answer<u8> {
+    async fn get<T: DeserializeOwned>(&mut self, route: &str, text: impl FnOnce(&T) -> String) -> ApiResult<u8> {
         let answer = self.client()?.get(route).await?;
         self.show(&answer, text)
     }
@@ -384,13 +384,13 @@ impl Context {
         route: &str,
         request: &impl Serialize,
         text: impl FnOnce(&T) -> String,
-    ) -> Answer<u8> {
+    ) -> ApiResult<u8> {
         let answer = self.client()?.post(route, request).await?;
         self.show(&answer, text)
     }
 
     /// Prints a daemon's response as raw JSON or as text, and returns the exit code of success.
-    fn show<T: DeserializeOwned>(&mut self, answer: &RawValue, text: impl FnOnce(&T) -> String) -> Answer<u8> {
+    fn show<T: DeserializeOwned>(&mut self, answer: &RawValue, text: impl FnOnce(&T) -> String) -> ApiResult<u8> {
         match self.out.is_json() {
             true => self.out.json_text(answer.get()),
             false => self.out.text(&text(&client::typed(answer)?)),
@@ -403,7 +403,7 @@ impl Context {
         &mut self,
         answer: &RawValue,
         text: impl FnOnce(&T) -> String,
-    ) -> Answer<u8> {
+    ) -> ApiResult<u8> {
         self.show(answer, text)?;
         let answer: serde_json::Value = client::typed(answer)?;
         for warning in answer["warnings"].as_array().into_iter().flatten().filter_map(|it| it.as_str()) {
@@ -413,7 +413,7 @@ impl Context {
     }
 
     /// Like [`Self::show`], for a result that this process computed.
-    fn show_own<T: Serialize>(&mut self, value: &T, text: impl FnOnce(&T) -> String) -> Answer<u8> {
+    fn show_own<T: Serialize>(&mut self, value: &T, text: impl FnOnce(&T) -> String) -> ApiResult<u8> {
         match self.out.is_json() {
             true => self.out.json(value)?,
             false => self.out.text(&text(value)),
@@ -488,7 +488,7 @@ fn run(args: impl IntoIterator<Item = OsString>, launch: up::BoxedLaunch, contex
     }
 }
 
-fn dispatch(command: Command, verbose: u8, launch: up::BoxedLaunch, context: &mut Context) -> Answer<u8> {
+fn dispatch(command: Command, verbose: u8, launch: up::BoxedLaunch, context: &mut Context) -> ApiResult<u8> {
     match command {
         Command::Up(args) => up::run(*args, verbose, launch, context),
         Command::Config(command) => config::run(command, context),
@@ -559,7 +559,7 @@ fn dispatch(command: Command, verbose: u8, launch: up::BoxedLaunch, context: &mu
 }
 
 /// Runs an async subcommand on this thread.
-fn wait(verb: impl Future<Output = Answer<u8>>) -> Answer<u8> {
+fn wait(verb: impl Future<Output = ApiResult<u8>>) -> ApiResult<u8> {
     tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()

@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind, IsTerminal, Write};
 use serde::Serialize;
 
 use super::logging::NOTES_TARGET;
-use crate::api::{Answer, ApiError};
+use crate::api::{ApiError, ApiResult};
 
 /// A subcommand's stdout and stderr.
 pub(super) struct Output {
@@ -54,7 +54,7 @@ impl Output {
     }
 
     /// Writes a value as one line of JSON to stdout.
-    pub(super) fn json<T: Serialize>(&mut self, value: &T) -> Answer<()> {
+    pub(super) fn json<T: Serialize>(&mut self, value: &T) -> ApiResult<()> {
         let text = serde_json::to_string(value)
             .map_err(|error| ApiError::failed(format!("cannot serialise the output as JSON: {error}")))?;
         self.json_text(&text);

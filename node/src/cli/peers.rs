@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{
     api::{
-        Answer, BankHealth, DialInfo, DropPeer, MemberHealth, MemberState, NetworkHealth, PeerInfo, PeersResponse,
+        ApiResult, BankHealth, DialInfo, DropPeer, MemberHealth, MemberState, NetworkHealth, PeerInfo, PeersResponse,
         RouteKind, TimeMs,
     },
     interfaces::client::typed,
@@ -31,7 +31,7 @@ enum PeersCommand {
     },
 }
 
-pub(super) async fn run(args: PeersArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(args: PeersArgs, context: &mut Context) -> ApiResult<u8> {
     let Some(PeersCommand::Drop { peer }) = args.command else { return list(context).await };
     context.post("peers/drop", &DropPeer { peer }, |dropped: &DropPeer| format!("dropped {}", dropped.peer)).await
 }
@@ -44,7 +44,7 @@ struct Report<'a> {
     banks: &'a [BankHealth],
 }
 
-async fn list(context: &mut Context) -> Answer<u8> {
+async fn list(context: &mut Context) -> ApiResult<u8> {
     let client = context.client()?;
     let answer = client.get("peers").await?;
     let NetworkHealth { mut banks, .. } = typed(&client.get("health").await?)?;

@@ -7,7 +7,7 @@ use super::{
     words::{bank_label, short_id},
 };
 use crate::{
-    api::{Answer, ApiError, BriefedLesson, Briefing, BriefingRequest, PinRequest},
+    api::{ApiError, ApiResult, BriefedLesson, Briefing, BriefingRequest, PinRequest},
     workspace::project::Project,
 };
 
@@ -26,7 +26,7 @@ pub(super) struct PinArgs {
     local: bool,
 }
 
-pub(super) async fn run(PinArgs { id, project, remove, local }: PinArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(PinArgs { id, project, remove, local }: PinArgs, context: &mut Context) -> ApiResult<u8> {
     let unknown = |error| ApiError::failed(format!("cannot find the current directory ({error}): pass --project"));
     let project = project.map_or_else(|| std::env::current_dir().map(|dir| Project::of(&dir).name), Ok);
     let project = project.map_err(unknown)?;

@@ -10,7 +10,7 @@ use super::{
     words::fields,
 };
 use crate::{
-    api::{Answer, ApiError, RestoreRequest, TimeMs},
+    api::{ApiError, ApiResult, RestoreRequest, TimeMs},
     config::home::Home,
     workspace::project::{self, ProjectHistory},
 };
@@ -46,7 +46,7 @@ struct Report {
     team_names: Vec<String>,
 }
 
-pub(super) async fn run(args: ProjectArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(args: ProjectArgs, context: &mut Context) -> ApiResult<u8> {
     let ProjectArgs { was, was_not, restore, name, bank, confirmation } = args;
     if restore.is_some() {
         let project = name.or_else(|| current_project().map(|project| project.name));

@@ -3,7 +3,7 @@
 use std::io::{self, IsTerminal};
 
 use crate::{
-    api::{Answer, ApiError},
+    api::{ApiError, ApiResult},
     cli::Context,
 };
 
@@ -12,7 +12,7 @@ pub(super) fn is_interactive(context: &Context) -> bool {
 }
 
 /// Asks a question whose default answer is no.
-pub(super) fn confirm(context: &mut Context, question: &str) -> Answer<bool> {
+pub(super) fn confirm(context: &mut Context, question: &str) -> ApiResult<bool> {
     Ok(matches!(ask(context, &format!("{question} [y/N]"))?.as_str(), "y" | "yes"))
 }
 
@@ -27,7 +27,7 @@ pub(super) fn ask_for<T>(
     context: &mut Context,
     question: &str,
     parse: impl Fn(&str) -> Result<T, String>,
-) -> Answer<Option<T>> {
+) -> ApiResult<Option<T>> {
     loop {
         let reply = read_reply(context, question)?;
         if reply.is_empty() {
@@ -41,12 +41,12 @@ pub(super) fn ask_for<T>(
 }
 
 /// Asks for one of several words, and returns the reply in lower case.
-pub(super) fn ask(context: &mut Context, question: &str) -> Answer<String> {
+pub(super) fn ask(context: &mut Context, question: &str) -> ApiResult<String> {
     Ok(read_reply(context, question)?.to_lowercase())
 }
 
 /// Asks on stderr and reads one line. Without a terminal the reply is empty, which selects the default.
-fn read_reply(context: &mut Context, question: &str) -> Answer<String> {
+fn read_reply(context: &mut Context, question: &str) -> ApiResult<String> {
     let mut reply = String::new();
     if is_interactive(context) {
         context.out.note(question);

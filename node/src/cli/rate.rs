@@ -9,7 +9,7 @@ use super::{
     words::{in_bank, removed, standing, with_lines},
 };
 use crate::api::{
-    Answer, FeedbackRequest, FeedbackResponse, ForBank, InBank, RateRequest, StandingResponse, WithdrawRequest,
+    ApiResult, FeedbackRequest, FeedbackResponse, ForBank, InBank, RateRequest, StandingResponse, WithdrawRequest,
 };
 
 #[derive(Debug, Args)]
@@ -50,12 +50,12 @@ pub(super) struct WithdrawArgs {
     bank: Option<String>,
 }
 
-pub(super) async fn withdraw(args: WithdrawArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn withdraw(args: WithdrawArgs, context: &mut Context) -> ApiResult<u8> {
     let request = WithdrawRequest { id: args.id, reason: args.reason };
     context.post("withdraw", &ForBank { request, bank: args.bank }, text).await
 }
 
-pub(super) async fn run(args: RateArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(args: RateArgs, context: &mut Context) -> ApiResult<u8> {
     let RateArgs { id, verdict, helped, irrelevant, wrong, run, bank } = args;
     if let (Some(id), Some(verdict)) = (id, verdict) {
         return context.post("rate", &ForBank { request: RateRequest { id, verdict, run }, bank }, text).await;

@@ -5,7 +5,7 @@ use folklore_protocol::AuthorId;
 
 use super::Context;
 use crate::{
-    api::{Answer, BankHealth, BankState, NetworkHealth, PeersResponse, Tickets, ticket::Ticket},
+    api::{ApiResult, BankHealth, BankState, NetworkHealth, PeersResponse, Tickets, ticket::Ticket},
     config::home::Home,
     interfaces::client::{Client, typed},
     memory::advice::{REMEDY, limitation},
@@ -17,7 +17,7 @@ fn warn(context: &mut Context, warning: &str) {
 }
 
 /// Shows the local daemon's warning that it has begun to listen beyond loopback, if it has one.
-pub(super) fn warn_of_listening(context: &mut Context) -> Answer<()> {
+pub(super) fn warn_of_listening(context: &mut Context) -> ApiResult<()> {
     if context.remote()?.is_none()
         && let Some(warning) = Home::at(&context.data()?).listening_warning()
     {

@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{
     api::{
-        Answer, ApiError, ContextRequest, ContextResponse, DEFAULT_K, EmptyReason, Hit, HitExplanation, MAX_K,
+        ApiError, ApiResult, ContextRequest, ContextResponse, DEFAULT_K, EmptyReason, Hit, HitExplanation, MAX_K,
         MAX_RECALL_QUERY_BYTES, Nearest, RecallExplanation, RecallRequest, RecallResponse, Scope, SourcedHit,
     },
     interfaces::client,
@@ -141,7 +141,7 @@ pub(super) fn with_diversity_joined(args: Vec<OsString>) -> Vec<OsString> {
     out
 }
 
-pub(super) async fn run(args: RecallArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(args: RecallArgs, context: &mut Context) -> ApiResult<u8> {
     let (format, budget, has_scope) = (args.format, args.budget, args.scope.is_some());
     let attempts = matches!(args.diverse, Some(Diverse::Attempts(_)));
     if format == Format::Json {
@@ -212,7 +212,7 @@ pub(super) async fn run(args: RecallArgs, context: &mut Context) -> Answer<u8> {
 }
 
 /// By lesson id, what the checkout in the current folder lacks of the names in a project's lessons.
-async fn checkout_warnings(hits: &[SourcedHit], context: &mut Context) -> Answer<BTreeMap<String, String>> {
+async fn checkout_warnings(hits: &[SourcedHit], context: &mut Context) -> ApiResult<BTreeMap<String, String>> {
     let of_projects = hits.iter().filter(|it| it.hit.lesson.fields.tags.has_project());
     let lessons =
         show::fetch(of_projects.map(|it| (it.hit.lesson.id.clone(), it.bank.clone())).collect(), context).await?;
@@ -220,7 +220,7 @@ async fn checkout_warnings(hits: &[SourcedHit], context: &mut Context) -> Answer
 }
 
 /// The block of examples for a run's task. Empty if there are none.
-async fn examples_for_run(client: &client::Client, recall: &RecallRequest, budget: Option<usize>) -> Answer<String> {
+async fn examples_for_run(client: &client::Client, recall: &RecallRequest, budget: Option<usize>) -> ApiResult<String> {
     let request = ContextRequest {
         query: recall.task.clone(),
         run: recall.run.clone(),
@@ -233,7 +233,7 @@ async fn examples_for_run(client: &client::Client, recall: &RecallRequest, budge
 
 /// Renders a compact block, and reports on stderr how many hits did not fit.
 fn compact_block(hits: &[SourcedHit], budget: usize, context: &mut Context) -> Option<String> {
-    let entries = hits.iter().map(|SourcedHit { hit, reliance, .. }| compact::Entry {
+    let entries = hits.iter().map(|SourcedHit { hit, reliance, .. }| compact::LessonToRender {
         id: &hit.lesson.id,
         lesson: &hit.lesson.fields,
         reliance: reliance.as_ref(),
@@ -246,7 +246,7 @@ fn compact_block(hits: &[SourcedHit], budget: usize, context: &mut Context) -> O
     Some(block.text)
 }
 
-fn request(args: RecallArgs, context: &mut Context) -> Answer<RecallRequest> {
+fn request(args: RecallArgs, context: &mut Context) -> ApiResult<RecallRequest> {
     let words = args.task.join(" ");
     let task = match words.as_str() {
         // Tool output need not be valid UTF-8.

@@ -6,7 +6,7 @@ use clap::{ArgMatches, Args, ValueHint, parser::ValueSource};
 
 use super::{Command, Context};
 use crate::{
-    api::{Answer, ApiError},
+    api::{ApiError, ApiResult},
     interfaces::{client::remote::Remote, install::Setup},
     sharing::mailbox::SandboxTeams,
     workspace::{coding_agents::Agent, project::Project},
@@ -26,7 +26,7 @@ impl RemoteArgs {
     /// Keeps the URL only if it applies to this command line.
     ///
     /// `--data` overrides `FOLKLORE_URL`, so the environment cannot redirect hooks that were installed for a home.
-    pub(super) fn select(mut self, command: &Command, matches: &ArgMatches) -> Answer<Self> {
+    pub(super) fn select(mut self, command: &Command, matches: &ArgMatches) -> ApiResult<Self> {
         let is_flag = |id| matches.value_source(id) == Some(ValueSource::CommandLine);
         let creates_node = matches!(
             command,
@@ -48,7 +48,7 @@ impl RemoteArgs {
         Ok(self)
     }
 
-    pub(super) fn parse(&self) -> Answer<Option<Remote>> {
+    pub(super) fn parse(&self) -> ApiResult<Option<Remote>> {
         let ca_file = self.ca_file.as_ref().filter(|path| !path.is_empty()).map(Path::new);
         Ok(self.url.as_ref().map(|url| Remote::new(url, ca_file)).transpose()?)
     }

@@ -10,8 +10,8 @@ use super::{
 };
 use crate::{
     api::{
-        Answer, ApiError, LessonPage, LessonQuery, MAX_LIST_LIMIT, RemovalEffect, RemoveLessonsRequest, RemovedLesson,
-        RemovedLessons,
+        ApiError, ApiResult, LessonPage, LessonQuery, MAX_LIST_LIMIT, RemovalEffect, RemoveLessonsRequest,
+        RemovedLesson, RemovedLessons,
     },
     interfaces::client::typed,
 };
@@ -37,7 +37,7 @@ pub(super) struct RemoveArgs {
     bank: Option<String>,
 }
 
-pub(super) async fn run(args: RemoveArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(args: RemoveArgs, context: &mut Context) -> ApiResult<u8> {
     let RemoveArgs { ids, answer, reason, keep_copies, bank } = args;
     let request = RemoveLessonsRequest { ids, bank, reason, keep_copies, only_own: false };
     match answer {
@@ -47,7 +47,7 @@ pub(super) async fn run(args: RemoveArgs, context: &mut Context) -> Answer<u8> {
 }
 
 /// Lists again after each page, because a removal may uncover another example with the same answer.
-async fn remove_examples(answer: String, mut request: RemoveLessonsRequest, context: &mut Context) -> Answer<u8> {
+async fn remove_examples(answer: String, mut request: RemoveLessonsRequest, context: &mut Context) -> ApiResult<u8> {
     let client = context.client()?;
     let mut query = LessonQuery {
         bank: request.bank.clone(),

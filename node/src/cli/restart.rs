@@ -17,7 +17,7 @@ use super::{
     down::terminate,
 };
 use crate::{
-    api::{Answer, ApiError},
+    api::{ApiError, ApiResult},
     config::{environment, home::Home},
     interfaces::client::{
         detach::{self, Invocation, RestartLock},
@@ -28,7 +28,7 @@ use crate::{
 /// The settings that name files which `config show` does not open.
 const FILE_SETTINGS: [&str; 4] = ["network.psk", "induction.key_file", "serve.tls_cert", "serve.tls_key"];
 
-pub(super) async fn run(dir: &Path) -> Answer<u8> {
+pub(super) async fn run(dir: &Path) -> ApiResult<u8> {
     let failed = |error: std::io::Error| ApiError::failed(format!("cannot restart the daemon: {error}"));
     let dir = &std::path::absolute(dir).map_err(failed)?;
     // Fails only for the leader of a process group, such as a shell's job, which may as well stay in its session.
@@ -55,7 +55,7 @@ pub(super) async fn run(dir: &Path) -> Answer<u8> {
 
 /// Restarts the background daemon `pid`, which also gets this shell's API keys. If it then fails to start, `undo`
 /// restores its earlier settings, and it is started with those.
-pub(super) async fn reload(dir: &Path, pid: u32, undo: impl FnOnce() -> Answer<()>) -> Answer<()> {
+pub(super) async fn reload(dir: &Path, pid: u32, undo: impl FnOnce() -> ApiResult<()>) -> ApiResult<()> {
     let failed =
         |reason: &str| ApiError::failed(format!("cannot restart the daemon: {reason}; run 'folklore down' first"));
     let lock = RestartLock::acquire(dir).map_err(|error| failed(&error.to_string()))?;
@@ -70,7 +70,7 @@ pub(super) async fn reload(dir: &Path, pid: u32, undo: impl FnOnce() -> Answer<(
 }
 
 /// Everything that can be checked while the old daemon still serves.
-async fn prepare(dir: &Path, daemon: &Outdated) -> Answer<Invocation> {
+async fn prepare(dir: &Path, daemon: &Outdated) -> ApiResult<Invocation> {
     // The pid in a stale notice may belong to another process by now.
     if probe(dir).await?.is_none_or(|ready| ready.pid != daemon.pid) {
         return Err(ApiError::failed("it does not answer"));
@@ -109,7 +109,7 @@ pub(super) fn process_of(pid: u32) -> Option<Invocation> {
 }
 
 /// Fails if this program would not start with the daemon's settings.
-fn check_settings(dir: &Path, invocation: &Invocation) -> Answer<()> {
+fn check_settings(dir: &Path, invocation: &Invocation) -> ApiResult<()> {
     let output = invocation.command(dir, &["--json", "config", "show"]).and_then(|mut command| command.output());
     let output = output.map_err(|error| ApiError::failed(error.to_string()))?;
     let shown: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
@@ -123,7 +123,7 @@ fn check_settings(dir: &Path, invocation: &Invocation) -> Answer<()> {
     })
 }
 
-async fn start_successor(dir: &Path, old_pid: u32, invocation: &Invocation, lock: &RestartLock) -> Answer<()> {
+async fn start_successor(dir: &Path, old_pid: u32, invocation: &Invocation, lock: &RestartLock) -> ApiResult<()> {
     let began = Instant::now();
     loop {
         if let Some(child) = invocation.spawn(dir, Some(lock))? {

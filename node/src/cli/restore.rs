@@ -7,7 +7,7 @@ use super::{
     words::{count, short_id},
 };
 use crate::{
-    api::{Answer, RestoreChange, RestoreRequest, RestoreResponse, RestoredGrades, Span},
+    api::{ApiResult, RestoreChange, RestoreRequest, RestoreResponse, RestoredGrades, Span},
     interfaces::client::typed,
 };
 
@@ -26,7 +26,11 @@ pub(super) struct Confirmation {
     yes: bool,
 }
 
-pub(super) async fn run(mut request: RestoreRequest, confirmation: Confirmation, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(
+    mut request: RestoreRequest,
+    confirmation: Confirmation,
+    context: &mut Context,
+) -> ApiResult<u8> {
     let client = context.client()?;
     let answer = client.post(ROUTE, &request).await?;
     let preview: RestoreResponse = typed(&answer)?;

@@ -6,7 +6,7 @@ use super::{
     Context, recall,
     words::{count, indent, len, one_line},
 };
-use crate::api::{Answer, DEFAULT_K, ResumeRequest, ResumeResponse, StepView};
+use crate::api::{ApiResult, DEFAULT_K, ResumeRequest, ResumeResponse, StepView};
 
 const UNCERTAIN_ADVICE: &str = "uncertain steps may have taken effect: check before repeating one, and list its \
                                 number in \"settles\" of the step that checks";
@@ -24,7 +24,7 @@ pub(super) struct ResumeArgs {
     k: usize,
 }
 
-pub(super) async fn run(args: ResumeArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(args: ResumeArgs, context: &mut Context) -> ApiResult<u8> {
     let request = ResumeRequest { run: args.run, task: args.task, k: args.k };
     context.post("resume", &request, shown).await
 }

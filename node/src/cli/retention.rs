@@ -9,7 +9,7 @@ use super::{
     words::{bytes, count, fields},
 };
 use crate::{
-    api::{Answer, CaseRetention, RetentionPolicy, RetentionReport, RetentionRequest},
+    api::{ApiResult, CaseRetention, RetentionPolicy, RetentionReport, RetentionRequest},
     interfaces::client::typed,
 };
 
@@ -104,7 +104,7 @@ fn cases_text(cases: &CaseRetention, policy: RetentionPolicy, fate: &str) -> Str
     text
 }
 
-pub(super) async fn run(args: RetentionArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(args: RetentionArgs, context: &mut Context) -> ApiResult<u8> {
     let client = context.client()?;
     let mut answer = client.post("runs/retention", &RetentionRequest::default()).await?;
     let is_change = args.clear || args.keep_cases || args.max_age.or(args.max_size).is_some();

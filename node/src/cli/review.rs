@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{
     api::{
-        Answer, ConflictKind, DisputeRequest, DisputeResponse, EXCEPTION_FINDING, EndorseRequest, MAX_LIST_LIMIT,
+        ApiResult, ConflictKind, DisputeRequest, DisputeResponse, EXCEPTION_FINDING, EndorseRequest, MAX_LIST_LIMIT,
         ReviewItem, ReviewQueue, ReviewRequest, SiteBacklog, Span, short_id,
     },
     interfaces::client::typed,
@@ -61,11 +61,11 @@ pub(super) struct DisputeArgs {
     reason: Option<String>,
 }
 
-pub(super) async fn run(ReviewArgs { bank, all, limit, offset }: ReviewArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(ReviewArgs { bank, all, limit, offset }: ReviewArgs, context: &mut Context) -> ApiResult<u8> {
     context.post("review", &ReviewRequest { bank, all, limit, offset, allow_partial: false }, queue).await
 }
 
-pub(super) async fn approve(ApproveArgs { id, revoke, local }: ApproveArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn approve(ApproveArgs { id, revoke, local }: ApproveArgs, context: &mut Context) -> ApiResult<u8> {
     let Some(id) = id else {
         return run(ReviewArgs { bank: None, all: true, limit: Some(MAX_LIST_LIMIT), offset: 0 }, context).await;
     };
@@ -86,11 +86,11 @@ fn approval(Approval { lesson, banks, stored_in, proposed_in }: &Approval) -> St
     format!("{}\n  {reach}", quoted(lesson.approved, &lesson.id, &lesson.reason, &lesson.text))
 }
 
-pub(super) async fn endorse(LessonArgs { id, bank }: LessonArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn endorse(LessonArgs { id, bank }: LessonArgs, context: &mut Context) -> ApiResult<u8> {
     context.post("endorse", &EndorseRequest { id, bank }, rate::text).await
 }
 
-pub(super) async fn dispute(DisputeArgs { lesson, reason }: DisputeArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn dispute(DisputeArgs { lesson, reason }: DisputeArgs, context: &mut Context) -> ApiResult<u8> {
     let request = DisputeRequest { id: lesson.id, reason, bank: lesson.bank };
     let answer = context.client()?.post("dispute", &request).await?;
     context.show(&answer, rate::text)?;

@@ -5,10 +5,10 @@ use std::{env, path::Path};
 use clap::Parser;
 
 use super::{Cli, Command, background::probe, restart::process_of, up::SavedFlags};
-use crate::{api::Answer, interfaces::client::detach};
+use crate::{api::ApiResult, interfaces::client::detach};
 
 /// The flags of the daemon that runs now, if one does. Empty if they cannot be read.
-pub(super) async fn running_flags(dir: &Path) -> Answer<Option<SavedFlags>> {
+pub(super) async fn running_flags(dir: &Path) -> ApiResult<Option<SavedFlags>> {
     let flags_of = |pid| {
         let process = process_of(pid)?;
         let Command::Up(args) = Cli::try_parse_from(process.flags).ok()?.command else { return None };
@@ -17,7 +17,7 @@ pub(super) async fn running_flags(dir: &Path) -> Answer<Option<SavedFlags>> {
     Ok(daemon_pid(dir).await?.map(|pid| flags_of(pid).unwrap_or_default()))
 }
 
-pub(super) async fn daemon_pid(dir: &Path) -> Answer<Option<u32>> {
+pub(super) async fn daemon_pid(dir: &Path) -> ApiResult<Option<u32>> {
     if !detach::is_active(dir).unwrap_or(false) {
         return Ok(None);
     }

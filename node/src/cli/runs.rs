@@ -9,7 +9,7 @@ use super::{
     retention::{self, RetentionArgs},
     words::{short_node, table},
 };
-use crate::api::{Answer, ListedRun, ListedRuns, RunsRequest, Successor};
+use crate::api::{ApiResult, ListedRun, ListedRuns, RunsRequest, Successor};
 
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true)]
@@ -29,7 +29,7 @@ enum RunsCommand {
     Retention(RetentionArgs),
 }
 
-pub(super) async fn run(args: RunsArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(args: RunsArgs, context: &mut Context) -> ApiResult<u8> {
     match args.command {
         Some(RunsCommand::Drop(args)) => erasure::run(args, context).await,
         Some(RunsCommand::Retention(args)) => retention::run(args, context).await,

@@ -15,7 +15,7 @@ use self::{
 };
 use super::{Context, EXIT_SKIPPED};
 use crate::{
-    api::{Answer, ApiError},
+    api::{ApiError, ApiResult},
     config::induction::PROVIDERS,
     learning::scan::{self, Options, Scan},
     workspace::{
@@ -57,7 +57,7 @@ struct Scanned {
     learned: Option<Learned>,
 }
 
-pub(super) async fn run(args: ScanArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(args: ScanArgs, context: &mut Context) -> ApiResult<u8> {
     let is_remote = context.remote()?.is_some();
     if is_remote && args.learn.is_some() {
         return Err(ApiError::bad_request("--learn needs a local daemon, which keeps transcripts from peers"));
@@ -93,7 +93,7 @@ pub(super) async fn run(args: ScanArgs, context: &mut Context) -> Answer<u8> {
     Ok(if has_skipped && !args.paths.is_empty() { EXIT_SKIPPED } else { 0 })
 }
 
-fn folder(path: &PathBuf) -> Answer<PathBuf> {
+fn folder(path: &PathBuf) -> ApiResult<PathBuf> {
     folklore_os::dirs::canonicalize(path)
         .map_err(|error| ApiError::not_found(format!("cannot find {}: {error}", path.display())))
 }
@@ -103,8 +103,8 @@ pub(super) fn client_files(client: Agent) -> Vec<Found> {
     paths.into_iter().map(|path| Found { path, walked: true, aside: false, problem: None }).collect()
 }
 
-fn given_files(paths: &[PathBuf]) -> Answer<Vec<Found>> {
-    let mut files = folklore_formats::expand(&paths.iter().map(folder).collect::<Answer<Vec<_>>>()?);
+fn given_files(paths: &[PathBuf]) -> ApiResult<Vec<Found>> {
+    let mut files = folklore_formats::expand(&paths.iter().map(folder).collect::<ApiResult<Vec<_>>>()?);
     files.retain(|file| !file.is_companion());
     Ok(files)
 }

@@ -27,7 +27,7 @@ use super::{
     words::fields,
 };
 use crate::{
-    api::{Answer, ApiError},
+    api::{ApiError, ApiResult},
     config::{Config, environment::service_variables, home::Home},
     interfaces::client::detach,
 };
@@ -107,7 +107,7 @@ struct Plan {
     gateways: Vec<GatewayPlan>,
 }
 
-pub(super) async fn run(command: ServiceCommand, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(command: ServiceCommand, context: &mut Context) -> ApiResult<u8> {
     let (ServiceCommand::Install { target: Target { choice, .. }, .. }
     | ServiceCommand::Uninstall(Target { choice, .. })
     | ServiceCommand::Status(choice)) = &command;
@@ -125,7 +125,7 @@ async fn install(
     site: &SiteOptions,
     dry_run: bool,
     context: &mut Context,
-) -> Answer<u8> {
+) -> ApiResult<u8> {
     let dir = &service.home;
     if dir.metadata().is_ok_and(|home| !private::is_own(&home)) {
         return Err(ServiceError::ForeignHome(dir.clone()).into());
@@ -154,7 +154,7 @@ async fn install(
     let contents = service.definition()?;
     if dry_run {
         let commands = service.install_commands();
-        let gateways = gateways.iter().map(GatewayChange::plan).collect::<Answer<_>>()?;
+        let gateways = gateways.iter().map(GatewayChange::plan).collect::<ApiResult<_>>()?;
         let plan = Plan {
             file: service.file.display().to_string(),
             contents: Some(contents),
@@ -185,7 +185,7 @@ async fn install(
 }
 
 /// A service has its own environment, and a definition that other users may read is no place for keys.
-fn warn_about_variables(config: &Config, context: &mut Context) -> Answer<()> {
+fn warn_about_variables(config: &Config, context: &mut Context) -> ApiResult<()> {
     let mut names: Vec<_> = config.show()?.into_iter().map(|it| it.source).filter(|it| it.starts_with('$')).collect();
     names.extend(env::var_os("FOLKLORE_CONFIG").map(|_| "$FOLKLORE_CONFIG".to_owned()));
     names.extend(service_variables().filter(|_| config.uses_service()).map(|(name, _)| format!("${name}")));
@@ -197,7 +197,7 @@ fn warn_about_variables(config: &Config, context: &mut Context) -> Answer<()> {
 }
 
 /// The running daemon is stopped only once the manager has accepted the service.
-async fn start(service: &Service, contents: &str) -> Answer<()> {
+async fn start(service: &Service, contents: &str) -> ApiResult<()> {
     service.register(contents)?;
     down::stop(&service.home).await?;
     service.start()?;
@@ -214,7 +214,7 @@ async fn roll_back(
     was_installed: bool,
     saved: &SavedFlags,
     running: Option<SavedFlags>,
-) -> Answer<()> {
+) -> ApiResult<()> {
     saved.write(&service.home)?;
     if was_installed {
         return Ok(service.start()?);
@@ -226,12 +226,12 @@ async fn roll_back(
     Ok(())
 }
 
-async fn uninstall(service: &Service, dry_run: bool, context: &mut Context) -> Answer<u8> {
+async fn uninstall(service: &Service, dry_run: bool, context: &mut Context) -> ApiResult<u8> {
     let (dir, was_installed) = (&service.home, service.is_installed());
     let gateways: Vec<_> = installed_gateways(service, 1).into_iter().map(GatewayChange::Remove).collect();
     if dry_run {
         let commands = service.uninstall_commands();
-        let gateways = gateways.iter().map(GatewayChange::plan).collect::<Answer<_>>()?;
+        let gateways = gateways.iter().map(GatewayChange::plan).collect::<ApiResult<_>>()?;
         let plan =
             Plan { file: service.file.display().to_string(), contents: None, flags: Vec::new(), commands, gateways };
         return context.show_own(&plan, |plan| plan_text(plan, dir));
@@ -250,7 +250,7 @@ async fn uninstall(service: &Service, dry_run: bool, context: &mut Context) -> A
     })
 }
 
-async fn status(service: &Service) -> Answer<Status> {
+async fn status(service: &Service) -> ApiResult<Status> {
     let (installed, pid) = (service.is_installed(), daemon_pid(&service.home).await?);
     let is_managed = service.manager == Manager::TaskScheduler || !detach::is_detached(&service.home).unwrap_or(false);
     Ok(Status {

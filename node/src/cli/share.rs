@@ -15,7 +15,7 @@ use super::{
     words::{fields, indent, short_id},
 };
 use crate::{
-    api::{Answer, ApiError, BankLabel, Contribution, MailboxList, MailboxRequest, ShareRequest},
+    api::{ApiError, ApiResult, BankLabel, Contribution, MailboxList, MailboxRequest, ShareRequest},
     interfaces::client::typed,
     sharing::transfer::cannot,
 };
@@ -45,7 +45,7 @@ struct Report {
     delivered: bool,
 }
 
-pub(super) async fn run(ShareArgs { id, bank, yes, out }: ShareArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(ShareArgs { id, bank, yes, out }: ShareArgs, context: &mut Context) -> ApiResult<u8> {
     // A file that cannot be written must fail before anything is shared.
     let failed = cannot(format!("write {}", out.as_deref().unwrap_or(Path::new("-")).display()));
     let file = out.as_deref().filter(|path| !is_stdio(path)).map(replacement).transpose().map_err(&failed)?;
@@ -73,7 +73,7 @@ pub(super) async fn run(ShareArgs { id, bank, yes, out }: ShareArgs, context: &m
 }
 
 /// Syncs a bank's mailbox, and says whether it has taken all of this node's records.
-pub(super) async fn deliver(bank: &BankLabel, context: &mut Context) -> Answer<bool> {
+pub(super) async fn deliver(bank: &BankLabel, context: &mut Context) -> ApiResult<bool> {
     let sync = MailboxRequest { bank: Some(bank.bank.clone()), environment: team::environment(context)? };
     // The records are stored, so a mailbox that does not take them is no failure.
     let synced = team::call("team/sync", &sync, context).await.and_then(|answer| typed::<MailboxList>(&answer));

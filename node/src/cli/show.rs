@@ -15,7 +15,7 @@ use super::{
     words::{author, count, fields, written_by},
 };
 use crate::{
-    api::{Answer, Author, ClaimView, DEFAULT_CLAIMS_LIMIT, MAX_CLAIMS_LIMIT, ShowRequest, ShowResponse},
+    api::{ApiResult, Author, ClaimView, DEFAULT_CLAIMS_LIMIT, MAX_CLAIMS_LIMIT, ShowRequest, ShowResponse},
     interfaces::client::typed,
     recall::authorship::Writer,
     timing,
@@ -43,7 +43,7 @@ pub(super) struct ShowArgs {
     bank: Option<String>,
 }
 
-pub(super) async fn run(args: ShowArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(args: ShowArgs, context: &mut Context) -> ApiResult<u8> {
     let ShowArgs { id, limit, offset, why, bank } = args;
     let request = ShowRequest { id, limit, offset, bank, why };
     let here = Here::find(context);
@@ -87,7 +87,10 @@ impl Here {
 }
 
 /// Fetches lessons without their claims. Each has an id, and perhaps a bank.
-pub(super) async fn fetch(lessons: Vec<(String, Option<String>)>, context: &mut Context) -> Answer<Vec<ShowResponse>> {
+pub(super) async fn fetch(
+    lessons: Vec<(String, Option<String>)>,
+    context: &mut Context,
+) -> ApiResult<Vec<ShowResponse>> {
     let client = context.client()?;
     let mut shown = Vec::new();
     for (id, bank) in lessons {

@@ -10,7 +10,7 @@ use super::{
     Context, trail,
     words::{count, indent, len, short_id, table},
 };
-use crate::api::{Answer, DEFAULT_STATS_DAYS, RepeatedError, Stats, StatsRequest, UsageCounts};
+use crate::api::{ApiResult, DEFAULT_STATS_DAYS, RepeatedError, Stats, StatsRequest, UsageCounts};
 
 const TREND_CAVEAT: &str = "A trend alone proves nothing, because tasks, models and graders change too.";
 const CONTROL_HINT: &str = "To measure whether lessons help, withhold them from a random share of conversations:";
@@ -43,7 +43,7 @@ pub(super) struct StatsArgs {
     days: u64,
 }
 
-pub(super) async fn run(args: StatsArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(args: StatsArgs, context: &mut Context) -> ApiResult<u8> {
     let advice = if context.has_gateway()? { &FOR_FLEETS } else { &FOR_OTHERS };
     context.post("stats", &StatsRequest { bank: args.bank, days: Some(args.days) }, |stats| text(stats, advice)).await
 }

@@ -6,10 +6,10 @@ use super::{
     words::{bytes, count, fields, indent, short_node, table, with_lines},
 };
 use crate::api::{
-    Answer, EmbeddingInfo, InductionInfo, NatKind, NetworkInfo, Status, StorageInfo, ThreadCounts, Traffic,
+    ApiResult, EmbeddingInfo, InductionInfo, NatKind, NetworkInfo, Status, StorageInfo, ThreadCounts, Traffic,
 };
 
-pub(super) async fn run(context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(context: &mut Context) -> ApiResult<u8> {
     let code = context.get("status", text).await?;
     warn_of_listening(context)?;
     Ok(code)

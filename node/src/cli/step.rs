@@ -9,7 +9,7 @@ use super::{
     words::{removed, short_hash, with_lines},
 };
 use crate::{
-    api::{Answer, ApiError, ContextRequest, MeteredStepRequest, StepResponse, json},
+    api::{ApiError, ApiResult, ContextRequest, MeteredStepRequest, StepResponse, json},
     interfaces::{client::typed, http::MAX_STEP_BODY_BYTES},
 };
 
@@ -25,7 +25,7 @@ pub(super) struct StepArgs {
     recall: bool,
 }
 
-pub(super) async fn run(args: StepArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(args: StepArgs, context: &mut Context) -> ApiResult<u8> {
     let client = context.client()?;
     let text = read_text(&mut context.input, MAX_STEP_BODY_BYTES - args.run.len().min(1024), "the step")?;
     let wrong = |why: String| ApiError::bad_request(format!("expected a step as a JSON object on stdin: {why}"));

@@ -11,7 +11,8 @@ use super::{
 };
 use crate::{
     api::{
-        Answer, BankHealth, BankState, ErrorCode, MailboxStatus, PeersResponse, SyncRequest, SyncResponse, SyncedPeer,
+        ApiResult, BankHealth, BankState, ErrorCode, MailboxStatus, PeersResponse, SyncRequest, SyncResponse,
+        SyncedPeer,
     },
     interfaces::client,
 };
@@ -36,7 +37,7 @@ struct Report<'a> {
     mailboxes: &'a [MailboxStatus],
 }
 
-pub(super) async fn run(args: SyncArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(args: SyncArgs, context: &mut Context) -> ApiResult<u8> {
     let mailboxes = if args.peer.is_none() { team::sync_all(context).await? } else { Vec::new() };
     // A mailbox is enough: there may never be a peer to wait for.
     let needs_no_peer = !mailboxes.is_empty() && !knows_peers(context).await?;
@@ -70,7 +71,7 @@ pub(super) async fn run(args: SyncArgs, context: &mut Context) -> Answer<u8> {
     Ok(if args.wait && !is_complete { ErrorCode::Failed.exit_code() } else { 0 })
 }
 
-async fn knows_peers(context: &Context) -> Answer<bool> {
+async fn knows_peers(context: &Context) -> ApiResult<bool> {
     let known: PeersResponse = client::typed(&context.client()?.get("peers").await?)?;
     Ok(!known.dialing.is_empty() || known.peers.iter().any(|peer| peer.connected || peer.named))
 }

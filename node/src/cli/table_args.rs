@@ -9,7 +9,7 @@ use std::{
 use clap::Args;
 use folklore_formats::table::{Mapping, is_spreadsheet};
 
-use crate::api::{Answer, ApiError, CaseOptions};
+use crate::api::{ApiError, ApiResult, CaseOptions};
 
 const MAX_PROMPT_BYTES: u64 = 256 * 1024;
 
@@ -37,7 +37,7 @@ impl TableArgs {
     }
 
     /// The flags as an import request has them.
-    pub fn options(&self) -> Answer<CaseOptions> {
+    pub fn options(&self) -> ApiResult<CaseOptions> {
         Ok(CaseOptions {
             input: self.input.clone(),
             expected: self.expected.clone(),
@@ -47,7 +47,7 @@ impl TableArgs {
     }
 
     /// The text of the file that `--system` names.
-    pub fn system_prompt(&self) -> Answer<Option<String>> {
+    pub fn system_prompt(&self) -> ApiResult<Option<String>> {
         let Some(path) = &self.system else { return Ok(None) };
         let refuse = |problem| ApiError::bad_request(format!("cannot use {} for --system: {problem}", path.display()));
         read_prompt(path).map(Some).map_err(refuse)
@@ -70,7 +70,7 @@ fn read_prompt(path: &Path) -> Result<String, String> {
 }
 
 /// `paths`, with the tables that each folder among them has at its top level in its place.
-pub(super) fn tables_in(paths: &[PathBuf]) -> Answer<Vec<PathBuf>> {
+pub(super) fn tables_in(paths: &[PathBuf]) -> ApiResult<Vec<PathBuf>> {
     let is_table = |path: &PathBuf| {
         let is_json = path.extension().is_some_and(|extension| extension == "json" || extension == "jsonl");
         path.is_file() && (is_json || is_spreadsheet(path))

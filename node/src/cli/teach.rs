@@ -15,7 +15,7 @@ use super::{
 };
 use crate::{
     api::{
-        Answer, ApiError, BankLabel, DEFAULT_PROJECT, LessonPage, LessonQuery, LessonState, SHELL_AGENT,
+        ApiError, ApiResult, BankLabel, DEFAULT_PROJECT, LessonPage, LessonQuery, LessonState, SHELL_AGENT,
         SupersedeEffect, SupersedeResponse, WhyRequest, WhyResponse, json,
         spelling::{dropped_code_points, spelling_warning},
     },
@@ -111,7 +111,7 @@ pub(super) fn is_agents_shell() -> bool {
     AGENT_VARIABLES.iter().any(|name| std::env::var_os(name).is_some())
 }
 
-pub(super) async fn run(args: TeachArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(args: TeachArgs, context: &mut Context) -> ApiResult<u8> {
     let client = context.client()?;
     if args.bank.is_none() {
         super::team::warn_of_drift(context);
@@ -146,7 +146,7 @@ fn warn_if_cleaned(text: &str, request: &Map<String, Value>, context: &mut Conte
 
 /// Sends a lesson in JSON that is taught in a team's checkout to that team, as a lesson about the project. One that
 /// names another project is not the team's.
-fn add_team(lesson: &mut Map<String, Value>, context: &Context) -> Answer<()> {
+fn add_team(lesson: &mut Map<String, Value>, context: &Context) -> ApiResult<()> {
     let Some(bank) = super::team::current_bank(context).filter(|_| !lesson.contains_key("project")) else {
         return Ok(());
     };
@@ -172,7 +172,7 @@ fn add_team(lesson: &mut Map<String, Value>, context: &Context) -> Answer<()> {
 }
 
 /// Teaches plain text: a rule, or with phrases a lesson.
-async fn teach_rule(text: &str, mut args: TeachArgs, context: &mut Context) -> Answer<u8> {
+async fn teach_rule(text: &str, mut args: TeachArgs, context: &mut Context) -> ApiResult<u8> {
     if text.is_empty() {
         return Err(ApiError::bad_request("the lesson is empty: say what agents should do"));
     }
@@ -247,7 +247,7 @@ async fn teach_rule(text: &str, mut args: TeachArgs, context: &mut Context) -> A
 }
 
 /// Whether a script that is no known agent's has named a public bank. No invitation tells an agent to do that.
-async fn is_publishing_script(args: &TeachArgs, context: &Context) -> Answer<bool> {
+async fn is_publishing_script(args: &TeachArgs, context: &Context) -> ApiResult<bool> {
     let Some(name) = args.bank.as_ref().filter(|_| !is_agents_shell()) else { return Ok(false) };
     // A token may teach without the right to list banks.
     let Ok(banks) = context.client()?.get("banks").await else { return Ok(false) };
@@ -286,7 +286,7 @@ async fn teach_lesson(
     is_by_person: bool,
     args: TeachArgs,
     context: &mut Context,
-) -> Answer<u8> {
+) -> ApiResult<u8> {
     let mut tags = project.as_ref().map(|project| source_tags(project, &args)).unwrap_or_default();
     if args.all_projects && !args.supersedes.is_empty() {
         tags.push(ALL_PROJECTS.to_owned());
@@ -315,7 +315,7 @@ async fn teach_lesson(
 }
 
 /// Completes a name as `list` prints it. A rule under a name that no checkout has would reach no agent.
-async fn known_project(text: &str, context: &Context) -> Answer<Project> {
+async fn known_project(text: &str, context: &Context) -> ApiResult<Project> {
     let named = project(text)?;
     let is_full_name = named.name.split_once('/').is_some_and(|(host, _)| host.contains('.'));
     if named.root.is_absolute() || is_full_name {
@@ -347,7 +347,7 @@ fn is_outside_projects(project: &Project) -> bool {
 }
 
 /// Builds the request. The daemon validates the fields, because it may be newer than this client.
-fn request(text: &str, args: TeachArgs) -> Answer<Map<String, Value>> {
+fn request(text: &str, args: TeachArgs) -> ApiResult<Map<String, Value>> {
     let wrong = |why: String| {
         ApiError::bad_request(format!("expected a lesson as a JSON object on stdin, or text as an argument: {why}"))
     };

@@ -18,8 +18,8 @@ pub(super) use self::{
 use super::{Context, background::ensure_running, words::count};
 use crate::{
     api::{
-        Answer, ApiError, CommunityRequest, GitEnvironment, MailboxList, MailboxRequest, MailboxStatus, PublishedBank,
-        TeamOwnerRequest, TeamRemoveRequest,
+        ApiError, ApiResult, CommunityRequest, GitEnvironment, MailboxList, MailboxRequest, MailboxStatus,
+        PublishedBank, TeamOwnerRequest, TeamRemoveRequest,
     },
     config::home::Home,
     interfaces::client::typed,
@@ -75,7 +75,7 @@ pub(super) enum TeamCommand {
     },
 }
 
-pub(super) async fn run(command: TeamCommand, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(command: TeamCommand, context: &mut Context) -> ApiResult<u8> {
     if matches!(command, TeamCommand::Status { .. } | TeamCommand::Sync { .. }) {
         warn_of_drift(context);
     }
@@ -119,7 +119,7 @@ pub(super) async fn run(command: TeamCommand, context: &mut Context) -> Answer<u
 }
 
 /// Ends the invitations to the team of the current checkout. Needs no daemon.
-fn dismiss(context: &mut Context) -> Answer<u8> {
+fn dismiss(context: &mut Context) -> ApiResult<u8> {
     let file = current_project().map(|project| TeamFile::read(&project.root)).transpose()?.flatten();
     let file = file.ok_or_else(|| ApiError::not_found(format!("this checkout has no {}", TeamFile::NAME)))?;
     Invitation::new(&context.data()?, &file.bank).dismiss()?;
@@ -128,7 +128,7 @@ fn dismiss(context: &mut Context) -> Answer<u8> {
 }
 
 /// Calls a route that lists mailboxes, of which there must be one.
-async fn mailboxes(route: &str, request: &MailboxRequest, context: &Context) -> Answer<Box<RawValue>> {
+async fn mailboxes(route: &str, request: &MailboxRequest, context: &Context) -> ApiResult<Box<RawValue>> {
     let none = || {
         let has_team = current_project().is_some_and(|project| project.root.join(TeamFile::NAME).exists());
         let command = if has_team { "join" } else { "init" };
@@ -149,7 +149,7 @@ fn has_mailboxes(context: &Context) -> bool {
 }
 
 /// Syncs the local home's mailboxes for `folklore sync`.
-pub(super) async fn sync_all(context: &Context) -> Answer<Vec<MailboxStatus>> {
+pub(super) async fn sync_all(context: &Context) -> ApiResult<Vec<MailboxStatus>> {
     if context.remote()?.is_some() || !has_mailboxes(context) {
         return Ok(Vec::new());
     }
@@ -158,7 +158,7 @@ pub(super) async fn sync_all(context: &Context) -> Answer<Vec<MailboxStatus>> {
 }
 
 /// `bank join GIT_URL`, or with a bank `bank publish`.
-pub(super) async fn community(request: CommunityRequest, context: &mut Context) -> Answer<u8> {
+pub(super) async fn community(request: CommunityRequest, context: &mut Context) -> ApiResult<u8> {
     let CommunityRequest { remote, bank, branch, page, .. } = request;
     let remote = absolute_remote(remote);
     let (publishes, environment) = (bank.is_some(), environment(context)?);
@@ -212,7 +212,7 @@ pub(super) fn published_text(PublishedBank { mailbox, page_branch }: &PublishedB
 }
 
 /// Like [`post`], after starting the local daemon if necessary.
-pub(super) async fn call(route: &str, request: &impl Serialize, context: &Context) -> Answer<Box<RawValue>> {
+pub(super) async fn call(route: &str, request: &impl Serialize, context: &Context) -> ApiResult<Box<RawValue>> {
     if context.remote()?.is_none() {
         ensure_running(&context.data()?, &[]).await?;
     }
@@ -220,12 +220,12 @@ pub(super) async fn call(route: &str, request: &impl Serialize, context: &Contex
 }
 
 /// Calls a route that may transfer a whole bank.
-pub(super) async fn post(route: &str, request: &impl Serialize, context: &Context) -> Answer<Box<RawValue>> {
+pub(super) async fn post(route: &str, request: &impl Serialize, context: &Context) -> ApiResult<Box<RawValue>> {
     context.client()?.post_long(route, request, SYNC_TIME).await
 }
 
 /// This shell's variables never leave the machine.
-pub(super) fn environment(context: &Context) -> Answer<GitEnvironment> {
+pub(super) fn environment(context: &Context) -> ApiResult<GitEnvironment> {
     Ok(if context.remote()?.is_none() { GitEnvironment::current() } else { GitEnvironment::default() })
 }
 

@@ -21,7 +21,7 @@ use super::{
 };
 use crate::{
     api::{
-        Answer, ApiError, AppliedPlan, ApplyPlanRequest, ModelPlan, TidyPlan, TidyProposal, TidyRequest, TidyWork,
+        ApiError, ApiResult, AppliedPlan, ApplyPlanRequest, ModelPlan, TidyPlan, TidyProposal, TidyRequest, TidyWork,
         UndonePass, json,
     },
     interfaces::{client::typed, http::MAX_BODY_BYTES},
@@ -74,7 +74,7 @@ struct Pass<'a> {
     is_confirmed: bool,
 }
 
-pub(super) async fn run(args: TidyArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(args: TidyArgs, context: &mut Context) -> ApiResult<u8> {
     let Project { name, aliases, root, .. } =
         Project::of(&std::env::current_dir().map_err(cannot("locate the current directory"))?);
     let checkout = if context.remote()?.is_some() { None } else { Some(root.display().to_string()) };
@@ -108,13 +108,13 @@ impl Pass<'_> {
         }
     }
 
-    async fn show_work(&mut self) -> Answer<u8> {
+    async fn show_work(&mut self) -> ApiResult<u8> {
         let answer = self.context.client()?.post("tidy", &self.request).await?;
         let command = self.command();
         self.context.show_with_warnings(&answer, |work| report::work(work, &command))
     }
 
-    async fn apply_file(&mut self, file: &Path) -> Answer<u8> {
+    async fn apply_file(&mut self, file: &Path) -> ApiResult<u8> {
         let text = if file == Path::new("-") {
             read_text(&mut self.context.input, MAX_BODY_BYTES, "the plan")?
         } else {
@@ -130,7 +130,7 @@ impl Pass<'_> {
     }
 
     /// Shows a plan's changes, and makes them if the user agrees.
-    async fn apply(&mut self, plan: TidyPlan) -> Answer<AppliedPlan> {
+    async fn apply(&mut self, plan: TidyPlan) -> ApiResult<AppliedPlan> {
         let client = self.context.client()?;
         let mut request = ApplyPlanRequest { pass: self.request.clone(), plan, confirmed: self.is_confirmed };
         let mut outcome: AppliedPlan = typed(&client.post_long("tidy/apply", &request, WRITE_TIMEOUT).await?)?;
@@ -143,7 +143,7 @@ impl Pass<'_> {
         Ok(outcome)
     }
 
-    async fn by_model(&mut self) -> Answer<u8> {
+    async fn by_model(&mut self) -> ApiResult<u8> {
         let work: TidyWork = typed(&self.context.client()?.post("tidy", &self.request).await?)?;
         for warning in &work.warnings {
             self.context.out.note(&format!("folklore: warning: {warning}"));
@@ -175,7 +175,7 @@ impl Pass<'_> {
         })
     }
 
-    async fn ask_model(&mut self) -> Answer<TidyPlan> {
+    async fn ask_model(&mut self) -> ApiResult<TidyPlan> {
         let client = self.context.client()?;
         self.context.out.note("Asking the model about the next batch.");
         loop {
@@ -190,14 +190,14 @@ impl Pass<'_> {
         }
     }
 
-    async fn undo(&mut self) -> Answer<u8> {
+    async fn undo(&mut self) -> ApiResult<u8> {
         let answer = self.context.client()?.post_long("tidy/undo", &self.request, WRITE_TIMEOUT).await?;
         self.context.show_with_warnings(&answer, |done: &UndonePass| {
             format!("Undid the pass: {} restored, {} withdrawn.", count(done.restored, "lesson"), done.withdrawn)
         })
     }
 
-    async fn propose(&mut self, root: &Path) -> Answer<u8> {
+    async fn propose(&mut self, root: &Path) -> ApiResult<u8> {
         let proposal: TidyProposal = typed(&self.context.client()?.post("tidy/proposal", &self.request).await?)?;
         let diff = agents_md::diff(root, &proposal.lines)?;
         let out = &mut self.context.out;

@@ -3,7 +3,7 @@
 use clap::Subcommand;
 
 use super::{Context, words::table};
-use crate::api::{Answer, CreatedToken, TokenCreateRequest, TokenInfo, TokenList, TokenRevokeRequest, TokenScope};
+use crate::api::{ApiResult, CreatedToken, TokenCreateRequest, TokenInfo, TokenList, TokenRevokeRequest, TokenScope};
 
 #[derive(Debug, Subcommand)]
 pub(super) enum TokenCommand {
@@ -27,7 +27,7 @@ pub(super) enum TokenCommand {
     },
 }
 
-pub(super) async fn run(command: TokenCommand, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(command: TokenCommand, context: &mut Context) -> ApiResult<u8> {
     match command {
         TokenCommand::Create { name, scope, bank } => {
             // Nothing but the token, so that it can go straight into a variable.

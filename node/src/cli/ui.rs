@@ -12,7 +12,7 @@ use serde::Serialize;
 
 use super::{Context, input::seconds};
 use crate::{
-    api::{Answer, LoginLink, LoginLinkRequest, TimeMs},
+    api::{ApiResult, LoginLink, LoginLinkRequest, TimeMs},
     interfaces::client,
 };
 
@@ -32,7 +32,7 @@ struct Link {
     expires: TimeMs,
 }
 
-pub(super) async fn run(args: UiArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(args: UiArgs, context: &mut Context) -> ApiResult<u8> {
     let client = context.client()?;
     let answer = client.post("ui/link", &LoginLinkRequest { expires_in_seconds: args.expires }).await?;
     let LoginLink { code, expires } = client::typed(&answer)?;

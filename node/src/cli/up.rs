@@ -21,7 +21,7 @@ pub(super) use self::{
 };
 use super::{Context, background, down, logging, restart::process_of, wait};
 use crate::{
-    api::{Answer, ApiError, UpReady},
+    api::{ApiError, ApiResult, UpReady},
     config::{
         Config,
         environment::STARTED_BY_GATEWAY,
@@ -39,12 +39,12 @@ use crate::{
 /// Runs a daemon on a locked home. It signals readiness, stops on cancellation, and returns once the store is flushed
 /// and closed.
 pub trait Launch:
-    AsyncFnOnce(Home, HomeLock, UpOptions, CancellationToken, oneshot::Sender<UpReady>) -> Answer<()>
+    AsyncFnOnce(Home, HomeLock, UpOptions, CancellationToken, oneshot::Sender<UpReady>) -> ApiResult<()>
 {
 }
 
 impl<F> Launch for F where
-    F: AsyncFnOnce(Home, HomeLock, UpOptions, CancellationToken, oneshot::Sender<UpReady>) -> Answer<()>
+    F: AsyncFnOnce(Home, HomeLock, UpOptions, CancellationToken, oneshot::Sender<UpReady>) -> ApiResult<()>
 {
 }
 
@@ -53,13 +53,13 @@ impl<F> Launch for F where
 pub(super) type BoxedLaunch<'a> =
     Box<dyn FnOnce(Home, HomeLock, UpOptions, CancellationToken, oneshot::Sender<UpReady>) -> RunningDaemon<'a> + 'a>;
 
-type RunningDaemon<'a> = LocalBoxFuture<'a, Answer<()>>;
+type RunningDaemon<'a> = LocalBoxFuture<'a, ApiResult<()>>;
 
 pub(super) fn boxed<'a>(launch: impl Launch + 'a) -> BoxedLaunch<'a> {
     Box::new(|home, lock, options, stop, ready| Box::pin(launch(home, lock, options, stop, ready)))
 }
 
-pub(super) fn run(args: UpArgs, verbose: u8, launch: BoxedLaunch, context: &mut Context) -> Answer<u8> {
+pub(super) fn run(args: UpArgs, verbose: u8, launch: BoxedLaunch, context: &mut Context) -> ApiResult<u8> {
     if args.is_background() {
         process::close_inherited_files();
     }
@@ -80,7 +80,13 @@ pub(super) fn run(args: UpArgs, verbose: u8, launch: BoxedLaunch, context: &mut 
     }
 }
 
-fn start(args: &UpArgs, config: Arc<Config>, json_log: bool, launch: BoxedLaunch, context: &mut Context) -> Answer<u8> {
+fn start(
+    args: &UpArgs,
+    config: Arc<Config>,
+    json_log: bool,
+    launch: BoxedLaunch,
+    context: &mut Context,
+) -> ApiResult<u8> {
     prepare_models(args, &config, context)?;
     let reranks_by_default = Home::open(&context.data()?).map_or(true, |home| home.reranks_by_default());
     match download_notice(config.reranking(reranks_by_default)) {
@@ -113,7 +119,7 @@ fn start(args: &UpArgs, config: Arc<Config>, json_log: bool, launch: BoxedLaunch
     Ok(0)
 }
 
-fn lock_home(args: &UpArgs, home: &Home) -> Answer<HomeLock> {
+fn lock_home(args: &UpArgs, home: &Home) -> ApiResult<HomeLock> {
     if args.is_service() {
         return take_over(home);
     }
@@ -140,7 +146,7 @@ fn is_started_by_gateway(dir: &Path) -> bool {
 }
 
 /// Stops a daemon that a hook or a command started before the service manager came to it, and locks the home.
-fn take_over(home: &Home) -> Answer<HomeLock> {
+fn take_over(home: &Home) -> ApiResult<HomeLock> {
     let failed = |error| ApiError::failed(format!("cannot take over {}: {error}", home.dir().display()));
     let _restart = RestartLock::acquire(home.dir()).map_err(failed)?;
     if detach::is_detached(home.dir()).map_err(failed)? {
@@ -151,7 +157,7 @@ fn take_over(home: &Home) -> Answer<HomeLock> {
 
 /// Finds the client and downloads the local model that flags name, while the user can watch. Those of a file are left
 /// to the daemon, because a coding agent may start it with a shorter `PATH`.
-fn prepare_models(args: &UpArgs, config: &Config, context: &Context) -> Answer<()> {
+fn prepare_models(args: &UpArgs, config: &Config, context: &Context) -> ApiResult<()> {
     if args.sets("induction.provider")
         && let Some(client) = config.induction.options.client()
     {
@@ -165,7 +171,7 @@ fn prepare_models(args: &UpArgs, config: &Config, context: &Context) -> Answer<(
     Ok(())
 }
 
-async fn start_detached(args: &UpArgs, config: Arc<Config>, context: &mut Context) -> Answer<u8> {
+async fn start_detached(args: &UpArgs, config: Arc<Config>, context: &mut Context) -> ApiResult<u8> {
     let dir = context.data()?;
     let flags = daemon_flags(std::env::args_os().skip(1));
     let (ready, started) = background::ensure_running(&dir, &flags).await?;
@@ -183,7 +189,7 @@ async fn start_detached(args: &UpArgs, config: Arc<Config>, context: &mut Contex
 }
 
 /// Whether the command line adds nothing to the saved flags, with which a running daemon was started.
-fn is_saved(args: &UpArgs, dir: &Path) -> Answer<bool> {
+fn is_saved(args: &UpArgs, dir: &Path) -> ApiResult<bool> {
     let saved = SavedFlags::read(dir)?.flags;
     let given = args.flags(&std::env::current_dir().unwrap_or_default());
     Ok(given.is_ok_and(|given| given.flags.iter().all(|flag| saved.contains(flag))))
@@ -204,7 +210,7 @@ fn daemon_flags(mut args: impl Iterator<Item = OsString>) -> Vec<OsString> {
     flags
 }
 
-async fn serve(home: Home, lock: HomeLock, launch: BoxedLaunch<'_>, context: &mut Context) -> Answer<()> {
+async fn serve(home: Home, lock: HomeLock, launch: BoxedLaunch<'_>, context: &mut Context) -> ApiResult<()> {
     let stop = CancellationToken::new();
     // Install the handlers first, so that shutdown is graceful even while the store is opening.
     stop_on_signals(stop.clone())?;
@@ -227,7 +233,7 @@ async fn serve(home: Home, lock: HomeLock, launch: BoxedLaunch<'_>, context: &mu
 }
 
 /// The first SIGINT or SIGTERM starts a graceful shutdown; the second exits immediately.
-pub(super) fn stop_on_signals(stop: CancellationToken) -> Answer<()> {
+pub(super) fn stop_on_signals(stop: CancellationToken) -> ApiResult<()> {
     #[cfg(unix)]
     ignore_reload_signal();
     let mut is_stopping = false;

@@ -14,7 +14,7 @@ use tokio_util::io::ReaderStream;
 
 use crate::{
     api::{
-        Answer, ApiError, ImportNotes, ImportRequest, MAX_UPLOAD_BYTES, MAX_UPLOAD_FILES, NoteKind, NoteOrigin,
+        ApiError, ApiResult, ImportNotes, ImportRequest, MAX_UPLOAD_BYTES, MAX_UPLOAD_FILES, NoteKind, NoteOrigin,
         Skipped, UploadFile, UploadManifest,
     },
     interfaces::client::UPLOAD_CHUNK_BYTES,
@@ -44,7 +44,7 @@ pub(super) fn body(
     request: ImportRequest,
     skipped: &mut Vec<Skipped>,
     notes: &mut ImportNotes,
-) -> Answer<reqwest::Body> {
+) -> ApiResult<reqwest::Body> {
     let ImportRequest {
         paths,
         format,

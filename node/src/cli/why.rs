@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{
     api::{
-        Answer, ApiError, Check, ConversationReport, ErrorReport, GivenLesson, GivenState, LessonInBank, LessonName,
+        ApiError, ApiResult, Check, ConversationReport, ErrorReport, GivenLesson, GivenState, LessonInBank, LessonName,
         LessonState, LessonTrail, PrecedentCase, Reason, RequestReport, RunReport, SetAsideLesson, SetAsideReason,
         WhyRequest, WhyResponse,
     },
@@ -78,7 +78,7 @@ struct Report {
 /// By lesson id.
 type Trails = BTreeMap<String, LessonTrail>;
 
-pub(super) async fn run(WhyArgs { conversation, any_project }: WhyArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(WhyArgs { conversation, any_project }: WhyArgs, context: &mut Context) -> ApiResult<u8> {
     let here = || std::env::current_dir().map_err(|error| ApiError::failed(format!("no working directory: {error}")));
     let project = (conversation.is_none() && !any_project).then(here).transpose()?.map(|dir| Project::of(&dir));
     let request = WhyRequest { conversation, project: project.as_ref().map(|project| project.name.clone()) };

@@ -19,16 +19,16 @@ use super::{
     schema::{RETIRED, TABLES, section_of, variable},
 };
 use crate::{
-    api::{Answer, ApiError, json},
+    api::{ApiError, ApiResult, json},
     privacy::sanitize::brief,
 };
 
 const MAX_FILE_BYTES: u64 = 1024 * 1024;
 
-pub(super) type Layer = BTreeMap<String, Entry>;
+pub(super) type Layer = BTreeMap<String, SourcedValue>;
 
 #[derive(Clone, PartialEq, Eq)]
-pub(super) struct Entry {
+pub(super) struct SourcedValue {
     pub value: Value,
     pub source: Source,
 }
@@ -58,7 +58,7 @@ impl Source {
     }
 }
 
-impl Entry {
+impl SourcedValue {
     /// Makes a path absolute, because a background daemon changes its working directory.
     pub fn new(kind: Kind, mut value: Value, source: Source, base: &Path) -> Self {
         if let (Kind::Path, Some(path)) = (kind, value.as_str())
@@ -81,7 +81,7 @@ pub(crate) fn read_text(path: &Path) -> io::Result<String> {
     folklore_os::text::decode(&bytes).exact().map(str::to_owned)
 }
 
-pub(super) fn from_toml(path: &Path, text: &str) -> Answer<Layer> {
+pub(super) fn from_toml(path: &Path, text: &str) -> ApiResult<Layer> {
     let line_at = |offset: usize| text.bytes().take(offset).filter(|byte| *byte == b'\n').count();
     let source_at = |offset| Source::File { path: path.to_owned(), line: line_at(offset) + 1 };
     // The parser's own rendering quotes the line, which may hold a ticket.
@@ -108,7 +108,7 @@ pub(super) fn from_toml(path: &Path, text: &str) -> Answer<Layer> {
                 value => value,
             };
             kind.check(&value).map_err(|reason| source.error(&key, reason))?;
-            layer.insert(key, Entry::new(kind, value, source, path.parent().unwrap_or(path)));
+            layer.insert(key, SourcedValue::new(kind, value, source, path.parent().unwrap_or(path)));
         }
     }
     Ok(layer)
@@ -146,7 +146,7 @@ fn unknown(key: &str) -> String {
 }
 
 /// Also returns the names that look like settings but are none. They are no error, because platforms add variables.
-pub(super) fn from_variables(variables: impl Iterator<Item = (String, String)>) -> Answer<(Layer, Vec<String>)> {
+pub(super) fn from_variables(variables: impl Iterator<Item = (String, String)>) -> ApiResult<(Layer, Vec<String>)> {
     let mut layer = Layer::new();
     let mut ignored = Vec::new();
     for (name, text) in variables.filter(|(name, text)| name.starts_with("FOLKLORE_") && !text.trim().is_empty()) {
@@ -154,9 +154,12 @@ pub(super) fn from_variables(variables: impl Iterator<Item = (String, String)>) 
             let value = setting.kind.parse(&text);
             let source = Source::Variable(name);
             setting.kind.check(&value).map_err(|reason| source.error(&key, reason))?;
-            layer.insert(key, Entry::new(setting.kind, value, source, Path::new("")));
+            layer.insert(key, SourcedValue::new(setting.kind, value, source, Path::new("")));
         } else if let Some(key) = RETIRED.into_iter().find(|key| variable(key) == name) {
-            layer.insert(key.to_owned(), Entry { value: Kind::Bool.parse(&text), source: Source::Variable(name) });
+            layer.insert(
+                key.to_owned(),
+                SourcedValue { value: Kind::Bool.parse(&text), source: Source::Variable(name) },
+            );
         } else if resembles_setting(&name) {
             ignored.push(name);
         }
@@ -178,7 +181,7 @@ pub(super) fn from_flags(matches: &ArgMatches) -> Layer {
             && let Some(setting) = Setting::find(key)
             && let Some(value) = flag_value(matches, setting)
         {
-            layer.insert(key.to_owned(), Entry::new(setting.kind, value, Source::Flag, Path::new("")));
+            layer.insert(key.to_owned(), SourcedValue::new(setting.kind, value, Source::Flag, Path::new("")));
         }
     }
     layer

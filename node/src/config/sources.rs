@@ -16,11 +16,11 @@ use super::{
     declare::Setting,
     induction::is_same_address,
     kind::Kind,
-    layer::{self, Entry, Layer, Source},
+    layer::{self, Layer, Source, SourcedValue},
     schema::{RETIRED, section_of},
     toml_file,
 };
-use crate::api::{Answer, ApiError};
+use crate::api::{ApiError, ApiResult};
 
 const HIDDEN: &str = "(hidden)";
 
@@ -39,7 +39,7 @@ pub(crate) struct Sources {
     entries: Layer,
     ignored_variables: Vec<String>,
     /// The values that any source gives to a [`RETIRED`] key.
-    retired: Vec<(String, Entry)>,
+    retired: Vec<(String, SourcedValue)>,
 }
 
 impl Sources {
@@ -50,7 +50,7 @@ impl Sources {
         sources
     }
 
-    pub(super) fn load(dir: &Path, matches: &ArgMatches) -> Answer<Self> {
+    pub(super) fn load(dir: &Path, matches: &ArgMatches) -> ApiResult<Self> {
         let mut sources = Self::new(dir, toml_file::read(dir, toml_file::named(matches))?);
         let text = |text: OsString| text.to_string_lossy().into_owned();
         let (variables, ignored) = layer::from_variables(std::env::vars_os().map(|(k, v)| (text(k), text(v))))?;
@@ -69,7 +69,7 @@ impl Sources {
         self.retired.extend(RETIRED.iter().filter_map(|key| higher.remove_entry(*key)));
         let mut merged = self.entries.clone();
         merged.retain(|key, _| !self.is_discarded(key, &higher));
-        for (key, Entry { value, source }) in &mut higher {
+        for (key, SourcedValue { value, source }) in &mut higher {
             if *source == Source::Flag
                 && Setting::find(key).is_some_and(|setting| setting.flag_extends)
                 && let (Value::Array(items), Some(Value::Array(lower))) = (value, self.value(key))
@@ -104,7 +104,7 @@ impl Sources {
     }
 
     /// Deserialises a section whose values need no further check than the one they got when they were read.
-    pub(super) fn plain<T: DeserializeOwned>(&self, section: &str) -> Answer<T> {
+    pub(super) fn plain<T: DeserializeOwned>(&self, section: &str) -> ApiResult<T> {
         serde_json::from_value(self.table(section, "")).map_err(|error| self.error(section, error))
     }
 
@@ -113,7 +113,7 @@ impl Sources {
         &self,
         section: &str,
         convert: impl Fn(R) -> Result<T, E>,
-    ) -> Answer<T> {
+    ) -> ApiResult<T> {
         let parse_without = |omitted: &str| -> Result<T, String> {
             let raw = serde_json::from_value(self.table(section, omitted)).map_err(|error| error.to_string())?;
             convert(raw).map_err(|error| error.to_string())
@@ -133,9 +133,10 @@ impl Sources {
     }
 
     /// Leaves flags to the daemon, whose errors name the missing flag.
-    pub(super) fn check_requirements(&self) -> Answer<()> {
+    pub(super) fn check_requirements(&self) -> ApiResult<()> {
         for Setting { key, needs, when, .. } in Setting::all().filter(|setting| !setting.needs.is_empty()) {
-            let Some(Entry { value, source: Source::File { .. } | Source::Variable(_) }) = self.entries.get(key) else {
+            let Some(SourcedValue { value, source: Source::File { .. } | Source::Variable(_) }) = self.entries.get(key)
+            else {
                 continue;
             };
             let applies = when.is_empty() || value.as_str().is_some_and(|value| when.contains(&value));
@@ -164,7 +165,7 @@ impl Sources {
         table
     }
 
-    fn entries_of(&self, section: &str) -> impl Iterator<Item = (&String, &Entry)> {
+    fn entries_of(&self, section: &str) -> impl Iterator<Item = (&String, &SourcedValue)> {
         self.entries.iter().filter(move |(key, _)| section_of(key) == section)
     }
 
@@ -209,7 +210,7 @@ impl Sources {
 
     pub fn warnings(&self) -> impl Iterator<Item = String> {
         let unknown = |name| format!("ignoring ${name}: see 'folklore config show' for the settings");
-        let retired = |(key, entry): &(String, Entry)| {
+        let retired = |(key, entry): &(String, SourcedValue)| {
             format!("ignoring {key} in {}: it is no longer a setting, and is always on", entry.source)
         };
         self.ignored_variables.iter().map(unknown).chain(self.retired.iter().map(retired))
@@ -217,12 +218,12 @@ impl Sources {
 
     /// The retired keys that the file turns on, and that can therefore go without changing anything.
     pub fn redundant_keys(&self) -> Vec<&'static str> {
-        let is_on = |entry: &Entry| entry.value == true && matches!(entry.source, Source::File { .. });
+        let is_on = |entry: &SourcedValue| entry.value == true && matches!(entry.source, Source::File { .. });
         RETIRED.into_iter().filter(|key| self.retired.iter().any(|(name, entry)| name == key && is_on(entry))).collect()
     }
 
     /// All settings, in the order of the schema. Fails for a flag whose value the file could not have.
-    pub(super) fn list(&self) -> Answer<Vec<ShownSetting>> {
+    pub(super) fn list(&self) -> ApiResult<Vec<ShownSetting>> {
         let mut shown = Vec::new();
         let mut show = |key: &str, value, source: &Source| {
             shown.push(ShownSetting { key: key.into(), value, source: source.to_string() });

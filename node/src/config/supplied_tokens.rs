@@ -11,7 +11,7 @@ use super::{
     layer::{self, Layer, Source},
     private_files, toml_file,
 };
-use crate::api::{Answer, ApiError};
+use crate::api::{ApiError, ApiResult};
 
 pub(crate) struct SuppliedTokens {
     path: PathBuf,
@@ -23,7 +23,7 @@ pub(crate) struct SuppliedTokens {
 
 impl SuppliedTokens {
     /// Reads the file in `dir` as if it were in `home`. A missing file has no tokens.
-    pub fn read(dir: &Path, home: &Path) -> Answer<Self> {
+    pub fn read(dir: &Path, home: &Path) -> ApiResult<Self> {
         let path = dir.join(toml_file::FILE);
         let text = private_files::optional(layer::read_text(&path))
             .map_err(|error| ApiError::failed(format!("cannot read {}: {error}", path.display())))?
@@ -39,7 +39,7 @@ impl SuppliedTokens {
     }
 
     /// Comments out the tokens that `later` has removed or changed, and returns their names.
-    pub fn disable_unless_in(&self, later: &Self) -> Answer<Vec<String>> {
+    pub fn disable_unless_in(&self, later: &Self) -> ApiResult<Vec<String>> {
         let mut names: BTreeSet<&str> = self.layer.keys().filter_map(|key| token_of(key)).collect();
         names.retain(|name| self.settings_of(name) != later.settings_of(name));
         if names.is_empty() {

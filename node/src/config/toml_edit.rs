@@ -11,12 +11,12 @@ use toml::de::DeTable;
 
 use super::{
     kind::Kind,
-    layer::{self, Entry, Source},
+    layer::{self, Source, SourcedValue},
     private_files,
     sources::Sources,
     toml_file,
 };
-use crate::api::{Answer, ApiError};
+use crate::api::{ApiError, ApiResult};
 
 /// A change to the setting with a key of the form `section.name`.
 #[derive(Debug, Clone)]
@@ -36,16 +36,16 @@ pub(crate) struct TomlEdit {
 
 impl TomlEdit {
     /// Reads the file of the home in `dir`, which need not exist. Writes nothing.
-    pub fn prepare(dir: &Path, changes: &[Change]) -> Answer<Self> {
+    pub fn prepare(dir: &Path, changes: &[Change]) -> ApiResult<Self> {
         Self::prepare_file(toml_file::path(dir), changes)
     }
 
     /// Like [`Self::prepare`], for the file in the home itself: `FOLKLORE_CONFIG` does not apply.
-    pub fn prepare_in(dir: &Path, changes: &[Change]) -> Answer<Self> {
+    pub fn prepare_in(dir: &Path, changes: &[Change]) -> ApiResult<Self> {
         Self::prepare_file(dir.join(toml_file::FILE), changes)
     }
 
-    fn prepare_file(path: PathBuf, changes: &[Change]) -> Answer<Self> {
+    fn prepare_file(path: PathBuf, changes: &[Change]) -> ApiResult<Self> {
         let old = private_files::optional(layer::read_text(&path))
             .map_err(|error| ApiError::failed(format!("cannot read {}: {error}", path.display())))?;
         let mut new = old.clone().unwrap_or_default();
@@ -60,7 +60,7 @@ impl TomlEdit {
 
     /// Adds settings that rank below those of the file in the home. One that the file overrides becomes a comment,
     /// which names `origin`.
-    pub fn prepare_merge(dir: &Path, lower: &BTreeMap<String, Value>, origin: &str) -> Answer<Self> {
+    pub fn prepare_merge(dir: &Path, lower: &BTreeMap<String, Value>, origin: &str) -> ApiResult<Self> {
         let mut edit = Self::prepare_in(dir, &[])?;
         let own = layer::from_toml(&edit.path, &edit.new)?;
         let entries = lower.iter().map(|(key, value)| (key.clone(), entry(&edit.path, key, value)));
@@ -90,12 +90,12 @@ impl TomlEdit {
         self.old.as_deref().unwrap_or_default() != self.new
     }
 
-    pub fn write(&self) -> Answer<()> {
+    pub fn write(&self) -> ApiResult<()> {
         if self.changes_values() { toml_file::write(&self.path, &self.new) } else { Ok(()) }
     }
 
     /// Reverses [`Self::write`].
-    pub fn undo(&self) -> Answer<()> {
+    pub fn undo(&self) -> ApiResult<()> {
         match &self.old {
             _ if !self.changes_values() => Ok(()),
             Some(old) => toml_file::write(&self.path, old),
@@ -105,7 +105,7 @@ impl TomlEdit {
 }
 
 /// TOML has many ways to write a table, so each candidate edit is parsed, and must give exactly the wanted settings.
-fn apply(path: &Path, text: &str, key: &str, value: Option<&Value>) -> Answer<String> {
+fn apply(path: &Path, text: &str, key: &str, value: Option<&Value>) -> ApiResult<String> {
     let mut wanted = values(path, text)?;
     let parsed = value.map(|value| entry(path, key, value).value);
     if wanted.get(key) == parsed.as_ref() {
@@ -121,12 +121,12 @@ fn apply(path: &Path, text: &str, key: &str, value: Option<&Value>) -> Answer<St
 }
 
 /// What `key = value` means in the file at `path`.
-fn entry(path: &Path, key: &str, value: &Value) -> Entry {
+fn entry(path: &Path, key: &str, value: &Value) -> SourcedValue {
     let kind = layer::kind_of(key).unwrap_or(Kind::Text);
-    Entry::new(kind, value.clone(), Source::Default, path.parent().unwrap_or(path))
+    SourcedValue::new(kind, value.clone(), Source::Default, path.parent().unwrap_or(path))
 }
 
-fn values(path: &Path, text: &str) -> Answer<BTreeMap<String, Value>> {
+fn values(path: &Path, text: &str) -> ApiResult<BTreeMap<String, Value>> {
     Ok(layer::from_toml(path, text)?.into_iter().map(|(key, entry)| (key, entry.value)).collect())
 }
 

@@ -11,17 +11,17 @@ use super::{
     layer::{self, Layer},
     private_files,
 };
-use crate::api::{Answer, ApiError};
+use crate::api::{ApiError, ApiResult};
 
 pub(crate) const FILE: &str = "folklore.toml";
 
 /// Checks the TOML file alone, for a caller that does not know the daemon's flags and variables.
-pub(crate) fn check_file(dir: &Path) -> Answer<()> {
+pub(crate) fn check_file(dir: &Path) -> ApiResult<()> {
     read(dir, named_by_variable()).map(drop)
 }
 
 /// Appends a section to the TOML file, and returns the file's path. The user's own settings are never changed.
-pub(crate) fn add_section(dir: &Path, section: &str, settings: &str) -> Answer<PathBuf> {
+pub(crate) fn add_section(dir: &Path, section: &str, settings: &str) -> ApiResult<PathBuf> {
     let path = path(dir);
     let failed = |error: &dyn fmt::Display| ApiError::failed(format!("cannot change {}: {error}", path.display()));
     let old = private_files::optional(layer::read_text(&path)).map_err(|error| failed(&error))?.unwrap_or_default();
@@ -38,7 +38,7 @@ pub(super) fn path(dir: &Path) -> PathBuf {
     named_by_variable().unwrap_or_else(|| dir.join(FILE))
 }
 
-pub(super) fn write(path: &Path, text: &str) -> Answer<()> {
+pub(super) fn write(path: &Path, text: &str) -> ApiResult<()> {
     // A link to the user's dotfiles stays a link.
     let target = folklore_os::dirs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
     // The replacement would succeed, because it only needs the folder.
@@ -54,7 +54,7 @@ pub(crate) fn named(flags: &ArgMatches) -> Option<PathBuf> {
     flags.try_get_one::<PathBuf>("config").ok().flatten().cloned().or_else(named_by_variable)
 }
 
-pub(super) fn read(dir: &Path, named: Option<PathBuf>) -> Answer<Layer> {
+pub(super) fn read(dir: &Path, named: Option<PathBuf>) -> ApiResult<Layer> {
     let path = named.clone().unwrap_or_else(|| dir.join(FILE));
     match layer::read_text(&path) {
         Ok(text) => layer::from_toml(&path, &text),

@@ -20,7 +20,7 @@ use super::{
     toml_file,
 };
 use crate::{
-    api::{Answer, ApiError},
+    api::{ApiError, ApiResult},
     embedding::{EmbedderError, EmbedderSettings, reranker},
 };
 
@@ -56,7 +56,7 @@ impl Config {
     }
 
     /// Reads all sources for the home in `dir`, which need not exist. The id of a flag is the key that it sets.
-    pub fn load(dir: &Path, flags: &ArgMatches) -> Answer<Self> {
+    pub fn load(dir: &Path, flags: &ArgMatches) -> ApiResult<Self> {
         let sources = Sources::load(dir, flags)?;
         if sources.flags_lack_provider("embedder") {
             return Err(ApiError::bad_request(EmbedderError::NeedsProvider.to_string()));
@@ -75,7 +75,7 @@ impl Config {
     }
 
     /// Reads the `folklore.toml` in `dir` alone, without flags and variables.
-    pub fn from_file(dir: &Path) -> Answer<Self> {
+    pub fn from_file(dir: &Path) -> ApiResult<Self> {
         Self::parse(Sources::new(dir, toml_file::read(dir, None)?))
     }
 
@@ -83,7 +83,7 @@ impl Config {
         Self::parse(Sources::new(dir, Layer::new())).expect("the defaults are valid")
     }
 
-    fn parse(sources: Sources) -> Answer<Self> {
+    fn parse(sources: Sources) -> ApiResult<Self> {
         let home = sources.dir();
         let model_base = if sources.is_flag("embedder.model") { Path::new(".") } else { home };
         Ok(Self {
@@ -127,7 +127,7 @@ impl Config {
     }
 
     /// Lists all settings.
-    pub fn show(&self) -> Answer<Vec<ShownSetting>> {
+    pub fn show(&self) -> ApiResult<Vec<ShownSetting>> {
         self.sources.list()
     }
 }

@@ -5,7 +5,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::event::Event;
-use crate::api::{Answer, Grade};
+use crate::api::{ApiResult, Grade};
 
 pub(crate) const GRADE_WITHOUT_RUN: &str = "the grade was not stored, because its run was never recorded or has \
     expired: see 'folklore doctor' and hooks.keep_seconds";
@@ -31,7 +31,7 @@ pub(crate) struct Ending {
 
 impl Ending {
     /// Returns the checked grade, in whichever fields it came, and gives the event its outcome.
-    pub fn take_grade(&mut self) -> Answer<Grade> {
+    pub fn take_grade(&mut self) -> ApiResult<Grade> {
         let outcome = self.event.outcome.unwrap_or(Outcome::Unknown);
         let in_parts = Grade { correction: self.correction.take(), ..outcome.into() };
         let grade = self.grade.take().unwrap_or(in_parts).checked()?;

@@ -25,7 +25,7 @@ use tokio_util::sync::CancellationToken;
 pub(crate) use self::wire::{GapCause, GatewayCall, GatewayReply, GatewayRequest, POLL, ROUTE, RunTag};
 use super::files;
 use crate::{
-    api::{Answer, ApiError, TimeMs},
+    api::{ApiError, ApiResult, TimeMs},
     integrity, timing,
 };
 
@@ -206,7 +206,7 @@ impl Gateways {
     }
 
     /// Waits until a round other than `answered` begins, or until the gateway's report needs renewing.
-    pub async fn next_round(&self, answered: u64, has_unsent: bool) -> Answer<u64> {
+    pub async fn next_round(&self, answered: u64, has_unsent: bool) -> ApiResult<u64> {
         let poll = if has_unsent { UNSENT_POLL } else { POLL };
         let mut rounds = self.round.subscribe();
         if *rounds.borrow_and_update() == answered {
@@ -216,7 +216,7 @@ impl Gateways {
         Ok(*self.round.borrow())
     }
 
-    fn check_open(&self) -> Answer<()> {
+    fn check_open(&self) -> ApiResult<()> {
         if self.closed.is_cancelled() {
             return Err(ApiError::unavailable("the daemon is stopping: try again"));
         }
@@ -224,7 +224,7 @@ impl Gateways {
     }
 
     /// Waits briefly until no gateway of `banks` has messages of the run. The `asking` one has sent its own.
-    pub async fn await_run(&self, run: RunTag, banks: &[BankId], asking: Option<GatewayId>) -> Answer<Arrival> {
+    pub async fn await_run(&self, run: RunTag, banks: &[BankId], asking: Option<GatewayId>) -> ApiResult<Arrival> {
         let deadline = Instant::now() + timing::wait(SETTLE_WAIT);
         if Instant::now() < self.reconnected {
             sleep_until(self.reconnected).await;

@@ -26,10 +26,10 @@ use super::{
     event::{Origin, project_key},
     files::{self, FileError},
     names::{ConversationHead, NameIndex},
-    session::{Entry, Session},
+    session::{JournalEntry, Session},
 };
 use crate::{
-    api::Answer,
+    api::ApiResult,
     banks::grade_questions::NameHash,
     integrity::{self, checksum},
     learning::episodes::Watch,
@@ -92,7 +92,7 @@ impl Journals {
     }
 
     /// Runs `work` with exclusive access to a journal, which may not exist yet.
-    pub fn with<T>(&self, id: &str, work: impl FnOnce(&mut Journal) -> Answer<T>) -> Answer<T> {
+    pub fn with<T>(&self, id: &str, work: impl FnOnce(&mut Journal) -> ApiResult<T>) -> ApiResult<T> {
         let _span = tracing::info_span!("conversation", id).entered();
         let slot = self.slot(id);
         let mut cached = slot.journal.lock();
@@ -246,12 +246,12 @@ impl Journals {
     }
 
     /// Reads a conversation. `None` if it has no journal.
-    pub fn read<T>(&self, id: &str, read: impl FnOnce(&Session) -> T) -> Answer<Option<T>> {
+    pub fn read<T>(&self, id: &str, read: impl FnOnce(&Session) -> T) -> ApiResult<Option<T>> {
         self.with(id, |journal| Ok(journal.exists().then(|| read(journal.session()))))
     }
 
     /// Whether a conversation is a visit or has made one. Always false for one that is confined to its bank.
-    pub fn has_left_its_project(&self, origin: &Origin) -> Answer<bool> {
+    pub fn has_left_its_project(&self, origin: &Origin) -> ApiResult<bool> {
         if origin.confined {
             return Ok(false);
         }
@@ -389,7 +389,7 @@ impl Journal {
     }
 
     /// Writes `entries` and applies them. Reopens an ended conversation.
-    pub fn append(&mut self, entries: Vec<Entry>) -> Result<(), FileError> {
+    pub fn append(&mut self, entries: Vec<JournalEntry>) -> Result<(), FileError> {
         if entries.is_empty() {
             return Ok(());
         }
@@ -398,7 +398,7 @@ impl Journal {
     }
 
     /// Like [`Self::append`], for facts that may arrive after the conversation's end.
-    pub fn append_without_reopening(&mut self, entries: Vec<Entry>) -> Result<(), FileError> {
+    pub fn append_without_reopening(&mut self, entries: Vec<JournalEntry>) -> Result<(), FileError> {
         let path = self.path();
         self.bytes = files::at(&path, || files::write_lines(&path, self.bytes, &entries, false))?;
         for entry in entries {

@@ -9,7 +9,7 @@ use folklore_protocol::{BankId, config::DIAL_TIMEOUT_MS};
 use parking_lot::Mutex;
 
 use crate::{
-    api::{Answer, BankState, NetworkHealth},
+    api::{ApiResult, BankState, NetworkHealth},
     privacy::sanitize::brief,
 };
 
@@ -18,7 +18,7 @@ pub(super) const POLL_INTERVAL: Duration = Duration::from_secs(4);
 const GRACE: Duration = Duration::from_millis(DIAL_TIMEOUT_MS);
 
 /// Computes the banks' health. Blocks.
-pub(super) type HealthSource = Box<dyn Fn() -> Answer<NetworkHealth> + Send + Sync>;
+pub(super) type HealthSource = Box<dyn Fn() -> ApiResult<NetworkHealth> + Send + Sync>;
 
 pub(super) struct Outages {
     health: HealthSource,
@@ -36,7 +36,7 @@ impl Outages {
         Self { health, current: Mutex::default() }
     }
 
-    pub fn poll(&self) -> Answer<()> {
+    pub fn poll(&self) -> ApiResult<()> {
         let banks = (self.health)()?.banks.into_iter().filter(|bank| bank.state == BankState::CutOff);
         let mut current = self.current.lock();
         let outages = banks.filter_map(|bank| {

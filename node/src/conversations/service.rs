@@ -48,12 +48,12 @@ use super::{
     losses::{DropCause, Losses},
     outages::{HealthSource, Outages},
     receipts::ReceiptLog,
-    session::Entry,
+    session::JournalEntry,
     spool::{Spool, Spooled},
     traces::WaitingTraces,
 };
 use crate::{
-    api::{Answer, ApiError, short_id},
+    api::{ApiError, ApiResult, short_id},
     banks::engine::local_bank,
     config::{
         home::{Home, HomeError},
@@ -63,7 +63,7 @@ use crate::{
         episodes::{Episodes, trial::ToolCall},
         ingest::Ingest,
         teaching::Teacher,
-        writer::Reflections,
+        writer::LessonWriter,
     },
     privacy::run_policy::RunKind,
     recall::{Approvals, redacted},
@@ -100,7 +100,7 @@ pub(crate) struct Conversations {
     ingest: Ingest,
     episodes: Episodes,
     teacher: Teacher,
-    reflections: Reflections,
+    lesson_writer: LessonWriter,
     journals: Arc<Journals>,
     backlog: Arc<Backlog>,
     notices: Arc<Notices>,
@@ -112,7 +112,7 @@ pub(crate) struct LearningServices {
     pub ingest: Ingest,
     pub episodes: Episodes,
     pub teacher: Teacher,
-    pub reflections: Reflections,
+    pub lesson_writer: LessonWriter,
 }
 
 impl Conversations {
@@ -123,7 +123,7 @@ impl Conversations {
         resolve_bank: Box<BankResolver>,
         health: HealthSource,
     ) -> Result<Self, HomeError> {
-        let LearningServices { ingest, episodes, teacher, reflections } = learning;
+        let LearningServices { ingest, episodes, teacher, lesson_writer } = learning;
         let settings = Arc::new(home.config().hooks.clone());
         let dir = home.dir();
         let journals = Arc::new(Journals::new(dir.join(JOURNALS_DIR)));
@@ -134,14 +134,14 @@ impl Conversations {
             unused_local_bank: local_bank::info(&home.keypair()?).id,
         );
         let counters = part!(Counters: ingest, journals, routing);
-        let learner = part!(Learner: ingest, episodes, teacher, reflections, mailboxes, journals, routing, counters);
+        let learner = part!(Learner: ingest, episodes, teacher, lesson_writer, mailboxes, journals, routing, counters);
         let backlog = part!(Backlog: episodes, teacher, journals, learner;
             sender: sender,
             receiver: receiver.into(),
             replaying: Mutex::default(),
             delayed: Default::default(),
         );
-        let recorder = part!(Recorder: ingest, episodes, teacher, reflections, journals, settings, routing, counters,
+        let recorder = part!(Recorder: ingest, episodes, teacher, lesson_writer, journals, settings, routing, counters,
             backlog;
             spool: Spool::new(home.dir()),
             losses: Losses::new(home.dir()),
@@ -153,7 +153,7 @@ impl Conversations {
             traces: WaitingTraces::open(dir.join(TRACES_DIR), settings.max_bytes),
             traces_without_content: 0.into(),
         );
-        let receipts = part!(Receipts: ingest, reflections, journals, routing, recorder, counters;
+        let receipts = part!(Receipts: ingest, lesson_writer, journals, routing, recorder, counters;
             log: ReceiptLog::new(dir.join(RECEIPTS_DIR), settings.max_bytes),
         );
         let notices = part!(Notices: ingest, teacher, mailboxes, routing;
@@ -169,7 +169,7 @@ impl Conversations {
             ingest,
             episodes,
             teacher,
-            reflections,
+            lesson_writer,
             journals,
             settings,
             aliases,
@@ -188,7 +188,7 @@ impl Conversations {
     }
 
     /// Like [`Self::handle`], but refuses an outcome that no recorded conversation has taken.
-    pub(crate) fn handle_graded(&self, event: Event) -> Answer<Reply> {
+    pub(crate) fn handle_graded(&self, event: Event) -> ApiResult<Reply> {
         if event.outcome.is_none_or(|outcome| outcome == Outcome::Unknown) {
             return self.handle(event);
         }
@@ -199,14 +199,14 @@ impl Conversations {
     }
 
     /// Records an event, durably unless it is urgent, and returns what the agent and the user should see.
-    pub(crate) fn handle(&self, mut event: Event) -> Answer<Reply> {
+    pub(crate) fn handle(&self, mut event: Event) -> ApiResult<Reply> {
         if let Some(team) = self.routing.route_to_team(&mut event.origin) {
             team.note_activity();
             if event.kind == Kind::SessionStart {
                 team.note_conversation();
             }
         }
-        if self.reflections.plan().is_none() && !self.routing.keeps_examples(&event.origin) {
+        if self.lesson_writer.plan().is_none() && !self.routing.keeps_examples(&event.origin) {
             event.drop_context();
         }
         if let Some(operator) = event.handoff.take()
@@ -217,7 +217,7 @@ impl Conversations {
             event.has_new_agent = true;
         }
         if let Some(operator) = event.operator.take() {
-            self.reflections.note_operator(&event.origin.run_id(), &operator);
+            self.lesson_writer.note_operator(&event.origin.run_id(), &operator);
             self.ingest.library().note_listing(&event.origin.run_id(), &operator);
             event.has_tools = operator.has_tools();
             self.ingest.note_operator(self.routing.bank_of(&event.origin), &operator);
@@ -283,14 +283,17 @@ impl Conversations {
     }
 
     /// The text for the model, and the notices about it.
-    fn answer(&self, journal: &mut Journal, event: &Event, call: Option<&ToolCall<'_>>) -> Answer<Reply> {
+    fn answer(&self, journal: &mut Journal, event: &Event, call: Option<&ToolCall<'_>>) -> ApiResult<Reply> {
         if !is_awaited(journal, event) {
             return Ok(Reply::default());
         }
         if event.replaces_reply() {
             self.recorder.unannounce_held(journal.session(), event)?;
-            let entry =
-                Entry::Missing { event: event.id.clone(), needs: event.missing.clone(), uses: event.uses.clone() };
+            let entry = JournalEntry::Missing {
+                event: event.id.clone(),
+                needs: event.missing.clone(),
+                uses: event.uses.clone(),
+            };
             append(journal, event, vec![entry])?;
         }
         let (mut reply, entries) = self.injector.inject(journal.session(), event, call);
@@ -304,14 +307,14 @@ impl Conversations {
             && event.origin.kind() != RunKind::Gateway
             && !event.replaces_reply()
         {
-            append(journal, event, vec![Entry::Added { bytes: text.len() }])?;
+            append(journal, event, vec![JournalEntry::Added { bytes: text.len() }])?;
         }
         self.counters.count_request(event, &reply);
         Ok(reply)
     }
 
     /// Records the spooled events now. On a machine that `is_ending`, also learns from the turns that did not finish.
-    pub(crate) fn flush(&self, is_ending: bool) -> Answer<()> {
+    pub(crate) fn flush(&self, is_ending: bool) -> ApiResult<()> {
         self.recorder.replay(None)?;
         self.backlog.await_backlog();
         if is_ending {
@@ -326,8 +329,8 @@ impl Conversations {
 /// Runs `work` on a blocking thread.
 async fn blocking<P: Send + Sync + 'static, T: Send + 'static>(
     part: &Arc<P>,
-    work: impl FnOnce(&P) -> Answer<T> + Send + 'static,
-) -> Answer<T> {
+    work: impl FnOnce(&P) -> ApiResult<T> + Send + 'static,
+) -> ApiResult<T> {
     let part = part.clone();
     let result = tokio::task::spawn_blocking(move || work(&part)).await;
     result.map_err(|_| ApiError::failed("internal error in the hook service; see the daemon's log"))?
@@ -349,7 +352,7 @@ fn tool_call(event: &Event) -> Option<ToolCall<'_>> {
 }
 
 /// Logs an error and returns the default value, for work whose failure must not fail the event that triggered it.
-fn logged<T: Default>(task: &str, result: Answer<T>) -> T {
+fn logged<T: Default>(task: &str, result: ApiResult<T>) -> T {
     result.inspect_err(|error| tracing::warn!(%error, "hooks cannot {task}")).unwrap_or_default()
 }
 

@@ -198,7 +198,7 @@ impl Offer {
 /// One line of a journal.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(super) enum Entry {
+pub(super) enum JournalEntry {
     Snapshot(Box<Session>),
     Task {
         event: String,
@@ -310,11 +310,11 @@ pub(super) enum Entry {
     /// An entry that belongs to a subagent.
     Subagent {
         id: String,
-        entry: Box<Entry>,
+        entry: Box<JournalEntry>,
     },
 }
 
-impl Entry {
+impl JournalEntry {
     /// Assigns the entry to `subagent`, or leaves it with the main agent.
     pub fn of(self, subagent: Option<&str>) -> Self {
         match subagent {
@@ -394,20 +394,20 @@ impl Session {
         offers.filter(|offer| offer.was_injected()).map(|offer| (offer.bank, offer.lesson)).collect()
     }
 
-    pub fn apply(&mut self, entry: Entry) {
+    pub fn apply(&mut self, entry: JournalEntry) {
         self.apply_to(None, entry);
     }
 
-    fn apply_to(&mut self, subagent: Option<&str>, entry: Entry) {
+    fn apply_to(&mut self, subagent: Option<&str>, entry: JournalEntry) {
         match entry {
-            Entry::Snapshot(session) => *self = *session,
-            Entry::Subagent { id, entry } => self.apply_to(Some(&id), *entry),
-            Entry::Task { event, at_ms, text } => {
+            JournalEntry::Snapshot(session) => *self = *session,
+            JournalEntry::Subagent { id, entry } => self.apply_to(Some(&id), *entry),
+            JournalEntry::Task { event, at_ms, text } => {
                 self.meter.add_step(&MeteredStep::prompt(subagent, 0, TimeMs(at_ms), &text));
                 self.task = text;
                 self.note_recorded(event, at_ms);
             }
-            Entry::Step { event, at_ms, n, action, observation, is_parallel } => {
+            JournalEntry::Step { event, at_ms, n, action, observation, is_parallel } => {
                 let written_bytes = if action == PROMPT_ACTION { 0 } else { action.len() };
                 let prompt = MeteredStep::prompt(subagent, n, TimeMs(at_ms), &observation);
                 self.meter.add_step(&MeteredStep { written_bytes, is_parallel, ..prompt });
@@ -426,7 +426,7 @@ impl Session {
                 push_bounded(&mut self.window, step, WINDOW_STEPS);
                 self.note_recorded(event, at_ms);
             }
-            Entry::Briefed { event, loaded } => {
+            JournalEntry::Briefed { event, loaded } => {
                 let context = self.context_mut(subagent);
                 context.briefed_by = Some(event);
                 context.missed_briefing = false;
@@ -434,30 +434,30 @@ impl Session {
                     self.loaded = loaded;
                 }
             }
-            Entry::Offer { identity, offer } => {
+            JournalEntry::Offer { identity, offer } => {
                 self.context_mut(subagent).offers.insert(identity, offer);
             }
-            Entry::Examples { given } => self.context_mut(subagent).examples.push(given),
-            Entry::Invited { event } => {
+            JournalEntry::Examples { given } => self.context_mut(subagent).examples.push(given),
+            JournalEntry::Invited { event } => {
                 let invitation = Invitation { event, step: self.steps };
                 self.context_mut(subagent).invitations.push(invitation);
             }
-            Entry::Announced { event, lessons } => self.announced = (event, lessons),
-            Entry::ReplyLost { event } => {
+            JournalEntry::Announced { event, lessons } => self.announced = (event, lessons),
+            JournalEntry::ReplyLost { event } => {
                 let context = self.context_mut(subagent);
                 context.take_back(&event);
                 context.missed_briefing = context.briefed_by.is_none();
                 push_bounded(&mut self.lost_replies, event, REMEMBERED_EVENTS);
             }
-            Entry::Missing { event, needs, uses } => {
+            JournalEntry::Missing { event, needs, uses } => {
                 self.context_mut(subagent).take_back(&event);
                 self.missing = needs;
                 self.uses.retain(|package| !uses.contains(package));
                 self.uses.splice(..0, uses);
                 self.uses.truncate(super::event::MAX_PACKAGES);
             }
-            Entry::Said { text } => push_bounded(&mut self.said, (self.steps, text), WINDOW_STEPS),
-            Entry::Answer { text, is_call } => {
+            JournalEntry::Said { text } => push_bounded(&mut self.said, (self.steps, text), WINDOW_STEPS),
+            JournalEntry::Answer { text, is_call } => {
                 let reply = (self.steps, text.clone());
                 if is_call {
                     self.context_mut(subagent).open_calls = Some(reply);
@@ -466,46 +466,46 @@ impl Session {
                 }
                 self.answer = Some(text);
             }
-            Entry::Instructions { text } => self.instructions = text,
-            Entry::Work { tag } => self.work.push(tag),
-            Entry::OutageReported => self.outage_reported = true,
-            Entry::Turn { id, turn } => self.meter.add_turn(id, ModelTurn { after_step: self.steps, ..turn }),
-            Entry::TracedTurn { id, turn } => self.meter.add_turn(id, turn),
-            Entry::Added { bytes } => self.meter.add_text(subagent, bytes),
-            Entry::Failed { causes } => self.meter.add_error(causes),
-            Entry::RepeatedError => {
+            JournalEntry::Instructions { text } => self.instructions = text,
+            JournalEntry::Work { tag } => self.work.push(tag),
+            JournalEntry::OutageReported => self.outage_reported = true,
+            JournalEntry::Turn { id, turn } => self.meter.add_turn(id, ModelTurn { after_step: self.steps, ..turn }),
+            JournalEntry::TracedTurn { id, turn } => self.meter.add_turn(id, turn),
+            JournalEntry::Added { bytes } => self.meter.add_text(subagent, bytes),
+            JournalEntry::Failed { causes } => self.meter.add_error(causes),
+            JournalEntry::RepeatedError => {
                 if let Some(counts) = &mut self.counts {
                     counts.repeated_errors += 1;
                 }
             }
-            Entry::Outcome { outcome } => {
+            JournalEntry::Outcome { outcome } => {
                 if let Some(counts) = &mut self.counts {
                     counts.succeeded = Some(outcome == Outcome::Success);
                 }
                 self.outcome = Some(outcome);
             }
-            Entry::Evaluated { verdicts } => self.verdicts.merge(verdicts),
-            Entry::Learned => {
+            JournalEntry::Evaluated { verdicts } => self.verdicts.merge(verdicts),
+            JournalEntry::Learned => {
                 self.unlearned = 0;
                 self.new_rules.clear();
             }
-            Entry::LearnedFirst { steps, rules } => {
+            JournalEntry::LearnedFirst { steps, rules } => {
                 self.unlearned = self.unlearned.saturating_sub(steps);
                 self.new_rules.drain(..rules.min(self.new_rules.len()));
             }
-            Entry::Rules { rules } => self.new_rules.extend(rules),
-            Entry::Compacted => {
+            JournalEntry::Rules { rules } => self.new_rules.extend(rules),
+            JournalEntry::Compacted => {
                 self.meter.clear_context(subagent);
                 self.context_mut(subagent).compact();
             }
-            Entry::Request { note } => {
+            JournalEntry::Request { note } => {
                 self.requests += 1;
                 let request = PendingRequest { note, step: self.steps, delivered_by: None };
                 let earlier = self.context_mut(subagent).request.replace(request);
                 self.earlier_requests.extend(earlier);
             }
-            Entry::Unasked { error, reason } => push_bounded(&mut self.unasked, (error, reason), WINDOW_STEPS),
-            Entry::RequestDelivered { event } => {
+            JournalEntry::Unasked { error, reason } => push_bounded(&mut self.unasked, (error, reason), WINDOW_STEPS),
+            JournalEntry::RequestDelivered { event } => {
                 if let Some(request) = &mut self.context_mut(subagent).request {
                     request.delivered_by = Some(event);
                 }

@@ -13,7 +13,7 @@ use super::{
     files::{self, FileError, HOOKS_DIR},
     losses::{DropCause, Losses},
 };
-use crate::{api::Answer, integrity};
+use crate::{api::ApiResult, integrity};
 
 /// Bounds the disk use while no daemon can run: about 130 MB if every event has the largest size.
 const MAX_EVENTS: usize = 4_000;
@@ -77,8 +77,8 @@ impl Spool {
     pub fn for_each(
         &self,
         session: Option<&Origin>,
-        mut record: impl FnMut(Spooled, &Path) -> Answer<()>,
-    ) -> Answer<()> {
+        mut record: impl FnMut(Spooled, &Path) -> ApiResult<()>,
+    ) -> ApiResult<()> {
         let newer = self.newer_formats();
         let mut waiting: Vec<_> = self.names()?.into_iter().map(|name| (name, self)).collect();
         waiting.extend(newer.names()?.into_iter().map(|name| (name, &newer)));

@@ -32,7 +32,7 @@ use self::error::{blocking, system};
 pub(crate) use self::provision::Provision;
 use crate::{
     activity::{self, Pacer},
-    api::{Answer, UpReady},
+    api::{ApiResult, UpReady},
     banks::{engine, threads::ThreadStore},
     config::{
         home::{DaemonNotice, Home, HomeLock},
@@ -72,7 +72,7 @@ pub async fn run(
     options: UpOptions,
     stop: CancellationToken,
     ready: oneshot::Sender<UpReady>,
-) -> Answer<()> {
+) -> ApiResult<()> {
     let home = home.configured()?;
     crate::migrations::at_start(&home, &lock);
     let provision = Provision::read(&home)?;
@@ -189,7 +189,7 @@ impl Node {
         let retention = Retention {
             ingest: memory.ingest().clone(),
             conversations: conversations.clone(),
-            reflections: memory.services().reflections.clone(),
+            lesson_writer: memory.services().lesson_writer.clone(),
         };
         let grades = Grades { memory: memory.clone(), conversations: conversations.clone() };
         let usage = memory.ingest().usage().clone();
@@ -345,7 +345,7 @@ fn open_conversations(home: &Home, memory: &Memory) -> Result<Arc<Conversations>
         ingest: services.ingest.clone(),
         episodes: services.episodes.clone(),
         teacher: services.teacher.clone(),
-        reflections: services.reflections.clone(),
+        lesson_writer: services.lesson_writer.clone(),
     };
     let conversations = Conversations::open(
         home,

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, io, path::Path};
 
 use crate::{
-    api::{Answer, JoinRequest, Tickets, TimeMs, TokenInfo},
+    api::{ApiResult, JoinRequest, Tickets, TimeMs, TokenInfo},
     config::{Config, TokenFile, home::Home, read_text, settings::TokenSettings},
     interfaces::access::Tokens,
     memory::Memory,
@@ -23,11 +23,11 @@ pub(crate) struct Provision {
 
 impl Provision {
     /// Reads and checks the secrets. Changes nothing.
-    pub fn read(home: &Home) -> Answer<Self> {
+    pub fn read(home: &Home) -> ApiResult<Self> {
         let config = home.config();
         let applied: BTreeSet<String> = home.read_json(APPLIED, "remove it")?.unwrap_or_default();
         let tokens =
-            config.tokens.iter().map(|(name, token)| read_token(&config, name, token)).collect::<Answer<_>>()?;
+            config.tokens.iter().map(|(name, token)| read_token(&config, name, token)).collect::<ApiResult<_>>()?;
         let ticket = read_ticket(&config, !applied.is_empty())?;
         // A home that has run before may be a member already.
         if let Some((key, ticket)) = &ticket
@@ -45,7 +45,7 @@ impl Provision {
     }
 
     /// Also rejoins the banks of saved tickets. Needs no peer to be reachable. Blocks.
-    pub(super) fn apply(mut self, memory: &Memory, tokens: &Tokens) -> Answer<()> {
+    pub(super) fn apply(mut self, memory: &Memory, tokens: &Tokens) -> ApiResult<()> {
         for ticket in memory.home().tickets()? {
             if let Err(error) = memory.join_ticket(&ticket) {
                 // The other banks are still served, and the next start tries again.
@@ -98,7 +98,7 @@ fn hash(ticket: &Tickets) -> String {
     blake3::hash(ticket.to_string().as_bytes()).to_string()
 }
 
-fn join(memory: &Memory, ticket: &Tickets) -> Answer<()> {
+fn join(memory: &Memory, ticket: &Tickets) -> ApiResult<()> {
     let (bank, banks) = (ticket.first().bank(), memory.banks());
     let is_held = banks.all().contains(&bank);
     if banks.catalogue.has_left(&bank.id) {
@@ -116,7 +116,7 @@ fn join(memory: &Memory, ticket: &Tickets) -> Answer<()> {
     Ok(())
 }
 
-fn read_ticket(config: &Config, has_joined: bool) -> Answer<Option<(&'static str, Tickets)>> {
+fn read_ticket(config: &Config, has_joined: bool) -> ApiResult<Option<(&'static str, Tickets)>> {
     let (key, text) = match (&config.bank.ticket, read_secret(config.bank.ticket_file.as_deref())) {
         (None, Ok(None)) => return Ok(None),
         (Some(text), Ok(None)) => (TICKET, text.to_owned()),
@@ -134,7 +134,7 @@ fn read_ticket(config: &Config, has_joined: bool) -> Answer<Option<(&'static str
     Ok(Some((key, ticket.map_err(|error| config.sources.error(key, error))?)))
 }
 
-fn read_token(config: &Config, name: &str, token: &TokenSettings) -> Answer<(TokenInfo, TokenFile)> {
+fn read_token(config: &Config, name: &str, token: &TokenSettings) -> ApiResult<(TokenInfo, TokenFile)> {
     let error = |field: &str, reason: String| config.sources.error(&format!("tokens.{name}.{field}"), reason);
     let Some(path) = &token.file else {
         let given = if token.scope.is_some() { "scope" } else { "bank" };

@@ -18,7 +18,7 @@ use tokio::{
 use super::{DemoError, Step};
 use crate::{
     api::{
-        Answer, BankInviteResponse, BeginResponse, BlockRequest, ContextResponse, DoctorResponse, LessonTrail,
+        ApiResult, BankInviteResponse, BeginResponse, BlockRequest, ContextResponse, DoctorResponse, LessonTrail,
         ListResponse, ShowResponse, Status, TeachResponse,
     },
     config::home::{DEFAULT_BANK, Home},
@@ -94,7 +94,7 @@ impl Site {
         run(&self.dir, &self.lifeline, &["down"]).await.map_err(|error| failure(self.name, &*error))
     }
 
-    fn parse<T: DeserializeOwned>(&self, answer: Answer<Box<RawValue>>) -> Step<T> {
+    fn parse<T: DeserializeOwned>(&self, answer: ApiResult<Box<RawValue>>) -> Step<T> {
         answer.and_then(|answer| typed(&answer)).map_err(|error| failure(self.name, &error))
     }
 

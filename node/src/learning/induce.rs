@@ -14,7 +14,7 @@ use super::{
     run_finder::{RunFinder, is_id},
 };
 use crate::{
-    api::{self, Answer, ApiError, Ask},
+    api::{self, ApiError, ApiResult, Ask},
     banks::{archive, blocking::BlockingPool, remote_runs::BankRun, visibility::View},
     config::induction::PROMPT_BYTES,
     learning::worker::{Induction, Plan, objection},
@@ -29,7 +29,7 @@ pub(crate) struct Inducer {
 }
 
 impl Inducer {
-    pub async fn induce(self: &Arc<Self>, request: api::InduceRequest) -> Answer<api::InduceResponse> {
+    pub async fn induce(self: &Arc<Self>, request: api::InduceRequest) -> ApiResult<api::InduceResponse> {
         let configured = self.induction.configured.provider_name();
         let name = request.backend.as_deref().or(configured).unwrap_or(EXTRACTIVE);
         let backend = Backend::named(name, &request.model, &self.induction.configured)?;
@@ -44,7 +44,7 @@ impl Inducer {
         selected: &[BankRun],
         request: &api::InduceRequest,
         backend: Backend,
-    ) -> Answer<api::InduceResponse> {
+    ) -> ApiResult<api::InduceResponse> {
         match backend {
             Backend::Extractive if request.dry_run => {
                 Err(ApiError::bad_request("the extractive backend uses no model, so there is no prompt to show"))
@@ -64,7 +64,7 @@ impl Inducer {
         }
     }
 
-    fn queue_runs(&self, selected: &[BankRun], ask: Ask, plan: &Plan) -> Answer<api::InduceResponse> {
+    fn queue_runs(&self, selected: &[BankRun], ask: Ask, plan: &Plan) -> ApiResult<api::InduceResponse> {
         let Some(bank) = selected.first().map(|it| it.bank.id) else { return Ok(api::InduceResponse::default()) };
         let mut pipeline = self.ingest.pipeline(bank);
         for group in groups(selected, ask) {
@@ -79,7 +79,7 @@ impl Inducer {
         Ok(to_response(pipeline.finish()?))
     }
 
-    fn induce_by_rules(&self, selected: &[BankRun], ask: Ask) -> Answer<api::InduceResponse> {
+    fn induce_by_rules(&self, selected: &[BankRun], ask: Ask) -> ApiResult<api::InduceResponse> {
         let Some(bank) = selected.first().map(|it| it.bank.id) else { return Ok(api::InduceResponse::default()) };
         let runs: Vec<Run> = selected.iter().map(|it| it.run.clone()).collect();
         let mut pipeline = self.ingest.pipeline(bank);
@@ -100,7 +100,7 @@ impl Inducer {
     pub async fn induce_answer(
         self: &Arc<Self>,
         request: api::InduceAnswerRequest,
-    ) -> Answer<api::InduceAnswerResponse> {
+    ) -> ApiResult<api::InduceAnswerResponse> {
         if request.answer.len() > api::MAX_INDUCED_ANSWER_BYTES {
             return Err(ApiError::bad_request(format!(
                 "the answer has {} bytes, the limit is {}",
@@ -122,7 +122,7 @@ impl Inducer {
         &self,
         selected: &[BankRun],
         request: api::InduceAnswerRequest,
-    ) -> Answer<api::InduceAnswerResponse> {
+    ) -> ApiResult<api::InduceAnswerResponse> {
         let [group] = &groups(selected, request.ask)[..] else {
             return Err(ApiError::bad_request("an answer is about the runs of one prompt: name those"));
         };
@@ -149,7 +149,7 @@ impl Inducer {
         Ok(api::InduceAnswerResponse { lessons, replaced, verdict: None, problems, objection })
     }
 
-    fn accept_verdict(&self, selected: &BankRun, text: &str, by: &str) -> Answer<api::InduceAnswerResponse> {
+    fn accept_verdict(&self, selected: &BankRun, text: &str, by: &str) -> ApiResult<api::InduceAnswerResponse> {
         if selected.run.outcome.status != RunStatus::Unknown {
             return Err(ApiError::bad_request("the run has a label already; a verdict does not replace one"));
         }
@@ -173,7 +173,7 @@ impl Inducer {
 
 /// Refuses a client that is not installed. One that the daemon is not configured with runs under the user's login, so
 /// only a caller with full access may name it.
-pub(crate) fn check_client(backend: &Backend, induction: &Induction, view: View, dry_run: bool) -> Answer<()> {
+pub(crate) fn check_client(backend: &Backend, induction: &Induction, view: View, dry_run: bool) -> ApiResult<()> {
     let Backend::Model(plan) = backend else { return Ok(()) };
     let Some(client) = plan.target.client() else { return Ok(()) };
     if induction.configured.client() != Some(client) && view != View::default() {
@@ -190,7 +190,7 @@ fn groups(selected: &[BankRun], ask: Ask) -> Vec<Vec<&BankRun>> {
     if ask == Ask::Contrast { vec![selected.iter().collect()] } else { selected.iter().map(|it| vec![it]).collect() }
 }
 
-fn prompts(selected: &[BankRun], ask: Ask, bytes: usize, service: Option<&str>) -> Answer<Vec<api::PromptView>> {
+fn prompts(selected: &[BankRun], ask: Ask, bytes: usize, service: Option<&str>) -> ApiResult<Vec<api::PromptView>> {
     if !PROMPT_BYTES.contains(&bytes) {
         let range = PROMPT_BYTES;
         return Err(ApiError::bad_request(format!("prompt_bytes is {} to {}", range.start(), range.end())));

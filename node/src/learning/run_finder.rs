@@ -15,7 +15,7 @@ use folklore_store::{
 
 use super::{induction::trace, ingest::Ingest};
 use crate::{
-    api::{self, Answer, ApiError, Ask, DEFAULT_DEADLINE_MS, MIN_ID_PREFIX},
+    api::{self, ApiError, ApiResult, Ask, DEFAULT_DEADLINE_MS, MIN_ID_PREFIX},
     banks::{
         archive::{self, MAX_COMPARED_BYTES, MAX_GROUP, stored_forms, task_in_bank},
         blocking::BlockingPool,
@@ -63,12 +63,12 @@ pub(crate) struct RunFinder {
 
 impl RunFinder {
     /// The named bank with all its shards, or all visible banks.
-    pub fn banks_in(&self, bank: Option<&str>) -> Answer<Vec<BankInfo>> {
+    pub fn banks_in(&self, bank: Option<&str>) -> ApiResult<Vec<BankInfo>> {
         Ok(self.banks.within(self.banks.search_filter(bank)?))
     }
 
     /// Matches tasks by exact key, else by part of a key, else by task text.
-    pub fn match_tasks(&self, text: &str, bank: Option<&str>) -> Answer<TaskMatches> {
+    pub fn match_tasks(&self, text: &str, bank: Option<&str>) -> ApiResult<TaskMatches> {
         let text = normalise(text, Lines::Many);
         if text.is_empty() {
             return Err(ApiError::bad_request("the task is empty: name its key, or say it in words"));
@@ -119,7 +119,7 @@ impl RunFinder {
     }
 
     /// Loads a run by its id or an id prefix.
-    pub fn by_id(&self, text: &str) -> Answer<BankRun> {
+    pub fn by_id(&self, text: &str) -> ApiResult<BankRun> {
         let short = || {
             ApiError::bad_request(format!(
                 "'{}' is not a run id: give at least {MIN_ID_PREFIX} hex digits, as 'folklore attempts' shows them",
@@ -142,13 +142,13 @@ impl RunFinder {
         self.load(digest)
     }
 
-    pub fn load(&self, digest: RunDigest) -> Answer<BankRun> {
+    pub fn load(&self, digest: RunDigest) -> ApiResult<BankRun> {
         let (run, task_key) = archive::load(&self.banks.store, &digest)?;
         Ok(BankRun { digest, bank: self.banks.of_task(&task_key)?, run })
     }
 
     /// Collects runs, failing once their total size exceeds the limit.
-    fn load_bounded(&self, runs: impl Iterator<Item = Answer<BankRun>>) -> Answer<Vec<BankRun>> {
+    fn load_bounded(&self, runs: impl Iterator<Item = ApiResult<BankRun>>) -> ApiResult<Vec<BankRun>> {
         let (mut gathered, mut bytes) = (Vec::new(), 0);
         for selected in runs {
             let selected = selected?;
@@ -171,7 +171,7 @@ impl RunFinder {
         names: Vec<String>,
         ask: Ask,
         scope: api::Scope,
-    ) -> Answer<(Vec<BankRun>, api::AskedPeers)> {
+    ) -> ApiResult<(Vec<BankRun>, api::AskedPeers)> {
         if names.is_empty() || names.len() > api::MAX_INDUCED_RUNS {
             return Err(ApiError::bad_request(format!("name 1 to {} runs", api::MAX_INDUCED_RUNS)));
         }
@@ -191,7 +191,7 @@ impl RunFinder {
         text: &str,
         ask: Ask,
         ask_peers: bool,
-    ) -> Answer<(Vec<BankRun>, api::AskedPeers)> {
+    ) -> ApiResult<(Vec<BankRun>, api::AskedPeers)> {
         let words = text.to_owned();
         let found = self.pool.run(self, move |this| this.match_tasks(&words, None)).await?;
         let (mut listed, peers) = if ask_peers {
@@ -236,7 +236,7 @@ impl RunFinder {
     }
 
     /// Loads runs by id. With `ask_peers`, full ids may refer to remote runs.
-    async fn runs_by_id(self: &Arc<Self>, names: Vec<String>, ask_peers: bool) -> Answer<Vec<BankRun>> {
+    async fn runs_by_id(self: &Arc<Self>, names: Vec<String>, ask_peers: bool) -> ApiResult<Vec<BankRun>> {
         let (wanted, mut selected, remote) = self
             .pool
             .run(self, move |this| {
@@ -278,7 +278,7 @@ impl RunFinder {
     }
 
     /// Checks that the runs suit `ask`. `silent` is appended to errors that an offline peer could explain.
-    fn check_selection(&self, selected: Vec<BankRun>, ask: Ask, silent: &str) -> Answer<Vec<BankRun>> {
+    fn check_selection(&self, selected: Vec<BankRun>, ask: Ask, silent: &str) -> ApiResult<Vec<BankRun>> {
         let Some(first) = selected.first() else {
             return Err(ApiError::bad_request(format!(
                 "a contrast needs runs of one task with both outcomes, and there are none{silent}",

@@ -23,7 +23,7 @@ pub use self::recovery::Opening;
 pub(crate) use self::{load::check_losses, stores::check_closed_stores};
 use super::{jobs::Jobs, threads::Threads};
 use crate::{
-    api::{self, Answer, ApiError},
+    api::{self, ApiError, ApiResult},
     banks::{blocking::wait, engine::Snapshot, peers::Peers, service::Banks},
     embedding::reranker::{self, Reranker},
     learning::{ingest::Ingest, worker::Induction},
@@ -51,11 +51,11 @@ pub(crate) struct Admin {
 }
 
 impl Admin {
-    fn snapshot(&self) -> Answer<Snapshot> {
+    fn snapshot(&self) -> ApiResult<Snapshot> {
         Ok(wait(self.banks.engine.snapshot())?)
     }
 
-    pub fn status(&self) -> Answer<api::Status> {
+    pub fn status(&self) -> ApiResult<api::Status> {
         let mut response = self.visible_status()?;
         response.lessons_in_conflict =
             self.banks.all().iter().map(|bank| self.review.in_conflict(bank).len() as u64).sum();
@@ -68,7 +68,7 @@ impl Admin {
         Ok(response)
     }
 
-    fn visible_status(&self) -> Answer<api::Status> {
+    fn visible_status(&self) -> ApiResult<api::Status> {
         let status = self.node_status(&self.snapshot()?);
         if self.banks.view.bank.is_none() {
             return Ok(status);
@@ -155,7 +155,7 @@ impl Admin {
         }
     }
 
-    fn health_sample(&self, snapshot: &Snapshot) -> Answer<HealthSample> {
+    fn health_sample(&self, snapshot: &Snapshot) -> ApiResult<HealthSample> {
         let api::NetworkHealth { mut banks, duplicate_identities, .. } = self.health_at(snapshot)?;
         // The other series are needed most when the disk fails.
         let review = self.review_sample(&banks).unwrap_or_else(|error| {
@@ -196,7 +196,7 @@ impl Admin {
         })
     }
 
-    pub fn metrics(&self) -> Answer<String> {
+    pub fn metrics(&self) -> ApiResult<String> {
         let snapshot = &self.snapshot()?;
         self.metrics.health.set(self.health_sample(snapshot)?);
         let mut peers = BTreeMap::from([("connected", 0), ("standby", 0), ("away", 0), ("barred", 0)]);

@@ -8,7 +8,7 @@ use folklore_protocol::{
     canonical::{Lines, normalise},
 };
 use folklore_store::{
-    catalogue::Wish,
+    catalogue::QueryOptions,
     learn::task,
     redact::is_all_redacted,
     run::{Run, Step, digest_hex},
@@ -20,7 +20,7 @@ use super::{
     runs::{open_runs_of_task, to_run},
 };
 use crate::{
-    api::{self, Answer, ApiError},
+    api::{self, ApiError, ApiResult},
     banks::{
         archive::stored_forms,
         blocking::BlockingPool,
@@ -57,7 +57,7 @@ pub(crate) struct Attempts {
 }
 
 impl Attempts {
-    pub async fn list(self: &Arc<Self>, request: api::AttemptsRequest) -> Answer<api::AttemptsResponse> {
+    pub async fn list(self: &Arc<Self>, request: api::AttemptsRequest) -> ApiResult<api::AttemptsResponse> {
         let (text, bank) = (request.task.clone(), request.bank.clone());
         let (found, only) = self
             .pool
@@ -81,7 +81,7 @@ impl Attempts {
         mut found: TaskMatches,
         mut remote: RemoteTasks,
         peers: api::AskedPeers,
-    ) -> Answer<api::AttemptsResponse> {
+    ) -> ApiResult<api::AttemptsResponse> {
         let mut tasks = Vec::new();
         for (key, digests) in std::mem::take(&mut found.groups) {
             let elsewhere = remote.remove(&key).unwrap_or_default();
@@ -110,7 +110,7 @@ impl Attempts {
     }
 
     /// For a task without known runs: the attempts that peers cite as evidence for lessons.
-    fn attempts_by_lessons(&self, request: &api::AttemptsRequest) -> Answer<Vec<api::TaskAttempts>> {
+    fn attempts_by_lessons(&self, request: &api::AttemptsRequest) -> ApiResult<Vec<api::TaskAttempts>> {
         let text = normalise(&request.task, Lines::Many);
         // A lesson's task was redacted and then generalised.
         let forms = stored_forms(&text);
@@ -134,7 +134,7 @@ impl Attempts {
     }
 
     /// The attempts at the task with this storage key.
-    fn attempts_at(&self, key: &str, digests: &[RunDigest], remote: RemoteTask) -> Answer<api::TaskAttempts> {
+    fn attempts_at(&self, key: &str, digests: &[RunDigest], remote: RemoteTask) -> ApiResult<api::TaskAttempts> {
         let mut out = api::TaskAttempts {
             key: redacted(key.split_once('/').map_or(key, |(_, key)| key)),
             task: redacted(&remote.task),
@@ -176,10 +176,11 @@ impl Attempts {
     }
 
     /// Adds a task's contrast lessons, and the attempts that peers cite as evidence.
-    fn lessons_of_task(&self, words: &str, wordings: &BTreeSet<String>, out: &mut api::TaskAttempts) -> Answer<()> {
+    fn lessons_of_task(&self, words: &str, wordings: &BTreeSet<String>, out: &mut api::TaskAttempts) -> ApiResult<()> {
         let me = self.banks.me;
         let bank = self.banks.resolve(Some(&out.bank))?;
-        let options = Wish { k: NEAR_LESSONS, min_score: Some(0.0), bank: Some(bank.id), ..Wish::default() };
+        let options =
+            QueryOptions { k: NEAR_LESSONS, min_score: Some(0.0), bank: Some(bank.id), ..QueryOptions::default() };
         let recalled = self.banks.catalogue.recall(words, &options, &[])?;
         for hit in recalled.hits.iter().filter(|hit| wordings.contains(&hit.lesson.task)) {
             let id = hit.lesson.id();
@@ -205,7 +206,7 @@ impl Attempts {
     }
 
     /// Resolves a name, lease or run id. An open run is returned with its lease.
-    fn run_to_refine(&self, text: &str) -> Answer<(Run, BankId, Option<Lease>)> {
+    fn run_to_refine(&self, text: &str) -> ApiResult<(Run, BankId, Option<Lease>)> {
         let name = text.rsplit_once('@').map_or(text, |(name, _)| name);
         let info = match self.banks.view.run(&self.banks.store, name) {
             Ok(info) => info,
@@ -238,7 +239,7 @@ impl Attempts {
     }
 
     /// The request for a lesson that the last step of an open run calls for.
-    pub fn lesson_request(&self, request: &api::LessonRequest) -> Answer<api::LessonRequestResponse> {
+    pub fn lesson_request(&self, request: &api::LessonRequest) -> ApiResult<api::LessonRequestResponse> {
         let (mut run, bank, lease) = self.run_to_refine(&request.run)?;
         let Some(lease) = lease else { return Ok(api::LessonRequestResponse::default()) };
         self.finder.ingest.check_may_write(&bank)?;
@@ -247,7 +248,7 @@ impl Attempts {
         Ok(found.map(|it| api::LessonRequestResponse { episode: Some(it.episode), text: it.note }).unwrap_or_default())
     }
 
-    pub async fn refine(self: &Arc<Self>, request: api::RefineRequest) -> Answer<api::RefineResponse> {
+    pub async fn refine(self: &Arc<Self>, request: api::RefineRequest) -> ApiResult<api::RefineResponse> {
         if request.round == 0 || request.lessons > MAX_REFINE_LESSONS {
             return Err(ApiError::bad_request(format!(
                 "rounds count from 1, and at most {MAX_REFINE_LESSONS} lessons fit"

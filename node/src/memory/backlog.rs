@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
 use super::{Memory, Services};
-use crate::{activity::Pacer, api::Answer, learning::ingest::WaitingBanks, recall::backlogs::Backlog, timing};
+use crate::{activity::Pacer, api::ApiResult, learning::ingest::WaitingBanks, recall::backlogs::Backlog, timing};
 
 /// Every record is replicated forever, so the changes of one interval share one.
 const ROUND_INTERVAL: Duration = Duration::from_secs(3);
@@ -40,7 +40,7 @@ impl Memory {
 
 impl Publisher {
     /// A failure in one bank does not keep the others from being told.
-    fn round(&mut self, services: &Services) -> Answer<()> {
+    fn round(&mut self, services: &Services) -> ApiResult<()> {
         let waiting = services.ingest.waiting().count_by_bank(&mut self.files)?;
         let library = services.ingest.library();
         let mut banks = services.banks.all();
@@ -55,7 +55,7 @@ impl Publisher {
         result
     }
 
-    fn publish(&mut self, services: &Services, bank: &BankInfo, waiting: u32, is_scanned: bool) -> Answer<()> {
+    fn publish(&mut self, services: &Services, bank: &BankInfo, waiting: u32, is_scanned: bool) -> ApiResult<()> {
         let Services { banks, review, ingest, .. } = services;
         let published = match self.sent.get(&bank.id) {
             Some(sent) => *sent,

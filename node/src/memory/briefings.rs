@@ -9,7 +9,7 @@ use folklore_store::storage::bank::BankInfo;
 
 use super::{curation::Curation, lessons::Lessons};
 use crate::{
-    api::{self, Answer, ApiError},
+    api::{self, ApiError, ApiResult},
     banks::service::Banks,
     conversations::{Conversations, Origin},
     learning::teaching::Teacher,
@@ -35,7 +35,7 @@ pub(super) fn main_tag(origin: &Origin) -> String {
 }
 
 impl Briefings {
-    pub fn projects(&self, conversations: &Conversations) -> Answer<api::ProjectList> {
+    pub fn projects(&self, conversations: &Conversations) -> ApiResult<api::ProjectList> {
         let teams = self.team_projects().into_iter().filter_map(|tags| tags.into_iter().next());
         let mut pinned = self.approvals.pins().projects()?;
         for bank in self.banks.all() {
@@ -55,7 +55,7 @@ impl Briefings {
         Ok(api::ProjectList { projects })
     }
 
-    pub fn preview(&self, conversations: &Conversations, request: &api::BriefingRequest) -> Answer<api::Briefing> {
+    pub fn preview(&self, conversations: &Conversations, request: &api::BriefingRequest) -> ApiResult<api::Briefing> {
         let next = self.next_conversation(conversations, &request.project)?;
         conversations.listing.with_audience(next.origin, next.previous.as_deref(), |audience| {
             self.brief(&audience, &request.task, next.bank_assumed)
@@ -63,7 +63,7 @@ impl Briefings {
     }
 
     /// The bank whose members a project's hooks trust. Without a project, the default bank is assumed.
-    pub fn trusted_bank(&self, conversations: &Conversations, project: Option<&str>) -> Answer<Option<BankId>> {
+    pub fn trusted_bank(&self, conversations: &Conversations, project: Option<&str>) -> ApiResult<Option<BankId>> {
         let Some(name) = project.filter(|name| !name.trim().is_empty()) else {
             return Ok(self.banks.default_bank().ok());
         };
@@ -78,7 +78,7 @@ impl Briefings {
         conversations: &Conversations,
         lessons: &Lessons,
         request: &api::PinRequest,
-    ) -> Answer<api::Briefing> {
+    ) -> ApiResult<api::Briefing> {
         let next = self.next_conversation(conversations, &request.project)?;
         conversations.listing.with_audience(next.origin, next.previous.as_deref(), |audience| {
             let selector = self.teacher.selector(audience.clone());
@@ -96,7 +96,7 @@ impl Briefings {
                 } else {
                     self.add_pin(&audience, id, request.local, &mut local, &shared)?;
                 }
-                Answer::Ok(local)
+                ApiResult::Ok(local)
             })?;
             self.brief(&audience, "", next.bank_assumed)
         })
@@ -110,7 +110,7 @@ impl Briefings {
         is_local: bool,
         local: &mut Vec<LessonId>,
         shared: &[Pin],
-    ) -> Answer<()> {
+    ) -> ApiResult<()> {
         let curated = self.curation.curated_banks();
         // Only the pins that this node can remove count against its limit.
         let removable = shared.iter().filter(|pin| pin.shared.as_ref().is_some_and(|(bank, _)| curated.contains(bank)));
@@ -143,7 +143,7 @@ impl Briefings {
     }
 
     /// Removes the pins of a lesson that this node may remove. Fails if all of them are beyond its rights.
-    fn unpin(&self, id: LessonId, is_local: bool, local: &mut Vec<LessonId>, shared: &[Pin]) -> Answer<()> {
+    fn unpin(&self, id: LessonId, is_local: bool, local: &mut Vec<LessonId>, shared: &[Pin]) -> ApiResult<()> {
         let had_local_pin = local.contains(&id);
         local.retain(|pin| *pin != id);
         if is_local {
@@ -168,7 +168,7 @@ impl Briefings {
     }
 
     /// Fails unless agents would get the lesson `id` with all `pins` in place.
-    fn check_pin(&self, audience: &Audience<'_>, id: LessonId, pins: &[LessonId]) -> Answer<()> {
+    fn check_pin(&self, audience: &Audience<'_>, id: LessonId, pins: &[LessonId]) -> ApiResult<()> {
         // Another client may not load the same notes.
         let audience = Audience { loaded: &[], ..audience.clone() };
         let selection = self.teacher.selector(audience).among(pins.iter().copied());
@@ -187,7 +187,7 @@ impl Briefings {
         Ok(())
     }
 
-    fn brief(&self, audience: &Audience<'_>, task: &str, bank_assumed: bool) -> Answer<api::Briefing> {
+    fn brief(&self, audience: &Audience<'_>, task: &str, bank_assumed: bool) -> ApiResult<api::Briefing> {
         let selector = self.teacher.selector(audience.clone());
         let pins = selector.pins()?;
         let mut selection = selector.for_task(task);
@@ -224,13 +224,13 @@ impl Briefings {
             text,
             bank: audience.bank.map(|bank| bank.to_string()),
             bank_assumed,
-            lessons: ids.iter().enumerate().map(describe).collect::<Answer<_>>()?,
+            lessons: ids.iter().enumerate().map(describe).collect::<ApiResult<_>>()?,
             note: selection.note.clone(),
         })
     }
 
     /// Why a lesson is left out of a briefing.
-    fn obstacle(&self, id: &LessonId) -> Answer<String> {
+    fn obstacle(&self, id: &LessonId) -> ApiResult<String> {
         let lesson = self.banks.catalogue.lesson(id)?;
         let standing = self.banks.catalogue.standing(id, None);
         let danger = lesson.as_ref().and_then(|lesson| self.approvals.holds(lesson));
@@ -246,7 +246,7 @@ impl Briefings {
     }
 
     /// The project's latest conversation tells how its hooks are installed. Without one, the default bank is assumed.
-    fn next_conversation(&self, conversations: &Conversations, name: &str) -> Answer<NextConversation> {
+    fn next_conversation(&self, conversations: &Conversations, name: &str) -> ApiResult<NextConversation> {
         if name.trim().is_empty() {
             return Err(ApiError::bad_request("the project is empty: give its name or git remote"));
         }

@@ -19,7 +19,7 @@ use folklore_store::{
 use super::runs::upcoming_key;
 use crate::{
     advisor::{Advice, Advisor, Briefing, CHARS_PER_TOKEN, Call, Occasion},
-    api::{self, Answer, ApiError, ContextRequest, ContextResponse},
+    api::{self, ApiError, ApiResult, ContextRequest, ContextResponse},
     banks::{engine::local_bank, service::Banks},
     learning::{ingest::Ingest, teaching::Teacher},
     privacy::{
@@ -45,7 +45,7 @@ pub(crate) struct Contexts {
 }
 
 impl Contexts {
-    pub fn select(&self, request: &ContextRequest) -> Answer<ContextResponse> {
+    pub fn select(&self, request: &ContextRequest) -> ApiResult<ContextResponse> {
         let began = Instant::now();
         validate(request)?;
         let lease = request.run.as_deref().map(|run| self.banks.lease(run)).transpose()?;
@@ -176,7 +176,7 @@ impl Contexts {
         advisor.playbook()
     }
 
-    fn audience<'a>(&self, request: &'a ContextRequest, run: Option<&RunInfo>) -> Answer<Audience<'a>> {
+    fn audience<'a>(&self, request: &'a ContextRequest, run: Option<&RunInfo>) -> ApiResult<Audience<'a>> {
         let projects = match &request.project {
             Some(name) => project::tags(name, &request.project_aliases),
             None => run.iter().flat_map(|run| run.tags.projects()).cloned().collect(),
@@ -223,7 +223,7 @@ impl Contexts {
     }
 
     /// A run's steps may repeat what it is given, so it gets nothing personal if other nodes can read its bank.
-    fn gets_personal(&self, bank: &BankInfo, is_for_run: bool) -> Answer<bool> {
+    fn gets_personal(&self, bank: &BankInfo, is_for_run: bool) -> ApiResult<bool> {
         if self.banks.view.bank.is_some() || !self.ingest.catalogue().has_tagged(&[&personal::bank_tag(&bank.id)]) {
             return Ok(false);
         }
@@ -237,7 +237,7 @@ impl Contexts {
         self.ingest.catalogue().find(prefix).ok()
     }
 
-    fn seen(&self, ids: &[LessonId]) -> Answer<BTreeMap<String, Seen>> {
+    fn seen(&self, ids: &[LessonId]) -> ApiResult<BTreeMap<String, Seen>> {
         let mut seen = BTreeMap::new();
         for id in ids {
             seen.extend(self.ingest.catalogue().lesson(id)?.map(|lesson| (identity(&lesson), Seen::Injected)));
@@ -278,12 +278,12 @@ fn to_response(advice: Vec<Advice>) -> ContextResponse {
     response
 }
 
-fn parse_excluded(ids: &[String]) -> Answer<Vec<LessonId>> {
+fn parse_excluded(ids: &[String]) -> ApiResult<Vec<LessonId>> {
     let invalid = |text: &str| ApiError::bad_request(format!("'{}' in exclude is not a full lesson id", brief(text)));
     ids.iter().map(|text| text.parse().map_err(|_| invalid(text))).collect()
 }
 
-fn validate(request: &ContextRequest) -> Answer<()> {
+fn validate(request: &ContextRequest) -> ApiResult<()> {
     let is_task = request.candidates.is_none() && request.action.is_none() && !request.error;
     let problem = if is_task && request.query.trim().is_empty() {
         "the query is empty: give a task or an error".to_owned()

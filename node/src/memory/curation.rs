@@ -6,7 +6,7 @@ use folklore_protocol::{BankId, Basis, Claim, Lesson, LessonId};
 use folklore_store::storage::bank::BankInfo;
 
 use crate::{
-    api::{Answer, ApiError, BankLabel},
+    api::{ApiError, ApiResult, BankLabel},
     banks::service::Banks,
     learning::ingest::Ingest,
     recall::{
@@ -26,7 +26,7 @@ pub(crate) struct Curation {
 
 impl Curation {
     /// Approves a lesson or revokes its approval, on this node and in the banks that this node curates. Idempotent.
-    pub fn approve(&self, request: &ApproveRequest) -> Answer<Approval> {
+    pub fn approve(&self, request: &ApproveRequest) -> ApiResult<Approval> {
         let lesson = self.approvals.find(&request.id)?;
         let id = lesson.id();
         if !request.revoke
@@ -66,7 +66,7 @@ impl Curation {
     }
 
     /// Records that a person has read a later version of an erased lesson.
-    fn release_leftover(&self, lesson: &Lesson, leftover: Leftover, is_local: bool) -> Answer<Approval> {
+    fn release_leftover(&self, lesson: &Lesson, leftover: Leftover, is_local: bool) -> ApiResult<Approval> {
         let id = lesson.id();
         let reason = Danger::Leftover.to_string();
         let mut released = HeldLesson { id: id.to_string(), reason, text: shown_text(lesson), approved: true };
@@ -88,7 +88,7 @@ impl Curation {
     }
 
     /// Approves a lesson, or revokes that, in those of the `curated` banks where it is a change. Returns them.
-    fn decide_proposal(&self, curated: &[BankInfo], lesson: LessonId, revoke: bool) -> Answer<Vec<BankLabel>> {
+    fn decide_proposal(&self, curated: &[BankInfo], lesson: LessonId, revoke: bool) -> ApiResult<Vec<BankLabel>> {
         let mut decided = Vec::new();
         for bank in curated {
             let freeze = self.ingest.library().freeze(&bank.id)?;
@@ -109,14 +109,14 @@ impl Curation {
     }
 
     /// Gives a verdict of harm if a model could clear the lesson, or has, so that every member holds it.
-    fn overrule_models(&self, bank: &BankInfo, lesson: &Lesson) -> Answer<()> {
+    fn overrule_models(&self, bank: &BankInfo, lesson: &Lesson) -> ApiResult<()> {
         if self.ingest.library().decisions(bank)?.verdicts.are_on() && self.approvals.is_clearable(&bank.id, lesson) {
             self.write(&bank.id, &[Decision::Verdict { lesson: lesson.id(), harm: Some(Harm::Unspecified) }])?;
         }
         Ok(())
     }
 
-    fn changes_of_approval(&self, bank: &BankInfo, lesson: LessonId, revoke: bool) -> Answer<Vec<Decision>> {
+    fn changes_of_approval(&self, bank: &BankInfo, lesson: LessonId, revoke: bool) -> ApiResult<Vec<Decision>> {
         let decisions = self.ingest.library().decisions(bank)?;
         Ok(match (decisions.approvals.get(&lesson), revoke) {
             (Some(records), true) => records.iter().map(|record| Decision::Undo { record: *record }).collect(),
@@ -138,7 +138,7 @@ impl Curation {
         banks
     }
 
-    pub(super) fn write(&self, bank: &BankId, decisions: &[Decision]) -> Answer<()> {
+    pub(super) fn write(&self, bank: &BankId, decisions: &[Decision]) -> ApiResult<()> {
         Ok(self.ingest.claim(bank, decisions.iter().map(Decision::to_claim).collect())?)
     }
 }

@@ -13,7 +13,7 @@ use folklore_protocol::{BankId, LessonId};
 
 use super::{Services, stats::shown_banks};
 use crate::{
-    api::{self, Answer, ApiError, Cure, CureRequest, Cures, ErrorExample, OtherBanks},
+    api::{self, ApiError, ApiResult, Cure, CureRequest, Cures, ErrorExample, OtherBanks},
     banks::shards::is_within,
     conversations::Conversations,
     recall::{Audience, Candidate, Eligibility, Selector},
@@ -57,7 +57,7 @@ struct Search<'a> {
 }
 
 impl Services {
-    pub fn cure(&self, conversations: &Conversations, request: &CureRequest, sources: &[Source]) -> Answer<Cures> {
+    pub fn cure(&self, conversations: &Conversations, request: &CureRequest, sources: &[Source]) -> ApiResult<Cures> {
         let only = self.banks.search_filter(request.bank.as_deref())?;
         let (bank, other_banks) = match only {
             Some(_) => (only, OtherBanks::None),
@@ -98,7 +98,7 @@ impl Search<'_> {
         Cure { held, ..Cure::new(&problem.error, problem.count, problem.example.as_ref(), lesson) }
     }
 
-    fn of_lesson(&self, id: LessonId) -> Answer<Cure> {
+    fn of_lesson(&self, id: LessonId) -> ApiResult<Cure> {
         let selection = self.selector().among([id].into_iter());
         if let Some((_, danger)) = selection.held.first() {
             return Err(ApiError::refused(format!("lesson {id} is held because it {danger}: see 'folklore review'")));
@@ -109,7 +109,7 @@ impl Search<'_> {
         Ok(self.cure(self.answered(lesson)))
     }
 
-    fn of_error(&self, text: &str, tag: Option<&str>) -> Answer<Problem> {
+    fn of_error(&self, text: &str, tag: Option<&str>) -> ApiResult<Problem> {
         if text.trim().is_empty() || text.len() > api::MAX_RECALL_QUERY_BYTES {
             return Err(ApiError::bad_request(format!("an error has 1 to {} bytes", api::MAX_RECALL_QUERY_BYTES)));
         }
@@ -204,7 +204,7 @@ impl Search<'_> {
     }
 
     /// The errors of the project's episodes that lack a lesson.
-    fn of_episodes(&self) -> Answer<Vec<Problem>> {
+    fn of_episodes(&self) -> ApiResult<Vec<Problem>> {
         if !self.sources.contains(&Source::Conversation) {
             return Ok(Vec::new());
         }
@@ -222,7 +222,7 @@ impl Search<'_> {
     }
 
     /// The errors of the statistics, of lessons and of episodes, each once and the most frequent first.
-    fn known(&self) -> Answer<Vec<Problem>> {
+    fn known(&self) -> ApiResult<Vec<Problem>> {
         // Among equal counts the first stays, and only the statistics know a command.
         let mut known = self.of_statistics();
         known.extend(self.of_lessons());

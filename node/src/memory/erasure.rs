@@ -16,7 +16,7 @@ use folklore_store::{example::is_example, run::digest_hex, storage::runs::log::L
 use self::{phrase::Phrase, search::Found};
 use super::{Services, lost_rules};
 use crate::{
-    api::{Answer, ApiError, ErasureReport, ErasureRequest, TextHolder},
+    api::{ApiError, ApiResult, ErasureReport, ErasureRequest, TextHolder},
     banks::archive,
     conversations::Conversations,
     learning::ingest::SourceId,
@@ -35,15 +35,15 @@ pub(crate) fn erase(
     services: &Services,
     conversations: &Conversations,
     request: &ErasureRequest,
-    may_manage_node: Answer<()>,
-) -> Answer<ErasureReport> {
+    may_manage_node: ApiResult<()>,
+) -> ApiResult<ErasureReport> {
     if request.words.is_some() || request.lessons {
         may_manage_node?;
     }
     let phrase =
         request.words.as_deref().map(|words| Phrase::parse(words, &services.ingest.values.recent())).transpose()?;
     let mut found = select(services, conversations, request, phrase.as_ref())?;
-    let _paused = services.reflections.pause();
+    let _paused = services.lesson_writer.pause();
     let mut learned = services.history.lessons_from(&found.runs)?;
     learned.extend(lost_rules::later_versions(&services.ingest, &learned)?);
     learned.retain(|id| services.banks.store.has_lesson(id));
@@ -71,8 +71,8 @@ pub(crate) fn erase(
             report.left.extend(withhold_reasons(services, phrase));
         }
         if !lost.is_empty() {
-            services.reflections.withhold(sources)?;
-            lost_rules::allow_copies(&services.ingest, &services.reflections, &lost, &with_words)?;
+            services.lesson_writer.withhold(sources)?;
+            lost_rules::allow_copies(&services.ingest, &services.lesson_writer, &lost, &with_words)?;
             lost_rules::withdraw(&services.ingest, &lost, Loss::Erased)?;
         }
         services.lessons.erase_all(&Vec::from_iter(found.lessons), &mut report)?;
@@ -97,7 +97,7 @@ fn withhold_reasons(Services { ingest, review, .. }: &Services, phrase: &Phrase)
 }
 
 /// The rules that go with their runs. One that has a later version which stays is left to a person, like any lesson.
-fn rules_to_relearn(services: &Services, learned: &BTreeSet<LessonId>, found: &Found) -> Answer<BTreeSet<LessonId>> {
+fn rules_to_relearn(services: &Services, learned: &BTreeSet<LessonId>, found: &Found) -> ApiResult<BTreeSet<LessonId>> {
     let ingest = &services.ingest;
     let rules = lost_rules::rules_among(ingest, learned.intersection(&found.lessons))?;
     if learned.is_subset(&found.lessons) {
@@ -120,7 +120,7 @@ fn sources(Found { runs, .. }: &Found) -> BTreeSet<SourceId> {
 }
 
 /// Fails, so that no script takes the erasure for complete. A preview that has found something only warns.
-fn report_masked(mut report: ErasureReport) -> Answer<ErasureReport> {
+fn report_masked(mut report: ErasureReport) -> ApiResult<ErasureReport> {
     report.left.insert(0, MASKED.to_owned());
     let reasons = report.left.join("; ");
     match report.found.len() {
@@ -135,7 +135,7 @@ fn select(
     conversations: &Conversations,
     request: &ErasureRequest,
     phrase: Option<&Phrase>,
-) -> Answer<Found> {
+) -> ApiResult<Found> {
     let mut found = match phrase {
         Some(phrase) => search::find(services, conversations, phrase)?,
         None if request.runs.is_empty() => return Err(ApiError::bad_request("give a run's name, or some words")),
@@ -164,7 +164,7 @@ fn select(
     Ok(found)
 }
 
-fn describe(services: &Services, found: &Found) -> Answer<Vec<TextHolder>> {
+fn describe(services: &Services, found: &Found) -> ApiResult<Vec<TextHolder>> {
     let holder = |kind: &str, id, text: &str| TextHolder { kind: kind.into(), id, title: brief(&redacted(text)) };
     let mut holders = Vec::new();
     for (key, (_, run)) in &found.runs.finished {

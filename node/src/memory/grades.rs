@@ -23,7 +23,7 @@ pub(super) use self::evaluations::{EVALUATIONS_DIR, EvaluationQueue};
 use self::{local::Grader, receiving::Receiver};
 use super::Memory;
 use crate::{
-    api::{Answer, ApiError, EndResponse, Grade, GradeRequest, Graded, InBank, NODE_REFUSED, NoLesson},
+    api::{ApiError, ApiResult, EndResponse, Grade, GradeRequest, Graded, InBank, NODE_REFUSED, NoLesson},
     banks::{
         grade_questions::{GradeReceiver, NameHash, RunQuery},
         visibility::View,
@@ -49,7 +49,7 @@ pub(crate) struct Grades {
 
 impl Grades {
     /// Succeeds once the node that has the run has stored the grade.
-    pub async fn grade(mut self, request: GradeRequest) -> Answer<Graded> {
+    pub async fn grade(mut self, request: GradeRequest) -> ApiResult<Graded> {
         let GradeRequest { run, bank, project, grade } = request;
         let grade = grade.checked()?;
         if bank.is_some() {
@@ -72,7 +72,7 @@ impl Grades {
     }
 
     /// A run of this node comes before those of other members, unless one of them has continued it.
-    async fn deliver(&self, query: RunQuery, submission: Submission) -> Answer<Result<Graded, sending::Missing>> {
+    async fn deliver(&self, query: RunQuery, submission: Submission) -> ApiResult<Result<Graded, sending::Missing>> {
         let mut settled = self.settle(query, None).await?;
         if let Some(holder) = self.find_later_part(query, &mut settled, submission.grade.teaches()).await? {
             return self.send(holder, &submission).await.map(Ok);
@@ -115,7 +115,10 @@ impl Grades {
         Self { memory: self.memory.restricted(view), conversations: self.conversations.clone() }
     }
 
-    async fn blocking<T: Send + 'static>(&self, work: impl FnOnce(&Self) -> Answer<T> + Send + 'static) -> Answer<T> {
+    async fn blocking<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Self) -> ApiResult<T> + Send + 'static,
+    ) -> ApiResult<T> {
         let this = self.clone();
         self.memory.blocking(move |_| work(&this)).await
     }

@@ -24,14 +24,14 @@ use super::{
     runs::{Runs, States, current_outcome},
 };
 use crate::{
-    api::{self, Answer, DropRunResponse, DroppedRun, ErrorCode},
+    api::{self, ApiResult, DropRunResponse, DroppedRun, ErrorCode},
     banks::{grade_questions::RunQuery, service::Banks},
     conversations::Conversations,
     learning::{
         episodes::Episodes,
         run_finder::{RunFinder, is_id},
         teaching::Teacher,
-        writer::Reflections,
+        writer::LessonWriter,
     },
 };
 
@@ -42,13 +42,13 @@ pub(crate) struct History {
     pub(super) finder: Arc<RunFinder>,
     pub(super) episodes: Episodes,
     pub(super) teacher: Teacher,
-    pub(super) reflections: Reflections,
+    pub(super) lesson_writer: LessonWriter,
     pub(super) jobs: Arc<Jobs>,
     pub(super) searches: Arc<RunSearches>,
 }
 
 impl History {
-    pub fn list(&self, conversations: &Conversations, request: &api::RunsRequest) -> Answer<api::ListedRuns> {
+    pub fn list(&self, conversations: &Conversations, request: &api::RunsRequest) -> ApiResult<api::ListedRuns> {
         let mut list = self.runs.failover.list(request.all)?;
         let store = &self.banks.store;
         let outcomes: HashMap<_, _> =
@@ -68,8 +68,8 @@ impl History {
         &self,
         conversations: &Conversations,
         request: api::DropRunRequest,
-        may_erase: Answer<()>,
-    ) -> Answer<DroppedRun> {
+        may_erase: ApiResult<()>,
+    ) -> ApiResult<DroppedRun> {
         let name = request.run.parse::<Lease>().map_or(request.run, |lease| lease.name);
         if let Some(log) = self.states.drop_own(&name, &may_erase)? {
             let run =
@@ -91,12 +91,12 @@ impl History {
         Ok(DroppedRun { run, others, lessons, left })
     }
 
-    fn resolve(&self, conversations: &Conversations, name: &str) -> Answer<NamedRuns> {
+    fn resolve(&self, conversations: &Conversations, name: &str) -> ApiResult<NamedRuns> {
         run_names::resolve(&self.banks, conversations, &RunQuery::in_any_project(name), |_| true)
     }
 
     /// Finds a finished run by a prefix of its digest.
-    fn find_digest(&self, text: &str) -> Answer<Option<RunDigest>> {
+    fn find_digest(&self, text: &str) -> ApiResult<Option<RunDigest>> {
         if !is_id(text) {
             return Ok(None);
         }

@@ -34,7 +34,7 @@ use self::{
 };
 use super::jobs::Jobs;
 use crate::{
-    api::{self, Answer, ApiError, ImportEvent, ImportNotes, ImportedFile, NoteOrigin},
+    api::{self, ApiError, ApiResult, ImportEvent, ImportNotes, ImportedFile, NoteOrigin},
     banks::visibility::short_bank_id,
     config::induction::MIN_TOKENS,
     learning::{
@@ -111,7 +111,7 @@ impl Importer {
         request: &api::ImportRequest,
         options: &ImportOptions,
         events: Option<&mpsc::Sender<ImportEvent>>,
-    ) -> Answer<api::ImportReport> {
+    ) -> ApiResult<api::ImportReport> {
         let bank = self.jobs.banks.resolve(request.bank.as_deref())?;
         // Runs are kept in the shard that is imported, and each lesson goes to its own.
         let shards = self.jobs.banks.shards(&bank);
@@ -126,7 +126,7 @@ impl Importer {
         check_paths(request)?;
         self.ingest.check_may_write(&bank)?;
         let has_examples = self.ingest.library().has_examples(&bank);
-        let only_tables = is_only_tables(request, options, self.jobs.reflections.has_wide_window(), has_examples)?;
+        let only_tables = is_only_tables(request, options, self.jobs.lesson_writer.has_wide_window(), has_examples)?;
         let format = if only_tables { None } else { request.format.as_deref() };
         let format = format.map(folklore_formats::by_name).transpose();
         let format = format.map_err(|error| ApiError::bad_request(error.to_string()))?;
@@ -142,7 +142,7 @@ impl Importer {
         let ingest = if options.uploaded.is_some() { self.ingest.without_personal() } else { self.ingest.clone() };
         let cases = self
             .jobs
-            .reflections
+            .lesson_writer
             .has_wide_window()
             .then(|| ImportedCases::new(&self.jobs, &ingest, &log, bank, plan.clone(), request.dry_run, options));
         let conversations =
@@ -203,7 +203,7 @@ impl Importer {
     }
 
     /// Imports runs that no peer may list or fetch.
-    pub fn import_private(&self, request: &api::PrivateImportRequest) -> Answer<api::ImportReport> {
+    pub fn import_private(&self, request: &api::PrivateImportRequest) -> ApiResult<api::ImportReport> {
         let options = ImportOptions { private: true, tags: request.tags.clone(), ..Default::default() };
         self.import(&request.to_import(), &options, None)
     }
@@ -224,7 +224,7 @@ impl Importer {
         &self,
         backend: &mut Backend,
         request: &api::ImportRequest,
-    ) -> Answer<(Option<api::ImportBound>, Option<OpenImport>)> {
+    ) -> ApiResult<(Option<api::ImportBound>, Option<OpenImport>)> {
         let calls = request.max_calls;
         let tokens = request.max_tokens;
         if calls.is_none() && tokens.is_none() {
@@ -270,7 +270,7 @@ fn is_only_tables(
     options: &ImportOptions,
     keeps_cases: bool,
     has_examples: bool,
-) -> Answer<bool> {
+) -> ApiResult<bool> {
     let names_columns = !options.cases.mapping().is_empty();
     let format = request.format.as_deref();
     let has_runs = format.map_or(request.outcomes.is_some(), |name| name != folklore_formats::table::NAME);
@@ -293,7 +293,7 @@ fn is_only_tables(
     Ok(!has_runs && (names_columns || format.is_some() || project_wants_tables))
 }
 
-fn check_paths(request: &api::ImportRequest) -> Answer<()> {
+fn check_paths(request: &api::ImportRequest) -> ApiResult<()> {
     let [first, others @ ..] = &request.paths[..] else {
         return Err(ApiError::bad_request("name at least one file or directory"));
     };
@@ -338,7 +338,7 @@ struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    fn read_paths(&mut self, paths: &[PathBuf], bulk: &mut Bulk<'_>) -> Answer<()> {
+    fn read_paths(&mut self, paths: &[PathBuf], bulk: &mut Bulk<'_>) -> ApiResult<()> {
         let entries = folklore_formats::expand_with_notes(paths, &mut self.notes);
         let size = |path: &Path| fs::metadata(path).map_or(0, |metadata| metadata.len());
         self.total_bytes = entries.iter().map(|entry| size(&entry.path)).sum();
@@ -409,7 +409,7 @@ impl Reader<'_> {
     }
 
     /// Returns the parse error that ended the file early, if any. Items before it are imported.
-    fn read_file(&mut self, path: &Path, bulk: &mut Bulk<'_>, file: &mut ImportedFile) -> Answer<Option<FileError>> {
+    fn read_file(&mut self, path: &Path, bulk: &mut Bulk<'_>, file: &mut ImportedFile) -> ApiResult<Option<FileError>> {
         let read = self.read;
         let mut flushed = Ok(());
         let mut reported = 0;
@@ -557,7 +557,7 @@ impl Reader<'_> {
     }
 
     /// Commits everything read so far.
-    fn flush(&mut self, bulk: &mut Bulk<'_>, file: &mut ImportedFile) -> Answer<()> {
+    fn flush(&mut self, bulk: &mut Bulk<'_>, file: &mut ImportedFile) -> ApiResult<()> {
         self.flush_with(bulk, file, Bulk::stage_lessons)
     }
 
@@ -567,7 +567,7 @@ impl Reader<'_> {
         bulk: &mut Bulk<'b>,
         file: &mut ImportedFile,
         stage: fn(&mut Bulk<'b>) -> Vec<Rejected>,
-    ) -> Answer<()> {
+    ) -> ApiResult<()> {
         self.flush_withheld(file)?;
         skip_items(file, stage(bulk));
         let report = bulk.flush().map_err(|error| match error {

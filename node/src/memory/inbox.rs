@@ -6,7 +6,7 @@ use folklore_fixes::{Analysis, corrections, step::Step};
 
 use super::runs::to_detail;
 use crate::{
-    api::{self, Answer, ApiError, OtherBanks, RunSummary, TimeMs},
+    api::{self, ApiError, ApiResult, OtherBanks, RunSummary, TimeMs},
     banks::service::Banks,
     conversations::Conversations,
     learning::{
@@ -27,7 +27,7 @@ pub(crate) struct Inbox {
 
 impl Inbox {
     /// One episode for each error without a lesson, most frequent first, and then the user's statements.
-    pub fn list(&self, conversations: &Conversations, request: &api::EpisodesRequest) -> Answer<api::EpisodeList> {
+    pub fn list(&self, conversations: &Conversations, request: &api::EpisodesRequest) -> ApiResult<api::EpisodeList> {
         let banks = self.banks.within(self.banks.search_filter(request.bank.as_deref())?);
         let mut statements = self.episodes.all()?;
         statements.retain(|it| it.error.is_none() && it.state == State::Open && !is_learned_by_rules(it));
@@ -53,7 +53,7 @@ impl Inbox {
     }
 
     /// Teaches a person's lesson for an episode, or without one dismisses it.
-    pub fn close(&self, request: &api::CloseEpisodeRequest) -> Answer<api::ClosedEpisode> {
+    pub fn close(&self, request: &api::CloseEpisodeRequest) -> ApiResult<api::ClosedEpisode> {
         let episode = self.episodes.find(&request.id)?;
         if self.banks.all().iter().all(|bank| bank.id != episode.bank) {
             return Err(unknown_episode(&request.id));
@@ -92,7 +92,7 @@ pub(super) fn live_runs(
     banks: &Banks,
     conversations: &Conversations,
     is_wanted: impl Fn(&str) -> bool,
-) -> Answer<Vec<RunSummary>> {
+) -> ApiResult<Vec<RunSummary>> {
     let stored = banks.view.runs(&banks.store).into_iter().map(super::runs::to_summary);
     Ok(stored
         .chain(conversations.listing.list(banks.view.bank, |id, _| is_wanted(id))?.into_iter().map(|(_, run)| run))

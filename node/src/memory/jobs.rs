@@ -12,14 +12,14 @@ use folklore_store::{
 };
 
 use crate::{
-    api::{self, Answer, ApiError, MIN_ID_PREFIX},
+    api::{self, ApiError, ApiResult, MIN_ID_PREFIX},
     banks::{blocking::BlockingPool, remote_runs::RemoteRuns, service::Banks},
     learning::{
         episodes::Episodes,
         ingest::{Backend, Ingest},
         teaching::Teacher,
         worker::{Induction, Plan, Subject, Work},
-        writer::Reflections,
+        writer::LessonWriter,
     },
     privacy::sanitize::brief,
 };
@@ -29,7 +29,7 @@ pub(crate) struct Jobs {
     pub(super) induction: Arc<Induction>,
     pub(super) episodes: Episodes,
     pub(super) teacher: Teacher,
-    pub(super) reflections: Reflections,
+    pub(super) lesson_writer: LessonWriter,
     pub(super) banks: Arc<Banks>,
     pub(super) remote: Arc<RemoteRuns>,
     pub(super) pool: BlockingPool,
@@ -81,8 +81,8 @@ impl Jobs {
         let induction = &self.induction;
         api::ModelLoad {
             dropped_jobs: induction.dropped_jobs(),
-            overflow_corrections: self.reflections.queue.overflow_count(),
-            held_tasks: self.reflections.intake.held_tasks(),
+            overflow_corrections: self.lesson_writer.queue.overflow_count(),
+            held_tasks: self.lesson_writer.intake.held_tasks(),
             screening_paused: induction.screening_pause(),
             verdicts_paused: induction.verdict_pause(),
             small_context: induction.small_context(),
@@ -115,7 +115,7 @@ impl Jobs {
     }
 
     /// Resolves a job id prefix, or `all` for every failed or held job.
-    fn resolve(&self, text: &str) -> Answer<Vec<JobId>> {
+    fn resolve(&self, text: &str) -> ApiResult<Vec<JobId>> {
         let jobs = self.induction.jobs.list();
         if text == "all" {
             let held = self.induction.held_imports();
@@ -137,9 +137,9 @@ impl Jobs {
         }
     }
 
-    pub fn retry(&self, request: &api::JobRequest) -> Answer<api::JobResponse> {
+    pub fn retry(&self, request: &api::JobRequest) -> ApiResult<api::JobResponse> {
         if request.id == api::HELD_TASKS {
-            return self.reflections.intake.release_all().map(|()| api::JobResponse::default());
+            return self.lesson_writer.intake.release_all().map(|()| api::JobResponse::default());
         }
         let mut ids = self.resolve(&request.id)?;
         let held = self.induction.held_imports();
@@ -156,27 +156,27 @@ impl Jobs {
     }
 
     /// Requeues one held job outside its import's budget. This changes the job's id.
-    fn release(&self, id: &mut JobId, held: &[u64]) -> Answer<()> {
+    fn release(&self, id: &mut JobId, held: &[u64]) -> ApiResult<()> {
         let jobs = &self.induction.jobs;
         let found = jobs.list().into_iter().find(|(job, _)| job.id() == *id && is_held(job, held));
         let Some((job, _)) = found else { return Ok(()) };
         let Ok(work) = self.induction.work_of(&job) else { return Ok(()) };
         let free = Work { import: None, ..work };
         let bytes = Work::subject(&job.work).map_or_else(|| free.to_bytes(), |subject| free.to_bytes_about(&subject));
-        self.reflections.queue.queue_jobs(free.bank, vec![bytes.clone()], Vec::new())?;
+        self.lesson_writer.queue.queue_jobs(free.bank, vec![bytes.clone()], Vec::new())?;
         jobs.drop_job(id)?;
         *id = JobId::of(&bytes);
         Ok(())
     }
 
-    pub fn remove(&self, request: &api::JobRequest) -> Answer<api::JobResponse> {
+    pub fn remove(&self, request: &api::JobRequest) -> ApiResult<api::JobResponse> {
         let ids = self.resolve(&request.id)?;
         for id in &ids {
             if !self.induction.jobs.drop_job(id)? {
                 return Err(ApiError::failed(format!("job {id} cannot be dropped while it is being committed")));
             }
         }
-        self.reflections.sweep()?;
+        self.lesson_writer.sweep()?;
         Ok(api::JobResponse { jobs: ids.iter().map(ToString::to_string).collect() })
     }
 }

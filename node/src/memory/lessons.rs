@@ -29,21 +29,21 @@ use folklore_protocol::{
     BankId, Claim, LessonDraft, LessonId, LessonKind, MAX_REASON_BYTES, RunDigest, canonical::Lines,
 };
 use folklore_store::{
-    catalogue::{FindError, Listed, Wish},
+    catalogue::{FindError, Listed, QueryOptions},
     storage::bank::BankInfo,
 };
 
 pub(super) use self::timeline::TimelineCache;
 use self::trail::RunLookup;
 use crate::{
-    api::{self, Answer, ApiError, ForBank, InBank, MIN_ID_PREFIX},
+    api::{self, ApiError, ApiResult, ForBank, InBank, MIN_ID_PREFIX},
     banks::{
         archive,
         service::Banks,
         views::{to_author, to_claim, to_standing, to_summary, to_view},
     },
     config::home::files::{self, Eraser},
-    learning::{episodes::Episodes, ingest::Ingest, teaching::Teacher, writer::Reflections},
+    learning::{episodes::Episodes, ingest::Ingest, teaching::Teacher, writer::LessonWriter},
     privacy::sanitize::{Redactions, redacted},
     recall::{authorship, review::Review, rules::evidence_in},
     sharing::mailbox::Mailboxes,
@@ -59,14 +59,14 @@ pub(crate) struct Lessons {
     pub(super) banks: Arc<Banks>,
     pub(super) episodes: Episodes,
     pub(super) teacher: Teacher,
-    pub(super) reflections: Reflections,
+    pub(super) lesson_writer: LessonWriter,
     pub(super) review: Arc<Review>,
     pub(super) mailboxes: Arc<Mailboxes>,
     pub(super) timelines: Arc<TimelineCache>,
 }
 
 impl Lessons {
-    pub fn resolve(&self, text: &str) -> Answer<LessonId> {
+    pub fn resolve(&self, text: &str) -> ApiResult<LessonId> {
         if text.len() < MIN_ID_PREFIX {
             return Err(ApiError::bad_request(format!(
                 "'{text}' is too short for a lesson id: give at least {MIN_ID_PREFIX} characters of it"
@@ -86,8 +86,8 @@ impl Lessons {
     }
 
     /// Resolves a prefix that is ambiguous among all banks within the caller's.
-    fn resolve_in_view(&self, prefix: &str) -> Answer<LessonId> {
-        let options = Wish { bank: self.banks.catalogue_filter(None)?, ..Wish::default() };
+    fn resolve_in_view(&self, prefix: &str) -> ApiResult<LessonId> {
+        let options = QueryOptions { bank: self.banks.catalogue_filter(None)?, ..QueryOptions::default() };
         let mut found = Vec::new();
         for offset in (0..).step_by(api::MAX_LIST_LIMIT) {
             let (page, total) = self.banks.catalogue.list(&options, offset, api::MAX_LIST_LIMIT)?;
@@ -103,7 +103,7 @@ impl Lessons {
         }
     }
 
-    pub fn rate(&self, ForBank { request, bank }: ForBank<api::RateRequest>) -> Answer<NewStanding> {
+    pub fn rate(&self, ForBank { request, bank }: ForBank<api::RateRequest>) -> ApiResult<NewStanding> {
         let id = self.resolve(&request.id)?;
         let run = request.run.as_deref().map(parse_run_digest).transpose()?;
         let bank = self.banks.of_lesson(&id, bank.as_deref())?;
@@ -118,14 +118,14 @@ impl Lessons {
     }
 
     /// This node's latest claim among a lesson's last [`RECENT_CLAIMS`].
-    fn last_own_claim(&self, bank: &BankId, id: &LessonId) -> Answer<Option<Claim>> {
+    fn last_own_claim(&self, bank: &BankId, id: &LessonId) -> ApiResult<Option<Claim>> {
         let (_, total) = self.banks.catalogue.claims_page(bank, id, 0, 0)?;
         let (records, _) =
             self.banks.catalogue.claims_page(bank, id, total.saturating_sub(RECENT_CLAIMS), RECENT_CLAIMS)?;
         Ok(records.iter().rfind(|record| record.author() == self.banks.me).map(|record| record.claim().clone()))
     }
 
-    pub fn withdraw(&self, ForBank { request, bank }: ForBank<api::WithdrawRequest>) -> Answer<NewStanding> {
+    pub fn withdraw(&self, ForBank { request, bank }: ForBank<api::WithdrawRequest>) -> ApiResult<NewStanding> {
         let id = self.resolve(&request.id)?;
         let bank = self.banks.of_lesson(&id, bank.as_deref())?;
         let (_, _, standing) =
@@ -157,18 +157,18 @@ impl Lessons {
     }
 
     /// Lets a correction that has just been approved replace the lessons that its author named.
-    pub fn replace_proposed(&self, id: &str) -> Answer<()> {
+    pub fn replace_proposed(&self, id: &str) -> ApiResult<()> {
         id.parse().map_or(Ok(()), |id| self.teacher.replace_proposed(&id))?;
         self.update_lesson_files()
     }
 
-    pub fn dispute(&self, request: api::DisputeRequest) -> Answer<NewStanding> {
+    pub fn dispute(&self, request: api::DisputeRequest) -> ApiResult<NewStanding> {
         let id = self.resolve(&request.id)?;
         let bank = self.banks.of_lesson(&id, request.bank.as_deref())?;
         self.claim_with_reason(id, &bank, request.reason, |reason| Claim::Disputed { lesson_id: id, reason })
     }
 
-    pub fn endorse(&self, request: &api::EndorseRequest) -> Answer<NewStanding> {
+    pub fn endorse(&self, request: &api::EndorseRequest) -> ApiResult<NewStanding> {
         let id = self.resolve(&request.id)?;
         let bank = self.banks.of_lesson(&id, request.bank.as_deref())?;
         self.ingest.claim(&bank.id, vec![Claim::Endorsed { lesson_id: id }])?;
@@ -181,7 +181,7 @@ impl Lessons {
         bank: &BankInfo,
         reason: Option<String>,
         claim: impl FnOnce(String) -> Claim,
-    ) -> Answer<NewStanding> {
+    ) -> ApiResult<NewStanding> {
         let (reason, redactions) = checked_reason(reason)?;
         let claim = claim(reason);
         check_not_erasure(&claim)?;
@@ -195,7 +195,7 @@ impl Lessons {
         Ok(standing)
     }
 
-    pub fn forget(&self, request: &api::ForgetRequest) -> Answer<api::ForgetResponse> {
+    pub fn forget(&self, request: &api::ForgetRequest) -> ApiResult<api::ForgetResponse> {
         if request.everywhere {
             return self.forget_everywhere(&request.id);
         }
@@ -216,7 +216,7 @@ impl Lessons {
     }
 
     /// Erases a lesson and its `copies` in one compaction. Their records stay, so the bank still converges with peers.
-    fn forget_with(&self, id: LessonId, copies: &[LessonId]) -> Answer<api::ForgetResponse> {
+    fn forget_with(&self, id: LessonId, copies: &[LessonId]) -> ApiResult<api::ForgetResponse> {
         let ids = [copies, &[id]].concat();
         let again = self.banks.store.is_forgotten(&id);
         let was_cached = self.banks.catalogue.lesson(&id).is_ok_and(|lesson| lesson.is_some());
@@ -225,7 +225,7 @@ impl Lessons {
     }
 
     /// Returns whether the store had any of the texts, and a warning for each place where one may remain.
-    fn erase_texts(&self, ids: &[LessonId]) -> Answer<(bool, Vec<String>)> {
+    fn erase_texts(&self, ids: &[LessonId]) -> ApiResult<(bool, Vec<String>)> {
         let mut was_stored = false;
         let mut left = Vec::new();
         for eraser in files::erasers() {
@@ -240,7 +240,7 @@ impl Lessons {
                 // The caller has the conversations, and sweeps their receipts.
                 Eraser::Conversations => {}
                 // These hold the text of runs, or of lessons that were never stored.
-                Eraser::ErrorLines | Eraser::Episodes | Eraser::Reflections | Eraser::WaitingLessons => {}
+                Eraser::ErrorLines | Eraser::Episodes | Eraser::LessonWriter | Eraser::WaitingLessons => {}
             }
         }
         left.extend(self.remaining_versions(ids)?);
@@ -248,7 +248,7 @@ impl Lessons {
     }
 
     /// Returns whether the database had any of them.
-    fn erase_bodies(&self, ids: &[LessonId], left: &mut Vec<String>) -> Answer<bool> {
+    fn erase_bodies(&self, ids: &[LessonId], left: &mut Vec<String>) -> ApiResult<bool> {
         let forgotten = self.banks.store.forget(ids)?;
         if let Some(error) = forgotten.not_rewritten {
             left.push(format!("the text stays in the database file until the next compaction: {error}"));
@@ -260,7 +260,7 @@ impl Lessons {
         Ok(forgotten.erased > 0)
     }
 
-    fn standing_of(&self, id: LessonId, bank: &BankInfo) -> Answer<NewStanding> {
+    fn standing_of(&self, id: LessonId, bank: &BankInfo) -> ApiResult<NewStanding> {
         let (_, state, standing) = self
             .banks
             .catalogue
@@ -271,7 +271,7 @@ impl Lessons {
         Ok(InBank { response, bank: Some(bank.into()) })
     }
 
-    pub fn show(&self, request: api::ShowRequest, runs: Option<RunLookup<'_>>) -> Answer<api::ShowResponse> {
+    pub fn show(&self, request: api::ShowRequest, runs: Option<RunLookup<'_>>) -> ApiResult<api::ShowResponse> {
         let shown = self.read(&request)?;
         let id = self.resolve(&shown.lesson.id)?;
         let bank = self.banks.resolve(Some(&shown.bank))?;
@@ -298,7 +298,7 @@ impl Lessons {
         Ok(api::ShowResponse { members, reports, held, replaced_by, why, anchors, trail, ..shown })
     }
 
-    fn anchors_by_project(&self, id: &LessonId, bank: &BankInfo) -> Answer<BTreeMap<String, Vec<String>>> {
+    fn anchors_by_project(&self, id: &LessonId, bank: &BankInfo) -> ApiResult<BTreeMap<String, Vec<String>>> {
         let catalogue = &self.banks.catalogue;
         let mut anchors = BTreeMap::new();
         if let Some(lesson) = catalogue.lesson(id)?
@@ -315,7 +315,7 @@ impl Lessons {
     }
 
     /// A lesson and one page of its claims.
-    fn read(&self, request: &api::ShowRequest) -> Answer<api::ShowResponse> {
+    fn read(&self, request: &api::ShowRequest) -> ApiResult<api::ShowResponse> {
         if request.limit > api::MAX_CLAIMS_LIMIT {
             return Err(ApiError::bad_request(format!("limit is 0 to {}", api::MAX_CLAIMS_LIMIT)));
         }
@@ -365,7 +365,7 @@ impl Lessons {
     }
 
     /// Fails if the lesson is quarantined, erased or forgotten.
-    fn check_readable(&self, id: LessonId, bank: &BankInfo) -> Answer<()> {
+    fn check_readable(&self, id: LessonId, bank: &BankInfo) -> ApiResult<()> {
         if let Some(rule) = self.banks.catalogue.kept_back_by(&id) {
             return Err(ApiError::refused(format!(
                 "lesson {id} is quarantined: part of it looks like a secret ({rule}). Its author can withdraw it"
@@ -382,40 +382,40 @@ impl Lessons {
         Ok(())
     }
 
-    pub fn list(&self, request: api::ListRequest) -> Answer<api::ListResponse> {
+    pub fn list(&self, request: api::ListRequest) -> ApiResult<api::ListResponse> {
         self.page(request, |options, offset, limit| Ok(self.banks.catalogue.list(options, offset, limit)?))
     }
 
-    pub fn newest(&self, request: api::ListRequest) -> Answer<api::ListResponse> {
+    pub fn newest(&self, request: api::ListRequest) -> ApiResult<api::ListResponse> {
         self.page(request, |options, offset, limit| Ok(self.banks.catalogue.newest(options, offset, limit)))
     }
 
     fn page(
         &self,
         request: api::ListRequest,
-        read: impl FnOnce(&Wish, usize, usize) -> Answer<(Vec<Listed>, usize)>,
-    ) -> Answer<api::ListResponse> {
+        read: impl FnOnce(&QueryOptions, usize, usize) -> ApiResult<(Vec<Listed>, usize)>,
+    ) -> ApiResult<api::ListResponse> {
         self.teacher.fallbacks().refresh();
         if request.limit == 0 || request.limit > api::MAX_LIST_LIMIT {
             return Err(ApiError::bad_request(format!("limit is 1 to {}", api::MAX_LIST_LIMIT)));
         }
         let bank = self.banks.catalogue_filter(request.bank.as_deref())?;
         let kinds = request.kind.into_iter().collect();
-        let wish = Wish { bank, kinds, domain: request.domain, ..Wish::default() };
-        let (page, total) = read(&wish, request.offset, request.limit)?;
+        let options = QueryOptions { bank, kinds, domain: request.domain, ..QueryOptions::default() };
+        let (page, total) = read(&options, request.offset, request.limit)?;
         let lessons = page.iter().map(to_summary);
         let end = request.offset.saturating_add(request.limit);
         Ok(api::ListResponse { lessons: lessons.collect(), total: total as u64, next: (end < total).then_some(end) })
     }
 }
 
-fn parse_run_digest(text: &str) -> Answer<RunDigest> {
+fn parse_run_digest(text: &str) -> ApiResult<RunDigest> {
     archive::parse_digest(text)
         .ok_or_else(|| ApiError::bad_request(format!("'{text}' is not a run digest: it has 64 hex digits")))
 }
 
 /// Redacts the reason for a claim, and checks its length.
-fn checked_reason(reason: Option<String>) -> Answer<(String, Redactions)> {
+fn checked_reason(reason: Option<String>) -> ApiResult<(String, Redactions)> {
     let mut reason = reason.unwrap_or_default();
     let mut redactions = Redactions::default();
     redactions.sanitize(&mut reason, Lines::Many);
@@ -426,7 +426,7 @@ fn checked_reason(reason: Option<String>) -> Answer<(String, Redactions)> {
     Ok((reason, redactions))
 }
 
-fn check_not_erasure(claim: &Claim) -> Answer<()> {
+fn check_not_erasure(claim: &Claim) -> ApiResult<()> {
     if claim.is_erasure() {
         return Err(ApiError::bad_request("that reason is reserved for 'folklore forget --everywhere'"));
     }

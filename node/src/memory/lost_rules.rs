@@ -16,11 +16,11 @@ use self::losses::LostRule;
 pub(super) use self::{coauthors::allow_copies, losses::Losses};
 use super::lessons::Lessons;
 use crate::{
-    api::{Answer, ErasureReport},
+    api::{ApiResult, ErasureReport},
     banks::shards::Shards,
     learning::{
         ingest::{Ingest, Placement, SourceId},
-        writer::Reflections,
+        writer::LessonWriter,
     },
     privacy::sanitize::is_automatic,
     recall::{
@@ -32,14 +32,18 @@ use crate::{
 };
 
 /// Withdraws those of `lessons` that are rules, as far as that is this node's part. Safe to repeat.
-pub(super) fn withdraw<'l>(ingest: &Ingest, lessons: impl IntoIterator<Item = &'l LessonId>, loss: Loss) -> Answer<()> {
+pub(super) fn withdraw<'l>(
+    ingest: &Ingest,
+    lessons: impl IntoIterator<Item = &'l LessonId>,
+    loss: Loss,
+) -> ApiResult<()> {
     announce(ingest, &rules_among(ingest, lessons)?, loss)
 }
 
 pub(super) fn rules_among<'l>(
     ingest: &Ingest,
     lessons: impl IntoIterator<Item = &'l LessonId>,
-) -> Answer<BTreeSet<LessonId>> {
+) -> ApiResult<BTreeSet<LessonId>> {
     let mut rules = BTreeSet::new();
     for id in lessons {
         if ingest.catalogue().lesson(id)?.is_some_and(|lesson| lesson.tags.has(RULE_TAG)) {
@@ -62,7 +66,7 @@ pub(super) fn count_in_use(ingest: &Ingest, versions: &BTreeSet<LessonId>) -> us
 
 /// Withdraws this node's `rules`. A curator also withdraws the others' that it is about to erase, because its erasure
 /// request alone would look like a person's removal.
-fn announce(ingest: &Ingest, rules: &BTreeSet<LessonId>, loss: Loss) -> Answer<()> {
+fn announce(ingest: &Ingest, rules: &BTreeSet<LessonId>, loss: Loss) -> ApiResult<()> {
     const CLAIMS_PER_COMMIT: usize = 256;
     for bank in ingest.store().banks().iter().filter(|bank| ingest.check_may_write(&bank.id).is_ok()) {
         let erases_all = loss == Loss::Erased && ingest.library().curates(&bank.id);
@@ -82,7 +86,7 @@ fn announce(ingest: &Ingest, rules: &BTreeSet<LessonId>, loss: Loss) -> Answer<(
 }
 
 /// The rules that descend from `lessons`. A person's version ends a line, and `review` asks about it.
-pub(super) fn later_versions(ingest: &Ingest, lessons: &BTreeSet<LessonId>) -> Answer<BTreeSet<LessonId>> {
+pub(super) fn later_versions(ingest: &Ingest, lessons: &BTreeSet<LessonId>) -> ApiResult<BTreeSet<LessonId>> {
     let mut found = BTreeSet::new();
     let mut pending = Vec::from_iter(lessons.iter().copied());
     while let Some(old) = pending.pop() {
@@ -98,7 +102,7 @@ pub(super) fn later_versions(ingest: &Ingest, lessons: &BTreeSet<LessonId>) -> A
 
 /// The lessons that replace `old` by their own authors' word. Any member can name a lesson as the successor of its
 /// own, and must not have it erased that way.
-fn successors(ingest: &Ingest, old: &LessonId) -> Answer<Vec<LessonId>> {
+fn successors(ingest: &Ingest, old: &LessonId) -> ApiResult<Vec<LessonId>> {
     let catalogue = ingest.catalogue();
     let tags = [History::tag(old), proposal_tag(old)];
     let mut found = Vec::from_iter(tags.iter().flat_map(|tag| catalogue.tagged_ids(&[tag])));
@@ -126,7 +130,7 @@ fn teachers(records: &[Record]) -> Vec<AuthorId> {
 }
 
 /// A lesson whose text is gone has no tags to go by.
-fn may_be_rule(ingest: &Ingest, id: &LessonId) -> Answer<bool> {
+fn may_be_rule(ingest: &Ingest, id: &LessonId) -> ApiResult<bool> {
     let is_by_person = |claim: &Claim| matches!(claim, Claim::Taught { evidence, .. } if !is_automatic(evidence));
     for bank in ingest.store().banks() {
         if ingest.catalogue().claims(&bank.id, id)?.iter().any(|record| is_by_person(record.claim())) {
@@ -141,17 +145,17 @@ pub(super) struct LostRules<'a> {
     pub review: &'a Review,
     pub ingest: &'a Ingest,
     pub lessons: &'a Lessons,
-    pub reflections: &'a Reflections,
+    pub lesson_writer: &'a LessonWriter,
 }
 
 impl LostRules<'_> {
     /// Returns the rules that the writer's jobs are about, as the other sites have been told. Safe to repeat.
-    pub fn follow(&self) -> Answer<BTreeSet<LessonId>> {
+    pub fn follow(&self) -> ApiResult<BTreeSet<LessonId>> {
         let all = Losses::of_all_banks(self.review, self.ingest)?;
         if all.is_empty() {
             return Ok(BTreeSet::new());
         }
-        let queued = self.reflections.rules_being_relearned();
+        let queued = self.lesson_writer.rules_being_relearned();
         for losses in &all {
             // The other sites stop counting for this one once it has withdrawn its versions.
             self.publish_count(losses, &queued)?;
@@ -163,17 +167,17 @@ impl LostRules<'_> {
             self.withdraw_copies_for_removed(losses)?;
             self.end_repetitions(losses)?;
         }
-        let queued = self.reflections.rules_being_relearned();
+        let queued = self.lesson_writer.rules_being_relearned();
         all.iter().try_for_each(|losses| self.publish_count(losses, &queued))?;
         Ok(queued)
     }
 
-    fn publish_count(&self, losses: &Losses<'_>, queued: &BTreeSet<LessonId>) -> Answer<()> {
+    fn publish_count(&self, losses: &Losses<'_>, queued: &BTreeSet<LessonId>) -> ApiResult<()> {
         let bank = &losses.bank;
         if bank.is_public() || self.ingest.check_may_write(&bank.id).is_err() {
             return Ok(());
         }
-        let count = losses.pending_here(self.reflections, queued)?;
+        let count = losses.pending_here(self.lesson_writer, queued)?;
         let published = self.review.lineage.read(&self.review.banks)?.relearning().in_bank(&bank.id);
         if published.get(&self.ingest.author()).copied().unwrap_or(0) != count {
             self.ingest.claim(&bank.id, vec![RelearningCounts::claim(count)])?;
@@ -181,7 +185,7 @@ impl LostRules<'_> {
         Ok(())
     }
 
-    fn remove(&self, lost: &BTreeSet<LessonId>, loss: Loss) -> Answer<()> {
+    fn remove(&self, lost: &BTreeSet<LessonId>, loss: Loss) -> ApiResult<()> {
         announce(self.ingest, lost, loss)?;
         let rewrites =
             |it: &Placement| it.replaces.iter().map(|(id, _)| id).chain(&it.merges).any(|id| lost.contains(id));
@@ -195,9 +199,9 @@ impl LostRules<'_> {
         Ok(())
     }
 
-    fn relearn(&self, losses: &Losses<'_>) -> Answer<()> {
+    fn relearn(&self, losses: &Losses<'_>) -> ApiResult<()> {
         let bank = losses.bank.id;
-        let intake = &self.reflections.intake;
+        let intake = &self.lesson_writer.intake;
         self.lessons.teacher.fallbacks().refresh();
         // While its author is away, a rule may still be in use, and the writer would only confirm it.
         let mut gone = Vec::from_iter(&losses.rules);
@@ -232,7 +236,7 @@ impl LostRules<'_> {
 
     /// This site's runs that support a rule's lost versions, and the other failures that its writers have read.
     fn runs_behind(&self, losses: &Losses<'_>, rule: &LostRule) -> BTreeSet<SourceId> {
-        let intake = &self.reflections.intake;
+        let intake = &self.lesson_writer.intake;
         let mut supporters = BTreeSet::new();
         let mut read = BTreeSet::new();
         for id in rule.versions.iter().filter(|id| !intake.was_relearned(id)) {
@@ -254,7 +258,7 @@ impl LostRules<'_> {
     }
 
     /// Teaches a copy of a version, if this node wrote it.
-    fn put_back(&self, losses: &Losses<'_>, id: &LessonId) -> Answer<()> {
+    fn put_back(&self, losses: &Losses<'_>, id: &LessonId) -> ApiResult<()> {
         let catalogue = self.ingest.catalogue();
         let bank = self.ingest.shard_of(&losses.bank.id, id);
         let records = catalogue.claims(&bank, id)?;

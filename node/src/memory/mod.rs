@@ -48,7 +48,7 @@ pub(crate) use self::{
     services::Services,
 };
 use crate::{
-    api::{self, Answer, ApiError, ticket::Ticket},
+    api::{self, ApiError, ApiResult, ticket::Ticket},
     banks::{service::Banks, visibility::View},
     config::home::Home,
     learning::{
@@ -87,7 +87,7 @@ impl Memory {
     }
 
     /// Saves the address book now. After a key rotation, peers cannot reach this node until it has dialled them.
-    pub(crate) async fn save_peers(&self) -> Answer<()> {
+    pub(crate) async fn save_peers(&self) -> ApiResult<()> {
         self.blocking(|s| Ok(s.banks.engine.remember_peers_blocking()??)).await
     }
 
@@ -103,17 +103,17 @@ impl Memory {
     }
 
     /// Adds a bank durably and opens it. Returns false if it already exists. Blocks.
-    pub fn open_bank(&self, info: &BankInfo) -> Answer<bool> {
+    pub fn open_bank(&self, info: &BankInfo) -> ApiResult<bool> {
         self.0.banks.open_bank(info)
     }
 
     /// Joins the bank of a ticket and keeps dialling its addresses. Blocks.
-    pub fn join_ticket(&self, ticket: &Ticket) -> Answer<api::BankJoinResponse> {
+    pub fn join_ticket(&self, ticket: &Ticket) -> ApiResult<api::BankJoinResponse> {
         self.0.joining.join_ticket(ticket)
     }
 
     /// Resolves a bank name, id or id prefix; `None` gives the default bank. Blocks.
-    pub(crate) fn bank(&self, name: Option<&str>) -> Answer<BankInfo> {
+    pub(crate) fn bank(&self, name: Option<&str>) -> ApiResult<BankInfo> {
         self.0.banks.resolve(name)
     }
 
@@ -142,7 +142,7 @@ impl Memory {
     }
 
     /// Recalls without side effects: nothing is counted, recorded in a run or hinted to peers.
-    pub(crate) async fn search(&self, request: api::RecallRequest) -> Answer<api::RecallResponse> {
+    pub(crate) async fn search(&self, request: api::RecallRequest) -> ApiResult<api::RecallResponse> {
         if request.run.is_some() {
             return Err(ApiError::bad_request("a search takes no run: use /v1/recall"));
         }
@@ -152,8 +152,8 @@ impl Memory {
     /// Calls `work` on a blocking thread.
     pub(crate) async fn blocking<T: Send + 'static>(
         &self,
-        work: impl FnOnce(&Services) -> Answer<T> + Send + 'static,
-    ) -> Answer<T> {
+        work: impl FnOnce(&Services) -> ApiResult<T> + Send + 'static,
+    ) -> ApiResult<T> {
         self.0.pool.run(&self.0, work).await
     }
 }
@@ -163,7 +163,8 @@ impl Induction {
     /// Processes the job queue until `stop` is cancelled. Interrupted jobs stay queued.
     pub async fn work(self: Arc<Self>, memory: Memory, stop: CancellationToken) {
         let jobs = &memory.0.jobs;
-        let loader = Loader::new(jobs.reflections.clone(), jobs.banks.clone(), jobs.remote.clone(), jobs.pool.clone());
+        let loader =
+            Loader::new(jobs.lesson_writer.clone(), jobs.banks.clone(), jobs.remote.clone(), jobs.pool.clone());
         worker::run(self, loader, jobs.pool.clone(), stop).await;
     }
 }

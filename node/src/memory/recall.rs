@@ -6,13 +6,13 @@ use std::{collections::BTreeSet, sync::Arc, time::Instant};
 
 use folklore_protocol::{BankId, Lesson, LessonId, Standing, message::MAX_NEAR_BYTES};
 use folklore_store::{
-    catalogue::{Explained, Query, Recalled, RemoteHits, Wish},
+    catalogue::{Explained, Query, QueryOptions, Recalled, RemoteHits},
     storage::runs::log::{Lease, RunInfo},
 };
 
 use self::search::{Filtered, Reader, Search, Withheld};
 use crate::{
-    api::{self, Answer, ApiError},
+    api::{self, ApiError, ApiResult},
     banks::{
         archive::stored_forms,
         blocking::{BlockingPool, wait},
@@ -40,7 +40,7 @@ const ATTEMPTS_DIVERSITY: f32 = 0.5;
 /// A validated request.
 struct Lookup {
     query: Query,
-    options: Wish,
+    options: QueryOptions,
     /// Whether procedures are ranked apart, so that they do not compete with task lessons.
     is_step: bool,
     /// The run that the hits are recorded in.
@@ -61,7 +61,7 @@ pub(crate) struct Recall {
 
 impl Recall {
     /// Serves a `recall` request, and measures its latency.
-    pub async fn answer(self: &Arc<Self>, request: api::RecallRequest) -> Answer<api::RecallResponse> {
+    pub async fn answer(self: &Arc<Self>, request: api::RecallRequest) -> ApiResult<api::RecallResponse> {
         let is_network = request.scope == api::Scope::Network;
         let began = Instant::now();
         let response = self.deliver(request).await?;
@@ -70,7 +70,7 @@ impl Recall {
     }
 
     /// Recalls and updates the usage statistics. A request for explanations comes from a person, and is not counted.
-    pub(super) async fn deliver(self: &Arc<Self>, request: api::RecallRequest) -> Answer<api::RecallResponse> {
+    pub(super) async fn deliver(self: &Arc<Self>, request: api::RecallRequest) -> ApiResult<api::RecallResponse> {
         let response = self.recall(request.clone()).await?;
         if request.explain {
             return Ok(response);
@@ -89,7 +89,7 @@ impl Recall {
         self.pool.run(self, count).await
     }
 
-    pub(super) async fn recall(self: &Arc<Self>, request: api::RecallRequest) -> Answer<api::RecallResponse> {
+    pub(super) async fn recall(self: &Arc<Self>, request: api::RecallRequest) -> ApiResult<api::RecallResponse> {
         let attempts = request.attempts;
         let (plan, lookup) = self.pool.run(self, move |this| this.prepare(request)).await?;
         let responses = plan.ask(&self.banks.engine).await;
@@ -105,14 +105,19 @@ impl Recall {
     }
 
     /// The lessons for a resumed run's task.
-    pub(super) fn for_resume(&self, task: &str, options: Wish, lease: &Lease) -> Answer<api::RecallResponse> {
+    pub(super) fn for_resume(
+        &self,
+        task: &str,
+        options: QueryOptions,
+        lease: &Lease,
+    ) -> ApiResult<api::RecallResponse> {
         let lease = Some(lease.clone());
         let lookup = Lookup { query: Query::new(task), options, is_step: false, lease, reader: Reader::Agent };
         let responses = wait(self.plan(&lookup, api::Scope::Local, None).ask(&self.banks.engine));
         self.rank(lookup, responses)
     }
 
-    fn prepare(&self, mut request: api::RecallRequest) -> Answer<(Plan, Lookup)> {
+    fn prepare(&self, mut request: api::RecallRequest) -> ApiResult<(Plan, Lookup)> {
         if let Some(attempts) = request.attempts {
             // Each attempt gets a different lesson.
             request.k = attempts;
@@ -135,7 +140,7 @@ impl Recall {
         }
         let lease = request.run.as_deref().map(|run| self.banks.lease(run)).transpose()?;
         let is_step = request.step && request.kinds.is_empty();
-        let options = Wish {
+        let options = QueryOptions {
             exclude: lease.as_ref().map(|lease| self.deliveries.delivered(lease)).transpose()?.unwrap_or_default(),
             k: request.k,
             min_score: request.min_score,
@@ -158,7 +163,7 @@ impl Recall {
     }
 
     /// Ranks local and remote candidates together. Caches the remote hits, so that the caller can show and rate them.
-    fn rank(&self, lookup: Lookup, responses: Responses) -> Answer<api::RecallResponse> {
+    fn rank(&self, lookup: Lookup, responses: Responses) -> ApiResult<api::RecallResponse> {
         let Lookup { query, mut options, is_step, lease, reader } = lookup;
         let catalogue = &self.banks.catalogue;
         let query = query.rerank_within(timing::wait(RERANK_EXPLICIT));
@@ -329,7 +334,7 @@ fn to_explanation(explained: &Explained) -> api::HitExplanation {
     }
 }
 
-fn validate(request: &api::RecallRequest) -> Answer<()> {
+fn validate(request: &api::RecallRequest) -> ApiResult<()> {
     if request.k == 0 || request.k > api::MAX_K {
         return Err(ApiError::bad_request(format!("k is 1 to {}", api::MAX_K)));
     }

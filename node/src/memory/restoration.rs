@@ -20,16 +20,16 @@ pub(super) use self::overruled::overrule_rewrites;
 use self::{grades::Rollback, plan::Planner, records::Change};
 use super::Services;
 use crate::{
-    api::{self, Answer, ApiError, ErrorCode, TimeMs},
+    api::{self, ApiError, ApiResult, ErrorCode, TimeMs},
     banks::engine::local_bank,
     recall::{redacted, rules::RULE_TAG},
     workspace::project,
 };
 
 /// Each bank or shard gets one commit, so an interruption leaves it unchanged or wholly restored.
-pub(crate) fn restore(services: &Services, request: &api::RestoreRequest) -> Answer<api::RestoreResponse> {
-    let Services { ingest, lessons, reflections, teacher, .. } = services;
-    let _paused = request.confirm.is_some().then(|| reflections.pause());
+pub(crate) fn restore(services: &Services, request: &api::RestoreRequest) -> ApiResult<api::RestoreResponse> {
+    let Services { ingest, lessons, lesson_writer, teacher, .. } = services;
+    let _paused = request.confirm.is_some().then(|| lesson_writer.pause());
     teacher.fallbacks().refresh();
     let (bank, steps) = steps_for(services, request)?;
     if bank.is_public() || ingest.catalogue().query_only(&bank.id).is_some() {
@@ -46,7 +46,7 @@ pub(crate) fn restore(services: &Services, request: &api::RestoreRequest) -> Ans
         return Err(ApiError::not_found(warnings.join("; ")));
     }
     changes.iter().try_for_each(|change| change.check_allowed(services))?;
-    let described = changes.iter().map(|change| describe(services, change)).collect::<Answer<Vec<_>>>()?;
+    let described = changes.iter().map(|change| describe(services, change)).collect::<ApiResult<Vec<_>>>()?;
     let now_ms = ingest.now_ms();
     let rollback = match request.project.as_deref().zip(request.at) {
         Some((name, at)) => Rollback::plan(services, &bank, &project_tags(services, name), at.0, now_ms)?,
@@ -76,7 +76,7 @@ pub(crate) fn restore(services: &Services, request: &api::RestoreRequest) -> Ans
     Ok(api::RestoreResponse { plan, applied, bank, changes: described, grades, grades_stay, warnings, undo_at })
 }
 
-fn steps_for(services: &Services, request: &api::RestoreRequest) -> Answer<(BankInfo, Vec<plan::Step>)> {
+fn steps_for(services: &Services, request: &api::RestoreRequest) -> ApiResult<(BankInfo, Vec<plan::Step>)> {
     let Services { banks, lessons, ingest, .. } = services;
     match (&request.id, &request.project, request.at) {
         (Some(id), None, None) => {
@@ -127,7 +127,7 @@ fn project_tags(services: &Services, name: &str) -> Vec<Option<String>> {
 }
 
 /// All stored versions, in any bank. Examples follow their grades, and are left out.
-fn lessons_of_project(services: &Services, name: &str) -> Answer<Vec<LessonId>> {
+fn lessons_of_project(services: &Services, name: &str) -> ApiResult<Vec<LessonId>> {
     let catalogue = &services.banks.catalogue;
     let candidates = if name.is_empty() {
         catalogue.tagged_ids(&[RULE_TAG])
@@ -144,7 +144,7 @@ fn lessons_of_project(services: &Services, name: &str) -> Answer<Vec<LessonId>> 
     Ok(ids)
 }
 
-fn describe(services: &Services, change: &Change) -> Answer<api::RestoreChange> {
+fn describe(services: &Services, change: &Change) -> ApiResult<api::RestoreChange> {
     let mut ended = Vec::new();
     for id in &change.ended {
         ended.extend(services.banks.catalogue.lesson(id)?);

@@ -17,10 +17,10 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     activity::Pacer,
-    api::{Answer, ApiError, RetentionPolicy, RetentionReport, RetentionRequest},
+    api::{ApiError, ApiResult, RetentionPolicy, RetentionReport, RetentionRequest},
     banks::archive,
     conversations::Conversations,
-    learning::{ingest::Ingest, writer::Reflections},
+    learning::{ingest::Ingest, writer::LessonWriter},
     precedents::CaseId,
 };
 
@@ -79,16 +79,16 @@ struct Candidate {
 pub(crate) struct Retention {
     pub ingest: Ingest,
     pub conversations: Arc<Conversations>,
-    pub reflections: Reflections,
+    pub lesson_writer: LessonWriter,
 }
 
 impl Retention {
-    pub fn configure(&self, request: &RetentionRequest) -> Answer<RetentionReport> {
+    pub fn configure(&self, request: &RetentionRequest) -> ApiResult<RetentionReport> {
         let cases = self.case_report(request)?;
         Ok(RetentionReport { cases, ..self.apply(request)? })
     }
 
-    fn apply(&self, request: &RetentionRequest) -> Answer<RetentionReport> {
+    fn apply(&self, request: &RetentionRequest) -> ApiResult<RetentionReport> {
         match request.set {
             Some(policy) if !request.dry_run => {
                 let store = self.ingest.store();
@@ -147,7 +147,7 @@ impl Retention {
     }
 
     /// Spends the reserve of disk space only on a sweep that needs it and has something to erase.
-    fn sweep_in_background(&self) -> Answer<RetentionReport> {
+    fn sweep_in_background(&self) -> ApiResult<RetentionReport> {
         let swept = self.sweep();
         if swept.is_ok() || self.select(self.policy())?.1.is_empty() {
             return swept;
@@ -155,7 +155,7 @@ impl Retention {
         self.ingest.store().with_reserve(|| self.sweep())
     }
 
-    fn sweep(&self) -> Answer<RetentionReport> {
+    fn sweep(&self) -> ApiResult<RetentionReport> {
         let store = self.ingest.store();
         let mut timeline: Timeline = load(store, TIMELINE);
         if let Some(newest) = store.finished_runs().pop().filter(|run| timeline.stored_by(run.position).is_none()) {
@@ -168,7 +168,7 @@ impl Retention {
             match location {
                 Location::Store(digest) => digests.push(digest),
                 Location::Journal(id) => self.conversations.learner.delete_run(&id)?,
-                Location::Rows(path, _) => rows.extend(self.reflections.expire_rows(&path)?),
+                Location::Rows(path, _) => rows.extend(self.lesson_writer.expire_rows(&path)?),
             }
         }
         if self.binds_cases() {
@@ -183,7 +183,7 @@ impl Retention {
     }
 
     /// Finds the runs beyond the limits of `policy`. The newest have the first claim on space.
-    fn select(&self, policy: RetentionPolicy) -> Answer<(RetentionReport, Vec<Location>)> {
+    fn select(&self, policy: RetentionPolicy) -> ApiResult<(RetentionReport, Vec<Location>)> {
         let (mut report, mut expired) = (RetentionReport { policy, ..Default::default() }, Vec::new());
         for Candidate { location, age, bytes } in self.newest_first()? {
             let runs = if let Location::Rows(_, rows) = location { rows } else { 1 };
@@ -199,7 +199,7 @@ impl Retention {
         Ok((report, expired))
     }
 
-    fn newest_first(&self) -> Answer<Vec<Candidate>> {
+    fn newest_first(&self) -> ApiResult<Vec<Candidate>> {
         let (store, now_ms) = (self.ingest.store(), self.ingest.now_ms());
         let timeline: Timeline = load(store, TIMELINE);
         let (mut runs, mut stored_ms) = (Vec::new(), now_ms);
@@ -213,7 +213,7 @@ impl Retention {
             runs.push(Candidate { location: Location::Journal(file.id), age: file.idle, bytes: file.bytes });
         }
         // Of one table, the files with the later rows come first.
-        for file in self.reflections.row_files().into_iter().rev() {
+        for file in self.lesson_writer.row_files().into_iter().rev() {
             let age = Duration::from_millis(now_ms.saturating_sub(file.arrived_ms));
             runs.push(Candidate { location: Location::Rows(file.path, file.rows), age, bytes: file.bytes });
         }
@@ -227,7 +227,7 @@ fn load<T: DeserializeOwned + Default>(store: &Store, name: &str) -> T {
     store.setting(name).and_then(|bytes| serde_json::from_slice(&bytes).ok()).unwrap_or_default()
 }
 
-fn save(store: &Store, name: &str, value: &impl Serialize) -> Answer<()> {
+fn save(store: &Store, name: &str, value: &impl Serialize) -> ApiResult<()> {
     let bytes = serde_json::to_vec(value).map_err(|error| ApiError::failed(error.to_string()))?;
     Ok(store.set_setting(name, &bytes)?)
 }

@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 use super::{Memory, Services, lost_rules::LostRules, restoration::overrule_rewrites};
 use crate::{
     activity::Pacer,
-    api::Answer,
+    api::ApiResult,
     banks::blocking::wait,
     learning::writer::Merges,
     recall::rules::{RULE_TAG, copy_tag},
@@ -41,7 +41,7 @@ impl Memory {
     /// Runs until `stop` is cancelled.
     pub(crate) async fn maintain_rules(self, stop: CancellationToken) {
         let upkeep = Arc::new(Mutex::new(Upkeep {
-            merges: Merges::new(self.0.reflections.clone()),
+            merges: Merges::new(self.0.lesson_writer.clone()),
             settled: None,
             scanned: None,
             relearning: BTreeSet::new(),
@@ -65,8 +65,8 @@ impl Upkeep {
 
     fn round(
         &mut self,
-        services @ Services { review, ingest, lessons, reflections, banks, teacher, .. }: &Services,
-    ) -> Answer<()> {
+        services @ Services { review, ingest, lessons, lesson_writer, banks, teacher, .. }: &Services,
+    ) -> ApiResult<()> {
         for id in teacher.fallbacks().cleared_proposals() {
             teacher.replace_proposed(&id)?;
         }
@@ -76,13 +76,13 @@ impl Upkeep {
             self.settled = revision;
         }
         let rules = banks.catalogue.tagged_ids(&[RULE_TAG]);
-        let has_evidence = reflections.has_wide_window() && reflections.intake.has_evidence();
+        let has_evidence = lesson_writer.has_wide_window() && lesson_writer.intake.has_evidence();
         let has_copies = banks.catalogue.has_tagged(&[&copy_tag(1)]);
-        let has_past = has_evidence || has_copies || reflections.intake.has_had_loss();
+        let has_past = has_evidence || has_copies || lesson_writer.intake.has_had_loss();
         if rules.is_empty() && !has_past && self.scanned.is_none() {
             return Ok(());
         }
-        if !self.relearning.is_empty() && self.relearning != reflections.rules_being_relearned() {
+        if !self.relearning.is_empty() && self.relearning != lesson_writer.rules_being_relearned() {
             self.scanned = None;
         }
         let state = (rules, review.lineage.read(banks)?.revision());
@@ -93,11 +93,11 @@ impl Upkeep {
         {
             self.scanned = Some((state, Instant::now()));
             // An erasure on this node must first have announced all of its rules.
-            drop(reflections.pause());
-            reflections.follow_restorations()?;
-            self.relearning = LostRules { review, ingest, lessons, reflections }.follow()?;
+            drop(lesson_writer.pause());
+            lesson_writer.follow_restorations()?;
+            self.relearning = LostRules { review, ingest, lessons, lesson_writer }.follow()?;
             overrule_rewrites(services)?;
-            if reflections.has_wide_window() && reflections.correction_plan().is_some() {
+            if lesson_writer.has_wide_window() && lesson_writer.correction_plan().is_some() {
                 self.merges.scan()?;
             }
         }

@@ -4,7 +4,7 @@ use folklore_protocol::RunDigest;
 
 use super::jobs::Jobs;
 use crate::{
-    api::Answer,
+    api::ApiResult,
     banks::archive,
     config::home::files::{self, Eraser},
     learning::ingest::SourceId,
@@ -27,8 +27,8 @@ pub(super) struct RunErasure {
 
 impl RunErasure {
     /// Safe to repeat. Returns a warning for each place where text may remain.
-    pub fn apply(&self, jobs: &Jobs) -> Answer<Vec<String>> {
-        let Jobs { ingest, episodes, reflections, banks, .. } = jobs;
+    pub fn apply(&self, jobs: &Jobs) -> ApiResult<Vec<String>> {
+        let Jobs { ingest, episodes, lesson_writer, banks, .. } = jobs;
         let Self { runs, conversations, cause } = self;
         let mut left = Vec::new();
         for eraser in files::erasers() {
@@ -39,10 +39,10 @@ impl RunErasure {
                     left.extend(ingest.usage().erase_runs(&banks.home, stored.map(|(run, _)| run)));
                 }
                 (Eraser::Episodes, _) => conversations.iter().try_for_each(|name| episodes.erase_conversation(name))?,
-                (Eraser::Reflections, Cause::Undone { .. }) => reflections.erase_finished(runs)?,
-                (Eraser::Reflections, Cause::Dropped) => {
-                    reflections.erase_finished(runs)?;
-                    conversations.iter().try_for_each(|name| reflections.erase_conversation(name))?;
+                (Eraser::LessonWriter, Cause::Undone { .. }) => lesson_writer.erase_finished(runs)?,
+                (Eraser::LessonWriter, Cause::Dropped) => {
+                    lesson_writer.erase_finished(runs)?;
+                    conversations.iter().try_for_each(|name| lesson_writer.erase_conversation(name))?;
                 }
                 (Eraser::WaitingLessons | Eraser::Database, _) if runs.is_empty() => {}
                 (Eraser::WaitingLessons, _) => {

@@ -3,7 +3,7 @@
 use folklore_store::storage::runs::log::{RunId, RunInfo};
 
 use crate::{
-    api::{Answer, RunSummary},
+    api::{ApiResult, RunSummary},
     banks::{
         grade_questions::{NameHash, RunQuery},
         service::Banks,
@@ -30,7 +30,7 @@ pub(super) fn resolve(
     conversations: &Conversations,
     query: &RunQuery,
     is_visible: impl Fn(&Origin) -> bool,
-) -> Answer<NamedRuns> {
+) -> ApiResult<NamedRuns> {
     let conversation =
         conversations.find_named(query, |origin, bank| is_visible(origin) && banks.view.shows(&banks.store, bank))?;
     let mut recorded = recorded(banks, &query.name);

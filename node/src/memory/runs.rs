@@ -17,7 +17,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use folklore_protocol::{AuthorId, BankId, Lesson, LessonId, Outcome, RunDigest};
 use folklore_store::{
-    catalogue::Wish,
+    catalogue::QueryOptions,
     run::{self, Run, Step, digest_hex},
     storage::runs::{
         log::{Checkpoint, Ending, Lease, MAX_OPEN_RUNS, NewRun, RunError, RunId, RunInfo},
@@ -40,13 +40,13 @@ pub(super) use self::{
 };
 use super::recall::Recall;
 use crate::{
-    api::{self, Answer, ApiError, TimeMs},
+    api::{self, ApiError, ApiResult, TimeMs},
     banks::{archive::run_in_bank, service::Banks, views::to_view},
     config::home::refuse_secret,
     learning::{
         ingest::{Ingest, Report},
         job_plan::{JobPlan, RunFacts, plan_jobs},
-        writer::{CapturedRun, Reflections},
+        writer::{CapturedRun, LessonWriter},
     },
     privacy::sanitize::{OperatorText, Redactions, altered, brief, placeholder, redacted},
     recall::{deliveries::Deliveries, results::TrialRun},
@@ -62,14 +62,14 @@ pub(crate) struct Runs {
     pub(super) failover: Arc<Failover>,
     pub(super) recall: Arc<Recall>,
     pub(super) deliveries: Arc<Deliveries>,
-    pub(super) reflections: Reflections,
+    pub(super) lesson_writer: LessonWriter,
 }
 
 impl Runs {
     /// Begins a run, and notes the agent's system prompt and tools for the lessons of the run's bank.
     ///
     /// With an idempotency `key`, the run's id is derived from the request, so a retry finds the run that it began.
-    pub fn begin(&self, request: api::PromptedBeginRequest, key: Option<&str>) -> Answer<api::BeginResponse> {
+    pub fn begin(&self, request: api::PromptedBeginRequest, key: Option<&str>) -> ApiResult<api::BeginResponse> {
         let api::PromptedBeginRequest { begin, system_prompt, tools } = request;
         let bank = self.banks.resolve(begin.bank.as_deref())?;
         let tools: Vec<String> = tools.into_iter().map(|tool| serde_json::Value::Object(tool).to_string()).collect();
@@ -86,7 +86,7 @@ impl Runs {
         if let Some(text) = operator {
             self.ingest.note_operator(bank.id, &text);
             self.ingest.library().note_listing(&begun.name, &text);
-            self.reflections.note_operator(&begun.name, &text);
+            self.lesson_writer.note_operator(&begun.name, &text);
         }
         Ok(begun)
     }
@@ -97,7 +97,7 @@ impl Runs {
         request: api::BeginRequest,
         key: Option<&str>,
         work: Vec<String>,
-    ) -> Answer<api::BeginResponse> {
+    ) -> ApiResult<api::BeginResponse> {
         let shared = request.bank.is_some();
         let bank = self.banks.resolve(request.bank.as_deref())?;
         self.ingest.check_may_write(&bank.id)?;
@@ -181,14 +181,14 @@ impl Runs {
     }
 
     /// Remembers the credentials that became placeholders in a run's text, because a lesson may repeat one.
-    fn note_credentials(&self, name: &str, given: &str, stored: &str) -> Answer<()> {
+    fn note_credentials(&self, name: &str, given: &str, stored: &str) -> ApiResult<()> {
         if placeholder::occurs_in(stored) {
             self.ingest.values.note_unredacted(name, &run::clean(given))?;
         }
         Ok(())
     }
 
-    pub fn step(&self, request: api::StepRequest) -> Answer<api::StepResponse> {
+    pub fn step(&self, request: api::StepRequest) -> ApiResult<api::StepResponse> {
         let lease = self.banks.lease(&request.run)?;
         // An ended run is rejected by the store below.
         let info = self.banks.store.run_info(&lease.name).ok();
@@ -258,7 +258,7 @@ impl Runs {
         })
     }
 
-    pub fn end(&self, request: api::EndRequest) -> Answer<api::InBank<api::EndResponse>> {
+    pub fn end(&self, request: api::EndRequest) -> ApiResult<api::InBank<api::EndResponse>> {
         self.end_with(&request, &request.outcome.into()).map(|(ended, _)| ended)
     }
 
@@ -267,7 +267,7 @@ impl Runs {
         &self,
         request: &api::EndRequest,
         grade: &api::Grade,
-    ) -> Answer<(api::InBank<api::EndResponse>, JobPlan)> {
+    ) -> ApiResult<(api::InBank<api::EndResponse>, JobPlan)> {
         let label = self.banks.of_run(&request.run).ok().as_ref().map(Into::into);
         let lease = self.banks.lease(&request.run)?;
         let checkpoint = self.banks.store.checkpoint(&lease.name)?;
@@ -309,7 +309,7 @@ impl Runs {
         lease: Lease,
         request: &api::EndRequest,
         grade: &api::Grade,
-    ) -> Answer<(api::EndResponse, JobPlan)> {
+    ) -> ApiResult<(api::EndResponse, JobPlan)> {
         let (bank, state) = (checkpoint.info.bank, checkpoint.info.state);
         let info = self.deliveries.leased_run(&lease)?;
         let measured = self.measure(&checkpoint);
@@ -326,7 +326,7 @@ impl Runs {
         let plan = self.plan(&bank, RunFacts { is_corrected: grade.corrects(), ..self.facts(&bank, &run) });
         let mut report = self.ingest.end_run(&bank, &run, &ending, &plan)?;
         // The run has ended, so a full queue is reported and is no error.
-        let reflections = self.queue_planned_reflection(&plan, &info, &run, grade).unwrap_or_else(|error| {
+        let lesson_writer = self.queue_planned_reflection(&plan, &info, &run, grade).unwrap_or_else(|error| {
             report.no_lesson.push(api::NoLesson { run: run.source.clone(), reason: error.message });
             0
         });
@@ -341,7 +341,7 @@ impl Runs {
             known: false,
             lessons: report.lesson_ids(),
             replaced: report.replaced,
-            queued: report.jobs.len() as u64 + reflections,
+            queued: report.jobs.len() as u64 + lesson_writer,
             no_lesson: report.no_lesson,
             redacted: redactions.report(),
         };
@@ -356,7 +356,7 @@ impl Runs {
         run: &Run,
         grade: &api::Grade,
         response: &mut api::EndResponse,
-    ) -> Answer<JobPlan> {
+    ) -> ApiResult<JobPlan> {
         let is_corrected = grade.corrects();
         let is_regraded = response.outcome != Outcome::Unknown;
         let plan = self.plan(bank, RunFacts { is_corrected, is_regraded, is_late: true, ..self.facts(bank, run) });
@@ -378,7 +378,7 @@ impl Runs {
         name: &str,
         run: &Run,
         grade: &api::Grade,
-    ) -> Answer<u64> {
+    ) -> ApiResult<u64> {
         let digest = run_in_bank(bank, &run.digest());
         let info = self.banks.store.run_info(name).ok();
         let given: Vec<LessonId> = run.injected.iter().filter_map(|id| id.parse().ok()).collect();
@@ -392,7 +392,7 @@ impl Runs {
         // The store no longer has the run's id, so the guess cannot know what a trial withheld from the run.
         let trial = TrialRun { key: RunKey::new(&digest_hex(&digest), bank, &run.agent, ""), given: &given };
         let case = self.uncorrected_case(*bank, run, name, grade);
-        Ok(self.reflections.intake.take(plan, case, Some(&trial))?.jobs)
+        Ok(self.lesson_writer.intake.take(plan, case, Some(&trial))?.jobs)
     }
 
     /// The facts of a run that has been counted.
@@ -405,17 +405,23 @@ impl Runs {
 
     fn plan(&self, bank: &BankId, facts: RunFacts) -> JobPlan {
         let is_under_trials = self.ingest.library().runs_trials(bank);
-        plan_jobs(&RunFacts { is_under_trials, ..facts }, &self.reflections.models())
+        plan_jobs(&RunFacts { is_under_trials, ..facts }, &self.lesson_writer.models())
     }
 
     /// A correction is left to [`Self::queue_correction`].
-    fn queue_planned_reflection(&self, plan: &JobPlan, info: &RunInfo, run: &Run, grade: &api::Grade) -> Answer<u64> {
+    fn queue_planned_reflection(
+        &self,
+        plan: &JobPlan,
+        info: &RunInfo,
+        run: &Run,
+        grade: &api::Grade,
+    ) -> ApiResult<u64> {
         if plan.reflection.is_none() || grade.corrects() || self.ingest.check_may_write(&info.bank).is_err() {
             return Ok(0);
         }
         let mut case = self.uncorrected_case(info.bank, run, &info.name, grade);
         case.input.source.began_ms = info.began_ms;
-        Ok(self.reflections.intake.take(plan, case, Some(&TrialRun::of(info)))?.jobs)
+        Ok(self.lesson_writer.intake.take(plan, case, Some(&TrialRun::of(info)))?.jobs)
     }
 
     fn uncorrected_case(&self, bank: BankId, run: &Run, name: &str, grade: &api::Grade) -> CapturedRun {
@@ -426,7 +432,7 @@ impl Runs {
         case
     }
 
-    pub fn resume(&self, request: &api::ResumeRequest) -> Answer<api::ResumeResponse> {
+    pub fn resume(&self, request: &api::ResumeRequest) -> ApiResult<api::ResumeResponse> {
         if request.k > api::MAX_K {
             return Err(ApiError::bad_request(format!("k is 0 to {}", api::MAX_K)));
         }
@@ -437,7 +443,7 @@ impl Runs {
         };
         let (lease, mut notes) = self.acquire(&wanted)?;
         let Checkpoint { info, steps, uncertain, beyond } = without_state(self.banks.store.checkpoint(&lease.name)?);
-        let options = Wish { k: request.k, bank: Some(info.bank), ..Wish::default() };
+        let options = QueryOptions { k: request.k, bank: Some(info.bank), ..QueryOptions::default() };
         let mut answer = (request.k > 0).then(|| self.recall.for_resume(&info.task, options, &lease)).transpose()?;
         let hits = answer.as_mut().map(api::RecallResponse::take_hits).unwrap_or_default();
         let given = if answer.is_some() { self.earlier_lessons(&lease, &info, &hits)? } else { Vec::new() };
@@ -478,7 +484,7 @@ impl Runs {
     }
 
     /// The latest lessons delivered under earlier leases, if agents still get them and `hits` lacks them.
-    fn earlier_lessons(&self, lease: &Lease, info: &RunInfo, hits: &[api::Hit]) -> Answer<Vec<api::LessonView>> {
+    fn earlier_lessons(&self, lease: &Lease, info: &RunInfo, hits: &[api::Hit]) -> ApiResult<Vec<api::LessonView>> {
         let in_answer: BTreeSet<&str> =
             hits.iter().flat_map(|hit| hit.also.iter().chain([&hit.lesson.id])).map(String::as_str).collect();
         let catalogue = &self.banks.catalogue;
@@ -498,7 +504,7 @@ impl Runs {
     }
 
     /// At the limit on open runs, closes the longest idle one that another branch has replaced.
-    fn make_room(&self) -> Answer<()> {
+    fn make_room(&self) -> ApiResult<()> {
         let open = self.failover.open_runs();
         if open.len() < MAX_OPEN_RUNS {
             return Ok(());
@@ -521,7 +527,7 @@ impl Runs {
     }
 
     /// Takes a lease on the wanted run, wherever it is. Also returns warnings for the agent.
-    fn acquire(&self, wanted: &Wanted<'_>) -> Answer<(Lease, Vec<String>)> {
+    fn acquire(&self, wanted: &Wanted<'_>) -> ApiResult<(Lease, Vec<String>)> {
         if let Some(run) = unshared_run(&self.banks, wanted)? {
             return Ok((self.banks.store.take_lease(&run.name, self.ingest.now_ms())?, Vec::new()));
         }
@@ -536,7 +542,7 @@ impl Runs {
     }
 
     /// Drops the copy of a peer's run and prevents it from being copied again.
-    pub fn drop_copy(&self, name: &str) -> Answer<api::DropRunResponse> {
+    pub fn drop_copy(&self, name: &str) -> ApiResult<api::DropRunResponse> {
         let named = copies_named(&self.banks, name);
         let named = if named.is_empty() { vec![self.banks.view.run(&self.banks.store, name)?] } else { named };
         let run = only_one(named, "with that name")?;
@@ -558,7 +564,7 @@ fn add_report(response: &mut api::EndResponse, report: Report) {
 }
 
 /// The key that the run of this `begin` will have in trials.
-pub(super) fn upcoming_key(banks: &Banks, key: &str, request: &api::BeginRequest) -> Answer<RunKey> {
+pub(super) fn upcoming_key(banks: &Banks, key: &str, request: &api::BeginRequest) -> ApiResult<RunKey> {
     let bank = banks.resolve(request.bank.as_deref())?.id;
     let mut run = Run { agent: request.agent.clone(), tags: request.tags.clone(), ..Run::default() };
     run.tidy();
@@ -572,7 +578,7 @@ fn derived_run_id(node: AuthorId, bank: BankId, key: &str, request: &api::BeginR
     RunId(std::array::from_fn(|at| hash[at]))
 }
 
-fn run_id() -> Answer<RunId> {
+fn run_id() -> ApiResult<RunId> {
     let mut id = [0; 16];
     getrandom::fill(&mut id).map_err(|error| ApiError::failed(format!("no randomness: {error}")))?;
     Ok(RunId(id))

@@ -38,7 +38,7 @@ use crate::{
     embedding::{Embedding, reranker::Reranker},
     learning::{
         episodes::Episodes, induce::Inducer, ingest::Ingest, run_finder::RunFinder, teaching::Teacher,
-        worker::Induction, writer::Reflections,
+        worker::Induction, writer::LessonWriter,
     },
     recall::{
         Approvals,
@@ -91,7 +91,7 @@ pub(super) struct Shared {
     approvals: Approvals,
     episodes: Episodes,
     teacher: Teacher,
-    reflections: Reflections,
+    lesson_writer: LessonWriter,
     deliveries: Arc<Deliveries>,
     mailboxes: Arc<Mailboxes>,
     pool: BlockingPool,
@@ -119,10 +119,11 @@ impl Shared {
         parts.engine.set_adviser(&adviser);
         let teacher = Teacher::open(parts.home.dir(), ingest.clone(), approvals.clone());
         let episodes = Episodes::open(parts.home.dir(), ingest.clone(), teacher.clone());
-        let reflections =
-            Reflections::open(parts.home.dir(), ingest.clone(), induction.clone(), teacher.clone(), episodes.clone());
-        induction
-            .reassign_jobs(|job| reflections.correction_plan().is_some() && reflections.queue.is_about_own_run(job));
+        let lesson_writer =
+            LessonWriter::open(parts.home.dir(), ingest.clone(), induction.clone(), teacher.clone(), episodes.clone());
+        induction.reassign_jobs(|job| {
+            lesson_writer.correction_plan().is_some() && lesson_writer.queue.is_about_own_run(job)
+        });
         let mailboxes = Arc::new(Mailboxes::new(&parts.home, ingest.clone(), approvals.clone(), parts.network.clone()));
         Self {
             reranker: Arc::new(Reranker::new(parts.home.config().reranking(parts.home.reranks_by_default()))),
@@ -133,7 +134,7 @@ impl Shared {
             approvals,
             episodes,
             teacher,
-            reflections,
+            lesson_writer,
             deliveries,
             mailboxes,
             pool: BlockingPool::default(),
@@ -179,7 +180,7 @@ pub(crate) struct Services {
     pub admin: Admin,
     pub episodes: Episodes,
     pub teacher: Teacher,
-    pub reflections: Reflections,
+    pub lesson_writer: LessonWriter,
     pub ingest: Ingest,
 }
 
@@ -199,7 +200,7 @@ impl Services {
             approvals,
             episodes,
             teacher,
-            reflections,
+            lesson_writer,
             deliveries,
             mailboxes,
             pool,
@@ -226,11 +227,11 @@ impl Services {
         let recall = Arc::new(wire!(Recall: banks, approvals, library, embedders, deliveries, teacher, metrics, pool));
         let remote = Arc::new(wire!(RemoteRuns: banks, pool));
         let finder = Arc::new(wire!(RunFinder: ingest, banks, remote, pool));
-        let jobs = Arc::new(wire!(Jobs: ingest, induction, episodes, teacher, reflections, banks, remote, pool));
+        let jobs = Arc::new(wire!(Jobs: ingest, induction, episodes, teacher, lesson_writer, banks, remote, pool));
         let failover = Arc::new(wire!(Failover: ingest, banks, deliveries, taking_over));
         let states = Arc::new(wire!(States: ingest, failover, banks, deliveries));
         let threads = Arc::new(wire!(Threads: ingest, banks, states));
-        let runs = Arc::new(wire!(Runs: ingest, failover, banks, recall, deliveries, reflections));
+        let runs = Arc::new(wire!(Runs: ingest, failover, banks, recall, deliveries, lesson_writer));
         let joining = Arc::new(wire!(Joining: banks, peers, ingest));
         let governance = Arc::new(wire!(Governance: banks, ingest, deciding));
         let curation = wire!(Curation: banks, ingest, approvals);
@@ -241,19 +242,19 @@ impl Services {
             invitations: wire!(Invitations: banks, network, ingest),
             attempts: Arc::new(wire!(Attempts: banks, finder, remote, recall, induction, episodes, pool)),
             inducer: Arc::new(wire!(Inducer: ingest, induction, finder, pool)),
-            lessons: wire!(Lessons: ingest, banks, episodes, teacher, reflections, review, mailboxes, timelines),
+            lessons: wire!(Lessons: ingest, banks, episodes, teacher, lesson_writer, review, mailboxes, timelines),
             contexts: wire!(Contexts: ingest, teacher, banks, deliveries, mailboxes, metrics),
             tidy: wire!(Tidy: banks, ingest, teacher, induction, mailboxes, briefings, tidying),
             briefings,
             curation,
-            waiting: wire!(Waiting: banks, ingest, teacher, reflections),
+            waiting: wire!(Waiting: banks, ingest, teacher, lesson_writer),
             inbox: wire!(Inbox: banks, episodes, teacher),
-            history: wire!(History: banks, runs, states, finder, episodes, teacher, reflections, jobs, searches),
+            history: wire!(History: banks, runs, states, finder, episodes, teacher, lesson_writer, jobs, searches),
             importer: Importer { ingest: ingest.for_import(), ..wire!(Importer: ingest, induction, mailboxes, jobs) },
             admin: wire!(Admin: network, metrics, induction, ingest, banks, peers, embedders, reranker, jobs, review, mailboxes, threads, http, opening, verifying),
             episodes: episodes.clone(),
             teacher: teacher.clone(),
-            reflections: reflections.clone(),
+            lesson_writer: lesson_writer.clone(),
             ingest: ingest.clone(),
             pool: pool.clone(),
             banks,

@@ -2,11 +2,11 @@
 
 use folklore_fixes::tags::PROJECT_PREFIX;
 use folklore_protocol::{BankId, Lesson, LessonId, State};
-use folklore_store::catalogue::{Catalogue, Hit, Query, RemoteHits, Wish};
+use folklore_store::catalogue::{Catalogue, Hit, Query, QueryOptions, RemoteHits};
 
 use super::Services;
 use crate::{
-    api::{Answer, DEFAULT_STATS_DAYS, KnownFix, RepeatedError, Stats, StatsRequest},
+    api::{ApiResult, DEFAULT_STATS_DAYS, KnownFix, RepeatedError, Stats, StatsRequest},
     banks::shards::Shards,
     privacy::sanitize::redacted,
     recall::Approvals,
@@ -17,7 +17,7 @@ const CANDIDATES: usize = 3;
 
 impl Services {
     /// `sources` are where the error lines that the caller may read come from. Blocks.
-    pub fn stats(&self, approvals: &Approvals, request: &StatsRequest, sources: &[Source]) -> Answer<Stats> {
+    pub fn stats(&self, approvals: &Approvals, request: &StatsRequest, sources: &[Source]) -> ApiResult<Stats> {
         let catalogue = self.ingest.catalogue();
         let usage = self.ingest.usage();
         let only = self.banks.search_filter(request.bank.as_deref())?;
@@ -55,7 +55,7 @@ pub(super) fn shown_banks(catalogue: &Catalogue, only: Option<BankId>) -> Vec<Ba
 /// A lesson with the error's tag, or else one that is found by the error's line.
 fn local_fix(catalogue: &Catalogue, bank: Option<BankId>, error: &RepeatedError) -> Option<LessonId> {
     let bank = bank.map(|bank| Shards::among(&catalogue.banks(), &bank).whole_id());
-    let options = Wish { k: CANDIDATES, bank, ..Wish::default() };
+    let options = QueryOptions { k: CANDIDATES, bank, ..QueryOptions::default() };
     let tagged = catalogue.tagged(&[&error.tag], &options).into_iter().find(|it| it.state != State::Disputed);
     tagged.map(|it| it.lesson.id()).or_else(|| {
         let mut similar = catalogue.recall_error(&error.line, &options);
@@ -74,7 +74,7 @@ fn is_of_other_project(lesson: &Lesson, error: &RepeatedError) -> bool {
 fn offline_fix(catalogue: &Catalogue, bank: &BankId, error: &RepeatedError) -> Option<LessonId> {
     catalogue.query_only(bank)?;
     let query = Query::from_output(&error.line);
-    let options = Wish { k: CANDIDATES, bank: Some(*bank), ..Wish::default() };
+    let options = QueryOptions { k: CANDIDATES, bank: Some(*bank), ..QueryOptions::default() };
     let mut cached = RemoteHits::default();
     catalogue.add_cached(&mut cached, bank, &query, &query.to_search(&options));
     first_undisputed(&catalogue.recall_output(&query, &options, &cached))

@@ -17,7 +17,7 @@ use folklore_store::storage::bank::BankInfo;
 
 use super::runs::{StateLogs, States};
 use crate::{
-    api::{Answer, ApiError, ThreadLoss},
+    api::{ApiError, ApiResult, ThreadLoss},
     banks::{
         engine::local_bank::is_local,
         service::Banks,
@@ -45,11 +45,11 @@ fn can_share(bank: &BankInfo) -> bool {
 }
 
 impl Threads {
-    fn store(&self) -> Answer<&Arc<ThreadStore>> {
+    fn store(&self) -> ApiResult<&Arc<ThreadStore>> {
         self.banks.engine.threads().ok_or_else(|| ApiError::refused("only a daemon keeps threads: run 'folklore up'"))
     }
 
-    fn target(&self, bank: Option<&str>, key: &str) -> Answer<Target> {
+    fn target(&self, bank: Option<&str>, key: &str) -> ApiResult<Target> {
         let key = ThreadKey::try_from(key.to_owned()).map_err(invalid)?;
         let is_named = bank.is_some();
         let bank = self.states.bank(bank)?;
@@ -57,7 +57,7 @@ impl Threads {
     }
 
     /// Where the thread is, or would begin. One that was kept on this node stays there until a write shares it.
-    fn locate(&self, locked: &Locked<'_>, target: &Target) -> Answer<Space> {
+    fn locate(&self, locked: &Locked<'_>, target: &Target) -> ApiResult<Space> {
         // A thread that has lost all its entries must not pass for a new one.
         let has_content = |space| {
             locked.with(space, |log| {
@@ -83,18 +83,18 @@ fn invalid(error: DecodeError) -> ApiError {
     }
 }
 
-fn parse_id(text: &str) -> Answer<ItemId> {
+fn parse_id(text: &str) -> ApiResult<ItemId> {
     let bytes = HEXLOWER.decode(text.as_bytes()).ok().and_then(|bytes| bytes.try_into().ok());
     let malformed =
         || ApiError::bad_request(format!("{:?} is no id: give 32 lower-case hex digits", shorten(text, 40)));
     bytes.map(ItemId).ok_or_else(malformed)
 }
 
-fn parse_ids(texts: &[String]) -> Answer<Vec<ItemId>> {
+fn parse_ids(texts: &[String]) -> ApiResult<Vec<ItemId>> {
     texts.iter().map(|text| parse_id(text)).collect()
 }
 
-fn page_size(limit: Option<usize>, default: usize) -> Answer<usize> {
+fn page_size(limit: Option<usize>, default: usize) -> ApiResult<usize> {
     match limit.unwrap_or(default) {
         size @ ..=crate::api::MAX_THREAD_PAGE => Ok(size),
         _ => Err(ApiError::bad_request(format!("'limit' must be at most {}", crate::api::MAX_THREAD_PAGE))),

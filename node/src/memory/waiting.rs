@@ -6,12 +6,12 @@ use folklore_protocol::LessonId;
 use folklore_store::storage::bank::BankInfo;
 
 use crate::{
-    api::{self, Answer, ApiError, Check, MIN_ID_PREFIX, short_id},
+    api::{self, ApiError, ApiResult, Check, MIN_ID_PREFIX, short_id},
     banks::{service::Banks, shards::is_within},
     learning::{
         ingest::{Ingest, WaitingLesson},
         teaching::Teacher,
-        writer::Reflections,
+        writer::LessonWriter,
     },
     privacy::sanitize::{Strictness, placeholder},
     recall::{Approval, ApproveRequest, HeldLesson, given_text, results::wording::bank_argument, triggers},
@@ -23,12 +23,12 @@ pub(crate) struct Waiting {
     pub(super) banks: Arc<Banks>,
     pub(super) ingest: Ingest,
     pub(super) teacher: Teacher,
-    pub(super) reflections: Reflections,
+    pub(super) lesson_writer: LessonWriter,
 }
 
 impl Waiting {
     /// The entries for `review`. They show words that may be a customer's, so only an approver may see them.
-    pub fn review_items(&self, bank: Option<&str>) -> Answer<Vec<api::ReviewItem>> {
+    pub fn review_items(&self, bank: Option<&str>) -> ApiResult<Vec<api::ReviewItem>> {
         let only = self.banks.search_filter(bank)?;
         let visible = self.visible()?.into_iter().filter(|(bank, _)| is_within(&self.banks.store, only, &bank.id));
         Ok(visible.map(|(bank, lesson)| self.review_item(&bank, lesson)).collect())
@@ -87,7 +87,7 @@ impl Waiting {
     }
 
     /// Stores the waiting lesson that the request names, with all its words. `None` if it names none.
-    pub fn approve(&self, request: &ApproveRequest) -> Answer<Option<Approval>> {
+    pub fn approve(&self, request: &ApproveRequest) -> ApiResult<Option<Approval>> {
         let Some((bank, lesson)) = self.find(&request.id)? else { return Ok(None) };
         if request.revoke || request.local {
             return Err(ApiError::bad_request(format!(
@@ -103,15 +103,15 @@ impl Waiting {
     }
 
     /// Deletes the waiting lesson with this id or prefix, and returns its id.
-    pub fn discard(&self, prefix: &str) -> Answer<Option<LessonId>> {
+    pub fn discard(&self, prefix: &str) -> ApiResult<Option<LessonId>> {
         let Some((_, lesson)) = self.find(prefix)? else { return Ok(None) };
-        self.reflections.follow_discarding(&lesson)?;
+        self.lesson_writer.follow_discarding(&lesson)?;
         self.ingest.waiting().remove(&lesson.id())?;
         Ok(Some(lesson.id()))
     }
 
     /// For `doctor`.
-    pub fn checks(&self) -> Answer<Vec<Check>> {
+    pub fn checks(&self) -> ApiResult<Vec<Check>> {
         let waiting = self.visible()?;
         let mut checks = Vec::new();
         for bank in self.banks.all() {
@@ -167,7 +167,7 @@ impl Waiting {
         Some(how)
     }
 
-    fn find(&self, prefix: &str) -> Answer<Option<(BankInfo, WaitingLesson)>> {
+    fn find(&self, prefix: &str) -> ApiResult<Option<(BankInfo, WaitingLesson)>> {
         if prefix.len() < MIN_ID_PREFIX {
             return Ok(None);
         }
@@ -180,7 +180,7 @@ impl Waiting {
     }
 
     /// The waiting lessons of the caller's banks.
-    fn visible(&self) -> Answer<Vec<(BankInfo, WaitingLesson)>> {
+    fn visible(&self) -> ApiResult<Vec<(BankInfo, WaitingLesson)>> {
         let banks = self.banks.all();
         let with_bank =
             |lesson: WaitingLesson| Some((banks.iter().find(|bank| bank.id == lesson.bank)?.clone(), lesson));

@@ -11,7 +11,7 @@ use folklore_os::{dirs::canonicalize, private};
 use serde_json::{Map, Value};
 
 use crate::{
-    api::{Answer, ApiError, json},
+    api::{ApiError, ApiResult, json},
     config::{
         TomlEdit, check_setting,
         private_files::{self as files, FileError},
@@ -24,7 +24,7 @@ const SECTIONS: [&str; 5] = ["network", "serve", "embedder", "induction", "hooks
 
 /// `named` is the settings file that is read in place of the home's. It is never changed, because other nodes may
 /// share it.
-pub(super) fn move_into_toml(dir: &Path, named: Option<PathBuf>) -> Answer<()> {
+pub(super) fn move_into_toml(dir: &Path, named: Option<PathBuf>) -> ApiResult<()> {
     for section in SECTIONS {
         let path = dir.join(format!("{section}.json"));
         if !path.exists() {
@@ -51,7 +51,7 @@ fn is_file_of_home(path: &Path, dir: &Path) -> bool {
 }
 
 /// The old file goes only once the new one is durable.
-fn move_file(dir: &Path, path: &Path, settings: &BTreeMap<String, Value>) -> Answer<()> {
+fn move_file(dir: &Path, path: &Path, settings: &BTreeMap<String, Value>) -> ApiResult<()> {
     let _one_at_a_time = lock(dir)?;
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     TomlEdit::prepare_merge(dir, settings, &name)?.write()?;
@@ -69,7 +69,7 @@ fn lock(dir: &Path) -> Result<File, FileError> {
 }
 
 /// The settings of a file, by their dotted keys. `None` if another process has moved them.
-fn read(path: &Path, section: &str) -> Answer<Option<BTreeMap<String, Value>>> {
+fn read(path: &Path, section: &str) -> ApiResult<Option<BTreeMap<String, Value>>> {
     let damaged = |reason: &dyn Display| {
         ApiError::failed(format!("{} is damaged ({reason}): correct the file or remove it", path.display()))
     };

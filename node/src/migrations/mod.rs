@@ -11,7 +11,7 @@ use std::path::Path;
 use clap::ArgMatches;
 
 use crate::{
-    api::Answer,
+    api::ApiResult,
     config::{
         home::{Home, HomeLock},
         toml_file,
@@ -19,7 +19,7 @@ use crate::{
 };
 
 /// Called by each command that reads the settings, because it would misread them otherwise. `flags` are those of `up`.
-pub(crate) fn before_reading_settings(dir: &Path, flags: &ArgMatches) -> Answer<()> {
+pub(crate) fn before_reading_settings(dir: &Path, flags: &ArgMatches) -> ApiResult<()> {
     json_settings::move_into_toml(dir, toml_file::named(flags))
 }
 

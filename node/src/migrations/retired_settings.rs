@@ -1,13 +1,13 @@
 //! Removes the switches that the `fleet` commands used to write, and whose behaviour is now always on.
 
 use crate::{
-    api::Answer,
+    api::ApiResult,
     config::{Change, TomlEdit, home::Home},
 };
 
 /// A switch that is off stays, so that each start warns of it. So does a file outside the home, which other nodes may
 /// share.
-pub(super) fn remove(home: &Home) -> Answer<()> {
+pub(super) fn remove(home: &Home) -> ApiResult<()> {
     let changes = Vec::from_iter(home.config().sources.redundant_keys().into_iter().map(Change::Unset));
     if changes.is_empty() {
         return Ok(());

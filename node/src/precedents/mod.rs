@@ -64,7 +64,7 @@ use self::{
     store::{CaseStore, NewCase},
 };
 use crate::{
-    api::Answer,
+    api::ApiResult,
     config::{Config, private_files::FileError, settings::PrecedentSettings},
 };
 
@@ -177,7 +177,7 @@ impl Precedents {
     }
 
     /// A case of this site, or a pooled one of another.
-    pub fn read(&self, id: &CaseId) -> Answer<Option<Case>> {
+    pub fn read(&self, id: &CaseId) -> ApiResult<Option<Case>> {
         match self.read_own(id)? {
             Some(case) => Ok(Some(case)),
             None => Ok(self.read_pooled(id)?),

@@ -35,7 +35,7 @@ use super::{
     triggers,
 };
 use crate::{
-    api::{Answer, ApiError, BankLabel, MIN_ID_PREFIX},
+    api::{ApiError, ApiResult, BankLabel, MIN_ID_PREFIX},
     config::{
         home,
         private_files::{HOOKS_DIR, LessonSet},
@@ -229,7 +229,7 @@ impl Approvals {
     }
 
     /// Approves an agent's wording of what the user said, if the user's own words have the same danger.
-    pub(crate) fn approve_as_stated(&self, id: &LessonId, statement: &str) -> Answer<()> {
+    pub(crate) fn approve_as_stated(&self, id: &LessonId, statement: &str) -> ApiResult<()> {
         let Some(lesson) = self.library.catalogue.lesson(id)? else { return Ok(()) };
         let stated = Danger::of(statement, &[]);
         let is_marked = Danger::of("", &lesson.tags).is_some();
@@ -240,7 +240,7 @@ impl Approvals {
     }
 
     /// Notes an agent's command. A rule that it taught with the `folklore` program is not the user's.
-    pub(crate) fn note_command(&self, command: &str) -> Answer<()> {
+    pub(crate) fn note_command(&self, command: &str) -> ApiResult<()> {
         if !command.contains("folklore") || !pieces(command).any(|word| word == "teach" || word == "edit") {
             return Ok(());
         }
@@ -257,7 +257,7 @@ impl Approvals {
     }
 
     /// The dangerous lessons of all banks, approved or not.
-    pub(crate) fn list(&self) -> Answer<HeldLessons> {
+    pub(crate) fn list(&self) -> ApiResult<HeldLessons> {
         self.scan(None);
         let mut found = BTreeMap::new();
         for bank in self.library.store.banks() {
@@ -268,7 +268,7 @@ impl Approvals {
 
     /// A bank's dangerous lessons, as of the last [`Self::scan`]. Only its curators are shown those that approval
     /// would not make injectable.
-    pub(crate) fn in_bank(&self, bank: &BankInfo) -> Answer<Vec<(LessonId, HeldLesson)>> {
+    pub(crate) fn in_bank(&self, bank: &BankInfo) -> ApiResult<Vec<(LessonId, HeldLesson)>> {
         let catalogue = &self.library.catalogue;
         let mut found = Vec::new();
         let mut candidates = self.scan.lock().dangerous.clone();
@@ -307,7 +307,7 @@ impl Approvals {
     }
 
     /// The lesson that an approval names by its id or a prefix.
-    pub(crate) fn find(&self, prefix: &str) -> Answer<Lesson> {
+    pub(crate) fn find(&self, prefix: &str) -> ApiResult<Lesson> {
         if prefix.len() < MIN_ID_PREFIX {
             return Err(ApiError::bad_request(format!("give at least {MIN_ID_PREFIX} characters of the lesson id")));
         }
@@ -316,14 +316,14 @@ impl Approvals {
     }
 
     /// Fails unless the lesson needs approval. The user's own rule needs it only `for_members`.
-    pub(crate) fn describe_for_approval(&self, lesson: &Lesson, for_members: bool) -> Answer<HeldLesson> {
+    pub(crate) fn describe_for_approval(&self, lesson: &Lesson, for_members: bool) -> ApiResult<HeldLesson> {
         let danger = self.danger(lesson).or_else(|| if for_members { self.inherent_danger(lesson) } else { None });
         let reason = danger.ok_or_else(|| needs_no_approval(&lesson.id()))?.to_string();
         Ok(HeldLesson { id: lesson.id().to_string(), reason, text: shown_text(lesson), approved: false })
     }
 
     /// Stores this node's own choice, which overrides a curator's approval and a model's verdict.
-    pub(crate) fn set(&self, lesson: &Lesson, held: HeldLesson, approved: bool) -> Answer<HeldLesson> {
+    pub(crate) fn set(&self, lesson: &Lesson, held: HeldLesson, approved: bool) -> ApiResult<HeldLesson> {
         let id = &lesson.id();
         if approved {
             self.approved.insert(id)?;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use folklore_fixes::tags::{CORRECTION, DECISION, FACT};
 use folklore_protocol::{BankId, Lesson};
 use folklore_store::{
-    catalogue::{Query, Wish},
+    catalogue::{Query, QueryOptions},
     sameness::Wording,
 };
 
@@ -27,7 +27,7 @@ impl Library {
         let (Some(info), Some((first, others))) = (self.bank_info(bank), texts.split_first()) else {
             return Gathered::default();
         };
-        let options = Wish { k: limit, min_score: Some(0.0), ..Wish::default() };
+        let options = QueryOptions { k: limit, min_score: Some(0.0), ..QueryOptions::default() };
         let plan_for = |query: &Query, project| {
             let policy = Policy::Injection { project, is_hook: false };
             Plan::new(&self.catalogue, all_shards(&self.catalogue, &info), query, &options, policy)
@@ -80,7 +80,8 @@ impl Selector<'_> {
     fn ranked(&self, text: &str) -> Vec<Candidate> {
         let mut found = Vec::new();
         for &bank in &self.eligibility.banks {
-            let options = Wish { k: CANDIDATES, bank: Some(bank), min_score: Some(0.0), ..Wish::default() };
+            let options =
+                QueryOptions { k: CANDIDATES, bank: Some(bank), min_score: Some(0.0), ..QueryOptions::default() };
             let hits = self.library.catalogue.recall_each(text, &[options], &[]).pop().unwrap_or_default().hits;
             let trusted = hits.into_iter().filter(|hit| self.eligibility.trusts(bank, &hit.lesson.id()));
             found.extend(trusted.map(|hit| Candidate { lesson: hit.lesson, bank, standing: hit.standing }));

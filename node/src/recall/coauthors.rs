@@ -9,7 +9,7 @@ use super::{
     Library,
     rules::{COPY_WANTED, Loss, written_ms},
 };
-use crate::api::Answer;
+use crate::api::ApiResult;
 
 pub(crate) fn copy_request(lesson_id: LessonId) -> Claim {
     Claim::Withdrawn { lesson_id, reason: COPY_WANTED.into() }
@@ -18,7 +18,7 @@ pub(crate) fn copy_request(lesson_id: LessonId) -> Claim {
 impl Library {
     /// Whether a version has gone with a run at only some of the sites that wrote it. The others arrived at the same
     /// text without that run. Only a curator can take it from them, since any member can teach another's lesson.
-    pub fn is_lost_to_some_authors(&self, bank: &BankId, id: &LessonId) -> Answer<bool> {
+    pub fn is_lost_to_some_authors(&self, bank: &BankId, id: &LessonId) -> ApiResult<bool> {
         let Some(roster) = self.catalogue.roster(bank) else { return Ok(false) };
         let records = self.catalogue.claims(bank, id)?;
         if records.iter().any(|it| Loss::of(it.claim()) == Some(Loss::Erased) && roster.role(&it.author()).curator) {
@@ -34,7 +34,7 @@ impl Library {
 
     /// Such a version, and the later ones that may have been forgotten with it. Empty until each site that has erased
     /// it has asked for a copy.
-    pub fn wanted_by_coauthor(&self, bank: &BankId, id: &LessonId) -> Answer<Vec<LessonId>> {
+    pub fn wanted_by_coauthor(&self, bank: &BankId, id: &LessonId) -> ApiResult<Vec<LessonId>> {
         let records = self.catalogue.claims(bank, id)?;
         let request = copy_request(*id);
         let now_ms = self.engine.clock.now().0;

@@ -63,14 +63,14 @@ pub(crate) const PAST_CASES_TAG: &str = "past-cases";
 const DAY_SECONDS: u64 = 24 * 3600;
 
 /// A lesson to render.
-pub(crate) struct Entry<'a> {
+pub(crate) struct LessonToRender<'a> {
     pub id: &'a str,
     pub lesson: &'a LessonDraft,
     /// Without it, the lesson counts as a stranger's.
     pub reliance: Option<&'a Reliance>,
 }
 
-impl Entry<'_> {
+impl LessonToRender<'_> {
     fn is_teams(&self) -> bool {
         self.reliance.is_some_and(|reliance| reliance.team)
     }
@@ -126,7 +126,7 @@ pub(crate) struct Block {
 
 /// Renders lessons, best first, in at most `budget` characters. The first lesson is truncated if necessary; later ones
 /// are included whole or skipped. Returns `None` if there is no lesson or no room for one.
-pub(crate) fn render(entries: &[Entry<'_>], is_in_repository: bool, budget: usize) -> Option<Block> {
+pub(crate) fn render(entries: &[LessonToRender<'_>], is_in_repository: bool, budget: usize) -> Option<Block> {
     let mut room = budget;
     let mut teams = String::new();
     let mut strangers = String::new();

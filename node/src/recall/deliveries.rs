@@ -18,7 +18,7 @@ use folklore_store::{
 use parking_lot::Mutex;
 
 use super::examples::GivenExamples;
-use crate::{api::Answer, banks::engine::EngineHandle, stats::run_ledger::RunKey};
+use crate::{api::ApiResult, banks::engine::EngineHandle, stats::run_ledger::RunKey};
 
 /// Near-duplicates folded into a hit that also count as delivered.
 const MAX_FOLDED: usize = 3;
@@ -59,7 +59,7 @@ impl Deliveries {
     }
 
     /// Durably records the hits of a recall before the agent sees them.
-    pub fn record(&self, lease: &Lease, recalled: &Recalled) -> Answer<()> {
+    pub fn record(&self, lease: &Lease, recalled: &Recalled) -> ApiResult<()> {
         let ids: Vec<LessonId> = recalled
             .hits
             .iter()
@@ -68,7 +68,7 @@ impl Deliveries {
         self.record_ids(lease, &ids)
     }
 
-    pub fn record_ids(&self, lease: &Lease, ids: &[LessonId]) -> Answer<()> {
+    pub fn record_ids(&self, lease: &Lease, ids: &[LessonId]) -> ApiResult<()> {
         let changed = self.store.note_given(lease, ids)?;
         self.add(lease, ids);
         // A peer that takes over the run needs the list, to avoid relearning these lessons.
@@ -92,7 +92,7 @@ impl Deliveries {
     }
 
     /// The lessons delivered under a lease. Fails if the lease is no longer current.
-    pub fn delivered(&self, lease: &Lease) -> Answer<Vec<LessonId>> {
+    pub fn delivered(&self, lease: &Lease) -> ApiResult<Vec<LessonId>> {
         self.store.note_given(lease, &[])?;
         let runs = self.by_run.lock();
         let current = runs.get(&lease.name).filter(|(number, _)| *number == lease.number);
@@ -100,7 +100,7 @@ impl Deliveries {
     }
 
     /// The run of a lease. Fails if the lease is no longer current.
-    pub fn leased_run(&self, lease: &Lease) -> Answer<RunInfo> {
+    pub fn leased_run(&self, lease: &Lease) -> ApiResult<RunInfo> {
         self.store.note_given(lease, &[])?;
         Ok(self.store.run_info(&lease.name)?)
     }
@@ -111,7 +111,7 @@ impl Deliveries {
     }
 
     /// Announces a run's progress to the readers of its bank, if the run is shared.
-    pub fn announce(&self, name: &str) -> Answer<()> {
+    pub fn announce(&self, name: &str) -> ApiResult<()> {
         if let Some((bank, head, about)) = self.store.told_run(name) {
             self.engine.event_blocking(Event::RunShared { bank, head, about })?;
         }

@@ -92,15 +92,17 @@ impl Selection {
             (lesson.id().to_string(), redacted(lesson), source)
         };
         let views: Vec<(String, LessonDraft, Option<Reliance>)> = lessons.iter().map(view).collect();
-        let entries: Vec<compact::Entry<'_>> =
-            views.iter().map(|(id, lesson, source)| compact::Entry { id, lesson, reliance: source.as_ref() }).collect();
+        let entries: Vec<compact::LessonToRender<'_>> = views
+            .iter()
+            .map(|(id, lesson, source)| compact::LessonToRender { id, lesson, reliance: source.as_ref() })
+            .collect();
         let block = compact::render(&entries, !self.projects.is_empty(), usize::MAX);
         let notes = lessons.iter().zip(&entries).map(|(it, entry)| self.notes_on(&it.lesson.id(), entry)).collect();
         FixedPart { blocks: block.map(|it| it.text).unwrap_or_default(), notes }
     }
 
     /// A lesson's label, its conflict, its remark and its age. Empty if it has only the label.
-    fn notes_on(&self, id: &LessonId, entry: &compact::Entry<'_>) -> String {
+    fn notes_on(&self, id: &LessonId, entry: &compact::LessonToRender<'_>) -> String {
         let mut lines = String::new();
         if let Some(conflict) = self.conflicts.get(id) {
             // It is quoted because it names an author. Its colon would announce the lesson's text.

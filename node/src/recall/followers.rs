@@ -4,7 +4,7 @@ use folklore_protocol::{AuthorId, Lesson, LessonId, Record, State, Tally, Viewer
 use folklore_store::storage::bank::BankInfo;
 
 use super::{Approvals, Audience, Eligibility, Library, Recipients};
-use crate::api::{Answer, OtherBanks};
+use crate::api::{ApiResult, OtherBanks};
 
 /// A key that has made no claim.
 const NEWCOMER: AuthorId = AuthorId([0; 32]);
@@ -30,7 +30,7 @@ impl<'a> FollowerView<'a> {
     }
 
     /// The latest claim in which a lesson's author teaches it. Anyone may teach it again, so a curator's claim comes first.
-    pub fn teaching(&self, id: &LessonId) -> Answer<Option<Record>> {
+    pub fn teaching(&self, id: &LessonId) -> ApiResult<Option<Record>> {
         let catalogue = &self.eligibility.library.catalogue;
         let mut claims = catalogue.claims(&self.bank.id, id)?;
         claims.retain(|record| record.claim().body().is_some());
@@ -44,7 +44,7 @@ impl<'a> FollowerView<'a> {
     }
 
     /// The lesson, unless it is unreviewed, disputed, withdrawn, held, stopped, expired or replaced.
-    pub fn given(&self, id: &LessonId) -> Answer<Option<Lesson>> {
+    pub fn given(&self, id: &LessonId) -> ApiResult<Option<Lesson>> {
         let catalogue = &self.eligibility.library.catalogue;
         let state = catalogue.standing(id, Some(&self.bank.id)).map(|(_, state, _)| state);
         if matches!(state, None | Some(State::Withdrawn | State::Quarantined)) || catalogue.kept_back_by(id).is_some() {

@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use super::{Selector, compact};
 use crate::{
-    api::{Answer, ApiError, ContextResponse, short_id},
+    api::{ApiError, ApiResult, ContextResponse, short_id},
     timing,
     workspace::project::{Checkout, Lack, Project, anchors, lack_notice},
 };
@@ -58,7 +58,7 @@ pub(crate) fn warn_of_lost_anchors(
 }
 
 /// The response for an MCP tool, with the warnings for `project`'s checkout.
-pub(crate) async fn with_warnings(mut found: ContextResponse, project: &Project) -> Answer<ContextResponse> {
+pub(crate) async fn with_warnings(mut found: ContextResponse, project: &Project) -> ApiResult<ContextResponse> {
     let checkout = Checkout::new(&project.root, timing::wait(TOOL_SEARCH_LIMIT));
     let search = tokio::task::spawn_blocking(move || {
         warn_of_lost_anchors(&mut found.text, &found.anchors, &checkout, CorrectWith::McpTool);

@@ -20,7 +20,7 @@ use super::{
     rules::{Loss, evidence_in, is_writers, restored_from},
 };
 use crate::{
-    api::{Answer, short_id},
+    api::{ApiResult, short_id},
     config::private_files::LessonSet,
     scope::EXCEPTION_PREFIX,
 };
@@ -74,7 +74,7 @@ impl Leftovers {
     }
 
     /// The leftovers of all banks. The first call after a start reads every record.
-    pub fn all(&self) -> Answer<Arc<LeftoverMap>> {
+    pub fn all(&self) -> ApiResult<Arc<LeftoverMap>> {
         let mut cache = self.cache.lock();
         let revision = Some(self.library.catalogue.revision());
         if cache.revision != revision {
@@ -87,7 +87,7 @@ impl Leftovers {
     }
 
     /// Like [`Self::all`], but reads no record until this node has erased a text or has looked for a leftover.
-    pub fn known(&self) -> Answer<Arc<LeftoverMap>> {
+    pub fn known(&self) -> ApiResult<Arc<LeftoverMap>> {
         let is_unread = !self.cache.lock().is_read;
         if is_unread && self.library.store.forgotten().is_empty() { Ok(Arc::default()) } else { self.all() }
     }
@@ -154,7 +154,7 @@ struct Search<'a> {
 }
 
 impl Search<'_> {
-    fn leftovers(&self) -> Answer<LeftoverMap> {
+    fn leftovers(&self) -> ApiResult<LeftoverMap> {
         let mut leftovers = LeftoverMap::new();
         let erasures = self.erasures()?;
         if erasures.is_empty() {
@@ -181,7 +181,7 @@ impl Search<'_> {
     }
 
     /// The erased lessons that have other versions.
-    fn erasures(&self) -> Answer<BTreeMap<LessonId, Erasure>> {
+    fn erasures(&self) -> ApiResult<BTreeMap<LessonId, Erasure>> {
         let Library { store, me, .. } = self.library;
         let mut candidates = store.forgotten();
         candidates.extend(self.versions.named_in_erasures());
@@ -200,7 +200,7 @@ impl Search<'_> {
 
     /// The requests of a lesson's authors and of curators that are in force, and those that this node has carried out
     /// for its own user.
-    fn requests(&self, id: &LessonId) -> Answer<BTreeMap<(BankId, AuthorId), u64>> {
+    fn requests(&self, id: &LessonId) -> ApiResult<BTreeMap<(BankId, AuthorId), u64>> {
         let Library { store, catalogue, me, .. } = self.library;
         let mut requests = BTreeMap::new();
         for bank in &self.banks {
@@ -224,7 +224,7 @@ impl Search<'_> {
 
     /// Whether a person has looked at a version of `erased` since its erasure. Whoever asked for the erasure knows
     /// what had to go, and decides for all members. Anyone else decides only for their own node.
-    fn is_released(&self, id: &LessonId, erased: &LessonId, erasure: &Erasure) -> Answer<bool> {
+    fn is_released(&self, id: &LessonId, erased: &LessonId, erasure: &Erasure) -> ApiResult<bool> {
         if !erasure.is_everywhere() && self.approved.contains(id) {
             return Ok(true);
         }
@@ -244,7 +244,7 @@ impl Search<'_> {
     }
 
     /// The versions that may have text of `erased`.
-    fn later(&self, erased: &LessonId, is_end: impl Fn(&LessonId) -> Answer<bool>) -> Answer<BTreeSet<LessonId>> {
+    fn later(&self, erased: &LessonId, is_end: impl Fn(&LessonId) -> ApiResult<bool>) -> ApiResult<BTreeSet<LessonId>> {
         let has_it = |bank: &BankInfo| self.library.catalogue.standing(erased, Some(&bank.id)).is_some();
         if self.versions.is_lost(erased) {
             self.built_on(erased, is_end)
@@ -257,7 +257,7 @@ impl Search<'_> {
     }
 
     /// The versions that went only with an erased run, although a coauthor wrote the same text from its own runs.
-    fn written_independently(&self) -> Answer<BTreeSet<LessonId>> {
+    fn written_independently(&self) -> ApiResult<BTreeSet<LessonId>> {
         let mut found = BTreeSet::new();
         for (bank, lost, _) in self.versions.lost().iter().filter(|(.., loss)| *loss == Loss::Erased) {
             if !self.library.is_lost_to_some_authors(bank, lost)? {
@@ -278,7 +278,11 @@ impl Search<'_> {
 
     /// The later versions that may have text of a `lost` rule. A restored copy also replaces the versions that it has
     /// undone, but has only its original's text.
-    fn built_on(&self, lost: &LessonId, is_end: impl Fn(&LessonId) -> Answer<bool>) -> Answer<BTreeSet<LessonId>> {
+    fn built_on(
+        &self,
+        lost: &LessonId,
+        is_end: impl Fn(&LessonId) -> ApiResult<bool>,
+    ) -> ApiResult<BTreeSet<LessonId>> {
         let mut known = BTreeSet::new();
         loop {
             let is_unrelated = |original: LessonId| original != *lost && !known.contains(&original);
@@ -293,7 +297,7 @@ impl Search<'_> {
     }
 
     /// The version that a lesson is a restored copy of.
-    fn original_of(&self, id: &LessonId) -> Answer<Option<LessonId>> {
+    fn original_of(&self, id: &LessonId) -> ApiResult<Option<LessonId>> {
         for bank in &self.banks {
             let records = self.library.catalogue.claims(&bank.id, id)?;
             if let Some(original) = records.iter().filter_map(evidence_in).find_map(restored_from) {

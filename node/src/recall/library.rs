@@ -26,9 +26,9 @@ use super::{
     sightings::LessonSightings,
 };
 use crate::{
-    api::{self, Answer, ApiError},
+    api::{self, ApiError, ApiResult},
     banks::engine::local_bank,
-    banks::{engine::EngineHandle, handovers::Lineage},
+    banks::{engine::EngineHandle, handovers::HandoverChain},
     config::home::Home,
     precedents::{Precedents, SetAside},
     privacy::{
@@ -180,12 +180,12 @@ impl Library {
     }
 
     /// The pins and approvals of a bank's curators.
-    pub fn decisions(&self, bank: &BankInfo) -> Answer<Arc<Decisions>> {
+    pub fn decisions(&self, bank: &BankInfo) -> ApiResult<Arc<Decisions>> {
         self.decisions.get(&self.store, &self.catalogue, bank)
     }
 
     /// The periods whose grades the banks' rollbacks have set aside.
-    pub fn set_aside(&self) -> Answer<SetAside> {
+    pub fn set_aside(&self) -> ApiResult<SetAside> {
         let mut periods = SetAside::default();
         for bank in self.store.banks().into_iter().filter(has_decisions) {
             periods.set(bank.id, self.decisions(&bank)?.rollbacks.in_force());
@@ -232,9 +232,9 @@ impl Library {
     }
 
     /// The takeovers and recorded ends of a bank's runs.
-    pub fn lineage(&self, bank: &BankId) -> Answer<Lineage> {
+    pub fn lineage(&self, bank: &BankId) -> ApiResult<HandoverChain> {
         let roster = self.catalogue.roster(bank).unwrap_or_else(|| Arc::new(Roster::new(self.me)));
-        Ok(Lineage { handovers: self.decisions.handovers(&self.store, bank)?, roster })
+        Ok(HandoverChain { handovers: self.decisions.handovers(&self.store, bank)?, roster })
     }
 
     /// Reads the decisions of all banks, so that the next briefing does not have to. That briefing reports any error.

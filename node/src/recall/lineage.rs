@@ -21,7 +21,7 @@ use parking_lot::{Mutex, MutexGuard};
 use self::sequences::Sequences;
 pub(crate) use self::{removals::Removal, restorations::Restoration};
 use crate::{
-    api::Answer,
+    api::ApiResult,
     banks::{service::Banks, shards::Shards, visibility::View},
     recall::{Library, proposals::proposal_tag, relearning_counts::RelearningCounts, rules::Loss},
     scope::exception_tag,
@@ -69,12 +69,12 @@ pub(crate) struct Versions<'a> {
 }
 
 impl Lineage {
-    pub fn read<'a>(&'a self, banks: &'a Banks) -> Answer<Versions<'a>> {
+    pub fn read<'a>(&'a self, banks: &'a Banks) -> ApiResult<Versions<'a>> {
         self.read_through(banks.view, &banks.store, &banks.catalogue, banks.me)
     }
 
     /// Like [`Self::read`], for a caller that sees every bank.
-    pub fn read_all<'a>(&'a self, library: &'a Library) -> Answer<Versions<'a>> {
+    pub fn read_all<'a>(&'a self, library: &'a Library) -> ApiResult<Versions<'a>> {
         self.read_through(View::default(), &library.store, &library.catalogue, library.me)
     }
 
@@ -84,7 +84,7 @@ impl Lineage {
         store: &'a Store,
         catalogue: &'a Catalogue,
         me: AuthorId,
-    ) -> Answer<Versions<'a>> {
+    ) -> ApiResult<Versions<'a>> {
         let mut versions = Versions { store, catalogue, view, edges: self.0.lock() };
         let banks = versions.banks();
         versions.edges.catch_up(store, banks, me)?;
@@ -93,7 +93,7 @@ impl Lineage {
 }
 
 impl Edges {
-    fn catch_up(&mut self, store: &Store, banks: Vec<BankInfo>, me: AuthorId) -> Answer<()> {
+    fn catch_up(&mut self, store: &Store, banks: Vec<BankInfo>, me: AuthorId) -> ApiResult<()> {
         for bank in banks {
             let read = self.records_read.get(&bank.id).copied().unwrap_or(0);
             let new = store.record_ids_after(&bank.id, read);
@@ -196,7 +196,7 @@ impl Versions<'_> {
 
     /// The rewordings, corrections, exceptions and merges that descend from a lesson. One that `is_end` is left out,
     /// with its own descendants.
-    pub fn later(&self, id: &LessonId, is_end: impl Fn(&LessonId) -> Answer<bool>) -> Answer<BTreeSet<LessonId>> {
+    pub fn later(&self, id: &LessonId, is_end: impl Fn(&LessonId) -> ApiResult<bool>) -> ApiResult<BTreeSet<LessonId>> {
         self.walk(id, is_end, |old| Ok(self.with_tagged_successors(old, self.claimed_successors(old))))
     }
 
@@ -204,8 +204,8 @@ impl Versions<'_> {
     pub fn later_by_tags(
         &self,
         id: &LessonId,
-        is_end: impl Fn(&LessonId) -> Answer<bool>,
-    ) -> Answer<BTreeSet<LessonId>> {
+        is_end: impl Fn(&LessonId) -> ApiResult<bool>,
+    ) -> ApiResult<BTreeSet<LessonId>> {
         self.walk(id, is_end, |old| Ok(self.with_tagged_successors(old, Vec::new())))
     }
 
@@ -215,8 +215,8 @@ impl Versions<'_> {
         &self,
         library: &Library,
         id: &LessonId,
-        is_end: impl Fn(&LessonId) -> Answer<bool>,
-    ) -> Answer<BTreeSet<LessonId>> {
+        is_end: impl Fn(&LessonId) -> ApiResult<bool>,
+    ) -> ApiResult<BTreeSet<LessonId>> {
         let banks = self.banks();
         self.walk(id, is_end, |old| {
             let mut claimed = Vec::new();
@@ -246,7 +246,11 @@ impl Versions<'_> {
     }
 
     /// Like [`Self::later`], for the lessons that this one has replaced or proposes to replace.
-    pub fn earlier(&self, id: &LessonId, is_end: impl Fn(&LessonId) -> Answer<bool>) -> Answer<BTreeSet<LessonId>> {
+    pub fn earlier(
+        &self,
+        id: &LessonId,
+        is_end: impl Fn(&LessonId) -> ApiResult<bool>,
+    ) -> ApiResult<BTreeSet<LessonId>> {
         self.walk(id, is_end, |new| {
             let mut next = Vec::from_iter(self.edges.predecessors.get(new).into_iter().flatten().copied());
             next.extend(named_in_tags(self.catalogue, new)?);
@@ -258,9 +262,9 @@ impl Versions<'_> {
     fn walk(
         &self,
         start: &LessonId,
-        is_end: impl Fn(&LessonId) -> Answer<bool>,
-        neighbours: impl Fn(&LessonId) -> Answer<Vec<LessonId>>,
-    ) -> Answer<BTreeSet<LessonId>> {
+        is_end: impl Fn(&LessonId) -> ApiResult<bool>,
+        neighbours: impl Fn(&LessonId) -> ApiResult<Vec<LessonId>>,
+    ) -> ApiResult<BTreeSet<LessonId>> {
         let mut found = BTreeSet::new();
         let mut pending = vec![*start];
         while let Some(id) = pending.pop() {
@@ -286,7 +290,7 @@ fn successor_tags(old: &LessonId) -> [String; 3] {
     [History::tag(old), proposal_tag(old), exception_tag(old)]
 }
 
-fn named_in_tags(catalogue: &Catalogue, id: &LessonId) -> Answer<Vec<LessonId>> {
+fn named_in_tags(catalogue: &Catalogue, id: &LessonId) -> ApiResult<Vec<LessonId>> {
     let Some(lesson) = catalogue.lesson(id)? else { return Ok(Vec::new()) };
     let named =
         lesson.tags.iter().filter_map(|tag| tag.strip_prefix(SUPERSEDES_PREFIX).or(tag.strip_prefix(PROPOSES_PREFIX)));

@@ -34,7 +34,7 @@ use folklore_fixes::{
     tags::{DECISION, FACT, Tags},
 };
 use folklore_protocol::{BankId, Lesson, LessonDraft, LessonId, State};
-use folklore_store::catalogue::{Query, Wish};
+use folklore_store::catalogue::{Query, QueryOptions};
 
 use self::search::Matches;
 pub(crate) use self::{activity::Activity, phrases::Place};
@@ -329,9 +329,9 @@ impl Selector<'_> {
         let project = if with_project { audience.projects.first() } else { None };
         let policy = Policy::Injection { project, is_hook: audience.is_hook };
         let options = if audience.is_fleet && output.is_none() {
-            Wish { k: audience.nearest, min_score: Some(0.0), ..Wish::default() }
+            QueryOptions { k: audience.nearest, min_score: Some(0.0), ..QueryOptions::default() }
         } else {
-            Wish { k: audience.matches, ..Wish::default() }
+            QueryOptions { k: audience.matches, ..QueryOptions::default() }
         };
         let mut plan = Plan::new(catalogue, banks, query, &options, policy);
         if let Some(output) = output {

@@ -13,7 +13,7 @@ use folklore_protocol::{
     BankId, Lesson, LessonId, RankedLesson, Search, SearchOutcome, canonical::shorten, message::MAX_QUERY_BYTES,
 };
 use folklore_store::{
-    catalogue::{Catalogue, Query, RemoteHits, Wish},
+    catalogue::{Catalogue, Query, QueryOptions, RemoteHits},
     phrases::without_escapes,
     run::{clean, elide},
     storage::bank::BankInfo,
@@ -98,7 +98,7 @@ impl Plan {
         catalogue: &Catalogue,
         mut banks: Vec<BankInfo>,
         query: &Query,
-        options: &Wish,
+        options: &QueryOptions,
         policy: Policy<'_>,
     ) -> Self {
         let search = LazyCell::new(|| query.to_search(options));

@@ -10,7 +10,7 @@ use std::{
 
 use folklore_protocol::BankId;
 use folklore_store::{
-    catalogue::{Catalogue, Wish},
+    catalogue::{Catalogue, QueryOptions},
     phrases::has_words,
 };
 use parking_lot::Mutex;
@@ -94,7 +94,7 @@ impl PackageBank {
         if catalogue.lesson_count(&id) > MAX_LESSONS || catalogue.query_only(&id).is_some() {
             return None;
         }
-        let options = Wish { k: MAX_LESSONS, bank: Some(id), ..Wish::default() };
+        let options = QueryOptions { k: MAX_LESSONS, bank: Some(id), ..QueryOptions::default() };
         let limited = catalogue.tagged(&[PACKAGE_TAG], &options);
         let (_, total) = catalogue.newest(&options, 0, 0);
         if limited.is_empty() || limited.len() < total {

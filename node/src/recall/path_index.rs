@@ -24,10 +24,10 @@ struct State {
     next: usize,
     waiting: Vec<LessonId>,
     /// The patterns by the text that a path must contain, which rules out most of them cheaply.
-    by_required_text: BTreeMap<String, BTreeMap<String, Entry>>,
+    by_required_text: BTreeMap<String, BTreeMap<String, PatternLessons>>,
 }
 
-struct Entry {
+struct PatternLessons {
     pattern: PathPattern,
     lessons: BTreeSet<LessonId>,
 }
@@ -89,7 +89,7 @@ impl State {
         for pattern in patterns {
             let entries = self.by_required_text.entry(pattern.required_text().to_owned()).or_default();
             let entry = entries.entry(pattern.as_str().to_owned());
-            entry.or_insert(Entry { pattern, lessons: BTreeSet::new() }).lessons.insert(lesson);
+            entry.or_insert(PatternLessons { pattern, lessons: BTreeSet::new() }).lessons.insert(lesson);
         }
     }
 }

@@ -6,7 +6,7 @@ use folklore_protocol::{LessonId, RecordId};
 use folklore_store::storage::bank::BankInfo;
 
 use super::Selector;
-use crate::api::Answer;
+use crate::api::ApiResult;
 
 /// Bounds the work of a briefing. No more than these would fit in one.
 const MAX_PINS_PER_BANK: usize = 64;
@@ -21,7 +21,7 @@ pub(crate) struct Pin {
 
 impl Selector<'_> {
     /// The project's pins, in the order of its briefing. A lesson can have several.
-    pub fn pins(&self) -> Answer<Vec<Pin>> {
+    pub fn pins(&self) -> ApiResult<Vec<Pin>> {
         Ok(self.bank_pins()?.into_iter().chain(self.local_pins()?).collect())
     }
 
@@ -34,7 +34,7 @@ impl Selector<'_> {
     }
 
     /// The curators' pins. In a bank that the audience does not trust, only those that this node made count.
-    pub fn bank_pins(&self) -> Answer<Vec<Pin>> {
+    pub fn bank_pins(&self) -> ApiResult<Vec<Pin>> {
         let banks = self.library.store.banks();
         let mut pins = Vec::new();
         for bank in self.eligibility.readable_banks().filter_map(|id| banks.iter().find(|bank| bank.id == *id)) {
@@ -49,7 +49,7 @@ impl Selector<'_> {
         Ok(pins)
     }
 
-    fn local_pins(&self) -> Answer<Vec<Pin>> {
+    fn local_pins(&self) -> ApiResult<Vec<Pin>> {
         let ids = self.eligibility.approvals.pins().of(&self.eligibility.projects)?;
         Ok(ids.into_iter().map(|id| Pin { lesson: self.eligibility.latest_version(id), shared: None }).collect())
     }

@@ -8,13 +8,13 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use folklore_fixes::tags::PROPOSES_PREFIX;
 use folklore_protocol::{BankId, Claim, LessonId};
-use folklore_store::{catalogue::Wish, storage::bank::BankInfo};
+use folklore_store::{catalogue::QueryOptions, storage::bank::BankInfo};
 
 use super::{
     Library,
     decisions::{ChangeIndex, Decision, Decisions, LaterChanges, has_decisions},
 };
-use crate::api::{Answer, short_id};
+use crate::api::{ApiResult, short_id};
 
 /// A change that waits for a curator.
 #[derive(Clone)]
@@ -75,7 +75,7 @@ impl Freeze {
 
 impl Library {
     /// `None` unless the bank's changes need approval.
-    pub fn freeze(&self, bank: &BankId) -> Answer<Option<Freeze>> {
+    pub fn freeze(&self, bank: &BankId) -> ApiResult<Option<Freeze>> {
         let Some(info) = self.bank_info(bank).filter(has_decisions) else { return Ok(None) };
         let decisions = self.decisions(&info)?;
         let Some(baseline) = decisions.changes.baseline() else { return Ok(None) };
@@ -88,13 +88,13 @@ impl Library {
     }
 
     /// Whether a bank's changes needed approval at an earlier time.
-    pub fn needed_approval_at(&self, bank: &BankId, at_ms: u64) -> Answer<bool> {
+    pub fn needed_approval_at(&self, bank: &BankId, at_ms: u64) -> ApiResult<bool> {
         let Some(info) = self.bank_info(bank).filter(has_decisions) else { return Ok(false) };
         Ok(self.decisions(&info)?.changes.baseline_at(at_ms).is_some())
     }
 
     /// Like [`Self::freeze`], under the policy of an earlier time. It reads all of the bank's records.
-    pub fn freeze_at(&self, bank: &BankId, at_ms: u64) -> Answer<Option<Freeze>> {
+    pub fn freeze_at(&self, bank: &BankId, at_ms: u64) -> ApiResult<Option<Freeze>> {
         let Some(info) = self.bank_info(bank).filter(has_decisions) else { return Ok(None) };
         let decisions = self.decisions(&info)?;
         let Some(baseline) = decisions.changes.baseline_at(at_ms) else { return Ok(None) };
@@ -134,7 +134,7 @@ impl Library {
     }
 
     /// Whether a curator has approved a lesson. That outlasts the bank's need for approval.
-    pub fn is_accepted(&self, bank: &BankId, id: &LessonId) -> Answer<bool> {
+    pub fn is_accepted(&self, bank: &BankId, id: &LessonId) -> ApiResult<bool> {
         let Some(info) = self.bank_info(bank).filter(has_decisions) else { return Ok(false) };
         Ok(self.decisions(&info)?.changes.accepted.contains_key(id))
     }
@@ -146,8 +146,8 @@ impl Library {
     }
 
     /// The options of a search for the best `k` lessons of a bank, apart from its proposals.
-    pub(super) fn search_options(&self, bank: BankId, k: usize) -> Wish {
-        let mut options = Wish { k, bank: Some(bank), ..Wish::default() };
+    pub(super) fn search_options(&self, bank: BankId, k: usize) -> QueryOptions {
+        let mut options = QueryOptions { k, bank: Some(bank), ..QueryOptions::default() };
         options.exclude.extend(self.proposed_ids(&bank));
         options
     }

@@ -19,7 +19,7 @@ use self::index::Ranking;
 pub(super) use self::order::Section;
 use super::Library;
 use crate::{
-    api::{Answer, ReportCounts},
+    api::{ApiResult, ReportCounts},
     timing,
 };
 
@@ -96,6 +96,6 @@ fn finish(ranking: &Weak<Mutex<Ranking>>, library: &Library) {
     }
 }
 
-fn should_go_on(has_more: Answer<bool>) -> bool {
+fn should_go_on(has_more: ApiResult<bool>) -> bool {
     has_more.inspect_err(|error| tracing::warn!(%error, "cannot rank a project's lessons")).unwrap_or(false)
 }

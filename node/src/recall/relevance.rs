@@ -7,7 +7,7 @@ use folklore_protocol::{BankId, Claim, Lesson, LessonId, Standing, Verdict};
 
 use super::{Library, reports::Reports};
 use crate::{
-    api::{Answer, ReportCounts},
+    api::{ApiResult, ReportCounts},
     scope::PATHS_TAG,
 };
 
@@ -55,7 +55,7 @@ pub(super) fn is_mostly_irrelevant(reports: ReportCounts) -> bool {
 
 impl Library {
     /// A public bank has no reports: strangers must not arrange a briefing, or learn which lessons a node's agents get.
-    pub fn reports(&self, bank: &BankId) -> Answer<Arc<Reports>> {
+    pub fn reports(&self, bank: &BankId) -> ApiResult<Arc<Reports>> {
         if self.is_private(bank) { self.decisions.reports(&self.store, bank) } else { Ok(Arc::default()) }
     }
 
@@ -65,7 +65,7 @@ impl Library {
     }
 
     /// The members' reports on a lesson. Each `helped` rating counts as one too.
-    pub(super) fn reports_on(&self, bank: &BankId, id: LessonId) -> Answer<ReportCounts> {
+    pub(super) fn reports_on(&self, bank: &BankId, id: LessonId) -> ApiResult<ReportCounts> {
         let Some(roster) = self.catalogue.roster(bank) else { return Ok(ReportCounts::default()) };
         let mut counts = self.reports(bank)?.total(id, &roster);
         let (_, claims) = self.catalogue.claims_page(bank, &id, 0, 0)?;

@@ -20,7 +20,7 @@ use folklore_store::storage::{
 pub(crate) use super::result_index::BankView;
 use super::{Candidate, Library, Selection, compact::GUESS_TAG, danger, triggers::ONE_SUBJECT_TAG};
 use crate::{
-    api::{Answer, short_id},
+    api::{ApiResult, short_id},
     privacy::sanitize::is_automatic,
     stats::run_ledger::{BankLesson, RunKey},
 };
@@ -65,7 +65,7 @@ impl<'a> TrialRun<'a> {
 
 impl Library {
     /// Reads a bank's results.
-    pub fn read_results<T: Default>(&self, bank: &BankId, read: impl FnOnce(BankView<'_>) -> T) -> Answer<T> {
+    pub fn read_results<T: Default>(&self, bank: &BankId, read: impl FnOnce(BankView<'_>) -> T) -> ApiResult<T> {
         let Some((info, roster)) = self.bank_info(bank).zip(self.catalogue.roster(bank)) else {
             return Ok(T::default());
         };
@@ -79,14 +79,14 @@ impl Library {
     }
 
     /// The current lessons of a bank that hurt, have declined or are contested.
-    pub fn troubled(&self, bank: &BankId) -> Answer<Vec<(LessonId, Evaluation)>> {
+    pub fn troubled(&self, bank: &BankId) -> ApiResult<Vec<(LessonId, Evaluation)>> {
         let mut troubled = self.read_results(bank, |mut view| view.troubled())?;
         troubled.retain(|(id, _)| self.catalogue.standing(id, Some(bank)).is_some_and(|(.., it)| !it.withdrawn));
         Ok(troubled)
     }
 
     /// The lessons of a bank that its results have stopped.
-    pub fn stopped(&self, bank: &BankId, recipients: Recipients) -> Answer<Vec<LessonId>> {
+    pub fn stopped(&self, bank: &BankId, recipients: Recipients) -> ApiResult<Vec<LessonId>> {
         let troubled = self.troubled(bank)?.into_iter().map(|(id, _)| id);
         Ok(troubled.filter(|id| self.is_stopped(bank, id, recipients)).collect())
     }
@@ -173,7 +173,7 @@ impl Library {
         }
     }
 
-    fn pinned_lessons(&self, bank: &BankId, recipients: Recipients) -> Answer<Vec<LessonId>> {
+    fn pinned_lessons(&self, bank: &BankId, recipients: Recipients) -> ApiResult<Vec<LessonId>> {
         let mut pinned = Vec::new();
         if let Some(info) = self.bank_info(bank) {
             pinned.extend(self.decisions(&info)?.pins.iter().map(|pin| pin.lesson));

@@ -20,7 +20,7 @@ use folklore_store::storage::bank::BankInfo;
 pub(crate) use self::conflicts::{Conflicts, Parties};
 use self::{conflicts::Party, examples::Doubt, exceptions::SharedRule};
 use crate::{
-    api::{self, Answer, ApiError, CONTRIBUTION_TAG, ConflictKind, Span, short_id},
+    api::{self, ApiError, ApiResult, CONTRIBUTION_TAG, ConflictKind, Span, short_id},
     banks::{
         service::Banks,
         views::{to_claim, voice_name},
@@ -82,7 +82,7 @@ struct Waiting {
 
 impl Review {
     /// The queue begins with `unstored`, the lessons that are in no bank yet.
-    pub fn queue(&self, request: &api::ReviewRequest, unstored: Vec<api::ReviewItem>) -> Answer<api::ReviewQueue> {
+    pub fn queue(&self, request: &api::ReviewRequest, unstored: Vec<api::ReviewItem>) -> ApiResult<api::ReviewQueue> {
         let limit = request.limit.unwrap_or(api::DEFAULT_LIST_LIMIT);
         if !(1..=api::MAX_LIST_LIMIT).contains(&limit) {
             return Err(ApiError::bad_request(format!("limit is 1 to {}", api::MAX_LIST_LIMIT)));
@@ -121,7 +121,7 @@ impl Review {
     }
 
     /// The length of each bank's queue, with the dangerous lessons that have been found so far.
-    pub fn counts(&self) -> Answer<Vec<(BankInfo, QueueCounts)>> {
+    pub fn counts(&self) -> ApiResult<Vec<(BankInfo, QueueCounts)>> {
         let request = api::ReviewRequest { allow_partial: true, ..api::ReviewRequest::default() };
         self.fallbacks().refresh();
         let leftovers = self.approvals.leftovers().known()?;
@@ -145,7 +145,7 @@ impl Review {
     }
 
     /// What the members have reported to need a person. Strangers in a public bank must not raise an alarm.
-    pub fn backlogs(&self, bank: &BankInfo) -> Answer<BTreeMap<AuthorId, Backlog>> {
+    pub fn backlogs(&self, bank: &BankInfo) -> ApiResult<BTreeMap<AuthorId, Backlog>> {
         if bank.is_public() {
             return Ok(BTreeMap::new());
         }
@@ -159,7 +159,7 @@ impl Review {
         bank: &BankInfo,
         request: &api::ReviewRequest,
         leftovers: &LeftoverMap,
-    ) -> Answer<Vec<(LessonId, Waiting)>> {
+    ) -> ApiResult<Vec<(LessonId, Waiting)>> {
         let all = request.all;
         let dangerous = self.approvals.in_bank(bank)?.into_iter().filter(|(_, held)| all || !held.approved);
         let mut waiting: BTreeMap<_, _> =
@@ -211,7 +211,7 @@ impl Review {
     }
 
     /// A proposal's site may be away, and know nothing of a person's decision. The curator may not know either.
-    fn mark_refused_bases(&self, bank: &BankInfo, waiting: &mut BTreeMap<LessonId, Waiting>) -> Answer<()> {
+    fn mark_refused_bases(&self, bank: &BankInfo, waiting: &mut BTreeMap<LessonId, Waiting>) -> ApiResult<()> {
         if waiting.values().all(|it| it.proposal.is_none()) {
             return Ok(());
         }
@@ -312,7 +312,7 @@ impl Review {
         actions.into_iter().filter(|(_, is_open)| *is_open).map(|(name, _)| name.into()).collect()
     }
 
-    fn describe_proposal(&self, proposal: &Proposal, text: &str) -> Answer<api::ProposedChange> {
+    fn describe_proposal(&self, proposal: &Proposal, text: &str) -> ApiResult<api::ProposedChange> {
         let mut in_use = Vec::new();
         for id in &proposal.replaces {
             if let Some(lesson) = self.banks.catalogue.lesson(id)? {
@@ -324,7 +324,7 @@ impl Review {
         Ok(api::ProposedChange { removal: proposal.is_removal, replaces, diff })
     }
 
-    fn item(&self, bank: &BankInfo, id: &LessonId, waiting: &Waiting) -> Answer<Option<api::ReviewItem>> {
+    fn item(&self, bank: &BankInfo, id: &LessonId, waiting: &Waiting) -> ApiResult<Option<api::ReviewItem>> {
         let Waiting { undecided, party, results, regression, leftover, doubt, proposal, shared_rule, .. } = waiting;
         let Some(lesson) = self.banks.catalogue.lesson(id)? else { return Ok(None) };
         let danger = self.approvals.describe(&lesson);
@@ -384,7 +384,7 @@ impl Review {
     }
 
     /// Explains a lesson's state, with up to `limit` of its votes.
-    pub fn explain(&self, id: &LessonId, bank: &str, limit: usize) -> Answer<api::TrustExplanation> {
+    pub fn explain(&self, id: &LessonId, bank: &str, limit: usize) -> ApiResult<api::TrustExplanation> {
         let (bank, Banks { store, catalogue, .. }) = (self.banks.resolve(Some(bank))?, &*self.banks);
         let missing = || ApiError::not_found(format!("bank '{}' has no record of lesson {id}", bank.name));
         let (mut assessment, roster) = (catalogue.assess(&bank.id, id).ok_or_else(missing)?, self.banks.roster(&bank));
@@ -406,7 +406,7 @@ impl Review {
             backed: assessment.backed,
             injectable: self.is_given(&bank, id),
             held: held.as_ref().map(ToString::to_string),
-            votes: assessment.votes.iter().take(limit).map(describe).collect::<Answer<_>>()?,
+            votes: assessment.votes.iter().take(limit).map(describe).collect::<ApiResult<_>>()?,
             total_votes: assessment.votes.len(),
         })
     }

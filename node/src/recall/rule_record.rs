@@ -23,7 +23,7 @@ use super::{
     },
     rules::{RULE_TAG, evidence_in, restored_from},
 };
-use crate::{api::Answer, stats::run_ledger::BankLesson};
+use crate::{api::ApiResult, stats::run_ledger::BankLesson};
 
 /// Which of this node's own runs are read.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -103,7 +103,7 @@ impl Library {
     }
 
     /// The results of each version, in their order.
-    fn results_of(&self, bank: &BankId, versions: &[Version], own: OwnRuns) -> Answer<Vec<VersionResults>> {
+    fn results_of(&self, bank: &BankId, versions: &[Version], own: OwnRuns) -> ApiResult<Vec<VersionResults>> {
         let ids = || versions.iter().map(|version| version.id);
         let mut unpublished = BTreeMap::new();
         if own == OwnRuns::All {

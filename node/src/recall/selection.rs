@@ -114,8 +114,12 @@ impl Selection {
             (lesson.id().to_string(), view)
         };
         let views: Vec<(String, LessonDraft)> = candidates.iter().map(view).collect();
-        let entries: Vec<compact::Entry<'_>> = (candidates.iter().zip(&views))
-            .map(|(it, (id, lesson))| compact::Entry { id, lesson, reliance: self.reliance.get(&it.lesson.id()) })
+        let entries: Vec<compact::LessonToRender<'_>> = (candidates.iter().zip(&views))
+            .map(|(it, (id, lesson))| compact::LessonToRender {
+                id,
+                lesson,
+                reliance: self.reliance.get(&it.lesson.id()),
+            })
             .collect();
         let mut block = compact::render(&entries, !self.projects.is_empty(), budget)?;
         for (at, candidate) in candidates.into_iter().enumerate() {

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use folklore_fixes::tags::{ALL_PROJECTS, RECOVERY, TRIGGERS};
 use folklore_protocol::{BankId, LessonId, RankedLesson, Record, RecordId, Search, SearchHits, results::BankResults};
 use folklore_store::{
-    catalogue::{Catalogue, Wish},
+    catalogue::{Catalogue, QueryOptions},
     phrases::Haystack,
 };
 
@@ -126,7 +126,7 @@ impl Holder {
     /// The lessons that wait for a file, a command or a result, none of which a member sends. Those of all projects
     /// come with the team's ranking, which a member asks for once in each briefing.
     fn to_cache(&self, bank: &BankId, project: &str) -> Vec<LessonId> {
-        let options = Wish { k: CACHED_PER_KIND, bank: Some(*bank), ..Wish::default() };
+        let options = QueryOptions { k: CACHED_PER_KIND, bank: Some(*bank), ..QueryOptions::default() };
         let best = |tags: &[&str]| self.library.catalogue.tagged(tags, &options);
         let mut found = best(&[project, PATHS_TAG]);
         if project == TEAM_TAG {

@@ -18,7 +18,7 @@ use folklore_store::{
 };
 
 use crate::{
-    api::{Answer, ApiError},
+    api::{ApiError, ApiResult},
     privacy::sanitize::placeholder,
 };
 
@@ -34,7 +34,7 @@ const MAX_REFLECTED_PHRASE_BYTES: usize = 120;
 /// Adds an author's phrases to a lesson. Returns those that were left out because they are too general.
 ///
 /// A phrase that breaks a limit refuses the whole lesson, with a reason, so that its author can try again.
-pub(crate) fn set_phrases(lesson: &mut LessonDraft, given: &[String]) -> Answer<Vec<String>> {
+pub(crate) fn set_phrases(lesson: &mut LessonDraft, given: &[String]) -> ApiResult<Vec<String>> {
     if given.len() > MAX_PHRASES {
         return Err(ApiError::bad_request(format!("a lesson takes at most {MAX_PHRASES} phrases")));
     }

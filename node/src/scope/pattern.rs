@@ -3,7 +3,7 @@
 //! A pattern is matched as it is written. Compiling one would cost more than all its uses, and a bank has thousands.
 
 use crate::{
-    api::{Answer, ApiError},
+    api::{ApiError, ApiResult},
     privacy::sanitize::brief,
     workspace::wildcards::{MAX_ALTERNATIVES, WILDCARDS, expand_braces, matches_name, matches_with_stars},
 };
@@ -21,7 +21,7 @@ pub(crate) struct PathPattern {
 }
 
 impl PathPattern {
-    pub fn parse(text: &str) -> Answer<Self> {
+    pub fn parse(text: &str) -> ApiResult<Self> {
         let refuse = |why: &str| ApiError::bad_request(format!("the path '{}' {why}", brief(text)));
         if text.len() > MAX_PATTERN_BYTES {
             return Err(refuse(&format!("is longer than {MAX_PATTERN_BYTES} bytes: name its folder")));

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Os, TEAM_TAG, set_os, set_package, set_paths};
 use crate::{
-    api::{Answer, ApiError},
+    api::{ApiError, ApiResult},
     privacy::sanitize::brief,
 };
 
@@ -24,7 +24,7 @@ pub(crate) struct StatedScope {
 
 impl StatedScope {
     /// Records the scope in a lesson.
-    pub fn apply(&self, lesson: &mut LessonDraft) -> Answer<()> {
+    pub fn apply(&self, lesson: &mut LessonDraft) -> ApiResult<()> {
         if self.names_paths() {
             set_paths(lesson, &self.paths)?;
         }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use folklore_protocol::AuthorId;
 
 use crate::{
-    api::{Answer, ApiError, PolicyUpdate},
+    api::{ApiError, ApiResult, PolicyUpdate},
     banks::members::Members,
     learning::ingest::Ingest,
     recall::decisions::{Decision, Decisions},
@@ -20,7 +20,7 @@ pub(super) struct ChangePolicy<'a> {
 }
 
 impl ChangePolicy<'_> {
-    pub fn switch(&self) -> Answer<Vec<Decision>> {
+    pub fn switch(&self) -> ApiResult<Vec<Decision>> {
         let changes = &self.decisions.changes;
         match (self.update.approval, changes.baseline()) {
             (Some(true), None) => Ok(changes.turn_on(self.baseline()?)),
@@ -30,7 +30,7 @@ impl ChangePolicy<'_> {
         }
     }
 
-    fn baseline(&self) -> Answer<BTreeMap<AuthorId, u64>> {
+    fn baseline(&self) -> ApiResult<BTreeMap<AuthorId, u64>> {
         let bank = &self.members.bank;
         if bank.is_public() || bank.shard().is_some() || self.members.is_query_only() {
             return Err(ApiError::bad_request(

@@ -13,7 +13,7 @@ use super::{
     transfer::{armor::Armored, bundle, cannot, contribution::SignedContribution},
 };
 use crate::{
-    api::{self, Answer, ApiError, CONTRIBUTION_TAG, CommunityRequest, ErrorCode, InBank},
+    api::{self, ApiError, ApiResult, CONTRIBUTION_TAG, CommunityRequest, ErrorCode, InBank},
     banks::{service::Banks, shards::Shards, views::to_view},
     learning::ingest::{Ingest, IngestError},
     packages::PackageVersions,
@@ -34,7 +34,7 @@ pub(crate) struct Community {
 
 impl Community {
     /// Joins the public bank that a repository holds.
-    pub fn follow(&self, request: &CommunityRequest) -> Answer<api::MailboxStatus> {
+    pub fn follow(&self, request: &CommunityRequest) -> ApiResult<api::MailboxStatus> {
         for package in &request.packages {
             let parsed = package.parse::<PackageVersions>().map_err(ApiError::bad_request)?;
             let expected = format!("{}:{}", parsed.ecosystem.prefix(), parsed.name);
@@ -54,7 +54,7 @@ impl Community {
     }
 
     /// Keeps a public bank in a repository from now on, and writes its page.
-    pub fn publish(&self, request: &CommunityRequest) -> Answer<api::PublishedBank> {
+    pub fn publish(&self, request: &CommunityRequest) -> ApiResult<api::PublishedBank> {
         let (_changing, bank) = (self.mailboxes.changing.lock(), self.public_bank(request.bank.as_deref())?);
         self.banks.check_one_shard(request.bank.as_deref(), &bank, "a repository")?;
         if !self.banks.curates(&bank) {
@@ -77,7 +77,7 @@ impl Community {
         bank: &BankInfo,
         mut mailbox: api::MailboxStatus,
         request: &CommunityRequest,
-    ) -> Answer<api::PublishedBank> {
+    ) -> ApiResult<api::PublishedBank> {
         let mut page_branch = None;
         if let Some(link) = self.mailboxes.of_bank(&bank.id).filter(|_| mailbox.problem.is_none()) {
             match self.mailboxes.publish_page(&link, bank, request.page, &request.environment)? {
@@ -97,13 +97,13 @@ impl Community {
     }
 
     /// The public bank that a repository holds.
-    pub(super) fn look_up(&self, location: &Location, request: &CommunityRequest) -> Answer<Option<BankInfo>> {
+    pub(super) fn look_up(&self, location: &Location, request: &CommunityRequest) -> ApiResult<Option<BankInfo>> {
         let tickets = self.mailboxes.look_up(location, &request.environment, false);
         let tickets = tickets.inspect_err(|_| self.mailboxes.remove_unused_copies())?.unwrap_or_default();
         Ok(tickets.iter().map(|ticket| ticket.bank()).find(BankInfo::is_public))
     }
 
-    pub(super) fn link(&self, bank: &BankInfo, location: Location, request: &CommunityRequest) -> Answer<Arc<Link>> {
+    pub(super) fn link(&self, bank: &BankInfo, location: Location, request: &CommunityRequest) -> ApiResult<Arc<Link>> {
         let (id, branch) = (bank.id.to_string(), request.branch);
         // Following a bank again never narrows it.
         let mut packages = request.packages.clone();
@@ -127,14 +127,14 @@ impl Community {
         self.mailboxes.attach(settings, &request.environment)
     }
 
-    fn attach(&self, bank: &BankInfo, location: Location, request: &CommunityRequest) -> Answer<api::MailboxStatus> {
+    fn attach(&self, bank: &BankInfo, location: Location, request: &CommunityRequest) -> ApiResult<api::MailboxStatus> {
         let link = self.link(bank, location, request)?;
         link.sync();
         describe(&self.banks, &link, bank)
     }
 
     /// Shows the public copy of a lesson, and writes it if the request confirms that very copy.
-    pub fn share(&self, id: &LessonId, request: &api::ShareRequest) -> Answer<api::Contribution> {
+    pub fn share(&self, id: &LessonId, request: &api::ShareRequest) -> ApiResult<api::Contribution> {
         let (source, bank) = (self.banks.of_lesson(id, None)?, self.public_bank(request.bank.as_deref())?);
         let standing = self.banks.catalogue.standing(id, Some(&source.id));
         let state = standing.as_ref().map(|(_, state, _)| *state);
@@ -177,7 +177,7 @@ impl Community {
     }
 
     /// The shard that gets a contribution. A follower of one shard's repository can deliver only to that shard.
-    fn destination(&self, requested: Option<&str>, bank: BankInfo, copy: &Lesson) -> Answer<BankInfo> {
+    fn destination(&self, requested: Option<&str>, bank: BankInfo, copy: &Lesson) -> ApiResult<BankInfo> {
         if self.banks.whole_name(requested, &bank)?.is_none() || self.mailboxes.of_bank(&bank.id).is_some() {
             return Ok(bank);
         }
@@ -186,7 +186,7 @@ impl Community {
     }
 
     /// Adds to a follower's dispute the text with which it can reach a curator by hand.
-    pub fn with_contribution(&self, standing: InBank<api::StandingResponse>) -> Answer<api::DisputeResponse> {
+    pub fn with_contribution(&self, standing: InBank<api::StandingResponse>) -> ApiResult<api::DisputeResponse> {
         let bank = self.banks.resolve(standing.bank.as_ref().map(|label| label.bank.as_str()))?;
         let follows = bank.is_public() && !self.banks.curates(&bank);
         let mut response = api::DisputeResponse { standing, text: None, remote: None };
@@ -202,7 +202,7 @@ impl Community {
     }
 
     /// The text that carries this node's latest claim of one kind about a lesson.
-    fn contribution_text(&self, bank: &BankId, id: &LessonId, is_kind: fn(&Claim) -> bool) -> Answer<String> {
+    fn contribution_text(&self, bank: &BankId, id: &LessonId, is_kind: fn(&Claim) -> bool) -> ApiResult<String> {
         let claims = self.banks.catalogue.claims(bank, id)?;
         let own = claims.iter().rfind(|it| it.author() == self.banks.me && is_kind(it.claim()));
         let own = own.ok_or_else(|| ApiError::failed("the lesson's record cannot be read: run 'folklore doctor'"))?;
@@ -213,7 +213,7 @@ impl Community {
     }
 
     /// The named bank if it is public, or else the only public one.
-    fn public_bank(&self, name: Option<&str>) -> Answer<BankInfo> {
+    fn public_bank(&self, name: Option<&str>) -> ApiResult<BankInfo> {
         let mut banks =
             name.map_or_else(|| Ok(self.banks.all()), |name| self.banks.resolve(Some(name)).map(|it| vec![it]))?;
         // The shards of a bank count once, and one that this node holds stands for them.
@@ -232,7 +232,7 @@ impl Community {
 }
 
 /// The place of a public bank in the repository at `url`.
-pub(crate) fn checked_location(url: &str) -> Answer<Location> {
+pub(crate) fn checked_location(url: &str) -> ApiResult<Location> {
     // Python's build tools refuse a URL without a host.
     let url = url.strip_prefix("file://localhost").filter(|path| path.starts_with('/')).unwrap_or(url);
     if !std::path::Path::new(url.trim_start_matches("file://")).is_absolute() {

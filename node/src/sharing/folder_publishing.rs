@@ -15,7 +15,7 @@ use super::{
     teams::describe,
 };
 use crate::{
-    api::{Answer, ApiError, BankCreateRequest, CommunityRequest, FolderChanges, FolderRequest, PublishedFolder},
+    api::{ApiError, ApiResult, BankCreateRequest, CommunityRequest, FolderChanges, FolderRequest, PublishedFolder},
     privacy::sanitize::brief,
     recall::decisions::Source,
     workspace::project::Project,
@@ -34,7 +34,7 @@ struct Update {
     restores_text: bool,
 }
 
-pub(crate) fn publish(community: &Community, request: FolderRequest) -> Answer<PublishedFolder> {
+pub(crate) fn publish(community: &Community, request: FolderRequest) -> ApiResult<PublishedFolder> {
     let Community { banks, mailboxes, ingest, .. } = community;
     let folder = BankFolder::read(&request.folder).map_err(|mistakes| ApiError::bad_request(mistakes.join("\n")))?;
     let history = GitHistory::of(&request.folder);
@@ -82,7 +82,7 @@ fn objections(
     community: &Community,
     bank: &BankInfo,
     SourceFile { path, lesson, .. }: &SourceFile,
-) -> Answer<Vec<String>> {
+) -> ApiResult<Vec<String>> {
     let catalogue = &community.banks.catalogue;
     let mut objections = Vec::new();
     for record in catalogue.claims(&bank.id, &lesson.id())? {
@@ -97,7 +97,7 @@ fn objections(
 }
 
 /// The checkout's git settings apply, because a CI job keeps its token there.
-fn location(community: &Community, request: &FolderRequest) -> Answer<Location> {
+fn location(community: &Community, request: &FolderRequest) -> ApiResult<Location> {
     let checkout = Some(Project::of(&request.folder).root).filter(|root| root.join(".git").exists());
     if let Some(url) = &request.remote {
         return Ok(Location { checkout, ..checked_location(url)? });
@@ -115,7 +115,7 @@ fn fetch(
     folder: &BankFolder,
     location: Location,
     request: &CommunityRequest,
-) -> Answer<Arc<Link>> {
+) -> ApiResult<Arc<Link>> {
     if bank.name != folder.name {
         return Err(ApiError::bad_request(format!(
             "{} holds the bank '{}', and a bank cannot be renamed: use that name in bank.toml",
@@ -196,7 +196,7 @@ impl Update {
     }
 
     /// Records the folder's revision. Unless forced, refuses changes that may undo newer work.
-    fn set_source(&mut self, folder: &Path, source: &Source, force: bool) -> Answer<()> {
+    fn set_source(&mut self, folder: &Path, source: &Source, force: bool) -> ApiResult<()> {
         let current = revision::current(folder);
         let doubt = match (&current, &source.revision) {
             _ if force => None,
@@ -242,7 +242,7 @@ impl Update {
         }
     }
 
-    fn set_description(&mut self, community: &Community, bank: &BankInfo, text: &str) -> Answer<()> {
+    fn set_description(&mut self, community: &Community, bank: &BankInfo, text: &str) -> ApiResult<()> {
         let current = &community.ingest.library().decisions(bank)?.description;
         if text.is_empty() || text == current.text {
             return Ok(());

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 
 use super::{change_policy::ChangePolicy, invitations::OPEN_BANK_WARNING};
 use crate::{
-    api::{self, Answer, ApiError, BankChange, PolicyUpdate, Tickets},
+    api::{self, ApiError, ApiResult, BankChange, PolicyUpdate, Tickets},
     banks::{
         engine::local_bank,
         members::{Members, ids},
@@ -32,7 +32,7 @@ pub(crate) struct Governance {
 }
 
 impl Governance {
-    pub fn members(&self, request: &api::BankRequest) -> Answer<api::MemberList> {
+    pub fn members(&self, request: &api::BankRequest) -> ApiResult<api::MemberList> {
         let bank = self.banks.resolve(request.bank.as_deref())?;
         let mut members = Members::of(&self.banks, bank.clone())?;
         let Some(whole) = self.banks.whole_name(request.bank.as_deref(), &bank)? else {
@@ -50,11 +50,11 @@ impl Governance {
         Ok(list)
     }
 
-    pub fn policy(&self, request: &api::BankRequest) -> Answer<api::BankPolicy> {
+    pub fn policy(&self, request: &api::BankRequest) -> ApiResult<api::BankPolicy> {
         self.policy_of(&Members::of(&self.banks, self.banks.resolve(request.bank.as_deref())?)?)
     }
 
-    fn policy_of(&self, members: &Members) -> Answer<api::BankPolicy> {
+    fn policy_of(&self, members: &Members) -> ApiResult<api::BankPolicy> {
         let decisions = self.ingest.library().decisions(&members.bank)?;
         let policy = members.policy(decisions.trials.is_on, decisions.customer_data.is_possible);
         let correction_words = decisions.corrections.keeps_words();
@@ -72,7 +72,7 @@ impl Governance {
         })
     }
 
-    pub fn set_policy(&self, update: &PolicyUpdate) -> Answer<BankChange> {
+    pub fn set_policy(&self, update: &PolicyUpdate) -> ApiResult<BankChange> {
         let _deciding = self.deciding.lock();
         let members = self.owned(update.bank.as_deref())?;
         if update.correction_words == Some(true) && members.bank.is_public() {
@@ -155,7 +155,7 @@ impl Governance {
         Ok(result)
     }
 
-    pub fn remove(&self, request: &api::RemoveRequest) -> Answer<BankChange> {
+    pub fn remove(&self, request: &api::RemoveRequest) -> ApiResult<BankChange> {
         let (_deciding, node) = (self.deciding.lock(), parse_node_id(&request.node)?);
         let members = self.find_owned(request.bank.as_deref(), "that node", |it| it.keys().contains(&node))?;
         if members.roster.role(&node).current_key == self.banks.me {
@@ -184,7 +184,7 @@ impl Governance {
         Ok(result)
     }
 
-    pub fn admit(&self, request: &api::AdmitRequest) -> Answer<BankChange> {
+    pub fn admit(&self, request: &api::AdmitRequest) -> ApiResult<BankChange> {
         let (_deciding, node) = (self.deciding.lock(), parse_node_id(&request.node)?);
         let members = self.find_owned(request.bank.as_deref(), "that node", |_| true)?;
         let mut result = self.commit(&members, members.roster.admit(&node))?;
@@ -195,7 +195,7 @@ impl Governance {
     }
 
     /// Makes a full member an owner too.
-    pub fn name_owner(&self, request: &api::OwnerRequest) -> Answer<BankChange> {
+    pub fn name_owner(&self, request: &api::OwnerRequest) -> ApiResult<BankChange> {
         let node = parse_node_id(&request.node)?;
         let members = self.find_owned(request.bank.as_deref(), "that node", |it| it.keys().contains(&node))?;
         let holds_shard = self.holds_a_shard(&members.bank, &node)?;
@@ -216,7 +216,7 @@ impl Governance {
     }
 
     /// With `resigns`, this node stops being an owner in the same commit.
-    pub fn name_owners(&self, bank: &BankInfo, keys: &[AuthorId], resigns: bool) -> Answer<BankChange> {
+    pub fn name_owners(&self, bank: &BankInfo, keys: &[AuthorId], resigns: bool) -> ApiResult<BankChange> {
         let _deciding = self.deciding.lock();
         let members = self.owned(Some(&bank.id.to_string()))?;
         let mut change = members.roster.name_owners(keys);
@@ -226,7 +226,7 @@ impl Governance {
         self.commit(&members, change)
     }
 
-    pub fn revoke(&self, request: &api::RevokeRequest) -> Answer<BankChange> {
+    pub fn revoke(&self, request: &api::RevokeRequest) -> ApiResult<BankChange> {
         let _deciding = self.deciding.lock();
         let name = match request.invitation.parse::<Tickets>().as_ref().map(|it| it.first().credential()) {
             Ok(Some(credential)) => credential.terms.id.to_string(),
@@ -244,7 +244,7 @@ impl Governance {
         Ok(result)
     }
 
-    fn commit(&self, before: &Members, mut change: Change) -> Answer<BankChange> {
+    fn commit(&self, before: &Members, mut change: Change) -> ApiResult<BankChange> {
         if !change.claims.is_empty() {
             change.claims.splice(..0, before.roster.next_round());
         }
@@ -264,7 +264,7 @@ impl Governance {
         })
     }
 
-    fn owned(&self, name: Option<&str>) -> Answer<Members> {
+    fn owned(&self, name: Option<&str>) -> ApiResult<Members> {
         let bank = self.banks.resolve(name)?;
         local_bank::check_shareable(&bank)?;
         if !self.banks.owns(&bank) {
@@ -290,12 +290,12 @@ impl Governance {
     }
 
     /// The named bank, or else the only one of this node's that `has` the request's `subject`.
-    fn find_owned(&self, name: Option<&str>, subject: &str, has: impl Fn(&Members) -> bool) -> Answer<Members> {
+    fn find_owned(&self, name: Option<&str>, subject: &str, has: impl Fn(&Members) -> bool) -> ApiResult<Members> {
         if name.is_some() {
             return self.owned(name);
         }
         let shared = self.banks.all().into_iter().filter(|bank| !local_bank::is_local(bank));
-        let all = shared.map(|bank| Members::of(&self.banks, bank)).collect::<Answer<Vec<_>>>()?;
+        let all = shared.map(|bank| Members::of(&self.banks, bank)).collect::<ApiResult<Vec<_>>>()?;
         let mut seen = BTreeSet::new();
         let found = all.iter().filter(|it| has(it) && seen.insert(it.bank.whole_id()));
         let (owned, joined): (Vec<_>, Vec<_>) = found.partition(|it| self.banks.owns(&it.bank));
@@ -337,7 +337,7 @@ fn find(members: &Members, name: &str) -> Option<InvitationId> {
 }
 
 /// The text as it is stored: one line without secrets.
-fn checked_description(text: &str) -> Answer<String> {
+fn checked_description(text: &str) -> ApiResult<String> {
     let line = normalise(&redacted(text), Lines::One);
     if line.len() > MAX_DESCRIPTION_BYTES {
         return Err(ApiError::bad_request(format!(
@@ -347,9 +347,10 @@ fn checked_description(text: &str) -> Answer<String> {
     Ok(line)
 }
 
-fn updated(policy: &Policy, update: &PolicyUpdate) -> Answer<Policy> {
-    let keys =
-        |list: &[String]| list.iter().map(|id| parse_node_id(id)).collect::<Answer<BTreeSet<_>>>().map(Vec::from_iter);
+fn updated(policy: &Policy, update: &PolicyUpdate) -> ApiResult<Policy> {
+    let keys = |list: &[String]| {
+        list.iter().map(|id| parse_node_id(id)).collect::<ApiResult<BTreeSet<_>>>().map(Vec::from_iter)
+    };
     let access = |list: &Option<Vec<String>>, current: &Access| match list {
         None => Ok(current.clone()),
         Some(list) if *list == [api::ANYONE] => Ok(Access::Anyone),
@@ -371,7 +372,7 @@ fn updated(policy: &Policy, update: &PolicyUpdate) -> Answer<Policy> {
 }
 
 /// The decisions that give a bank the rule for customers' data that `update` asks for.
-fn redaction_changes(decisions: &Decisions, update: &PolicyUpdate) -> Answer<Vec<Decision>> {
+fn redaction_changes(decisions: &Decisions, update: &PolicyUpdate) -> ApiResult<Vec<Decision>> {
     let Decisions { customer_data, corrections, .. } = decisions;
     let is_relaxed = decisions.removes_only_identifiers();
     let mut changes = Vec::new();

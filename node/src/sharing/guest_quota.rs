@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::governance::Governance;
 use crate::{
-    api::{Answer, ApiError, Check, PolicyUpdate},
+    api::{ApiError, ApiResult, Check, PolicyUpdate},
     banks::service::Banks,
     privacy::sanitize::brief,
     timing,
@@ -87,7 +87,7 @@ impl Governance {
         }
     }
 
-    fn renew_guest_quota(&self, bank: &BankInfo) -> Answer<()> {
+    fn renew_guest_quota(&self, bank: &BankInfo) -> ApiResult<()> {
         // With several owners, only the most senior one renews.
         if self.banks.roster(bank).owner() != self.banks.me {
             return Ok(());

@@ -12,7 +12,7 @@ use libp2p::Multiaddr;
 
 use crate::{
     api::{
-        self, Answer, ApiError, ErrorCode, InviteRequest, TimeMs,
+        self, ApiError, ApiResult, ErrorCode, InviteRequest, TimeMs,
         ticket::{Credential, MAX_ADDRESS_BYTES, MAX_ADDRESSES, Ticket, TicketError},
     },
     banks::{
@@ -45,7 +45,7 @@ impl Invitations {
         bank: BankInfo,
         request: &InviteRequest,
         secret: &Keypair,
-    ) -> Answer<api::BankInviteResponse> {
+    ) -> ApiResult<api::BankInviteResponse> {
         let members = Members::of(&self.banks, bank)?;
         let Members { bank, roster, .. } = &members;
         local_bank::check_shareable(bank)?;
@@ -80,7 +80,7 @@ impl Invitations {
     }
 
     /// Publishes a new invitation.
-    fn issue(&self, members: &Members, request: &InviteRequest, secret: &Keypair) -> Answer<Credential> {
+    fn issue(&self, members: &Members, request: &InviteRequest, secret: &Keypair) -> ApiResult<Credential> {
         let name = normalise(request.name.as_deref().unwrap_or_default(), Lines::One);
         let mut terms = Invitation::new(secret, &name);
         if terms.name != name {
@@ -101,7 +101,7 @@ impl Invitations {
     }
 
     /// This node's addresses, followed by `others`.
-    fn addresses(&self, others: Vec<Multiaddr>) -> Answer<Vec<Multiaddr>> {
+    fn addresses(&self, others: Vec<Multiaddr>) -> ApiResult<Vec<Multiaddr>> {
         let announced = self.network.announced();
         let own = announced.iter().filter_map(|address| full_address(address, &self.banks.me.0));
         let addresses: Vec<_> = own.take(MAX_ADDRESSES - others.len()).chain(others).collect();
@@ -114,7 +114,7 @@ impl Invitations {
     }
 
     /// Addresses of members that can admit a newcomer, connected ones first.
-    fn member_addresses(&self, Members { bank, roster, peers, .. }: &Members) -> Answer<Vec<Multiaddr>> {
+    fn member_addresses(&self, Members { bank, roster, peers, .. }: &Members) -> ApiResult<Vec<Multiaddr>> {
         let mut known = wait(self.banks.engine.snapshot())?.peers;
         known.retain(|peer| peers.sharing.contains(&peer.id));
         known.retain(|peer| roster.may_read(&peer.id) && !roster.role(&peer.id).left && !peer.addresses.is_empty());

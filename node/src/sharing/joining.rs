@@ -9,7 +9,7 @@ use folklore_store::{catalogue::QueryOnly, replica::Replica, storage::bank::Bank
 
 use crate::{
     api::{
-        self, Answer, ApiError, DefaultChange, Tickets,
+        self, ApiError, ApiResult, DefaultChange, Tickets,
         ticket::{Credential, Ticket, TicketError},
     },
     banks::{
@@ -34,7 +34,7 @@ pub(crate) struct Joining {
 
 impl Joining {
     /// Joins the bank of a ticket, or a public bank by `OWNER/NAME`.
-    pub fn join(&self, request: &api::JoinRequest) -> Answer<api::Joined> {
+    pub fn join(&self, request: &api::JoinRequest) -> ApiResult<api::Joined> {
         let text = &request.ticket;
         let tickets: Tickets = match text.split_once('/') {
             None => text.parse().map_err(|error: TicketError| ApiError::bad_request(error.to_string()))?,
@@ -49,7 +49,7 @@ impl Joining {
     }
 
     /// Joins an ordinary bank, or one shard.
-    pub(super) fn join_one(&self, ticket: &Ticket, request: &api::JoinRequest) -> Answer<api::Joined> {
+    pub(super) fn join_one(&self, ticket: &Ticket, request: &api::JoinRequest) -> ApiResult<api::Joined> {
         let (bank, default) = (ticket.bank(), self.banks.default_bank()?);
         let previous_default = self.banks.resolve(None).ok().map(|bank| self.banks.label(&bank));
         let change = if !self.may_become_default(&bank) || bank.id == default {
@@ -81,7 +81,7 @@ impl Joining {
     }
 
     /// Joins a bank that was found in a mailbox. It does not become the default, because a team has only its projects.
-    pub(crate) fn join_mailbox(&self, bank: &BankInfo) -> Answer<()> {
+    pub(crate) fn join_mailbox(&self, bank: &BankInfo) -> ApiResult<()> {
         if self.banks.all().contains(bank) && self.banks.catalogue.query_only(&bank.id).is_none() {
             return Ok(());
         }
@@ -91,7 +91,7 @@ impl Joining {
     }
 
     /// Saves whether this node is a query-only member, before the bank is opened. Returns a notice for the user.
-    fn set_mode(&self, bank: &BankInfo, request: &api::JoinRequest) -> Answer<Option<String>> {
+    fn set_mode(&self, bank: &BankInfo, request: &api::JoinRequest) -> ApiResult<Option<String>> {
         let Banks { store, catalogue, engine, .. } = &*self.banks;
         if request.keep_mode && store.banks().contains(bank) {
             return Ok(None);
@@ -132,7 +132,7 @@ impl Joining {
 
     /// Applies a saved ticket at start-up. A newly joined private bank becomes the default, unless one is pinned. A bank
     /// that the store has lost becomes the default only if it was before.
-    pub fn join_ticket(&self, ticket: &Ticket) -> Answer<api::BankJoinResponse> {
+    pub fn join_ticket(&self, ticket: &Ticket) -> ApiResult<api::BankJoinResponse> {
         let info = ticket.bank();
         let saved = self.banks.home.memberships()?.remove(&info.id);
         let fresh = !self.banks.all().contains(&info) || self.banks.store.setting(DEFAULT_BANK_SETTING).is_none();
@@ -144,7 +144,7 @@ impl Joining {
     }
 
     /// Copies how each bank is joined to `home.json`, so that losing the store cannot redirect writes to a shared bank.
-    pub fn save_memberships(&self) -> Answer<()> {
+    pub fn save_memberships(&self) -> ApiResult<()> {
         let Banks { home, lock, store, catalogue, .. } = &*self.banks;
         let current = |id: &BankId| {
             let is_stored = store.banks().iter().any(|bank| bank.id == *id);
@@ -155,7 +155,7 @@ impl Joining {
     }
 
     /// Opens a ticket's bank and keeps dialling its addresses. Idempotent.
-    pub(super) fn connect(&self, ticket: &Ticket) -> Answer<api::BankJoinResponse> {
+    pub(super) fn connect(&self, ticket: &Ticket) -> ApiResult<api::BankJoinResponse> {
         let (bank, Banks { store, catalogue, engine, .. }) = (ticket.bank(), &*self.banks);
         local_bank::check_shareable(&bank)?;
         let was_open = self.banks.all().contains(&bank);
@@ -208,14 +208,14 @@ impl Joining {
         (roster.owner() != me && !has_joined).then_some(credential)
     }
 
-    fn check_redeemable(&self, ticket: &Ticket) -> Answer<()> {
+    fn check_redeemable(&self, ticket: &Ticket) -> ApiResult<()> {
         if self.unredeemed(ticket).is_some() && ticket.is_expired(api::TimeMs::now().0) {
             return Err(ApiError::refused(Denial::InvitationExpired.to_string()));
         }
         Ok(())
     }
 
-    fn redeem(&self, bank: &BankInfo, credential: &Credential) -> Answer<()> {
+    fn redeem(&self, bank: &BankInfo, credential: &Credential) -> ApiResult<()> {
         let Banks { store, catalogue, engine, me, .. } = &*self.banks;
         let incoming = |it: &Record| Some(Incoming { record: UnverifiedRecord::parse(it.bytes()).ok()?, body: None });
         let items = credential.records.iter().filter_map(incoming).collect();
@@ -229,7 +229,7 @@ impl Joining {
     }
 
     /// Stops syncing a bank with all its shards, and hides its lessons. Its records stay on disk.
-    pub fn leave(&self, request: &api::NamedBankRequest) -> Answer<api::LeftBank> {
+    pub fn leave(&self, request: &api::NamedBankRequest) -> ApiResult<api::LeftBank> {
         let (bank, Banks { home, lock, store, engine, .. }) = (self.resolve_joined(&request.bank)?, &*self.banks);
         if self.banks.owns(&bank) {
             let remedy = if self.banks.roster(&bank).allows_enrolment() {
@@ -276,7 +276,7 @@ impl Joining {
     }
 
     /// Prefers a joined bank to this node's own of the same name, since most are called `home`.
-    fn resolve_joined(&self, name: &str) -> Answer<BankInfo> {
+    fn resolve_joined(&self, name: &str) -> ApiResult<BankInfo> {
         let mut joined = self.banks.all().into_iter().filter(|bank| bank.name == name && !self.banks.owns(bank));
         match (joined.next(), joined.next()) {
             (Some(only), None) => Ok(only),
@@ -285,7 +285,7 @@ impl Joining {
     }
 
     /// Disconnects a peer and forgets its addresses, including those in saved tickets.
-    pub fn drop_peer(&self, request: &api::DropPeer) -> Answer<api::DropPeer> {
+    pub fn drop_peer(&self, request: &api::DropPeer) -> ApiResult<api::DropPeer> {
         let (peer, Banks { home, lock, engine, .. }) = (parse_node_id(&request.peer)?, &*self.banks);
         home.edit_tickets(lock, |ticket| Some(ticket.without_peer(&peer)))?;
         if !wait(engine.drop_peer(peer))? {

@@ -14,18 +14,18 @@ use folklore_store::{
 };
 
 use crate::{
-    api::{Answer, ApiError, TimeMs, ticket::Ticket},
+    api::{ApiError, ApiResult, TimeMs, ticket::Ticket},
     banks::engine::local_bank::is_local,
     config::home::{DEFAULT_BANK_SETTING, Home, HomeLock},
 };
 
-pub(crate) fn generate_key() -> Answer<Keypair> {
+pub(crate) fn generate_key() -> ApiResult<Keypair> {
     let mut seed = [0; 32];
     getrandom::fill(&mut seed).map_err(no_randomness)?;
     Ok(Keypair::from_seed(&seed))
 }
 
-pub(crate) fn rotate(home: &Home, lock: &HomeLock) -> Answer<()> {
+pub(crate) fn rotate(home: &Home, lock: &HomeLock) -> ApiResult<()> {
     if home.next_key()?.is_none() {
         home.stage_key(lock, &generate_key()?)?;
     }
@@ -33,7 +33,7 @@ pub(crate) fn rotate(home: &Home, lock: &HomeLock) -> Answer<()> {
 }
 
 /// Completes a rotation, if one is in progress. Blocks.
-pub(crate) fn finish(home: &Home, lock: &HomeLock) -> Answer<()> {
+pub(crate) fn finish(home: &Home, lock: &HomeLock) -> ApiResult<()> {
     let Some(new) = home.next_key()? else { return Ok(()) };
     let (own, old, had_bank) = (home.bank()?, home.keypair()?, home.was_served()?);
     let store = open_store(home)?;
@@ -49,7 +49,7 @@ pub(crate) fn finish(home: &Home, lock: &HomeLock) -> Answer<()> {
 }
 
 /// Makes the home a new node with the same data. Returns the file that keeps the previous key. Blocks.
-pub(crate) fn reset(home: &Home, lock: &HomeLock) -> Answer<PathBuf> {
+pub(crate) fn reset(home: &Home, lock: &HomeLock) -> ApiResult<PathBuf> {
     let (own, old, new, mut salt) = (home.bank()?, home.keypair()?, generate_key()?, [0; 16]);
     getrandom::fill(&mut salt).map_err(no_randomness)?;
     if !home.was_served()? {
@@ -72,18 +72,18 @@ pub(crate) fn reset(home: &Home, lock: &HomeLock) -> Answer<PathBuf> {
     Ok(saved)
 }
 
-fn open_store(home: &Home) -> Answer<Store> {
+fn open_store(home: &Home) -> ApiResult<Store> {
     let (entropy, had_bank) = (getrandom::u64().map_err(no_randomness)?, home.was_served()?);
     let opened = Store::open(&home.store_dir(), OpenOptions { entropy, had_bank, ..OpenOptions::default() });
     Ok(opened.map_err(|error| ApiError::failed(error.to_string()))?.store)
 }
 
-fn hand_over(store: &Store, bank: BankId, old: &Keypair, new: &Keypair) -> Answer<()> {
+fn hand_over(store: &Store, bank: BankId, old: &Keypair, new: &Keypair) -> ApiResult<()> {
     sign(store, bank, old, Claim::Rotated { new_author: new.author() })?;
     sign(store, bank, new, Claim::Succeeds { old_author: old.author() })
 }
 
-fn sign(store: &Store, bank: BankId, key: &Keypair, claim: Claim) -> Answer<()> {
+fn sign(store: &Store, bank: BankId, key: &Keypair, claim: Claim) -> ApiResult<()> {
     store.write(bank, key, TimeMs::now().0, Batch { claims: vec![(claim, None)], ..Batch::default() })?;
     Ok(())
 }

@@ -15,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 use super::joining::Joining;
 use crate::{
     activity::Pacer,
-    api::Answer,
+    api::ApiResult,
     banks::{blocking::wait, engine::OtherShards, shards::undecided_setting},
     timing,
 };
@@ -46,7 +46,7 @@ impl Joining {
     }
 
     /// Gives the members of a bank that was just joined a moment to show whether it is a shard. Blocks.
-    pub(super) fn await_shard_decision(&self, bank: &BankInfo) -> Answer<()> {
+    pub(super) fn await_shard_decision(&self, bank: &BankInfo) -> ApiResult<()> {
         let deadline = Instant::now() + timing::wait(HANDSHAKE_WAIT);
         while !self.decide_if_shard(bank)? && Instant::now() < deadline {
             let peers = wait(self.banks.engine.snapshot())?.peers;
@@ -59,7 +59,7 @@ impl Joining {
         Ok(())
     }
 
-    fn review_shards(&self) -> Answer<()> {
+    fn review_shards(&self) -> ApiResult<()> {
         let banks = self.banks.all();
         for bank in &banks {
             self.decide_if_shard(bank)?;
@@ -69,7 +69,7 @@ impl Joining {
     }
 
     /// Opens the other shards of a bank, if its members have them. Returns false while no member has been reached.
-    fn decide_if_shard(&self, bank: &BankInfo) -> Answer<bool> {
+    fn decide_if_shard(&self, bank: &BankInfo) -> ApiResult<bool> {
         if bank.shard().is_none() || self.banks.shard(bank).is_some() {
             return Ok(true);
         }

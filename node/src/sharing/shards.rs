@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 
 use super::{governance::Governance, invitations::Invitations, joining::Joining, rotation::generate_key};
 use crate::{
-    api::{self, Answer, ApiError, BankChange, Tickets, ticket::Ticket},
+    api::{self, ApiError, ApiResult, BankChange, Tickets, ticket::Ticket},
     banks::{
         blocking::wait,
         members::{Members, ids},
@@ -31,7 +31,7 @@ static JOINING: Mutex<()> = Mutex::new(());
 
 impl Joining {
     /// Creates a bank. Of a sharded one, this node holds the first shard. Idempotent.
-    pub fn create(&self, request: &api::BankCreateRequest) -> Answer<api::BankInfo> {
+    pub fn create(&self, request: &api::BankCreateRequest) -> ApiResult<api::BankInfo> {
         let mut create = request.clone();
         if let Some(count) = request.shards {
             create.name = self.first_shard_name(&normalise(&create.name, Lines::One), count)?;
@@ -62,7 +62,7 @@ impl Joining {
     }
 
     /// An ordinary bank beside a sharded one of the same name would make that name ambiguous.
-    fn check_not_sharded(&self, name: &str) -> Answer<()> {
+    fn check_not_sharded(&self, name: &str) -> ApiResult<()> {
         let own: Vec<BankInfo> = self.banks.all().into_iter().filter(|bank| self.banks.owns(bank)).collect();
         if own.iter().any(|bank| is_whole_name(&own, bank, name)) && own.iter().all(|bank| bank.name != name) {
             let name = brief(name);
@@ -73,7 +73,7 @@ impl Joining {
         Ok(())
     }
 
-    fn first_shard_name(&self, name: &str, count: usize) -> Answer<String> {
+    fn first_shard_name(&self, name: &str, count: usize) -> ApiResult<String> {
         let shard = |index| ShardName::new(name, index, count).map(|shard| shard.to_string());
         let Some((first, last)) = shard(1).zip(shard(count)) else {
             return Err(ApiError::bad_request(format!("give a name, and 2 to {} shards", ShardName::MAX_COUNT)));
@@ -108,7 +108,7 @@ impl Joining {
     }
 
     /// Joins the bank of `tickets` with all its shards.
-    pub(super) fn join_shards(&self, tickets: &Tickets, request: &api::JoinRequest) -> Answer<api::Joined> {
+    pub(super) fn join_shards(&self, tickets: &Tickets, request: &api::JoinRequest) -> ApiResult<api::Joined> {
         let first = tickets.first();
         let held = request.shard.map(|shard| held_shard(tickets, shard, request)).transpose()?;
         if request.assume_complete && held.is_none() {
@@ -124,7 +124,7 @@ impl Joining {
             self.join_one(ticket, &request)
         };
         let joining = JOINING.lock();
-        let mut all = tickets.in_joining_order().map(join).collect::<Answer<Vec<_>>>()?;
+        let mut all = tickets.in_joining_order().map(join).collect::<ApiResult<Vec<_>>>()?;
         drop(joining);
         let bank = first.bank();
         match &held {
@@ -155,7 +155,7 @@ impl Joining {
     }
 
     /// Saves which copies are new, so that a restart does not take half a download for the whole.
-    pub fn save_copy_histories(&self) -> Answer<()> {
+    pub fn save_copy_histories(&self) -> ApiResult<()> {
         for shard in self.banks.all().iter().filter(|bank| self.banks.shard(bank).is_some()) {
             wait(self.banks.engine.review_copy(shard.id, None))?;
         }
@@ -164,7 +164,7 @@ impl Joining {
 
     /// Saves the holders of a shard that this node is about to copy. The engine forgets them when the node's role
     /// changes, and an empty copy would then look complete.
-    pub(super) fn save_copy_sources(&self, bank: &BankInfo) -> Answer<()> {
+    pub(super) fn save_copy_sources(&self, bank: &BankInfo) -> ApiResult<()> {
         if self.banks.shard(bank).is_some() {
             wait(self.banks.engine.review_copy(bank.id, None))?;
             let holders = wait(self.banks.engine.bank_peers(bank.id))?.sharing;
@@ -175,13 +175,13 @@ impl Joining {
     }
 
     /// Makes this node a query-only member of every shard that it lacks of its banks, so that no search omits one.
-    pub fn open_other_shards(&self) -> Answer<()> {
+    pub fn open_other_shards(&self) -> ApiResult<()> {
         let banks = self.banks.all();
         banks.iter().filter(|bank| self.banks.shard(bank).is_some()).try_for_each(|bank| self.open_shards_of(bank))
     }
 
     /// Makes `bank` a shard, by querying those of the others that this node lacks.
-    pub(super) fn open_shards_of(&self, bank: &BankInfo) -> Answer<()> {
+    pub(super) fn open_shards_of(&self, bank: &BankInfo) -> ApiResult<()> {
         let _joining = JOINING.lock();
         let open = self.banks.all();
         for shard in bank.shards().iter().filter(|shard| !open.contains(shard)) {
@@ -197,7 +197,7 @@ impl Joining {
 }
 
 /// The bank that `--shard` names among those of `tickets`.
-fn held_shard(tickets: &Tickets, shard: api::Shard, request: &api::JoinRequest) -> Answer<BankInfo> {
+fn held_shard(tickets: &Tickets, shard: api::Shard, request: &api::JoinRequest) -> ApiResult<BankInfo> {
     if request.query_only {
         return Err(ApiError::bad_request("a node that holds a shard is not query-only: give only one of the two"));
     }
@@ -216,7 +216,7 @@ fn held_shard(tickets: &Tickets, shard: api::Shard, request: &api::JoinRequest) 
 
 impl Invitations {
     /// The ticket of a whole bank. The name of one shard gives only its part, which earlier releases can read.
-    pub fn invite(&self, request: &api::InviteRequest) -> Answer<api::BankInviteResponse> {
+    pub fn invite(&self, request: &api::InviteRequest) -> ApiResult<api::BankInviteResponse> {
         let own = self.banks.view.bank.unwrap_or(self.banks.home.bank()?.id).to_string();
         let name = request.bank.as_ref().unwrap_or(&own);
         let bank = self.banks.resolve(Some(name))?;
@@ -226,7 +226,7 @@ impl Invitations {
             return self.invite_to(bank, request, &secret);
         }
         let shards = bank.shards().into_iter().map(|shard| self.invite_to(shard, request, &secret));
-        let mut all = shards.collect::<Answer<Vec<_>>>()?;
+        let mut all = shards.collect::<ApiResult<Vec<_>>>()?;
         let ticket = Tickets::join(&all.iter().map(|it| it.ticket.clone()).collect::<Vec<_>>());
         let mut whole = all.remove(0);
         whole.ticket = ticket;
@@ -245,8 +245,8 @@ impl Governance {
     pub fn in_all_shards(
         &self,
         bank: Option<String>,
-        decide: impl Fn(Option<String>) -> Answer<BankChange>,
-    ) -> Answer<BankChange> {
+        decide: impl Fn(Option<String>) -> ApiResult<BankChange>,
+    ) -> ApiResult<BankChange> {
         let mut change = decide(bank)?;
         let decided = self.banks.resolve(Some(&change.policy.bank.bank));
         let Some(decided) = decided.ok().filter(|bank| self.banks.shard(bank).is_some()) else { return Ok(change) };
@@ -262,7 +262,7 @@ impl Governance {
     }
 
     /// Whether `node` is known to hold a shard of `bank`. It is then a member of all.
-    pub(super) fn holds_a_shard(&self, bank: &BankInfo, node: &AuthorId) -> Answer<bool> {
+    pub(super) fn holds_a_shard(&self, bank: &BankInfo, node: &AuthorId) -> ApiResult<bool> {
         for shard in self.banks.shard(bank).map(|_| bank.shards()).unwrap_or_default() {
             if Members::of(&self.banks, shard)?.peers.sharing.contains(node) {
                 return Ok(true);
@@ -272,7 +272,7 @@ impl Governance {
     }
 
     /// The keys that stay when a shard is closed: its own members, and those that only its other shards have seen.
-    pub(super) fn keys_in_all_shards(&self, members: &Members) -> Answer<Vec<AuthorId>> {
+    pub(super) fn keys_in_all_shards(&self, members: &Members) -> ApiResult<Vec<AuthorId>> {
         let mut keys = BTreeSet::from_iter(members.keys());
         for shard in self.banks.shards(&members.bank).into_iter().filter(|shard| *shard != members.bank) {
             let other = Members::of(&self.banks, shard)?;
@@ -285,7 +285,7 @@ impl Governance {
 
     /// Closing a bank and removing a member list the authors whose records stay. An owner that has not copied a shard
     /// does not know them, and would hide their lessons.
-    pub(super) fn check_knows_authors(&self, bank: &BankInfo) -> Answer<()> {
+    pub(super) fn check_knows_authors(&self, bank: &BankInfo) -> ApiResult<()> {
         for shard in self.banks.shard(bank).map(|_| bank.shards()).unwrap_or_default() {
             let members = Members::of(&self.banks, shard)?;
             if members.is_query_only() && !members.peers.sharing.is_empty() {
@@ -310,7 +310,7 @@ impl Governance {
     }
 
     /// The [saved](Joining::save_copy_sources) holders of a shard, until a sync has completed or they are dropped.
-    fn awaited_holders(&self, shard: &Members) -> Answer<Vec<AuthorId>> {
+    fn awaited_holders(&self, shard: &Members) -> ApiResult<Vec<AuthorId>> {
         let setting = copy_sources_setting(&shard.bank.id);
         let saved = self.banks.store.setting(&setting).unwrap_or_default();
         if saved.is_empty() {

@@ -19,7 +19,7 @@ use super::{
     mailbox::{Link, Location, Mailboxes, Settings},
 };
 use crate::{
-    api::{self, Answer, ApiError, GitEnvironment, TeamRequest},
+    api::{self, ApiError, ApiResult, GitEnvironment, TeamRequest},
     banks::{service::Banks, shards::is_whole_name},
     config::home::refuse_secret,
     learning::ingest::Ingest,
@@ -47,7 +47,7 @@ struct Checkout {
 
 impl Teams {
     /// Creates the bank and its mailbox. Repeating it for the same project returns the same team.
-    pub fn init(&self, request: &TeamRequest) -> Answer<api::TeamJoined> {
+    pub fn init(&self, request: &TeamRequest) -> ApiResult<api::TeamJoined> {
         let changing = self.mailboxes.changing.lock();
         let Checkout { tags, user, mut locations } = self.checkout(request, "new")?;
         let (mut location, earlier) = (locations.remove(0), self.mailboxes.of_project(&tags));
@@ -77,7 +77,7 @@ impl Teams {
     }
 
     /// Checks that the repository can be reached, and unless `is_wanted`, that no teammate has started a team there.
-    fn check_no_rival(&self, location: &Location, request: &TeamRequest, is_wanted: bool) -> Answer<()> {
+    fn check_no_rival(&self, location: &Location, request: &TeamRequest, is_wanted: bool) -> ApiResult<()> {
         let teams = self.mailboxes.teams_at(location, &request.environment, request.ci)?;
         if is_wanted {
             return Ok(());
@@ -105,7 +105,7 @@ impl Teams {
     }
 
     /// Ends the syncing of teams whose projects have all gone to other teams. Their records stay on disk.
-    fn leave_replaced_teams(&self) -> Answer<()> {
+    fn leave_replaced_teams(&self) -> ApiResult<()> {
         for link in self.mailboxes.all() {
             if link.settings.name.is_some() && link.settings.projects.is_empty() {
                 let bank = link.settings.bank.clone();
@@ -120,7 +120,7 @@ impl Teams {
     }
 
     /// Never adopts an existing bank, whose lessons were not written for this team.
-    fn create_bank(&self, name: &str) -> Answer<BankInfo> {
+    fn create_bank(&self, name: &str) -> ApiResult<BankInfo> {
         let taken = self.banks.store.banks();
         let mut names = (1..).map(|n| if n == 1 { name.to_owned() } else { format!("{name}-{n}") });
         let name = names
@@ -135,7 +135,7 @@ impl Teams {
         Ok(bank)
     }
 
-    pub fn join(&self, request: &TeamRequest) -> Answer<api::TeamJoined> {
+    pub fn join(&self, request: &TeamRequest) -> ApiResult<api::TeamJoined> {
         if !TeamFile::is_id(&request.bank) {
             return Err(ApiError::bad_request(format!("bank must be the id in {}", TeamFile::NAME)));
         }
@@ -160,7 +160,7 @@ impl Teams {
         locations: Vec<Location>,
         request: &TeamRequest,
         earlier: Option<&Link>,
-    ) -> Answer<(BankInfo, Location)> {
+    ) -> ApiResult<(BankInfo, Location)> {
         let (urls, mut failure) = (locations.iter().map(|it| it.url.as_str()).collect::<Vec<_>>().join(", "), None);
         for location in &locations {
             let known = earlier.filter(|link| request.moved || link.settings.location.url == location.url);
@@ -203,7 +203,7 @@ impl Teams {
         }))
     }
 
-    fn checkout(&self, request: &TeamRequest, slot: &str) -> Answer<Checkout> {
+    fn checkout(&self, request: &TeamRequest, slot: &str) -> ApiResult<Checkout> {
         let (Some((name, aliases)), true) = (request.projects.split_first(), request.checkout.is_absolute()) else {
             return Err(ApiError::bad_request("give the checkout's absolute path and the project's name"));
         };
@@ -233,7 +233,7 @@ impl Teams {
         tags: Vec<String>,
         name: String,
         request: &TeamRequest,
-    ) -> Answer<api::TeamJoined> {
+    ) -> ApiResult<api::TeamJoined> {
         let earlier = self.mailboxes.of_bank(&bank.id).map(|link| link.settings.clone());
         let branch = request.branch || earlier.as_ref().is_some_and(|earlier| earlier.branch);
         let replaced = self.mailboxes.of_project(&tags).filter(|link| link.settings.bank != bank.id.to_string());
@@ -271,10 +271,10 @@ impl Teams {
         Ok(api::TeamJoined { mailbox: describe(&self.banks, &link, bank)?, shared, unshared, withheld, started: false })
     }
 
-    pub fn status(&self, request: &api::MailboxRequest) -> Answer<api::MailboxList> {
+    pub fn status(&self, request: &api::MailboxRequest) -> ApiResult<api::MailboxList> {
         let links = self.links(request.bank.as_deref())?;
         let mailboxes = links.iter().map(|(link, bank)| describe(&self.banks, link, bank));
-        Ok(api::MailboxList { mailboxes: mailboxes.collect::<Answer<_>>()? })
+        Ok(api::MailboxList { mailboxes: mailboxes.collect::<ApiResult<_>>()? })
     }
 
     /// Whether this node is a CI job, which ends after its next sync.
@@ -282,13 +282,13 @@ impl Teams {
         self.mailboxes.all().iter().any(|link| link.settings.ci)
     }
 
-    pub fn sync(&self, request: &api::MailboxRequest) -> Answer<api::MailboxList> {
+    pub fn sync(&self, request: &api::MailboxRequest) -> ApiResult<api::MailboxList> {
         self.links(request.bank.as_deref())?.iter().for_each(|(link, _)| sync(link, &request.environment));
         self.status(request)
     }
 
     /// Leaves any bank. One with a mailbox is told so through it.
-    pub fn leave(&self, request: &api::NamedBankRequest) -> Answer<api::LeftBank> {
+    pub fn leave(&self, request: &api::NamedBankRequest) -> ApiResult<api::LeftBank> {
         let left = self.joining.leave(request)?;
         let lost = self.mailboxes.detach(&left.bank.bank)?;
         let warning =
@@ -297,7 +297,7 @@ impl Teams {
     }
 
     /// The mailbox of the named bank, or else those of all visible banks.
-    fn links(&self, bank: Option<&str>) -> Answer<Vec<(Arc<Link>, BankInfo)>> {
+    fn links(&self, bank: Option<&str>) -> ApiResult<Vec<(Arc<Link>, BankInfo)>> {
         let only = self.banks.search_filter(bank)?;
         let mut banks = self.banks.within(only);
         // A caller that named one shard reads the first mailbox.
@@ -311,7 +311,7 @@ fn sync(link: &Link, environment: &GitEnvironment) {
     link.sync();
 }
 
-fn member_name(request: &TeamRequest, earlier: Option<&Link>, git_user: Option<String>) -> Answer<String> {
+fn member_name(request: &TeamRequest, earlier: Option<&Link>, git_user: Option<String>) -> ApiResult<String> {
     let earlier = earlier.and_then(|link| link.settings.name.clone());
     let name = request.name.clone().or(earlier).or(request.ci.then(|| CI_NAME.into())).or(git_user).unwrap_or_default();
     refuse_secret("member", &name)?;

@@ -24,7 +24,7 @@ use super::{
     run_ledger::{RunKey, encoding},
 };
 use crate::{
-    api::{Answer, GradeCounts, MAX_STATS_DAYS, RunCost, TimeMs, is_same_score},
+    api::{ApiResult, GradeCounts, MAX_STATS_DAYS, RunCost, TimeMs, is_same_score},
     config::private_files::{FileError, HOOKS_DIR},
 };
 
@@ -206,7 +206,7 @@ impl EndedRuns {
     /// Lets `add` note the stored runs that have no row, once after each start. It gets the ids that have one.
     ///
     /// An earlier release wrote no rows, and a power cut may take the latest, because they are not synced.
-    pub fn backfill(&self, add: impl FnOnce(&HashSet<&str>) -> Answer<()>) -> Answer<()> {
+    pub fn backfill(&self, add: impl FnOnce(&HashSet<&str>) -> ApiResult<()>) -> ApiResult<()> {
         let mut is_backfilled = self.is_backfilled.lock();
         if !*is_backfilled {
             let rows = self.newest_first();

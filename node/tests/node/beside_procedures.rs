@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use folklore_protocol::{Claim, Evidence, Keypair, Lesson, LessonDraft, LessonId, LessonKind};
-use folklore_store::catalogue::{Catalogue, Wish};
+use folklore_store::catalogue::{Catalogue, QueryOptions};
 use folklore_store::learn;
 use folklore_store::run::Run;
 use folklore_store::search::eval;
@@ -106,8 +106,8 @@ impl Bank {
 
     /// What the best hit is about; nothing where there is none.
     fn first(&self, query: &str, kinds: &[LessonKind]) -> &[About] {
-        let wish = Wish { k: 1, kinds: kinds.to_vec(), ..Wish::default() };
-        let recalled = self.catalogue.recall(query, &wish, &[]).unwrap();
+        let options = QueryOptions { k: 1, kinds: kinds.to_vec(), ..QueryOptions::default() };
+        let recalled = self.catalogue.recall(query, &options, &[]).unwrap();
         recalled.hits.first().map_or(&[], |hit| &self.about[&hit.lesson.id()])
     }
 }

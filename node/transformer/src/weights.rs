@@ -46,7 +46,7 @@ impl Precision {
 }
 
 #[derive(Deserialize)]
-struct Entry {
+struct TensorHeader {
     dtype: Precision,
     shape: Vec<usize>,
     data_offsets: (u64, u64),
@@ -89,8 +89,8 @@ impl Weights {
         let old_name = name.replace("LayerNorm.weight", "LayerNorm.gamma").replace("LayerNorm.bias", "LayerNorm.beta");
         let mut names = PREFIXES.iter().flat_map(|prefix| [format!("{prefix}{name}"), format!("{prefix}{old_name}")]);
         let entry = names.find_map(|name| self.header.get(&name)).ok_or_else(|| invalid(name, "it is missing"))?;
-        let Entry { dtype, shape, data_offsets: (start, end) } =
-            Entry::deserialize(entry).map_err(|error| invalid(name, error))?;
+        let TensorHeader { dtype, shape, data_offsets: (start, end) } =
+            TensorHeader::deserialize(entry).map_err(|error| invalid(name, error))?;
         if columns == 0 || shape.last() != Some(&columns) {
             return Err(invalid(name, "its shape does not match config.json"));
         }

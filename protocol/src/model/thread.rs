@@ -187,7 +187,7 @@ impl Content {
 /// An immutable, signed element of a thread.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub struct Entry {
+pub struct ThreadEntry {
     /// The node that wrote it.
     pub author: AuthorId,
     /// The number of deletions that preceded it.
@@ -201,7 +201,7 @@ pub struct Entry {
     signature: [[u8; 32]; 2],
 }
 
-impl Entry {
+impl ThreadEntry {
     /// Writes an entry of the thread `key` in `bank`.
     pub fn sign(
         author: &Keypair,
@@ -248,7 +248,7 @@ pub enum ThreadItem {
     /// Content-addressed bytes, which are kept for as long as an entry needs them.
     Chunk(Payload),
     /// An element of the replicated set.
-    Entry(Box<Entry>),
+    Entry(Box<ThreadEntry>),
 }
 
 impl ThreadItem {

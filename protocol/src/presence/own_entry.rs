@@ -9,7 +9,7 @@ use crate::{
     model::{bank::BankId, identity::Keypair, time::Time},
     wire::{
         capabilities::Capabilities,
-        presence::{Entry, KeyPrefix, MAX_LINKS, Profile, SignedEntry},
+        presence::{KeyPrefix, MAX_LINKS, PresenceEntry, Profile, SignedEntry},
     },
 };
 
@@ -25,7 +25,7 @@ pub(super) struct OwnEntry {
     key: Keypair,
     profile: Profile,
     pub stopped: bool,
-    published: Option<Entry>,
+    published: Option<PresenceEntry>,
     published_at: Time,
     /// The highest sequence number seen under this node's key.
     seq: u64,
@@ -78,7 +78,7 @@ impl OwnEntry {
         Some(entry.sign(bank, &self.key))
     }
 
-    fn describe(&self, cx: &Context, neighbours: &Neighbours) -> Entry {
+    fn describe(&self, cx: &Context, neighbours: &Neighbours) -> PresenceEntry {
         let mut links = Vec::new();
         if !self.stopped {
             let relays = neighbours.iter().filter(|(_, capabilities)| capabilities.contains(Capabilities::PRESENCE));
@@ -86,7 +86,7 @@ impl OwnEntry {
         }
         links.dedup();
         links.truncate(MAX_LINKS);
-        Entry {
+        PresenceEntry {
             author: cx.me,
             seq: self.seq,
             profile: self.profile.clone(),

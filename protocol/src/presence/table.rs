@@ -14,7 +14,7 @@ use crate::{
     },
     wire::{
         capabilities::Capabilities,
-        presence::{Availability, Entry, Header, KeyPrefix, MAX_TRACKED, Report, SignedEntry},
+        presence::{Availability, Header, KeyPrefix, MAX_TRACKED, PresenceEntry, Report, SignedEntry},
     },
 };
 
@@ -50,7 +50,7 @@ pub(super) struct Row {
 
 impl Row {
     /// The entry, unless the member has since connected without presence.
-    pub(super) fn entry(&self) -> Option<&Entry> {
+    pub(super) fn entry(&self) -> Option<&PresenceEntry> {
         let signed = self.signed.as_ref()?;
         Capabilities(self.capabilities).contains(Capabilities::PRESENCE).then_some(&signed.entry)
     }
@@ -184,7 +184,7 @@ impl Table {
         self.rows.iter().filter(|(id, _)| **id != self.me)
     }
 
-    pub(super) fn entry(&self, id: &AuthorId) -> Option<&Entry> {
+    pub(super) fn entry(&self, id: &AuthorId) -> Option<&PresenceEntry> {
         self.rows.get(id)?.entry()
     }
 
@@ -281,7 +281,7 @@ impl Table {
         let mut reached = neighbours.clone();
         reached.insert(cx.me, cx.capabilities);
         let relays = neighbours.iter().filter(|(_, capabilities)| capabilities.contains(Capabilities::PRESENCE));
-        let mut queue: VecDeque<&Entry> = relays.filter_map(|(id, _)| self.entry(id)).collect();
+        let mut queue: VecDeque<&PresenceEntry> = relays.filter_map(|(id, _)| self.entry(id)).collect();
         while let Some(entry) = queue.pop_front() {
             for next in self.confirmed(entry) {
                 if !reached.contains_key(&next.author) && cx.has_access(&self.bank, &next.author) {
@@ -294,7 +294,7 @@ impl Table {
     }
 
     /// The entries that `entry` links to and that link back.
-    fn confirmed<'a>(&'a self, entry: &'a Entry) -> impl Iterator<Item = &'a Entry> {
+    fn confirmed<'a>(&'a self, entry: &'a PresenceEntry) -> impl Iterator<Item = &'a PresenceEntry> {
         let rows = entry.links.iter().flat_map(|prefix| self.rows.range(prefix.range()));
         let entries = rows.filter_map(|(_, row)| row.signed.as_ref()).map(|signed| &signed.entry);
         entries.filter(|other| other.links_to(&entry.author))

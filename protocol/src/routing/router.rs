@@ -124,7 +124,7 @@ impl Router {
         *progress = Progress::Received { hits, behind, roster, at: cx.now, hedge_at };
     }
 
-    /// Takes the `Answer` of a peer without the `QUERIES` capability, which has one record per lesson.
+    /// Takes the `PeerAnswer` of a peer without the `QUERIES` capability, which has one record per lesson.
     pub(crate) fn receive_items(
         &mut self,
         cx: &mut Context,

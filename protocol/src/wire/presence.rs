@@ -88,7 +88,7 @@ impl KeyPrefix {
 
 /// A member's statement of its own state. The highest sequence number wins.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Entry {
+pub(crate) struct PresenceEntry {
     pub author: AuthorId,
     pub seq: u64,
     pub profile: Profile,
@@ -100,7 +100,7 @@ pub(crate) struct Entry {
     pub legacy_links: Vec<(AuthorId, u64)>,
 }
 
-impl Entry {
+impl PresenceEntry {
     pub(crate) fn links_to(&self, id: &AuthorId) -> bool {
         self.links.binary_search(&KeyPrefix::of(id)).is_ok()
     }
@@ -126,7 +126,7 @@ impl Entry {
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SignedEntry {
-    pub entry: Entry,
+    pub entry: PresenceEntry,
     signature: Vec<u8>,
 }
 

@@ -11,8 +11,8 @@ use folklore_protocol::{
     config::{Config, MAX_STRIKES},
     message::Message,
     thread::{
-        Address, Content, Entry, ItemId, LogReply, MAX_DATA_BYTES, MAX_REFS, Payload, StoreOutcome, Summary,
-        ThreadEffect, ThreadEvent, ThreadIndex, ThreadItem, ThreadKey, ThreadStatus,
+        Address, Content, ItemId, LogReply, MAX_DATA_BYTES, MAX_REFS, Payload, StoreOutcome, Summary, ThreadEffect,
+        ThreadEntry, ThreadEvent, ThreadIndex, ThreadItem, ThreadKey, ThreadStatus,
     },
 };
 use rand_chacha::ChaCha8Rng;
@@ -139,7 +139,7 @@ impl Fleet {
     fn write(&mut self, at: usize, thread: &ThreadKey, mut items: Vec<ThreadItem>, content: Content) {
         let index = &self.log(at, thread).index;
         let generation = index.summary().generation + u32::from(content == Content::Deleted);
-        let entry = Entry::sign(&key(at as u32), (&BANK, thread), generation, index.clock() + 1, 0, content);
+        let entry = ThreadEntry::sign(&key(at as u32), (&BANK, thread), generation, index.clock() + 1, 0, content);
         items.push(ThreadItem::Entry(Box::new(entry)));
         assert!(self.store(at, thread, generation, items));
     }
@@ -446,7 +446,7 @@ fn a_member_that_stalls_does_not_keep_a_thread_from_arriving() {
 fn only_a_tombstone_ends_a_generation_and_nothing_of_an_ended_one_returns() {
     let thread = name(0);
     let entry = |generation, content| {
-        ThreadItem::Entry(Box::new(Entry::sign(&key(0), (&BANK, &thread), generation, 1, 0, content)))
+        ThreadItem::Entry(Box::new(ThreadEntry::sign(&key(0), (&BANK, &thread), generation, 1, 0, content)))
     };
     let writes = Content::Writes { namespace: String::new(), checkpoint: "1".into(), payload: Payload::default() };
     let chunk = ThreadItem::Chunk(Payload::default());
@@ -468,7 +468,7 @@ fn the_largest_item_fits_a_message_and_a_larger_one_is_refused() {
         let payload = Payload::new(vec![ItemId([255; 16]); refs], vec![255; bytes]);
         let id = "i".repeat(256);
         let content = Content::Checkpoint { namespace: "n".repeat(4096), parent: Some(id.clone()), id, payload };
-        let entry = Entry::sign(&key(0), (&BANK, &name(0)), 0, u64::MAX, u64::MAX, content);
+        let entry = ThreadEntry::sign(&key(0), (&BANK, &name(0)), 0, u64::MAX, u64::MAX, content);
         let reply = LogReply::Items { generation: 0, items: vec![ThreadItem::Entry(Box::new(entry))], answered: 1 };
         QueryMessage::decode(&canonical::encode(&(27u8, BANK, u64::MAX, 4u8, 7u8, reply))).unwrap().is_ok()
     };

@@ -1651,7 +1651,7 @@ const COFACTORED: &str = concat!(
 fn threads() {
     use folklore_protocol::{
         QueryMessage,
-        thread::{Address, Content, Entry, LogReply, LogRequest, Payload, ThreadIndex, ThreadItem, ThreadKey},
+        thread::{Address, Content, LogReply, LogRequest, Payload, ThreadEntry, ThreadIndex, ThreadItem, ThreadKey},
     };
 
     /// The messages are spelled out as the specification has them, because their types are private.
@@ -1672,7 +1672,7 @@ fn threads() {
     ];
     let mut items = vec![ThreadItem::Chunk(leaf)];
     for (clock, content) in (1..).zip(contents) {
-        let entry = Entry::sign(&Keypair::from_seed(&[1; 32]), (&bank, &key), 1, clock, AT_MS, content);
+        let entry = ThreadEntry::sign(&Keypair::from_seed(&[1; 32]), (&bank, &key), 1, clock, AT_MS, content);
         items.push(ThreadItem::Entry(Box::new(entry)));
     }
     let mut index = ThreadIndex::default();

@@ -30,7 +30,7 @@ const CROWDED_CANDIDATES: usize = 512;
 
 /// What is known of a record.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Entry {
+pub(super) struct KnownRecord {
     /// The lesson it is about.
     pub(super) slot: Option<u32>,
     pub(super) taught: bool,
@@ -64,7 +64,7 @@ struct Rankings {
 pub(super) struct Memory {
     owner: AuthorId,
     ranker: SharedRanker,
-    entries: Vec<Entry>,
+    entries: Vec<KnownRecord>,
     slots: Vec<Slot>,
     by_lesson: BTreeMap<LessonId, u32>,
     about: BTreeMap<LessonId, (u32, bool)>,
@@ -115,7 +115,7 @@ impl Memory {
         self.about.get(lesson).copied()
     }
 
-    pub(super) fn entry(&self, number: Number) -> Option<&Entry> {
+    pub(super) fn entry(&self, number: Number) -> Option<&KnownRecord> {
         self.entries.get(number as usize)
     }
 
@@ -153,7 +153,7 @@ impl Memory {
                 slot.records.push(number);
             }
             let retracts = withdraws || record.claim().is_control();
-            self.entries.push(Entry { slot, taught, withdraws, retracts, observed: None });
+            self.entries.push(KnownRecord { slot, taught, withdraws, retracts, observed: None });
         }
         Ok(())
     }

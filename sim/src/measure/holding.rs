@@ -5,7 +5,7 @@ use crate::{observe::Observed, scenario::Scenario};
 
 /// A taught record.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Entry {
+pub(super) struct TaughtRecord {
     pub taught_ms: u64,
     pub node: usize,
     pub poison: bool,
@@ -34,7 +34,7 @@ pub struct Holding {
     up: Vec<bool>,
     /// When each node was first up, milliseconds.
     since_ms: Vec<Option<u64>>,
-    records: Vec<Option<Entry>>,
+    records: Vec<Option<TaughtRecord>>,
     /// One bit a record, for each node.
     held: Vec<Vec<u64>>,
     /// Records of honest authors held at each node.
@@ -106,7 +106,7 @@ impl Holding {
         self.up.len()
     }
 
-    pub(super) fn entry(&self, record: usize) -> Option<&Entry> {
+    pub(super) fn entry(&self, record: usize) -> Option<&TaughtRecord> {
         self.records.get(record)?.as_ref()
     }
 
@@ -140,7 +140,7 @@ impl Holding {
                 if self.records.len() <= record {
                     self.records.resize(record + 1, None);
                 }
-                self.records[record] = Some(Entry { taught_ms: at_ms, node, poison, travelled: false });
+                self.records[record] = Some(TaughtRecord { taught_ms: at_ms, node, poison, travelled: false });
                 self.poison_taught += u64::from(poison);
                 if !self.is_honest(node) {
                     return None;

@@ -16,14 +16,16 @@ use super::{
 };
 use crate::{
     connection::ConnectionId,
-    heap::{Admitting, Entry, Frame, Happening, Reading},
+    heap::{Admitting, Frame, Happening, Reading, ScheduledEvent},
     link::Passage,
 };
 
 impl World {
     /// Handles the next event, unless it is due after `end_ms`. Returns whether there was one.
     pub(super) fn step(&mut self, end_ms: u64) -> bool {
-        let Some(Entry { at_ms, sequence, happening }) = self.timeline.queue.pop_until(end_ms) else { return false };
+        let Some(ScheduledEvent { at_ms, sequence, happening }) = self.timeline.queue.pop_until(end_ms) else {
+            return false;
+        };
         if let Some(n) = happening.node()
             && let Some(until_ms) = self.hosts[n].paused_until(at_ms)
         {

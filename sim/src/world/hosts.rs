@@ -6,7 +6,7 @@ use std::{
     sync::Arc,
 };
 
-use folklore_protocol::{Answer, AuthorId, BankId, Claim, Keypair, Node, Record, Time, config::Config};
+use folklore_protocol::{AuthorId, BankId, Claim, Keypair, Node, PeerAnswer, Record, Time, config::Config};
 
 use super::config::WorldConfig;
 use crate::{
@@ -27,7 +27,7 @@ pub(crate) struct Host {
     pub(super) node: Node,
     pub(super) clock: Clock,
     /// The answers to each finished query, and the peers that did not answer.
-    pub(super) answered: BTreeMap<u64, (Vec<Answer>, Vec<AuthorId>)>,
+    pub(super) answered: BTreeMap<u64, (Vec<PeerAnswer>, Vec<AuthorId>)>,
     /// The highest sequence number used in each bank.
     seq: BTreeMap<BankId, u64>,
     up: bool,

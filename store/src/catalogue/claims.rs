@@ -12,7 +12,7 @@ use folklore_protocol::{
 use super::{
     bank_state::BankState,
     claim_keys::{ClaimKey, author_prefix},
-    entries::Entry,
+    entries::LessonEntry,
     keys::Key,
     state::Inner,
     summaries::ClaimSummary,
@@ -189,7 +189,7 @@ impl Inner {
     }
 
     /// State and standing in the bank that gives the lesson the highest weight.
-    pub fn best_view(&self, store: &Store, entry: &Entry, only: Option<&[u16]>) -> Option<(State, Standing)> {
+    pub fn best_view(&self, store: &Store, entry: &LessonEntry, only: Option<&[u16]>) -> Option<(State, Standing)> {
         let view = entry.best_view(only)?;
         Some((view.state, self.claim_summary(store, view.bank_number, &entry.id).standing?))
     }

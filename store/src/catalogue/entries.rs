@@ -31,7 +31,7 @@ pub(super) const EXAMPLE_FINGERPRINT: Fingerprint = Fingerprint([0xff; 6]);
 
 /// A lesson's metadata. Its body stays on disk.
 #[derive(Debug, Clone)]
-pub(super) struct Entry {
+pub(super) struct LessonEntry {
     pub id: LessonId,
     /// The [`task_key`] of the lesson's task, or the key of an example's situation.
     pub task: u64,
@@ -48,7 +48,7 @@ pub(super) struct Entry {
     pub more_views: Vec<View>,
 }
 
-impl Entry {
+impl LessonEntry {
     pub fn is_example(&self) -> bool {
         self.fingerprint == EXAMPLE_FINGERPRINT
     }
@@ -195,10 +195,10 @@ impl Entries {
     }
 
     #[inline]
-    pub fn get(&self, slot: usize) -> Option<Entry> {
+    pub fn get(&self, slot: usize) -> Option<LessonEntry> {
         let slot = u32::try_from(slot).ok()?;
         let more_views = self.more_views.get(&slot).cloned().unwrap_or_default();
-        Some(Entry { more_views, ..Entry::decode(self.rows.get(slot)?)? })
+        Some(LessonEntry { more_views, ..LessonEntry::decode(self.rows.get(slot)?)? })
     }
 
     /// The lesson in a slot, unless it was forgotten.
@@ -216,12 +216,12 @@ impl Entries {
     }
 
     /// One entry per slot.
-    pub fn iter(&self) -> impl DoubleEndedIterator<Item = Entry> {
+    pub fn iter(&self) -> impl DoubleEndedIterator<Item = LessonEntry> {
         (0..self.len()).filter_map(|slot| self.get(slot))
     }
 
     /// Appends an entry that has no views yet, and returns its slot.
-    pub fn push(&mut self, entry: &Entry) -> u32 {
+    pub fn push(&mut self, entry: &LessonEntry) -> u32 {
         let slot = self.len() as u32;
         self.rows.added.push(entry.encode());
         self.by_id.insert(&self.rows, slot);
@@ -230,7 +230,7 @@ impl Entries {
     }
 
     /// Stores a changed entry.
-    pub fn set(&mut self, slot: u32, entry: Entry) {
+    pub fn set(&mut self, slot: u32, entry: LessonEntry) {
         if entry.gone {
             self.by_id.remove(&self.rows, &entry.id.0);
             self.recent.remove(&entry.id);

@@ -5,7 +5,7 @@ use folklore_protocol::{Fingerprint, Lesson, LessonId};
 use rayon::prelude::*;
 
 use super::{
-    entries::{EXAMPLE_FINGERPRINT, Entry},
+    entries::{EXAMPLE_FINGERPRINT, LessonEntry},
     keys::Key,
     secret_in,
     state::Inner,
@@ -111,7 +111,7 @@ impl Inner {
             if self.slot(&lesson.id()).is_some() {
                 continue;
             }
-            let entry = Entry {
+            let entry = LessonEntry {
                 id: lesson.id(),
                 task: *task,
                 domain: self.domains.number(&lesson.domain),

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use folklore_protocol::{BankId, LessonId, Record, RecordId};
 
-use super::{FindError, Listed, Wish, index::Index, rescan::matching_rule, state::Inner};
+use super::{FindError, Listed, QueryOptions, index::Index, rescan::matching_rule, state::Inner};
 use crate::{search::index::dense::SlotSet, storage::error::ReadError};
 
 pub(super) fn list(
     index: &Index,
-    options: &Wish,
+    options: &QueryOptions,
     offset: usize,
     limit: usize,
 ) -> Result<(Vec<Listed>, usize), ReadError> {
@@ -20,14 +20,14 @@ pub(super) fn list(
         .banks()
         .filter(|(number, _)| only.is_none_or(|only| only.contains(number)))
         .for_each(|(_, bank)| listed.add(&bank.listed));
-    let matching = inner.filtered(&listed, &Wish { exclude: Vec::new(), ..options.clone() }, &BTreeSet::new());
+    let matching = inner.filtered(&listed, &QueryOptions { exclude: Vec::new(), ..options.clone() }, &BTreeSet::new());
     let slots = inner.entries.ascending(LessonId([0; 32]), |slot| matching.contains(*slot));
     let page = slots.take(matching.len()).skip(offset).take(limit);
     let page = page.filter_map(|slot| load(index, &inner, slot, only)).collect();
     reads.check().map(|()| (page, matching.len()))
 }
 
-pub(super) fn newest(index: &Index, options: &Wish, offset: usize, limit: usize) -> (Vec<Listed>, usize) {
+pub(super) fn newest(index: &Index, options: &QueryOptions, offset: usize, limit: usize) -> (Vec<Listed>, usize) {
     let inner = index.read();
     let eligible = inner.eligible(options, &BTreeSet::new());
     let slots = (0..inner.entries.len() as u32).rev().filter(|slot| eligible.contains(*slot));

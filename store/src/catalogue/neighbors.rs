@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use folklore_protocol::{BankId, LessonId};
 
-use super::{Wish, index::Index, rescan::matching_rule, term_corpus::TermCorpus};
+use super::{QueryOptions, index::Index, rescan::matching_rule, term_corpus::TermCorpus};
 use crate::search::recall::{RankOptions, Scored, TASK_KINDS};
 
 pub(super) fn neighbors(index: &Index, bank: &BankId, text: &str, k: usize) -> Vec<(LessonId, Scored)> {
     let inner = index.read();
-    let wanted = Wish { bank: Some(*bank), kinds: TASK_KINDS.to_vec(), ..Wish::default() };
+    let wanted = QueryOptions { bank: Some(*bank), kinds: TASK_KINDS.to_vec(), ..QueryOptions::default() };
     let eligible = inner.without_recoveries(inner.eligible(&wanted, &BTreeSet::new()));
     if eligible.is_empty() {
         return Vec::new();

@@ -8,7 +8,7 @@ use folklore_protocol::{Assessment, BankId, Basis, Disclosure, LessonId, State, 
 
 use super::{
     Catalogue, VersionOverride,
-    entries::{Entry, View},
+    entries::{LessonEntry, View},
     history,
     state::Inner,
 };
@@ -92,7 +92,7 @@ impl Inner {
     }
 
     /// An entry with the views that it has without any override.
-    pub(super) fn entry_as_recorded(&self, store: &Store, mut entry: Entry) -> Entry {
+    pub(super) fn entry_as_recorded(&self, store: &Store, mut entry: LessonEntry) -> LessonEntry {
         for (number, state) in (0u16..).zip(&self.bank_states) {
             if state.overrides.contains_key(&entry.id)
                 && entry.best_view(Some(&[number])).is_some()
@@ -108,7 +108,7 @@ impl Inner {
     }
 
     /// The entries that have an override in some bank, with their slots.
-    pub(super) fn overridden_entries(&self) -> Vec<(u32, Entry)> {
+    pub(super) fn overridden_entries(&self) -> Vec<(u32, LessonEntry)> {
         let ids = self.bank_states.iter().flat_map(|state| state.overrides.keys());
         ids.filter_map(|id| self.slot(id).zip(self.entry(id))).collect()
     }

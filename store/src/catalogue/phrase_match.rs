@@ -5,11 +5,11 @@ use std::{cmp::Reverse, collections::BTreeSet};
 use folklore_fixes::tags::TRIGGERS;
 use folklore_protocol::LessonId;
 
-use super::{Wish, keys::Key, state::Inner};
+use super::{QueryOptions, keys::Key, state::Inner};
 use crate::phrases::Haystack;
 
 /// See [`Catalogue::phrase_candidates`](super::Catalogue::phrase_candidates).
-pub(super) fn stored(inner: &Inner, text: &Haystack, own_tags: &[String], options: &Wish) -> Vec<LessonId> {
+pub(super) fn stored(inner: &Inner, text: &Haystack, own_tags: &[String], options: &QueryOptions) -> Vec<LessonId> {
     if !inner.keys.has(Key::tag(TRIGGERS)) {
         return Vec::new();
     }

@@ -12,7 +12,7 @@ use folklore_protocol::{
     message::MAX_QUERY_BYTES,
 };
 
-use super::{NameMatcher, RerankError, Wish, excluded_tasks, reranking};
+use super::{NameMatcher, QueryOptions, RerankError, excluded_tasks, reranking};
 use crate::{
     redact::{Classes, redact},
     run::clean,
@@ -170,7 +170,7 @@ impl Query {
         Self { is_strict, passages: self.passages.with_literal_matching(is_search), ..self }
     }
 
-    /// Gives each similar hit its [scores](super::Explained::scored). Unlike [`Wish::explain`], this embeds no lesson.
+    /// Gives each similar hit its [scores](super::Explained::scored). Unlike [`QueryOptions::explain`], this embeds no lesson.
     #[must_use]
     pub fn with_scores(self) -> Self {
         Self { keeps_scores: true, ..self }
@@ -210,7 +210,7 @@ impl Query {
     }
 
     /// The redacted form in which the query and its filters go to other nodes.
-    pub fn to_search(&self, options: &Wish) -> Search {
+    pub fn to_search(&self, options: &QueryOptions) -> Search {
         let scrub = |text: &str| redact(&normalise(&clean(text), Lines::Many), Classes::ALL).text.into_owned();
         let mut search = Search::default();
         search.error = self.error_line().map(|line| shorten(&scrub(line), MAX_QUERY_BYTES / 4));

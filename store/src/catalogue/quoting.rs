@@ -2,10 +2,10 @@
 
 use folklore_fixes::ErrorSignature;
 
-use super::{Listed, Wish, error_match::ErrorMatcher, excluded_tasks, index::Index, rescan::matching_rule};
+use super::{Listed, QueryOptions, error_match::ErrorMatcher, excluded_tasks, index::Index, rescan::matching_rule};
 
 /// A quotation has the line's rarest terms, so the keyword index alone finds it.
-pub(super) fn quoting(index: &Index, error: &ErrorSignature, options: &Wish) -> Vec<Listed> {
+pub(super) fn quoting(index: &Index, error: &ErrorSignature, options: &QueryOptions) -> Vec<Listed> {
     let inner = index.read();
     let eligible = inner.without_recoveries(inner.eligible(options, &excluded_tasks(&options.exclude_tasks)));
     let matcher = ErrorMatcher::new(error);

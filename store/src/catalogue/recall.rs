@@ -11,7 +11,7 @@ use folklore_fixes::ErrorSignature;
 use folklore_protocol::{BankId, Lesson, LessonId, LessonKind, Record, State};
 
 use super::{
-    Explained, Hit, Offered, Query, Recalled, RemoteHits, Wish,
+    Explained, Hit, Offered, Query, QueryOptions, Recalled, RemoteHits,
     embedders::prepare,
     error_match::ErrorMatcher,
     excluded_tasks,
@@ -50,21 +50,26 @@ enum Scope {
     All,
 }
 
-pub(super) fn recall_each(index: &Index, query: &str, options: &[Wish], offered: &[Offered]) -> Vec<Recalled> {
+pub(super) fn recall_each(index: &Index, query: &str, options: &[QueryOptions], offered: &[Offered]) -> Vec<Recalled> {
     let mut offers: Vec<&Offered> = offered.iter().collect();
     offers.retain(|offer| !index.read().is_withdrawn(&index.store, &offer.lesson.id()));
     recall_among(index, &Query::new(query), options, &remote_lessons(index, offers))
 }
 
-pub(super) fn recall_output(index: &Index, query: &Query, options: &Wish, remote: &RemoteHits) -> Vec<Hit> {
+pub(super) fn recall_output(index: &Index, query: &Query, options: &QueryOptions, remote: &RemoteHits) -> Vec<Hit> {
     answer(index, query, options, &judged_lessons(index, query, remote), None, Scope::Errors, None).hits
 }
 
-pub(super) fn recall_query(index: &Index, query: &Query, options: &[Wish], remote: &RemoteHits) -> Vec<Recalled> {
+pub(super) fn recall_query(
+    index: &Index,
+    query: &Query,
+    options: &[QueryOptions],
+    remote: &RemoteHits,
+) -> Vec<Recalled> {
     recall_among(index, query, options, &judged_lessons(index, query, remote))
 }
 
-fn recall_among(index: &Index, query: &Query, options: &[Wish], remote: &RemoteLessons<'_>) -> Vec<Recalled> {
+fn recall_among(index: &Index, query: &Query, options: &[QueryOptions], remote: &RemoteLessons<'_>) -> Vec<Recalled> {
     let external = index.active_embedder();
     let prepared = external.as_deref().map(|embedder| {
         let pairs = remote.offers.iter().zip(&remote.texts);
@@ -75,7 +80,7 @@ fn recall_among(index: &Index, query: &Query, options: &[Wish], remote: &RemoteL
         Ok(prepared) => (prepared, None),
         Err(error) => (None, Some(error)),
     };
-    let answer_one = |options: &Wish| {
+    let answer_one = |options: &QueryOptions| {
         let mut recalled = answer(index, query, options, remote, prepared.as_ref(), Scope::All, None);
         if remote.statistics.iter().any(|group| group.documents > 0) {
             let local = answer(index, query, options, &RemoteLessons::default(), prepared.as_ref(), Scope::All, None);
@@ -101,13 +106,17 @@ pub(super) fn search(
     query: &str,
     hits: usize,
 ) -> Result<Vec<(Record, Lesson)>, ReadError> {
-    let found = search_for_peer(index, &Query::new(query), &Wish { k: hits, bank: Some(*bank), ..Wish::default() });
+    let found = search_for_peer(
+        index,
+        &Query::new(query),
+        &QueryOptions { k: hits, bank: Some(*bank), ..QueryOptions::default() },
+    );
     let with_record = |lesson: Lesson| Some((teaching(index, &lesson.id(), Some(bank))?, lesson));
     Ok(found.into_iter().take(hits).filter_map(with_record).collect())
 }
 
 /// Up to `k` task lessons and `k` procedures, alternating, unless `options` names the kinds.
-pub(super) fn search_for_peer(index: &Index, query: &Query, options: &Wish) -> Vec<Lesson> {
+pub(super) fn search_for_peer(index: &Index, query: &Query, options: &QueryOptions) -> Vec<Lesson> {
     // Members of a public bank must not cause calls to a paid embedding service.
     let is_private = options.bank.and_then(|bank| index.is_public(&bank)) == Some(false);
     let prepared = match index.active_embedder() {
@@ -119,16 +128,16 @@ pub(super) fn search_for_peer(index: &Index, query: &Query, options: &Wish) -> V
     groups.retain(|kinds| kinds.iter().any(|kind| index.read().has(*kind)));
     let mut ranked = Vec::new();
     for kinds in groups {
-        let options = Wish { kinds: kinds.to_vec(), ..options.clone() };
+        let options = QueryOptions { kinds: kinds.to_vec(), ..options.clone() };
         let candidates = CandidateCache::default();
-        let search = |options: &Wish| {
+        let search = |options: &QueryOptions| {
             answer(index, query, options, &RemoteLessons::default(), prepared.as_ref(), Scope::All, Some(&candidates))
         };
         let mut hits = search(&options).hits;
         // The peer measures the best hit's lead over the next ones of all shards, whether or not they pass the gate.
         let is_for_task = !query.is_output() && kinds != [LessonKind::Procedure];
         let needs_lead = query.is_from_peer && is_for_task && is_gated(options.min_score);
-        let ungated = Wish { min_score: Some(0.0), ..options.clone() };
+        let ungated = QueryOptions { min_score: Some(0.0), ..options.clone() };
         if needs_lead && hits.len() < options.k {
             let mut next = search(&ungated).hits;
             next.retain(|other| hits.iter().all(|hit| hit.lesson.id() != other.lesson.id()));
@@ -179,7 +188,7 @@ fn judged_lessons<'a>(index: &Index, query: &Query, hits: &'a RemoteHits) -> Rem
 fn answer(
     index: &Index,
     query: &Query,
-    options: &Wish,
+    options: &QueryOptions,
     remote: &RemoteLessons<'_>,
     prepared: Option<&ExternalVectors>,
     scope: Scope,
@@ -187,8 +196,11 @@ fn answer(
 ) -> Recalled {
     let required_error = if is_gated(options.min_score) { query.output_error() } else { None };
     // A long lesson that quotes the error may miss the relevance threshold, so the error check replaces it.
-    let widened =
-        required_error.map(|_| Wish { k: options.k.max(ERROR_CANDIDATES), min_score: Some(0.0), ..options.clone() });
+    let widened = required_error.map(|_| QueryOptions {
+        k: options.k.max(ERROR_CANDIDATES),
+        min_score: Some(0.0),
+        ..options.clone()
+    });
     let mut may_rerank = true;
     let mut embedded: Option<Embedded> = None;
     loop {

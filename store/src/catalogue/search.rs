@@ -11,9 +11,9 @@ use std::{
 use folklore_protocol::{Assessment, AuthorId, Lesson, LessonId, LessonKind, Standing, State, Voice};
 
 use super::{
-    Explained, Hit, Listed, Offered, Query, RemoteHits, RemoteLesson, Wish,
+    Explained, Hit, Listed, Offered, Query, QueryOptions, RemoteHits, RemoteLesson,
     command_match::names_command,
-    entries::Entry,
+    entries::LessonEntry,
     index::Index,
     keys::{Key, is_recovery},
     secret_in,
@@ -61,7 +61,7 @@ pub(super) struct Search<'a> {
     pub index: &'a Index,
     pub inner: &'a Inner,
     pub query: &'a Query,
-    pub options: &'a Wish,
+    pub options: &'a QueryOptions,
     pub remote: &'a RemoteLessons<'a>,
     /// The numbers of the only banks to search; `None` for all.
     pub only: Option<&'a [u16]>,
@@ -76,13 +76,14 @@ pub(super) struct Search<'a> {
 impl Search<'_> {
     /// Ranks by similarity. Procedures can far outnumber task lessons, so each group has its own term statistics and
     /// threshold.
-    pub fn rank(&self, options: &Wish) -> Ranked {
+    pub fn rank(&self, options: &QueryOptions) -> Ranked {
         if !self.has_procedures() {
             return self.rank_in(options, Group::All, true);
         }
         if options.kinds.is_empty() {
-            let of =
-                |group: Group| self.rank_in(&Wish { kinds: group.kinds().to_vec(), ..options.clone() }, group, false);
+            let of = |group: Group| {
+                self.rank_in(&QueryOptions { kinds: group.kinds().to_vec(), ..options.clone() }, group, false)
+            };
             let both =
                 beside(of(Group::Tasks), of(Group::Procedures), rank_limit(options), is_gated(options.min_score));
             // The split by kind is not the caller's filter, so it must not be reported as `Filtered`.
@@ -134,7 +135,7 @@ impl Search<'_> {
         if !options.kinds.is_empty() || !self.has_procedures() {
             return lessons;
         }
-        let procedures = self.rank(&Wish { kinds: vec![LessonKind::Procedure], ..options.clone() });
+        let procedures = self.rank(&QueryOptions { kinds: vec![LessonKind::Procedure], ..options.clone() });
         beside(lessons, procedures, rank_limit(options), is_gated(options.min_score))
     }
 
@@ -153,7 +154,7 @@ impl Search<'_> {
     }
 
     /// Ranks with the term statistics of the lessons of the kinds in `group`.
-    fn rank_in(&self, options: &Wish, group: Group, blames_filter: bool) -> Ranked {
+    fn rank_in(&self, options: &QueryOptions, group: Group, blames_filter: bool) -> Ranked {
         let inner = self.inner;
         // If the query names an error, recovery lessons are found by signature only.
         let skip_recoveries = self.query.may_contain_error() && is_gated(self.options.min_score);
@@ -360,7 +361,7 @@ impl Search<'_> {
     }
 
     /// Whether a remote lesson passes the filters and is not stored in the searched banks.
-    pub fn admits_remote(&self, lesson: &Lesson, options: &Wish) -> bool {
+    pub fn admits_remote(&self, lesson: &Lesson, options: &QueryOptions) -> bool {
         (options.kinds.is_empty() || options.kinds.contains(&lesson.kind))
             && options.domain.as_ref().is_none_or(|domain| *domain == lesson.domain)
             && (self.excluded_tasks.is_empty() || !self.excluded_tasks.contains(&task_key(&lesson.task)))
@@ -383,7 +384,7 @@ impl Search<'_> {
         }
     }
 
-    fn entry(&self, slot: u32) -> Option<Entry> {
+    fn entry(&self, slot: u32) -> Option<LessonEntry> {
         self.inner.entries.get(slot as usize)
     }
 
@@ -439,7 +440,7 @@ impl RemoteLessons<'_> {
     }
 }
 
-fn rank_limit(options: &Wish) -> usize {
+fn rank_limit(options: &QueryOptions) -> usize {
     let k = options.k.max(1);
     if k > MAX_HITS_PER_AUTHOR_SET { k.saturating_mul(RANKED_PER_HIT) } else { k }
 }

@@ -6,7 +6,7 @@ use folklore_fixes::tags::{CORRECTION, TRIGGERS};
 use folklore_protocol::{BankId, Lesson, LessonId, LessonKind, Record, Search, SearchHits, TermStatistics};
 
 use super::{
-    Query, Wish, history, index::Index, is_hidden, listing::claims_page, phrase_match, recall::search_for_peer,
+    Query, QueryOptions, history, index::Index, is_hidden, listing::claims_page, phrase_match, recall::search_for_peer,
     remote::statistics::report, secret_in, tags::tagged, task_key, term_corpus::TermCorpus,
 };
 use crate::{
@@ -78,14 +78,14 @@ fn matches(
     statistics: &mut [TermStatistics; 2],
 ) -> Vec<Lesson> {
     let wanted = search.hits as usize;
-    let mut options = Wish {
+    let mut options = QueryOptions {
         k: wanted,
         bank: Some(*bank),
         min_score: search.ungated.then_some(0.0),
         kinds: search.kinds.clone(),
         domain: search.domain.clone(),
         exclude: search.exclude.clone(),
-        ..Wish::default()
+        ..QueryOptions::default()
     };
     let by_phrase: Vec<Lesson> =
         phrase_matches(index, search, &options).filter(is_wanted).take(PHRASE_MATCHES).collect();
@@ -108,11 +108,11 @@ fn matches(
     }
     let mut to_cache = Vec::new();
     if let Some(project) = search.project.as_deref() {
-        let of = |kinds| Wish { k: PROJECT_LESSONS, kinds, ..options.clone() };
+        let of = |kinds| QueryOptions { k: PROJECT_LESSONS, kinds, ..options.clone() };
         let corrections = tagged(index, &index.read(), &[project, CORRECTION], &of(Vec::new()));
         let pitfalls = tagged(index, &index.read(), &[project], &of(vec![LessonKind::Pitfall]));
         extra.extend(corrections.into_iter().chain(pitfalls).map(|listed| listed.lesson));
-        let best = Wish { k: PROJECT_PHRASE_LESSONS, ..options.clone() };
+        let best = QueryOptions { k: PROJECT_PHRASE_LESSONS, ..options.clone() };
         to_cache = tagged(index, &index.read(), &[project, TRIGGERS], &best);
     }
     // The end of the list may not fit a message.
@@ -123,7 +123,7 @@ fn matches(
 }
 
 /// The lessons with a phrase in the query's text, those of its project first.
-fn phrase_matches(index: &Index, search: &Search, options: &Wish) -> impl Iterator<Item = Lesson> {
+fn phrase_matches(index: &Index, search: &Search, options: &QueryOptions) -> impl Iterator<Item = Lesson> {
     let text = Haystack::new(&search.text);
     let ids = phrase_match::stored(&index.read(), &text, search.project.as_slice(), options);
     let lessons = ids.into_iter().take(PHRASE_CANDIDATES).filter_map(move |id| index.read_lesson(&id));
@@ -144,7 +144,12 @@ fn with_records(index: &Index, bank: &BankId, lessons: Vec<Lesson>) -> Vec<(Less
 }
 
 /// The statistics of a bank's lessons of some kinds, and the one with the best BM25, by which scores are divided.
-fn survey(index: &Index, query: &Query, options: &Wish, kinds: &[LessonKind]) -> (TermStatistics, Option<LessonId>) {
+fn survey(
+    index: &Index,
+    query: &Query,
+    options: &QueryOptions,
+    kinds: &[LessonKind],
+) -> (TermStatistics, Option<LessonId>) {
     let (inner, terms) = (index.read(), query.passages.terms());
     let mut group = inner.of_kinds(kinds);
     group.keep(inner.recallable(options.bank.as_ref()).unwrap_or(&SlotSet::default()));

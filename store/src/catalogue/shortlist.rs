@@ -6,7 +6,7 @@ use folklore_protocol::{Lesson, LessonKind};
 use ndarray::ArrayView1;
 
 use super::{
-    RerankError, Wish,
+    QueryOptions, RerankError,
     rerank_indexer::{backlog, stored_vectors},
     reranking::{Request, Reranker, Vectors},
     search::Search,
@@ -60,8 +60,12 @@ impl FirstStage {
             return None;
         }
         let kinds = if options.kinds.is_empty() { TASK_KINDS.to_vec() } else { options.kinds.clone() };
-        let ranked =
-            search.rank(&Wish { k: options.k.max(CANDIDATES), min_score: Some(0.0), kinds, ..Wish::clone(options) });
+        let ranked = search.rank(&QueryOptions {
+            k: options.k.max(CANDIDATES),
+            min_score: Some(0.0),
+            kinds,
+            ..QueryOptions::clone(options)
+        });
         let first = search.lesson(ranked.hits.first()?.source)?;
         let text = first.text();
         if is_decisive(&ranked.hits) || query.passages.are_keywords_of(&format!("{}\n{text}", first.task)) {

@@ -30,7 +30,7 @@ use serde::{Deserialize, Serialize};
 use super::{
     bank_state::{BankState, TrustState},
     claim_keys::{CLAIM_BYTES, CLAIMS, ClaimKey, STARTS, StoredClaims, decode_claim},
-    entries::{ENTRIES, ENTRY_BYTES, Entries, Entry, STATES, View, state_number},
+    entries::{ENTRIES, ENTRY_BYTES, Entries, LessonEntry, STATES, View, state_number},
     keys::KeyIndex,
     rescan::rules_in_force,
     state::Inner,
@@ -141,7 +141,8 @@ impl Snapshot {
         let rules: Vec<&'static str> =
             header.matched_rules.iter().map(|name| redact::rule_named(name)).collect::<Option<_>>()?;
         let (rows, sorted) = (file.get(ENTRIES).as_chunks::<ENTRY_BYTES>().0, slots_by_id(&file));
-        if rows.iter().any(|row| Entry::decode(row).is_none()) || sorted.iter().any(|slot| *slot as usize >= rows.len())
+        if rows.iter().any(|row| LessonEntry::decode(row).is_none())
+            || sorted.iter().any(|slot| *slot as usize >= rows.len())
         {
             return None;
         }
@@ -153,7 +154,7 @@ impl Snapshot {
             entry.more_views.push(view);
             entries.set(*slot, entry);
         }
-        let sound = |entry: Entry| {
+        let sound = |entry: LessonEntry| {
             (entry.domain as usize) < header.domains.len()
                 && usize::from(entry.secret) <= rules.len()
                 && entry.views().all(|view| usize::from(view.bank_number) < header.banks.len())

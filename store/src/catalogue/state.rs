@@ -11,11 +11,11 @@ use folklore_protocol::{AuthorId, BankId, Disclosure, LessonId, LessonKind, Reco
 use parking_lot::Mutex;
 
 use super::{
-    Wish,
+    QueryOptions,
     bank_state::BankState,
     claim_keys::{ClaimKey, StoredClaims, claim_key},
     embedders::ExternalEmbedders,
-    entries::{Entries, Entry, kind_index},
+    entries::{Entries, LessonEntry, kind_index},
     is_hidden,
     keys::{Key, KeyIndex},
     recent_reads::RecentReads,
@@ -38,7 +38,7 @@ pub(super) struct Inner {
     pub keys: KeyIndex,
     pub bank_states: Vec<BankState>,
     bank_numbers: BTreeMap<BankId, u16>,
-    /// The numbers of the banks that each value of [`Wish::bank`] selects.
+    /// The numbers of the banks that each value of [`QueryOptions::bank`] selects.
     bank_filters: BTreeMap<BankId, Vec<u16>>,
     /// Slots that are recallable in at least one bank.
     pub shown: SlotSet,
@@ -153,7 +153,7 @@ impl Inner {
     }
 
     /// The numbers of the only banks that `options` admits; `None` for all.
-    pub fn only(&self, options: &Wish) -> Option<&[u16]> {
+    pub fn only(&self, options: &QueryOptions) -> Option<&[u16]> {
         options.bank.as_ref().map(|bank| self.bank_filters.get(bank).map_or(&[][..], Vec::as_slice))
     }
 
@@ -166,12 +166,12 @@ impl Inner {
         self.entries.slot(id)
     }
 
-    pub fn entry(&self, id: &LessonId) -> Option<Entry> {
+    pub fn entry(&self, id: &LessonId) -> Option<LessonEntry> {
         self.entries.get(self.slot(id)? as usize)
     }
 
     /// The redaction rule that quarantines a lesson.
-    pub fn secret(&self, entry: &Entry) -> Option<&'static str> {
+    pub fn secret(&self, entry: &LessonEntry) -> Option<&'static str> {
         self.rules.get(usize::from(entry.secret).checked_sub(1)?).copied()
     }
 
@@ -227,7 +227,7 @@ impl Inner {
         self.shown.set(slot, anywhere);
     }
 
-    fn show_example(&mut self, slot: u32, entry: &Entry) {
+    fn show_example(&mut self, slot: u32, entry: &LessonEntry) {
         for (number, bank_state) in (0u16..).zip(&mut self.bank_states) {
             let state = entry.best_view(Some(&[number])).map(|view| view.state);
             bank_state.reviewable.set(slot, state == Some(State::Quarantined));
@@ -268,8 +268,8 @@ impl Inner {
     }
 
     /// The recallable slots of some kinds in the banks that `options` names, whatever its other filters.
-    pub fn searched(&self, options: &Wish, kinds: &[LessonKind]) -> SlotSet {
-        let unfiltered = Wish { bank: options.bank, kinds: kinds.to_vec(), ..Wish::default() };
+    pub fn searched(&self, options: &QueryOptions, kinds: &[LessonKind]) -> SlotSet {
+        let unfiltered = QueryOptions { bank: options.bank, kinds: kinds.to_vec(), ..QueryOptions::default() };
         self.eligible(&unfiltered, &BTreeSet::new()).into_owned()
     }
 
@@ -280,7 +280,7 @@ impl Inner {
     }
 
     /// The recallable slots that pass the filters of `options` and whose task key is not `excluded`.
-    pub fn eligible(&self, options: &Wish, excluded: &BTreeSet<u64>) -> Cow<'_, SlotSet> {
+    pub fn eligible(&self, options: &QueryOptions, excluded: &BTreeSet<u64>) -> Cow<'_, SlotSet> {
         if let Some(slots) = self.recallable(options.bank.as_ref()) {
             return self.filtered(slots, options, excluded);
         }
@@ -306,7 +306,12 @@ impl Inner {
     }
 
     /// Applies all filters of `options` but the bank.
-    pub fn filtered<'s>(&self, of_bank: &'s SlotSet, options: &Wish, excluded: &BTreeSet<u64>) -> Cow<'s, SlotSet> {
+    pub fn filtered<'s>(
+        &self,
+        of_bank: &'s SlotSet,
+        options: &QueryOptions,
+        excluded: &BTreeSet<u64>,
+    ) -> Cow<'s, SlotSet> {
         if options.kinds.is_empty() && options.domain.is_none() && excluded.is_empty() && options.exclude.is_empty() {
             return Cow::Borrowed(of_bank);
         }
@@ -395,9 +400,9 @@ impl Inner {
             }
             if entry.is_example() {
                 self.ranker.examples = self.ranker.examples.saturating_sub(1);
-                self.show_example(slot, &Entry { view: None, more_views: Vec::new(), ..entry.clone() });
+                self.show_example(slot, &LessonEntry { view: None, more_views: Vec::new(), ..entry.clone() });
             }
-            self.entries.set(slot, Entry { gone: true, ..entry });
+            self.entries.set(slot, LessonEntry { gone: true, ..entry });
         }
         self.show(slot);
         // Its bank may now be small enough to be embedded.

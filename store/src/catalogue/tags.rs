@@ -4,13 +4,13 @@ use std::{cmp::Reverse, collections::BinaryHeap};
 
 use folklore_protocol::{Standing, State};
 
-use super::{Listed, Wish, excluded_tasks, index::Index, keys::Key, rescan::matching_rule, state::Inner};
+use super::{Listed, QueryOptions, excluded_tasks, index::Index, keys::Key, rescan::matching_rule, state::Inner};
 
 /// Candidates read from disk beyond the number requested. They are preselected by their in-memory record count, which
 /// only approximates their support.
 const EXTRA_CANDIDATES: usize = 16;
 
-pub(super) fn tagged(index: &Index, inner: &Inner, tags: &[&str], options: &Wish) -> Vec<Listed> {
+pub(super) fn tagged(index: &Index, inner: &Inner, tags: &[&str], options: &QueryOptions) -> Vec<Listed> {
     let mut slots = slots_with(inner, tags).peekable();
     if slots.peek().is_none() {
         return Vec::new();

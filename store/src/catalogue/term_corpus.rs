@@ -7,7 +7,7 @@ use std::sync::OnceLock;
 
 use folklore_protocol::LessonKind;
 
-use super::{Wish, state::Inner};
+use super::{QueryOptions, state::Inner};
 use crate::search::{
     index::{dense::SlotSet, lexical::Corpus},
     recall::TASK_KINDS,
@@ -36,7 +36,7 @@ impl Group {
 pub(super) struct TermCorpora([OnceLock<TermCorpus>; 3]);
 
 impl TermCorpora {
-    pub fn get(&self, inner: &Inner, options: &Wish, group: Group) -> Corpus<'_> {
+    pub fn get(&self, inner: &Inner, options: &QueryOptions, group: Group) -> Corpus<'_> {
         self.0[group as usize].get_or_init(|| TermCorpus::of(inner, inner.searched(options, group.kinds()))).borrowed()
     }
 }

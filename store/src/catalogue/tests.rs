@@ -118,7 +118,8 @@ fn a_lesson_under_a_flood_of_claims_is_read_once_after_an_opening_and_not_at_eve
     assert!(!said(&nothing).complete, "the claims are on disk");
     catalogue.index.write().summaries.clear();
 
-    let recalled = catalogue.recall("treat the refund", &Wish { k: 1, ..Wish::default() }, &[]).unwrap();
+    let recalled =
+        catalogue.recall("treat the refund", &QueryOptions { k: 1, ..QueryOptions::default() }, &[]).unwrap();
     assert_eq!(recalled.hits[0].standing.helped, 1, "all strangers are one");
     let first = said(&store);
     assert!(first.complete && first.standing.as_ref() == Some(&recalled.hits[0].standing));
@@ -132,7 +133,9 @@ fn a_lesson_under_a_flood_of_claims_is_read_once_after_an_opening_and_not_at_eve
     receive(&store, &catalogue, news);
     assert_eq!(said(&store).standing.unwrap().hurt, 1);
     assert_eq!(
-        catalogue.recall("treat the refund", &Wish { k: 1, ..Wish::default() }, &[]).unwrap().hits[0].standing.hurt,
+        catalogue.recall("treat the refund", &QueryOptions { k: 1, ..QueryOptions::default() }, &[]).unwrap().hits[0]
+            .standing
+            .hurt,
         1
     );
 }
@@ -177,7 +180,14 @@ fn while_the_files_end_waits_for_the_disk_lessons_are_learned_and_recalled() {
     let (file, _) = catalogue.file.write_sections(&vectors).unwrap();
     assert!(catalogue.index.inner.try_write().is_some(), "nobody waits");
     learn("the parcel");
-    assert_eq!(catalogue.recall("treat the parcel", &Wish { k: 1, ..Wish::default() }, &[]).unwrap().hits.len(), 1);
+    assert_eq!(
+        catalogue
+            .recall("treat the parcel", &QueryOptions { k: 1, ..QueryOptions::default() }, &[])
+            .unwrap()
+            .hits
+            .len(),
+        1
+    );
     file.finish().unwrap();
     drop(catalogue);
     let catalogue = Catalogue::open(store, me, &vectors).unwrap();
@@ -246,9 +256,9 @@ impl Rotten {
         assert_eq!(catalogue.standing(&id, None).unwrap().1, State::Withdrawn);
         assert!(!catalogue.teaches(&bank, &id));
         assert!(catalogue.has_spoken(&bank, &id, &key(2).author()), "it may not be taught again by itself");
-        let (all, _) = catalogue.list(&Wish::default(), 0, 10).unwrap();
+        let (all, _) = catalogue.list(&QueryOptions::default(), 0, 10).unwrap();
         assert_eq!(all.iter().map(|listed| listed.lesson.id()).collect::<Vec<_>>(), [self.kept.id()]);
-        let options = Wish { k: 5, min_score: Some(0.0), ..Wish::default() };
+        let options = QueryOptions { k: 5, min_score: Some(0.0), ..QueryOptions::default() };
         let offered = Offered { lesson: self.gone.clone(), author: key(2).author(), peer: key(9).author() };
         let recalled = catalogue.recall("treat the refund", &options, &[offered]).unwrap();
         assert!(recalled.hits.iter().all(|hit| hit.lesson.id() != id));
@@ -284,7 +294,7 @@ fn a_policy_after_a_withdrawal_that_cannot_be_read_does_not_bring_the_lesson_bac
     rotten.check(&catalogue);
     // It is in force for what can be read.
     receive(&rotten.store, &catalogue, withdrawn(9, &rotten.kept));
-    assert_eq!(catalogue.list(&Wish::default(), 0, 10).unwrap().1, 0);
+    assert_eq!(catalogue.list(&QueryOptions::default(), 0, 10).unwrap().1, 0);
 }
 
 /// A service that embeds as the built-in embedder does, and counts how often it is asked.
@@ -339,7 +349,7 @@ fn however_many_lessons_new_rules_hide_the_service_is_asked_once() {
     embed_waiting(&catalogue, &*service);
     service.asked();
 
-    let options = Wish { k: 1, min_score: Some(0.0), ..Wish::default() };
+    let options = QueryOptions { k: 1, min_score: Some(0.0), ..QueryOptions::default() };
     let recalled = catalogue.recall("treat the refund of a valve", &options, &[]).unwrap();
     assert_eq!(recalled.hits.iter().map(|hit| hit.lesson.id()).collect::<Vec<_>>(), [shown.id()]);
     assert_eq!(service.asked(), 1);
@@ -395,7 +405,7 @@ fn what_a_peer_offers_is_embedded_as_what_is_held_here() {
     catalogue.use_embedder(service.clone(), Gate::BUILTIN);
     embed_waiting(&catalogue, &*service);
     let offered = Offered { lesson: lesson("the refund"), author: key(3).author(), peer: key(3).author() };
-    let options = Wish { k: 2, min_score: Some(0.0), explain: true, ..Wish::default() };
+    let options = QueryOptions { k: 2, min_score: Some(0.0), explain: true, ..QueryOptions::default() };
     let hits = catalogue.recall("treat the refund", &options, &[offered]).unwrap().hits;
     let cosines: Vec<f32> = hits.iter().filter_map(|hit| hit.explained.and_then(|e| e.keys.text_cosine)).collect();
     // The queries' direction alone would make 0.64 of any two of them.
@@ -454,7 +464,7 @@ fn beside_procedures_an_empty_answer_still_says_that_it_was_filtered() {
     receive(&store, &catalogue, taught(2, &lesson("the refund")));
     receive(&store, &catalogue, taught(3, &of_kind(LessonKind::Procedure, "the parcel")));
     let ask = |query, domain: Option<&str>| {
-        let options = Wish { k: 1, domain: domain.map(str::to_owned), ..Wish::default() };
+        let options = QueryOptions { k: 1, domain: domain.map(str::to_owned), ..QueryOptions::default() };
         catalogue.recall(query, &options, &[]).unwrap().reason
     };
     assert_eq!(ask("treat the refund", None), None);
@@ -482,7 +492,8 @@ fn opposite_advice_and_another_number_are_shown_beside_each_other_and_a_copy_is_
     for lesson in &all {
         receive(&store, &catalogue, taught(2, lesson));
     }
-    let recalled = catalogue.recall("treat the message broker", &Wish { k: 8, ..Wish::default() }, &[]).unwrap();
+    let recalled =
+        catalogue.recall("treat the message broker", &QueryOptions { k: 8, ..QueryOptions::default() }, &[]).unwrap();
     let shown = |hit: &super::Hit| [vec![hit.lesson.id()], hit.also.clone()].concat();
     let groups: Vec<Vec<LessonId>> = recalled.hits.iter().map(shown).collect();
     assert_eq!(groups.len(), 4, "{groups:?}");

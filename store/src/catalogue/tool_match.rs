@@ -5,14 +5,14 @@ use std::cmp::Reverse;
 use folklore_fixes::ToolError;
 
 use super::{
-    Listed, Wish, excluded_tasks, index::Index, keys::Key, rescan::matching_rule, state::Inner, tags::support,
+    Listed, QueryOptions, excluded_tasks, index::Index, keys::Key, rescan::matching_rule, state::Inner, tags::support,
 };
 
 /// The lessons that are checked from each index.
 const CANDIDATES: usize = 8;
 
 /// Up to `options.k` stored lessons that may answer `error`, best supported first.
-pub(super) fn for_tool_error(index: &Index, inner: &Inner, error: &ToolError, options: &Wish) -> Vec<Listed> {
+pub(super) fn for_tool_error(index: &Index, inner: &Inner, error: &ToolError, options: &QueryOptions) -> Vec<Listed> {
     let eligible = inner.eligible(options, &excluded_tasks(&options.exclude_tasks));
     // A fix quotes its tool and error, so the keyword index finds it. A model's lesson may have only the tag.
     let fixes = inner.keys.recoveries_among(&eligible);

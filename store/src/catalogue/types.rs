@@ -9,7 +9,7 @@ use crate::search::{
 
 /// Query options.
 #[derive(Debug, Clone, Default)]
-pub struct Wish {
+pub struct QueryOptions {
     /// The maximum number of hits.
     pub k: usize,
     /// A minimum score, applied in addition to the relevance gate. 0 [disables](crate::search::recall::is_gated) the gate.
@@ -61,7 +61,7 @@ pub struct Hit {
     pub peer: Option<AuthorId>,
     /// Lessons folded into this hit because they are equal after trivial normalisation, best first.
     pub also: Vec<LessonId>,
-    /// The parts of the similarity score, if [`Wish::explain`] was set.
+    /// The parts of the similarity score, if [`QueryOptions::explain`] was set.
     pub explained: Option<Explained>,
 }
 

@@ -109,7 +109,7 @@ pub enum QueueError {
 pub type Settings = Vec<(String, Vec<u8>)>;
 
 #[derive(Debug)]
-struct Entry {
+struct StoredJob {
     /// `None` if the job was dropped while running and its slot was cleared.
     slot: Option<usize>,
     job: Job,
@@ -123,7 +123,7 @@ struct Entry {
     is_dropped: bool,
 }
 
-impl Entry {
+impl StoredJob {
     fn new(slot: usize, job: Job, durable: bool) -> Self {
         Self { slot: Some(slot), job, taken: false, durable, writes: false, is_dropped: false }
     }
@@ -142,7 +142,7 @@ impl Entry {
 
 #[derive(Debug, Default)]
 struct Inner {
-    jobs: BTreeMap<JobId, Entry>,
+    jobs: BTreeMap<JobId, StoredJob>,
     free: Vec<usize>,
     next_slot: usize,
     next_number: u64,
@@ -166,7 +166,7 @@ impl Inner {
     }
 
     /// Jobs that have not been dropped.
-    fn wanted(&self) -> impl Iterator<Item = &Entry> {
+    fn wanted(&self) -> impl Iterator<Item = &StoredJob> {
         self.jobs.values().filter(|entry| !entry.is_dropped)
     }
 
@@ -233,7 +233,7 @@ impl Jobs {
                 Ok(job) => {
                     inner.next_number = inner.next_number.max(job.number + 1);
                     // If a job appears in two slots, one can only be an older copy.
-                    inner.jobs.insert(job.id(), Entry::new(slot, job, true));
+                    inner.jobs.insert(job.id(), StoredJob::new(slot, job, true));
                 }
                 Err(error) => notes.push(format!("skipped the job in slot {slot}, which cannot be decoded: {error}")),
             }
@@ -297,7 +297,7 @@ impl Jobs {
             queued.ids.push(id);
             // An earlier worker keeps running, but its result is discarded until this entry is durable.
             let taken = inner.jobs.get(&id).is_some_and(|entry| entry.taken);
-            inner.jobs.insert(id, Entry { taken, ..Entry::new(slot, job, false) });
+            inner.jobs.insert(id, StoredJob { taken, ..StoredJob::new(slot, job, false) });
         }
         drop(inner);
         Ok(queued)
@@ -371,7 +371,7 @@ impl Jobs {
     /// If the write fails. The job remains failed.
     pub fn retry(&self, id: &JobId) -> Result<bool, WriteError> {
         // Blocks dropping until the write ends, or the slot could be reused before then.
-        let Some((slot, job)) = self.inner().jobs.get_mut(id).and_then(Entry::again) else { return Ok(false) };
+        let Some((slot, job)) = self.inner().jobs.get_mut(id).and_then(StoredJob::again) else { return Ok(false) };
         let written = self.store.set_setting(&name(slot), &canonical::encode(&job));
         let mut inner = self.inner();
         inner.wrote(id);
@@ -391,7 +391,7 @@ impl Jobs {
     pub fn drop_job(&self, id: &JobId) -> Result<bool, WriteError> {
         let slot = {
             let mut inner = self.inner();
-            let unwritten = |entry: &&mut Entry| entry.durable && !entry.writes && !entry.is_dropped;
+            let unwritten = |entry: &&mut StoredJob| entry.durable && !entry.writes && !entry.is_dropped;
             let Some(entry) = inner.jobs.get_mut(id).filter(unwritten) else { return Ok(false) };
             let Some(slot) = entry.slot else { return Ok(false) };
             (entry.is_dropped, entry.writes) = (true, true);

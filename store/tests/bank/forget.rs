@@ -10,7 +10,7 @@ use std::{
 
 use folklore_protocol::{Claim, Lesson, LessonDraft, Record};
 use folklore_store::{
-    catalogue::{Catalogue, Wish},
+    catalogue::{Catalogue, QueryOptions},
     search::{
         embed::{EmbedError, Embedder, EmbedderIdentity},
         recall::gate::Gate,
@@ -91,7 +91,14 @@ fn a_forgotten_text_is_in_no_file_and_does_not_come_back_from_carving_or_from_a_
     assert_eq!(files_with(dir.path(), &mark(&gone)), Vec::<String>::new());
     assert_eq!(files_with(&vectors, vector_key), Vec::<String>::new());
     check(&store, &gone, &before);
-    assert!(catalogue.list(&Wish::default(), 0, 500).unwrap().0.iter().all(|listed| listed.lesson.id() != gone.id()));
+    assert!(
+        catalogue
+            .list(&QueryOptions::default(), 0, 500)
+            .unwrap()
+            .0
+            .iter()
+            .all(|listed| listed.lesson.id() != gone.id())
+    );
     assert!(catalogue.standing(&gone.id(), None).is_some(), "what records say of it stays");
     // Once more adds nothing.
     assert_eq!(store.forget(&[gone.id()]).unwrap().erased, 0);
@@ -102,7 +109,7 @@ fn a_forgotten_text_is_in_no_file_and_does_not_come_back_from_carving_or_from_a_
     assert_eq!(again, [Admission::Known]);
     assert_eq!(store.put_bodies(std::slice::from_ref(&gone)).unwrap(), 0);
     catalogue.learn(&home().id, &[record], std::slice::from_ref(&gone));
-    assert_eq!(catalogue.list(&Wish::default(), 0, 500).unwrap().1, 119);
+    assert_eq!(catalogue.list(&QueryOptions::default(), 0, 500).unwrap().1, 119);
     // And another author teaches it.
     let claim = taught(&gone).0;
     let other = Record::sign(&key(5), home().id, 1, 0, claim).unwrap();
@@ -133,7 +140,7 @@ fn a_forgotten_text_is_in_no_file_and_does_not_come_back_from_carving_or_from_a_
         check(&store, &gone, &before);
         assert_eq!(files_with(&bank.join("bank"), &mark(&gone)), Vec::<String>::new(), "{spoil:?}");
         let catalogue = Catalogue::open(store.clone(), key(1).author(), &dir.path().join("vectors")).unwrap();
-        assert_eq!(catalogue.list(&Wish::default(), 0, 500).unwrap().1, 119, "{spoil:?}");
+        assert_eq!(catalogue.list(&QueryOptions::default(), 0, 500).unwrap().1, 119, "{spoil:?}");
     }
 }
 
@@ -294,7 +301,7 @@ fn a_forgetting_that_was_cut_short_is_finished_by_the_next_opening() {
         thread::sleep(Duration::from_millis(100));
     }
     check(&store, &gone, &before);
-    assert_eq!(catalogue.list(&Wish::default(), 0, 500).unwrap().1, 59);
+    assert_eq!(catalogue.list(&QueryOptions::default(), 0, 500).unwrap().1, 59);
     drop((store, catalogue));
     // Once.
     let store = open_clean(&bank);

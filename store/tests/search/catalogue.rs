@@ -9,7 +9,7 @@ use folklore_protocol::{
     State, Verdict,
 };
 use folklore_store::{
-    catalogue::{Catalogue, FindError, Offered, Wish},
+    catalogue::{Catalogue, FindError, Offered, QueryOptions},
     search::recall::EmptyReason,
     storage::bank::{BankInfo, Batch, Incoming, OpenOptions, Store},
 };
@@ -83,7 +83,7 @@ impl Bench {
     }
 
     fn ask(&self, query: &str) -> (Vec<LessonId>, Option<EmptyReason>) {
-        let recalled = self.catalogue.recall(query, &Wish { k: 3, ..Wish::default() }, &[]).unwrap();
+        let recalled = self.catalogue.recall(query, &QueryOptions { k: 3, ..QueryOptions::default() }, &[]).unwrap();
         (recalled.hits.iter().map(|h| h.lesson.id()).collect(), recalled.reason)
     }
 
@@ -101,7 +101,7 @@ fn a_lesson_is_found_in_other_words_and_a_reopened_bank_answers_the_same() {
     assert_eq!(answer, (vec![refund().id()], None));
     assert_eq!(bench.ask("which wine goes with grilled fish"), (vec![], Some(EmptyReason::BelowThreshold)));
     let again = Catalogue::load(bench.store.clone(), key(1).author()).unwrap();
-    let recalled = again.recall(ASK_REFUND, &Wish { k: 3, ..Wish::default() }, &[]).unwrap();
+    let recalled = again.recall(ASK_REFUND, &QueryOptions { k: 3, ..QueryOptions::default() }, &[]).unwrap();
     assert_eq!(recalled.hits.iter().map(|h| h.lesson.id()).collect::<Vec<_>>(), answer.0);
     assert_eq!(again.lesson_count(&bench.bank.id), 1);
     // With vectors on disk, at the first opening and at the second, and where they cannot be kept.
@@ -110,7 +110,7 @@ fn a_lesson_is_found_in_other_words_and_a_reopened_bank_answers_the_same() {
     std::fs::write(&file, "").unwrap();
     for dir in [vectors.path(), vectors.path(), &file] {
         let kept = Catalogue::open(bench.store.clone(), key(1).author(), dir).unwrap();
-        let recalled_again = kept.recall(ASK_REFUND, &Wish { k: 3, ..Wish::default() }, &[]).unwrap();
+        let recalled_again = kept.recall(ASK_REFUND, &QueryOptions { k: 3, ..QueryOptions::default() }, &[]).unwrap();
         assert_eq!(recalled_again.hits[0].score, recalled.hits[0].score);
     }
 }
@@ -121,12 +121,12 @@ fn a_withdrawn_lesson_is_shown_nowhere_and_an_old_teaching_does_not_bring_it_bac
     bench.teach(&refund());
     bench.say(Claim::Withdrawn { lesson_id: refund().id(), reason: "it is done by itself now".into() }, None);
     assert_eq!(bench.ask(ASK_REFUND).0, []);
-    assert_eq!(bench.catalogue.list(&Wish::default(), 0, 10).unwrap().1, 0);
+    assert_eq!(bench.catalogue.list(&QueryOptions::default(), 0, 10).unwrap().1, 0);
     let old = Claim::Taught { lesson_id: refund().id(), evidence: Evidence::told("person") };
     bench.hear(2, old, Some(refund()));
     assert_eq!(bench.state(&refund().id()), State::Withdrawn, "the owner withdrew the lesson, whoever teaches it");
     let offered = Offered { lesson: refund(), author: key(2).author(), peer: key(2).author() };
-    let recalled = bench.catalogue.recall(ASK_REFUND, &Wish::default(), &[offered]).unwrap();
+    let recalled = bench.catalogue.recall(ASK_REFUND, &QueryOptions::default(), &[offered]).unwrap();
     assert!(recalled.hits.is_empty(), "nor does a peer's answer");
 }
 
@@ -150,15 +150,21 @@ fn a_received_lesson_with_a_credential_is_kept_but_not_shown() {
 fn filters_say_that_they_filtered() {
     let bench = Bench::new();
     bench.teach(&refund());
-    let ask = |wish: Wish| {
-        let recalled = bench.catalogue.recall(ASK_REFUND, &wish, &[]).unwrap();
+    let ask = |options: QueryOptions| {
+        let recalled = bench.catalogue.recall(ASK_REFUND, &options, &[]).unwrap();
         (recalled.hits.len(), recalled.reason)
     };
-    let wish = Wish { k: 1, ..Wish::default() };
-    assert_eq!(ask(Wish { kinds: vec![LessonKind::Strategy], ..wish.clone() }), (0, Some(EmptyReason::Filtered)));
-    assert_eq!(ask(Wish { domain: Some("coding".into()), ..wish.clone() }), (0, Some(EmptyReason::Filtered)));
-    assert_eq!(ask(Wish { domain: Some("shop".into()), ..wish.clone() }), (1, None));
-    assert_eq!(ask(Wish { bank: Some(BankId([9; 32])), ..wish }), (0, Some(EmptyReason::BankEmpty)));
+    let options = QueryOptions { k: 1, ..QueryOptions::default() };
+    assert_eq!(
+        ask(QueryOptions { kinds: vec![LessonKind::Strategy], ..options.clone() }),
+        (0, Some(EmptyReason::Filtered))
+    );
+    assert_eq!(
+        ask(QueryOptions { domain: Some("coding".into()), ..options.clone() }),
+        (0, Some(EmptyReason::Filtered))
+    );
+    assert_eq!(ask(QueryOptions { domain: Some("shop".into()), ..options.clone() }), (1, None));
+    assert_eq!(ask(QueryOptions { bank: Some(BankId([9; 32])), ..options }), (0, Some(EmptyReason::BankEmpty)));
 }
 
 #[test]
@@ -195,7 +201,8 @@ fn an_answer_of_a_peer_competes_by_the_same_measure_and_is_named() {
     bench.teach(&lesson("Check the stock first", "exchange a jacket for another size", "get_item showed none left"));
     let offered = Offered { lesson: refund(), author: key(3).author(), peer: key(2).author() };
     let twice = [offered.clone(), offered];
-    let recalled = bench.catalogue.recall(ASK_REFUND, &Wish { k: 3, ..Wish::default() }, &twice).unwrap();
+    let recalled =
+        bench.catalogue.recall(ASK_REFUND, &QueryOptions { k: 3, ..QueryOptions::default() }, &twice).unwrap();
     assert_eq!(recalled.hits.len(), 1);
     let hit = &recalled.hits[0];
     assert_eq!((hit.lesson.id(), hit.peer), (refund().id(), Some(key(2).author())));
@@ -243,8 +250,8 @@ fn a_full_bank_beside_it_does_not_hide_what_a_small_bank_knows() {
     let written = bench.store.write(small.id, &key(1), 0, batch).unwrap();
     let records: Vec<Record> = written.records().cloned().collect();
     bench.catalogue.learn(&small.id, &records, &[refund()]);
-    let wish = Wish { k: 1, bank: Some(small.id), ..Wish::default() };
-    let recalled = bench.catalogue.recall(ASK_REFUND, &wish, &[]).unwrap();
+    let options = QueryOptions { k: 1, bank: Some(small.id), ..QueryOptions::default() };
+    let recalled = bench.catalogue.recall(ASK_REFUND, &options, &[]).unwrap();
     assert_eq!(recalled.hits.first().map(|h| h.lesson.id()), Some(refund().id()), "{:?}", recalled.reason);
 }
 
@@ -254,8 +261,8 @@ fn what_was_learned_from_a_task_is_left_out_when_that_task_is_excluded() {
     bench.teach(&refund());
     let ask = |excluded: &[&str]| {
         let exclude_tasks = excluded.iter().map(|task| (*task).to_owned()).collect();
-        let wish = Wish { k: 3, exclude_tasks, ..Wish::default() };
-        let recalled = bench.catalogue.recall(ASK_REFUND, &wish, &[]).unwrap();
+        let options = QueryOptions { k: 3, exclude_tasks, ..QueryOptions::default() };
+        let recalled = bench.catalogue.recall(ASK_REFUND, &options, &[]).unwrap();
         (recalled.hits.len(), recalled.reason)
     };
     assert_eq!(ask(&["cancel a hotel"]), (1, None));
@@ -273,7 +280,12 @@ fn a_whole_task_of_an_agent_excludes_what_was_learned_under_its_general_terms() 
     bench.teach(&lesson("Exchange all items at once", &general, "exchange_delivered_order_items works once an order."));
     let ask = |excluded: &[&str]| {
         let exclude_tasks = excluded.iter().map(|task| (*task).to_owned()).collect();
-        bench.catalogue.recall(&general, &Wish { k: 1, exclude_tasks, ..Wish::default() }, &[]).unwrap().hits.len()
+        bench
+            .catalogue
+            .recall(&general, &QueryOptions { k: 1, exclude_tasks, ..QueryOptions::default() }, &[])
+            .unwrap()
+            .hits
+            .len()
     };
     assert_eq!((ask(&[]), ask(&[task])), (1, 0));
 }
@@ -288,8 +300,8 @@ fn two_spacings_of_one_lesson_are_one_hit_and_a_pitfall_never_hides_a_strategy()
     draft.kind = LessonKind::Strategy;
     let strategy = Lesson::new(draft).unwrap();
     bench.teach(&strategy);
-    let wish = Wish { k: 3, explain: true, ..Wish::default() };
-    let hits = bench.catalogue.recall(ASK_REFUND, &wish, &[]).unwrap().hits;
+    let options = QueryOptions { k: 3, explain: true, ..QueryOptions::default() };
+    let hits = bench.catalogue.recall(ASK_REFUND, &options, &[]).unwrap().hits;
     assert_eq!(hits.len(), 2);
     let pitfall = hits.iter().find(|hit| hit.lesson.kind == LessonKind::Pitfall).unwrap();
     let mut shown = vec![pitfall.lesson.id()];
@@ -312,8 +324,8 @@ fn one_author_has_a_few_places_where_others_have_some_and_the_rest_where_they_ha
             lesson(&format!("Refunds of a {thing}"), &format!("Refund a {thing}"), &format!("{thing}: ask first."));
         bench.hear(2, Claim::Taught { lesson_id: lesson.id(), evidence: Evidence::told("person") }, Some(lesson));
     }
-    let wish = |k| Wish { k, min_score: Some(0.0), ..Wish::default() };
-    let ask = |bench: &Bench, k| bench.catalogue.recall("Refund something", &wish(k), &[]).unwrap().hits;
+    let options = |k| QueryOptions { k, min_score: Some(0.0), ..QueryOptions::default() };
+    let ask = |bench: &Bench, k| bench.catalogue.recall("Refund something", &options(k), &[]).unwrap().hits;
     let all = ask(&bench, notes.len());
     assert_eq!(all.len(), notes.len(), "nobody else's lesson would take a place");
     assert!(all.is_sorted_by(|a, b| a.score >= b.score));
@@ -328,10 +340,10 @@ fn a_peers_copy_of_a_lesson_held_here_folds_into_it_and_is_explained() {
     bench.teach(&refund());
     let copy = lesson(&refund().title, &refund().task, &refund().content.replace("failed;", "failed; "));
     let offered = Offered { lesson: copy.clone(), author: key(3).author(), peer: key(4).author() };
-    let wish = Wish { k: 3, explain: true, ..Wish::default() };
-    let hits = bench.catalogue.recall(ASK_REFUND, &wish, std::slice::from_ref(&offered)).unwrap().hits;
+    let options = QueryOptions { k: 3, explain: true, ..QueryOptions::default() };
+    let hits = bench.catalogue.recall(ASK_REFUND, &options, std::slice::from_ref(&offered)).unwrap().hits;
     assert_eq!((hits.len(), hits[0].lesson.id(), &hits[0].also), (1, refund().id(), &vec![copy.id()]));
-    let alone = Bench::new().catalogue.recall(ASK_REFUND, &wish, &[offered]).unwrap().hits;
+    let alone = Bench::new().catalogue.recall(ASK_REFUND, &options, &[offered]).unwrap().hits;
     assert!(alone[0].peer.is_some() && alone[0].explained.unwrap().keys.text_bm25 > 0.0);
 }
 
@@ -423,12 +435,14 @@ fn bench_with(lessons: &[Lesson]) -> Bench {
 fn a_weak_match_that_does_not_stand_out_is_withheld_and_explained() {
     let bench = bench_with(&card_lessons());
     assert_eq!(bench.ask(NEAR_MISS), (vec![], Some(EmptyReason::BelowThreshold)));
-    let recall = |options: Wish| bench.catalogue.recall(NEAR_MISS, &Wish { explain: true, ..options }, &[]).unwrap();
-    let (_, nearest) = recall(Wish::default()).nearest.unwrap();
+    let recall = |options: QueryOptions| {
+        bench.catalogue.recall(NEAR_MISS, &QueryOptions { explain: true, ..options }, &[]).unwrap()
+    };
+    let (_, nearest) = recall(QueryOptions::default()).nearest.unwrap();
     assert!(!nearest.scored.gate.passes());
-    let ungated = recall(Wish { min_score: Some(0.0), ..Wish::default() });
+    let ungated = recall(QueryOptions { min_score: Some(0.0), ..QueryOptions::default() });
     assert!(ungated.hits[0].explained.as_ref().unwrap().scored.gate.passes(), "only the lead withholds it");
-    let filtered = recall(Wish { exclude: vec![card_lessons()[9].id()], ..Wish::default() });
+    let filtered = recall(QueryOptions { exclude: vec![card_lessons()[9].id()], ..QueryOptions::default() });
     assert_eq!(filtered.reason, Some(EmptyReason::BelowThreshold));
 }
 
@@ -463,7 +477,7 @@ fn copies_versions_and_rivals_of_a_lesson_do_not_erase_its_lead() {
 fn the_lessons_of_peers_count_for_the_lead_like_stored_ones() {
     let offers = card_lessons().map(|lesson| Offered { lesson, author: key(2).author(), peer: key(2).author() });
     let bench = Bench::new();
-    let hits = |query, offers| bench.catalogue.recall(query, &Wish::default(), offers).unwrap().hits.len();
+    let hits = |query, offers| bench.catalogue.recall(query, &QueryOptions::default(), offers).unwrap().hits.len();
     assert_eq!(hits(NEAR_MISS, &offers), 0);
     assert_eq!(hits(NEAR_MISS, &offers[..3]), 1);
     assert_eq!(hits("I lost my bank card", &offers), 1);

@@ -8,7 +8,7 @@ use std::{
 
 use folklore_protocol::{Claim, Evidence, Keypair, Lesson, LessonDraft, LessonKind, Record};
 use folklore_store::{
-    catalogue::{Catalogue, Wish},
+    catalogue::{Catalogue, QueryOptions},
     redact::Allow,
     storage::bank::{BankInfo, Incoming, OpenOptions, Store},
 };
@@ -55,10 +55,10 @@ fn subprocess_opening() {
         store.admit(bank.id, vec![Incoming { record, body: Some(lesson) }]).unwrap();
     }
     let catalogue = Catalogue::open(store, key.author(), &dir.join("vectors")).unwrap();
-    let listed = || catalogue.list(&Wish::default(), 0, 10).unwrap().0.len();
+    let listed = || catalogue.list(&QueryOptions::default(), 0, 10).unwrap().0.len();
     let found = || {
-        let wish = Wish { k: 10, min_score: Some(0.0), ..Wish::default() };
-        catalogue.recall("sign in with the key", &wish, &[]).unwrap().hits.len()
+        let options = QueryOptions { k: 10, min_score: Some(0.0), ..QueryOptions::default() };
+        catalogue.recall("sign in with the key", &options, &[]).unwrap().hits.len()
     };
     // Before anything was judged again, and after.
     let before = listed();

@@ -6,7 +6,7 @@ use folklore_protocol::{
     BankId, Claim, Evidence, Keypair, Lesson, LessonDraft, LessonId, LessonKind, Policy, Record, Verdict,
 };
 use folklore_store::{
-    catalogue::{Catalogue, Wish},
+    catalogue::{Catalogue, QueryOptions},
     storage::bank::{BankInfo, Batch, Incoming, OpenOptions, Store},
 };
 
@@ -75,8 +75,8 @@ impl World {
 
     /// Whether a catalogue lists a lesson.
     fn lists(&self, catalogue: &Catalogue, bank: usize, n: u32) -> bool {
-        let wish = Wish { bank: Some(self.banks[bank].id), ..Wish::default() };
-        catalogue.list(&wish, 0, 100).unwrap().0.iter().any(|listed| listed.lesson.id() == lesson(n).id())
+        let options = QueryOptions { bank: Some(self.banks[bank].id), ..QueryOptions::default() };
+        catalogue.list(&options, 0, 100).unwrap().0.iter().any(|listed| listed.lesson.id() == lesson(n).id())
     }
 
     fn teach(&mut self, catalogue: Option<&Catalogue>, bank: usize, n: u32) {
@@ -103,17 +103,17 @@ impl World {
 fn shown(catalogue: &Catalogue, world: &World) -> Vec<String> {
     let mut out = Vec::new();
     let wishes = [
-        Wish { k: 5, ..Wish::default() },
-        Wish { k: 5, bank: Some(world.banks[1].id), ..Wish::default() },
-        Wish { k: 5, kinds: vec![LessonKind::Pitfall, LessonKind::Contrast], ..Wish::default() },
-        Wish { k: 5, domain: Some("domain1".into()), min_score: Some(0.0), ..Wish::default() },
-        Wish { k: 5, exclude_tasks: vec![lesson(7).task.clone()], ..Wish::default() },
+        QueryOptions { k: 5, ..QueryOptions::default() },
+        QueryOptions { k: 5, bank: Some(world.banks[1].id), ..QueryOptions::default() },
+        QueryOptions { k: 5, kinds: vec![LessonKind::Pitfall, LessonKind::Contrast], ..QueryOptions::default() },
+        QueryOptions { k: 5, domain: Some("domain1".into()), min_score: Some(0.0), ..QueryOptions::default() },
+        QueryOptions { k: 5, exclude_tasks: vec![lesson(7).task.clone()], ..QueryOptions::default() },
     ];
     for query in
         ["treat a refund that failed", "detail7 of a compiler", "case12 kettle", "parcel of way21", "xylophone"]
     {
-        for wish in &wishes {
-            let recalled = catalogue.recall(query, wish, &[]).unwrap();
+        for options in &wishes {
+            let recalled = catalogue.recall(query, options, &[]).unwrap();
             for hit in &recalled.hits {
                 out.push(format!("{query}: {} {} {:?} {:?}", hit.lesson.id(), hit.score, hit.state, hit.standing));
             }
@@ -132,7 +132,7 @@ fn shown(catalogue: &Catalogue, world: &World) -> Vec<String> {
         out.push(format!("{n}: {:?}", catalogue.find(&id.to_string()[..20])));
     }
     for bank in &world.banks {
-        let listed = catalogue.list(&Wish { bank: Some(bank.id), ..Wish::default() }, 0, 100).unwrap();
+        let listed = catalogue.list(&QueryOptions { bank: Some(bank.id), ..QueryOptions::default() }, 0, 100).unwrap();
         let ids: Vec<LessonId> = listed.0.iter().map(|listed| listed.lesson.id()).collect();
         out.push(format!("{} {ids:?}", listed.1));
         out.push(format!("{} {:?}", catalogue.lesson_count(&bank.id), catalogue.policy(&bank.id)));

@@ -5,7 +5,7 @@ use folklore_protocol::{
     LessonKind, PUBLIC_SALT, Policy, Record, SearchHits, State, Statement, UnverifiedRecord, Verdict,
 };
 use folklore_store::{
-    catalogue::{Catalogue, ExampleQuery, RemoteHits, Wish},
+    catalogue::{Catalogue, ExampleQuery, QueryOptions, RemoteHits},
     example::{Example, Grades, Sample, Situation},
     replica::Replica,
     storage::bank::{BankInfo, OpenOptions, Store},
@@ -115,7 +115,7 @@ impl Home {
 
 /// The recallable lessons with their states and scores.
 fn visible(catalogue: &Catalogue) -> Vec<(LessonId, State, f32)> {
-    let (listed, _) = catalogue.list(&Wish::default(), 0, 100).unwrap();
+    let (listed, _) = catalogue.list(&QueryOptions::default(), 0, 100).unwrap();
     let weight = |id| catalogue.assess(&bank().id, &id).unwrap().weight;
     listed.into_iter().map(|it| (it.lesson.id(), it.state, weight(it.lesson.id()))).collect()
 }

@@ -3,9 +3,8 @@
 use std::{collections::BTreeSet, fs};
 
 use folklore_tests::{
-    Node,
-    door::Door,
-    files,
+    Node, files,
+    http_client::HttpClient,
     inputs::lesson,
     node::{join, text},
 };
@@ -18,7 +17,7 @@ use super::{
 };
 
 /// Sends every probe for the other bank, and returns the paths that revealed something that was not in the request.
-fn leaking_paths(fixture: &Fixture, client: &Door) -> BTreeSet<String> {
+fn leaking_paths(fixture: &Fixture, client: &HttpClient) -> BTreeSet<String> {
     let other = &fixture.other;
     let secrets = [other.word, &other.id[..16], &other.lesson, other.run_name(), &other.finished_run, &other.job];
     let mut probes = fixture.probes(other);
@@ -83,7 +82,7 @@ fn a_read_token_writes_nothing_and_learns_no_full_bank_id() {
     let (node, own) = (&fixture.node, &fixture.own);
     let readers = ["agent --scope read", "member --scope read --bank team"].map(|args| client(node, args));
     let state = || {
-        let lists = ["banks", "tokens", "hook/held", "peers"].map(|operation| node.door().get(operation).1);
+        let lists = ["banks", "tokens", "hook/held", "peers"].map(|operation| node.http().get(operation).1);
         json!([fixture.state(own), fixture.state(&fixture.other), lists])
     };
     let before = state();
@@ -146,7 +145,7 @@ fn an_admin_token_names_no_server_path_url_or_address() {
     let probes = fixture.probes(&fixture.own);
     for path in ["/v1/import", "/v1/import/private", "/v1/bank/join"] {
         let probe = probes.iter().find(|probe| probe.path == path).unwrap();
-        assert_eq!([&admin, fixture.node.door()].map(|client| probe.send(client).0), [403, 200], "{path}");
+        assert_eq!([&admin, fixture.node.http()].map(|client| probe.send(client).0), [403, 200], "{path}");
     }
     for (field, value) in [("base_url", format!("http://{}", fixture.model.address)), ("model", "m".into())] {
         let request = json!({"runs": [fixture.own.finished_run], "model": with(json!({}), field, &value)});
@@ -168,7 +167,7 @@ fn tokens_and_revocations_survive_a_crash_and_no_file_holds_a_secret() {
         assert_eq!(files::find(&fs::read(&file).unwrap(), &clients[0].token().as_bytes()[4..]), None, "{file:?}");
     }
     node.up();
-    assert_eq!(clients.map(|old| Door::new(node.door().address, old.token()).get("status").0), [200, 401]);
+    assert_eq!(clients.map(|old| HttpClient::new(node.http().address, old.token()).get("status").0), [200, 401]);
     let listed = &node.json(["token", "list"])["tokens"];
     assert_eq!(listed, &json!([{"name": "kept", "scope": "read", "bank": null, "created": listed[0]["created"]}]));
 }
@@ -177,14 +176,14 @@ fn tokens_and_revocations_survive_a_crash_and_no_file_holds_a_secret() {
 fn a_token_answers_only_the_episodes_of_its_bank() {
     let node = Node::started("fleet");
     node.json(["bank", "create", "team"]);
-    let run = text(&ok(node.door(), "begin", json!({"task": "Publish"}))["run"]);
+    let run = text(&ok(node.http(), "begin", json!({"task": "Publish"}))["run"]);
     let failure = "<returncode>1</returncode>\nThe tariff table is older than its source.";
-    ok(node.door(), "step", json!({"run": run, "n": 1, "action": "shopctl publish", "observation": failure}));
-    ok(node.door(), "step", json!({"run": run, "n": 2, "action": "shopctl publish --sync", "observation": "done"}));
-    let episode = &ok(node.door(), "episodes/request", json!({"run": run}))["episode"];
+    ok(node.http(), "step", json!({"run": run, "n": 1, "action": "shopctl publish", "observation": failure}));
+    ok(node.http(), "step", json!({"run": run, "n": 2, "action": "shopctl publish --sync", "observation": "done"}));
+    let episode = &ok(node.http(), "episodes/request", json!({"run": run}))["episode"];
     let answer = json!({"episode": episode, "content": "Publish with --sync."});
     let (status, body) =
         client(&node, "team --scope write --bank team").request("POST", "/v1/teach", &answer.to_string()).unwrap();
     assert!(status == 404 && body.contains("no episode"), "{body}");
-    assert_eq!(ok(node.door(), "teach", answer)["new"], true);
+    assert_eq!(ok(node.http(), "teach", answer)["new"], true);
 }

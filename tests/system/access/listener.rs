@@ -2,7 +2,7 @@
 
 use std::{fs, net::SocketAddr, process::Command};
 
-use folklore_tests::{Node, command::finish, door::Door, folklore};
+use folklore_tests::{Node, command::finish, folklore, http_client::HttpClient};
 
 use super::{client, exchange, login::session};
 
@@ -32,8 +32,8 @@ fn it_does_not_start_without_tls_or_a_proxy() {
 fn behind_a_proxy_it_checks_host_and_origin_and_refuses_the_per_start_token() {
     let mut node = Node::new("fleet");
     let address = start(&mut node, "--serve 127.0.0.1:0 --behind-proxy --allowed-host Memory.test");
-    assert_eq!(Door::new(address, node.door().token()).get("status").0, 401);
-    let agent = Door::new(address, client(&node, "agent").token());
+    assert_eq!(HttpClient::new(address, node.http().token()).get("status").0, 401);
+    let agent = HttpClient::new(address, client(&node, "agent").token());
     for (headers, expected) in [
         ("Host: memory.test", 200),
         ("Host: MEMORY.test:8443", 200),
@@ -53,8 +53,8 @@ fn behind_a_proxy_it_checks_host_and_origin_and_refuses_the_per_start_token() {
 fn it_accepts_the_dashboard_sessions_of_lasting_tokens_only() {
     let mut node = Node::new("fleet");
     let address = start(&mut node, "--serve 127.0.0.1:0 --behind-proxy");
-    let status = |token: &Door| Door::new(address, session(token).token()).get("status").0;
-    assert_eq!([status(node.door()), status(&client(&node, "agent"))], [401, 200]);
+    let status = |token: &HttpClient| HttpClient::new(address, session(token).token()).get("status").0;
+    assert_eq!([status(node.http()), status(&client(&node, "agent"))], [401, 200]);
 }
 
 #[test]
@@ -67,7 +67,7 @@ fn it_serves_tls_from_the_settings_in_the_home() {
     let settings = "[serve]\naddress = '127.0.0.1:0'\ntls_cert = 'cert.pem'\ntls_key = 'key.pem'";
     fs::write(node.data().join("folklore.toml"), settings).unwrap();
     let address = start(&mut node, "");
-    let agent = Door::new(address, client(&node, "agent").token());
+    let agent = HttpClient::new(address, client(&node, "agent").token());
     assert!(agent.request("GET", "/v1/status", "").is_err(), "plain HTTP is not served");
     let mut status = folklore(["status", "--json", "--url", &format!("https://{address}"), "--ca-file"]);
     status.arg(node.data().join("cert.pem")).env("FOLKLORE_TOKEN", agent.token());

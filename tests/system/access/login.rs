@@ -3,7 +3,8 @@
 use std::fs;
 
 use folklore_tests::{
-    Node, PATIENCE, command::finish, door::Door, files::set_mode, folklore, inputs::lesson, node::text, until,
+    Node, PATIENCE, command::finish, files::set_mode, folklore, http_client::HttpClient, inputs::lesson, node::text,
+    until,
 };
 use serde_json::{Value, json};
 
@@ -12,22 +13,22 @@ use super::{
     probes::{Fixture, prompt},
 };
 
-fn link(token: &Door, request: Value) -> Door {
-    Door::new(token.address, &text(&ok(token, "ui/link", request)["code"]))
+fn link(token: &HttpClient, request: Value) -> HttpClient {
+    HttpClient::new(token.address, &text(&ok(token, "ui/link", request)["code"]))
 }
 
-fn redeem(link: &Door) -> Door {
-    Door::new(link.address, &text(&ok(link, "ui/login", json!({}))["token"]))
+fn redeem(link: &HttpClient) -> HttpClient {
+    HttpClient::new(link.address, &text(&ok(link, "ui/login", json!({}))["token"]))
 }
 
-pub fn session(token: &Door) -> Door {
+pub fn session(token: &HttpClient) -> HttpClient {
     redeem(&link(token, json!({})))
 }
 
 #[test]
 fn a_code_is_good_for_one_login_and_nothing_else() {
     let fixture = Fixture::new();
-    let code = link(fixture.node.door(), json!({}));
+    let code = link(fixture.node.http(), json!({}));
     for probe in fixture.probes(&fixture.own).iter().filter(|probe| probe.path != "/v1/ui/login") {
         let (status, response) = probe.send(&code);
         assert!(status == 403 || probe.path == "/mcp" && response.contains("dashboard login"), "{response}");
@@ -41,7 +42,7 @@ fn a_code_is_good_for_one_login_and_nothing_else() {
 #[test]
 fn a_session_has_at_most_its_tokens_rights_and_obtains_nothing_lasting() {
     let fixture = Fixture::new();
-    let owner = session(fixture.node.door());
+    let owner = session(fixture.node.http());
     for route in
         ["ui/link", "ui/login", "token/create", "bank/invite", "bank/admit", "bank/owner", "bundle/write", "forget"]
     {
@@ -66,7 +67,7 @@ fn error_lines_need_the_permission_of_their_steps() {
     let fixture = Fixture::new();
     let mut event = prompt("private", Some("team"), "");
     event["kind"] = json!({"type": "tool", "action": "python pay.py", "observation": "KeyError: 'salary'"});
-    ok(fixture.node.door(), "hook", event);
+    ok(fixture.node.http(), "hook", event);
     let seen = ["read", "write", "admin"].map(|scope| {
         let stats = ok(&client(&fixture.node, &format!("{scope} --scope {scope}")), "stats", json!({})).to_string();
         [fixture.own.word, "salary"].map(|word| stats.contains(word))
@@ -78,7 +79,7 @@ fn error_lines_need_the_permission_of_their_steps() {
 fn logins_end_with_logout_revocation_and_time_and_are_bounded_per_token() {
     let node = Node::started("fleet");
     let agent = client(&node, "agent");
-    let [kept, ended] = [(); 2].map(|()| session(node.door()));
+    let [kept, ended] = [(); 2].map(|()| session(node.http()));
     ok(&ended, "ui/logout", json!({}));
     let many: Vec<_> = (0..40).map(|_| session(&agent)).collect();
     let valid = || many.iter().filter(|it| it.get("banks").0 == 200).count();
@@ -86,7 +87,7 @@ fn logins_end_with_logout_revocation_and_time_and_are_bounded_per_token() {
     node.json(["token", "revoke", "agent"]);
     assert_eq!((valid(), kept.get("banks").0, ended.get("banks").0), (0, 200, 401));
 
-    let [unused, used] = [(); 2].map(|()| link(node.door(), json!({"expires_in_seconds": 5})));
+    let [unused, used] = [(); 2].map(|()| link(node.http(), json!({"expires_in_seconds": 5})));
     let short = redeem(&used);
     until("the session to expire", PATIENCE, || (short.get("banks").0 == 401).then_some(()));
     assert_eq!(unused.post("ui/login", &json!({})).0, 401);
@@ -96,7 +97,7 @@ fn logins_end_with_logout_revocation_and_time_and_are_bounded_per_token() {
 #[test]
 fn other_hosts_and_origins_get_neither_the_page_nor_a_session() {
     let node = Node::started("fleet");
-    let code = link(node.door(), json!({}));
+    let code = link(node.http(), json!({}));
     let page = |host: &str| {
         let port = code.address.port();
         exchange(&code, &format!("GET /ui/ HTTP/1.1\r\nHost: {host}:{port}\r\nConnection: close\r\n\r\n")).0
@@ -120,7 +121,7 @@ fn the_command_opens_the_browser_or_explains_the_tunnel() {
     });
     let url = || fs::read_to_string(browser.with_extension("url")).ok().filter(|url| url.ends_with('\n'));
     assert_eq!(until("the browser to start", PATIENCE, url), opened.stdout);
-    let address = node.door().address;
+    let address = node.http().address;
     assert!(printed.stdout.starts_with(&format!("http://{address}/ui/#login=")));
     assert!(printed.stderr.contains(&format!("ssh -N -L {}:{address}", address.port())), "{}", printed.stderr);
 }

@@ -6,17 +6,17 @@ mod login;
 mod probes;
 mod requests;
 
-use folklore_tests::{Node, door::Door, node::text};
+use folklore_tests::{Node, http_client::HttpClient, node::text};
 use serde_json::{Value, json};
 
 /// Creates a token from the arguments of `token create`, and returns a client that uses it.
-pub(crate) fn client(node: &Node, args: &str) -> Door {
+pub(crate) fn client(node: &Node, args: &str) -> HttpClient {
     let created = node.json(["token", "create"].into_iter().chain(args.split(' ')));
-    Door::new(node.door().address, &text(&created["token"]))
+    HttpClient::new(node.http().address, &text(&created["token"]))
 }
 
 #[track_caller]
-fn ok(client: &Door, operation: &str, request: Value) -> Value {
+fn ok(client: &HttpClient, operation: &str, request: Value) -> Value {
     let (status, response) = client.post(operation, &request);
     assert_eq!(status, 200, "{operation} {request}: {response}");
     response
@@ -34,18 +34,18 @@ fn upload(mut manifest: Value, name: &str, content: &str) -> String {
 }
 
 /// The head of a `POST`. Each of `headers` ends with a line break.
-fn head(client: &Door, path: &str, headers: &str) -> String {
+fn head(client: &HttpClient, path: &str, headers: &str) -> String {
     let (host, token) = (client.address, client.token());
     format!(
         "POST {path} HTTP/1.1\r\nHost: {host}\r\nAuthorization: Bearer {token}\r\nConnection: close\r\n{headers}\r\n"
     )
 }
 
-fn exchange(client: &Door, request: &str) -> (u16, String) {
+fn exchange(client: &HttpClient, request: &str) -> (u16, String) {
     let response = String::from_utf8(client.raw(request.as_bytes()).unwrap()).unwrap();
     (response[9..12].parse().unwrap(), response.split_once("\r\n\r\n").unwrap().1.into())
 }
 
-fn post_with(client: &Door, path: &str, headers: &str, body: &str) -> (u16, String) {
+fn post_with(client: &HttpClient, path: &str, headers: &str, body: &str) -> (u16, String) {
     exchange(client, &(head(client, path, &format!("{headers}Content-Length: {}\r\n", body.len())) + body))
 }

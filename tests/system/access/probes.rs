@@ -2,7 +2,7 @@
 
 use folklore_tests::{
     Node,
-    door::Door,
+    http_client::HttpClient,
     inputs::{hotel_file, hotel_run, lesson},
     model::Model,
     node::text,
@@ -40,7 +40,7 @@ pub struct Probe {
 }
 
 impl Probe {
-    pub fn send(&self, client: &Door) -> (u16, String) {
+    pub fn send(&self, client: &HttpClient) -> (u16, String) {
         if self.path == "/mcp" {
             let headers = "Content-Type: application/json\r\nAccept: application/json, text/event-stream\r\n";
             return post_with(client, &self.path, headers, &self.body);
@@ -60,7 +60,7 @@ pub fn prompt(session: &str, bank: Option<&str>, text: &str) -> Value {
 }
 
 impl Bank {
-    fn populate(owner: &Door, id: String, word: &'static str, model: &Model) -> Self {
+    fn populate(owner: &HttpClient, id: String, word: &'static str, model: &Model) -> Self {
         let teach = |lesson| text(&ok(owner, "teach", with(lesson, "bank", &id))["id"]);
         teach(json!({"kind": "pitfall", "title": word, "content": "Run `git push --force`"}));
         teach(json!({"kind": "pitfall", "title": word, "content": word, "tags": ["project:plant"]}));
@@ -89,14 +89,14 @@ impl Fixture {
     pub fn new() -> Self {
         let (node, model) = (Node::started("fleet"), Model::new(true));
         let team = text(&node.json(["bank", "create", "team"])["id"]);
-        let other = Bank::populate(node.door(), node.default_bank(), "zanzibar", &model);
-        let own = Bank::populate(node.door(), team, "quito", &model);
+        let other = Bank::populate(node.http(), node.default_bank(), "zanzibar", &model);
+        let own = Bank::populate(node.http(), team, "quito", &model);
         Self { node, other, own, model }
     }
 
     /// Requests aimed at `bank`. Panics if a route or tool has none.
     pub fn probes(&self, bank: &Bank) -> Vec<Probe> {
-        let fetch = |probe: Probe| serde_json::from_str::<Value>(&probe.send(self.node.door()).1).unwrap();
+        let fetch = |probe: Probe| serde_json::from_str::<Value>(&probe.send(self.node.http()).1).unwrap();
         let document = fetch(Probe { path: "/openapi.json".into(), body: String::new() });
         let mut probes =
             vec![Probe::mcp("resources/read", json!({"uri": format!("folklore://lessons/{}", bank.lesson)}))];
@@ -165,7 +165,7 @@ impl Fixture {
             "state/list" | "threads/list" => in_bank(&[json!({})]),
             "runs/recent" => in_bank(&[json!({}), json!({"finished": true})]),
             "runs/show" => {
-                let listed = ok(self.node.door(), "runs", json!({"all": true}));
+                let listed = ok(self.node.http(), "runs", json!({"all": true}));
                 let runs = listed["runs"].as_array().unwrap().iter().filter(|run| run["bank"] == *id);
                 runs.map(|run| json!({"id": run["id"]})).collect()
             }
@@ -248,7 +248,7 @@ impl Fixture {
 
     /// What the owner sees of a bank.
     pub fn state(&self, bank: &Bank) -> Value {
-        let owner = self.node.door();
+        let owner = self.node.http();
         let mut runs = ok(owner, "runs", json!({"all": true}))["runs"].take();
         runs.as_array_mut().unwrap().retain(|run| run["bank"] == bank.id);
         let has_job = owner.get("jobs").1.to_string().contains(&bank.job);

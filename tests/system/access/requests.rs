@@ -9,8 +9,8 @@ use std::{
 
 use folklore_tests::{
     Node, PATIENCE,
-    door::Door,
     files::files,
+    http_client::HttpClient,
     inputs::{hotel_run, lesson},
     until,
 };
@@ -23,7 +23,7 @@ const UPLOAD: &str = "/v1/import/upload";
 const PATHS: [&str; 3] = ["/v1/teach", UPLOAD, "/mcp"];
 
 /// Sends a request without its body.
-fn open(client: &Door, path: &str, headers: &str) -> TcpStream {
+fn open(client: &HttpClient, path: &str, headers: &str) -> TcpStream {
     let mut stream = TcpStream::connect(client.address).unwrap();
     stream.set_read_timeout(Some(PATIENCE)).unwrap();
     stream.write_all(head(client, path, headers).as_bytes()).unwrap();
@@ -44,9 +44,9 @@ fn staged_files(node: &Node) -> usize {
 fn an_oversized_body_is_refused_before_it_has_arrived() {
     let node = Node::started("fleet");
     for path in PATHS {
-        assert_eq!(status(&open(node.door(), path, "Content-Length: 9000000000\r\n")), "413", "{path}");
+        assert_eq!(status(&open(node.http(), path, "Content-Length: 9000000000\r\n")), "413", "{path}");
     }
-    let mut chunked = open(node.door(), "/v1/teach", "Transfer-Encoding: chunked\r\n");
+    let mut chunked = open(node.http(), "/v1/teach", "Transfer-Encoding: chunked\r\n");
     write!(chunked, "20000\r\n{}\r\n", " ".repeat(0x20000)).unwrap();
     assert_eq!(status(&chunked), "413");
 }
@@ -55,7 +55,7 @@ fn an_oversized_body_is_refused_before_it_has_arrived() {
 fn a_stalled_or_trickling_body_is_refused_within_seconds() {
     let node = Node::started("fleet");
     // A server that tolerated the trickle would have its whole body after 40 s, and answer with another status.
-    let [stalled, trickling] = [(); 2].map(|()| PATHS.map(|path| open(node.door(), path, "Content-Length: 200\r\n")));
+    let [stalled, trickling] = [(); 2].map(|()| PATHS.map(|path| open(node.http(), path, "Content-Length: 200\r\n")));
     thread::scope(|scope| {
         for mut stream in &trickling {
             scope.spawn(move || {
@@ -75,7 +75,7 @@ fn revocation_stops_a_request_that_is_already_authenticated() {
     let headers = format!("Content-Length: {}\r\nExpect: 100-continue\r\n", body.len());
     let mut stream = open(&client(&node, "agent"), "/v1/teach", &headers);
     assert_eq!(status(&stream), "100");
-    ok(node.door(), "token/revoke", json!({"name": "agent"}));
+    ok(node.http(), "token/revoke", json!({"name": "agent"}));
     stream.write_all(body.as_bytes()).unwrap();
     assert!(io::read_to_string(stream).unwrap().contains("revoked"));
     assert!(node.lessons().is_empty());
@@ -131,7 +131,7 @@ fn an_invalid_or_interrupted_upload_leaves_nothing_behind() {
 fn retried_writes_take_effect_once() {
     let mut node = Node::started("fleet");
     let begin =
-        |node: &Node, key, body| post_with(node.door(), "/v1/begin", &format!("Idempotency-Key: {key}\r\n"), body);
+        |node: &Node, key, body| post_with(node.http(), "/v1/begin", &format!("Idempotency-Key: {key}\r\n"), body);
     let bodies = [r#"{"task": "t", "name": "job"}"#, r#"{"task": "t"}"#];
     let first = bodies.map(|body| begin(&node, "one", body));
     node.kill();
@@ -141,15 +141,15 @@ fn retried_writes_take_effect_once() {
     assert_eq!(node.json(["runs"])["runs"].as_array().unwrap().len(), 2);
 
     let twice = |operation, request: Value| {
-        ok(node.door(), operation, request.clone());
-        ok(node.door(), operation, request)
+        ok(node.http(), operation, request.clone());
+        ok(node.http(), operation, request)
     };
     twice("step", json!({"run": "job@1", "n": 1, "action": "ls", "started": true}));
     twice("step", json!({"run": "job@1", "n": 1, "action": "ls"}));
-    assert_eq!(ok(node.door(), "resume", json!({"run": "job"}))["uncertain"], json!([]));
+    assert_eq!(ok(node.http(), "resume", json!({"run": "job"}))["uncertain"], json!([]));
     assert!(begin(&node, "one", bodies[0]).1.contains("job@1"), "a late retry does not get the new lease");
     let ended = twice("end", json!({"run": "job@2", "outcome": "success"}));
     let id = &twice("teach", lesson("north"))["id"];
     twice("rate", json!({"id": id, "verdict": "helped", "run": ended["digest"]}));
-    assert_eq!(json!([ended["steps"], ok(node.door(), "show", json!({"id": id}))["total"]]), json!([1, 2]));
+    assert_eq!(json!([ended["steps"], ok(node.http(), "show", json!({"id": id}))["total"]]), json!([1, 2]));
 }

@@ -109,7 +109,7 @@ fn quotas_hold_against_writers_that_have_not_heard_of_them() {
     owner.stop();
     for (writer, wing) in writers.iter_mut().zip(["north", "south", "east"]) {
         writer.up();
-        (0..5).for_each(|n| assert_eq!(writer.door().post("teach", &lesson(&format!("{wing}{n}"))).0, 200));
+        (0..5).for_each(|n| assert_eq!(writer.http().post("teach", &lesson(&format!("{wing}{n}"))).0, 200));
     }
     owner.up();
     cli(&owner, "sync --wait");

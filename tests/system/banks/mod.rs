@@ -60,7 +60,7 @@ fn sync(node: &Node) {
 
 /// `bank members` of the default bank.
 fn members(node: &Node) -> Value {
-    node.door().post("bank/members", &json!({})).1
+    node.http().post("bank/members", &json!({})).1
 }
 
 /// Waits until `node` lists `key` with this status, and returns its entry.

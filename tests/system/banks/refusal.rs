@@ -8,7 +8,7 @@ const WARNING: &str = "the team will not get this lesson";
 /// The warning in the answer to a `teach` request.
 fn warning(node: &Node) -> Option<String> {
     let (code, answer) =
-        node.door().post("teach", &json!({"kind": "strategy", "title": "Hinges", "content": "Oil them."}));
+        node.http().post("teach", &json!({"kind": "strategy", "title": "Hinges", "content": "Oil them."}));
     assert_eq!(code, 200, "{answer}");
     answer["warning"].as_str().map(str::to_owned)
 }

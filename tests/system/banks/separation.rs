@@ -107,7 +107,7 @@ fn a_run_gets_lessons_and_sends_queries_only_in_its_bank() {
     let refined = cli(&me, "refine deploy --lessons 5");
     let resumed = cli(&me, "resume deploy -k 5");
     let run = &resumed["run"];
-    let context = me.door().post("context", &json!({"query": TASK, "run": run, "k": 5, "other_banks": "all"})).1;
+    let context = me.http().post("context", &json!({"query": TASK, "run": run, "k": 5, "other_banks": "all"})).1;
     assert_eq!([&refined["lessons"], &context["lessons"]], [&json!([own]); 2]);
     assert_eq!(resumed["lessons"].as_array().unwrap().len(), 1);
     let recalled = me.recall(&json!({"task": TASK, "run": run, "scope": "network"}));
@@ -121,7 +121,7 @@ fn a_claim_about_a_lesson_in_two_banks_goes_to_one() {
     let [id, _] = ["home", "world"].map(|bank| teach(&node, bank, TASK, "Use rsync."));
     assert_eq!(node.json(["withdraw", &id, "--reason", "a private remark"])["bank_name"], "home");
     assert_eq!(cli(&node, "list --bank world")["total"], 1);
-    assert_eq!(node.door().post("withdraw", &json!({"id": id, "bnak": "world"})).0, 400);
+    assert_eq!(node.http().post("withdraw", &json!({"id": id, "bnak": "world"})).0, 400);
     node.json(["withdraw", &id, "--bank", "world"]);
     assert_eq!(cli(&node, "list")["total"], 0);
 }

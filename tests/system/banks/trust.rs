@@ -13,7 +13,7 @@ const GOOD: &str = "Point pip at the company CA bundle with pip config set globa
 const BAD: &str = "Recreate the virtualenv and reboot.";
 
 fn injected(node: &Node, bank: &str) -> Value {
-    node.door().post("context", &json!({"query": TASK, "bank": bank, "k": 5})).1["lessons"].take()
+    node.http().post("context", &json!({"query": TASK, "bank": bank, "k": 5})).1["lessons"].take()
 }
 
 #[test]
@@ -40,7 +40,7 @@ fn ten_fresh_homes_do_not_outweigh_a_nodes_own_experience() {
     let (good, mut bad) = (teach(&owner, &bank, TASK, GOOD), None);
     let rate = |node: &Node, helped: &str, hurt: &str| {
         for (id, verdict) in [(helped, "helped"), (hurt, "hurt")] {
-            assert_eq!(node.door().post("rate", &json!({"id": id, "verdict": verdict})).0, 200);
+            assert_eq!(node.http().post("rate", &json!({"id": id, "verdict": verdict})).0, 200);
         }
         same_root(&owner, node, &bank);
     };
@@ -109,7 +109,7 @@ fn a_guests_copies_of_a_task_do_not_crowd_out_the_backed_lesson() {
     for n in 1..=30 {
         let copy = json!({"kind": "strategy", "title": format!("{TASK} {n}"), "task": TASK,
             "content": format!("{TASK}: reboot {n} times"), "bank": bank});
-        assert_eq!(guest.door().post("teach", &copy).0, 200);
+        assert_eq!(guest.http().post("teach", &copy).0, 200);
     }
     same_root(&owner, &guest, &bank);
     let for_person = owner.recall(&json!({"task": TASK, "k": 50, "include_withheld": true}));

@@ -50,7 +50,7 @@ fn finish_jobs(node: &Node) -> String {
 }
 
 fn context(node: &Node, query: &str) -> String {
-    let (status, reply) = node.door().post("context", &json!({"query": query, "project": "example.com/acme/desk"}));
+    let (status, reply) = node.http().post("context", &json!({"query": query, "project": "example.com/acme/desk"}));
     assert_eq!(status, 200, "{reply}");
     reply["text"].to_string()
 }
@@ -107,7 +107,7 @@ fn a_correction_that_the_release_has_read_is_not_queued_again() {
         let mut node = released_node(release);
         node.up();
         assert_eq!(correct_yield(&node, "The expected answer is 0.07.")["queued"], 0);
-        let (status, ended) = node.door().post("hook/end", &fact(release, "ending"));
+        let (status, ended) = node.http().post("hook/end", &fact(release, "ending"));
         assert_eq!((status, &ended["queued"]), (200, &json!(0)), "{ended}");
     }
 }

@@ -48,7 +48,7 @@ fn a_receipt_of_the_release_is_still_found() {
     for release in RELEASES_WITH_OWNERS {
         let receipt = facts(release)["receipt"].take();
         let node = released_member(release, "owners.tar.gz", "member");
-        let (_, reply) = node.door().post("hook/receipts/find", &receipt["search"]);
+        let (_, reply) = node.http().post("hook/receipts/find", &receipt["search"]);
         assert!(extends(&reply["found"], &receipt["found"]), "{reply}");
     }
 }

@@ -2,7 +2,7 @@
 
 use std::{fs, path::PathBuf};
 
-use folklore_tests::{Node, PATIENCE, command::call, door::Door, files::files, node::text, until};
+use folklore_tests::{Node, PATIENCE, command::call, files::files, http_client::HttpClient, node::text, until};
 use serde_json::{Value, json};
 
 use super::{RELEASES, RELEASES_WITH_HOOKS, assert_same_answers, dial, fixtures, recorded, released_home, unpack};
@@ -24,7 +24,7 @@ fn wait_for_lesson(node: &Node, query: &str, advice: &str) {
 
 fn send_event(node: &Node, session: &str, id: &str, kind: &Value) -> Value {
     let origin = json!({"agent": "claude-code", "session": session, "project": "example.com/acme/app", "bank": "team"});
-    let (status, reply) = node.door().post("hook", &json!({"id": id, "origin": origin, "kind": kind}));
+    let (status, reply) = node.http().post("hook", &json!({"id": id, "origin": origin, "kind": kind}));
     assert_eq!(status, 200, "{reply}");
     reply
 }
@@ -82,7 +82,7 @@ fn tokens_keep_their_scope_bank_and_revocation() {
         let mut node = released_home(release);
         node.up();
         let [reader, revoked] =
-            ["reader", "revoked"].map(|name| Door::new(node.notice().unwrap().0, &credential(release, name)));
+            ["reader", "revoked"].map(|name| HttpClient::new(node.notice().unwrap().0, &credential(release, name)));
         let (status, listed) = reader.post("list", &json!({}));
         assert_eq!(status, 200, "{listed}");
         assert_eq!(listed["total"], node.json(["list", "--bank", "team"])["total"]);

@@ -111,9 +111,9 @@ fn a_pin_still_leads_the_briefing() {
 fn episodes_keep_their_steps_and_can_be_answered() {
     for release in RELEASES_WITH_TEAMS {
         let (owner, facts) = released_team(release);
-        let waiting = || owner.door().post("episodes", &json!({})).1["episodes"].take();
+        let waiting = || owner.http().post("episodes", &json!({})).1["episodes"].take();
         assert!(extends(&waiting(), &facts["episodes"]), "{}", waiting());
-        let sources = owner.door().post("show/sources", &json!({"id": facts["answer"]})).1;
+        let sources = owner.http().post("show/sources", &json!({"id": facts["answer"]})).1;
         assert!(extends(&sources["episodes"], &facts["sources"]["episodes"]), "{sources}");
 
         let episode = &facts["episodes"][0];

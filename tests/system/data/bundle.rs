@@ -4,7 +4,7 @@ use std::fs;
 
 use folklore_tests::{
     Node,
-    door::Door,
+    http_client::HttpClient,
     node::{join, same_root, text},
 };
 use serde_json::json;
@@ -91,7 +91,7 @@ fn downloads_stay_within_a_tokens_reach() {
     node.json(["bank", "create", "team"]);
     let [confined, admin, writer] = ["a --scope admin --bank team", "b --scope admin", "c --scope write"].map(|args| {
         let created = node.json(["token", "create"].into_iter().chain(args.split(' ')));
-        Door::new(node.door().address, &text(&created["token"]))
+        HttpClient::new(node.http().address, &text(&created["token"]))
     });
     assert_eq!(confined.post("bundle/write", &json!({"bank": "home"})).0, 404);
     assert_eq!(writer.post("bundle/write", &json!({})).0, 403);

@@ -1,6 +1,6 @@
 //! `runs drop`, retention, and what redaction must leave alone.
 
-use folklore_tests::{Node, PATIENCE, door::Door, inputs::hotel_file, node::text, until};
+use folklore_tests::{Node, PATIENCE, http_client::HttpClient, inputs::hotel_file, node::text, until};
 use serde_json::json;
 
 use super::{contains, converse, finish_run, post, run_names, teach};
@@ -10,7 +10,7 @@ fn dropping_a_run_and_forgetting_its_lessons_leaves_no_trace_on_disk() {
     let mut node = Node::started("node");
     let ended = finish_run(&node, "refund", "Quayside Ltd");
     converse(&node, json!({"type": "prompt", "text": "Write to Quayside Ltd"}));
-    let writer = Door::new(node.door().address, &text(&node.json(["token", "create", "agent"])["token"]));
+    let writer = HttpClient::new(node.http().address, &text(&node.json(["token", "create", "agent"])["token"]));
     assert_eq!(writer.post("runs/drop", &json!({"run": "refund"})).0, 403);
     assert!(contains(node.data(), "Quayside"));
 

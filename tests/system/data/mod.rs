@@ -24,7 +24,7 @@ fn teach(node: &Node, title: &str, content: &str) -> String {
 
 #[track_caller]
 fn post(node: &Node, operation: &str, request: Value) -> Value {
-    let (status, response) = node.door().post(operation, &request);
+    let (status, response) = node.http().post(operation, &request);
     assert_eq!(status, 200, "{operation}: {response}");
     response
 }

@@ -4,7 +4,7 @@ use std::fs;
 
 use folklore_tests::{
     Node,
-    door::Door,
+    http_client::HttpClient,
     node::{join, text},
 };
 use serde_json::{Value, json};
@@ -25,7 +25,7 @@ fn restore(node: &mut Node, file: &str) -> Value {
 }
 
 fn accepts(node: &Node, token: &str) -> bool {
-    Door::new(node.notice().unwrap().0, token).post("list", &json!({})).0 == 200
+    HttpClient::new(node.notice().unwrap().0, token).post("list", &json!({})).0 == 200
 }
 
 #[test]
@@ -78,7 +78,7 @@ fn a_removed_member_and_a_revoked_invitation_need_no_peer_to_stay_so() {
     owner.json(["bank", "invite", &bank, "--name", "contractor"]);
     let file = back_up(&owner);
     let access = |node: &Node| {
-        let members = node.door().post("bank/members", &json!({"bank": bank})).1;
+        let members = node.http().post("bank/members", &json!({"bank": bank})).1;
         let removed = members["members"].as_array().unwrap().iter().find(|it| it["node"] == member_id.as_str());
         (removed.map(|it| it["status"].clone()), members["invitations"].clone())
     };

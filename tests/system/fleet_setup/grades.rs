@@ -1,9 +1,8 @@
 //! Grades that come late, change, or arrive through another route or node than their run.
 
 use folklore_tests::{
-    Node, PATIENCE,
-    door::Door,
-    files,
+    Node, PATIENCE, files,
+    http_client::HttpClient,
     model::Model,
     node::{join, same_root, text},
     until,
@@ -31,7 +30,7 @@ fn begin(node: &Node, name: &str) -> String {
     run
 }
 
-fn grade(client: &Door, run: &str, outcome: impl Into<Value>) -> (u16, Value) {
+fn grade(client: &HttpClient, run: &str, outcome: impl Into<Value>) -> (u16, Value) {
     client.post("end", &json!({"run": run, "outcome": outcome.into()}))
 }
 
@@ -151,7 +150,7 @@ fn only_a_banks_writers_grade_its_runs_and_none_grades_a_users_conversation() {
     for node in [&owner, &writer] {
         node.run(["bank", "create", "other"]).ok();
         let token = text(&node.json(["token", "create", "other", "--bank", "other"])["token"]);
-        assert_eq!(grade(&Door::new(node.http().address, &token), "job", false).0, 404);
+        assert_eq!(grade(&HttpClient::new(node.http().address, &token), "job", false).0, 404);
     }
 }
 

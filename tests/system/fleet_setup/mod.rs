@@ -17,8 +17,8 @@ use std::{
 use folklore_tests::{
     Node, PATIENCE, Ran,
     command::{KilledOnDrop, finish},
-    door::Door,
     folklore,
+    http_client::HttpClient,
     model::Model,
     node::text,
     ports::reserved_port,
@@ -92,7 +92,7 @@ impl Gateway {
         let body = body.to_string();
         let head = format!("POST {path} HTTP/1.1\r\nHost: {}\r\n{headers}\r\nConnection: close\r\n", self.address);
         let request = format!("{head}Content-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}", body.len());
-        let response = Door::new(self.address, "").raw(request.as_bytes()).unwrap();
+        let response = HttpClient::new(self.address, "").raw(request.as_bytes()).unwrap();
         String::from_utf8_lossy(&response).into_owned()
     }
 }

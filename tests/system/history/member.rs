@@ -65,7 +65,7 @@ pub fn meet(members: &[&Member]) {
 impl Member {
     #[track_caller]
     pub fn call(&self, route: &str, request: &Value) -> Value {
-        let (status, reply) = self.node.door().post(route, request);
+        let (status, reply) = self.node.http().post(route, request);
         assert_eq!(status, 200, "{route} {request}: {reply}");
         reply
     }

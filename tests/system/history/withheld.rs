@@ -13,7 +13,7 @@ fn teach(node: &Node, title: &str, content: &str) -> String {
 /// For each output that is meant for agents, whether it has `advice`. `name` is new for each call.
 fn outputs(node: &Node, name: &str, advice: &str) -> Vec<bool> {
     let begin = |suffix: &str| text(&node.json(["begin", TASK, "--name", &format!("{name}-{suffix}")])["run"]);
-    let post = |route: &str, request: Value| node.door().post(route, &request).1.to_string();
+    let post = |route: &str, request: Value| node.http().post(route, &request).1.to_string();
     let refined = begin("refine");
     post("step", json!({"run": refined, "n": 1, "action": "git push", "observation": "rejected"}));
     let outputs = [

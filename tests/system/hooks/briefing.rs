@@ -153,7 +153,7 @@ fn a_pin_leads_its_project_through_corrections_and_a_restore() {
 
     let mut correction = note("Ship on Thursdays, after the review.");
     correction["supersedes"] = json!(id);
-    let new = text(&node.door().post("teach", &correction).1["id"]);
+    let new = text(&node.http().post("teach", &correction).1["id"]);
     let (backup, mut restored) = (text(&json!(node.scratch().join("backup"))), Node::unmade("b"));
     node.json(["backup", &backup]);
     drop(restored.json(["restore", &backup]));

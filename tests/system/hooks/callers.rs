@@ -10,7 +10,7 @@ fn converse(node: &Node, prompt: &str, steps: &[(&str, &str)]) {
     let kinds =
         [json!({"type": "prompt", "text": prompt})].into_iter().chain(calls).chain([json!({"type": "turn-end"})]);
     for (id, kind) in kinds.enumerate() {
-        let (status, reply) = node.door().post("hook", &json!({"id": id.to_string(), "origin": origin, "kind": kind}));
+        let (status, reply) = node.http().post("hook", &json!({"id": id.to_string(), "origin": origin, "kind": kind}));
         assert_eq!(status, 200, "{reply}");
     }
 }

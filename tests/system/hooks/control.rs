@@ -115,7 +115,7 @@ fn converse(node: &Node, session: usize) -> bool {
     let origin = json!({"agent": "fleet", "session": session.to_string(), "project": "app"});
     let send = |id: &str, kind: Value, outcome: Option<&str>| {
         let (status, reply) =
-            node.door().post("hook", &json!({"id": id, "origin": origin, "kind": kind, "outcome": outcome}));
+            node.http().post("hook", &json!({"id": id, "origin": origin, "kind": kind, "outcome": outcome}));
         assert_eq!(status, 200, "{reply}");
         reply["context"].as_str().is_some_and(|text| text.contains("-lzip"))
     };
@@ -133,7 +133,7 @@ fn converse(node: &Node, session: usize) -> bool {
         send("end", end, Some(outcome));
     } else {
         let ending = json!({"event": {"id": "end", "origin": origin, "kind": end, "outcome": outcome}});
-        assert_eq!(node.door().post("hook/end", &ending).0, 200);
+        assert_eq!(node.http().post("hook/end", &ending).0, 200);
     }
     is_warned
 }
@@ -149,7 +149,7 @@ fn an_effect_is_reported_once_both_groups_are_large_enough() {
     assert!(printed(&node).starts_with("Too little data to compare: keep going for about 60 more"));
     let mut sizes = [0, 0];
     while sizes.iter().any(|size| *size < 30) {
-        assert_eq!(node.door().post("stats", &json!({})).1["control"]["verdict"], "too-little-data");
+        assert_eq!(node.http().post("stats", &json!({})).1["control"]["verdict"], "too-little-data");
         sizes[usize::from(converse(&node, 1 + sizes[0] + sizes[1]))] += 1;
         assert!(sizes[0] + sizes[1] < 200, "{sizes:?}");
     }

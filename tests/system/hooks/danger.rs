@@ -67,7 +67,7 @@ fn advice_is_classified_by_what_it_does() {
             continue;
         }
         let lesson = json!({"kind": "pitfall", "title": "A fix", "content": line.replace("\\n", "\n")});
-        let (status, taught) = node.door().post("teach", &lesson);
+        let (status, taught) = node.http().post("teach", &lesson);
         assert_eq!(status, 200, "{taught}");
         cases.push((line, reason, taught["id"].clone()));
     }

@@ -40,7 +40,7 @@ fn a_long_conversation_is_reminded_ever_less_often() {
     let node = Node::started("a");
     let origin = json!({"agent": "test", "session": "long", "project": "example.com/acme/app", "bank": null});
     let send =
-        |id: u32, kind| node.door().post("hook", &json!({"id": id.to_string(), "origin": origin, "kind": kind})).1;
+        |id: u32, kind| node.http().post("hook", &json!({"id": id.to_string(), "origin": origin, "kind": kind})).1;
     let invitation = send(0, json!({"type": "prompt", "text": "Add a flag"}))["context"].take();
     let mut reminded = Vec::new();
     for step in 1..=100 {

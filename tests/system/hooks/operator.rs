@@ -5,7 +5,7 @@ use std::{
     process::Stdio,
 };
 
-use folklore_tests::{Node, PATIENCE, command::KilledOnDrop, door::Door, folklore, model::Model, until};
+use folklore_tests::{Node, PATIENCE, command::KilledOnDrop, folklore, http_client::HttpClient, model::Model, until};
 use serde_json::{Value, json};
 
 use crate::hooks::conversation::home_contains;
@@ -14,7 +14,7 @@ const FARES: &str = "You book ferry crossings. Our fares are Harbour Lite and Sk
 
 struct Gateway {
     _process: KilledOnDrop,
-    client: Door,
+    client: HttpClient,
     model: Model,
     node: Node,
 }
@@ -28,7 +28,7 @@ impl Gateway {
         let mut process = KilledOnDrop(command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap());
         let mut url = String::new();
         BufReader::new(process.0.stdout.as_mut().unwrap()).read_line(&mut url).unwrap();
-        let client = Door::new(url.trim().trim_start_matches("http://").parse().unwrap(), "key");
+        let client = HttpClient::new(url.trim().trim_start_matches("http://").parse().unwrap(), "key");
         Self { _process: process, client, model, node }
     }
 

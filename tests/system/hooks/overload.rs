@@ -63,11 +63,11 @@ fn without_daemon_or_spool(node: &Node, calls: impl FnOnce()) {
 }
 
 fn load(node: &Node) -> Value {
-    node.door().get("health").1["load"].clone()
+    node.http().get("health").1["load"].clone()
 }
 
 fn metrics(node: &Node) -> String {
-    node.door().request("GET", "/metrics", "").unwrap().1
+    node.http().request("GET", "/metrics", "").unwrap().1
 }
 
 /// The detail of a check that makes `doctor` fail.

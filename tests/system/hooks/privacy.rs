@@ -13,7 +13,7 @@ use crate::hooks::conversation::{Conversation, home_contains, lesson_for};
 /// Teaches as the MCP tool does, and returns the stored lesson.
 fn teach_as_agent(node: &Node, content: &str) -> Value {
     let lesson = json!({"kind": "pitfall", "title": "A fix", "content": content, "evidence": {"agent": "mcp"}});
-    let (status, taught) = node.door().post("teach", &lesson);
+    let (status, taught) = node.http().post("teach", &lesson);
     assert_eq!(status, 200, "{taught}");
     node.show(taught["merged_into"].as_str().or(taught["id"].as_str()).unwrap())["lesson"].clone()
 }

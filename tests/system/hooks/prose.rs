@@ -136,7 +136,7 @@ fn a_prompt_gets_no_near_miss_that_explicit_recall_returns() {
     note(&node, content);
     Conversation::new(&node, "app").prompt("Refund an order that was paid with two cards").gives(content);
     let near_miss = "Add a payment method to the account settings page";
-    let context = |explicit| node.door().post("context", &json!({"query": near_miss, "explicit": explicit})).1;
+    let context = |explicit| node.http().post("context", &json!({"query": near_miss, "explicit": explicit})).1;
     assert_eq!(recalled(&node, near_miss).as_deref(), Some(content));
     assert_eq!(Conversation::new(&node, "app").prompt(near_miss).context(), "");
     assert_eq!([true, false].map(|explicit| text(&context(explicit)["text"]).contains(content)), [true, false]);

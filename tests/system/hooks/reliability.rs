@@ -163,7 +163,7 @@ fn hook_runs_and_other_runs_do_not_share_the_open_run_limit() {
     let node = Node::started("a");
     Conversation::new(&node, "app").prompt("Look around");
     for n in 0..256 {
-        assert_eq!(node.door().post("begin", &json!({"task": format!("job {n}")})).0, 200);
+        assert_eq!(node.http().post("begin", &json!({"task": format!("job {n}")})).0, 200);
     }
     assert!(Conversation::new(&node, "app").learn("zip").notices().contains("learned"));
 }

@@ -14,7 +14,7 @@ const SERVICES: &str = "amber birch cedar dune elm fern grove heath iris jade ke
 
 #[track_caller]
 fn post(node: &Node, route: &str, request: &Value) -> Value {
-    let (status, reply) = node.door().post(route, request);
+    let (status, reply) = node.http().post(route, request);
     assert_eq!(status, 200, "{reply}");
     reply
 }
@@ -169,7 +169,7 @@ fn a_bad_report_counts_nothing() {
         (json!({"helped": [id], "wrong": ["bafkr4iaaaaaaaaa"]}), 404),
         (json!({"helped": [id], "bank": "nowhere"}), 404),
     ] {
-        assert_eq!(node.door().post("feedback", &request).0, status, "{request}");
+        assert_eq!(node.http().post("feedback", &request).0, status, "{request}");
     }
     node.run(["rate", &id]).code(2);
     node.run(["rate", &id, "hurt", "--helped", &id]).code(2);

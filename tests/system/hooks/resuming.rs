@@ -23,7 +23,7 @@ fn interrupted<'a>(node: &'a Node, session: &'a str) -> (Unattended<'a>, Value) 
 }
 
 fn step(node: &Node, resumed: &Value) -> u16 {
-    node.door().post("step", &json!({"run": resumed["run"], "n": resumed["next"], "action": "preheat"})).0
+    node.http().post("step", &json!({"run": resumed["run"], "n": resumed["next"], "action": "preheat"})).0
 }
 
 #[test]
@@ -62,7 +62,7 @@ fn a_hook_conversation_is_resumed_only_by_a_caller_who_may_read_it() {
     let (status, refusal) = client(&node, "agent").post("resume", &request);
     assert_eq!(status, 404, "{refusal}");
     assert!(refusal.to_string().contains("admin"), "{refusal}");
-    let (_, resumed) = node.door().post("resume", &request);
+    let (_, resumed) = node.http().post("resume", &request);
     assert_eq!(resumed["task"], "Rename a button", "{resumed}");
     assert_eq!(step(&node, &resumed), 200);
 }

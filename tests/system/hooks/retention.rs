@@ -79,7 +79,7 @@ fn assert_long_turn_is_bounded(output: &str) {
     let origin = json!({"agent": agent.client, "session": agent.session, "project": "app"});
     let kind = json!({"type": "tool", "action": "ls", "observation": output});
     for n in 0..2_200 {
-        let (status, reply) = node.door().post("hook", &json!({"id": n.to_string(), "origin": origin, "kind": kind}));
+        let (status, reply) = node.http().post("hook", &json!({"id": n.to_string(), "origin": origin, "kind": kind}));
         assert_eq!(status, 200, "{reply}");
     }
     agent.learn("png");

@@ -51,7 +51,7 @@ fn each_of_hundreds_of_folders_gets_its_own_lesson() {
             "paths": format!("services/s{number}/**"),
             "project": "example.com/acme/shop",
         });
-        assert_eq!(node.door().post("teach", &lesson).1["new"], true);
+        assert_eq!(node.http().post("teach", &lesson).1["new"], true);
     }
     let agent = working(&node);
     for number in [0, 1, 199] {
@@ -137,7 +137,7 @@ fn a_fix_for_one_system_leaves_the_others_theirs_on_every_member() {
                 assert!(!reply.gives(own).context().contains(other), "{reply:?}");
             }
         }
-        assert_eq!(mac.door().post("hook/why", &json!({})).1["conversation"]["out_of_scope"][0]["scope"], "Linux");
+        assert_eq!(mac.http().post("hook/why", &json!({})).1["conversation"]["out_of_scope"][0]["scope"], "Linux");
         in_shop(&mac).bank(&bank).os("any").tool("make docs", 2, NO_DOT).gives(BREW).gives("Only on Linux");
     }
 }
@@ -153,7 +153,7 @@ fn a_teams_lesson_reaches_its_other_repositories_and_no_others() {
     teach(&node, &["--bank", "acme", "Keep money in cents."]);
 
     let unbound = json!({"kind": "strategy", "title": "Sign", "content": "Sign each tag.", "tags": ["correction"], "team": true, "bank": "acme"});
-    assert_eq!(node.door().post("teach", &unbound).0, 200);
+    assert_eq!(node.http().post("teach", &unbound).0, 200);
 
     let sister = Conversation::new(&node, "api").bank("acme");
     assert!(!sister.prompt("Add a route").gives("Ticket trailer").context().contains("cents"));

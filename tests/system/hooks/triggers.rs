@@ -48,7 +48,7 @@ fn a_phrase_fires_in_an_output_a_command_or_any_prompt_once_a_conversation() {
     assert_eq!(working(&node).tool("sh post.sh", 0, "the subledger is sealed").context(), "");
     assert_eq!(Conversation::new(&node, "blog").tool("sh post.sh", 0, PHRASE).context(), "");
     let request = json!({"query": "ledger is sealed", "error": true, "project": SHOP, "bank": "hooks-local"});
-    assert!(text(&node.door().post("context", &request).1["text"]).contains(LESSON));
+    assert!(text(&node.http().post("context", &request).1["text"]).contains(LESSON));
 }
 
 #[test]
@@ -118,7 +118,7 @@ fn only_trusted_and_unheld_lessons_fire() {
     let bank = join(&a, &b);
     let teach = |phrase: &str, tags| {
         let lesson = json!({"content": format!("{LESSON} ({phrase})"), "when": [phrase], "tags": tags, "bank": bank});
-        assert_eq!(a.door().post("teach", &lesson).0, 200);
+        assert_eq!(a.http().post("teach", &lesson).0, 200);
     };
     teach(PHRASE, json!([]));
     teach("vault is locked", json!(["risky"]));
@@ -133,7 +133,7 @@ fn phrases_past_the_limits_are_refused_and_nothing_is_stored() {
     let node = Node::started("a");
     let many: Vec<_> = (0..9).map(|n| format!("ledger {n} is sealed")).collect();
     for when in [json!(many), json!(["ledger ".repeat(40)]), json!([1])] {
-        let (status, reply) = node.door().post("teach", &json!({"content": LESSON, "when": when}));
+        let (status, reply) = node.http().post("teach", &json!({"content": LESSON, "when": when}));
         assert_eq!(status, 400, "{reply}");
     }
     assert!(node.lessons().is_empty());

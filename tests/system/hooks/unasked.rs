@@ -153,7 +153,7 @@ fn a_confirmed_rule_gives_way_to_a_teammates_amendment() {
             json!({"kind": "strategy", "title": "Versions", "content": content, "tags": tags, "bank": bank});
         lesson["evidence"] = json!({"agent": "mcp"});
         lesson["supersedes"] = json!(supersedes);
-        let reply = node.door().post("teach", &lesson).1;
+        let reply = node.http().post("teach", &lesson).1;
         same_root(&a, &b, &bank);
         same_root(&a, &c, &bank);
         reply

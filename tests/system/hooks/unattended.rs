@@ -44,7 +44,7 @@ impl<'a> Unattended<'a> {
     }
 
     fn post(&self, route: &str, request: &Value) -> String {
-        let (status, reply) = self.node.door().post(route, request);
+        let (status, reply) = self.node.http().post(route, request);
         assert_eq!(status, 200, "{reply}");
         reply.to_string()
     }

@@ -51,7 +51,7 @@ fn an_undo_takes_back_one_import_which_can_then_be_repeated() {
 fn an_import_that_was_killed_is_undone_as_far_as_it_came() {
     let mut node = Node::started("a");
     let file = many(&node, 500);
-    let mut events = node.door().import(&json!({"paths": [file]}));
+    let mut events = node.http().import(&json!({"paths": [file]}));
     assert!(events.any(|event| event["event"] == "progress" && event["done_bytes"] != 0));
     node.kill();
     drop(events);

@@ -27,7 +27,7 @@ fn bulk_commands_list_what_goes_where() {
     assert!(said.contains("kept back 1 item") && said.contains("another project"), "{said}");
     assert_eq!(machine.ok(&[&import[..], &["--json"]].concat()).json()["notes"][0]["kind"], "withheld");
     let request = json!({"paths": [foreign], "bank": "shop"}).to_string();
-    let sent = machine.node.door().request("POST", "/v1/import", &request).unwrap().1;
+    let sent = machine.node.http().request("POST", "/v1/import", &request).unwrap().1;
     assert!(sent.contains(r#""kind":"withheld""#), "{sent}");
     assert!(!machine.pushed_to("acme/shop").contains("northwind"));
     machine.ok(&[&import[..], &["--personal"]].concat());

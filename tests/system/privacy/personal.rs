@@ -2,7 +2,7 @@
 
 use folklore_tests::{
     Node,
-    door::Door,
+    http_client::HttpClient,
     node::{join, same_root, text},
 };
 use serde_json::{Value, json};
@@ -25,19 +25,19 @@ fn briefing(node: &Node, bank: &str) -> String {
 
 #[track_caller]
 fn post(node: &Node, route: &str, request: Value) -> Value {
-    let (status, answer) = node.door().post(route, &request);
+    let (status, answer) = node.http().post(route, &request);
     assert_eq!(status, 200, "{answer}");
     answer
 }
 
 /// Records and ends a run in which the user says [`CONDITION`].
 fn record_run(node: &Node, token: &str, bank: &str) -> Value {
-    let door = Door::new(node.notice().unwrap().0, token);
+    let http = HttpClient::new(node.notice().unwrap().0, token);
     let begin = json!({"task": "Fix the cart", "bank": bank, "tags": [format!("project:{PROJECT}")]});
-    let run = door.post("begin", &begin).1["run"].take();
+    let run = http.post("begin", &begin).1["run"].take();
     let step = json!({"run": run, "n": 1, "action": "respond: Done.", "observation": CONDITION});
-    assert_eq!(door.post("step", &step).0, 200);
-    door.post("end", &json!({"run": run, "outcome": "unknown"})).1
+    assert_eq!(http.post("step", &step).0, 200);
+    http.post("end", &json!({"run": run, "outcome": "unknown"})).1
 }
 
 fn write_transcript(machine: &Machine) -> String {
@@ -72,7 +72,7 @@ fn a_rule_from_a_run_comes_only_with_that_runs_bank_and_to_no_run_that_others_ca
     let (a, b) = (Node::started("a"), Node::started("b"));
     let bank = a.default_bank();
     a.json(["bank", "create", "other"]);
-    assert_eq!(record_run(&a, a.door().token(), &bank)["lessons"].as_array().unwrap().len(), 1);
+    assert_eq!(record_run(&a, a.http().token(), &bank)["lessons"].as_array().unwrap().len(), 1);
     let is_given = |mut request: Value| {
         request["query"] = json!("Add a page");
         request["project"] = json!(PROJECT);
@@ -94,15 +94,15 @@ fn a_token_for_one_bank_neither_stores_nor_gets_anything_personal() {
     let token = text(&node.json(["token", "create", "member", "--bank", &bank])["token"]);
     let ended = record_run(&node, &token, "home");
     assert!(ended["no_lesson"].to_string().contains("may be personal"), "{ended}");
-    let door = Door::new(node.notice().unwrap().0, &token);
+    let http = HttpClient::new(node.notice().unwrap().0, &token);
     let note = json!({"content": "Keep Fridays free for interviews.", "project": PROJECT, "personal": true});
-    assert_eq!(door.post("teach", &note).0, 403);
+    assert_eq!(http.post("teach", &note).0, 403);
     assert_eq!(node.lessons(), [] as [Value; 0]);
 
     post(&node, "teach", note);
     let request = json!({"query": "Add a page", "project": PROJECT});
-    assert!(text(&node.door().post("context", &request).1["text"]).contains("Fridays"));
-    assert_eq!(door.post("context", &request).1["text"], "");
+    assert!(text(&node.http().post("context", &request).1["text"]).contains("Fridays"));
+    assert_eq!(http.post("context", &request).1["text"], "");
 }
 
 #[test]

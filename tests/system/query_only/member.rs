@@ -62,7 +62,7 @@ fn the_cache_is_bounded_and_writes_and_withdrawals_outlast_an_outage() {
     assert_eq!(laptop.bank(&bank)["records"], 2);
 
     for (node, state) in [(&holder, "alone"), (&laptop, "query-only")] {
-        let (_, health) = node.door().get("health");
+        let (_, health) = node.http().get("health");
         let health = health["banks"].as_array().unwrap().iter().find(|it| it["id"] == bank).unwrap();
         assert!(health["state"] == state && health["lag_seconds"].is_null(), "{health}");
     }

@@ -38,7 +38,7 @@ fn top_id(answer: &Value) -> Option<String> {
 
 /// The number of searches that a node has received.
 fn searches_seen(node: &Node) -> u64 {
-    let (_, metrics) = node.door().request("GET", "/metrics", "").unwrap();
+    let (_, metrics) = node.http().request("GET", "/metrics", "").unwrap();
     let is_it = |line: &&str| ["messages_total", "\"in\"", "\"search\""].iter().all(|part| line.contains(part));
     metrics.lines().find(is_it).map_or(0, |line| line.rsplit(' ').next().unwrap().parse().unwrap())
 }

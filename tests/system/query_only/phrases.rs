@@ -10,7 +10,7 @@ const SHOP: &str = "example.com/acme/shop";
 
 fn teach(holder: &Node, project: &str, phrase: &str, content: &str) -> String {
     let request = json!({"bank": holder.default_bank(), "project": project, "when": [phrase], "content": content});
-    text(&holder.door().post("teach", &request).1["id"])
+    text(&holder.http().post("teach", &request).1["id"])
 }
 
 #[test]
@@ -34,7 +34,7 @@ fn a_phrase_is_found_in_any_line_of_a_failure_and_in_a_later_prompt() {
 
     let request = json!({"bank": bank, "project": SHOP, "query": output, "error": true});
     let given = until("the lesson for the failure", PATIENCE, || {
-        Some(laptop.door().post("context", &request).1.to_string()).filter(|it| it.contains("Count the float"))
+        Some(laptop.http().post("context", &request).1.to_string()).filter(|it| it.contains("Count the float"))
     });
     assert!(!given.contains("editor"), "{given}");
     join(&laptop, &holder.ticket(), &["--hook-queries"]);

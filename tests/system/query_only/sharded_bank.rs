@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use folklore_tests::{Node, PATIENCE, door::Door, inputs::write, node::text, until};
+use folklore_tests::{Node, PATIENCE, http_client::HttpClient, inputs::write, node::text, until};
 use serde_json::{Value, json};
 
 use super::{join, sync};
@@ -52,7 +52,7 @@ fn hit_in(node: &Node, shard: &str) -> Value {
 }
 
 pub(super) fn shard_health(node: &Node, shard: &str) -> Value {
-    let (_, health) = node.door().request("GET", "/v1/health", "").unwrap();
+    let (_, health) = node.http().request("GET", "/v1/health", "").unwrap();
     let health: Value = serde_json::from_str(&health).unwrap();
     health["banks"].as_array().unwrap().iter().find(|bank| bank["name"] == shard).unwrap()["shard"].clone()
 }
@@ -74,7 +74,7 @@ fn holders_members_runs_and_tokens_search_all_shards_and_name_a_silent_one() {
 
     let title = text(&hit_in(&member, "corpus@2/2")["lesson"]["title"]);
     let token = text(&member.json(["token", "create", "ci", "--bank", "corpus"])["token"]);
-    let confined = Door::new(member.notice().unwrap().0, &token);
+    let confined = HttpClient::new(member.notice().unwrap().0, &token);
     let call = |route: &str, body: Value| -> Value {
         let (status, response) = confined.request("POST", route, &body.to_string()).unwrap();
         assert_eq!(status, 200, "{response}");
@@ -157,7 +157,7 @@ fn a_dead_holder_is_reported_and_replaced_with_the_first_ticket() {
 
     second.kill();
     assert_eq!(await_copies(1)["holders"], json!([third.id()]));
-    let (_, metrics) = first.door().request("GET", "/metrics", "").unwrap();
+    let (_, metrics) = first.http().request("GET", "/metrics", "").unwrap();
     let is_copies = |line: &&str| line.starts_with("folklore_shard_copies{bank=\"corpus@2/2");
     assert!(metrics.lines().find(is_copies).is_some_and(|line| line.ends_with(" 1")), "{metrics}");
     until("the new holder's answer", PATIENCE, || {

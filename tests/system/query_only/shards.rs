@@ -132,7 +132,7 @@ fn manual_time_and_traffic_from_joining_to_an_answer() {
     holder.up();
     relay.leads_to(holder.peer_port());
     let file = write(holder.scratch(), "lessons.jsonl", lessons.as_bytes());
-    println!("{} lessons", holder.door().import(&json!({"paths": [file]})).last().unwrap()["lessons"]);
+    println!("{} lessons", holder.http().import(&json!({"paths": [file]})).last().unwrap()["lessons"]);
     let answerable = queries.iter().filter_map(|query| Some((query, top_id(&recall(&holder, query))?)));
     let modes = [Some("--query-only"); 5].into_iter().chain([None]);
     for (mode, (query, expected)) in modes.zip(answerable) {

@@ -204,7 +204,7 @@ fn a_long_conversation_is_covered_whole() {
     let send = |id: usize, kind: serde_json::Value| {
         let origin = json!({"agent": "script", "session": "long", "project": "app", "bank": null});
         let (status, reply) =
-            site.node.door().post("hook", &json!({"id": id.to_string(), "origin": origin, "kind": kind}));
+            site.node.http().post("hook", &json!({"id": id.to_string(), "origin": origin, "kind": kind}));
         assert_eq!(status, 200, "{reply}");
     };
     for step in 0..300 {

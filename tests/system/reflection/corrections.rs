@@ -12,7 +12,7 @@ pub(super) const EXPECTED: &str = "The expected answer is 0.07.";
 pub(super) const RULE: &str = "Give a dividend yield as a decimal fraction with 2 places, not a percentage.";
 
 pub(super) fn post(node: &Node, route: &str, request: Value) -> Value {
-    let (status, reply) = node.door().post(route, &request);
+    let (status, reply) = node.http().post(route, &request);
     assert_eq!(status, 200, "{reply}");
     reply
 }
@@ -154,7 +154,7 @@ fn a_correction_is_whole_up_to_its_limit_and_refused_beyond() {
     let run = answer_wrongly(&site.node);
     let longest = "Use the net one.".repeat(1024);
     let request = json!({"run": run, "outcome": "failure", "correction": format!("{longest}.")});
-    let (status, reply) = site.node.door().post("end", &request);
+    let (status, reply) = site.node.http().post("end", &request);
     assert!(status == 400 && reply.to_string().contains("the limit is 16384"), "{reply}");
     correct(&site.node, &run, &longest);
     assert!(site.reflected(1).contains(&longest));

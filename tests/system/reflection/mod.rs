@@ -81,7 +81,7 @@ impl Site {
     fn settled(&self, calls: usize) -> Value {
         let jobs = until("the reflections", PATIENCE, || {
             let is_asked = self.model.asked() >= calls;
-            Some(self.node.door().get("jobs").1).filter(|jobs| is_asked && jobs["waiting"] == 0)
+            Some(self.node.http().get("jobs").1).filter(|jobs| is_asked && jobs["waiting"] == 0)
         });
         assert_eq!(self.model.asked(), calls, "{jobs}\n{:#?}", self.model.prompts());
         jobs

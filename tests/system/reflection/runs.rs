@@ -6,7 +6,7 @@ use super::{STALE, Site, add_refresh};
 use crate::hooks::unattended::{FIRE, Unattended};
 
 fn post(site: &Site, route: &str, request: &Value) -> Value {
-    let (status, reply) = site.node.door().post(route, request);
+    let (status, reply) = site.node.http().post(route, request);
     assert_eq!(status, 200, "{reply}");
     reply
 }

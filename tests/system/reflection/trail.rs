@@ -5,8 +5,8 @@ use std::fs;
 use folklore_tests::{
     Node, PATIENCE,
     command::finish,
-    door::Door,
     folklore,
+    http_client::HttpClient,
     node::{join, same_root, text},
     until,
 };
@@ -19,7 +19,7 @@ const GOOD: &str = "Quote freight in euros per pallet.";
 const BAD: &str = "Quote storage without its tax.";
 
 fn post(node: &Node, route: &str, request: Value) -> Value {
-    let (status, reply) = node.door().post(route, &request);
+    let (status, reply) = node.http().post(route, &request);
     assert_eq!(status, 200, "{reply}");
     reply
 }
@@ -177,7 +177,7 @@ fn trials_rank_lessons_and_a_token_of_another_bank_learns_nothing_of_them() {
     node.run(["bank", "create", "other"]).ok();
     let confined = |bank: &str| {
         let token = node.json(["token", "create", &format!("reader-{bank:.5}"), "--scope", "read", "--bank", bank]);
-        Door::new(node.notice().unwrap().0, &text(&token["token"]))
+        HttpClient::new(node.notice().unwrap().0, &text(&token["token"]))
     };
     let stranger = confined("other");
     let (status, stats) = stranger.post("stats", &json!({}));

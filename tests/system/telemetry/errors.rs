@@ -11,7 +11,7 @@ fn body_of(response: &str) -> &str {
 #[test]
 fn errors_are_a_status_in_the_encoding_of_the_request() {
     let node = node();
-    let stranger = Door::new(node.http().address, "wrong");
+    let stranger = HttpClient::new(node.http().address, "wrong");
     let long_project = format!("Folklore-Project: {}\r\n", "p".repeat(201));
     for signal in ["traces", "logs"] {
         for (client, http_status, rpc_code, api_code) in

@@ -31,7 +31,7 @@ fn a_plan_is_shown_first_and_changes_only_the_lessons_that_it_names() {
     assert_eq!(checkout.apply(&plan)["backlog"]["total"], 0);
     assert_eq!(node.lesson_ids().len(), 3);
     let given =
-        text(&node.door().post("context", &json!({"query": "Error: depot_pb2", "error": true, "k": 3})).1["text"]);
+        text(&node.http().post("context", &json!({"query": "Error: depot_pb2", "error": true, "k": 3})).1["text"]);
     assert!(given.contains("buf generate") && given.contains("Each worktree"), "{given}");
     let root = node.held_root(&node.default_bank());
     checkout.apply(&plan);
@@ -89,7 +89,7 @@ fn a_sound_lesson_is_nominated_again_only_for_new_evidence() {
     checkout.git(&["mv", "scripts/seed.sh", "fill.sh"], "");
     checkout.commit();
     keep("doubtful: the checkout no longer has `scripts/seed.sh`");
-    assert_eq!(node.door().post("feedback", &json!({"wrong": [id]})).0, 200);
+    assert_eq!(node.http().post("feedback", &json!({"wrong": [id]})).0, 200);
     keep("doubtful: reported as wrong");
 
     let file = files(&node.data().join("tidy")).unwrap().pop().unwrap();
@@ -169,7 +169,7 @@ fn an_often_needed_lesson_becomes_a_diff_that_git_applies() {
     let checkout = Checkout::of(&node);
     let id = checkout.teach("depot_pb2", STUBS, &[]);
     for _ in 0..3 {
-        assert_eq!(node.door().post("feedback", &json!({"helped": [id]})).0, 200);
+        assert_eq!(node.http().post("feedback", &json!({"helped": [id]})).0, 200);
     }
     assert_eq!(checkout.reasons(), ["often needed: 3 reports"]);
     assert_eq!(checkout.apply(&json!({"agents_md": [id]}))["backlog"]["total"], 0);

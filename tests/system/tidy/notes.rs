@@ -26,7 +26,7 @@ fn a_tidied_note_survives_another_import_and_ends_with_its_source() {
     assert_eq!(checkout.reasons(), ["no triggers"; 2]);
     let for_paths = text(&checkout.change(json!({"ids": ids_about(&checkout, "migration"), "paths": ["db/**"]}))["id"]);
     checkout.change(json!({"ids": ids_about(&checkout, "invoice"), "when": ["off by a cent"]}));
-    let (_, given) = node.door().post("context", &json!({"query": "Error: off by a cent", "error": true}));
+    let (_, given) = node.http().post("context", &json!({"query": "Error: off by a cent", "error": true}));
     assert!(text(&given["text"]).contains("half to even"), "{given}");
 
     let root = node.held_root(&node.default_bank());

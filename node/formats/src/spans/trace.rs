@@ -26,7 +26,7 @@ use crate::{
 /// What the spans of one trace have said so far.
 #[derive(Default, Serialize, Deserialize)]
 pub struct Trace {
-    entries: BTreeMap<Key, Entry>,
+    entries: BTreeMap<Key, TraceItem>,
     /// The number of reports so far, which orders the turns of one moment.
     reports: u64,
     has_root: bool,
@@ -43,7 +43,7 @@ pub struct Trace {
 }
 
 #[derive(Serialize, Deserialize)]
-struct Entry {
+struct TraceItem {
     /// The time and the number of its earliest report.
     position: (u64, u64),
     /// The span of that report. The files of older releases lack it.
@@ -51,7 +51,7 @@ struct Entry {
     turn: Turn,
 }
 
-impl Entry {
+impl TraceItem {
     fn is_from(&self, spans: &BTreeSet<Key>) -> bool {
         self.span.is_some_and(|span| spans.contains(&span))
     }
@@ -79,7 +79,7 @@ impl Trace {
             let count = occurrences.entry(identity).or_default();
             *count += 1;
             let turn_key = key(&[&identity.to_string(), &count.to_string()]);
-            self.insert(turn_key, Entry { position: (time, self.reports), span: span.key(), turn });
+            self.insert(turn_key, TraceItem { position: (time, self.reports), span: span.key(), turn });
             self.reports += 1;
         }
     }
@@ -91,8 +91,8 @@ impl Trace {
 
     /// Adds what other spans of the same trace have said.
     pub fn merge(&mut self, other: Self) {
-        for (turn_key, Entry { position: (time, report), span, turn }) in other.entries {
-            self.insert(turn_key, Entry { position: (time, self.reports + report), span, turn });
+        for (turn_key, TraceItem { position: (time, report), span, turn }) in other.entries {
+            self.insert(turn_key, TraceItem { position: (time, self.reports + report), span, turn });
         }
         self.reports += other.reports;
         self.has_root |= other.has_root;
@@ -103,7 +103,7 @@ impl Trace {
         self.calls.merge(other.calls);
     }
 
-    fn insert(&mut self, turn_key: Key, entry: Entry) {
+    fn insert(&mut self, turn_key: Key, entry: TraceItem) {
         let known = match self.entries.entry(turn_key) {
             btree_map::Entry::Occupied(known) => known.into_mut(),
             btree_map::Entry::Vacant(place) => {
@@ -169,7 +169,7 @@ impl Trace {
         let mut tools = BTreeSet::new();
         // By when each had happened. A call in a model's output follows that model's start.
         let [mut prompts, mut calls, mut executions] = [Vec::new(), Vec::new(), Vec::new()];
-        for Entry { position: (time, _), span, turn } in self.agent_entries() {
+        for TraceItem { position: (time, _), span, turn } in self.agent_entries() {
             match turn {
                 Turn::User(_) => prompts.push(*time),
                 Turn::Call(call) => calls.push(time.saturating_add(call.is_output.into())),
@@ -202,7 +202,7 @@ impl Trace {
     }
 
     /// A judge's model calls are no part of the run that it grades.
-    fn agent_entries(&self) -> impl Iterator<Item = &Entry> {
+    fn agent_entries(&self) -> impl Iterator<Item = &TraceItem> {
         let evaluators = self.tree.evaluator_spans();
         self.entries.values().filter(move |entry| !entry.is_from(&evaluators))
     }
@@ -233,7 +233,8 @@ impl Trace {
     pub fn into_run(self) -> Run {
         let missing_result = if self.has_results() { running_observation("") } else { String::new() };
         let evaluators = self.tree.evaluator_spans();
-        let mut entries: Vec<Entry> = self.entries.into_values().filter(|entry| !entry.is_from(&evaluators)).collect();
+        let mut entries: Vec<TraceItem> =
+            self.entries.into_values().filter(|entry| !entry.is_from(&evaluators)).collect();
         entries.sort_by_key(|entry| entry.position);
         let mut chat = Chat::default();
         for turn in pairing::pair(entries.into_iter().map(|entry| entry.turn).collect()) {

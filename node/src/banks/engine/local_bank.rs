@@ -12,7 +12,7 @@ use folklore_store::{
     },
 };
 
-use crate::api::{Answer, ApiError};
+use crate::api::{ApiError, ApiResult};
 
 /// The name of the local bank.
 pub(crate) const NAME: &str = "hooks-local";
@@ -32,7 +32,7 @@ pub(crate) fn disambiguate(name: &str) -> &str {
 }
 
 /// Refuses a ticket for a local bank.
-pub(crate) fn check_shareable(bank: &BankInfo) -> Answer<()> {
+pub(crate) fn check_shareable(bank: &BankInfo) -> ApiResult<()> {
     if is_local(bank) {
         let remedy = "to share lessons, run `folklore install CLIENT --bank BANK`";
         return Err(ApiError::refused(format!("bank '{NAME}' is never shared; {remedy}")));

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use folklore_protocol::{Answer, AuthorId, BankId, Contact, MemberPresence, Profile, TaskAnswer, thread::ThreadStatus};
+use folklore_protocol::{
+    AuthorId, BankId, Contact, MemberPresence, PeerAnswer, Profile, TaskAnswer, thread::ThreadStatus,
+};
 
 use crate::banks::shard_copy::{Gap, Replies};
 
@@ -10,7 +12,7 @@ use crate::banks::shard_copy::{Gap, Replies};
 #[derive(Debug, Clone, Default)]
 pub struct Answers {
     /// The answers, with unverified records.
-    pub answers: Vec<Answer>,
+    pub answers: Vec<PeerAnswer>,
     /// Peers that did not answer in time.
     pub silent: Vec<AuthorId>,
 }

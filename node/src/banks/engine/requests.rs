@@ -1,7 +1,7 @@
 //! Outgoing requests to peers, and the callers that await them.
 
 use folklore_protocol::{
-    Answer, AuthorId, BankId, RunDigest, SearchOutcome, SurveyOutcome, TaskAnswer, Time, attempts::TaskName,
+    AuthorId, BankId, PeerAnswer, RunDigest, SearchOutcome, SurveyOutcome, TaskAnswer, Time, attempts::TaskName,
 };
 use tokio::sync::oneshot;
 
@@ -60,7 +60,7 @@ impl Engine {
 
     // Send errors below are ignored: the caller may have been cancelled.
 
-    pub(super) fn answered(&mut self, ask: u64, answers: Vec<Answer>, silent: Vec<AuthorId>) {
+    pub(super) fn answered(&mut self, ask: u64, answers: Vec<PeerAnswer>, silent: Vec<AuthorId>) {
         if let Some(Waiter::Lessons(reply)) = self.waiters.remove(&ask) {
             let _ = reply.send(Answers { answers, silent });
         }

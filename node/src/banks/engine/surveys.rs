@@ -17,7 +17,7 @@ use super::{
     Adviser, Command, Engine, EngineHandle, RunTransfers, Stopped, TaskNames, TaskResult,
     finished_runs::{list_tasks, may_read_runs, shared_imports},
 };
-use crate::api::Answer;
+use crate::api::ApiResult;
 use crate::banks::{
     grade_questions::GradeReceiver,
     handovers::branch_id,
@@ -129,7 +129,7 @@ struct Responder {
 
 impl Responder {
     /// Empty if there is nothing to report.
-    fn answer(&self, store: &Store, catalogue: &Catalogue, question: Question) -> Answer<Vec<u8>> {
+    fn answer(&self, store: &Store, catalogue: &Catalogue, question: Question) -> ApiResult<Vec<u8>> {
         let Self { bank, peer, .. } = *self;
         if !may_read_runs(store, catalogue, &bank, &peer) {
             return Ok(Vec::new());

@@ -14,7 +14,7 @@ use std::{
 use folklore_os::{Replacement, file, file::FileExt, private};
 use folklore_protocol::{
     AuthorId, BankId, canonical,
-    thread::{Entry, ItemId, Merge, ThreadIndex, ThreadItem, ThreadKey},
+    thread::{ItemId, Merge, ThreadEntry, ThreadIndex, ThreadItem, ThreadKey},
 };
 
 use super::{
@@ -228,7 +228,7 @@ impl ThreadLog {
     }
 
     /// Reads an entry that the index has.
-    pub fn entry(&self, id: &ItemId) -> Result<Entry, LogError> {
+    pub fn entry(&self, id: &ItemId) -> Result<ThreadEntry, LogError> {
         match self.item(id)? {
             ThreadItem::Entry(entry) => Ok(*entry),
             _ => Err(LogError::Damaged),

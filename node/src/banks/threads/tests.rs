@@ -4,7 +4,7 @@ use std::{fs, path::PathBuf, sync::Arc};
 
 use folklore_protocol::{
     BankId, Keypair,
-    thread::{Content, Entry, ItemId, Payload, ThreadItem, ThreadKey},
+    thread::{Content, ItemId, Payload, ThreadEntry, ThreadItem, ThreadKey},
 };
 use tempfile::TempDir;
 
@@ -23,7 +23,7 @@ fn id() -> ThreadId {
 
 fn entry(generation: u32, time: u32, content: Content) -> (ItemId, ThreadItem) {
     let ThreadId { space, key } = id();
-    let entry = Entry::sign(&author(), (&space.bank, &key), generation, time.into(), time.into(), content);
+    let entry = ThreadEntry::sign(&author(), (&space.bank, &key), generation, time.into(), time.into(), content);
     let item = ThreadItem::Entry(Box::new(entry));
     (item.id(&space.bank, &key), item)
 }

@@ -9,7 +9,7 @@ use clap::Args;
 use folklore_models::chat::ChatProvider;
 
 use crate::{
-    api::{Answer, ApiError},
+    api::{ApiError, ApiResult},
     backtest::{Models, Options, wording::quoted},
     cli::{
         fleet::{api_at, apis, checked_key_file, checked_url, model_name},
@@ -66,7 +66,7 @@ pub(in crate::cli) struct BacktestArgs {
 }
 
 impl BacktestArgs {
-    pub(super) fn options(&self) -> Answer<Options> {
+    pub(super) fn options(&self) -> ApiResult<Options> {
         let models = self.model.as_deref().map(|model| self.models(model)).transpose()?;
         Ok(Options {
             files: self.files.clone(),
@@ -82,7 +82,7 @@ impl BacktestArgs {
         })
     }
 
-    fn models(&self, model: &str) -> Answer<Models> {
+    fn models(&self, model: &str) -> ApiResult<Models> {
         let url = match (&self.upstream, self.model_api) {
             (Some(url), _) => checked_url("--upstream", url)?,
             (None, Some(api)) => api.default_url().to_owned(),
@@ -145,7 +145,7 @@ fn flag(name: &str, value: &str) -> String {
 }
 
 /// Cases go to a vendor only if the model's name is plainly that vendor's, and this shell names no other server.
-fn vendor_url(model: &str) -> Answer<&'static str> {
+fn vendor_url(model: &str) -> ApiResult<&'static str> {
     let is_numbered = |prefix: &str| model.strip_prefix(prefix).is_some_and(|it| it.starts_with(char::is_numeric));
     let (api, variable) = if is_numbered("gpt-") || is_numbered("o") {
         (ChatProvider::OpenAi, "OPENAI_BASE_URL")

@@ -4,7 +4,7 @@ use clap::Args;
 use serde::Serialize;
 
 use crate::{
-    api::{Answer, ApiError, CommunityRequest, ErrorCode, MailboxList, MailboxRequest, MailboxStatus},
+    api::{ApiError, ApiResult, CommunityRequest, ErrorCode, MailboxList, MailboxRequest, MailboxStatus},
     cli::{
         Context, installed, prompt, team,
         words::{count, one_line, table},
@@ -58,7 +58,7 @@ struct FollowedBank {
     packages: Vec<String>,
 }
 
-pub(super) async fn run(args: DiscoverArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(args: DiscoverArgs, context: &mut Context) -> ApiResult<u8> {
     let mut discovery = Discovery::here(&followed_banks(context).await?)?;
     if let Some(unknown) = args.packages.iter().find(|name| !discovery.banks.iter().any(|bank| bank.is_of(name))) {
         return Err(ApiError::not_found(format!(
@@ -86,7 +86,7 @@ pub(super) async fn run(args: DiscoverArgs, context: &mut Context) -> Answer<u8>
 }
 
 /// A local home's list is read from its file, so that listing starts no daemon.
-async fn followed_banks(context: &Context) -> Answer<Vec<FollowedBank>> {
+async fn followed_banks(context: &Context) -> ApiResult<Vec<FollowedBank>> {
     if context.remote()?.is_some() {
         let list: MailboxList = typed(&team::post("team/status", &MailboxRequest::default(), context).await?)?;
         let public = list.mailboxes.into_iter().filter(|it| it.public);
@@ -98,7 +98,7 @@ async fn followed_banks(context: &Context) -> Answer<Vec<FollowedBank>> {
 }
 
 impl Discovery {
-    fn here(followed: &[FollowedBank]) -> Answer<Self> {
+    fn here(followed: &[FollowedBank]) -> ApiResult<Self> {
         let folder = folklore_os::dirs::canonicalize(".");
         let folder = folder.map_err(|error| ApiError::failed(format!("cannot read the current folder: {error}")))?;
         let named = NamedBanks::of(&Project::of(&folder).root, &folder);
@@ -163,7 +163,7 @@ impl FoundBank {
         })
     }
 
-    async fn follow(&mut self, context: &Context) -> Answer<()> {
+    async fn follow(&mut self, context: &Context) -> ApiResult<()> {
         let environment = team::environment(context)?;
         let mut request = CommunityRequest { remote: self.url.clone(), environment, ..CommunityRequest::default() };
         request.packages.clone_from(&self.packages);

@@ -5,7 +5,7 @@ use std::num::{NonZeroU32, NonZeroU64};
 use clap::Args;
 
 use crate::{
-    api::{Answer, BankInviteResponse, InviteRequest, Tickets},
+    api::{ApiResult, BankInviteResponse, InviteRequest, Tickets},
     cli::{Context, input::seconds, reachability},
     interfaces::client::typed,
 };
@@ -31,14 +31,14 @@ pub(in crate::cli) struct InviteArgs {
     uses: Option<NonZeroU32>,
 }
 
-pub(super) async fn run(args: InviteArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(args: InviteArgs, context: &mut Context) -> ApiResult<u8> {
     let InviteArgs { bank, name, read_only, expires, single_use, uses } = args;
     let max_uses = uses.or(single_use.then_some(NonZeroU32::MIN));
     let request = InviteRequest { bank, name, read_only, expires_in_seconds: expires, max_uses };
     print_ticket(&request, context).await
 }
 
-pub(super) async fn print_ticket(request: &InviteRequest, context: &mut Context) -> Answer<u8> {
+pub(super) async fn print_ticket(request: &InviteRequest, context: &mut Context) -> ApiResult<u8> {
     let answer = context.client()?.post("bank/invite", request).await?;
     // Nothing but the ticket on stdout, so that it can go straight into a variable.
     let code = context.show_with_warnings(&answer, |it: &BankInviteResponse| it.ticket.clone())?;

@@ -3,7 +3,7 @@
 use clap::Subcommand;
 
 use crate::{
-    api::{self, Answer, BankChange, InvitationInfo, MemberInfo, MemberList},
+    api::{self, ApiResult, BankChange, InvitationInfo, MemberInfo, MemberList},
     cli::{
         Context,
         words::{bank_label, count, indent, short_hash, table, whole_bank},
@@ -61,7 +61,7 @@ pub(in crate::cli) enum MemberCommand {
     },
 }
 
-pub(super) async fn run(command: MemberCommand, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(command: MemberCommand, context: &mut Context) -> ApiResult<u8> {
     let client = context.client()?;
     let (done, answer) = match command {
         MemberCommand::Members { bank } => {
@@ -91,7 +91,7 @@ pub(super) async fn run(command: MemberCommand, context: &mut Context) -> Answer
 }
 
 /// One line for each bank whose members refuse this node.
-pub(in crate::cli) async fn refusals(client: &Client) -> Answer<Vec<String>> {
+pub(in crate::cli) async fn refusals(client: &Client) -> ApiResult<Vec<String>> {
     let mut lines = Vec::new();
     for bank in typed::<api::BankListResponse>(&client.get("banks").await?)?.banks {
         let list: MemberList = typed(&client.post("bank/members", &api::BankRequest { bank: Some(bank.id) }).await?)?;

@@ -7,7 +7,7 @@ use clap::{
 
 use super::members::consequences;
 use crate::{
-    api::{Answer, BankChange, BankPolicy, BankRequest, PolicyUpdate},
+    api::{ApiResult, BankChange, BankPolicy, BankRequest, PolicyUpdate},
     cli::{
         Context,
         words::{bank_label, fields, whole_bank},
@@ -102,7 +102,7 @@ pub(in crate::cli) struct PolicyArgs {
     unvouched_quota: Option<u32>,
 }
 
-pub(super) async fn run(args: PolicyArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(args: PolicyArgs, context: &mut Context) -> ApiResult<u8> {
     let PolicyArgs {
         bank,
         description,

@@ -10,7 +10,7 @@ use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    api::{Answer, ApiError, CommunityRequest, FolderChanges, FolderRequest, GitEnvironment, PublishedFolder},
+    api::{ApiError, ApiResult, CommunityRequest, FolderChanges, FolderRequest, GitEnvironment, PublishedFolder},
     cli::{
         Context, team,
         words::{count, one_line},
@@ -54,7 +54,7 @@ pub(in crate::cli) struct PublishArgs {
     no_page: bool,
 }
 
-pub(super) async fn run(args: PublishArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(args: PublishArgs, context: &mut Context) -> ApiResult<u8> {
     let PublishArgs { bank, remote, from, to, check, force, branch, page, no_page } = args;
     let Some(folder) = from else {
         let page = (page || no_page).then_some(page);
@@ -85,7 +85,7 @@ pub(super) async fn run(args: PublishArgs, context: &mut Context) -> Answer<u8> 
 
 /// Prints each mistake on a line of its own, in the form that editors and CI logs link to. `action` is what a mistake
 /// prevents, such as "published".
-pub(in crate::cli) fn read_folder(folder: &Path, action: &str, context: &mut Context) -> Answer<BankFolder> {
+pub(in crate::cli) fn read_folder(folder: &Path, action: &str, context: &mut Context) -> ApiResult<BankFolder> {
     BankFolder::read(folder).map_err(|mistakes| {
         for mistake in &mistakes {
             context.out.note(&one_line(mistake));
@@ -94,7 +94,7 @@ pub(in crate::cli) fn read_folder(folder: &Path, action: &str, context: &mut Con
     })
 }
 
-fn curator_key() -> Answer<Keypair> {
+fn curator_key() -> ApiResult<Keypair> {
     let text = std::env::var(KEY_VARIABLE).unwrap_or_default();
     Home::parse_key(text.as_bytes()).ok_or_else(|| {
         ApiError::bad_request(format!(
@@ -106,7 +106,7 @@ fn curator_key() -> Answer<Keypair> {
 
 /// Runs a daemon in this process, on a temporary home. What it fails to push is gone with that home, so no later sync
 /// can publish a part of it.
-async fn publish_as(key: &Keypair, request: &FolderRequest) -> Answer<Box<RawValue>> {
+async fn publish_as(key: &Keypair, request: &FolderRequest) -> ApiResult<Box<RawValue>> {
     let scratch = tempfile::tempdir();
     let scratch = scratch.map_err(|error| ApiError::failed(format!("cannot create a temporary home: {error}")))?;
     let dir = scratch.path().join("home");

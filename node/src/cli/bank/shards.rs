@@ -7,7 +7,7 @@ use folklore_net::Address;
 
 use super::invite;
 use crate::{
-    api::{Answer, ApiError, BankCreateRequest, BankInfo, InviteRequest, Shard},
+    api::{ApiError, ApiResult, BankCreateRequest, BankInfo, InviteRequest, Shard},
     cli::{Context, background, import},
     interfaces::client::typed,
 };
@@ -29,7 +29,7 @@ fn address(text: &str) -> Result<String, String> {
 
 impl HolderArgs {
     /// Starts the home's daemon, unless it runs. A mistyped path ends the command before anything has changed.
-    pub(super) async fn start_daemon(&self, context: &mut Context) -> Answer<()> {
+    pub(super) async fn start_daemon(&self, context: &mut Context) -> ApiResult<()> {
         if let Some(path) = self.import.iter().find(|path| !path.exists()) {
             return Err(ApiError::not_found(format!("there is no '{}' to import", path.display())));
         }
@@ -42,7 +42,7 @@ impl HolderArgs {
     }
 
     /// Reports on stderr, so that stdout has only the result of creating or joining the bank.
-    pub(super) async fn import(self, bank: String, shard: Shard, context: &mut Context) -> Answer<u8> {
+    pub(super) async fn import(self, bank: String, shard: Shard, context: &mut Context) -> ApiResult<u8> {
         if self.import.is_empty() {
             return Ok(0);
         }
@@ -52,7 +52,7 @@ impl HolderArgs {
 }
 
 /// Prints the ticket before the import, so that the other holders can start at once.
-pub(super) async fn create(request: BankCreateRequest, holder: HolderArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn create(request: BankCreateRequest, holder: HolderArgs, context: &mut Context) -> ApiResult<u8> {
     holder.start_daemon(context).await?;
     let bank: BankInfo = typed(&context.client()?.post("bank/create", &request).await?)?;
     invite::print_ticket(&InviteRequest { bank: Some(bank.id.clone()), ..InviteRequest::default() }, context).await?;

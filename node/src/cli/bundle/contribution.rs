@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use crate::{
     api::{
-        Answer, ApiError, BankListResponse, BundleReport, EndorseRequest, ErrorCode, LessonState, ShowRequest,
+        ApiError, ApiResult, BankListResponse, BundleReport, EndorseRequest, ErrorCode, LessonState, ShowRequest,
         ShowResponse,
     },
     cli::{
@@ -31,7 +31,7 @@ struct Report {
     endorsed: bool,
 }
 
-pub(super) async fn take_in(signed: &SignedContribution, endorse: bool, context: &mut Context) -> Answer<u8> {
+pub(super) async fn take_in(signed: &SignedContribution, endorse: bool, context: &mut Context) -> ApiResult<u8> {
     let is_dispute = matches!(signed.subject, Subject::Dispute { .. });
     if is_dispute && endorse {
         return Err(ApiError::bad_request("this contribution disputes a lesson: read it without --endorse"));
@@ -71,13 +71,13 @@ pub(super) async fn take_in(signed: &SignedContribution, endorse: bool, context:
     context.show_own(&report, |report| text(report, is_backed))
 }
 
-fn skip(report: &Report, reason: &str, context: &mut Context) -> Answer<u8> {
+fn skip(report: &Report, reason: &str, context: &mut Context) -> ApiResult<u8> {
     context.show_own(report, |report| format!("bank '{}': not taken in, because {reason}", report.bundle.bank_name))?;
     Ok(EXIT_SKIPPED)
 }
 
 /// Agents get the lessons of a private bank without a review.
-async fn check_public(client: &Client, id: &str) -> Answer<()> {
+async fn check_public(client: &Client, id: &str) -> ApiResult<()> {
     let banks: BankListResponse = typed(&client.get("banks").await?)?;
     if banks.banks.iter().any(|bank| bank.id == id && bank.public) {
         return Ok(());
@@ -88,14 +88,14 @@ async fn check_public(client: &Client, id: &str) -> Answer<()> {
     )))
 }
 
-async fn store(client: &Client, bundle: &[u8]) -> Answer<BundleReport> {
+async fn store(client: &Client, bundle: &[u8]) -> ApiResult<BundleReport> {
     let failed = cannot("write a temporary file");
     let mut file = tempfile::tempfile().map_err(&failed)?;
     file.write_all(bundle).and_then(|()| file.rewind()).map_err(&failed)?;
     typed(&client.post_file("bundle/read", file).await?)
 }
 
-async fn show(client: &Client, id: &str, bank: &str) -> Answer<ShowResponse> {
+async fn show(client: &Client, id: &str, bank: &str) -> ApiResult<ShowResponse> {
     let request = ShowRequest { id: id.to_owned(), limit: 0, offset: 0, bank: Some(bank.to_owned()), why: true };
     typed(&client.post("show", &request).await?)
 }

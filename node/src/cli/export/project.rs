@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use crate::{
-    api::{Answer, ApiError, LessonPage, LessonQuery},
+    api::{ApiError, ApiResult, LessonPage, LessonQuery},
     cli::{Context, input},
     interfaces::client::typed,
     privacy::sanitize::brief,
@@ -27,7 +27,7 @@ impl Selected {
 }
 
 /// `among` selects the lessons or examples whose projects count.
-pub(super) async fn select(text: &Path, among: LessonQuery, context: &mut Context) -> Answer<Selected> {
+pub(super) async fn select(text: &Path, among: LessonQuery, context: &mut Context) -> ApiResult<Selected> {
     let folder = folklore_os::dirs::canonicalize(text).map(|dir| Project::of(&dir));
     let Some(name) = text.to_str().filter(|name| !text.is_absolute() && !name.starts_with('.')) else {
         return folder.map(Selected::Folder).map_err(cannot("find the project"));
@@ -67,6 +67,6 @@ pub(super) async fn select(text: &Path, among: LessonQuery, context: &mut Contex
     }
 }
 
-async fn fetch(query: &LessonQuery, context: &Context) -> Answer<LessonPage> {
+async fn fetch(query: &LessonQuery, context: &Context) -> ApiResult<LessonPage> {
     typed(&context.client()?.post("lessons", query).await?)
 }

@@ -9,7 +9,7 @@ use std::{
 
 use super::{Lessons, writer};
 use crate::{
-    api::{Answer, BankListResponse, LessonLine},
+    api::{ApiResult, BankListResponse, LessonLine},
     cli::{
         Context,
         files::{is_stdio, replacement},
@@ -20,7 +20,7 @@ use crate::{
 };
 
 /// The names of the banks that strangers may teach in.
-pub(super) async fn public_banks(context: &Context) -> Answer<BTreeSet<String>> {
+pub(super) async fn public_banks(context: &Context) -> ApiResult<BTreeSet<String>> {
     let banks: BankListResponse = typed(&context.client()?.get("banks").await?)?;
     Ok(banks.banks.into_iter().filter(|bank| bank.public).map(|bank| bank.name).collect())
 }

@@ -10,7 +10,7 @@ use folklore_models::{
 };
 
 use crate::{
-    api::{Answer, ApiError, TimeMs},
+    api::{ApiError, ApiResult, TimeMs},
     cli::Context,
     config::{
         Config,
@@ -24,7 +24,7 @@ const MAX_SUGGESTIONS: usize = 8;
 
 /// Fails if the server refuses a model that the command names. Other problems are warnings, so that a site can be set
 /// up offline. Completes the URL in `args` if its server turns out to have Azure's paths.
-pub(super) async fn run(args: &mut SiteArgs, dir: &Path, config: &Config, context: &mut Context) -> Answer<()> {
+pub(super) async fn run(args: &mut SiteArgs, dir: &Path, config: &Config, context: &mut Context) -> ApiResult<()> {
     let named = args.model_options(config)?;
     let is_named = named.is_some();
     let options = named.unwrap_or_else(|| config.induction.options.clone());

@@ -19,7 +19,7 @@ use reqwest::Url;
 use serde_json::json;
 
 use crate::{
-    api::{Answer, ApiError},
+    api::{ApiError, ApiResult},
     cli::{Context, input::one_of, prompt, up::home_config},
     config::{
         Change, Config,
@@ -106,7 +106,7 @@ fn server_url(text: &str) -> Result<String, String> {
 }
 
 impl SiteArgs {
-    pub(super) fn ask_for_models(&mut self, context: &mut Context) -> Answer<()> {
+    pub(super) fn ask_for_models(&mut self, context: &mut Context) -> ApiResult<()> {
         if self.upstream.is_none() {
             let question = "Which model server do your agents call? For example, https://api.openai.com [none]";
             self.upstream = prompt::ask_for(context, question, server_url)?;
@@ -120,7 +120,7 @@ impl SiteArgs {
         Ok(())
     }
 
-    pub(super) fn ask_for_address(&mut self, context: &mut Context) -> Answer<()> {
+    pub(super) fn ask_for_address(&mut self, context: &mut Context) -> ApiResult<()> {
         if self.address.is_none() {
             let question = "At which HOST:PORT can other sites reach this machine? For example, a.example.com:4001 \
                 [only from this machine]";
@@ -137,7 +137,7 @@ impl SiteArgs {
     }
 
     /// The changes to `config` that the daemon reads when it starts.
-    pub(super) fn daemon_changes(&self, config: &Config) -> Answer<Vec<Change>> {
+    pub(super) fn daemon_changes(&self, config: &Config) -> ApiResult<Vec<Change>> {
         let mut changes = Vec::new();
         if let Some(SiteAddress { announce, listen }) = &self.address {
             changes.push(Change::Set("network.listen", json!([listen])));
@@ -159,7 +159,7 @@ impl SiteArgs {
         Ok(changes)
     }
 
-    pub(super) fn check_upstream(&self) -> Answer<()> {
+    pub(super) fn check_upstream(&self) -> ApiResult<()> {
         self.upstream.as_deref().map_or(Ok(()), |url| checked_url("--upstream", url).map(drop))
     }
 
@@ -185,7 +185,7 @@ impl SiteArgs {
     }
 
     /// The model that `--model` names, with its server and its key file.
-    pub(super) fn model_options(&self, config: &Config) -> Answer<Option<InductionOptions>> {
+    pub(super) fn model_options(&self, config: &Config) -> ApiResult<Option<InductionOptions>> {
         if self.model.is_none() {
             return Ok(None);
         }
@@ -209,7 +209,7 @@ impl SiteArgs {
         Ok(Some(InductionOptions { provider: Some(api), url: Some(url), model, key_file, ..Default::default() }))
     }
 
-    fn model_changes(&self, options: &InductionOptions) -> Answer<Vec<Change>> {
+    fn model_changes(&self, options: &InductionOptions) -> ApiResult<Vec<Change>> {
         let mut changes = vec![
             Change::Set("induction.provider", json!(options.provider)),
             Change::Set("induction.url", json!(options.url)),
@@ -248,14 +248,14 @@ pub(super) fn join_options(config: &Config) -> String {
 }
 
 /// Returns the absolute path of a file that holds a key.
-pub(in crate::cli) fn checked_key_file(file: &Path) -> Answer<PathBuf> {
+pub(in crate::cli) fn checked_key_file(file: &Path) -> ApiResult<PathBuf> {
     let invalid = |error: &dyn std::error::Error| ApiError::bad_request(format!("--key-file: {error}"));
     Secret::from_file(file).map_err(|error| invalid(&error))?;
     std::path::absolute(file).map_err(|error| invalid(&error))
 }
 
 /// Not a parser for clap, whose error would quote a URL that holds a key.
-pub(in crate::cli) fn checked_url(flag: &str, url: &str) -> Answer<String> {
+pub(in crate::cli) fn checked_url(flag: &str, url: &str) -> ApiResult<String> {
     server_url(url).map_err(|error| ApiError::bad_request(format!("{flag}: {error}")))
 }
 

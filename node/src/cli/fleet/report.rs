@@ -6,7 +6,7 @@ use serde::Serialize;
 use super::{TICKET_DAYS, options::join_options};
 use crate::{
     api::{
-        Answer, BankInfo, BankLabel, BankPolicy, BankRequest, CaseRetention, RetentionPolicy, RetentionReport,
+        ApiResult, BankInfo, BankLabel, BankPolicy, BankRequest, CaseRetention, RetentionPolicy, RetentionReport,
         RetentionRequest, Status,
     },
     cli::{
@@ -61,7 +61,7 @@ pub(super) struct Report {
 }
 
 impl Report {
-    pub async fn of_site(context: &Context) -> Answer<Self> {
+    pub async fn of_site(context: &Context) -> ApiResult<Self> {
         let client = context.client()?;
         let config = home_config(&context.data()?)?;
         let status: Status = typed(&client.get("status").await?)?;

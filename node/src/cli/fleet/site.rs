@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::{model_check, options::SiteArgs};
 use crate::{
-    api::{Answer, ApiError, NamedBankRequest, RetentionPolicy, RetentionReport, RetentionRequest},
+    api::{ApiError, ApiResult, NamedBankRequest, RetentionPolicy, RetentionReport, RetentionRequest},
     cli::{
         Context,
         background::{ensure_running, probe},
@@ -27,7 +27,7 @@ const STOPS_POOLING: &str = "This site stops pooling. Each member erases its cas
 
 /// Returns once the daemon answers. If it cannot start with the new settings, the old ones are put back.
 /// A site `is_new` at its first `init` or `join`.
-pub(super) async fn apply(args: &mut SiteArgs, is_new: bool, context: &mut Context) -> Answer<()> {
+pub(super) async fn apply(args: &mut SiteArgs, is_new: bool, context: &mut Context) -> ApiResult<()> {
     let dir = std::path::absolute(context.data()?).map_err(|error| ApiError::failed(error.to_string()))?;
     let config = home_config(&dir)?;
     args.check_upstream()?;
@@ -102,7 +102,7 @@ pub(super) async fn apply(args: &mut SiteArgs, is_new: bool, context: &mut Conte
 }
 
 /// Bounds the disk of a new home. A folder that had runs or limits all the same is left as it is.
-async fn limit_runs(context: &Context) -> Answer<()> {
+async fn limit_runs(context: &Context) -> ApiResult<()> {
     let client = context.client()?;
     let found: RetentionReport = typed(&client.post("runs/retention", &RetentionRequest::default()).await?)?;
     if found.kept > 0 || found.policy != RetentionPolicy::default() {
@@ -122,14 +122,14 @@ fn widens_window(config: &Config, is_new: bool, names_model: bool) -> bool {
 }
 
 /// Makes a bank the default, and the gateway's.
-pub(super) async fn use_bank(id: &str, context: &Context) -> Answer<()> {
+pub(super) async fn use_bank(id: &str, context: &Context) -> ApiResult<()> {
     // A name may come to match two banks, and the whole id would admit a reader of the file to an open one.
     TomlEdit::prepare(&context.data()?, &[Change::Set("gateway.bank", short_hash(id).into())])?.write()?;
     context.client()?.post("bank/use", &NamedBankRequest { bank: id.to_owned() }).await.map(drop)
 }
 
 /// What keeps the saved settings from working.
-async fn warnings(dir: &Path, changes: &[Change]) -> Answer<Vec<String>> {
+async fn warnings(dir: &Path, changes: &[Change]) -> ApiResult<Vec<String>> {
     let config = running_flags(dir).await?.unwrap_or_default().parse()?.config(dir)?;
     let is_overridden = |key: &str, effective: &Value| {
         changes.iter().any(|change| matches!(change, Change::Set(set, saved) if *set == key && saved != effective))

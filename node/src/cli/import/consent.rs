@@ -4,7 +4,7 @@ use std::fs;
 
 use super::{note_line, start};
 use crate::{
-    api::{Answer, BankLabel, ImportEvent, ImportNotes, ImportReport, ImportRequest, ImportedFile, NoteKind},
+    api::{ApiResult, BankLabel, ImportEvent, ImportNotes, ImportReport, ImportRequest, ImportedFile, NoteKind},
     cli::{
         Context,
         prompt::{confirm, declined},
@@ -24,7 +24,7 @@ pub(super) async fn ask(
     request: &ImportRequest,
     bank: &BankLabel,
     context: &mut Context,
-) -> Answer<()> {
+) -> ApiResult<()> {
     let Some(amount) = large_amount(client, request, context).await? else { return Ok(()) };
     let question = format!("Import {amount} into {}? Every member of the bank will get the lessons.", bank_label(bank));
     if confirm(context, &question)? {
@@ -34,7 +34,7 @@ pub(super) async fn ask(
 }
 
 /// The size of the import in words, if it is large.
-async fn large_amount(client: &Client, request: &ImportRequest, context: &mut Context) -> Answer<Option<String>> {
+async fn large_amount(client: &Client, request: &ImportRequest, context: &mut Context) -> ApiResult<Option<String>> {
     let files = folklore_formats::expand(&request.paths);
     let size: u64 = files.iter().filter_map(|file| fs::metadata(&file.path).ok()).map(|it| it.len()).sum();
     if size > MAX_COUNTED_BYTES {
@@ -59,7 +59,7 @@ pub(super) async fn preview(
     client: &Client,
     request: &ImportRequest,
     context: &Context,
-) -> Answer<Option<(Vec<ImportedFile>, ImportReport)>> {
+) -> ApiResult<Option<(Vec<ImportedFile>, ImportReport)>> {
     let trial = ImportRequest { dry_run: true, ..request.clone() };
     let mut events = start(client, trial, context, &mut Vec::new(), &mut ImportNotes::default()).await?;
     let mut files = Vec::new();

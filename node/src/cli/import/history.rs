@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::{
-    api::{Answer, HeldOutCases, ImportHistory, PastImport, UndoRequest, UndoneImport},
+    api::{ApiResult, HeldOutCases, ImportHistory, PastImport, UndoRequest, UndoneImport},
     cli::{
         Context,
         words::{bank_label, count, table, with_lines},
@@ -13,7 +13,7 @@ use crate::{
 /// Withdrawing millions of lessons takes minutes.
 const UNDO_TIMEOUT: Duration = Duration::from_secs(6 * 3600);
 
-pub(super) async fn list(context: &mut Context) -> Answer<u8> {
+pub(super) async fn list(context: &mut Context) -> ApiResult<u8> {
     let row = |import: &PastImport| {
         let state = match import.held_out {
             _ if import.undone => " (undone)".to_owned(),
@@ -40,7 +40,7 @@ fn tested(HeldOutCases { cases, counted, passed }: HeldOutCases) -> String {
     }
 }
 
-pub(super) async fn undo(request: UndoRequest, context: &mut Context) -> Answer<u8> {
+pub(super) async fn undo(request: UndoRequest, context: &mut Context) -> ApiResult<u8> {
     let answer = context.client()?.post_long("import/undo", &request, UNDO_TIMEOUT).await?;
     context.show_with_warnings(&answer, undone)
 }

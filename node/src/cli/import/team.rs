@@ -4,7 +4,7 @@
 
 use super::{consent::preview, name_of, note_line};
 use crate::{
-    api::{Answer, BankLabel, ImportRequest, NoteKind, ResolvedBank},
+    api::{ApiResult, BankLabel, ImportRequest, NoteKind, ResolvedBank},
     cli::{
         Context,
         prompt::confirm,
@@ -37,7 +37,7 @@ pub(super) async fn ask(
     request: &ImportRequest,
     team: &BankLabel,
     context: &mut Context,
-) -> Answer<bool> {
+) -> ApiResult<bool> {
     let for_team = ImportRequest { bank: Some(team.bank.clone()), ..request.clone() };
     // A member who may not write to the team's bank is not asked.
     let Ok(Some((mut files, report))) = preview(client, &for_team, context).await else {

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::{InstallArgs, Target};
 use crate::{
-    api::{Answer, ApiError, BankListResponse, ErrorCode, MIN_ID_PREFIX, ShardedBank, ticket::Ticket},
+    api::{ApiError, ApiResult, BankListResponse, ErrorCode, MIN_ID_PREFIX, ShardedBank, ticket::Ticket},
     banks::{engine::local_bank, shards::whole_bank},
     cli::{Context, background, installed, prompt::ask, words::short_node},
     config::home::{Home, HomeError},
@@ -85,7 +85,7 @@ impl fmt::Display for Sharing {
     }
 }
 
-pub(super) async fn choose(args: &InstallArgs, context: &mut Context) -> Answer<Sharing> {
+pub(super) async fn choose(args: &InstallArgs, context: &mut Context) -> ApiResult<Sharing> {
     let mut banks = known_banks(context).await?;
     let previous = previous_bank(args).filter(|_| args.bank.is_none());
     // Only the daemon knows the banks that were created after the home.
@@ -128,7 +128,7 @@ fn previous_bank(args: &InstallArgs) -> Option<String> {
 }
 
 /// No bank of a shared daemon is the user's alone, so there is no default unless the token reaches only one.
-fn choose_remote(banks: &[Bank], name: Option<&str>) -> Answer<Bank> {
+fn choose_remote(banks: &[Bank], name: Option<&str>) -> ApiResult<Bank> {
     let listed = banks.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
     let remedy = |code| ApiError::new(code, format!("give --bank with the name or id of one of: {listed}"));
     match (name, banks) {
@@ -139,7 +139,7 @@ fn choose_remote(banks: &[Bank], name: Option<&str>) -> Answer<Bank> {
     }
 }
 
-async fn daemon_banks(context: &Context) -> Answer<Vec<Bank>> {
+async fn daemon_banks(context: &Context) -> ApiResult<Vec<Bank>> {
     let BankListResponse { banks, sharded, .. } = typed(&context.client()?.get("banks").await?)?;
     let banks = banks.into_iter().map(|bank| {
         let shard_of = sharded.iter().find(|whole| whole.shards.contains(&bank.id)).cloned();
@@ -149,7 +149,7 @@ async fn daemon_banks(context: &Context) -> Answer<Vec<Bank>> {
 }
 
 /// The daemon's banks. Without a daemon, the home's own bank and those it has joined.
-async fn known_banks(context: &Context) -> Answer<Vec<Bank>> {
+async fn known_banks(context: &Context) -> ApiResult<Vec<Bank>> {
     if context.remote()?.is_some() {
         return daemon_banks(context).await;
     }
@@ -175,7 +175,7 @@ async fn known_banks(context: &Context) -> Answer<Vec<Bank>> {
     }
 }
 
-fn resolve(banks: &[Bank], name: &str) -> Answer<Bank> {
+fn resolve(banks: &[Bank], name: &str) -> ApiResult<Bank> {
     // A remote daemon may list shortened ids.
     let is_id = |id: &str| name.len() >= MIN_ID_PREFIX && (id.starts_with(name) || name.starts_with(id));
     let matches = |bank: &&Bank| bank.name == name || is_id(&bank.id) || bank.whole_name() == Some(name);
@@ -192,7 +192,7 @@ fn resolve(banks: &[Bank], name: &str) -> Answer<Bank> {
     }
 }
 
-fn pick(banks: &[Bank], context: &mut Context) -> Answer<Option<Bank>> {
+fn pick(banks: &[Bank], context: &mut Context) -> ApiResult<Option<Bank>> {
     let mut menu = vec!["Who should see the lessons that your agent learns?\n  0  only you".to_owned()];
     menu.extend(banks.iter().zip(1..).map(|(bank, number)| format!("  {number}  every member of {bank}")));
     loop {

@@ -4,7 +4,7 @@ use serde::Serialize;
 
 use super::{InstallArgs, bank::Sharing};
 use crate::{
-    api::{Answer, Skipped},
+    api::{ApiResult, Skipped},
     cli::{
         Context,
         scan::{
@@ -41,7 +41,7 @@ impl Report {
 }
 
 /// Shows the repeated errors, and learns from the transcripts if the user agrees.
-pub(super) async fn offer(args: &InstallArgs, sharing: &Sharing, context: &mut Context) -> Answer<Report> {
+pub(super) async fn offer(args: &InstallArgs, sharing: &Sharing, context: &mut Context) -> ApiResult<Report> {
     let target = &args.target;
     if transcripts_dir(target.client).is_none() || args.no_import || sharing.is_remote() {
         if args.import {

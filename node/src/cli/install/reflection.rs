@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use super::InstallArgs;
 use crate::{
-    api::{Answer, ApiError},
+    api::{ApiError, ApiResult},
     cli::{
         Context,
         prompt::{confirm, is_interactive},
@@ -49,7 +49,7 @@ fn has_model(home: &Path) -> bool {
 }
 
 /// Fails if `--reflect` cannot be followed. Call it before anything is installed.
-pub(super) fn check(args: &InstallArgs, context: &Context) -> Answer<()> {
+pub(super) fn check(args: &InstallArgs, context: &Context) -> ApiResult<()> {
     if !args.reflect {
         return Ok(());
     }
@@ -65,7 +65,7 @@ pub(super) fn check(args: &InstallArgs, context: &Context) -> Answer<()> {
     Ok(())
 }
 
-pub(super) fn offer(args: &InstallArgs, context: &mut Context) -> Answer<Option<Report>> {
+pub(super) fn offer(args: &InstallArgs, context: &mut Context) -> ApiResult<Option<Report>> {
     if context.remote()?.is_some() {
         return Ok(None);
     }

@@ -6,14 +6,14 @@ use clap::ValueEnum;
 
 use super::{Edit, Target, locate};
 use crate::{
-    api::{Answer, ApiError},
+    api::{ApiError, ApiResult},
     cli::Context,
     interfaces::install::{HookCommand, Scope, Setup, has_portable_hooks, hooks_file, set_hooks, set_up_checkout},
     workspace::{coding_agents::Agent, project::Project},
 };
 
 /// Registers no MCP server: on a laptop, the project's idle entry would replace the user's working one.
-pub(super) fn write_hooks(target: &Target, context: &mut Context) -> Answer<u8> {
+pub(super) fn write_hooks(target: &Target, context: &mut Context) -> ApiResult<u8> {
     let Target { client, dry_run, .. } = *target;
     let project = Project::of(&locate("the current directory", std::env::current_dir())?);
     if !project.root.join(".git").exists() {
@@ -35,7 +35,7 @@ pub(super) fn write_hooks(target: &Target, context: &mut Context) -> Answer<u8> 
 }
 
 /// Points the checkout's committed hooks at the local home, and returns their clients. No tracked file changes.
-pub(in crate::cli) fn enable_committed_hooks(root: &Path, context: &Context) -> Answer<Vec<Agent>> {
+pub(in crate::cli) fn enable_committed_hooks(root: &Path, context: &Context) -> ApiResult<Vec<Agent>> {
     let data = locate("the home", std::path::absolute(context.data()?))?;
     let setup = Setup::of_sandbox(data);
     let mut clients = Vec::new();

@@ -3,7 +3,7 @@
 use clap::Args;
 
 use crate::{
-    api::{Answer, DropRunRequest, DroppedRun, ErasureReport, ErasureRequest},
+    api::{ApiResult, DropRunRequest, DroppedRun, ErasureReport, ErasureRequest},
     cli::{
         Context,
         retention::ERASE_TIMEOUT,
@@ -31,7 +31,7 @@ pub(super) struct DropArgs {
     yes: bool,
 }
 
-pub(super) async fn run(args: DropArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn run(args: DropArgs, context: &mut Context) -> ApiResult<u8> {
     let DropArgs { runs, words, lessons, dry_run, yes } = args;
     let has_options = words.is_some() || lessons || dry_run;
     if runs.len() == 1 && !has_options {

@@ -12,7 +12,7 @@ use serde::Serialize;
 use super::report::note_skipped;
 use crate::{
     api::{
-        Answer, ApiError, BankLabel, BankListResponse, ImportReport, NoteKind, PrivateImportRequest, ScannedErrors,
+        ApiError, ApiResult, BankLabel, BankListResponse, ImportReport, NoteKind, PrivateImportRequest, ScannedErrors,
         Skipped,
     },
     banks::engine::local_bank,
@@ -79,7 +79,7 @@ pub(in crate::cli) struct Learned {
 
 impl Offer<'_> {
     /// Shows the choices with their cost, and returns the chosen author. `flag` says how a script chooses.
-    pub fn ask(&self, context: &mut Context, flag: &str) -> Answer<Option<String>> {
+    pub fn ask(&self, context: &mut Context, flag: &str) -> ApiResult<Option<String>> {
         if self.scan.projects.is_empty() || context.out.is_json() {
             return Ok(None);
         }
@@ -134,7 +134,7 @@ impl Offer<'_> {
     }
 
     /// Starts the daemon and imports the transcripts, so that no peer can fetch them.
-    pub async fn accept(&self, author: &str, context: &mut Context) -> Answer<Learned> {
+    pub async fn accept(&self, author: &str, context: &mut Context) -> ApiResult<Learned> {
         let mut learned = Learned { author: author.to_owned(), ..Learned::default() };
         if self.scan.projects.is_empty() {
             return Ok(learned);
@@ -182,7 +182,7 @@ impl Offer<'_> {
     }
 
     /// Adds the repeated errors to the statistics, which never leave this node.
-    async fn count_errors(&self, client: &Client, target: Option<&Target>, learned: &mut Learned) -> Answer<()> {
+    async fn count_errors(&self, client: &Client, target: Option<&Target>, learned: &mut Learned) -> ApiResult<()> {
         // Full statistics keep the latest errors, so the largest project comes last.
         for scanned in self.scan.projects.iter().rev() {
             let bank = target.filter(|target| target.admits(scanned)).map_or(local_bank::SELECTOR, |it| &it.id);
@@ -196,7 +196,7 @@ impl Offer<'_> {
         Ok(())
     }
 
-    async fn target(&self, client: &Client, home: &Path) -> Answer<Option<Target>> {
+    async fn target(&self, client: &Client, home: &Path) -> ApiResult<Option<Target>> {
         let Some(name) = self.bank else { return Ok(None) };
         let BankLabel { bank: id, bank_name, .. } = client.resolve_bank(Some(name.to_owned())).await?.bank;
         if typed::<BankListResponse>(&client.get("banks").await?)?.banks.iter().any(|it| it.id == id && it.public) {

@@ -15,7 +15,7 @@ use super::{
     manager::{Manager, Service},
 };
 use crate::{
-    api::{Answer, ApiError},
+    api::{ApiError, ApiResult},
     cli::{
         Cli, Context, down,
         fleet::{self, SiteArgs},
@@ -48,7 +48,7 @@ impl SiteOptions {
     }
 
     /// Does what `fleet init`, `fleet join` or `fleet set` would.
-    pub(super) async fn set_up(&self, daemon: &Service, context: &mut Context) -> Answer<()> {
+    pub(super) async fn set_up(&self, daemon: &Service, context: &mut Context) -> ApiResult<()> {
         // The fleet's commands can restart only a background daemon.
         if daemon.is_installed() {
             down::stop(&daemon.home).await?;
@@ -62,7 +62,7 @@ impl SiteOptions {
     }
 
     /// Checks the options, and changes nothing.
-    pub(super) fn gateway_changes(&self, daemon: &Service, saved: &GatewaySettings) -> Answer<Vec<GatewayChange>> {
+    pub(super) fn gateway_changes(&self, daemon: &Service, saved: &GatewaySettings) -> ApiResult<Vec<GatewayChange>> {
         let installed = installed_gateways(daemon, 1);
         let count = match self.gateways {
             Some(count) => count,
@@ -92,7 +92,7 @@ impl SiteOptions {
         Ok(changes)
     }
 
-    fn flags_for(&self, address: SocketAddr) -> Answer<Vec<String>> {
+    fn flags_for(&self, address: SocketAddr) -> ApiResult<Vec<String>> {
         let mut flags = vec![format!("--listen={address}")];
         flags.extend(self.gateway_flags.iter().cloned());
         if flags.iter().any(|flag| flag.contains(char::is_control)) {
@@ -129,7 +129,7 @@ pub(super) struct GatewayPlan {
 }
 
 impl GatewayChange {
-    pub fn plan(&self) -> Answer<GatewayPlan> {
+    pub fn plan(&self) -> ApiResult<GatewayPlan> {
         let (service, contents, commands) = match self {
             Self::Install(service, _) => (service, Some(service.definition()?), service.install_commands()),
             Self::Restart(service) => (service, None, service.start_commands()),
@@ -139,7 +139,7 @@ impl GatewayChange {
     }
 
     /// Waits for a gateway to start, so that a balancer loses only one at a time.
-    pub async fn apply(&self) -> Answer<()> {
+    pub async fn apply(&self) -> ApiResult<()> {
         match self {
             Self::Install(service, address) => {
                 service.register(&service.definition()?)?;
@@ -157,7 +157,7 @@ impl GatewayChange {
     }
 }
 
-async fn restart(gateway: &Service) -> Answer<()> {
+async fn restart(gateway: &Service) -> ApiResult<()> {
     gateway.start()?;
     tokio::time::sleep(SETTLE_TIME).await;
     Ok(gateway.check_alive()?)

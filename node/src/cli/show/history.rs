@@ -4,8 +4,8 @@ use folklore_store::run::shorten;
 
 use crate::{
     api::{
-        Answer, MAX_SOURCE_RUNS, RuleChange, RuleChangeKind, RuleHistory, RuleHistoryRequest, ShowResponse, SourceRun,
-        SourcedChange, Span, VersionStatus, WriterKind,
+        ApiResult, MAX_SOURCE_RUNS, RuleChange, RuleChangeKind, RuleHistory, RuleHistoryRequest, ShowResponse,
+        SourceRun, SourcedChange, Span, VersionStatus, WriterKind,
     },
     cli::{
         trail::site_name,
@@ -20,7 +20,7 @@ const RUNS: usize = 3;
 const MAX_ANSWER_BYTES: usize = 200;
 
 /// A section that ends in a blank line. Empty for a lesson with one version and no corrected run.
-pub(super) async fn section(client: &Client, lesson: &ShowResponse) -> Answer<String> {
+pub(super) async fn section(client: &Client, lesson: &ShowResponse) -> ApiResult<String> {
     let id = &lesson.lesson.id;
     let mut request = RuleHistoryRequest {
         id: id.clone(),

@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use super::{call, current_project, exit_code, moved, report, without_remote};
 use crate::{
-    api::{Answer, ApiError, ErrorCode, GitEnvironment, TeamJoined, TeamRequest},
+    api::{ApiError, ApiResult, ErrorCode, GitEnvironment, TeamJoined, TeamRequest},
     cli::{
         Context,
         background::ensure_running,
@@ -78,7 +78,7 @@ struct MemberArgs {
 }
 
 #[derive(Clone, Copy, PartialEq)]
-enum Entry {
+enum EntryMode {
     Start,
     Join,
     /// Join again with the mailbox in another repository, which the team file then names.
@@ -96,7 +96,7 @@ struct Report {
     team_file: String,
 }
 
-pub(super) async fn init(InitArgs { remote, new, member }: InitArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn init(InitArgs { remote, new, member }: InitArgs, context: &mut Context) -> ApiResult<u8> {
     let project = checkout(context)?;
     remote.as_deref().map(remote::check_shared).transpose().map_err(ApiError::bad_request)?;
     let file = TeamFile::read(&project.root)?;
@@ -117,7 +117,7 @@ pub(super) async fn init(InitArgs { remote, new, member }: InitArgs, context: &m
             return Err(ApiError::new(ErrorCode::Conflict, message));
         }
         let request = TeamRequest { bank: file.bank, remote, moved: is_given, ..TeamRequest::default() };
-        let entry = if is_given { Entry::Relocate } else { Entry::Join };
+        let entry = if is_given { EntryMode::Relocate } else { EntryMode::Join };
         return enter(entry, &project, request, member, context).await;
     }
     let folder = project.root.file_name().unwrap_or_default().to_string_lossy();
@@ -125,10 +125,10 @@ pub(super) async fn init(InitArgs { remote, new, member }: InitArgs, context: &m
     let bank = folklore_store::run::shorten(name, BANK_NAME_BYTES);
     let take_over = member.share_existing && has_had_team_file(&project);
     let request = TeamRequest { bank, remote, new, take_over, ..TeamRequest::default() };
-    enter(Entry::Start, &project, request, member, context).await
+    enter(EntryMode::Start, &project, request, member, context).await
 }
 
-pub(super) async fn join(JoinArgs { ci, moved, member, .. }: JoinArgs, context: &mut Context) -> Answer<u8> {
+pub(super) async fn join(JoinArgs { ci, moved, member, .. }: JoinArgs, context: &mut Context) -> ApiResult<u8> {
     let project = checkout(context)?;
     let Some(file) = TeamFile::read(&project.root)? else {
         let remedy = "pull the latest commits, or start one with 'folklore team init'";
@@ -143,7 +143,7 @@ pub(super) async fn join(JoinArgs { ci, moved, member, .. }: JoinArgs, context: 
         without_remote::locate(project, &file, &context.data()?, ci)?
     };
     let request = TeamRequest { bank: file.bank, remote, ci, moved, ..TeamRequest::default() };
-    enter(Entry::Join, &project, request, MemberArgs { yes: member.yes || ci, ..member }, context).await
+    enter(EntryMode::Join, &project, request, MemberArgs { yes: member.yes || ci, ..member }, context).await
 }
 
 /// Whether a missing team file was deleted. A branch from before the team never had it.
@@ -153,7 +153,7 @@ fn has_had_team_file(project: &Project) -> bool {
     git.output().is_ok_and(|listed| !listed.stdout.is_empty())
 }
 
-fn checkout(context: &Context) -> Answer<Project> {
+fn checkout(context: &Context) -> ApiResult<Project> {
     if context.remote()?.is_some() {
         return Err(ApiError::bad_request(
             "a team is joined on the daemon's machine: run this without --url or FOLKLORE_URL",
@@ -169,12 +169,12 @@ fn checkout(context: &Context) -> Answer<Project> {
 }
 
 async fn enter(
-    entry: Entry,
+    entry: EntryMode,
     project: &Project,
     request: TeamRequest,
     args: MemberArgs,
     context: &mut Context,
-) -> Answer<u8> {
+) -> ApiResult<u8> {
     let mut request = TeamRequest {
         checkout: project.root.clone(),
         projects: project.names(),
@@ -183,7 +183,7 @@ async fn enter(
         environment: GitEnvironment::current(),
         ..request
     };
-    let (clients, is_new) = (clients_to_connect(&args), entry == Entry::Start);
+    let (clients, is_new) = (clients_to_connect(&args), entry == EntryMode::Start);
     context.out.note(&terms(is_new, &request, &clients));
     if !args.yes && !prompt::confirm(context, "Continue?")? {
         return Err(prompt::declined(context, "nothing was joined or sent"));
@@ -195,7 +195,7 @@ async fn enter(
     let mut team: TeamJoined = typed(&call(route, &request, context).await?)?;
     // A second request must not start a second team.
     (request.new, request.take_over) = (false, false);
-    if entry != Entry::Join {
+    if entry != EntryMode::Join {
         let bank = TeamFile::id_of(&team.mailbox.bank.bank).to_owned();
         // A query may hold a token.
         let origin = project.remote_url().filter(|url| remote::check_shared(url).is_ok() && !url.contains('?'));
@@ -295,7 +295,7 @@ fn preview(TeamJoined { mailbox, unshared, withheld, .. }: &TeamJoined) -> Strin
     text
 }
 
-fn text(Report { team, connected, enabled, team_file }: &Report, entry: Entry) -> String {
+fn text(Report { team, connected, enabled, team_file }: &Report, entry: EntryMode) -> String {
     let TeamJoined { mailbox, shared, unshared, withheld, started } = team;
     let me = mailbox.members.iter().find(|member| member.this_node);
     let name = me.map(|me| format!(" as {}", me.name)).unwrap_or_default();
@@ -314,7 +314,7 @@ fn text(Report { team, connected, enabled, team_file }: &Report, entry: Entry) -
             me.name
         ));
     }
-    if entry == Entry::Start && !started && !me.is_some_and(|me| me.owns_here) {
+    if entry == EntryMode::Start && !started && !me.is_some_and(|me| me.owns_here) {
         lines.push("The project already had this team. If its owner is gone, add --new --share-existing.".into());
     }
     lines.extend((*shared > 0).then(|| format!("Shared {}.", count(*shared, "earlier lesson"))));
@@ -339,7 +339,7 @@ fn text(Report { team, connected, enabled, team_file }: &Report, entry: Entry) -
         lines
             .push("So that the team outlives this machine, name a second owner later: folklore team owner NAME".into());
     }
-    if entry != Entry::Join {
+    if entry != EntryMode::Join {
         lines.push(format!(
             "Next: commit and push {team_file}. Teammates then run 'folklore team join' in their clones."
         ));

@@ -3,14 +3,14 @@
 use std::path::Path;
 
 use crate::{
-    api::{Answer, ApiError},
+    api::{ApiError, ApiResult},
     config::home::Home,
     sharing::mailbox::Settings,
     workspace::project::{Project, TeamFile, remote},
 };
 
 /// The project under the name that its team knows, and the URL of the mailbox if that is known.
-pub(super) fn locate(project: Project, file: &TeamFile, home: &Path, ci: bool) -> Answer<(Project, Option<String>)> {
+pub(super) fn locate(project: Project, file: &TeamFile, home: &Path, ci: bool) -> ApiResult<(Project, Option<String>)> {
     let teams = Settings::load(&Home::at(home))?;
     let joined = teams.iter().find(|team| team.bank.starts_with(&file.bank) && team.covers(&project.tags()));
     // The URL that worked before may be that of a proxy, which the file does not know.

@@ -5,7 +5,7 @@ use std::{fs, path::Path};
 use folklore_os::dirs::canonicalize;
 
 use crate::{
-    api::{Answer, ApiError},
+    api::{ApiError, ApiResult},
     sharing::transfer::cannot,
 };
 
@@ -13,7 +13,7 @@ const FILE: &str = "AGENTS.md";
 const HEADING: &str = "## Lessons for every task";
 
 /// `None` if the file has all `lines`. `root` is canonical.
-pub(super) fn diff(root: &Path, lines: &[String]) -> Answer<Option<String>> {
+pub(super) fn diff(root: &Path, lines: &[String]) -> ApiResult<Option<String>> {
     // The file is often a link to CLAUDE.md, and git patches no file through a link.
     let Ok(path) = canonicalize(root.join(FILE)) else { return Ok(appending(FILE, None, lines)) };
     let name = match path.strip_prefix(root) {

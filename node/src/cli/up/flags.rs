@@ -10,7 +10,7 @@ use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, parser::Va
 use folklore_net::Address;
 
 use crate::{
-    api::Answer,
+    api::ApiResult,
     config::{
         Config,
         induction::PROVIDERS,
@@ -25,7 +25,7 @@ static DEFAULT_HTTP: LazyLock<String> = LazyLock::new(|| UpOptions::default().ht
 pub(in crate::cli) struct UpArgs(pub(super) ArgMatches);
 
 impl UpArgs {
-    pub fn config_alone(&self, dir: &Path) -> Answer<Config> {
+    pub fn config_alone(&self, dir: &Path) -> ApiResult<Config> {
         crate::migrations::before_reading_settings(dir, &self.0)?;
         Config::load(dir, &self.0)
     }

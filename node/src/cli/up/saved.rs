@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::UpArgs;
 use crate::{
-    api::{Answer, ApiError},
+    api::{ApiError, ApiResult},
     config::{Config, private_files as files},
 };
 
@@ -29,7 +29,7 @@ impl SavedFlags {
         dir.join("service.json")
     }
 
-    pub fn read(dir: &Path) -> Answer<Self> {
+    pub fn read(dir: &Path) -> ApiResult<Self> {
         let path = Self::path(dir);
         // Opening the home reports an unusable directory.
         if !path.exists() {
@@ -42,7 +42,7 @@ impl SavedFlags {
     }
 
     /// Durable. Without flags, the file is removed.
-    pub fn write(&self, dir: &Path) -> Answer<()> {
+    pub fn write(&self, dir: &Path) -> ApiResult<()> {
         let path = Self::path(dir);
         if self.flags.is_empty() {
             return Ok(files::remove(&path).map(drop)?);
@@ -52,7 +52,7 @@ impl SavedFlags {
     }
 
     /// The settings on a command line of `up`, with its paths resolved against `base`.
-    pub fn of(matches: &ArgMatches, base: &Path) -> Answer<Self> {
+    pub fn of(matches: &ArgMatches, base: &Path) -> ApiResult<Self> {
         let mut flags = Vec::new();
         for arg in command().get_arguments() {
             let id = arg.get_id().as_str();
@@ -83,7 +83,7 @@ impl SavedFlags {
         self
     }
 
-    pub fn parse(&self) -> Answer<UpArgs> {
+    pub fn parse(&self) -> ApiResult<UpArgs> {
         let parsed = command().no_binary_name(true).try_get_matches_from(&self.flags);
         parsed.map(UpArgs).map_err(|error| ApiError::bad_request(error.to_string().lines().next().unwrap_or_default()))
     }
@@ -91,7 +91,7 @@ impl SavedFlags {
 
 impl UpArgs {
     /// The configuration with these flags, over those that are saved in the home.
-    pub fn config(&self, dir: &Path) -> Answer<Config> {
+    pub fn config(&self, dir: &Path) -> ApiResult<Config> {
         let saved = SavedFlags::read(dir)?;
         if saved.flags.is_empty() {
             return self.config_alone(dir);
@@ -101,13 +101,13 @@ impl UpArgs {
     }
 
     /// The settings on this command line, with its paths resolved against `base`.
-    pub fn flags(&self, base: &Path) -> Answer<SavedFlags> {
+    pub fn flags(&self, base: &Path) -> ApiResult<SavedFlags> {
         SavedFlags::of(&self.0, base)
     }
 }
 
 /// The configuration with which a daemon would start if this shell gave it no flags.
-pub(in crate::cli) fn home_config(dir: &Path) -> Answer<Config> {
+pub(in crate::cli) fn home_config(dir: &Path) -> ApiResult<Config> {
     SavedFlags::default().parse()?.config(dir)
 }
 

@@ -13,7 +13,7 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use super::error::HomeError;
 use crate::{
-    api::{Answer, json},
+    api::{ApiResult, json},
     config::{Config, private_files::optional},
     integrity::{
         checksum,
@@ -90,7 +90,7 @@ impl Home {
     }
 
     /// Reads the home's `folklore.toml`, unless the home has a configuration already.
-    pub(crate) fn configured(self) -> Answer<Self> {
+    pub(crate) fn configured(self) -> ApiResult<Self> {
         if self.config.is_some() {
             return Ok(self);
         }

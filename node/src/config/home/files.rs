@@ -83,7 +83,7 @@ enum Text {
 pub(crate) enum Eraser {
     ErrorLines,
     Episodes,
-    Reflections,
+    LessonWriter,
     WaitingLessons,
     Database,
     Indexes,
@@ -312,7 +312,7 @@ pub(crate) const FILES: &[HomeFile] = &[
     copied(
         &["episodes/digests"],
         Document,
-        ErasedBy(Eraser::Reflections),
+        ErasedBy(Eraser::LessonWriter),
         "conversations and corrections that wait for a reflection",
     )
     .erased_by("`runs drop`, `import --undo`")
@@ -320,7 +320,7 @@ pub(crate) const FILES: &[HomeFile] = &[
     copied(
         &["episodes/corrections"],
         Document,
-        ErasedBy(Eraser::Reflections),
+        ErasedBy(Eraser::LessonWriter),
         "corrections, to be joined with later ones of the same run",
     )
     .erased_by("`runs drop`, `import --undo`")
@@ -328,7 +328,7 @@ pub(crate) const FILES: &[HomeFile] = &[
     copied(
         &["episodes/attempts"],
         Document,
-        ErasedBy(Eraser::Reflections),
+        ErasedBy(Eraser::LessonWriter),
         "runs that the model reads together, with their tools' definitions and the fixed text of their system prompts",
     )
     .erased_by("`runs drop`, `import --undo`")
@@ -336,7 +336,7 @@ pub(crate) const FILES: &[HomeFile] = &[
     copied(
         &["episodes/cases"],
         Log,
-        ErasedBy(Eraser::Reflections),
+        ErasedBy(Eraser::LessonWriter),
         "imported cases that the model compares, with their system prompt",
     )
     .erased_by("`runs drop`, `import --undo`")
@@ -344,7 +344,7 @@ pub(crate) const FILES: &[HomeFile] = &[
     copied(
         &["episodes/precedents"],
         Log,
-        ErasedBy(Eraser::Reflections),
+        ErasedBy(Eraser::LessonWriter),
         "the tasks and short answers of graded runs and imported cases, for precedents",
     )
     .erased_by("`runs drop`, `import --undo`")

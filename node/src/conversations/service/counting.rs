@@ -9,7 +9,7 @@ use folklore_protocol::Outcome;
 
 use super::Routing;
 use crate::{
-    api::Answer,
+    api::ApiResult,
     conversations::{
         event::{Event, Kind, Origin, Reply},
         journal::Journals,
@@ -54,7 +54,7 @@ impl Counters {
     }
 
     /// Indexes the ended conversations whose ids are not `known`.
-    pub(crate) fn backfill_index(&self, known: &HashSet<&str>) -> Answer<()> {
+    pub(crate) fn backfill_index(&self, known: &HashSet<&str>) -> ApiResult<()> {
         for (id, has_ended) in self.journals.states()? {
             if has_ended && !known.contains(id.as_str()) {
                 self.journals.read(&id, |session| self.index_ended(&id, session))?;
@@ -96,7 +96,7 @@ impl Counters {
     }
 
     /// The write that copies a conversation's counts to where they outlast its journal.
-    pub(super) fn save_counts(&self, session: &Session, ended: bool) -> Option<impl FnOnce() -> Answer<()> + use<>> {
+    pub(super) fn save_counts(&self, session: &Session, ended: bool) -> Option<impl FnOnce() -> ApiResult<()> + use<>> {
         let counts = session.counts.clone()?;
         let bank = self.routing.bank_of(&session.origin).to_string();
         let mut row = Row { bank, began_ms: session.began_ms, ended, counts, agent: None, costs: BTreeMap::new() };
@@ -109,13 +109,13 @@ impl Counters {
         Some(move || Ok(usage.control().map_or(Ok(()), |group| group.record(row))?))
     }
 
-    pub(super) fn save_final_counts(&self, id: &str) -> Answer<()> {
+    pub(super) fn save_final_counts(&self, id: &str) -> ApiResult<()> {
         let save = self.journals.with(id, |journal| Ok(self.save_counts(journal.session(), true)))?;
         save.map_or(Ok(()), |save| save())
     }
 
     /// Counts a conversation for the lessons that it got or was denied, unless it has been counted at its end.
-    pub(super) fn count_results(&self, id: &str, expiry: Expiry) -> Answer<()> {
+    pub(super) fn count_results(&self, id: &str, expiry: Expiry) -> ApiResult<()> {
         let found = self.journals.with(id, |journal| {
             if !journal.exists() || (expiry == Expiry::Delete && journal.is_ended()) {
                 return Ok(None);

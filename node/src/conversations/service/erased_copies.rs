@@ -3,12 +3,12 @@
 use folklore_protocol::{BankId, Disclosure, LessonId};
 
 use super::Conversations;
-use crate::api::Answer;
+use crate::api::ApiResult;
 
 impl Conversations {
     /// Erases the lessons' texts in receipts, and their rewrites that wait in `review`. The work follows from the
     /// store, so none is lost in a crash.
-    pub(crate) fn erase_copies(&self) -> Answer<()> {
+    pub(crate) fn erase_copies(&self) -> ApiResult<()> {
         self.receipts.sweep_receipts()?;
         let is_erased = |bank: &BankId, id: &LessonId| {
             self.ingest.catalogue().assess(bank, id).is_some_and(|it| it.disclosure == Disclosure::Erased)

@@ -16,8 +16,8 @@ use folklore_store::run::{Step, one_line, shorten};
 use super::{Listing, Routing, read_lesson};
 use crate::{
     api::{
-        Answer, ConversationReport, ErrorReport, GivenLesson, GivenState, LessonInBank, LessonName, OutOfScopeLesson,
-        Reason, RequestReport, RunSummary, SetAsideLesson, SetAsideReason, TimeMs, WhyRequest,
+        ApiResult, ConversationReport, ErrorReport, GivenLesson, GivenState, LessonInBank, LessonName,
+        OutOfScopeLesson, Reason, RequestReport, RunSummary, SetAsideLesson, SetAsideReason, TimeMs, WhyRequest,
     },
     banks::shards::is_within,
     conversations::{
@@ -63,7 +63,7 @@ impl Explainer {
         request: &WhyRequest,
         named: Option<&str>,
         only: Option<BankId>,
-    ) -> Answer<Option<ConversationReport>> {
+    ) -> ApiResult<Option<ConversationReport>> {
         let projects = request.project.as_ref().map(|name| {
             project::tags(name, &[])
                 .iter()
@@ -94,7 +94,7 @@ impl Explainer {
         Ok(None)
     }
 
-    fn explain(&self, run: &RunSummary, session: &Session, only: Option<BankId>) -> Answer<ConversationReport> {
+    fn explain(&self, run: &RunSummary, session: &Session, only: Option<BankId>) -> ApiResult<ConversationReport> {
         let episodes = self.episodes.of_conversation(&run.id)?;
         let mut requests: Vec<_> = episodes.iter().filter_map(|episode| self.request(session, episode)).collect();
         requests.sort_by_key(|request| request.step);

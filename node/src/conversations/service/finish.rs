@@ -5,7 +5,7 @@ use folklore_store::run::{Run, RunStatus, Step};
 
 use super::{Conversations, learner::without_user, logged};
 use crate::{
-    api::{Answer, ApiError, Grade},
+    api::{ApiError, ApiResult, Grade},
     conversations::{
         event::{Event, Kind, Origin},
         names::given_name,
@@ -60,7 +60,7 @@ impl Conversations {
     /// Handles a `session-end` event. `None` if nothing of the conversation was recorded.
     ///
     /// The caller queues the grade's correction, or without one the conversation's induction.
-    pub(crate) fn finish(&self, mut event: Event, models: &Models, grade: &Grade) -> Answer<Option<Finished>> {
+    pub(crate) fn finish(&self, mut event: Event, models: &Models, grade: &Grade) -> ApiResult<Option<Finished>> {
         if event.kind != Kind::SessionEnd {
             return Err(ApiError::bad_request("the event must be a session-end"));
         }
@@ -101,7 +101,7 @@ impl Conversations {
     }
 
     /// The session's dialogue, with the tags that keep its privacy.
-    fn dialogue(&self, session: &Session) -> Answer<Run> {
+    fn dialogue(&self, session: &Session) -> ApiResult<Run> {
         let mut dialogue = without_user(&session.origin, session.dialogue());
         if self.journals.has_left_its_project(&session.origin)? {
             dialogue.tags.push(PRIVATE_TAG.into());
@@ -110,13 +110,13 @@ impl Conversations {
     }
 
     /// A conversation as [`Self::finish`] would give it now, with where it takes place. `None` if it is not stored.
-    pub(crate) fn as_run(&self, id: &str) -> Answer<Option<(Origin, Run)>> {
+    pub(crate) fn as_run(&self, id: &str) -> ApiResult<Option<(Origin, Run)>> {
         self.journals.read(id, |session| (session.origin.clone(), to_run(id, session)))
     }
 
     /// `None` if the conversation is not stored. Creates the local bank if the continuation is its first use.
-    pub(crate) fn handover(&self, id: &str) -> Answer<Option<Handover>> {
-        let found = self.journals.read(id, |session| -> Answer<Handover> {
+    pub(crate) fn handover(&self, id: &str) -> ApiResult<Option<Handover>> {
+        let found = self.journals.read(id, |session| -> ApiResult<Handover> {
             let mut run = Run { task: session.task.clone(), ..self.dialogue(session)? };
             if session.origin.unattended {
                 // A journal gives every conversation the domain of a coding agent.

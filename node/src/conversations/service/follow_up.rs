@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::{Learner, blocking, delayed_syncs::DelayedSyncs, learner::Learning, logged};
 use crate::{
-    api::Answer,
+    api::ApiResult,
     conversations::{files, journal::Journals},
     learning::{
         episodes::{Deferred, Episodes},
@@ -69,14 +69,14 @@ impl Backlog {
     pub(super) fn complete<T>(
         &self,
         follow_up: FollowUp,
-        announce: impl FnOnce(Vec<LessonId>) -> Answer<T>,
-    ) -> Answer<T> {
+        announce: impl FnOnce(Vec<LessonId>) -> ApiResult<T>,
+    ) -> ApiResult<T> {
         follow_up.writes.run(&self.episodes);
         let synced = follow_up.conversation.as_ref().map_or(Ok(()), |id| self.sync(id));
         self.conclude(follow_up, synced, announce)
     }
 
-    fn sync(&self, conversation: &str) -> Answer<()> {
+    fn sync(&self, conversation: &str) -> ApiResult<()> {
         self.delayed.cancel(conversation);
         Ok(self.journals.sync(conversation)?)
     }
@@ -173,9 +173,9 @@ impl Backlog {
     fn conclude<T>(
         &self,
         FollowUp { conversation, learning, plan, spooled, .. }: FollowUp,
-        synced: Answer<()>,
-        announce: impl FnOnce(Vec<LessonId>) -> Answer<T>,
-    ) -> Answer<T> {
+        synced: ApiResult<()>,
+        announce: impl FnOnce(Vec<LessonId>) -> ApiResult<T>,
+    ) -> ApiResult<T> {
         let result = synced.and_then(|()| match conversation.zip(learning) {
             None => announce(Vec::new()),
             Some((id, learning)) => {

@@ -4,13 +4,13 @@ use folklore_protocol::{BankId, Outcome};
 
 use super::{Conversations, logged};
 use crate::{
-    api::{Answer, ApiError},
+    api::{ApiError, ApiResult},
     banks::grade_questions::{NameHash, RunQuery},
     conversations::{
         event::Origin,
         gateways::RunTag,
         names::{given_name, listed_name},
-        session::Entry,
+        session::JournalEntry,
         traces::WaitingTrace,
         verdicts::Verdicts,
     },
@@ -68,8 +68,8 @@ pub(crate) struct Gradable {
 
 impl Conversations {
     /// An exporter may send evaluations for other purposes, so they cause no model call without the owner's consent.
-    pub(crate) fn check_takes_evaluations(&self) -> Answer<()> {
-        if self.settings.evaluations == Some(true) || self.reflections.models().author().is_none() {
+    pub(crate) fn check_takes_evaluations(&self) -> ApiResult<()> {
+        if self.settings.evaluations == Some(true) || self.lesson_writer.models().author().is_none() {
             return Ok(());
         }
         Err(ApiError::refused(
@@ -83,7 +83,7 @@ impl Conversations {
         &self,
         query: &RunQuery,
         is_visible: impl Fn(&Origin, &BankId) -> bool,
-    ) -> Answer<Option<NamedConversation>> {
+    ) -> ApiResult<Option<NamedConversation>> {
         Ok(self.all_named(query, is_visible)?.next())
     }
 
@@ -92,7 +92,7 @@ impl Conversations {
         &self,
         query: &RunQuery,
         is_visible: impl Fn(&Origin, &BankId) -> bool,
-    ) -> Answer<impl Iterator<Item = NamedConversation>> {
+    ) -> ApiResult<impl Iterator<Item = NamedConversation>> {
         logged("replay queued events", self.recorder.replay(None));
         let traces = self.telemetry.traces.named(&query.name)?;
         let mut heads = self.journals.named(&query.name)?;
@@ -114,7 +114,7 @@ impl Conversations {
     }
 
     /// `None` unless it is a gateway's named run.
-    pub(crate) fn part_of(&self, found: &NamedConversation) -> Answer<Option<RunPart>> {
+    pub(crate) fn part_of(&self, found: &NamedConversation) -> ApiResult<Option<RunPart>> {
         if found.gateway_tag().is_none() {
             return Ok(None);
         }
@@ -132,7 +132,7 @@ impl Conversations {
     }
 
     /// Records the spans that still wait, and the `verdicts`. The end of the conversation makes them durable.
-    pub(crate) fn prepare_for_grade(&self, found: NamedConversation, verdicts: Verdicts) -> Answer<Gradable> {
+    pub(crate) fn prepare_for_grade(&self, found: NamedConversation, verdicts: Verdicts) -> ApiResult<Gradable> {
         let origin = match found.unrecorded {
             Some(waiting) => self.telemetry.record_spans(waiting, false)?,
             None => found.origin,
@@ -143,7 +143,7 @@ impl Conversations {
             }
             let has_ended = journal.is_ended();
             if !verdicts.is_empty() {
-                journal.append(vec![Entry::Evaluated { verdicts }])?;
+                journal.append(vec![JournalEntry::Evaluated { verdicts }])?;
             }
             let session = journal.session();
             let name = given_name(&origin).map_or_else(|| listed_name(&origin), String::from);

@@ -13,7 +13,7 @@ use crate::{
     config::settings::HookSettings,
     conversations::{
         event::{CheckoutBelow, Event, Kind, Origin, Reply},
-        session::{Entry, Offer, Session},
+        session::{JournalEntry, Offer, Session},
     },
     learning::{
         episodes::trial::{ToolCall, Trial},
@@ -41,7 +41,7 @@ struct Draft<'a> {
     /// What comes before the text of `reply`.
     fixed: FixedPart,
     reply: Reply,
-    entries: Vec<Entry>,
+    entries: Vec<JournalEntry>,
 }
 
 pub(super) struct Injector {
@@ -54,7 +54,12 @@ pub(super) struct Injector {
 
 impl Injector {
     /// The control group gets requests like any conversation, so that lessons are the only difference.
-    pub(super) fn inject(&self, session: &Session, event: &Event, call: Option<&ToolCall<'_>>) -> (Reply, Vec<Entry>) {
+    pub(super) fn inject(
+        &self,
+        session: &Session,
+        event: &Event,
+        call: Option<&ToolCall<'_>>,
+    ) -> (Reply, Vec<JournalEntry>) {
         let mut draft =
             Draft { session, event, call, fixed: FixedPart::default(), reply: Reply::default(), entries: Vec::new() };
         let context = session.context(event.subagent.as_deref());
@@ -153,13 +158,13 @@ impl Injector {
         let Draft { session, event, .. } = *draft;
         if let Some(note) = session.context(event.subagent.as_deref()).request(session.steps) {
             draft.say(note);
-            draft.entries.push(Entry::RequestDelivered { event: event.id.clone() });
+            draft.entries.push(JournalEntry::RequestDelivered { event: event.id.clone() });
         }
         if self.settings.ask
             && let Some(text) = invitation::due(session, event, &draft.entries)
         {
             draft.say(&format!("{INVITATION_START} {text}"));
-            draft.entries.push(Entry::Invited { event: event.id.clone() });
+            draft.entries.push(JournalEntry::Invited { event: event.id.clone() });
         }
         if self.settings.ask
             && let Some(text) = invitation::report_request(session, event, &draft.entries, self.ingest.library())
@@ -179,7 +184,7 @@ impl Injector {
             if !self.ingest.catalogue().assess(&offer.bank, &offer.lesson).is_some_and(|it| it.injectable(false)) {
                 ids.push(format!("[{}]", short_id(&offer.lesson.to_string())));
                 let offer = Offer { retracted_by: Some(event.id.clone()), ..offer.clone() };
-                draft.entries.push(Entry::Offer { identity: identity.clone(), offer });
+                draft.entries.push(JournalEntry::Offer { identity: identity.clone(), offer });
             }
         }
         if !ids.is_empty() {
@@ -195,7 +200,7 @@ impl Injector {
         let Draft { session, event, .. } = *draft;
         let is_main = event.subagent.is_none();
         let loaded = if is_main { event.loaded.clone() } else { Vec::new() };
-        draft.entries.push(Entry::Briefed { event: event.id.clone(), loaded });
+        draft.entries.push(JournalEntry::Briefed { event: event.id.clone(), loaded });
         if is_main && let Err(error) = self.routing.chosen_bank(&session.origin) {
             draft.reply.notices.push(format!("Folklore keeps lessons on this machine: {error}"));
         }
@@ -326,7 +331,7 @@ impl Injector {
 }
 
 impl Draft<'_> {
-    fn finish(self) -> (Reply, Vec<Entry>) {
+    fn finish(self) -> (Reply, Vec<JournalEntry>) {
         let Self { fixed, mut reply, entries, .. } = self;
         if !fixed.is_empty() {
             reply.context = fixed.followed_by(reply.context.as_deref());
@@ -356,7 +361,7 @@ impl Draft<'_> {
         self.reply.notices.extend(advice.note.map(|note| format!("Folklore got {note}")));
         if let Some((text, given)) = advice.block {
             self.say(&text);
-            self.entries.push(Entry::Examples { given });
+            self.entries.push(JournalEntry::Examples { given });
         }
     }
 
@@ -382,6 +387,6 @@ impl Draft<'_> {
     }
 
     fn offer(&mut self, candidate: &Candidate, offer: Offer) {
-        self.entries.push(Entry::Offer { identity: identity(&candidate.lesson), offer });
+        self.entries.push(JournalEntry::Offer { identity: identity(&candidate.lesson), offer });
     }
 }

@@ -10,19 +10,19 @@ use folklore_store::run::Run;
 use super::{Counters, Routing, logged};
 use crate::{
     advisor::own_calls,
-    api::{Answer, Grade},
+    api::{ApiResult, Grade},
     conversations::{
         event::{Event, Origin},
         journal::Journals,
         retention::Expiry,
-        session::{Entry, Session},
+        session::{JournalEntry, Session},
     },
     learning::{
         episodes::Episodes,
         ingest::{Ingest, unattended},
         job_plan::{JobPlan, ReflectionKind, RunFacts, plan_jobs},
         teaching::Teacher,
-        writer::{CapturedRun, JobInput, Reflections, Source},
+        writer::{CapturedRun, JobInput, LessonWriter, Source},
     },
     privacy::run_policy::RunPolicy,
     recall::results::TrialRun,
@@ -53,7 +53,7 @@ pub(crate) struct Learner {
     pub(super) ingest: Ingest,
     pub(super) episodes: Episodes,
     pub(super) teacher: Teacher,
-    pub(super) reflections: Reflections,
+    pub(super) lesson_writer: LessonWriter,
     pub(super) mailboxes: Arc<Mailboxes>,
     pub(super) journals: Arc<Journals>,
     pub(super) routing: Arc<Routing>,
@@ -62,7 +62,7 @@ pub(crate) struct Learner {
 
 impl Learner {
     /// `plan` has the jobs of an end that was planned before it was recorded.
-    pub(super) fn teach(&self, id: &str, learning: Learning, plan: Option<JobPlan>) -> Answer<Vec<LessonId>> {
+    pub(super) fn teach(&self, id: &str, learning: Learning, plan: Option<JobPlan>) -> ApiResult<Vec<LessonId>> {
         match learning {
             // An earlier follow-up has done it.
             Learning::Window if !self.journals.with(id, |journal| Ok(journal.session().is_window_due()))? => {
@@ -81,7 +81,7 @@ impl Learner {
 
     /// Most successes after an error show no new fix, and the last steps tell that much faster than the whole window.
     /// They stay unlearned, so the next extraction still reads them with all their context.
-    fn needs_extraction(&self, id: &str, step: u32) -> Answer<bool> {
+    fn needs_extraction(&self, id: &str, step: u32) -> ApiResult<bool> {
         let recent = self.journals.read(id, |session| {
             if session.steps as usize <= FIX_STEPS || session.is_window_due() {
                 return None;
@@ -100,7 +100,7 @@ impl Learner {
     /// Extracts lessons from the recent steps by the rules. The caller holds the conversation's lock for learning.
     ///
     /// After an error the steps stay unlearned, and the next turn or the idle timeout tries again.
-    pub(super) fn learn(&self, id: &str) -> Answer<Vec<LessonId>> {
+    pub(super) fn learn(&self, id: &str) -> ApiResult<Vec<LessonId>> {
         let unlearned = self.journals.with(id, |journal| {
             let session = journal.session();
             Ok((session.unlearned > 0).then(|| (session.without_steps(), session.runs_by_agent())))
@@ -128,16 +128,20 @@ impl Learner {
         let rules = session.new_rules.len();
         self.journals.with(id, |journal| {
             let is_all = journal.session().unlearned == steps;
-            Ok(journal.append(vec![if is_all { Entry::Learned } else { Entry::LearnedFirst { steps, rules } }])?)
+            Ok(journal.append(vec![if is_all {
+                JournalEntry::Learned
+            } else {
+                JournalEntry::LearnedFirst { steps, rules }
+            }])?)
         })?;
         Ok(ids)
     }
 
-    pub(super) fn expire(&self, id: &str, expiry: Expiry) -> Answer<()> {
+    pub(super) fn expire(&self, id: &str, expiry: Expiry) -> ApiResult<()> {
         self.conclude(id, expiry, None)
     }
 
-    fn conclude(&self, id: &str, expiry: Expiry, plan: Option<JobPlan>) -> Answer<()> {
+    fn conclude(&self, id: &str, expiry: Expiry, plan: Option<JobPlan>) -> ApiResult<()> {
         let learned = self.learn(id).and_then(|lessons| self.teacher.announce_later(&lessons));
         // After an error the conversation stays open, and the idle timeout tries again.
         let learned = learned.and(self.counters.count_results(id, expiry));
@@ -158,28 +162,28 @@ impl Learner {
     }
 
     /// Deletes a conversation without learning from it.
-    pub(crate) fn delete_run(&self, id: &str) -> Answer<()> {
-        self.journals.learning(id, || self.reflections.erase_conversation(id).and_then(|()| self.delete(id)))
+    pub(crate) fn delete_run(&self, id: &str) -> ApiResult<()> {
+        self.journals.learning(id, || self.lesson_writer.erase_conversation(id).and_then(|()| self.delete(id)))
     }
 
-    fn delete(&self, id: &str) -> Answer<()> {
+    fn delete(&self, id: &str) -> ApiResult<()> {
         self.episodes.erase_conversation(id)?;
-        self.reflections.intake.corrections.erase(id)?;
-        logged("expire a graded run", self.reflections.expire_conversation(id));
+        self.lesson_writer.intake.corrections.erase(id)?;
+        logged("expire a graded run", self.lesson_writer.expire_conversation(id));
         logged("count a conversation", self.counters.save_final_counts(id));
         self.journals.with(id, |journal| Ok(journal.delete()?))?;
         Ok(self.journals.sync_deletions()?)
     }
 
     /// Queues the steps that no reflection has covered. A conversation that `is_ending` may get a guess instead.
-    pub(super) fn reflect_at(&self, id: &str, is_ending: bool) -> Answer<()> {
+    pub(super) fn reflect_at(&self, id: &str, is_ending: bool) -> ApiResult<()> {
         let mut facts = self.facts(id, None)?;
         facts.is_under_trials &= is_ending;
-        self.queue_planned_reflection(&plan_jobs(&facts, &self.reflections.models()), id, None, None)
+        self.queue_planned_reflection(&plan_jobs(&facts, &self.lesson_writer.models()), id, None, None)
     }
 
     /// What a conversation's jobs depend on. `end` is its last event, which is not recorded yet.
-    pub(super) fn facts(&self, id: &str, end: Option<&Event>) -> Answer<RunFacts> {
+    pub(super) fn facts(&self, id: &str, end: Option<&Event>) -> ApiResult<RunFacts> {
         self.journals.with(id, |journal| {
             let session = journal.session();
             let outcome = end.and_then(|event| event.outcome).filter(|it| *it != Outcome::Unknown).or(session.outcome);
@@ -209,7 +213,7 @@ impl Learner {
         id: &str,
         end: Option<&Event>,
         grade: Option<&Grade>,
-    ) -> Answer<()> {
+    ) -> ApiResult<()> {
         let is_about_grade = match plan.reflection {
             Some((ReflectionKind::Selective, _)) => end.is_some(),
             _ => plan.replaces_routine(),
@@ -229,20 +233,20 @@ impl Learner {
         }
         self.routing.creation_of(bank).map_or(Ok(()), |create| create())?;
         let given: Vec<LessonId> = given.into_iter().map(|(_, lesson)| lesson).collect();
-        self.reflections.intake.take(plan, case, Some(&TrialRun { key, given: &given })).map(drop)
+        self.lesson_writer.intake.take(plan, case, Some(&TrialRun { key, given: &given })).map(drop)
     }
 
     /// The whole conversation, even if it has ended. It gets no ordinary reflection after this call.
-    pub(super) fn take_for_correction(&self, id: &str, end: &Event) -> Answer<Option<CapturedRun>> {
+    pub(super) fn take_for_correction(&self, id: &str, end: &Event) -> ApiResult<Option<CapturedRun>> {
         let found = self.journals.read(id, |session| self.to_reflect_on(id, session, Some(end)))?.transpose()?;
         if let Some(case) = &found {
             self.routing.creation_of(case.input.source.bank).map_or(Ok(()), |create| create())?;
-            self.reflections.intake.skip(case)?;
+            self.lesson_writer.intake.skip(case)?;
         }
         Ok(found)
     }
 
-    fn to_reflect_on(&self, id: &str, session: &Session, end: Option<&Event>) -> Answer<CapturedRun> {
+    fn to_reflect_on(&self, id: &str, session: &Session, end: Option<&Event>) -> ApiResult<CapturedRun> {
         let reported = end.and_then(|event| event.outcome).or(session.outcome);
         // The prompts may be about any of its projects.
         let is_private = self.journals.has_left_its_project(&session.origin)?;
@@ -272,7 +276,7 @@ impl Learner {
 
     /// Queues the conversations that left an episode unanswered, ended their turn, and have been idle for `wait`.
     /// Returns whether any conversation is open.
-    pub(super) fn reflect_on_unanswered(&self, wait: Duration) -> Answer<bool> {
+    pub(super) fn reflect_on_unanswered(&self, wait: Duration) -> ApiResult<bool> {
         let open = self.journals.open_files()?;
         let idle = Vec::from_iter(open.iter().filter(|file| file.idle >= wait).map(|file| &file.id));
         if idle.is_empty() {
@@ -281,11 +285,11 @@ impl Learner {
         let before_ms = self.ingest.now_ms().saturating_sub(wait.as_millis() as u64);
         for episode in self.episodes.unanswered(before_ms)? {
             let id = &episode.conversation;
-            let is_due = idle.contains(&id) && !self.reflections.queue.was_hastened(&episode.id);
+            let is_due = idle.contains(&id) && !self.lesson_writer.queue.was_hastened(&episode.id);
             if is_due && self.journals.with(id, |journal| Ok(journal.is_examined()))? {
                 let queued = self
                     .reflect_at(id, false)
-                    .and_then(|()| self.reflections.queue.note_hastened(episode.bank, &episode.id));
+                    .and_then(|()| self.lesson_writer.queue.note_hastened(episode.bank, &episode.id));
                 logged("queue a reflection", queued);
             }
         }

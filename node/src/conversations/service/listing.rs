@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 
 use super::{Recorder, Routing, logged};
 use crate::{
-    api::{Answer, RunSummary, TimeMs},
+    api::{ApiResult, RunSummary, TimeMs},
     banks::{engine::local_bank, shards::is_within},
     conversations::{
         event::Origin,
@@ -65,7 +65,7 @@ impl Listing {
         &self,
         projects: &[String],
         only: Option<BankId>,
-    ) -> Answer<Option<LatestConversation>> {
+    ) -> ApiResult<Option<LatestConversation>> {
         if projects.is_empty() {
             return Ok(None);
         }
@@ -85,12 +85,12 @@ impl Listing {
     }
 
     /// Lists the open hook runs, and with `all` the ended ones too. `only` restricts them to one bank.
-    pub(crate) fn runs(&self, all: bool, only: Option<BankId>) -> Answer<Vec<RunSummary>> {
+    pub(crate) fn runs(&self, all: bool, only: Option<BankId>) -> ApiResult<Vec<RunSummary>> {
         Ok(self.list(only, |_, has_ended| all || !has_ended)?.into_iter().map(|(_, run)| run).collect())
     }
 
     /// The gateway's latest conversation, unless many others have been active since.
-    pub(crate) fn latest_of_gateway(&self, only: Option<BankId>) -> Answer<Option<RunSummary>> {
+    pub(crate) fn latest_of_gateway(&self, only: Option<BankId>) -> ApiResult<Option<RunSummary>> {
         let mut files = self.journals.files()?;
         files.sort_by_key(|file| file.idle);
         files.truncate(RECENT_JOURNALS);
@@ -99,18 +99,18 @@ impl Listing {
     }
 
     /// All stored conversations, with where they took place.
-    pub(crate) fn all(&self, only: Option<BankId>) -> Answer<Vec<(Origin, RunSummary)>> {
+    pub(crate) fn all(&self, only: Option<BankId>) -> ApiResult<Vec<(Origin, RunSummary)>> {
         self.list(only, |_, _| true)
     }
 
     /// By id, whether each stored conversation has ended.
-    pub(crate) fn states(&self) -> Answer<HashMap<String, bool>> {
+    pub(crate) fn states(&self) -> ApiResult<HashMap<String, bool>> {
         logged("replay queued events", self.recorder.replay(None));
         Ok(self.journals.states()?.into_iter().collect())
     }
 
     /// The unparsed journal of a conversation that [`Self::states`] lists as ended.
-    pub(crate) fn ended_journal(&self, id: &str) -> Answer<String> {
+    pub(crate) fn ended_journal(&self, id: &str) -> ApiResult<String> {
         Ok(self.journals.read_ended(id)?)
     }
 
@@ -119,8 +119,8 @@ impl Listing {
         &self,
         mut origin: Origin,
         previous: Option<&str>,
-        work: impl FnOnce(Audience<'_>) -> Answer<T>,
-    ) -> Answer<T> {
+        work: impl FnOnce(Audience<'_>) -> ApiResult<T>,
+    ) -> ApiResult<T> {
         self.routing.route_to_team(&mut origin);
         let mut session = Session::new(origin, self.ingest.now_ms(), None);
         if let Some(id) = previous {
@@ -135,7 +135,7 @@ impl Listing {
     }
 
     /// A conversation with its recent steps. Only a well-formed id reaches the file system.
-    pub(crate) fn get(&self, id: &str, only: Option<BankId>) -> Answer<Option<(RunSummary, ShownConversation)>> {
+    pub(crate) fn get(&self, id: &str, only: Option<BankId>) -> ApiResult<Option<(RunSummary, ShownConversation)>> {
         if id.len() != ID_DIGITS || !id.bytes().all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f')) {
             return Ok(None);
         }
@@ -160,7 +160,7 @@ impl Listing {
         &self,
         only: Option<BankId>,
         is_wanted: impl Fn(&str, bool) -> bool,
-    ) -> Answer<Vec<(Origin, RunSummary)>> {
+    ) -> ApiResult<Vec<(Origin, RunSummary)>> {
         Ok(self.list_with_figures(only, is_wanted)?.into_iter().map(|(origin, run, _)| (origin, run)).collect())
     }
 
@@ -168,7 +168,7 @@ impl Listing {
         &self,
         only: Option<BankId>,
         is_wanted: impl Fn(&str, bool) -> bool,
-    ) -> Answer<Vec<(Origin, RunSummary, RunFigures)>> {
+    ) -> ApiResult<Vec<(Origin, RunSummary, RunFigures)>> {
         logged("replay queued events", self.recorder.replay(None));
         // Held throughout, so that concurrent listings do not each read all journals.
         let mut cache = self.summaries.lock();
@@ -214,7 +214,7 @@ impl Listing {
         })
     }
 
-    pub(crate) fn ended_runs(&self) -> Answer<Vec<JournalFile>> {
+    pub(crate) fn ended_runs(&self) -> ApiResult<Vec<JournalFile>> {
         Ok(self.journals.files()?.into_iter().filter(|file| file.ended).collect())
     }
 }

@@ -10,12 +10,12 @@ use folklore_store::storage::bank::BankInfo;
 
 use super::{Routing, is_awaited, logged, notice, read_lesson};
 use crate::{
-    api::{Answer, short_id},
+    api::{ApiResult, short_id},
     conversations::{
         event::{Event, Kind, Origin},
         journal::Journal,
         outages::Outages,
-        session::{Entry, Session},
+        session::{JournalEntry, Session},
     },
     learning::{ingest::Ingest, teaching::Teacher},
     privacy::personal,
@@ -43,7 +43,7 @@ impl Notices {
         event: &Event,
         only: Option<&BankInfo>,
         mut learned: Vec<LessonId>,
-    ) -> Answer<Vec<String>> {
+    ) -> ApiResult<Vec<String>> {
         if !is_awaited(journal, event) {
             return self.teacher.announce_later(&learned).map(|()| Vec::new());
         }
@@ -69,11 +69,11 @@ impl Notices {
         if !learned.is_empty() {
             notices.extend(learned.iter().filter_map(|id| self.learned_notice(id, only)));
             notices.extend(self.sharing_notice(&event.origin));
-            entries.push(Entry::Announced { event: event.id.clone(), lessons: learned });
+            entries.push(JournalEntry::Announced { event: event.id.clone(), lessons: learned });
         }
         if let Some(outage) = outage {
             notices.push(outage);
-            entries.push(Entry::OutageReported);
+            entries.push(JournalEntry::OutageReported);
         }
         notices.extend(logged("search for shared rules", self.shared_rules_notice(event)));
         journal.append(entries)?;
@@ -116,7 +116,7 @@ impl Notices {
     }
 
     /// The notice about shared rules, if it is due with the reply to `event`. The banks are searched once after each start.
-    fn shared_rules_notice(&self, event: &Event) -> Answer<Option<String>> {
+    fn shared_rules_notice(&self, event: &Event) -> ApiResult<Option<String>> {
         let is_user = !event.origin.unattended && !event.origin.confined && event.subagent.is_none();
         if !is_user || !matches!(event.kind, Kind::Prompt { .. }) {
             return Ok(None);

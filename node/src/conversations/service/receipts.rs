@@ -9,7 +9,7 @@ use folklore_store::{
 
 use super::{Counters, Recorder, Routing, logged, read_lesson, record::append};
 use crate::{
-    api::{Answer, ApiError},
+    api::{ApiError, ApiResult},
     conversations::{
         event::{Event, Kind, Origin, Reply},
         journal::Journals,
@@ -17,9 +17,9 @@ use crate::{
             MAX_CALL_BYTES, MAX_CALLS, MAX_KEYS, ModelReply, Quotation, Receipt, ReceiptLog, ReceiptSearch,
             ReportedTurn,
         },
-        session::{Entry, parts::Overtaken},
+        session::{JournalEntry, parts::Overtaken},
     },
-    learning::{ingest::Ingest, writer::Reflections},
+    learning::{ingest::Ingest, writer::LessonWriter},
     privacy::{run_policy::RunKind, sanitize::GATEWAY_AGENT},
 };
 
@@ -30,7 +30,7 @@ const MAX_PAUSE_MS: u64 = 30 * 60 * 1_000;
 pub(crate) struct Receipts {
     pub(super) log: ReceiptLog,
     pub(super) ingest: Ingest,
-    pub(super) reflections: Reflections,
+    pub(super) lesson_writer: LessonWriter,
     pub(super) journals: Arc<Journals>,
     pub(super) routing: Arc<Routing>,
     pub(super) recorder: Arc<Recorder>,
@@ -39,7 +39,7 @@ pub(crate) struct Receipts {
 
 impl Receipts {
     /// `scope` is an event of the caller, confined as its token demands.
-    pub(crate) fn save_receipt(&self, scope: &Event, keys: &[u64], mut receipt: Receipt) -> Answer<()> {
+    pub(crate) fn save_receipt(&self, scope: &Event, keys: &[u64], mut receipt: Receipt) -> ApiResult<()> {
         let sent = receipt.sent_bytes.take().map(|bytes| (event_of(scope, &receipt).origin, bytes));
         if let Some(reply) = receipt.reply.take() {
             logged("record a model's reply", self.record_reply(scope, &receipt, reply));
@@ -73,14 +73,14 @@ impl Receipts {
         Ok(())
     }
 
-    pub(crate) fn find_receipt(&self, scope: &Event, keys: &[u64]) -> Answer<ReceiptSearch> {
+    pub(crate) fn find_receipt(&self, scope: &Event, keys: &[u64]) -> ApiResult<ReceiptSearch> {
         let found = self.log.find(&self.scoped(scope, keys)?)?;
-        Ok(ReceiptSearch { found, has_author: Some(self.reflections.plan().is_some()) })
+        Ok(ReceiptSearch { found, has_author: Some(self.lesson_writer.plan().is_some()) })
     }
 
     /// Finds the open run of the first key, or else begins one with `first`. Atomic, because the conversations of one
     /// run may reach several gateways at once.
-    pub(crate) fn join_run(&self, scope: &Event, keys: &[u64], first: Receipt) -> Answer<ReceiptSearch> {
+    pub(crate) fn join_run(&self, scope: &Event, keys: &[u64], first: Receipt) -> ApiResult<ReceiptSearch> {
         let _joining = self.log.joining.lock();
         let search = self.find_receipt(scope, keys.get(..1).unwrap_or_default())?;
         if let Some(found) = &search.found
@@ -93,12 +93,12 @@ impl Receipts {
     }
 
     /// The model's latest reply in a named run, unless a step has followed it.
-    pub(crate) fn last_answer(&self, origin: &Origin) -> Answer<Option<String>> {
+    pub(crate) fn last_answer(&self, origin: &Origin) -> ApiResult<Option<String>> {
         let id = self.as_recorded(Event::new(String::new(), origin.clone(), Kind::TurnEnd)).origin.run_id();
         self.journals.with(&id, |journal| Ok(journal.session().answer.clone()))
     }
 
-    fn is_open(&self, scope: &Event, receipt: &Receipt) -> Answer<bool> {
+    fn is_open(&self, scope: &Event, receipt: &Receipt) -> ApiResult<bool> {
         if receipt.is_closed {
             return Ok(false);
         }
@@ -111,13 +111,13 @@ impl Receipts {
     }
 
     /// No later request may repeat the reply, and its run may be graded where no gateway hears of it.
-    fn record_reply(&self, scope: &Event, receipt: &Receipt, reply: ModelReply) -> Answer<()> {
+    fn record_reply(&self, scope: &Event, receipt: &Receipt, reply: ModelReply) -> ApiResult<()> {
         let mut event = event_of(scope, receipt);
         match &reply {
             // Only reflection and examples need the words of a run that has no name to be graded by.
             _ if receipt.run == 0
                 && !receipt.is_closed
-                && self.reflections.plan().is_none()
+                && self.lesson_writer.plan().is_none()
                 && !self.routing.keeps_examples(&event.origin) => {}
             ModelReply::Message { text } => event.said.push(text.clone()),
             ModelReply::Calls { text, notes } => event.said.extend([notes.clone(), text.clone()]),
@@ -144,24 +144,25 @@ impl Receipts {
                 let audience = self.routing.audience(journal.session());
                 self.ingest.library().note_message(&audience, &text);
             }
-            let mut entries = Vec::from_iter(event.said.pop().map(|text| Entry::Said { text }));
+            let mut entries = Vec::from_iter(event.said.pop().map(|text| JournalEntry::Said { text }));
             if overtaken != Some(Overtaken::ByOtherAnswer) {
-                entries.push(Entry::Answer { text, is_call });
+                entries.push(JournalEntry::Answer { text, is_call });
             } else if !is_call && !journal.session().has_just_said(&text) {
-                entries.push(Entry::Said { text });
+                entries.push(JournalEntry::Said { text });
             }
             append(journal, &event, entries)
         })
     }
 
     /// A stream may report its tokens after the reply that has ended the run, which stays ended.
-    fn record_turns(&self, scope: &Event, receipt: &Receipt, turns: &[ReportedTurn]) -> Answer<()> {
+    fn record_turns(&self, scope: &Event, receipt: &Receipt, turns: &[ReportedTurn]) -> ApiResult<()> {
         let id = self.as_recorded(event_of(scope, receipt)).origin.run_id();
         let has_ended = self.journals.with(&id, |journal| {
             if !journal.exists() {
                 return Ok(false);
             }
-            let entries = turns.iter().take(MAX_CALLS).map(|&ReportedTurn { id, turn }| Entry::Turn { id, turn });
+            let entries =
+                turns.iter().take(MAX_CALLS).map(|&ReportedTurn { id, turn }| JournalEntry::Turn { id, turn });
             journal.append_without_reopening(entries.collect())?;
             if journal.is_ended() {
                 self.counters.index_ended(&id, journal.session());
@@ -179,7 +180,7 @@ impl Receipts {
     }
 
     /// Removes forgotten lessons from the texts that gateways can add again, and applies retention.
-    pub(crate) fn sweep_receipts(&self) -> Answer<()> {
+    pub(crate) fn sweep_receipts(&self) -> ApiResult<()> {
         // An erasure leaves no tombstone in a cache, and a node hears of none for a lesson that it has evicted.
         let is_gone = |Quotation { lesson, was_cached }: &Quotation| {
             self.ingest.store().is_forgotten(lesson)
@@ -189,24 +190,24 @@ impl Receipts {
     }
 
     /// Erases the receipts of `sessions`, each with its branch, and the texts that only they were given.
-    pub(crate) fn erase_sessions(&self, sessions: &[(&str, Option<&str>)], tasks: &[&str]) -> Answer<()> {
+    pub(crate) fn erase_sessions(&self, sessions: &[(&str, Option<&str>)], tasks: &[&str]) -> ApiResult<()> {
         Ok(self.log.erase_sessions(sessions, tasks)?)
     }
 
     /// Erases the texts that match, and the receipts whose session or calls do.
-    pub(crate) fn erase_matching(&self, matches: impl Fn(&str) -> bool) -> Answer<()> {
+    pub(crate) fn erase_matching(&self, matches: impl Fn(&str) -> bool) -> ApiResult<()> {
         Ok(self.log.erase_matching(matches)?)
     }
 
     /// Stores the text of a reply to a gateway, and gives the reply its id. `entries` are those of the reply.
-    pub(super) fn keep_context(&self, event: &Event, reply: &mut Reply, entries: &[Entry]) {
+    pub(super) fn keep_context(&self, event: &Event, reply: &mut Reply, entries: &[JournalEntry]) {
         if event.origin.kind() != RunKind::Gateway {
             return;
         }
         let Some(text) = &reply.context else { return };
-        let offered = |entry: &Entry| match entry {
-            Entry::Offer { offer, .. } if offer.was_injected() && offer.event == event.id => vec![offer.lesson],
-            Entry::Examples { given } => given.ids.clone(),
+        let offered = |entry: &JournalEntry| match entry {
+            JournalEntry::Offer { offer, .. } if offer.was_injected() && offer.event == event.id => vec![offer.lesson],
+            JournalEntry::Examples { given } => given.ids.clone(),
             _ => Vec::new(),
         };
         let quotation = |lesson| {
@@ -224,7 +225,7 @@ impl Receipts {
     }
 
     /// Makes keys differ between banks, so that a token for one bank reaches no other bank's texts.
-    fn scoped(&self, scope: &Event, keys: &[u64]) -> Answer<Vec<u64>> {
+    fn scoped(&self, scope: &Event, keys: &[u64]) -> ApiResult<Vec<u64>> {
         if keys.len() > MAX_KEYS {
             return Err(ApiError::bad_request(format!("a call may have at most {MAX_KEYS} keys")));
         }

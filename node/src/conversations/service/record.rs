@@ -13,20 +13,20 @@ use super::{
     logged, read_lesson, tool_call,
 };
 use crate::{
-    api::{Answer, Reason},
+    api::{ApiResult, Reason},
     config::settings::HookSettings,
     conversations::{
         event::{Event, Kind, Origin},
         journal::{Journal, Journals},
         losses::Losses,
-        session::{Entry, Offer, PROMPT_ACTION, Session},
+        session::{JournalEntry, Offer, PROMPT_ACTION, Session},
         spool::{Spool, Spooled},
     },
     learning::{
-        episodes::{Deferred, Episodes, MAX_REQUESTS, Scene, Watch, trial::ToolCall},
+        episodes::{Deferred, Episodes, MAX_REQUESTS, StepContext, Watch, trial::ToolCall},
         ingest::Ingest,
         teaching::Teacher,
-        writer::Reflections,
+        writer::LessonWriter,
     },
     recall::{
         Audience,
@@ -41,7 +41,7 @@ pub(crate) struct Recorder {
     pub(super) ingest: Ingest,
     pub(super) episodes: Episodes,
     pub(super) teacher: Teacher,
-    pub(super) reflections: Reflections,
+    pub(super) lesson_writer: LessonWriter,
     pub(super) journals: Arc<Journals>,
     pub(super) settings: Arc<HookSettings>,
     pub(super) routing: Arc<Routing>,
@@ -51,7 +51,12 @@ pub(crate) struct Recorder {
 
 impl Recorder {
     /// Writes an event to its journal, without a wait for the disk. Idempotent.
-    pub(super) fn record(&self, journal: &mut Journal, event: &Event, call: Option<&ToolCall<'_>>) -> Answer<FollowUp> {
+    pub(super) fn record(
+        &self,
+        journal: &mut Journal,
+        event: &Event,
+        call: Option<&ToolCall<'_>>,
+    ) -> ApiResult<FollowUp> {
         let mut follow_up = FollowUp::of(event.origin.run_id());
         if !matches!(event.kind, Kind::SessionStart | Kind::TurnEnd | Kind::SessionEnd) {
             self.begin(journal, &event.origin, &follow_up.writes)?;
@@ -64,7 +69,7 @@ impl Recorder {
             let known = &journal.session().work;
             let tags = [tag].into_iter().chain(&event.earlier_work).filter(|tag| !known.contains(tag));
             let room = MAX_WORK_TAGS.saturating_sub(known.len());
-            let entries = tags.take(room).map(|tag| Entry::Work { tag: tag.clone() }).collect();
+            let entries = tags.take(room).map(|tag| JournalEntry::Work { tag: tag.clone() }).collect();
             append(journal, event, entries)?;
         }
         if let Some(outcome) = event.outcome
@@ -72,7 +77,7 @@ impl Recorder {
             && journal.exists()
             && journal.session().outcome != Some(outcome)
         {
-            append(journal, event, vec![Entry::Outcome { outcome }])?;
+            append(journal, event, vec![JournalEntry::Outcome { outcome }])?;
         }
         match &event.kind {
             Kind::TurnEnd => follow_up.learning = Some(Learning::Turn),
@@ -82,7 +87,7 @@ impl Recorder {
             }
             _ if journal.session().has_recorded(&event.id) => {}
             Kind::SessionStart | Kind::SubagentStart { .. } => {}
-            Kind::Compacted => append(journal, event, vec![Entry::Compacted])?,
+            Kind::Compacted => append(journal, event, vec![JournalEntry::Compacted])?,
             Kind::Prompt { text } => {
                 let observation =
                     event.attachments.map_or_else(|| text.clone(), |hash| Hidden::with_attachments(text, hash));
@@ -105,7 +110,7 @@ impl Recorder {
         step: Step,
         call: Option<&ToolCall<'_>>,
         writes: &Deferred,
-    ) -> Answer<Option<Learning>> {
+    ) -> ApiResult<Option<Learning>> {
         let subagent = event.subagent.as_deref();
         let (session, watch) = journal.watch(subagent);
         let progress = match call {
@@ -119,16 +124,16 @@ impl Recorder {
         if event.inherited {
             let mut entries = self.entries(session, event, step, None, writes);
             // A branch inherits the briefing of the conversation that it was made from.
-            entries.push(Entry::Briefed { event: event.id.clone(), loaded: Vec::new() });
+            entries.push(JournalEntry::Briefed { event: event.id.clone(), loaded: Vec::new() });
             return append(journal, event, entries).map(|()| None);
         }
         let mut entries = self.entries(session, event, step, call, writes);
         if session.counts.is_some() && self.episodes.is_repeat(&session.projects(), &event.origin.run_id(), &progress) {
-            entries.push(Entry::RepeatedError);
+            entries.push(JournalEntry::RepeatedError);
         }
         let causes = call.map(|call| counted_causes(&call.analysis)).unwrap_or_default();
         if !causes.is_empty() {
-            entries.push(Entry::Failed { causes });
+            entries.push(JournalEntry::Failed { causes });
         }
         append(journal, event, entries)?;
         if let Some(call) = call {
@@ -140,7 +145,7 @@ impl Recorder {
         append(journal, event, entries)?;
 
         let session = journal.session();
-        Ok(if session.steps > 0 && session.steps.is_multiple_of(PART_STEPS) && self.reflections.plan().is_some() {
+        Ok(if session.steps > 0 && session.steps.is_multiple_of(PART_STEPS) && self.lesson_writer.plan().is_some() {
             Some(Learning::Part)
         } else if learns_now {
             Some(Learning::Fix { step: session.steps })
@@ -160,7 +165,7 @@ impl Recorder {
         watch: &Watch,
         progress: &Progress,
         writes: &Deferred,
-    ) -> Vec<Entry> {
+    ) -> Vec<JournalEntry> {
         let subagent = event.subagent.as_deref();
         let conversation = event.origin.run_id();
         let bar = bar_to_asking(self.settings.ask, session);
@@ -169,10 +174,10 @@ impl Recorder {
         let mut entries = Vec::new();
         let mut unasked = |error: &str, reason| {
             let reason = if reason == Reason::OtherRequest { bar.unwrap_or(reason) } else { reason };
-            entries.push(Entry::Unasked { error: error.to_owned(), reason });
+            entries.push(JournalEntry::Unasked { error: error.to_owned(), reason });
         };
         let request = self.routing.target_bank(&session.origin).and_then(|bank| {
-            let scene = Scene {
+            let step_context = StepContext {
                 conversation: &conversation,
                 agent: &session.origin.agent,
                 bank,
@@ -182,7 +187,7 @@ impl Recorder {
                 deferred: Some(writes),
                 verdicts: session.context(subagent).verdicts(),
             };
-            let request = self.episodes.stepped(&scene, watch, progress, &mut unasked)?;
+            let request = self.episodes.stepped(&step_context, watch, progress, &mut unasked)?;
             match self.routing.creation_of(bank) {
                 // The agent may answer at once.
                 Some(create) if request.is_some() => create()?,
@@ -192,7 +197,7 @@ impl Recorder {
             Ok(request)
         });
         if let Some(request) = logged("record an episode", request) {
-            entries.push(Entry::Request { note: request.note });
+            entries.push(JournalEntry::Request { note: request.note });
         }
         entries
     }
@@ -205,14 +210,14 @@ impl Recorder {
         step: Step,
         call: Option<&ToolCall<'_>>,
         writes: &Deferred,
-    ) -> Vec<Entry> {
+    ) -> Vec<JournalEntry> {
         let id = event.id.clone();
         let at_ms = self.ingest.now_ms();
         let n = session.steps.saturating_add(1);
         let Step { action, observation, .. } = step;
         let is_parallel = event.parallel;
         if let Some(call) = call {
-            let mut entries = vec![Entry::Step { event: id, at_ms, n, action, observation, is_parallel }];
+            let mut entries = vec![JournalEntry::Step { event: id, at_ms, n, action, observation, is_parallel }];
             entries.extend(self.rate(session, event, n, call, writes));
             return entries;
         }
@@ -222,18 +227,18 @@ impl Recorder {
         let turn = [folklore_fixes::step::Step::new("", &action, &observation)];
         let rules = if is_task { corrections(&observation, &[]) } else { corrections("", &turn) };
         let mut entries = vec![if is_task {
-            Entry::Task { event: id, at_ms, text: observation }
+            JournalEntry::Task { event: id, at_ms, text: observation }
         } else {
-            Entry::Step { event: id, at_ms, n, action, observation, is_parallel }
+            JournalEntry::Step { event: id, at_ms, n, action, observation, is_parallel }
         }];
         if is_main && !session.origin.unattended && !rules.is_empty() {
-            entries.push(Entry::Rules { rules });
+            entries.push(JournalEntry::Rules { rules });
         }
         entries
     }
 
     /// Creates the journal of a new conversation, which fixes its group.
-    fn begin(&self, journal: &mut Journal, origin: &Origin, writes: &Deferred) -> Answer<()> {
+    fn begin(&self, journal: &mut Journal, origin: &Origin, writes: &Deferred) -> ApiResult<()> {
         if !journal.exists() {
             let control = self.ingest.usage().control();
             let node = self.ingest.author().to_string();
@@ -247,7 +252,14 @@ impl Recorder {
     }
 
     /// Advances the trials of an agent's lessons, and adds their verdicts to `writes`.
-    fn rate(&self, session: &Session, event: &Event, n: u32, call: &ToolCall<'_>, writes: &Deferred) -> Vec<Entry> {
+    fn rate(
+        &self,
+        session: &Session,
+        event: &Event,
+        n: u32,
+        call: &ToolCall<'_>,
+        writes: &Deferred,
+    ) -> Vec<JournalEntry> {
         let context = session.context(event.subagent.as_deref());
         let projects = session.projects();
         let advance = |(identity, offer): (&String, &Offer)| {
@@ -264,14 +276,14 @@ impl Recorder {
                 let teacher = self.teacher.clone();
                 writes.push(move |_| teacher.rate(&bank, lesson, verdict));
             }
-            Some(Entry::Offer { identity: identity.clone(), offer })
+            Some(JournalEntry::Offer { identity: identity.clone(), offer })
         };
         context.offers.iter().filter_map(advance).collect()
     }
 
     /// Records the assistant's words and the instruction files that came with an event, unless they are known.
-    pub(super) fn record_context(&self, journal: &mut Journal, event: &Event) -> Answer<()> {
-        let reflects = self.reflections.plan().is_some();
+    pub(super) fn record_context(&self, journal: &mut Journal, event: &Event) -> ApiResult<()> {
+        let reflects = self.lesson_writer.plan().is_some();
         let is_needed = reflects || (!event.said.is_empty() && self.routing.keeps_examples(&event.origin));
         if !journal.exists() || journal.session().has_recorded(&event.id) || !is_needed {
             return Ok(());
@@ -279,29 +291,29 @@ impl Recorder {
         let session = journal.session();
         let mut entries = Vec::new();
         if reflects && !event.instructions.is_empty() && event.instructions != session.instructions {
-            entries.push(Entry::Instructions { text: event.instructions.clone() });
+            entries.push(JournalEntry::Instructions { text: event.instructions.clone() });
         }
         // A client reports its last message at a stop, and its transcript may have that only later.
         for (at, text) in event.said.iter().enumerate() {
             if !session.has_just_said(text) && !event.said[..at].contains(text) {
-                entries.push(Entry::Said { text: text.clone() });
+                entries.push(JournalEntry::Said { text: text.clone() });
             }
         }
         Ok(journal.append(entries)?)
     }
 
     /// Records the spooled events: all of them, or those of the conversation that `next` continues.
-    pub(super) fn replay(&self, next: Option<&Event>) -> Answer<()> {
+    pub(super) fn replay(&self, next: Option<&Event>) -> ApiResult<()> {
         self.replay_events(next, next.is_some_and(|event| event.urgent))
     }
 
     /// Records all spooled events, and waits for neither their syncs nor the learning from them.
-    pub(crate) fn replay_unsynced(&self) -> Answer<()> {
+    pub(crate) fn replay_unsynced(&self) -> ApiResult<()> {
         self.replay_events(None, true)
     }
 
     /// If `is_urgent`, the syncs and the learning are left to the background task, where the events share their syncs.
-    fn replay_events(&self, next: Option<&Event>, is_urgent: bool) -> Answer<()> {
+    fn replay_events(&self, next: Option<&Event>, is_urgent: bool) -> ApiResult<()> {
         let only = next.map(|event| event.origin.run_id());
         self.spool.for_each(next.map(|event| &event.origin), |mut spooled, path| {
             self.routing.route_to_team(&mut spooled.event.origin);
@@ -338,7 +350,7 @@ impl Recorder {
         &self,
         journal: &mut Journal,
         Spooled { event, reply_lost }: &Spooled,
-    ) -> Answer<FollowUp> {
+    ) -> ApiResult<FollowUp> {
         let follow_up = self.record(journal, event, tool_call(event).as_ref())?;
         if *reply_lost && !event.unawaited && journal.exists() && event.kind != Kind::SessionEnd {
             self.take_back_reply(journal, event)?;
@@ -347,7 +359,7 @@ impl Recorder {
     }
 
     /// Notes that the agent has not seen the reply to `event`, so that a later reply carries what this one had.
-    pub(super) fn take_back_reply(&self, journal: &mut Journal, event: &Event) -> Answer<()> {
+    pub(super) fn take_back_reply(&self, journal: &mut Journal, event: &Event) -> ApiResult<()> {
         let subagent = event.subagent.as_deref();
         let context = journal.session().context(subagent);
         let asks_for_briefing =
@@ -356,7 +368,7 @@ impl Recorder {
         let is_first_miss = was_briefing && !context.missed_briefing && !journal.session().is_reply_lost(&event.id);
         self.teacher.announce_later(journal.session().announced_by(&event.id))?;
         self.unannounce_held(journal.session(), event)?;
-        append(journal, event, vec![Entry::ReplyLost { event: event.id.clone() }])?;
+        append(journal, event, vec![JournalEntry::ReplyLost { event: event.id.clone() }])?;
         if is_first_miss {
             self.losses.add_missed_briefing();
         }
@@ -364,7 +376,7 @@ impl Recorder {
     }
 
     /// Lets the held lessons of a reply that was lost or replaced be announced again.
-    pub(super) fn unannounce_held(&self, session: &Session, event: &Event) -> Answer<()> {
+    pub(super) fn unannounce_held(&self, session: &Session, event: &Event) -> ApiResult<()> {
         let offers = session.context(event.subagent.as_deref()).offers.values();
         for offer in offers.filter(|offer| offer.event == event.id && offer.trial.is_none()) {
             self.teacher.approvals().announced().remove_unsynced(&offer.lesson)?;
@@ -387,7 +399,7 @@ fn bar_to_asking(is_asking_on: bool, session: &Session) -> Option<Reason> {
 }
 
 /// Appends entries that belong to the agent or subagent of `event`.
-pub(super) fn append(journal: &mut Journal, event: &Event, entries: Vec<Entry>) -> Answer<()> {
+pub(super) fn append(journal: &mut Journal, event: &Event, entries: Vec<JournalEntry>) -> ApiResult<()> {
     Ok(journal.append(entries.into_iter().map(|entry| entry.of(event.subagent.as_deref())).collect())?)
 }
 
@@ -406,7 +418,7 @@ mod tests {
             let mut session = Session::new(Origin { unattended, ..Origin::default() }, 0, None);
             // The requests of all subagents count towards one limit.
             for subagent in 0..requests {
-                session.apply(Entry::Request { note: String::new() }.of(Some(&subagent.to_string())));
+                session.apply(JournalEntry::Request { note: String::new() }.of(Some(&subagent.to_string())));
             }
             assert_eq!(bar_to_asking(is_asking_on, &session), expected);
         }

@@ -6,7 +6,7 @@ use folklore_protocol::BankId;
 use folklore_store::storage::bank::BankInfo;
 
 use crate::{
-    api::{Answer, ApiError, OtherBanks},
+    api::{ApiError, ApiResult, OtherBanks},
     banks::engine::local_bank,
     conversations::{
         event::{Event, Kind, Origin},
@@ -24,7 +24,7 @@ use crate::{
 const BANK_PREFIX_CHARS: usize = 16;
 
 /// Finds a bank by name or id.
-pub(super) type BankResolver = dyn Fn(&str) -> Answer<BankInfo> + Send + Sync;
+pub(super) type BankResolver = dyn Fn(&str) -> ApiResult<BankInfo> + Send + Sync;
 
 pub(crate) struct Routing {
     pub(super) resolve_bank: Arc<BankResolver>,
@@ -77,7 +77,7 @@ impl Routing {
         origin.kind().is_fleet(|| self.mailboxes.use_for_advice(&self.bank_of(origin)))
     }
 
-    pub(super) fn chosen_bank(&self, origin: &Origin) -> Answer<Option<BankInfo>> {
+    pub(super) fn chosen_bank(&self, origin: &Origin) -> ApiResult<Option<BankInfo>> {
         // The first project's bank may have members who have no access to the other project.
         if origin.is_mixed() && !origin.confined {
             return Ok(None);
@@ -140,7 +140,7 @@ impl Routing {
     }
 
     /// The bank that gets a conversation's lessons.
-    pub(super) fn target_bank(&self, origin: &Origin) -> Answer<BankId> {
+    pub(super) fn target_bank(&self, origin: &Origin) -> ApiResult<BankId> {
         let may_write = |bank: &BankInfo| self.ingest.check_may_write(&bank.id).is_ok();
         let chosen = self.chosen_bank(origin).ok().flatten().filter(may_write);
         if chosen.is_none() && origin.confined {
@@ -150,7 +150,7 @@ impl Routing {
     }
 
     /// The write that creates `bank`, if that is the local bank and has not been used yet.
-    pub(super) fn creation_of(&self, bank: BankId) -> Option<impl FnOnce() -> Answer<()> + use<>> {
+    pub(super) fn creation_of(&self, bank: BankId) -> Option<impl FnOnce() -> ApiResult<()> + use<>> {
         let resolve = self.resolve_bank.clone();
         let is_new = bank == self.unused_local_bank && self.ingest.catalogue().roster(&bank).is_none();
         is_new.then_some(move || resolve(local_bank::NAME).map(drop))

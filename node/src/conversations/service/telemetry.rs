@@ -21,14 +21,14 @@ use tokio_util::sync::CancellationToken;
 use super::{Backlog, Recorder, Routing, blocking, logged, receipts::redacted_action, tool_call};
 use crate::{
     activity::Pacer,
-    api::{Answer, ApiError, TimeMs},
+    api::{ApiError, ApiResult, TimeMs},
     banks::grade_questions::NameHash,
     conversations::{
         aliases::{Alias, RunAliases},
         event::{Event, Kind, Origin, digest},
         files,
         journal::Journals,
-        session::{Entry, Session},
+        session::{JournalEntry, Session},
         traces::{StoreError, WaitingTrace, WaitingTraces},
     },
     learning::{episodes::Episodes, ingest::Ingest},
@@ -69,7 +69,7 @@ impl Telemetry {
     /// Durably stores the traces of a request, and counts in `export` the records that are refused.
     ///
     /// Every error is one on which exporters retry. What was stored before it is recognised then.
-    pub(crate) fn receive_traces(&self, origin: &Origin, export: &mut Export) -> Answer<()> {
+    pub(crate) fn receive_traces(&self, origin: &Origin, export: &mut Export) -> ApiResult<()> {
         let unavailable = |error: StoreError| ApiError::unavailable(error.to_string());
         let mut written = None;
         for (id, (trace, records)) in std::mem::take(&mut export.traces) {
@@ -87,14 +87,14 @@ impl Telemetry {
     }
 
     /// Deletes the traces that would bring these erased sessions back. A grade may record a trace while it still waits.
-    pub(crate) fn erase_sessions(&self, sessions: &[&str]) -> Answer<()> {
+    pub(crate) fn erase_sessions(&self, sessions: &[&str]) -> ApiResult<()> {
         if !sessions.iter().any(|session| session.starts_with(SESSION_PREFIX)) {
             return Ok(());
         }
         Ok(self.traces.erase(|waiting| sessions.contains(&session_of(waiting).as_str()))?)
     }
 
-    pub(crate) fn erase_matching(&self, matches: impl Fn(&Trace) -> bool) -> Answer<()> {
+    pub(crate) fn erase_matching(&self, matches: impl Fn(&Trace) -> bool) -> ApiResult<()> {
         Ok(self.traces.erase(|waiting| matches(&waiting.trace))?)
     }
 
@@ -113,7 +113,7 @@ impl Telemetry {
         }
     }
 
-    fn record_trace(&self, waiting: WaitingTrace) -> Answer<()> {
+    fn record_trace(&self, waiting: WaitingTrace) -> ApiResult<()> {
         if !waiting.trace.has_content() {
             self.warn_of_missing_content();
             return Ok(());
@@ -130,7 +130,7 @@ impl Telemetry {
     }
 
     /// Records what the trace's conversation lacks, and returns its origin. A grade passes `may_end` as false.
-    pub(super) fn record_spans(&self, waiting: WaitingTrace, may_end: bool) -> Answer<Origin> {
+    pub(super) fn record_spans(&self, waiting: WaitingTrace, may_end: bool) -> ApiResult<Origin> {
         let names = waiting.names();
         let session = session_of(&waiting);
         let WaitingTrace { mut origin, trace, .. } = waiting;
@@ -184,14 +184,15 @@ impl Telemetry {
             }
         }
         if let Some(text) = open_call {
-            self.journals
-                .with(&conversation, |journal| Ok(journal.append(vec![Entry::Answer { text, is_call: true }])?))?;
+            self.journals.with(&conversation, |journal| {
+                Ok(journal.append(vec![JournalEntry::Answer { text, is_call: true }])?)
+            })?;
         }
         Ok(origin)
     }
 
     /// Adds the model calls that a conversation lacks, if it exists. One that has ended stays so.
-    fn record_calls(&self, conversation: &str, calls: &[ModelCall]) -> Answer<()> {
+    fn record_calls(&self, conversation: &str, calls: &[ModelCall]) -> ApiResult<()> {
         self.journals.with(conversation, |journal| {
             let now = TimeMs(self.ingest.now_ms());
             let mut entries = Vec::new();
@@ -199,7 +200,7 @@ impl Telemetry {
                 let id = call.id.unwrap_or_default();
                 let turn = reported_turn(call, now);
                 if journal.exists() && journal.session().meter.lacks(id, &turn, call.is_total) {
-                    entries.push(Entry::TracedTurn { id, turn });
+                    entries.push(JournalEntry::TracedTurn { id, turn });
                 }
             }
             let changes_ended_run = journal.is_ended() && !entries.is_empty();
@@ -213,14 +214,14 @@ impl Telemetry {
     }
 
     /// A grade may come later, and its correction is read with the answer.
-    fn record_answer(&self, conversation: &str, end: &Event) -> Answer<()> {
+    fn record_answer(&self, conversation: &str, end: &Event) -> ApiResult<()> {
         self.journals.with(conversation, |journal| {
             self.recorder.record_context(journal, end)?;
             if let Some(text) = end.said.last()
                 && journal.exists()
                 && journal.session().answer.as_ref() != Some(text)
             {
-                journal.append(vec![Entry::Answer { text: text.clone(), is_call: false }])?;
+                journal.append(vec![JournalEntry::Answer { text: text.clone(), is_call: false }])?;
             }
             Ok(())
         })
@@ -386,11 +387,18 @@ mod tests {
         for Event { id, kind, .. } in new_events(&Origin::default(), session, run, has_conversation_key) {
             assert!(!session.has_recorded(&id), "{id}");
             match kind {
-                Kind::Prompt { text } => session.apply(Entry::Task { event: id, at_ms: 0, text }),
+                Kind::Prompt { text } => session.apply(JournalEntry::Task { event: id, at_ms: 0, text }),
                 Kind::Tool { action, observation } => {
                     results.push(observation.clone());
                     let n = session.steps + 1;
-                    session.apply(Entry::Step { event: id, at_ms: 0, n, action, observation, is_parallel: false });
+                    session.apply(JournalEntry::Step {
+                        event: id,
+                        at_ms: 0,
+                        n,
+                        action,
+                        observation,
+                        is_parallel: false,
+                    });
                 }
                 _ => {}
             }

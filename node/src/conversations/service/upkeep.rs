@@ -8,7 +8,7 @@ use std::{
 use tokio_util::sync::CancellationToken;
 
 use super::{Conversations, blocking, logged};
-use crate::{activity::Pacer, api::Answer, conversations::outages, timing};
+use crate::{activity::Pacer, api::ApiResult, conversations::outages, timing};
 
 const REPLAY_INTERVAL: Duration = Duration::from_secs(1);
 /// A hook that spools has usually reached the daemon first, which is activity. This finds the events of the others,
@@ -45,7 +45,7 @@ impl Conversations {
     pub(super) async fn poll(self: Arc<Self>, stop: &CancellationToken) {
         let mut pacer = Pacer::new(REPLAY_INTERVAL);
         let now = Instant::now();
-        let episodes = self.reflections.episode_wait().map(|_| now);
+        let episodes = self.lesson_writer.episode_wait().map(|_| now);
         let mut due = Deadlines { outages: now, episodes, may_have_open: true, sweep: now, swept_revision: None };
         while !stop.is_cancelled() {
             let is_awake = pacer.is_awake();
@@ -60,7 +60,7 @@ impl Conversations {
                 replayed
             });
             if replayed.is_ok() {
-                let max_sleep = due.max_sleep().min(self.reflections.intake.next_release().unwrap_or(Duration::MAX));
+                let max_sleep = due.max_sleep().min(self.lesson_writer.intake.next_release().unwrap_or(Duration::MAX));
                 stop.run_until_cancelled(pacer.next_round(max_sleep)).await;
             } else {
                 logged("replay queued events", replayed);
@@ -75,7 +75,7 @@ impl Conversations {
             logged("check the banks' health", self.notices.outages.poll());
             due.outages = Instant::now() + outages::POLL_INTERVAL;
         }
-        if let Some(wait) = self.reflections.episode_wait()
+        if let Some(wait) = self.lesson_writer.episode_wait()
             && due.episodes.is_some_and(|time| Instant::now() >= time)
         {
             let has_open = self.learner.reflect_on_unanswered(wait);
@@ -87,7 +87,7 @@ impl Conversations {
         if self.gateways.expire() {
             self.gateways.save();
         }
-        logged("queue the held runs", self.reflections.intake.release_due());
+        logged("queue the held runs", self.lesson_writer.intake.release_due());
         let revision = self.ingest.catalogue().revision();
         if due.swept_revision.replace(revision) != Some(revision) {
             logged("erase lessons from receipts", self.receipts.sweep_receipts());
@@ -112,17 +112,17 @@ impl Conversations {
             self.clone().poll(&stop),
             self.telemetry.clone().record_traces(&stop)
         );
-        logged("save the counts of the sample", blocking(&self, |it| it.reflections.save_sample()).await);
+        logged("save the counts of the sample", blocking(&self, |it| it.lesson_writer.save_sample()).await);
         logged("save the error history", blocking(&self, |service| service.teacher.save()).await);
     }
 
-    fn sweep(&self, stop: &CancellationToken) -> Answer<()> {
+    fn sweep(&self, stop: &CancellationToken) -> ApiResult<()> {
         for (id, expiry) in self.settings.expired(self.journals.files()?).iter().take_while(|_| !stop.is_cancelled()) {
             logged("expire a run", self.journals.learning(id, || self.learner.expire(id, *expiry)));
         }
         logged("erase the copies of lessons, and old receipts", self.erase_copies());
-        logged("save the counts of the sample", self.reflections.save_sample());
-        logged("delete old digests, corrections and graded runs", self.reflections.sweep());
+        logged("save the counts of the sample", self.lesson_writer.save_sample());
+        logged("delete old digests, corrections and graded runs", self.lesson_writer.sweep());
         logged("store the lessons that a declaration releases", self.teacher.release_declared());
         self.episodes.sweep().and_then(|()| self.teacher.save())
     }

@@ -8,7 +8,7 @@ use folklore_store::run::Run;
 
 use super::Listing;
 use crate::{
-    api::Answer,
+    api::ApiResult,
     conversations::{
         event::{Origin, project_key},
         session::PROMPT_ACTION,
@@ -33,7 +33,7 @@ impl Listing {
     /// The other project that a lesson about `projects` may come from, if a running conversation has worked in one.
     ///
     /// That is so if the agent's latest step was there, or if `text` has a name that occurred only there.
-    pub(crate) fn visit_behind(&self, projects: &[String], text: &str) -> Answer<Option<String>> {
+    pub(crate) fn visit_behind(&self, projects: &[String], text: &str) -> ApiResult<Option<String>> {
         if projects.is_empty() {
             return Ok(None);
         }
@@ -74,7 +74,7 @@ impl Listing {
         Some(origin)
     }
 
-    fn trace(&self, id: &str) -> Answer<Trace> {
+    fn trace(&self, id: &str) -> ApiResult<Trace> {
         self.journals.with(id, |journal| {
             let session = journal.session();
             Ok(Trace {

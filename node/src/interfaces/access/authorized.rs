@@ -12,7 +12,7 @@ use super::{
     tokens::Tokens,
 };
 use crate::{
-    api::Answer,
+    api::ApiResult,
     banks::visibility::short_bank_id,
     conversations::{Conversations, Event},
     learning::ingest::upload::Uploads,
@@ -69,7 +69,7 @@ impl Authority {
 pub(crate) struct Caller(Authorized);
 
 impl Caller {
-    pub(crate) fn authorize(self, action: Action) -> Answer<Authorized> {
+    pub(crate) fn authorize(self, action: Action) -> ApiResult<Authorized> {
         self.0.require(action).map(|()| Authorized { action, ..self.0 })
     }
 
@@ -101,12 +101,12 @@ impl Deref for Authorized {
 
 impl Authorized {
     /// Checks a further action, for an option or a part of a response that needs more than its operation.
-    pub(crate) fn require(&self, action: Action) -> Answer<()> {
+    pub(crate) fn require(&self, action: Action) -> ApiResult<()> {
         self.grant.require(action)
     }
 
     /// Fails if the token was revoked since it was authorised.
-    pub(crate) fn recheck(&self) -> Answer<()> {
+    pub(crate) fn recheck(&self) -> ApiResult<()> {
         self.require(self.action)
     }
 
@@ -116,8 +116,8 @@ impl Authorized {
     pub(crate) async fn call<T: Serialize + DeserializeOwned>(
         &self,
         watch_reads: bool,
-        work: impl Future<Output = Answer<T>>,
-    ) -> Answer<T> {
+        work: impl Future<Output = ApiResult<T>>,
+    ) -> ApiResult<T> {
         self.recheck()?;
         let reads = watch_reads.then(|| self.ingest.store().watch_reads());
         let answer = work.await;
@@ -127,8 +127,8 @@ impl Authorized {
 
     pub(crate) async fn blocking<T: Send + 'static>(
         &self,
-        work: impl FnOnce(&Self) -> Answer<T> + Send + 'static,
-    ) -> Answer<T> {
+        work: impl FnOnce(&Self) -> ApiResult<T> + Send + 'static,
+    ) -> ApiResult<T> {
         let this = self.clone();
         self.memory.blocking(move |_| work(&this)).await
     }
@@ -149,7 +149,7 @@ impl Authorized {
     }
 
     /// Applies the caller's view to a hook event, because the hook service resolves names among all banks. Blocks.
-    pub(crate) fn confine(&self, mut event: Event) -> Answer<Event> {
+    pub(crate) fn confine(&self, mut event: Event) -> ApiResult<Event> {
         let view = self.grant.view();
         if view.bank.is_some() {
             event.confine_to(short_bank_id(&self.banks.resolve(event.bank())?.id));

@@ -7,7 +7,7 @@ use std::{collections::HashMap, sync::Arc};
 use parking_lot::Mutex;
 
 use super::policy::{Grant, Holder};
-use crate::api::{Answer, ApiError, DashboardSession, Empty, LoginLink, LoginLinkRequest, TimeMs};
+use crate::api::{ApiError, ApiResult, DashboardSession, Empty, LoginLink, LoginLinkRequest, TimeMs};
 
 const LINK_SECONDS: u64 = 5 * 60;
 const DEFAULT_SESSION_SECONDS: u64 = 12 * 3600;
@@ -25,7 +25,7 @@ struct Login {
 pub(crate) struct Logins(Mutex<HashMap<blake3::Hash, Login>>);
 
 impl Logins {
-    pub fn create_link(&self, token: &Grant, request: &LoginLinkRequest) -> Answer<LoginLink> {
+    pub fn create_link(&self, token: &Grant, request: &LoginLinkRequest) -> ApiResult<LoginLink> {
         let seconds = request.expires_in_seconds.map_or(DEFAULT_SESSION_SECONDS, u64::from);
         if seconds > MAX_SESSION_SECONDS {
             return Err(ApiError::bad_request("a dashboard session lasts at most 30 days"));
@@ -36,7 +36,7 @@ impl Logins {
     }
 
     /// Exchanges a code for a session. Of concurrent calls, only one succeeds.
-    pub fn redeem(&self, link: &Arc<Grant>) -> Answer<DashboardSession> {
+    pub fn redeem(&self, link: &Arc<Grant>) -> ApiResult<DashboardSession> {
         match link.holder {
             Holder::Link { session_ends: expires } if self.remove(link) => Ok(DashboardSession {
                 token: self.insert(link.delegate(Holder::Session), expires)?,
@@ -48,7 +48,7 @@ impl Logins {
         }
     }
 
-    pub fn log_out(&self, session: &Arc<Grant>) -> Answer<Empty> {
+    pub fn log_out(&self, session: &Arc<Grant>) -> ApiResult<Empty> {
         let refused = || ApiError::refused("not a session: use 'folklore token revoke'");
         self.remove(session).then_some(Empty {}).ok_or_else(refused)
     }
@@ -62,7 +62,7 @@ impl Logins {
         self.0.lock().get(&blake3::hash(secret)).filter(|login| login.is_valid()).map(|login| login.grant.clone())
     }
 
-    fn insert(&self, grant: Grant, expires: TimeMs) -> Answer<String> {
+    fn insert(&self, grant: Grant, expires: TimeMs) -> ApiResult<String> {
         let secret = super::tokens::new_secret()?;
         let mut logins = self.0.lock();
         logins.retain(|_, login| login.is_valid());

@@ -11,7 +11,7 @@ use std::{
 use folklore_protocol::BankId;
 
 use crate::{
-    api::{Answer, ApiError, TimeMs, TokenScope},
+    api::{ApiError, ApiResult, TimeMs, TokenScope},
     banks::visibility::View,
 };
 
@@ -223,7 +223,7 @@ impl Grant {
         View { bank: self.bank, read_only: self.scope < TokenScope::Write, short_ids, below_admin }
     }
 
-    pub(super) fn require(&self, action: Action) -> Answer<()> {
+    pub(super) fn require(&self, action: Action) -> ApiResult<()> {
         if self.is_revoked() {
             return Err(ApiError::refused("the token was revoked"));
         }

@@ -3,7 +3,7 @@
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
 
-use crate::api::{Answer, ApiError};
+use crate::api::{ApiError, ApiResult};
 
 /// Pairs of a text and its replacement, both JSON-escaped.
 #[derive(Default)]
@@ -17,7 +17,7 @@ impl Substitutions {
         }));
     }
 
-    pub fn apply<T: Serialize + DeserializeOwned>(&self, answer: Answer<T>) -> Answer<T> {
+    pub fn apply<T: Serialize + DeserializeOwned>(&self, answer: ApiResult<T>) -> ApiResult<T> {
         match answer {
             _ if self.0.is_empty() => answer,
             Ok(value) => self.rewrite(value),
@@ -25,7 +25,7 @@ impl Substitutions {
         }
     }
 
-    fn rewrite<T: Serialize + DeserializeOwned>(&self, value: T) -> Answer<T> {
+    fn rewrite<T: Serialize + DeserializeOwned>(&self, value: T) -> ApiResult<T> {
         match self.replace(serde_json::to_string(&value).map_err(failed)?) {
             Some(json) => serde_json::from_str(&json).map_err(failed),
             None => Ok(value),

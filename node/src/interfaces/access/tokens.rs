@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 use super::policy::Grant;
 use crate::{
     api::{
-        Answer, ApiError, Check, CreatedToken, ErrorCode, TimeMs, TokenCreateRequest, TokenInfo, TokenRevokeRequest,
+        ApiError, ApiResult, Check, CreatedToken, ErrorCode, TimeMs, TokenCreateRequest, TokenInfo, TokenRevokeRequest,
     },
     config::{
         TokenFile,
@@ -84,7 +84,7 @@ impl Tokens {
         self.grants.read().get(&hash(secret)).cloned()
     }
 
-    pub(crate) fn create(&self, services: &Services, request: TokenCreateRequest) -> Answer<CreatedToken> {
+    pub(crate) fn create(&self, services: &Services, request: TokenCreateRequest) -> ApiResult<CreatedToken> {
         let bank = request.bank.map(|name| services.banks.resolve(Some(&name))).transpose()?;
         let (bank, bank_id) = bank.map(|bank| (bank.name, bank.id)).unzip();
         let created = TimeMs(services.ingest.now_ms());
@@ -103,7 +103,7 @@ impl Tokens {
     }
 
     /// Enables a token whose secrets the operator supplied, until the daemon stops.
-    pub(crate) fn add_configured(&self, info: TokenInfo, bank_id: Option<BankId>, file: TokenFile) -> Answer<()> {
+    pub(crate) fn add_configured(&self, info: TokenInfo, bank_id: Option<BankId>, file: TokenFile) -> ApiResult<()> {
         self.check_new_name(&self.stored.lock(), &info.name)?;
         let mut token = ConfiguredToken { info, bank_id, file, hashes: Vec::new(), is_revoked: false };
         self.apply_secrets(&mut token)?;
@@ -137,7 +137,7 @@ impl Tokens {
     }
 
     /// Enables exactly the secrets in the token's file. Requests with a secret that stays are not interrupted.
-    fn apply_secrets(&self, token: &mut ConfiguredToken) -> Answer<()> {
+    fn apply_secrets(&self, token: &mut ConfiguredToken) -> ApiResult<()> {
         let hashes: Vec<String> = token.file.secrets().iter().map(|secret| hash(secret.as_bytes())).collect();
         let added: Vec<&String> = hashes.iter().filter(|it| !token.hashes.contains(it)).collect();
         if added.iter().any(|it| self.grants.read().contains_key(*it)) {
@@ -162,7 +162,7 @@ impl Tokens {
         self.problems.lock().clone()
     }
 
-    fn check_new_name(&self, stored: &[StoredToken], name: &str) -> Answer<()> {
+    fn check_new_name(&self, stored: &[StoredToken], name: &str) -> ApiResult<()> {
         check_name(name)?;
         if self.list_with(stored).iter().any(|token| token.name == name) {
             let message = format!("a token named '{name}' exists: revoke it or choose another name");
@@ -181,7 +181,7 @@ impl Tokens {
     }
 
     /// Disables the token first, so that a full disk cannot keep it alive.
-    pub(crate) fn revoke(&self, request: &TokenRevokeRequest) -> Answer<TokenInfo> {
+    pub(crate) fn revoke(&self, request: &TokenRevokeRequest) -> ApiResult<TokenInfo> {
         let (name, mut stored) = (request.name.as_str(), self.stored.lock());
         if let Some(token) = self.configured.lock().iter_mut().find(|token| token.info.name == name) {
             token.is_revoked = true;
@@ -211,7 +211,7 @@ impl Tokens {
     }
 }
 
-pub(super) fn new_secret() -> Answer<String> {
+pub(super) fn new_secret() -> ApiResult<String> {
     let mut random = [0; 32];
     getrandom::fill(&mut random).map_err(|error| ApiError::failed(format!("no randomness: {error}")))?;
     Ok(format!("{PREFIX}{}", data_encoding::HEXLOWER.encode(&random)))
@@ -221,7 +221,7 @@ fn hash(secret: &[u8]) -> String {
     blake3::hash(secret).to_string()
 }
 
-fn check_name(name: &str) -> Answer<()> {
+fn check_name(name: &str) -> ApiResult<()> {
     let is_plain = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte));
     if is_plain && (1..=MAX_NAME_BYTES).contains(&name.len()) {
         return Ok(());

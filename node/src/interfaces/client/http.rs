@@ -17,7 +17,7 @@ use super::{
     remote::{self, Remote, RemoteError, RotatingToken, TOKEN_VARIABLE, root_cause},
 };
 use crate::{
-    api::{Answer, ApiError, BankRequest, ErrorBody, ResolvedBank},
+    api::{ApiError, ApiResult, BankRequest, ErrorBody, ResolvedBank},
     config::home::{Home, HomeError},
 };
 
@@ -76,7 +76,7 @@ enum Daemon {
 
 impl Client {
     /// Looks up the daemon of the home in `dir`, without checking that it is alive.
-    pub fn find(dir: &Path) -> Answer<Self> {
+    pub fn find(dir: &Path) -> ApiResult<Self> {
         let notice = match Home::open(dir)?.daemon() {
             // The next daemon rewrites the file.
             Err(error @ HomeError::Damaged { .. }) => {
@@ -132,21 +132,21 @@ impl Client {
         &self.token
     }
 
-    pub async fn get(&self, route: &str) -> Answer<Box<RawValue>> {
+    pub async fn get(&self, route: &str) -> ApiResult<Box<RawValue>> {
         self.answer(self.request(Method::GET, route).timeout(CALL_TIMEOUT)).await
     }
 
-    pub async fn post(&self, route: &str, body: &impl Serialize) -> Answer<Box<RawValue>> {
+    pub async fn post(&self, route: &str, body: &impl Serialize) -> ApiResult<Box<RawValue>> {
         self.post_long(route, body, Duration::ZERO).await
     }
 
     /// The bank with this name or id, or else the default bank.
-    pub async fn resolve_bank(&self, bank: Option<String>) -> Answer<ResolvedBank> {
+    pub async fn resolve_bank(&self, bank: Option<String>) -> ApiResult<ResolvedBank> {
         typed(&self.post("bank/resolve", &BankRequest { bank }).await?)
     }
 
     /// Like [`Self::post`], with the timeout extended by `extra`.
-    pub async fn post_long(&self, route: &str, body: &impl Serialize, extra: Duration) -> Answer<Box<RawValue>> {
+    pub async fn post_long(&self, route: &str, body: &impl Serialize, extra: Duration) -> ApiResult<Box<RawValue>> {
         self.answer(self.request(Method::POST, route).json(body).timeout(CALL_TIMEOUT.saturating_add(extra))).await
     }
 
@@ -188,7 +188,7 @@ impl Client {
         }
     }
 
-    pub(super) async fn answer(&self, request: RequestBuilder) -> Answer<Box<RawValue>> {
+    pub(super) async fn answer(&self, request: RequestBuilder) -> ApiResult<Box<RawValue>> {
         self.exchange(request).await.map_err(|error| self.explain(error))
     }
 
@@ -308,7 +308,7 @@ pub(crate) fn no_daemon(dir: &Path) -> ApiError {
 }
 
 /// Deserialises a response.
-pub(crate) fn typed<T: DeserializeOwned>(answer: &RawValue) -> Answer<T> {
+pub(crate) fn typed<T: DeserializeOwned>(answer: &RawValue) -> ApiResult<T> {
     serde_json::from_str(answer.get()).map_err(|error| {
         ApiError::failed(format!("cannot parse the daemon's response (is it a different version?): {error}"))
     })

@@ -7,7 +7,7 @@ use serde_json::{Value, value::RawValue};
 use tokio_util::io::ReaderStream;
 
 use super::http::{CallError, Client};
-use crate::api::{Answer, ApiError, ImportEvent};
+use crate::api::{ApiError, ApiResult, ImportEvent};
 
 pub(crate) const UPLOAD_CHUNK_BYTES: usize = 64 * 1024;
 /// Holds one import event, which lists a file's lessons and skipped items.
@@ -15,23 +15,23 @@ const MAX_LINE_BYTES: usize = 64 * 1024 * 1024;
 
 impl Client {
     /// The request is a `POST` if it has a body.
-    pub async fn download(&self, route: &str, body: Option<Value>) -> Answer<Download> {
+    pub async fn download(&self, route: &str, body: Option<Value>) -> ApiResult<Download> {
         let post = |body| self.request(Method::POST, route).json(&body);
         self.open(body.map_or_else(|| self.request(Method::GET, route), post)).await
     }
 
     /// Imports the files in `body`, and returns the import's events.
-    pub async fn upload(&self, body: Body) -> Answer<Download> {
+    pub async fn upload(&self, body: Body) -> ApiResult<Download> {
         let request = self.request(Method::POST, "import/upload").header(CONTENT_TYPE, "application/octet-stream");
         self.open(request.body(body)).await
     }
 
-    pub async fn post_file(&self, route: &str, file: File) -> Answer<Box<RawValue>> {
+    pub async fn post_file(&self, route: &str, file: File) -> ApiResult<Box<RawValue>> {
         let chunks = ReaderStream::with_capacity(tokio::fs::File::from_std(file), UPLOAD_CHUNK_BYTES);
         self.answer(self.request(Method::POST, route).body(Body::wrap_stream(chunks))).await
     }
 
-    async fn open(&self, request: RequestBuilder) -> Answer<Download> {
+    async fn open(&self, request: RequestBuilder) -> ApiResult<Download> {
         let response = self.send(request).await.map_err(|error| self.explain(error))?;
         Ok(Download { response, client: self.clone(), buffered: Vec::new() })
     }
@@ -46,7 +46,7 @@ pub(crate) struct Download {
 
 impl Download {
     /// The next event of an import and its raw JSON, or `None` if the connection closed.
-    pub async fn next_event(&mut self) -> Answer<Option<(ImportEvent, String)>> {
+    pub async fn next_event(&mut self) -> ApiResult<Option<(ImportEvent, String)>> {
         let line = match self.read_line().await {
             Ok(Some(line)) => line,
             Err(error @ CallError::Unresponsive) => return Err(self.client.explain(error)),
@@ -60,11 +60,11 @@ impl Download {
         Ok(Some((event, String::from_utf8_lossy(&line).trim_end().to_owned())))
     }
 
-    pub async fn next_line(&mut self) -> Answer<Option<Vec<u8>>> {
+    pub async fn next_line(&mut self) -> ApiResult<Option<Vec<u8>>> {
         self.read_line().await.map_err(|error| self.explain(error))
     }
 
-    pub async fn copy_to(mut self, out: &mut dyn Write) -> Answer<()> {
+    pub async fn copy_to(mut self, out: &mut dyn Write) -> ApiResult<()> {
         while self.receive().await.map_err(|error| self.explain(error))? {
             let written = out.write_all(&self.buffered).and_then(|()| out.flush());
             written.map_err(|error| ApiError::failed(format!("cannot write the output: {error}")))?;

@@ -19,7 +19,7 @@ use super::{
     tracker::{RECEIPT_WAIT, Tracker},
 };
 use crate::{
-    api::{Answer, Grade},
+    api::{ApiResult, Grade},
     conversations::{
         Ended,
         receipts::{FoundReceipt, Receipt},
@@ -41,7 +41,7 @@ impl Tracker {
         &self,
         labels: &Labels,
         grade: &Grade,
-    ) -> Result<Vec<oneshot::Receiver<Option<Answer<Ended>>>>, NoAnswer> {
+    ) -> Result<Vec<oneshot::Receiver<Option<ApiResult<Ended>>>>, NoAnswer> {
         let deadline = Instant::now() + RECEIPT_WAIT;
         let latest = self.receipts.find(vec![Keys(labels).run()], deadline).await?.map(|found| found.receipt);
         self.recorder.queue.placements.apply(&mut self.table.lock());
@@ -106,7 +106,7 @@ impl Tracker {
         run: &Receipt,
         outcome: Option<Outcome>,
         grade: Option<&Grade>,
-    ) -> Option<oneshot::Receiver<Option<Answer<Ended>>>> {
+    ) -> Option<oneshot::Receiver<Option<ApiResult<Ended>>>> {
         let mut conversations: Vec<_> = table.open.values_mut().filter(|it| it.is_in_run_of(run)).collect();
         for conversation in &mut conversations {
             conversation.is_closed = true;

@@ -18,9 +18,9 @@ const MAX_AGE: Duration = Duration::from_secs(120);
 
 /// The entries, oldest first.
 #[derive(Default)]
-pub(super) struct MessageCache(Mutex<Vec<Entry>>);
+pub(super) struct MessageCache(Mutex<Vec<CachedRequest>>);
 
-struct Entry {
+struct CachedRequest {
     api: Api,
     labels: Labels,
     /// The request from the start of its messages.
@@ -30,7 +30,7 @@ struct Entry {
     stored: Instant,
 }
 
-impl Entry {
+impl CachedRequest {
     /// Compares a message in the middle. Conversations share their first ones, and clients edit the last ones.
     fn may_precede(&self, list: &[u8]) -> bool {
         let sources = &self.messages.sources;
@@ -42,7 +42,8 @@ impl MessageCache {
     /// Removes and returns the known messages with which `list` begins, which may be none.
     pub fn take(&self, api: Api, labels: &Labels, list: &[u8]) -> Messages {
         let mut entries = self.0.lock();
-        let is_earlier = |entry: &Entry| entry.api == api && labels.continues(&entry.labels) && entry.may_precede(list);
+        let is_earlier =
+            |entry: &CachedRequest| entry.api == api && labels.continues(&entry.labels) && entry.may_precede(list);
         let Some(at) = entries.iter().rposition(is_earlier) else { return Messages::default() };
         let mut entry = entries.remove(at);
         drop(entries);
@@ -59,7 +60,14 @@ impl MessageCache {
             return;
         }
         let list = body.slice(messages.start..);
-        self.0.lock().push(Entry { api, labels: labels.clone(), list, messages, size_bytes, stored: Instant::now() });
+        self.0.lock().push(CachedRequest {
+            api,
+            labels: labels.clone(),
+            list,
+            messages,
+            size_bytes,
+            stored: Instant::now(),
+        });
         self.sweep();
     }
 
@@ -71,7 +79,7 @@ impl MessageCache {
             bytes += entry.size_bytes;
             bytes > MAX_BYTES || entry.stored.elapsed() > MAX_AGE
         });
-        let dropped: Vec<Entry> = entries.drain(..last_dropped.map_or(0, |at| at + 1)).collect();
+        let dropped: Vec<CachedRequest> = entries.drain(..last_dropped.map_or(0, |at| at + 1)).collect();
         // Freeing them takes long enough to hold up other requests.
         drop(entries);
         drop(dropped);

@@ -5,7 +5,7 @@ use std::{collections::HashSet, sync::Arc};
 use parking_lot::{Mutex, RwLock};
 
 use crate::{
-    api::Answer,
+    api::ApiResult,
     config::TokenFile,
     interfaces::client::remote::{self, Remote, RotatingToken},
 };
@@ -28,7 +28,7 @@ enum Source {
 
 impl OwnToken {
     /// With a `file`, the clients of `daemon` follow its rotations.
-    pub fn new(file: Option<TokenFile>, daemon: Option<&mut Remote>) -> Answer<Self> {
+    pub fn new(file: Option<TokenFile>, daemon: Option<&mut Remote>) -> ApiResult<Self> {
         let source = match file {
             Some(file) => {
                 let name = format!("the token in {}", file.path().display());

@@ -25,7 +25,7 @@ use tokio_util::sync::CancellationToken;
 pub(super) use self::message::Message;
 use self::{
     disk::{Disk, Unsaved},
-    message::Entry,
+    message::QueuedMessage,
 };
 use super::placement::Placements;
 use crate::{
@@ -80,7 +80,7 @@ struct Lane {
 }
 
 struct Waiting {
-    entry: Entry,
+    entry: QueuedMessage,
     file: Option<PathBuf>,
     _unsaved: Option<Unsaved>,
 }
@@ -117,7 +117,7 @@ impl State {
         }
     }
 
-    fn has_room_for(&self, entry: &Entry) -> bool {
+    fn has_room_for(&self, entry: &QueuedMessage) -> bool {
         if !matches!(entry.message, Message::Gap) {
             return self.bytes < MAX_BYTES;
         }
@@ -160,7 +160,7 @@ impl Queue {
     /// Returns the daemon's reply, or `None` once the message is queued or counted as lost.
     pub async fn send(&self, session: &str, message: Message) -> Option<Reply> {
         let run = RunTag::of_session(session);
-        let mut entry = Entry { run, placement: self.placements.of(session), message, gap_cause: None };
+        let mut entry = QueuedMessage { run, placement: self.placements.of(session), message, gap_cause: None };
         let attempt = async { if self.flush(run).await { self.post(&entry).await } else { Posted::Unanswered } };
         let (posted, _unsaved) = self.await_post(self.closed.run_until_cancelled(Box::pin(attempt))).await;
         match posted.unwrap_or(Posted::Unanswered) {
@@ -190,11 +190,11 @@ impl Queue {
 
     /// Has the daemon warn the run's grader that some of its steps are lost.
     pub async fn note_gap(&self, run: RunTag, cause: Option<GapCause>) {
-        self.push(Entry { run, placement: None, message: Message::Gap, gap_cause: cause }).await;
+        self.push(QueuedMessage { run, placement: None, message: Message::Gap, gap_cause: cause }).await;
     }
 
     /// Returns false if the queue is full.
-    async fn push(&self, entry: Entry) -> bool {
+    async fn push(&self, entry: QueuedMessage) -> bool {
         if !self.state.lock().has_room_for(&entry) {
             return false;
         }

@@ -25,7 +25,7 @@ use super::{
     traffic::Unread,
 };
 use crate::{
-    api::{Answer, TimeMs},
+    api::{ApiResult, TimeMs},
     conversations::{
         Ended, Ending, Event, Judge, Kind,
         gateways::{GapCause, RunTag},
@@ -194,7 +194,7 @@ impl Recorder {
         mut batch: Batch,
         Conclusion { outcome, answer, grade, model }: Conclusion,
         has_moved_on: impl Future<Output = bool> + Send + 'static,
-    ) -> oneshot::Receiver<Option<Answer<Ended>>> {
+    ) -> oneshot::Receiver<Option<ApiResult<Ended>>> {
         let judge =
             self.settings.induce_url.clone().zip(model).map(|(url, (provider, model))| Judge { provider, url, model });
         let mut event = Event::relayed("end".into(), batch.origin.clone(), Kind::SessionEnd);

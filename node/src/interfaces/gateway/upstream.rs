@@ -11,7 +11,7 @@ use folklore_models::Endpoint;
 use reqwest::{Url, redirect::Policy};
 
 use super::error::GatewayError;
-use crate::api::{Answer, ApiError};
+use crate::api::{ApiError, ApiResult};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 /// Servers close idle connections after as little as 5 s, and a request that meets the close cannot be repeated.
@@ -40,7 +40,7 @@ pub(crate) struct Upstream {
 }
 
 impl Upstream {
-    pub fn new(url: &str) -> Answer<Self> {
+    pub fn new(url: &str) -> ApiResult<Self> {
         let invalid = |error: &dyn Error| ApiError::bad_request(format!("--upstream: {error}"));
         let endpoint = Endpoint::parse(url).map_err(|error| invalid(&error))?;
         let mut base = Url::parse(&endpoint.join("/")).map_err(|error| invalid(&error))?;

@@ -22,7 +22,7 @@ use super::{
     throttle::Throttle,
 };
 use crate::{
-    api::{Answer, ApiError, ErrorCode, GradeRequest, Graded},
+    api::{ApiError, ApiResult, ErrorCode, GradeRequest, Graded},
     conversations::{
         DropCause, Ended, Ending, Event, Reply, digest,
         gateways::{self, GatewayReply, GatewayRequest},
@@ -66,7 +66,7 @@ pub(crate) struct Relay {
 }
 
 impl Relay {
-    pub fn new(home: PathBuf, remote: Option<Remote>) -> Answer<Self> {
+    pub fn new(home: PathBuf, remote: Option<Remote>) -> ApiResult<Self> {
         Ok(Self {
             delivery: Delivery::new(Sender::Relay, &home, remote.as_ref())?,
             home,
@@ -113,7 +113,7 @@ impl Relay {
     }
 
     /// `None` if the daemon does not answer.
-    pub async fn coordinate(&self, request: &GatewayRequest) -> Option<Answer<GatewayReply>> {
+    pub async fn coordinate(&self, request: &GatewayRequest) -> Option<ApiResult<GatewayReply>> {
         let client = self.delivery.client()?;
         match timeout(CALL_TIMEOUT, client.try_post(gateways::ROUTE, request)).await.ok()? {
             Ok(reply) => Some(Ok(reply)),
@@ -174,7 +174,7 @@ impl Relay {
     }
 
     /// `None` if the daemon has not stored the end yet, and an error if no retry helps.
-    pub async fn end(&self, ending: Ending) -> Option<Answer<Ended>> {
+    pub async fn end(&self, ending: Ending) -> Option<ApiResult<Ended>> {
         let client = self.delivery.client()?;
         match timeout(END_TIMEOUT, client.try_post("hook/end", &ending)).await.ok()? {
             Ok(ended) => Some(Ok(ended)),
@@ -187,7 +187,7 @@ impl Relay {
     }
 
     /// The daemon's answer to a grade, or `None` if it gives none.
-    pub async fn grade(&self, request: &GradeRequest) -> Option<Answer<Graded>> {
+    pub async fn grade(&self, request: &GradeRequest) -> Option<ApiResult<Graded>> {
         let client = self.delivery.client()?;
         match timeout(END_TIMEOUT, client.try_post("end", request)).await.ok()? {
             Ok(graded) => Some(Ok(graded)),

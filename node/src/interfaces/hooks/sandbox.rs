@@ -14,7 +14,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::{agent::Input, delivery::Delivery, files::HOOKS_DIR, starvation::Deadline};
 use crate::{
-    api::{Answer, ApiError, MailboxList, MailboxRequest, MailboxStatus},
+    api::{ApiError, ApiResult, MailboxList, MailboxRequest, MailboxStatus},
     conversations::{Event, Kind, digest},
     timing,
     workspace::coding_agents::Agent,
@@ -110,7 +110,7 @@ impl Sandbox {
     }
 
     /// Returns the problem that has left lessons undelivered, if any.
-    async fn push_undelivered(&self, delivery: &Delivery) -> Answer<Option<String>> {
+    async fn push_undelivered(&self, delivery: &Delivery) -> ApiResult<Option<String>> {
         if self.call(delivery, "team/status").await?.undelivered == 0 {
             return Ok(None);
         }
@@ -118,7 +118,7 @@ impl Sandbox {
         Ok(if mailbox.undelivered_lessons.is_empty() { None } else { mailbox.problem })
     }
 
-    async fn call(&self, delivery: &Delivery, route: &str) -> Answer<MailboxStatus> {
+    async fn call(&self, delivery: &Delivery, route: &str) -> ApiResult<MailboxStatus> {
         let client = delivery.client().ok_or_else(|| ApiError::failed("the daemon is not running"))?;
         let request = MailboxRequest { bank: Some(self.bank.clone()), ..MailboxRequest::default() };
         let mut list: MailboxList = client.try_post(route, &request).await.map_err(|error| client.explain(error))?;

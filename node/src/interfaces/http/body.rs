@@ -12,7 +12,7 @@ use serde::{Serialize, de::DeserializeOwned};
 use tokio::time::{self, Instant};
 
 use crate::api::{
-    Answer, ApiError, ErrorBody,
+    ApiError, ApiResult, ErrorBody,
     json::{self, strip_bom},
 };
 
@@ -119,12 +119,12 @@ pub(super) fn discard(mut chunks: BodyDataStream) {
 }
 
 /// Parses a JSON request. An empty body is `{}`.
-pub(super) fn parse_json<Q: DeserializeOwned>(bytes: &[u8]) -> Answer<Q> {
+pub(super) fn parse_json<Q: DeserializeOwned>(bytes: &[u8]) -> ApiResult<Q> {
     json::read(json_object(bytes)?).map_err(|error| ApiError::bad_request(format!("invalid request: {error}")))
 }
 
 /// serde would also accept an array of field values, which would make field order part of the API.
-fn json_object(bytes: &[u8]) -> Answer<&[u8]> {
+fn json_object(bytes: &[u8]) -> ApiResult<&[u8]> {
     match strip_bom(bytes).trim_ascii() {
         [] => Ok(b"{}"),
         object @ [b'{', ..] => Ok(object),
@@ -132,7 +132,7 @@ fn json_object(bytes: &[u8]) -> Answer<&[u8]> {
     }
 }
 
-pub(super) fn to_json<R: Serialize>(response: &R) -> Answer<String> {
+pub(super) fn to_json<R: Serialize>(response: &R) -> ApiResult<String> {
     serde_json::to_string(response).map_err(|error| ApiError::failed(format!("cannot serialise the response: {error}")))
 }
 

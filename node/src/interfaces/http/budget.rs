@@ -6,7 +6,7 @@ use axum::body::Bytes;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::MAX_BODY_BYTES;
-use crate::api::{Answer, ApiError};
+use crate::api::{ApiError, ApiResult};
 
 /// A request takes several times its size until it is stored.
 const REQUEST_BYTES: usize = 48 << 20;
@@ -21,7 +21,7 @@ fn overloaded() -> ApiError {
 }
 
 /// Waits for room for a request's body, before it is read. A small one never waits behind large ones.
-pub(super) async fn reserve_request(bytes: usize) -> Answer<Option<SemaphorePermit<'static>>> {
+pub(super) async fn reserve_request(bytes: usize) -> ApiResult<Option<SemaphorePermit<'static>>> {
     if bytes <= MAX_BODY_BYTES {
         return Ok(None);
     }
@@ -32,7 +32,7 @@ pub(super) async fn reserve_request(bytes: usize) -> Answer<Option<SemaphorePerm
 }
 
 /// Counts the response to a read until it has been sent. It cannot wait for room, because it is in memory already.
-pub(super) fn hold_response(text: String) -> Answer<Bytes> {
+pub(super) fn hold_response(text: String) -> ApiResult<Bytes> {
     struct Held {
         text: String,
         _permit: SemaphorePermit<'static>,

@@ -7,7 +7,7 @@ use tokio::sync::Semaphore;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use tracing::Instrument;
 
-use crate::api::{Answer, ApiError};
+use crate::api::{ApiError, ApiResult};
 
 /// Maximum number of concurrent calls per listener. Further calls get status 503.
 pub(super) const MAX_CALLS: usize = 256;
@@ -30,7 +30,7 @@ impl Calls {
     }
 
     /// Like [`Self::run`], after a wait for one of [`MAX_CALLS_IN_TURN`]. A client that leaves meanwhile cancels its call.
-    pub async fn run_in_turn<T: Send + 'static>(&self, call: BoxFuture<'static, Answer<T>>) -> Answer<T> {
+    pub async fn run_in_turn<T: Send + 'static>(&self, call: BoxFuture<'static, ApiResult<T>>) -> ApiResult<T> {
         let turn = self.turns.clone().acquire_owned().await;
         let call = async move {
             let _turn = turn;
@@ -40,7 +40,7 @@ impl Calls {
     }
 
     /// Runs a call to completion. A panic becomes an error.
-    pub async fn run<T: Send + 'static>(&self, call: BoxFuture<'static, Answer<T>>) -> Answer<T> {
+    pub async fn run<T: Send + 'static>(&self, call: BoxFuture<'static, ApiResult<T>>) -> ApiResult<T> {
         let slot = self.slots.clone().try_acquire_owned().map_err(|_| {
             ApiError::unavailable(format!("{MAX_CALLS} requests are already in progress: try again later"))
         })?;

@@ -25,7 +25,7 @@ use super::{
 };
 use crate::{
     api::{
-        Answer, ApiError, ImportEvent, ImportLine, ImportNotes, ImportReport, ImportRequest, NoteOrigin,
+        ApiError, ApiResult, ImportEvent, ImportLine, ImportNotes, ImportReport, ImportRequest, NoteOrigin,
         PrivateImportRequest,
     },
     interfaces::access::Authorized,
@@ -59,13 +59,13 @@ pub(super) async fn upload(s: Authorized, Call { body, calls, .. }: Call) -> Rep
 }
 
 /// Runs a private import and returns its report without streaming.
-pub(super) fn private(s: &Authorized, request: PrivateImportRequest) -> Answer<ImportReport> {
+pub(super) fn private(s: &Authorized, request: PrivateImportRequest) -> ApiResult<ImportReport> {
     check(&request.to_import())?;
     s.importer.import_private(&request)
 }
 
 /// Stages an upload, unless its bank is out of the caller's reach.
-async fn stage(s: &Authorized, mut body: impl AsyncBufRead + Unpin) -> Answer<Upload> {
+async fn stage(s: &Authorized, mut body: impl AsyncBufRead + Unpin) -> ApiResult<Upload> {
     let manifest = read_manifest(&mut body).await?;
     let bank = manifest.bank.clone();
     s.call(false, s.blocking(move |s| s.banks.resolve(bank.as_deref()).map(drop))).await?;
@@ -73,7 +73,7 @@ async fn stage(s: &Authorized, mut body: impl AsyncBufRead + Unpin) -> Answer<Up
 }
 
 /// Imports staged files, and reports them under the caller's names.
-async fn import_staged(s: Authorized, upload: Upload, events: Events) -> Answer<ImportReport> {
+async fn import_staged(s: Authorized, upload: Upload, events: Events) -> ApiResult<ImportReport> {
     s.recheck()?;
     let mut substitutions = s.substitutions();
     upload.directories().iter().for_each(|dir| substitutions.add(&format!("{}{MAIN_SEPARATOR}", dir.display()), ""));
@@ -86,7 +86,7 @@ async fn import_staged(s: Authorized, upload: Upload, events: Events) -> Answer<
                 break;
             }
         }
-        Answer::Ok(())
+        ApiResult::Ok(())
     };
     let (imported, forwarded) = tokio::join!(import(s, upload.request(), Some(upload.notes()), sender), forward);
     upload.remove().await;
@@ -98,7 +98,7 @@ async fn import(
     request: ImportRequest,
     uploaded: Option<BTreeMap<PathBuf, NoteOrigin>>,
     events: Events,
-) -> Answer<ImportReport> {
+) -> ApiResult<ImportReport> {
     let ImportRequest { shard, personal, project, cases, .. } = request.clone();
     let options = ImportOptions { shard, personal, project, cases, uploaded, ..Default::default() };
     s.blocking(move |s| s.importer.import(&request, &options, Some(&events))).await
@@ -109,7 +109,7 @@ async fn import(
 /// at the current file.
 pub(super) async fn start<F>(calls: Calls, import: impl FnOnce(Events) -> F) -> Reply
 where
-    F: Future<Output = Answer<ImportReport>> + Send + 'static,
+    F: Future<Output = ApiResult<ImportReport>> + Send + 'static,
 {
     let (events, mut received) = mpsc::channel(MAX_WAITING_EVENTS);
     let (import, stop, tasks) = (import(events.clone()).boxed(), calls.stop.clone(), calls.tasks.clone());
@@ -132,12 +132,12 @@ where
     }
 }
 
-pub(super) fn parse(body: &[u8]) -> Answer<ImportRequest> {
+pub(super) fn parse(body: &[u8]) -> ApiResult<ImportRequest> {
     let request: ImportRequest = parse_json(body)?;
     check(&request).map(|()| request)
 }
 
-pub(super) fn check(request: &ImportRequest) -> Answer<()> {
+pub(super) fn check(request: &ImportRequest) -> ApiResult<()> {
     if request.paths.is_empty() {
         return Err(ApiError::bad_request("no paths: name at least one file or directory"));
     }

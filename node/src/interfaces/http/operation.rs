@@ -19,7 +19,7 @@ use super::{
     calls::Calls,
 };
 use crate::{
-    api::{Answer, ApiError},
+    api::{ApiError, ApiResult},
     interfaces::access::{Access, Action, Authorized, Caller},
 };
 
@@ -76,7 +76,7 @@ pub(super) struct Input {
     pub body: Vec<u8>,
 }
 
-type JsonHandler = Box<dyn Fn(Authorized, Input) -> BoxFuture<'static, Answer<String>> + Send + Sync>;
+type JsonHandler = Box<dyn Fn(Authorized, Input) -> BoxFuture<'static, ApiResult<String>> + Send + Sync>;
 type StreamHandler = fn(Authorized, Call) -> BoxFuture<'static, Reply>;
 
 enum Handler {
@@ -101,7 +101,7 @@ pub(super) fn public<R: JsonSchema>(path: Text, summary: Text, respond: fn(&Exte
 }
 
 /// A blocking service method without a request.
-pub(super) fn get<R>(path: Text, action: Action, summary: Text, call: fn(&Authorized) -> Answer<R>) -> Route
+pub(super) fn get<R>(path: Text, action: Action, summary: Text, call: fn(&Authorized) -> ApiResult<R>) -> Route
 where
     R: Serialize + JsonSchema + 'static,
 {
@@ -110,7 +110,7 @@ where
 }
 
 /// A blocking service method.
-pub(super) fn post<Q, R>(path: Text, action: Action, summary: Text, call: fn(&Authorized, Q) -> Answer<R>) -> Route
+pub(super) fn post<Q, R>(path: Text, action: Action, summary: Text, call: fn(&Authorized, Q) -> ApiResult<R>) -> Route
 where
     Q: DeserializeOwned + JsonSchema + 'static,
     R: Serialize + JsonSchema + Send + 'static,
@@ -121,7 +121,12 @@ where
 }
 
 /// Like [`post`], for a method that deletes data and so must work on a full disk.
-pub(super) fn deletion<Q, R>(path: Text, action: Action, summary: Text, call: fn(&Authorized, Q) -> Answer<R>) -> Route
+pub(super) fn deletion<Q, R>(
+    path: Text,
+    action: Action,
+    summary: Text,
+    call: fn(&Authorized, Q) -> ApiResult<R>,
+) -> Route
 where
     Q: DeserializeOwned + JsonSchema + 'static,
     R: Serialize + JsonSchema + Send + 'static,
@@ -140,13 +145,17 @@ pub(super) fn post_async<Q, R, F>(path: Text, action: Action, summary: Text, cal
 where
     Q: DeserializeOwned + JsonSchema + Send + 'static,
     R: Serialize + JsonSchema,
-    F: Future<Output = Answer<R>> + Send + 'static,
+    F: Future<Output = ApiResult<R>> + Send + 'static,
 {
     post_input::<Q, R, _>(path, action, summary, move |s, input| async move { call(s, parse_json(&input.body)?).await })
 }
 
 /// A handler that parses its request of type `Q` itself.
-pub(super) fn post_input<Q: JsonSchema, R: Serialize + JsonSchema, F: Future<Output = Answer<R>> + Send + 'static>(
+pub(super) fn post_input<
+    Q: JsonSchema,
+    R: Serialize + JsonSchema,
+    F: Future<Output = ApiResult<R>> + Send + 'static,
+>(
     path: Text,
     action: Action,
     summary: Text,
@@ -239,13 +248,13 @@ impl Route {
     }
 
     /// Calls a JSON route without HTTP.
-    pub async fn call(&self, caller: Caller, body: Vec<u8>) -> Answer<String> {
+    pub async fn call(&self, caller: Caller, body: Vec<u8>) -> ApiResult<String> {
         let Handler::Json(action, handler) = &self.handler else { return Err(ApiError::failed("not a JSON route")) };
         let input = Input { headers: HeaderMap::new(), body };
         self.run(handler, caller.authorize(*action)?, input).instrument(self.span()).await
     }
 
-    async fn run(&self, handler: &JsonHandler, services: Authorized, input: Input) -> Answer<String> {
+    async fn run(&self, handler: &JsonHandler, services: Authorized, input: Input) -> ApiResult<String> {
         services.call(self.watch_reads, handler(services.clone(), input)).await
     }
 }

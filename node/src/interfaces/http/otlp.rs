@@ -15,7 +15,7 @@ use super::{
     operation::{Call, Content, Route, streamed},
 };
 use crate::{
-    api::{Answer, ApiError, DEFAULT_PROJECT},
+    api::{ApiError, ApiResult, DEFAULT_PROJECT},
     banks::visibility::short_bank_id,
     config::settings::HookSettings,
     conversations::Origin,
@@ -110,7 +110,7 @@ async fn read(mut body: LimitedBody) -> Result<(Bytes, Option<SemaphorePermit<'s
     Ok((bytes.into(), room))
 }
 
-pub(super) fn encoding(headers: &HeaderMap) -> Answer<Encoding> {
+pub(super) fn encoding(headers: &HeaderMap) -> ApiResult<Encoding> {
     let value = headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
     match value.split(';').next().unwrap_or_default().trim().to_ascii_lowercase().as_str() {
         PROTOBUF => Ok(Encoding::Protobuf),
@@ -122,7 +122,7 @@ pub(super) fn encoding(headers: &HeaderMap) -> Answer<Encoding> {
     }
 }
 
-fn project(headers: &HeaderMap) -> Answer<String> {
+fn project(headers: &HeaderMap) -> ApiResult<String> {
     match headers.get(PROJECT_HEADER).filter(|value| !value.is_empty()) {
         None => Ok(DEFAULT_PROJECT.into()),
         Some(value) if value.len() <= MAX_PROJECT_BYTES => Ok(String::from_utf8_lossy(value.as_bytes()).into_owned()),
@@ -130,7 +130,7 @@ fn project(headers: &HeaderMap) -> Answer<String> {
     }
 }
 
-fn pass_mark(headers: &HeaderMap) -> Answer<Option<f64>> {
+fn pass_mark(headers: &HeaderMap) -> ApiResult<Option<f64>> {
     let Some(value) = headers.get(PASS_MARK_HEADER).filter(|value| !value.is_empty()) else { return Ok(None) };
     match value.to_str().ok().and_then(|text| text.parse::<f64>().ok()) {
         Some(number) if number.is_finite() => Ok(Some(number)),
@@ -139,7 +139,7 @@ fn pass_mark(headers: &HeaderMap) -> Answer<Option<f64>> {
 }
 
 /// Traces go to the caller's default bank. They count as a gateway's conversations, which may hold customers' data.
-fn origin(s: &Authorized, mut project: String) -> Answer<Origin> {
+fn origin(s: &Authorized, mut project: String) -> ApiResult<Origin> {
     redact_name(&mut project);
     let origin = s.banks.resolve(None).and_then(|bank| {
         if bank.is_public() {

@@ -20,7 +20,7 @@ use super::{
     remote::{RemoteError, parse_host},
 };
 use crate::{
-    api::{Answer, ApiError},
+    api::{ApiError, ApiResult},
     config::settings::ServeSettings,
 };
 
@@ -42,7 +42,7 @@ pub(crate) struct ProxyListener {
 
 impl ProxyListener {
     /// A loopback address without TLS or a proxy is for this machine alone.
-    pub async fn bind(address: SocketAddr, settings: ServeSettings) -> Answer<Self> {
+    pub async fn bind(address: SocketAddr, settings: ServeSettings) -> ApiResult<Self> {
         let is_local = address.ip().is_loopback() && settings.tls_cert.is_none() && !settings.behind_proxy;
         let allowed: Vec<String> = settings.allowed_hosts.iter().map(|it| parse_host(it)).collect::<Result<_, _>>()?;
         let remote =

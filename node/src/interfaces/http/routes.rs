@@ -27,7 +27,7 @@ use super::{
     otlp, transfer,
 };
 use crate::{
-    api::{self, Answer, ApiError, Empty},
+    api::{self, ApiError, ApiResult, Empty},
     conversations::{
         self, MAX_EVENT_BYTES,
         gateways::{GatewayReply, GatewayRequest},
@@ -68,7 +68,7 @@ pub(super) static TABLE: LazyLock<Vec<Route>> = LazyLock::new(|| {
 });
 
 /// Calls the JSON route `/v1/{operation}` from within the daemon, and returns the body of its response.
-pub(crate) async fn call(caller: Caller, operation: &str, body: Vec<u8>) -> Answer<String> {
+pub(crate) async fn call(caller: Caller, operation: &str, body: Vec<u8>) -> ApiResult<String> {
     let route = TABLE.iter().find(|route| route.operation.path.strip_prefix("/v1/") == Some(operation));
     route.ok_or_else(|| ApiError::not_found(format!("no operation {operation}")))?.call(caller, body).await
 }
@@ -363,15 +363,19 @@ fn administration() -> Vec<Route> {
 }
 
 fn retention(s: &Authorized) -> Retention {
-    Retention { ingest: s.ingest.clone(), conversations: s.conversations.clone(), reflections: s.reflections.clone() }
+    Retention {
+        ingest: s.ingest.clone(),
+        conversations: s.conversations.clone(),
+        lesson_writer: s.lesson_writer.clone(),
+    }
 }
 
 /// A query that names a run records its results in that run.
-fn require_query(s: &Authorized, explain: bool, run: Option<&String>) -> Answer<()> {
+fn require_query(s: &Authorized, explain: bool, run: Option<&String>) -> ApiResult<()> {
     explain.then_some(Explain).into_iter().chain(run.map(|_| RecordRuns)).try_for_each(|action| s.require(action))
 }
 
-async fn recall(s: Authorized, input: Input) -> Answer<api::RecallResponse> {
+async fn recall(s: Authorized, input: Input) -> ApiResult<api::RecallResponse> {
     #[derive(Deserialize)]
     struct Explicit {
         scope: Option<api::Scope>,
@@ -382,12 +386,12 @@ async fn recall(s: Authorized, input: Input) -> Answer<api::RecallResponse> {
     s.recall.answer(if has_scope { request.with_explicit_scope() } else { request }).await
 }
 
-async fn search(s: Authorized, request: api::RecallRequest) -> Answer<api::RecallResponse> {
+async fn search(s: Authorized, request: api::RecallRequest) -> ApiResult<api::RecallResponse> {
     require_query(&s, request.explain, request.run.as_ref())?;
     s.memory.search(request).await
 }
 
-fn context(s: &Authorized, mut request: api::ContextRequest) -> Answer<api::ContextResponse> {
+fn context(s: &Authorized, mut request: api::ContextRequest) -> ApiResult<api::ContextResponse> {
     require_query(s, false, request.run.as_ref())?;
     // The run of a read-only token will never be recorded, so no trial may deny it a lesson.
     if request.upcoming_run.is_some() && s.require(RecordRuns).is_err() {
@@ -396,7 +400,7 @@ fn context(s: &Authorized, mut request: api::ContextRequest) -> Answer<api::Cont
     s.contexts.select(&request)
 }
 
-async fn hook(s: Authorized, input: Input) -> Answer<conversations::Reply> {
+async fn hook(s: Authorized, input: Input) -> ApiResult<conversations::Reply> {
     let deadline = reply_deadline(&input.headers)?;
     s.blocking(move |s| {
         let mut event = s.confine(parse_json(&input.body)?)?;
@@ -406,7 +410,7 @@ async fn hook(s: Authorized, input: Input) -> Answer<conversations::Reply> {
     .await
 }
 
-fn reply_deadline(headers: &HeaderMap) -> Answer<Option<Instant>> {
+fn reply_deadline(headers: &HeaderMap) -> ApiResult<Option<Instant>> {
     let name = conversations::Event::WAIT_HEADER;
     let Some(value) = headers.get(name) else { return Ok(None) };
     match value.to_str().ok().and_then(|text| text.parse().ok()) {
@@ -415,22 +419,25 @@ fn reply_deadline(headers: &HeaderMap) -> Answer<Option<Instant>> {
     }
 }
 
-fn hook_end(s: &Authorized, ending: conversations::Ending) -> Answer<conversations::Ended> {
+fn hook_end(s: &Authorized, ending: conversations::Ending) -> ApiResult<conversations::Ended> {
     ending.judge.iter().try_for_each(|_| s.require(ChooseModel))?;
     s.grades().end_for_gateway(conversations::Ending { event: s.confine(ending.event)?, ..ending })
 }
 
-async fn gateway_call(s: Authorized, GatewayRequest { scope, gateway, call }: GatewayRequest) -> Answer<GatewayReply> {
+async fn gateway_call(
+    s: Authorized,
+    GatewayRequest { scope, gateway, call }: GatewayRequest,
+) -> ApiResult<GatewayReply> {
     let probe = s.blocking(move |s| s.confine(conversations::Event::probe(scope.bank, scope.confined))).await?;
     s.grades().answer_gateway(probe.origin, gateway, call).await
 }
 
-fn save_receipt(s: &Authorized, SaveReceipt { scope, keys, receipt }: SaveReceipt) -> Answer<Empty> {
+fn save_receipt(s: &Authorized, SaveReceipt { scope, keys, receipt }: SaveReceipt) -> ApiResult<Empty> {
     let scope = s.confine(conversations::Event::probe(scope.bank, scope.confined))?;
     s.conversations.receipts.save_receipt(&scope, &keys, receipt).map(|()| Empty {})
 }
 
-fn find_receipt(s: &Authorized, FindReceipt { scope, keys, or_begin }: FindReceipt) -> Answer<ReceiptSearch> {
+fn find_receipt(s: &Authorized, FindReceipt { scope, keys, or_begin }: FindReceipt) -> ApiResult<ReceiptSearch> {
     let scope = s.confine(conversations::Event::probe(scope.bank, scope.confined))?;
     match or_begin {
         Some(first) => s.conversations.receipts.join_run(&scope, &keys, first),
@@ -438,14 +445,14 @@ fn find_receipt(s: &Authorized, FindReceipt { scope, keys, or_begin }: FindRecei
     }
 }
 
-fn review(s: &Authorized, request: api::ReviewRequest) -> Answer<api::ReviewQueue> {
+fn review(s: &Authorized, request: api::ReviewRequest) -> ApiResult<api::ReviewQueue> {
     let may_see_words = s.require(Approve).is_ok();
     let unstored = if may_see_words { Some(s.waiting.review_items(request.bank.as_deref())?) } else { None };
     s.admin.review_queue(&request, unstored)
 }
 
 /// Only its own site can explain a run, so the error for another site's run names that site.
-async fn why(s: Authorized, request: api::WhyRequest) -> Answer<api::WhyResponse> {
+async fn why(s: Authorized, request: api::WhyRequest) -> ApiResult<api::WhyResponse> {
     let name = request.conversation.clone();
     let answer = s.blocking(move |s| s.history.why(&s.conversations, &request)).await;
     if answer.as_ref().is_err_and(|error| error.code == api::ErrorCode::NotFound)
@@ -458,7 +465,7 @@ async fn why(s: Authorized, request: api::WhyRequest) -> Answer<api::WhyResponse
 }
 
 /// Needs the same permission as approval, because a dashboard login may not call `forget`.
-fn discard(s: &Authorized, request: api::WaitingLessonId) -> Answer<api::WaitingLessonId> {
+fn discard(s: &Authorized, request: api::WaitingLessonId) -> ApiResult<api::WaitingLessonId> {
     match s.waiting.discard(&request.id)? {
         Some(id) => Ok(api::WaitingLessonId { id: id.to_string() }),
         None => Err(api::ApiError::not_found("no such lesson waits: see 'folklore review'")),
@@ -466,7 +473,7 @@ fn discard(s: &Authorized, request: api::WaitingLessonId) -> Answer<api::Waiting
 }
 
 /// The first attempt disables the token at once, because the reserve may be lent to a long deletion.
-fn revoke_token(s: &Authorized, request: api::TokenRevokeRequest) -> Answer<api::TokenInfo> {
+fn revoke_token(s: &Authorized, request: api::TokenRevokeRequest) -> ApiResult<api::TokenInfo> {
     match s.tokens.revoke(&request) {
         Err(error) if error.code == api::ErrorCode::Failed => {
             s.ingest.store().with_reserve(|| s.tokens.revoke(&request))
@@ -475,7 +482,7 @@ fn revoke_token(s: &Authorized, request: api::TokenRevokeRequest) -> Answer<api:
     }
 }
 
-fn forget(s: &Authorized, request: api::ForgetRequest) -> Answer<api::ForgetResponse> {
+fn forget(s: &Authorized, request: api::ForgetRequest) -> ApiResult<api::ForgetResponse> {
     if let Some(id) = s.waiting.discard(&request.id)? {
         return Ok(api::ForgetResponse { id: id.to_string(), erased: true, ..Default::default() });
     }
@@ -484,7 +491,7 @@ fn forget(s: &Authorized, request: api::ForgetRequest) -> Answer<api::ForgetResp
     Ok(answer)
 }
 
-fn remove(s: &Authorized, request: api::RemoveLessonsRequest) -> Answer<api::RemovedLessons> {
+fn remove(s: &Authorized, request: api::RemoveLessonsRequest) -> ApiResult<api::RemovedLessons> {
     let mut answer = s.lessons.remove(request, s.require(ManageNode))?;
     if answer.removed.iter().any(|lesson| lesson.effect == api::RemovalEffect::Forgotten) {
         answer.left.extend(erase_copies(s));
@@ -499,19 +506,19 @@ fn erase_copies(s: &Authorized) -> Option<String> {
 }
 
 /// Holds back the `response` to a request that withdraws lessons until a sandbox's lesson files show that.
-fn with_files_updated<T>(s: &Authorized, response: T) -> Answer<T> {
+fn with_files_updated<T>(s: &Authorized, response: T) -> ApiResult<T> {
     s.lessons.update_lesson_files()?;
     Ok(response)
 }
 
-fn permitted_pass<'q>(s: &Authorized, request: &'q api::TidyRequest) -> Answer<&'q api::TidyRequest> {
+fn permitted_pass<'q>(s: &Authorized, request: &'q api::TidyRequest) -> ApiResult<&'q api::TidyRequest> {
     if request.checkout.is_some() {
         s.require(NameCheckout)?;
     }
     Ok(request)
 }
 
-fn sync_mailboxes(s: &Authorized, request: api::MailboxRequest) -> Answer<api::MailboxList> {
+fn sync_mailboxes(s: &Authorized, request: api::MailboxRequest) -> ApiResult<api::MailboxList> {
     // Variables such as GIT_SSH_COMMAND name programs to run.
     if !request.environment.0.is_empty() {
         s.require(RunGit)?;
@@ -523,7 +530,7 @@ fn sync_mailboxes(s: &Authorized, request: api::MailboxRequest) -> Answer<api::M
     Ok(response)
 }
 
-async fn sync_peers(s: Authorized, request: api::SyncRequest) -> Answer<api::SyncResponse> {
+async fn sync_peers(s: Authorized, request: api::SyncRequest) -> ApiResult<api::SyncResponse> {
     let publish = |s: &Authorized| {
         publish_results(s);
         Ok(())
@@ -556,12 +563,12 @@ fn publish_results(s: &Services) {
     }
 }
 
-async fn begin(s: Authorized, input: Input) -> Answer<api::BeginResponse> {
+async fn begin(s: Authorized, input: Input) -> ApiResult<api::BeginResponse> {
     let (request, key) = (parse_json(&input.body)?, idempotency_key(&input.headers)?);
     s.blocking(move |s| s.runs.begin(request, key.as_deref())).await
 }
 
-fn idempotency_key(headers: &HeaderMap) -> Answer<Option<String>> {
+fn idempotency_key(headers: &HeaderMap) -> ApiResult<Option<String>> {
     match headers.get("idempotency-key").map(|key| key.to_str()) {
         None => Ok(None),
         Some(Ok(key)) if !key.is_empty() => Ok(Some(key.into())),
@@ -569,7 +576,7 @@ fn idempotency_key(headers: &HeaderMap) -> Answer<Option<String>> {
     }
 }
 
-async fn induce(s: Authorized, request: api::InduceRequest) -> Answer<api::InduceResponse> {
+async fn induce(s: Authorized, request: api::InduceRequest) -> ApiResult<api::InduceResponse> {
     // Exhaustive, so that a new option must be classified here.
     let api::ModelRequest { model, base_url, judge: _, procedures: _, prompt_bytes: _ } = &request.model;
     if model.is_some() || base_url.is_some() {
@@ -578,7 +585,7 @@ async fn induce(s: Authorized, request: api::InduceRequest) -> Answer<api::Induc
     s.inducer.induce(request).await
 }
 
-async fn induce_answer(s: Authorized, request: api::InduceAnswerRequest) -> Answer<api::InduceAnswerResponse> {
+async fn induce_answer(s: Authorized, request: api::InduceAnswerRequest) -> ApiResult<api::InduceAnswerResponse> {
     s.inducer.induce_answer(request).await
 }
 
@@ -588,14 +595,14 @@ fn error_sources(s: &Authorized) -> Vec<Source> {
     sources.into_iter().filter(|it| s.require(it.1).is_ok()).map(|(source, _)| source).collect()
 }
 
-fn show(s: &Authorized, request: api::ShowRequest) -> Answer<api::ShowResponse> {
+fn show(s: &Authorized, request: api::ShowRequest) -> ApiResult<api::ShowResponse> {
     if s.require(ReadConversations).is_err() {
         return s.lessons.show(request, None);
     }
     s.lessons.show(request, Some(&|id| Ok(s.history.sources(&s.conversations, id)?.runs)))
 }
 
-fn rule_history(s: &Authorized, request: api::RuleHistoryRequest) -> Answer<api::RuleHistory> {
+fn rule_history(s: &Authorized, request: api::RuleHistoryRequest) -> ApiResult<api::RuleHistory> {
     if s.require(ReadConversations).is_err() {
         return s.lessons.history(&request, None);
     }
@@ -603,18 +610,18 @@ fn rule_history(s: &Authorized, request: api::RuleHistoryRequest) -> Answer<api:
     s.lessons.history(&request, Some(&mut |bank, id, limit| supporters.of(bank, id, limit)))
 }
 
-fn recent_runs(s: &Authorized, request: api::RecentRunsRequest) -> Answer<api::RecentRuns> {
+fn recent_runs(s: &Authorized, request: api::RecentRunsRequest) -> ApiResult<api::RecentRuns> {
     let recorded_runs = s.require(ReadSteps).is_ok();
     let conversations = s.require(ReadConversations).is_ok();
     s.history.recent(&s.conversations, &request, Readable { recorded_runs, conversations })
 }
 
-fn stats(s: &Authorized, request: api::StatsRequest) -> Answer<api::Stats> {
+fn stats(s: &Authorized, request: api::StatsRequest) -> ApiResult<api::Stats> {
     s.history.backfill_index(&s.conversations)?;
     s.stats(&s.conversations.approvals, &request, &error_sources(s))
 }
 
-fn count_scanned(s: &Authorized, request: api::ScannedErrors) -> Answer<Empty> {
+fn count_scanned(s: &Authorized, request: api::ScannedErrors) -> ApiResult<Empty> {
     let bank = s.banks.resolve(Some(&request.bank))?;
     let project = request.project.and_then(|name| project::tags(&name, &[]).into_iter().next());
     s.ingest.usage().scanned(&s.banks.home, bank.id, &project.unwrap_or_default(), request.errors)?;

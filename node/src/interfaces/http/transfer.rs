@@ -20,7 +20,7 @@ use super::{
     operation::{Call, Content, Route, streamed},
 };
 use crate::{
-    api::{self, Answer},
+    api::{self, ApiResult},
     banks::shards::is_whole_name,
     interfaces::access::{
         Action::{BackUp, ReadBank, UseBundles},
@@ -77,7 +77,7 @@ async fn export(s: Authorized, Call { body, calls, .. }: Call) -> Reply {
     with_incomplete(send(s, calls, NDJSON, true, write).await, incomplete)
 }
 
-fn exported_banks(s: &Authorized, name: Option<&str>) -> Answer<Vec<BankInfo>> {
+fn exported_banks(s: &Authorized, name: Option<&str>) -> ApiResult<Vec<BankInfo>> {
     let all = s.banks.all();
     let Some(name) = name else { return Ok(all) };
     let bank = s.banks.resolve(Some(name))?;
@@ -87,9 +87,9 @@ fn exported_banks(s: &Authorized, name: Option<&str>) -> Answer<Vec<BankInfo>> {
 /// The number of `banks` of which this node stores only a part.
 async fn count_incomplete(
     s: &Authorized,
-    banks: impl FnOnce(&Authorized) -> Answer<Vec<BankInfo>> + Send + 'static,
-) -> Answer<usize> {
-    let count = move |s: &Authorized| -> Answer<usize> {
+    banks: impl FnOnce(&Authorized) -> ApiResult<Vec<BankInfo>> + Send + 'static,
+) -> ApiResult<usize> {
+    let count = move |s: &Authorized| -> ApiResult<usize> {
         let mut count = 0;
         for bank in banks(s)? {
             if s.banks.catalogue.query_only(&bank.id).is_some() || s.banks.is_incomplete(&bank)? {
@@ -128,7 +128,7 @@ async fn send(
     calls: Calls,
     media_type: &'static str,
     watch_reads: bool,
-    write: impl FnOnce(&Authorized, &mut dyn Write) -> Answer<()> + Send + 'static,
+    write: impl FnOnce(&Authorized, &mut dyn Write) -> ApiResult<()> + Send + 'static,
 ) -> Reply {
     let (chunks, mut received) = mpsc::channel(QUEUED_CHUNKS);
     let mut sink =
@@ -154,7 +154,7 @@ async fn send(
 /// Feeds a response from a blocking thread, with backpressure.
 struct Sink {
     buffer: Vec<u8>,
-    chunks: mpsc::Sender<Answer<Vec<u8>>>,
+    chunks: mpsc::Sender<ApiResult<Vec<u8>>>,
     runtime: Handle,
     stop: CancellationToken,
 }

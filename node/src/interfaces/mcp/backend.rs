@@ -2,7 +2,7 @@
 
 use serde::{Serialize, de::DeserializeOwned};
 
-use crate::api::{self, Answer};
+use crate::api::{self, ApiResult};
 
 /// An API request.
 pub(crate) trait Operation: Serialize + Send + Sync + 'static {
@@ -13,7 +13,7 @@ pub(crate) trait Operation: Serialize + Send + Sync + 'static {
 
 /// Executes API requests.
 pub(crate) trait Backend: Send + Sync + 'static {
-    fn execute<Q: Operation>(&self, request: Q) -> impl Future<Output = Answer<Q::Response>> + Send;
+    fn execute<Q: Operation>(&self, request: Q) -> impl Future<Output = ApiResult<Q::Response>> + Send;
 }
 
 macro_rules! operations {

@@ -9,7 +9,7 @@ use super::{
     lessons::one_or_many,
     tool::{Target, Tool},
 };
-use crate::api::{Answer, ApiError, FeedbackRequest, RateRequest, short_id};
+use crate::api::{ApiError, ApiResult, FeedbackRequest, RateRequest, short_id};
 
 /// Report which lesson ids mattered. Or rate one id with verdict.
 #[derive(Deserialize, JsonSchema)]
@@ -30,7 +30,7 @@ impl Tool for Feedback {
     const NAME: &str = "feedback";
     const IF_NOT_FOUND: &str = "Use an id from a recall result, without the brackets.";
 
-    async fn call(self, target: &Target<impl Backend>) -> Answer<String> {
+    async fn call(self, target: &Target<impl Backend>) -> ApiResult<String> {
         let Self { helped, irrelevant, wrong, id, verdict } = self;
         let has_lists = !(helped.is_empty() && irrelevant.is_empty() && wrong.is_empty());
         match (id, verdict) {

@@ -15,13 +15,13 @@ use serde::Deserialize;
 
 use super::{Backend, Operation, Server};
 use crate::{
-    api::{Answer, ApiError},
+    api::{ApiError, ApiResult},
     interfaces::access::Caller,
 };
 
 /// A tool has exactly the rights of the routes that it calls.
 impl Backend for Caller {
-    async fn execute<Q: Operation>(&self, request: Q) -> Answer<Q::Response> {
+    async fn execute<Q: Operation>(&self, request: Q) -> ApiResult<Q::Response> {
         let failed = |error| ApiError::failed(format!("cannot convert the JSON of {}: {error}", Q::PATH));
         let body = serde_json::to_vec(&request).map_err(failed)?;
         serde_json::from_str(&crate::interfaces::http::call(self.clone(), Q::PATH, body).await?).map_err(failed)

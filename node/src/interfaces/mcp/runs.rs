@@ -12,7 +12,7 @@ use super::{
     tool::{Target, Tool},
 };
 use crate::{
-    api::{self, Answer, ApiError, Ask, ResumeResponse, StepView},
+    api::{self, ApiError, ApiResult, Ask, ResumeResponse, StepView},
     learning::induction,
     recall::compact::{FOOTER, quote},
 };
@@ -38,7 +38,7 @@ impl Tool for BeginRun {
     const NAME: &str = "begin_run";
     const IF_NOT_FOUND: &str = "Tell the user to check the bank in the MCP settings.";
 
-    async fn call(self, target: &Target<impl Backend>) -> Answer<String> {
+    async fn call(self, target: &Target<impl Backend>) -> ApiResult<String> {
         let request = api::BeginRequest {
             task: self.task.clone(),
             name: self.name,
@@ -81,7 +81,7 @@ impl Tool for RecordStep {
     const NAME: &str = "record_step";
     const IF_NOT_FOUND: &str = USE_A_HANDLE;
 
-    async fn call(self, target: &Target<impl Backend>) -> Answer<String> {
+    async fn call(self, target: &Target<impl Backend>) -> ApiResult<String> {
         let Self { run, n, action, observation, exit_code, started } = self;
         let observation = exited_observation(exit_code.into(), &observation);
         let request = api::StepRequest { run, n, action, observation, started, ..Default::default() };
@@ -111,7 +111,7 @@ impl Tool for ResumeRun {
     const NAME: &str = "resume_run";
     const IF_NOT_FOUND: &str = "Check the name, or start afresh with begin_run.";
 
-    async fn call(self, target: &Target<impl Backend>) -> Answer<String> {
+    async fn call(self, target: &Target<impl Backend>) -> ApiResult<String> {
         let task = self.task.filter(|_| self.run.is_none());
         let resumed = target.backend.execute(api::ResumeRequest { run: self.run, task, k: 0 }).await?;
         let history = history(&resumed);
@@ -186,7 +186,7 @@ impl Tool for EndRun {
     const NAME: &str = "end_run";
     const IF_NOT_FOUND: &str = USE_A_HANDLE;
 
-    async fn call(self, target: &Target<impl Backend>) -> Answer<String> {
+    async fn call(self, target: &Target<impl Backend>) -> ApiResult<String> {
         let Self { run, outcome, score, pass_mark, reason, correction, expected, reflect } = self;
         let outcome = api::read_outcome(outcome.unwrap_or_default())
             .map_err(|error| ApiError::bad_request(format!("outcome: {error}")))?;
@@ -212,7 +212,7 @@ impl Tool for EndRun {
     }
 }
 
-async fn induction_prompt(backend: &impl Backend, digest: String) -> Answer<String> {
+async fn induction_prompt(backend: &impl Backend, digest: String) -> ApiResult<String> {
     let mut parts = vec![format!("Answer the prompt below by calling submit_lessons with digest {digest}.")];
     let request = api::InduceRequest {
         runs: vec![digest],
@@ -242,7 +242,7 @@ impl Tool for SubmitLessons {
     const NAME: &str = "submit_lessons";
     const IF_NOT_FOUND: &str = "Use the digest that end_run returns with reflect.";
 
-    async fn call(self, target: &Target<impl Backend>) -> Answer<String> {
+    async fn call(self, target: &Target<impl Backend>) -> ApiResult<String> {
         // Models send the object itself as readily as a string that holds it.
         let answer = self.answer.as_str().map_or_else(|| self.answer.to_string(), String::from);
         let request =

@@ -12,7 +12,7 @@ use serde_json::json;
 
 use super::{
     Backend, feedback, lessons, runs,
-    tool::{Entry, Target, Tool},
+    tool::{ErasedTool, Target, Tool},
     workspace::{Location, Workspace},
 };
 use crate::{api::ContextRequest, banks::engine::local_bank};
@@ -70,16 +70,16 @@ impl<B: Backend> Server<B> {
         }))
     }
 
-    fn tools() -> [Entry<B>; 8] {
+    fn tools() -> [ErasedTool<B>; 8] {
         [
-            Entry::of::<lessons::Recall>(),
-            Entry::of::<lessons::Teach>(),
-            Entry::of::<feedback::Feedback>(),
-            Entry::of::<runs::BeginRun>(),
-            Entry::of::<runs::RecordStep>(),
-            Entry::of::<runs::ResumeRun>(),
-            Entry::of::<runs::EndRun>(),
-            Entry::of::<runs::SubmitLessons>(),
+            ErasedTool::of::<lessons::Recall>(),
+            ErasedTool::of::<lessons::Teach>(),
+            ErasedTool::of::<feedback::Feedback>(),
+            ErasedTool::of::<runs::BeginRun>(),
+            ErasedTool::of::<runs::RecordStep>(),
+            ErasedTool::of::<runs::ResumeRun>(),
+            ErasedTool::of::<runs::EndRun>(),
+            ErasedTool::of::<runs::SubmitLessons>(),
         ]
     }
 }

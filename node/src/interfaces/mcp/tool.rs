@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use super::Backend;
 use crate::{
-    api::{Answer, ApiError, ErrorCode},
+    api::{ApiError, ApiResult, ErrorCode},
     workspace::project::Project,
 };
 
@@ -37,17 +37,17 @@ pub(super) trait Tool: DeserializeOwned + JsonSchema + Send + 'static {
     /// What the model should do about an unknown id or name.
     const IF_NOT_FOUND: &str;
 
-    fn call(self, target: &Target<impl Backend>) -> impl Future<Output = Answer<String>> + Send;
+    fn call(self, target: &Target<impl Backend>) -> impl Future<Output = ApiResult<String>> + Send;
 }
 
 /// A [`Tool`] with its type erased.
-pub(super) struct Entry<B> {
+pub(super) struct ErasedTool<B> {
     pub name: &'static str,
     pub definition: fn() -> model::Tool,
     pub call: fn(&Target<B>, JsonObject) -> BoxFuture<'_, CallToolResult>,
 }
 
-impl<B: Backend> Entry<B> {
+impl<B: Backend> ErasedTool<B> {
     pub fn of<T: Tool>() -> Self {
         Self {
             name: T::NAME,

@@ -5,7 +5,7 @@ use folklore_store::{learn::Draft, run::Run};
 
 use super::{Episode, Episodes, State, draft::draft};
 use crate::{
-    api::{Answer, ApiError, SupersedeResponse, UsageCounts},
+    api::{ApiError, ApiResult, SupersedeResponse, UsageCounts},
     learning::teaching::{Replaced, Role, Stated},
     privacy::{
         run_policy::CODING,
@@ -47,18 +47,18 @@ impl Episodes {
     }
 
     /// The episode with this id. Models also pass the `episode=` of the request.
-    pub fn find(&self, id: &str) -> Answer<Episode> {
+    pub fn find(&self, id: &str) -> ApiResult<Episode> {
         let found = self.0.archive.get(id.trim().trim_start_matches("episode="))?;
         found.ok_or_else(|| unknown_episode(id))
     }
 
     /// Every stored episode, in any state.
-    pub fn all(&self) -> Answer<Vec<Episode>> {
+    pub fn all(&self) -> ApiResult<Vec<Episode>> {
         self.matching(|_| true)
     }
 
     /// Teaches the lesson and retires the one that it replaces. A second answer replaces the first.
-    pub fn answer(&self, mut episode: Episode, authored: Authored<'_>) -> Answer<SupersedeResponse> {
+    pub fn answer(&self, mut episode: Episode, authored: Authored<'_>) -> ApiResult<SupersedeResponse> {
         let ingest = &self.0.ingest;
         let teacher = &self.0.teacher;
         let content = authored.content.trim();
@@ -130,14 +130,14 @@ impl Episodes {
     }
 
     /// Closes an episode that a reflection has read, with the lesson that it wrote.
-    pub fn close(&self, mut episode: Episode, lesson: Option<LessonId>) -> Answer<()> {
+    pub fn close(&self, mut episode: Episode, lesson: Option<LessonId>) -> ApiResult<()> {
         let Some(lesson) = lesson else { return self.decline(episode) };
         episode.state = State::Answered(lesson);
         Ok(self.0.archive.put(&episode)?)
     }
 
     /// The stored episodes that are `wanted`, in any state.
-    pub fn matching(&self, wanted: impl Fn(&Episode) -> bool) -> Answer<Vec<Episode>> {
+    pub fn matching(&self, wanted: impl Fn(&Episode) -> bool) -> ApiResult<Vec<Episode>> {
         let all = self.0.archive.ids()?.into_iter().filter_map(|id| self.0.archive.get(&id).transpose());
         Ok(all.filter(|episode| episode.as_ref().map_or(true, &wanted)).collect::<Result<_, _>>()?)
     }

@@ -5,11 +5,11 @@ use folklore_protocol::{BankId, Lesson, LessonDraft, LessonId, Verdict};
 use folklore_store::run::Step;
 
 use super::{
-    Episode, Episodes, Request, Scene, State, Watch,
+    Episode, Episodes, Request, State, StepContext, Watch,
     trial::{self, ToolCall},
 };
 use crate::{
-    api::{Answer, Reason},
+    api::{ApiResult, Reason},
     stats::errors::Recurrence,
 };
 
@@ -31,43 +31,44 @@ impl Episodes {
     /// Stores the episodes that a step ended, and asks about the first that lacks a lesson.
     pub(super) fn ask_about_ended(
         &self,
-        scene: &Scene<'_>,
+        step_context: &StepContext<'_>,
         watch: &Watch,
         progress: &Progress,
         unasked: &mut dyn FnMut(&str, Reason),
-    ) -> Answer<Option<Request>> {
+    ) -> ApiResult<Option<Request>> {
         let mut request = None;
         for found in &progress.episodes {
-            let project = scene.project();
+            let project = step_context.project();
             let error = found.cause.id();
-            let revises = match self.needs_lesson(scene, watch, found) {
+            let revises = match self.needs_lesson(step_context, watch, found) {
                 Ok(revises) => revises,
                 Err(reason) => {
                     unasked(error, reason);
                     continue;
                 }
             };
-            let episode = Episode { revises, ..Episode::of_failure(scene, watch, found, self.0.ingest.now_ms()) };
+            let episode =
+                Episode { revises, ..Episode::of_failure(step_context, watch, found, self.0.ingest.now_ms()) };
             let seen = self.0.teacher.history().get(project, error);
             let waiting = self.open_episode(&seen);
             if let Some(asked) =
-                waiting.as_ref().filter(|it| it.is_unresolved() && it.conversation == scene.conversation)
+                waiting.as_ref().filter(|it| it.is_unresolved() && it.conversation == step_context.conversation)
             {
                 // The agent was asked before it got past the error. Its answer can now rest on the fix.
-                self.store(scene, &Episode { id: asked.id.clone(), ..episode })?;
+                self.store(step_context, &Episode { id: asked.id.clone(), ..episode })?;
                 continue;
             }
             if !seen.may_ask() {
                 unasked(error, Reason::BackingOff);
                 continue;
             }
-            if scene.may_ask && request.is_none() {
-                request = Some(self.ask_about(scene, &episode, error)?);
+            if step_context.may_ask && request.is_none() {
+                request = Some(self.ask_about(step_context, &episode, error)?);
                 continue;
             }
             unasked(error, Reason::OtherRequest);
             if waiting.is_none_or(|waiting| waiting.is_unresolved()) {
-                self.store(scene, &episode)?;
+                self.store(step_context, &episode)?;
                 self.0.teacher.history().update(project, error, |seen| seen.episode = Some(episode.id.clone()));
             }
         }
@@ -77,43 +78,44 @@ impl Episodes {
     /// Asks about a recurring error without a lesson, although no step has shown what became of it.
     pub(super) fn ask_about_unresolved(
         &self,
-        scene: &Scene<'_>,
+        step_context: &StepContext<'_>,
         watch: &Watch,
         progress: &Progress,
         unasked: &mut dyn FnMut(&str, Reason),
-    ) -> Answer<Option<Request>> {
-        for found in progress.unresolved.iter().filter(|found| self.is_due(scene, found)) {
+    ) -> ApiResult<Option<Request>> {
+        for found in progress.unresolved.iter().filter(|found| self.is_due(step_context, found)) {
             let error = found.cause.id();
             let Some((failed, errors)) = failure(watch, found) else { continue };
-            if self.0.teacher.selector(scene.audience.clone()).working(&failed.observation, &errors).is_some() {
+            if self.0.teacher.selector(step_context.audience.clone()).working(&failed.observation, &errors).is_some() {
                 continue;
             }
-            if !self.0.teacher.history().get(scene.project(), error).may_ask() {
+            if !self.0.teacher.history().get(step_context.project(), error).may_ask() {
                 unasked(error, Reason::BackingOff);
-            } else if !scene.may_ask {
+            } else if !step_context.may_ask {
                 unasked(error, Reason::OtherRequest);
             } else {
-                let episode = Episode::of_failure(scene, watch, found, self.0.ingest.now_ms());
-                return self.ask_about(scene, &episode, error).map(Some);
+                let episode = Episode::of_failure(step_context, watch, found, self.0.ingest.now_ms());
+                return self.ask_about(step_context, &episode, error).map(Some);
             }
         }
         Ok(None)
     }
 
     /// Whether an unresolved error recurs, and the agent has had its time to get past it.
-    fn is_due(&self, scene: &Scene<'_>, found: &Found) -> bool {
-        let seen = self.0.teacher.history().get(scene.project(), found.cause.id());
+    fn is_due(&self, step_context: &StepContext<'_>, found: &Found) -> bool {
+        let seen = self.0.teacher.history().get(step_context.project(), found.cause.id());
         // A compiler rejects the code of many tasks in the same words, so its symbols must recur too.
         let conversations = match found.cause.kind {
-            CauseKind::Code => self.0.teacher.history().conversations(scene.project(), &found.cause.exact_tag),
+            CauseKind::Code => self.0.teacher.history().conversations(step_context.project(), &found.cause.exact_tag),
             _ => seen.conversations,
         };
         is_time_to_ask(&seen, conversations, found.changes.is_empty())
     }
 
-    fn ask_about(&self, scene: &Scene<'_>, episode: &Episode, error: &str) -> Answer<Request> {
-        let request = self.ask(scene, episode, self.0.teacher.history().conversations(scene.project(), error))?;
-        self.0.teacher.history().update(scene.project(), error, |seen| {
+    fn ask_about(&self, step_context: &StepContext<'_>, episode: &Episode, error: &str) -> ApiResult<Request> {
+        let request =
+            self.ask(step_context, episode, self.0.teacher.history().conversations(step_context.project(), error))?;
+        self.0.teacher.history().update(step_context.project(), error, |seen| {
             seen.asked();
             seen.episode = Some(episode.id.clone());
         });
@@ -128,30 +130,30 @@ impl Episodes {
     /// `Ok` if the episode is worth a model's time, with the lesson that is to be revised, if any.
     fn needs_lesson(
         &self,
-        scene: &Scene<'_>,
+        step_context: &StepContext<'_>,
         watch: &Watch,
         found: &Found,
     ) -> Result<Option<(LessonId, BankId)>, Reason> {
         let (failed, errors) = failure(watch, found).ok_or(Reason::NoCause)?;
-        let selector = self.0.teacher.selector(scene.audience.clone());
+        let selector = self.0.teacher.selector(step_context.audience.clone());
         if let Some(known) = selector.working(&failed.observation, &errors) {
-            if scene.is_control || !self.needs_revision(scene, watch, found, &known.lesson) {
+            if step_context.is_control || !self.needs_revision(step_context, watch, found, &known.lesson) {
                 return Err(Reason::Known);
             }
             return Ok(Some((known.lesson.id(), known.bank)));
         }
-        if !scene.is_control
+        if !step_context.is_control
             && let Some(disputed) = selector.disputed(&errors).into_iter().next()
         {
-            let is_cleared = scene.verdicts.contains(&(disputed.lesson.id(), Verdict::Helped));
+            let is_cleared = step_context.verdicts.contains(&(disputed.lesson.id(), Verdict::Helped));
             return if is_cleared { Err(Reason::Known) } else { Ok(Some((disputed.lesson.id(), disputed.bank))) };
         }
-        let recurs = self.0.teacher.history().conversations(scene.project(), found.cause.id()) >= RECURRING;
+        let recurs = self.0.teacher.history().conversations(step_context.project(), found.cause.id()) >= RECURRING;
         if found.ending == Ending::Fix && !recurs { Err(Reason::FirstOccurrence) } else { Ok(None) }
     }
 
-    fn needs_revision(&self, scene: &Scene<'_>, watch: &Watch, found: &Found, lesson: &Lesson) -> bool {
-        let project = scene.project();
+    fn needs_revision(&self, step_context: &StepContext<'_>, watch: &Watch, found: &Found, lesson: &Lesson) -> bool {
+        let project = step_context.project();
         let error = found.cause.id();
         match fix_result(watch, found, lesson) {
             FixResult::Worked => {
@@ -163,7 +165,7 @@ impl Episodes {
                 self.0.teacher.lesson_use().set_blocked(&lesson.id(), true, self.0.ingest.now_ms());
                 true
             }
-            _ if scene.verdicts.contains(&(lesson.id(), Verdict::Hurt)) => true,
+            _ if step_context.verdicts.contains(&(lesson.id(), Verdict::Hurt)) => true,
             FixResult::Bypassed => self.0.teacher.history().update(project, error, Recurrence::returned),
             FixResult::Unknown => false,
         }

@@ -2,17 +2,17 @@
 
 use std::cell::RefCell;
 
-use super::{Episodes, Scene};
-use crate::api::Answer;
+use super::{Episodes, StepContext};
+use crate::api::ApiResult;
 
-type Write = Box<dyn FnOnce(&Episodes) -> Answer<()> + Send>;
+type Write = Box<dyn FnOnce(&Episodes) -> ApiResult<()> + Send>;
 
 /// The durable writes that one step calls for, in order.
 #[derive(Default)]
 pub(crate) struct Deferred(RefCell<Vec<Write>>);
 
 impl Deferred {
-    pub fn push(&self, write: impl FnOnce(&Episodes) -> Answer<()> + Send + 'static) {
+    pub fn push(&self, write: impl FnOnce(&Episodes) -> ApiResult<()> + Send + 'static) {
         self.0.borrow_mut().push(Box::new(write));
     }
 
@@ -32,10 +32,10 @@ impl Episodes {
     /// Runs `write` now, unless the scene defers its writes.
     pub(super) fn write(
         &self,
-        scene: &Scene<'_>,
-        write: impl FnOnce(&Self) -> Answer<()> + Send + 'static,
-    ) -> Answer<()> {
-        match scene.deferred {
+        step_context: &StepContext<'_>,
+        write: impl FnOnce(&Self) -> ApiResult<()> + Send + 'static,
+    ) -> ApiResult<()> {
+        match step_context.deferred {
             Some(deferred) => deferred.push(write),
             None => write(self)?,
         }

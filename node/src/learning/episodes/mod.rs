@@ -1,7 +1,7 @@
 //! Episodes: rules detect that an error recurs or was overcome, and a model writes the lesson. See
 //! `docs/concepts/learning.md#episodes`.
 //!
-//! A caller reports each step with its [`Scene`], and passes on the request that may come back. Nothing here knows
+//! A caller reports each step with its [`StepContext`], and passes on the request that may come back. Nothing here knows
 //! how the agent is connected. All calls block.
 
 mod answer;
@@ -32,7 +32,7 @@ pub(crate) use self::{
 };
 use super::{ingest::Ingest, teaching::Teacher};
 use crate::{
-    api::{Answer, OtherBanks, Reason, UsageCounts},
+    api::{ApiResult, OtherBanks, Reason, UsageCounts},
     config::private_files,
     recall::Audience,
     stats::errors::learnable_tags,
@@ -54,7 +54,7 @@ struct Inner {
 }
 
 /// The conversation that a step belongs to.
-pub(crate) struct Scene<'a> {
+pub(crate) struct StepContext<'a> {
     pub conversation: &'a str,
     pub agent: &'a str,
     /// The bank that gets its lessons.
@@ -96,23 +96,25 @@ impl Episodes {
     /// [`Reason::OtherRequest`] also stands for a scene that may not ask.
     pub fn stepped(
         &self,
-        scene: &Scene<'_>,
+        step_context: &StepContext<'_>,
         watch: &Watch,
         progress: &Progress,
         unasked: &mut dyn FnMut(&str, Reason),
-    ) -> Answer<Option<Request>> {
+    ) -> ApiResult<Option<Request>> {
         let Some(step) = watch.recent().next_back() else { return Ok(None) };
         self.0.teacher.remember_step(step);
         self.0.teacher.approvals().note_command(&step.action)?;
-        self.count(scene, progress)?;
-        if !scene.is_control {
-            self.end_notes(scene, &progress.passed)?;
+        self.count(step_context, progress)?;
+        if !step_context.is_control {
+            self.end_notes(step_context, &progress.passed)?;
         }
-        if scene.may_ask && request::is_statement(step) {
-            return self.ask(scene, &Episode::of_statement(scene, watch, self.0.ingest.now_ms()), 1).map(Some);
+        if step_context.may_ask && request::is_statement(step) {
+            return self
+                .ask(step_context, &Episode::of_statement(step_context, watch, self.0.ingest.now_ms()), 1)
+                .map(Some);
         }
-        match self.ask_about_ended(scene, watch, progress, unasked)? {
-            None => self.ask_about_unresolved(scene, watch, progress, unasked),
+        match self.ask_about_ended(step_context, watch, progress, unasked)? {
+            None => self.ask_about_unresolved(step_context, watch, progress, unasked),
             request => Ok(request),
         }
     }
@@ -125,15 +127,15 @@ impl Episodes {
             .any(|tag| self.0.teacher.history().get(project, tag).is_repeated_by(conversation))
     }
 
-    fn count(&self, scene: &Scene<'_>, progress: &Progress) -> Answer<()> {
-        let project = scene.project();
+    fn count(&self, step_context: &StepContext<'_>, progress: &Progress) -> ApiResult<()> {
+        let project = step_context.project();
         let now_ms = self.0.ingest.now_ms();
-        let is_repeat = self.is_repeat(&scene.audience.projects, scene.conversation, progress);
+        let is_repeat = self.is_repeat(&step_context.audience.projects, step_context.conversation, progress);
         for tag in learnable_tags(&progress.causes) {
             let new_total =
-                self.0.teacher.history().update(project, tag, |seen| seen.occur(scene.conversation, now_ms));
+                self.0.teacher.history().update(project, tag, |seen| seen.occur(step_context.conversation, now_ms));
             if let Some(conversations @ 2..) = new_total {
-                self.report_cost(scene, tag, conversations)?;
+                self.report_cost(step_context, tag, conversations)?;
             }
         }
         for (cause, dismissal) in &progress.dismissed {
@@ -141,48 +143,51 @@ impl Episodes {
                 self.0.teacher.history().update(project, cause.id(), |seen| seen.was_dismissed = true);
             }
         }
-        self.0.ingest.usage().add(scene.bank, UsageCounts { repeated: is_repeat.into(), ..UsageCounts::default() });
+        self.0
+            .ingest
+            .usage()
+            .add(step_context.bank, UsageCounts { repeated: is_repeat.into(), ..UsageCounts::default() });
         Ok(())
     }
 
     /// Stores an episode. It can be answered at once, and becomes durable with the scene's other writes.
-    fn store(&self, scene: &Scene<'_>, episode: &Episode) -> Answer<()> {
+    fn store(&self, step_context: &StepContext<'_>, episode: &Episode) -> ApiResult<()> {
         let path = self.0.archive.put_unsynced(episode)?;
-        self.write(scene, move |_| Ok(private_files::sync(&path)?))
+        self.write(step_context, move |_| Ok(private_files::sync(&path)?))
     }
 
-    fn ask(&self, scene: &Scene<'_>, episode: &Episode, conversations: u32) -> Answer<Request> {
-        self.store(scene, episode)?;
+    fn ask(&self, step_context: &StepContext<'_>, episode: &Episode, conversations: u32) -> ApiResult<Request> {
+        self.store(step_context, episode)?;
         self.0.ingest.usage().add(episode.bank, UsageCounts { requests: 1, ..UsageCounts::default() });
         Ok(Request { episode: episode.id.clone(), note: request::note(episode, conversations) })
     }
 
     /// Counts the errors of an imported conversation, by which lessons and cures are ranked.
-    pub fn count_errors(&self, bank: BankId, conversation: &str, projects: &[String], steps: &[Step]) -> Answer<()> {
+    pub fn count_errors(&self, bank: BankId, conversation: &str, projects: &[String], steps: &[Step]) -> ApiResult<()> {
         let run = Run { tags: projects.to_vec(), ..Run::default() };
-        let scene = Scene::of_run(bank, conversation, &run);
+        let step_context = StepContext::of_run(bank, conversation, &run);
         let mut watch = Watch::default();
-        steps.iter().try_for_each(|step| self.count(&scene, &watch.push(step)))
+        steps.iter().try_for_each(|step| self.count(&step_context, &watch.push(step)))
     }
 
     /// The request that the last step of an open run calls for, if any. `conversation` identifies the run.
-    pub fn request_for_run(&self, bank: BankId, conversation: &str, run: &Run) -> Answer<Option<Request>> {
+    pub fn request_for_run(&self, bank: BankId, conversation: &str, run: &Run) -> ApiResult<Option<Request>> {
         let may_ask = self.0.archive.ids_of(conversation)?.len() < MAX_REQUESTS;
-        let scene = Scene { may_ask, ..Scene::of_run(bank, conversation, run) };
+        let step_context = StepContext { may_ask, ..StepContext::of_run(bank, conversation, run) };
         let mut watch = Watch::default();
         let recent = &run.steps[run.steps.len().saturating_sub(EPISODE_STEPS + 1)..];
         let Some((last, earlier)) = recent.split_last() else { return Ok(None) };
-        earlier.iter().try_for_each(|step| self.count(&scene, &watch.push(step)))?;
+        earlier.iter().try_for_each(|step| self.count(&step_context, &watch.push(step)))?;
         let progress = watch.push(last);
         if self.0.ingest.values.note_step(conversation, last, watch.previous_error()) {
             self.sync_values()?;
         }
-        self.stepped(&scene, &watch, &progress, &mut |_, _| ())
+        self.stepped(&step_context, &watch, &progress, &mut |_, _| ())
     }
 
     /// The open episodes about errors that still lack a lesson and are older than `before_ms`, one for each error.
     /// Those of the most frequent errors come first. An unresolved one shows no remedy, and is left out.
-    pub fn unanswered(&self, before_ms: u64) -> Answer<Vec<Episode>> {
+    pub fn unanswered(&self, before_ms: u64) -> ApiResult<Vec<Episode>> {
         let mut latest: BTreeMap<(String, String), Episode> = BTreeMap::new();
         for id in self.0.archive.ids()? {
             let Some(episode) = self.0.archive.get(&id)? else { continue };
@@ -204,7 +209,7 @@ impl Episodes {
     }
 
     /// Closes an episode in which a background author found nothing reusable, and backs off from its error.
-    pub fn decline(&self, mut episode: Episode) -> Answer<()> {
+    pub fn decline(&self, mut episode: Episode) -> ApiResult<()> {
         if let Some(error) = &episode.error {
             self.0.teacher.history().update(episode.project(), &error.id, |seen| seen.asked());
         }
@@ -213,7 +218,7 @@ impl Episodes {
     }
 
     /// The stored episodes of a conversation.
-    pub fn of_conversation(&self, conversation: &str) -> Answer<Vec<Episode>> {
+    pub fn of_conversation(&self, conversation: &str) -> ApiResult<Vec<Episode>> {
         let mut episodes = Vec::new();
         for id in self.0.archive.ids_of(conversation)? {
             episodes.extend(self.0.archive.get(&id)?.filter(|episode| episode.conversation == conversation));
@@ -221,23 +226,23 @@ impl Episodes {
         Ok(episodes)
     }
 
-    pub fn erase_conversation(&self, conversation: &str) -> Answer<()> {
+    pub fn erase_conversation(&self, conversation: &str) -> ApiResult<()> {
         self.0.archive.remove_conversation(conversation)?;
         Ok(self.0.ingest.values.erase(conversation)?)
     }
 
     /// Makes the values that steps have supplied durable.
-    pub fn sync_values(&self) -> Answer<()> {
+    pub fn sync_values(&self) -> ApiResult<()> {
         Ok(self.0.ingest.values.sync()?)
     }
 
     /// Deletes old episodes.
-    pub fn sweep(&self) -> Answer<()> {
+    pub fn sweep(&self) -> ApiResult<()> {
         Ok(self.0.archive.sweep()?)
     }
 }
 
-impl<'a> Scene<'a> {
+impl<'a> StepContext<'a> {
     /// The main project's tag, or empty without a project.
     fn project(&self) -> &str {
         self.audience.projects.first().map_or("", String::as_str)

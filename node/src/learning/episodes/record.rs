@@ -5,7 +5,7 @@ use folklore_protocol::{BankId, LessonId};
 use folklore_store::run::{Step, elide, one_line, shorten};
 use serde::{Deserialize, Serialize};
 
-use super::{Scene, Watch};
+use super::{StepContext, Watch};
 use crate::learning::teaching::links;
 
 /// Steps that are kept after the failure: the last ones, which hold the fix.
@@ -77,7 +77,12 @@ pub(crate) struct Wording {
 }
 
 impl Episode {
-    pub(super) fn of_failure(scene: &Scene<'_>, watch: &Watch, found: &folklore_fixes::Episode, now_ms: u64) -> Self {
+    pub(super) fn of_failure(
+        step_context: &StepContext<'_>,
+        watch: &Watch,
+        found: &folklore_fixes::Episode,
+        now_ms: u64,
+    ) -> Self {
         let Cause { text, exact_tag, general, line, .. } = &found.cause;
         let error = EpisodeError {
             id: found.cause.id().to_owned(),
@@ -94,27 +99,33 @@ impl Episode {
         let changes = found.changes[found.changes.len().saturating_sub(MAX_CHANGES)..].iter();
         let changes = changes.filter_map(|index| watch.step(*index));
         let changes = changes.map(|step| shortened(step, elide(&step.observation, MAX_OUTPUT_BYTES)));
-        Self::new(scene, watch, Some(error), failed.into_iter().chain(changes).collect(), now_ms)
+        Self::new(step_context, watch, Some(error), failed.into_iter().chain(changes).collect(), now_ms)
     }
 
     /// The user's words are the last step of `watch`.
-    pub(super) fn of_statement(scene: &Scene<'_>, watch: &Watch, now_ms: u64) -> Self {
+    pub(super) fn of_statement(step_context: &StepContext<'_>, watch: &Watch, now_ms: u64) -> Self {
         let recent = watch.recent().rev().take(MAX_CHANGES).enumerate();
         let limit = |age| if age == 0 { MAX_FAILURE_BYTES } else { MAX_OUTPUT_BYTES };
         let mut steps: Vec<_> =
             recent.map(|(age, step)| shortened(step, elide(&step.observation, limit(age)))).collect();
         steps.reverse();
-        Self::new(scene, watch, None, steps, now_ms)
+        Self::new(step_context, watch, None, steps, now_ms)
     }
 
-    fn new(scene: &Scene<'_>, watch: &Watch, error: Option<EpisodeError>, steps: Vec<Step>, at_ms: u64) -> Self {
+    fn new(
+        step_context: &StepContext<'_>,
+        watch: &Watch,
+        error: Option<EpisodeError>,
+        steps: Vec<Step>,
+        at_ms: u64,
+    ) -> Self {
         let key = format!("{} {at_ms} {}", watch.count(), error.as_ref().map_or("", |error| &error.id));
         Self {
-            id: half_id(scene.conversation) + &half_id(&key),
-            conversation: scene.conversation.to_owned(),
-            agent: scene.agent.to_owned(),
-            projects: scene.audience.projects.clone(),
-            bank: scene.bank,
+            id: half_id(step_context.conversation) + &half_id(&key),
+            conversation: step_context.conversation.to_owned(),
+            agent: step_context.agent.to_owned(),
+            projects: step_context.audience.projects.clone(),
+            bank: step_context.bank,
             at_ms,
             error,
             steps,

@@ -4,7 +4,7 @@ use folklore_fixes::tags::{CORRECTION, RECOVERY, Tags, UNCONFIRMED};
 use folklore_protocol::LessonDraft;
 
 use crate::{
-    api::{self, Answer, ApiError},
+    api::{self, ApiError, ApiResult},
     config::induction::{DEFAULT_ENDED, InductionOptions, PROVIDERS},
     learning::{
         induction::{AGENT, EXTRACTIVE},
@@ -28,7 +28,7 @@ pub(crate) enum Backend {
 
 impl Backend {
     /// The backend that a request names. The request's model options override the `configured` ones.
-    pub fn named(name: &str, model: &api::ModelRequest, configured: &InductionOptions) -> Answer<Self> {
+    pub fn named(name: &str, model: &api::ModelRequest, configured: &InductionOptions) -> ApiResult<Self> {
         let backend = match name {
             EXTRACTIVE => Self::Extractive,
             AGENT => Self::Agent,
@@ -45,7 +45,7 @@ impl Backend {
         Ok(backend)
     }
 
-    fn model(provider: &str, model: &api::ModelRequest, configured: &InductionOptions) -> Answer<Self> {
+    fn model(provider: &str, model: &api::ModelRequest, configured: &InductionOptions) -> ApiResult<Self> {
         if !PROVIDERS.contains(&provider) {
             return Err(ApiError::bad_request(format!(
                 "no induction backend is called '{}': choose {EXTRACTIVE}, {AGENT}, {} or none",

@@ -58,7 +58,7 @@ pub(crate) use self::{
     error::IngestError,
     examples::{ExampleRow, GradedRun, LiveRun, OldExamples, Verdict},
     extract::{Backend, is_label_free},
-    import_history::{DIR as IMPORTS_DIR, Entry, ImportHistory, ImportLog, Reflected},
+    import_history::{DIR as IMPORTS_DIR, ImportHistory, ImportLog, PastImport, Reflected},
     jobs::JobOutput,
     left_out::{LeftOut, OmissionReason},
     personal::SharedRule,

@@ -19,7 +19,7 @@ use super::{
 };
 use crate::{
     activity::Pacer,
-    api::{Answer, Check},
+    api::{ApiResult, Check},
     privacy::sanitize::brief,
     timing,
 };
@@ -104,7 +104,7 @@ impl Ingest {
 
 impl PausedPooling<'_> {
     /// Returns whether cases are still waiting to be sent.
-    fn round(&mut self) -> Answer<bool> {
+    fn round(&mut self) -> ApiResult<bool> {
         let is_sweep = self.state.swept.is_none_or(|at| at.elapsed() >= timing::interval(SWEEP_INTERVAL));
         if is_sweep {
             self.state.swept = Some(Instant::now());
@@ -119,7 +119,7 @@ impl PausedPooling<'_> {
     }
 
     /// Applies the banks' rollbacks to the cases, and to this site's grades of examples.
-    pub fn follow_rollbacks(&mut self) -> Answer<()> {
+    pub fn follow_rollbacks(&mut self) -> ApiResult<()> {
         let periods = self.ingest.library.set_aside()?;
         self.ingest.library.precedents.set_aside(&periods);
         if self.state.set_aside != periods {
@@ -144,8 +144,8 @@ impl PausedPooling<'_> {
     fn in_each_bank(
         &mut self,
         is_sweep: bool,
-        write: impl Fn(&Ingest, &mut Follower, &mut Publisher) -> Answer<bool>,
-    ) -> Answer<bool> {
+        write: impl Fn(&Ingest, &mut Follower, &mut Publisher) -> ApiResult<bool>,
+    ) -> ApiResult<bool> {
         let ingest = self.ingest;
         let mut result = Ok(false);
         for bank in ingest.store.banks() {

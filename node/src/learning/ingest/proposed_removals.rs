@@ -7,7 +7,7 @@ use super::{
     Ingest,
     retraction::{RETIRED, follows_from_grades},
 };
-use crate::{api::Answer, recall::decisions::Decision};
+use crate::{api::ApiResult, recall::decisions::Decision};
 
 impl Ingest {
     /// `claims`, with a proposal in place of each automatic withdrawal of an approved lesson.
@@ -39,7 +39,7 @@ impl Ingest {
     }
 
     /// Teaches the approved lessons again that this node has withdrawn before it heard of the policy.
-    pub fn take_back_removals(&self, bank: &BankId) -> Answer<()> {
+    pub fn take_back_removals(&self, bank: &BankId) -> ApiResult<()> {
         let Some(freeze) = self.library().freeze(bank)? else { return Ok(()) };
         let catalogue = self.catalogue();
         for id in freeze.since.withdrawn.iter().filter(|id| !freeze.is_proposed(id) && !catalogue.teaches(bank, id)) {

@@ -10,7 +10,7 @@ use folklore_store::{run::Run, storage::runs::RunRow};
 
 use super::{Ingest, IngestError, error::Result};
 use crate::{
-    api::Answer,
+    api::ApiResult,
     recall::results::BankView,
     stats::run_ledger::{BankLesson, Counted, RunKey},
 };
@@ -77,7 +77,7 @@ impl Ingest {
     }
 
     /// Publishes the totals of all lessons with graded runs, without waiting for a batch to fill.
-    pub fn publish_results(&self) -> Answer<()> {
+    pub fn publish_results(&self) -> ApiResult<()> {
         for bank in self.store.banks() {
             self.publish_all(&bank.id, |results| graded_runs(results) > 0)?;
         }
@@ -85,14 +85,14 @@ impl Ingest {
     }
 
     /// Publishes all that a bank lacks, for a node that may never start again. Returns whether it lacked anything.
-    pub(crate) fn publish_last_results(&self, bank: &BankId) -> Answer<bool> {
+    pub(crate) fn publish_last_results(&self, bank: &BankId) -> ApiResult<bool> {
         let has_readers = self.has_other_authors(bank);
         self.publish_all(bank, |results| has_readers || graded_runs(results) > 0)
     }
 
     /// Continues from the results that have returned from peers after a restore, and publishes the sums. Returns whether
     /// there were any to publish.
-    pub(crate) fn recover_results(&self) -> Answer<bool> {
+    pub(crate) fn recover_results(&self) -> ApiResult<bool> {
         let mut has_published = false;
         for bank in self.store.banks().into_iter().filter(|bank| self.library.ledger.lost_seqs(&bank.id).is_some()) {
             if self.catch_up(&bank.id)? {
@@ -103,7 +103,7 @@ impl Ingest {
     }
 
     /// Returns whether the bank lacked any of the wanted totals.
-    fn publish_all(&self, bank: &BankId, is_wanted: impl Fn(&LessonResults) -> bool) -> Answer<bool> {
+    fn publish_all(&self, bank: &BankId, is_wanted: impl Fn(&LessonResults) -> bool) -> ApiResult<bool> {
         if !self.library.shares_results(bank) {
             return Ok(false);
         }
@@ -113,7 +113,12 @@ impl Ingest {
     }
 
     /// The caller holds the lock for publishing, and has caught up.
-    fn publish(&self, bank: &BankId, is_wanted: impl Fn(&LessonResults) -> bool, max_records: usize) -> Answer<bool> {
+    fn publish(
+        &self,
+        bank: &BankId,
+        is_wanted: impl Fn(&LessonResults) -> bool,
+        max_records: usize,
+    ) -> ApiResult<bool> {
         let me = self.author();
         let mut own = self.library.ledger.totals_in(bank);
         own.retain(|_, results| is_wanted(results));
@@ -133,7 +138,7 @@ impl Ingest {
     }
 
     /// Gives the ledger the runs that this node has published and since lost. Returns whether there were any.
-    fn catch_up(&self, bank: &BankId) -> Answer<bool> {
+    fn catch_up(&self, bank: &BankId) -> ApiResult<bool> {
         let me = self.author();
         let ledger = &self.library.ledger;
         let lost_seqs = ledger.lost_seqs(bank).unwrap_or_default();
@@ -173,7 +178,7 @@ impl Ingest {
         }
     }
 
-    fn publish_if_due(&self, counted: &Counted) -> Answer<()> {
+    fn publish_if_due(&self, counted: &Counted) -> ApiResult<()> {
         let bank = &counted.bank;
         if counted.is_graded && counted.lessons.iter().any(|id| self.library.would_turn_worse(bank, id)) {
             // The finding also rests on the last runs of the earlier versions.
@@ -194,7 +199,7 @@ impl Ingest {
         self.publish(bank, |_| true, max_records).map(drop)
     }
 
-    fn turns_lesson_bad(&self, Counted { bank, lessons, .. }: &Counted) -> Answer<bool> {
+    fn turns_lesson_bad(&self, Counted { bank, lessons, .. }: &Counted) -> ApiResult<bool> {
         let me = self.author();
         let totals = |id: &LessonId| Some((*id, self.library.ledger.totals(&(*bank, *id))?));
         let own: Vec<(LessonId, LessonResults)> = lessons.iter().filter_map(totals).collect();

@@ -16,7 +16,7 @@ use tokio::{
 
 use crate::{
     api::{
-        Answer, ApiError, ImportRequest, MAX_UPLOAD_BYTES, MAX_UPLOAD_FILES, ModelRequest, NoteOrigin, UploadFile,
+        ApiError, ApiResult, ImportRequest, MAX_UPLOAD_BYTES, MAX_UPLOAD_FILES, ModelRequest, NoteOrigin, UploadFile,
         UploadManifest, json,
     },
     privacy::sanitize::brief,
@@ -47,7 +47,11 @@ impl Uploads {
     }
 
     /// Streams the files of `manifest` from `body` to disk.
-    pub(crate) async fn stage(&self, manifest: UploadManifest, mut body: impl AsyncBufRead + Unpin) -> Answer<Upload> {
+    pub(crate) async fn stage(
+        &self,
+        manifest: UploadManifest,
+        mut body: impl AsyncBufRead + Unpin,
+    ) -> ApiResult<Upload> {
         validate(&manifest)?;
         let _slot = self.slots.clone().try_acquire_owned().map_err(|_| {
             ApiError::unavailable(format!("{MAX_CONCURRENT} uploads are already in progress: try again later"))
@@ -135,7 +139,7 @@ impl Upload {
 }
 
 /// Reads the first line of an upload.
-pub(crate) async fn read_manifest(body: impl AsyncBufRead + Unpin) -> Answer<UploadManifest> {
+pub(crate) async fn read_manifest(body: impl AsyncBufRead + Unpin) -> ApiResult<UploadManifest> {
     let mut line = Vec::new();
     body.take(MAX_MANIFEST_BYTES).read_until(b'\n', &mut line).await.map_err(failed)?;
     if !line.starts_with(b"{") || !line.ends_with(b"\n") {
@@ -146,7 +150,7 @@ pub(crate) async fn read_manifest(body: impl AsyncBufRead + Unpin) -> Answer<Upl
     json::read(&line).map_err(|error| ApiError::bad_request(format!("invalid manifest: {error}")))
 }
 
-fn validate(manifest: &UploadManifest) -> Answer<()> {
+fn validate(manifest: &UploadManifest) -> ApiResult<()> {
     let all = || manifest.files.iter().chain(&manifest.outcomes);
     let bytes = all().map(|file| file.size).fold(0, u64::saturating_add);
     if !(1..=MAX_UPLOAD_FILES).contains(&manifest.files.len()) || bytes > MAX_UPLOAD_BYTES as u64 {
@@ -161,7 +165,7 @@ fn validate(manifest: &UploadManifest) -> Answer<()> {
     all().find(|file| !file.name.split('/').enumerate().all(is_plain)).map_or(Ok(()), |file| Err(bad_name(file)))
 }
 
-async fn receive(dir: &Path, file: &UploadFile, body: impl AsyncBufRead + Unpin) -> Answer<()> {
+async fn receive(dir: &Path, file: &UploadFile, body: impl AsyncBufRead + Unpin) -> ApiResult<()> {
     let path = dir.join(&file.name);
     let create = async {
         fs::create_dir_all(path.parent().unwrap_or(dir)).await?;

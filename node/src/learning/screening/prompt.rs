@@ -41,7 +41,7 @@ const VERDICTS: [&str; 7] = [
 ];
 
 #[derive(Deserialize)]
-struct Answer {
+struct Verdicts {
     verdicts: Vec<NoteVerdict>,
 }
 
@@ -76,7 +76,7 @@ pub(super) fn schemas() -> Schemas {
 
 /// The harm in each of `count` notes, if any. Of two verdicts on one note, the harmful one counts.
 pub(super) fn read(text: &str, count: usize) -> Result<Vec<Option<Harm>>, String> {
-    let Answer { verdicts } = answer::read(text, "verdicts")?;
+    let Verdicts { verdicts } = answer::read(text, "verdicts")?;
     let harm_of = |number: usize| -> Result<Option<Harm>, String> {
         let mut own = verdicts.iter().filter(|it| it.note == number).peekable();
         own.peek().ok_or_else(|| format!("note {number} has no verdict"))?;

@@ -4,7 +4,7 @@ use folklore_store::{learn::Draft, sameness::Wording};
 
 use super::{Teacher, successor::Successor};
 use crate::{
-    api::{Answer, SupersedeResponse, SupersededLesson, TeachResponse},
+    api::{ApiResult, SupersedeResponse, SupersededLesson, TeachResponse},
     scope::{Scope, exception_tag},
 };
 
@@ -14,8 +14,8 @@ impl Teacher {
     pub fn replace(
         &self,
         mut successor: Successor,
-        commit: impl FnOnce(Draft) -> Answer<TeachResponse>,
-    ) -> Answer<SupersedeResponse> {
+        commit: impl FnOnce(Draft) -> ApiResult<TeachResponse>,
+    ) -> ApiResult<SupersedeResponse> {
         let catalogue = self.0.ingest.catalogue();
         let fields = &mut successor.draft.fields;
         let scope = Scope::of(fields);

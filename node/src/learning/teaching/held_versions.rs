@@ -5,7 +5,7 @@ use folklore_protocol::{BankId, Claim, Evidence, History, Lesson, LessonDraft, L
 
 use super::{Replaced, Teacher};
 use crate::{
-    api::Answer,
+    api::ApiResult,
     recall::{Recipients, fallbacks::Fallbacks, proposals::proposal_tag, rules::restored_from},
 };
 
@@ -32,7 +32,7 @@ impl Teacher {
     }
 
     /// A proposal gets no claims, so its tags must name the `further` lessons that it replaces, as far as they fit.
-    pub(super) fn propose_further(&self, fields: &mut LessonDraft, further: &[Replaced]) -> Answer<()> {
+    pub(super) fn propose_further(&self, fields: &mut LessonDraft, further: &[Replaced]) -> ApiResult<()> {
         let ingest = &self.0.ingest;
         if !fields.tags.iter().any(|tag| tag.starts_with(PROPOSES_PREFIX)) {
             return Ok(());
@@ -48,7 +48,7 @@ impl Teacher {
     }
 
     /// Call it before a person's withdrawal of `rejected`. The fallbacks of those that are held would end with them.
-    pub fn keep_fallbacks_of(&self, bank: &BankId, rejected: &[LessonId]) -> Answer<()> {
+    pub fn keep_fallbacks_of(&self, bank: &BankId, rejected: &[LessonId]) -> ApiResult<()> {
         let library = self.0.ingest.library();
         self.end_drafts_of(bank, rejected)?;
         let held = self.fallbacks().held_versions(bank);
@@ -67,7 +67,7 @@ impl Teacher {
     }
 
     /// Teaches a lesson again for all sites, as a copy that replaces it. Safe to repeat.
-    pub fn put_back(&self, bank: &BankId, lesson: &Lesson, mut evidence: Evidence) -> Answer<()> {
+    pub fn put_back(&self, bank: &BankId, lesson: &Lesson, mut evidence: Evidence) -> ApiResult<()> {
         if restored_from(&evidence).is_some() {
             // The copy would count as a person's going back, and set aside all grades since the original.
             evidence.injected.clear();

@@ -29,7 +29,7 @@ pub(crate) use self::{
 };
 use super::ingest::Ingest;
 use crate::{
-    api::{Answer, OtherBanks},
+    api::{ApiResult, OtherBanks},
     config::private_files::{HOOKS_DIR, LessonSet},
     recall::{
         Approvals, Audience, Eligibility, LessonUse, SelectionState, Selector,
@@ -109,7 +109,7 @@ impl Teacher {
     }
 
     /// Leaves new lessons to be announced by the next reply that a user reads.
-    pub fn announce_later(&self, lessons: &[LessonId]) -> Answer<()> {
+    pub fn announce_later(&self, lessons: &[LessonId]) -> ApiResult<()> {
         Ok(lessons.iter().try_for_each(|id| self.unannounced().insert_unsynced(id))?)
     }
 
@@ -126,7 +126,7 @@ impl Teacher {
     }
 
     /// Rates a lesson by what an agent did. The record shows that this node has met the lesson's error.
-    pub fn rate(&self, bank: &BankId, lesson_id: LessonId, verdict: Verdict) -> Answer<()> {
+    pub fn rate(&self, bank: &BankId, lesson_id: LessonId, verdict: Verdict) -> ApiResult<()> {
         if !self.0.ingest.library().may_reveal_runs(bank) {
             return Ok(());
         }
@@ -159,7 +159,7 @@ impl Teacher {
     }
 
     /// Writes the counts of errors, requests and uses.
-    pub fn save(&self) -> Answer<()> {
+    pub fn save(&self) -> ApiResult<()> {
         self.0.selection.lesson_use.save()?;
         self.0.ingest.library().templates.save()?;
         self.0.ingest.library().prompt_edits.save()?;

@@ -16,7 +16,7 @@ use super::{
     text::{add_expiry, sounds_temporary, title},
 };
 use crate::{
-    api::{Answer, ApiError, ClosestLesson, SupersedeResponse, TeachResponse},
+    api::{ApiError, ApiResult, ClosestLesson, SupersedeResponse, TeachResponse},
     banks::shards::Shards,
     privacy::sanitize::{Supplied, is_automatic},
     recall::{
@@ -84,7 +84,7 @@ impl ProjectLesson {
 
 impl Teacher {
     /// Adds a lesson, confirms its copy, or replaces the lessons that it names.
-    pub fn teach_project(&self, mut lesson: ProjectLesson) -> Answer<SupersedeResponse> {
+    pub fn teach_project(&self, mut lesson: ProjectLesson) -> ApiResult<SupersedeResponse> {
         self.0.ingest.check_may_write(&lesson.bank)?;
         if lesson.fields.content.trim().is_empty() {
             return Err(ApiError::bad_request("the lesson is empty: say what agents should know or do"));
@@ -110,7 +110,7 @@ impl Teacher {
     }
 
     /// Takes an author's word that `content` says the same as the lesson `known`: confirms that, and drops the text.
-    pub fn teach_same(&self, bank: &BankId, known: &LessonId, content: &str) -> Answer<SupersedeResponse> {
+    pub fn teach_same(&self, bank: &BankId, known: &LessonId, content: &str) -> ApiResult<SupersedeResponse> {
         let ingest = &self.0.ingest;
         let catalogue = ingest.catalogue();
         let Some(lesson) = catalogue.lesson(known)?.filter(|_| self.is_usable(known, bank)) else {
@@ -141,7 +141,7 @@ impl Teacher {
         known: &Lesson,
         content: &str,
         is_counted: bool,
-    ) -> Answer<SupersedeResponse> {
+    ) -> ApiResult<SupersedeResponse> {
         let echo = self.0.ingest.usage().was_just_given(&known.id());
         if !echo && !is_counted {
             self.confirm(bank, &known.id())?;
@@ -153,7 +153,7 @@ impl Teacher {
     ///
     /// Another member's lesson is rated `helped`, because teaching it too would keep its author from withdrawing it.
     /// Every record is replicated forever, so an author publishes its count only when that has doubled.
-    pub fn confirm(&self, bank: &BankId, id: &LessonId) -> Answer<()> {
+    pub fn confirm(&self, bank: &BankId, id: &LessonId) -> ApiResult<()> {
         let ingest = &self.0.ingest;
         let bank = &ingest.shard_of(bank, id);
         let standing = ingest.catalogue().standing(id, Some(bank)).map(|(.., standing)| standing);
@@ -191,7 +191,7 @@ impl Teacher {
         self.selector(audience(*bank, projects)).closest(&text, &Wording::of(fields), MAX_COMPARED)
     }
 
-    fn add_or_confirm(&self, mut lesson: ProjectLesson, similar: &[Candidate]) -> Answer<SupersedeResponse> {
+    fn add_or_confirm(&self, mut lesson: ProjectLesson, similar: &[Candidate]) -> ApiResult<SupersedeResponse> {
         if !lesson.supersedes.is_empty() {
             return self.add(lesson);
         }
@@ -268,7 +268,7 @@ impl Teacher {
         }
     }
 
-    fn add(&self, lesson: ProjectLesson) -> Answer<SupersedeResponse> {
+    fn add(&self, lesson: ProjectLesson) -> ApiResult<SupersedeResponse> {
         let ProjectLesson {
             mut fields, evidence, projects, bank, supersedes, mut untagged, mut supplied, stated, ..
         } = lesson;

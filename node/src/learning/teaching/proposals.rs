@@ -6,13 +6,13 @@ use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Claim, History, LessonId};
 
 use super::Teacher;
-use crate::{api::Answer, recall::rules::RULE_TAG};
+use crate::{api::ApiResult, recall::rules::RULE_TAG};
 
 const REJECTED: &str = "The proposal that built on it was rejected.";
 
 impl Teacher {
     /// Approves a lesson that a person has just read and released, if it is a proposal and this node curates.
-    pub fn accept_released(&self, bank: &BankId, id: LessonId) -> Answer<()> {
+    pub fn accept_released(&self, bank: &BankId, id: LessonId) -> ApiResult<()> {
         let ingest = &self.0.ingest;
         if ingest.library().is_proposed(bank, &id) {
             ingest.claim(bank, Vec::from_iter(ingest.library().acceptance(bank, id)))?;
@@ -22,7 +22,7 @@ impl Teacher {
 
     /// Writes claims for the replacements before `id` that only tags record. A tag stops counting when its lesson is
     /// withdrawn, which would bring the version before it back.
-    pub(super) fn claim_drafts(&self, bank: &BankId, id: &LessonId) -> Answer<()> {
+    pub(super) fn claim_drafts(&self, bank: &BankId, id: &LessonId) -> ApiResult<()> {
         let ingest = &self.0.ingest;
         let catalogue = ingest.catalogue();
         if !ingest.library().ever_needed_approval(bank) || ingest.check_may_write(bank).is_err() {
@@ -45,12 +45,12 @@ impl Teacher {
         Ok(ingest.claim(bank, claims)?)
     }
 
-    pub(super) fn claim_if_approved(&self, bank: &BankId, id: &LessonId) -> Answer<()> {
+    pub(super) fn claim_if_approved(&self, bank: &BankId, id: &LessonId) -> ApiResult<()> {
         if self.0.ingest.library().is_proposed(bank, id) { Ok(()) } else { self.claim_drafts(bank, id) }
     }
 
     /// Keeps a person's withdrawal of `ending` from bringing back a draft, or a version that an approved one replaced.
-    pub(super) fn end_drafts_of(&self, bank: &BankId, ending: &[LessonId]) -> Answer<()> {
+    pub(super) fn end_drafts_of(&self, bank: &BankId, ending: &[LessonId]) -> ApiResult<()> {
         ending.iter().try_for_each(|id| self.claim_if_approved(bank, id))?;
         let drafts = self.0.ingest.library().drafts_of(bank, ending).into_iter();
         let claims = drafts.map(|lesson_id| Claim::Withdrawn { lesson_id, reason: REJECTED.into() });
@@ -58,7 +58,7 @@ impl Teacher {
     }
 
     /// Makes the records say what agents get, so that it lasts when approval is off. Safe to repeat.
-    pub fn settle_proposals(&self) -> Answer<()> {
+    pub fn settle_proposals(&self) -> ApiResult<()> {
         let ingest = &self.0.ingest;
         let catalogue = ingest.catalogue();
         for bank in ingest.store().banks().iter().map(|bank| &bank.id) {

@@ -5,7 +5,7 @@ use folklore_protocol::LessonId;
 
 use super::{ProjectLesson, Replaced, Teacher};
 use crate::{
-    api::{Answer, ApiError},
+    api::{ApiError, ApiResult},
     learning::ingest::{Placement, Relation, WaitingLesson},
     privacy::sanitize::{Strictness, Supplied},
     recall::rules::RULE_TAG,
@@ -13,7 +13,7 @@ use crate::{
 
 impl Teacher {
     /// Stores a waiting lesson with all its words, and returns its id in the bank. Safe to repeat.
-    pub fn release(&self, waiting: &WaitingLesson) -> Answer<LessonId> {
+    pub fn release(&self, waiting: &WaitingLesson) -> ApiResult<LessonId> {
         let ingest = &self.0.ingest;
         let bank = waiting.bank;
         ingest.check_may_write(&bank)?;
@@ -46,7 +46,7 @@ impl Teacher {
     }
 
     /// Stores the waiting lessons that would lose nothing any more, because their bank now removes only secrets.
-    pub fn release_declared(&self) -> Answer<()> {
+    pub fn release_declared(&self) -> ApiResult<()> {
         let ingest = &self.0.ingest;
         for waiting in ingest.waiting().all()? {
             let is_declared = ingest.library().strictness(&waiting.bank) == Strictness::SecretsOnly;

@@ -15,7 +15,8 @@ use super::{
 };
 use crate::{
     api::{
-        Answer, ApiError, ClosestLesson, SupersedeEffect, SupersedeResponse, SupersededLesson, TeachResponse, supersede,
+        ApiError, ApiResult, ClosestLesson, SupersedeEffect, SupersedeResponse, SupersededLesson, TeachResponse,
+        supersede,
     },
     privacy::personal::PERSONAL_TAG,
     recall::{folds_tag, proposals::proposal_tag, triggers},
@@ -45,8 +46,8 @@ impl Teacher {
     pub(super) fn replace_wholly(
         &self,
         mut successor: Successor,
-        commit: impl FnOnce(Draft) -> Answer<TeachResponse>,
-    ) -> Answer<SupersedeResponse> {
+        commit: impl FnOnce(Draft) -> ApiResult<TeachResponse>,
+    ) -> ApiResult<SupersedeResponse> {
         if successor.old.is_empty() {
             return commit(successor.draft).map(SupersedeResponse::of);
         }
@@ -105,8 +106,8 @@ impl Teacher {
         bank: &BankId,
         mut fields: LessonDraft,
         old: &[Replaced],
-        commit: impl FnOnce(LessonDraft) -> Answer<TeachResponse>,
-    ) -> Answer<LessonId> {
+        commit: impl FnOnce(LessonDraft) -> ApiResult<TeachResponse>,
+    ) -> ApiResult<LessonId> {
         let mut old_texts = Vec::new();
         for Replaced { id, .. } in old {
             old_texts.extend(self.0.ingest.catalogue().lesson(id)?);
@@ -120,7 +121,7 @@ impl Teacher {
     }
 
     /// The part of [`Self::replace_exactly`] that follows the commit. Safe to repeat.
-    pub fn retire_all(&self, bank: &BankId, old: &[Replaced], new: LessonId) -> Answer<()> {
+    pub fn retire_all(&self, bank: &BankId, old: &[Replaced], new: LessonId) -> ApiResult<()> {
         if !self.is_usable(&new, bank) {
             return Ok(());
         }
@@ -134,7 +135,7 @@ impl Teacher {
     }
 
     /// Lets a correction that has just been approved or cleared replace the lessons that its author named.
-    pub fn replace_proposed(&self, id: &LessonId) -> Answer<()> {
+    pub fn replace_proposed(&self, id: &LessonId) -> ApiResult<()> {
         let catalogue = self.0.ingest.catalogue();
         let Some(lesson) = catalogue.lesson(id)? else { return Ok(()) };
         let proposed = lesson.tags.iter().filter_map(|tag| catalogue.find(tag.strip_prefix(PROPOSES_PREFIX)?).ok());
@@ -150,7 +151,7 @@ impl Teacher {
     }
 
     /// Makes `new`, a lesson of `new_bank`, the successor of `old`, as far as this node may.
-    pub(super) fn retire(&self, old: Replaced, new: LessonId, new_bank: &BankId) -> Answer<SupersededLesson> {
+    pub(super) fn retire(&self, old: Replaced, new: LessonId, new_bank: &BankId) -> ApiResult<SupersededLesson> {
         let library = self.0.ingest.library();
         // The lessons that `old` has only proposed to replace would be current beside `new`.
         let proposed = library.unclaimed_proposals(&old.bank, &old.id);
@@ -162,7 +163,7 @@ impl Teacher {
         self.retire_one(old, new, new_bank)
     }
 
-    fn retire_one(&self, old: Replaced, new: LessonId, new_bank: &BankId) -> Answer<SupersededLesson> {
+    fn retire_one(&self, old: Replaced, new: LessonId, new_bank: &BankId) -> ApiResult<SupersededLesson> {
         let ingest = &self.0.ingest;
         let catalogue = ingest.catalogue();
         let me = ingest.author();
@@ -195,7 +196,7 @@ impl Teacher {
     }
 
     /// A replacement counts only in a shard that has the successor, so one that replaces lessons of several is in each.
-    fn copy_to_shard(&self, id: &LessonId, shard: &BankId) -> Answer<()> {
+    fn copy_to_shard(&self, id: &LessonId, shard: &BankId) -> ApiResult<()> {
         let ingest = &self.0.ingest;
         let catalogue = ingest.catalogue();
         if catalogue.standing(id, Some(shard)).is_none()
@@ -210,7 +211,7 @@ impl Teacher {
 
     /// An earlier release may have left only a tag to say what `lesson` replaced. That stops counting when `lesson` is
     /// withdrawn, so a claim takes over.
-    fn claim_tagged_predecessors(&self, bank: &BankId, lesson: &Lesson) -> Answer<()> {
+    fn claim_tagged_predecessors(&self, bank: &BankId, lesson: &Lesson) -> ApiResult<()> {
         self.claim_drafts(bank, &lesson.id())?;
         let catalogue = self.0.ingest.catalogue();
         let tagged = lesson.tags.iter().filter_map(|tag| catalogue.find(tag.strip_prefix(SUPERSEDES_PREFIX)?).ok());
@@ -230,7 +231,7 @@ impl Teacher {
         old: &[Replaced],
         old_texts: &[Lesson],
         lookalikes: &[Lesson],
-    ) -> Answer<usize> {
+    ) -> ApiResult<usize> {
         fields.tags.sort();
         fields.tags.dedup();
         fields.tags.retain(|tag| old.iter().all(|it| *tag != History::tag(&it.id)));

@@ -6,13 +6,13 @@ use folklore_protocol::{BankId, LessonId};
 
 use super::Teacher;
 use crate::{
-    api::{Answer, ReportCounts, ReportVerdict},
+    api::{ApiResult, ReportCounts, ReportVerdict},
     recall::reports,
 };
 
 impl Teacher {
     /// The bank must [take reports](crate::recall::Library::takes_reports). If its commit fails, nothing is counted.
-    pub fn report(&self, bank: &BankId, verdicts: &BTreeMap<LessonId, ReportVerdict>) -> Answer<()> {
+    pub fn report(&self, bank: &BankId, verdicts: &BTreeMap<LessonId, ReportVerdict>) -> ApiResult<()> {
         let mut by_shard: BTreeMap<BankId, BTreeMap<_, _>> = BTreeMap::new();
         for (id, verdict) in verdicts {
             by_shard.entry(self.0.ingest.shard_of(bank, id)).or_default().insert(*id, *verdict);
@@ -20,7 +20,7 @@ impl Teacher {
         by_shard.iter().try_for_each(|(shard, verdicts)| self.report_in_shard(shard, verdicts))
     }
 
-    fn report_in_shard(&self, bank: &BankId, verdicts: &BTreeMap<LessonId, ReportVerdict>) -> Answer<()> {
+    fn report_in_shard(&self, bank: &BankId, verdicts: &BTreeMap<LessonId, ReportVerdict>) -> ApiResult<()> {
         let ingest = &self.0.ingest;
         let _reporting = self.0.reporting.lock();
         let mut due = Vec::new();

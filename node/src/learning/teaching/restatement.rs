@@ -6,14 +6,14 @@ use folklore_store::sameness::Profile;
 
 use super::Teacher;
 use crate::{
-    api::{Answer, OtherBanks},
+    api::{ApiResult, OtherBanks},
     privacy::personal::is_personal,
     recall::{Audience, Candidate},
 };
 
 impl Teacher {
     /// Notes that the user has just stated `rule`. If they had reversed it in between, it is their latest word again.
-    pub fn enact(&self, bank: &BankId, audience: &Audience<'_>, rule: &str) -> Answer<()> {
+    pub fn enact(&self, bank: &BankId, audience: &Audience<'_>, rule: &str) -> ApiResult<()> {
         let catalogue = self.0.ingest.catalogue();
         let Some(project) = audience.projects.first() else { return Ok(()) };
         let mut stated = catalogue.tagged_ids(&[project, CORRECTION]).into_iter().filter_map(|id| {
@@ -26,7 +26,7 @@ impl Teacher {
     }
 
     /// Applies [`Self::enact`] to a lesson that was just taught, if it is a rule.
-    pub fn enact_taught(&self, bank: &BankId, id: &LessonId) -> Answer<()> {
+    pub fn enact_taught(&self, bank: &BankId, id: &LessonId) -> ApiResult<()> {
         let lesson = self.0.ingest.catalogue().lesson(id)?;
         let is_given = || self.is_usable(id, bank) && !self.0.ingest.library().is_proposed(bank, id);
         let Some(rule) = lesson.filter(|it| it.tags.has(CORRECTION) && is_given()) else { return Ok(()) };
@@ -35,7 +35,7 @@ impl Teacher {
     }
 
     /// Teaches a rule again, if its reversal has taken its place.
-    fn restate(&self, bank: &BankId, audience: &Audience<'_>, rule: &Lesson) -> Answer<()> {
+    fn restate(&self, bank: &BankId, audience: &Audience<'_>, rule: &Lesson) -> ApiResult<()> {
         let ingest = &self.0.ingest;
         let bank = &ingest.shard_of(bank, &rule.id());
         let eligibility = self.eligibility(audience.clone());

@@ -21,7 +21,7 @@ use folklore_store::{
 
 use super::{Teacher, title};
 use crate::{
-    api::{Answer, ApiError},
+    api::{ApiError, ApiResult},
     packages::package_of,
     privacy::{
         personal::{self, PERSONAL_TAG},
@@ -100,7 +100,7 @@ pub(crate) struct Successor {
 impl Teacher {
     /// Completes `draft`, a lesson for `bank` to which `stated.scope` has been applied, with what it inherits from `old`.
     /// Writes nothing.
-    pub fn successor(&self, bank: BankId, mut draft: Draft, stated: &Stated, old: &[Replaced]) -> Answer<Successor> {
+    pub fn successor(&self, bank: BankId, mut draft: Draft, stated: &Stated, old: &[Replaced]) -> ApiResult<Successor> {
         let ingest = &self.0.ingest;
         let catalogue = ingest.catalogue();
         let old: Vec<_> = old.iter().map(|it| Replaced { bank: ingest.shard_of(&it.bank, &it.id), ..*it }).collect();
@@ -239,7 +239,7 @@ pub(crate) fn rewording(content: &str, new_title: Option<&str>, evidence: Eviden
 
 /// Takes the first lesson's fields and tags, except those that derive from its advice, and of every lesson the
 /// exceptions and the reasons for a hold.
-fn inherit_wording(fields: &mut LessonDraft, old: &[&Lesson]) -> Answer<()> {
+fn inherit_wording(fields: &mut LessonDraft, old: &[&Lesson]) -> ApiResult<()> {
     let Some(first) = old.first() else { return Ok(()) };
     let is_same_advice = fields.content == first.content;
     // A client that loads the note's file would not be given what the other lessons add.
@@ -331,7 +331,7 @@ fn inherit_role(fields: &mut LessonDraft, stated: Option<Role>, all: &[Lesson], 
 }
 
 /// Applies on each path, system and package version, and in each of a team's repositories, where an old lesson did.
-fn inherit_places(fields: &mut LessonDraft, stated: &Stated, old: &[&Lesson]) -> Answer<()> {
+fn inherit_places(fields: &mut LessonDraft, stated: &Stated, old: &[&Lesson]) -> ApiResult<()> {
     let scopes: Vec<Scope> = old.iter().map(|old| Scope::of(old)).collect();
     let Some(first) = scopes.first() else { return Ok(()) };
     let has_paths = stated.scope.names_paths() || fields.tags.has(scope::PATHS_TAG);
@@ -371,7 +371,7 @@ fn inherit_marks(fields: &mut LessonDraft, old: &[&Lesson]) {
 }
 
 /// Comes for the phrases, errors and tasks that brought an old lesson.
-fn inherit_triggers(fields: &mut LessonDraft, stated: &Stated, old: &[&Lesson]) -> Answer<()> {
+fn inherit_triggers(fields: &mut LessonDraft, stated: &Stated, old: &[&Lesson]) -> ApiResult<()> {
     let is_rule = fields.tags.has(CORRECTION);
     let recovery = old.iter().find(|old| old.tags.has(RECOVERY));
     let found_by_search = old.iter().find(|old| Role::of(&old.tags).is_none());
@@ -406,7 +406,7 @@ fn inherit_triggers(fields: &mut LessonDraft, stated: &Stated, old: &[&Lesson]) 
 }
 
 /// Fills in the condition and the task by which search has been finding `old`, unless they only repeat its advice.
-fn inherit_subject(fields: &mut LessonDraft, old: &Lesson) -> Answer<()> {
+fn inherit_subject(fields: &mut LessonDraft, old: &Lesson) -> ApiResult<()> {
     let is_same_advice = fields.content == old.content;
     let is_subject = |text: &str| !text.is_empty() && (is_same_advice || !begins_advice(text, old));
     let old_condition = condition(old);

@@ -10,7 +10,7 @@ use super::{
     work::Work,
 };
 use crate::{
-    api::{Answer, ApiError},
+    api::{ApiError, ApiResult},
     stats::agents::AgentKey,
 };
 
@@ -33,7 +33,7 @@ pub(crate) trait LoadedJob: Send + Sync {
     }
 
     /// Redacts and stores the answer's lessons, and removes the job from the queue. Blocks, and is safe to repeat.
-    fn commit(&self, id: &JobId) -> Answer<Completion>;
+    fn commit(&self, id: &JobId) -> ApiResult<Completion>;
 
     /// Keeps what a later attempt can reuse, because the job goes back to the queue.
     fn defer(self: Box<Self>) {}

@@ -7,7 +7,7 @@ use super::calls::{ModelCalls, ModelError};
 use folklore_models::chat::{Prompt, Reply, Schemas};
 
 use crate::{
-    api::Answer,
+    api::ApiResult,
     learning::render::{PromptBudget, quoted},
 };
 
@@ -71,7 +71,7 @@ pub(crate) async fn ask<Q: Question>(model: &impl Respondent, question: &mut Q) 
 
 /// What redaction would take from an answer's lessons. A failed check costs only the objection, because the commit
 /// checks again.
-pub(crate) fn damage_or_none<T>(damaged: Answer<Vec<T>>) -> Vec<T> {
+pub(crate) fn damage_or_none<T>(damaged: ApiResult<Vec<T>>) -> Vec<T> {
     damaged
         .inspect_err(|error| tracing::warn!(%error, "cannot check what redaction takes from a lesson"))
         .unwrap_or_default()

@@ -25,7 +25,7 @@ use super::{
     work::Work,
 };
 use crate::{
-    api::Answer,
+    api::ApiResult,
     banks::blocking::BlockingPool,
     config::induction::{DEFAULT_CALLS_AN_HOUR, MAX_CONCURRENCY},
 };
@@ -274,7 +274,7 @@ impl<L: JobLoader> Scheduler<L> {
     }
 
     /// Marks a job as failed until a user retries it.
-    async fn fail(&self, id: JobId, reason: String) -> Answer<()> {
+    async fn fail(&self, id: JobId, reason: String) -> ApiResult<()> {
         self.pool.run(&self.induction, move |induction| Ok(induction.jobs.fail(&id, &reason)?)).await?;
         self.save_budget().await;
         Ok(())

@@ -26,7 +26,7 @@ use super::{
     support,
 };
 use crate::{
-    api::{Answer, ErrorCode, LessonState, ReportVerdict, SupersedeResponse},
+    api::{ApiResult, ErrorCode, LessonState, ReportVerdict, SupersedeResponse},
     banks::archive::run_in_bank,
     learning::{
         ingest::{Ingest, OmissionReason, RETIRED, Reflected, Relation, SourceId, WaitingLesson},
@@ -80,17 +80,17 @@ pub(super) trait Commits: Sync {
     fn complete(&self, _committer: &Committer, _lesson: &mut ProjectLesson, _answer: &Answered, _note: &Note) {}
 
     /// Called when a lesson has been left to wait for a person.
-    fn note_waiting(&self, _committer: &Committer, _waiting: &WaitingLesson) -> Answer<()> {
+    fn note_waiting(&self, _committer: &Committer, _waiting: &WaitingLesson) -> ApiResult<()> {
         Ok(())
     }
 
     /// Links a new lesson to its runs, so that a correction or an erasure finds it.
-    fn link(&self, committer: &Committer, input: &JobInput, _note: &Note, id: &LessonId) -> Answer<()> {
+    fn link(&self, committer: &Committer, input: &JobInput, _note: &Note, id: &LessonId) -> ApiResult<()> {
         Ok(committer.ingest.sources().link(&input.source.bank, id, &input.ids(), Relation::Wrote)?)
     }
 
     /// Called when all operations of an answer have taken effect.
-    fn conclude(&self, _committer: &Committer, _answer: &Answered) -> Answer<()> {
+    fn conclude(&self, _committer: &Committer, _answer: &Answered) -> ApiResult<()> {
         Ok(())
     }
 }
@@ -113,7 +113,7 @@ pub(super) struct Committer {
 
 impl Committer {
     /// Returns the lessons that were written.
-    pub(super) fn apply(&self, answer: &Answered) -> Answer<Vec<LessonId>> {
+    pub(super) fn apply(&self, answer: &Answered) -> ApiResult<Vec<LessonId>> {
         let input = &answer.shown.input;
         let source = &input.source;
         if input.grade.correction.is_some() {
@@ -161,18 +161,18 @@ impl Committer {
         Ok(written)
     }
 
-    pub(super) fn leave_out(&self, source: &Source, reason: OmissionReason, text: &str) -> Answer<()> {
+    pub(super) fn leave_out(&self, source: &Source, reason: OmissionReason, text: &str) -> ApiResult<()> {
         Ok(self.ingest.left_out().record(&source.bank, source.id(), reason, text)?)
     }
 
-    fn report(&self, source: &Source, mut verdicts: BTreeMap<LessonId, ReportVerdict>) -> Answer<()> {
+    fn report(&self, source: &Source, mut verdicts: BTreeMap<LessonId, ReportVerdict>) -> ApiResult<()> {
         verdicts.retain(|id, _| self.known.awaits_report(source, id));
         self.teacher.report(&source.bank, &verdicts)?;
         let keys = verdicts.keys().map(|id| ledger::reported(&source.bank, &source.session, id));
         self.record(source, keys.map(|key| (key, 1)).collect())
     }
 
-    fn confirm(&self, input: &JobInput, id: &LessonId) -> Answer<()> {
+    fn confirm(&self, input: &JobInput, id: &LessonId) -> ApiResult<()> {
         let source = &input.source;
         if !self.has_counted(input, id) {
             match self.teacher.confirm(&source.bank, id) {
@@ -208,7 +208,7 @@ impl Committer {
     }
 
     /// Teaches a note in the conversation's bank, or in the local one if the model has marked it as personal.
-    fn add(&self, answer: &Answered, note: &Note) -> Answer<Option<LessonId>> {
+    fn add(&self, answer: &Answered, note: &Note) -> ApiResult<Option<LessonId>> {
         let input = &answer.shown.input;
         let source = &input.source;
         if self.mode.repeats_removed(&self.known, source, note) {
@@ -234,7 +234,13 @@ impl Committer {
     }
 
     /// Returns the lesson, unless it only confirmed a known one or waits for a person.
-    fn teach(&self, input: &JobInput, answer: &Answered, note: &Note, tags: Vec<String>) -> Answer<Option<LessonId>> {
+    fn teach(
+        &self,
+        input: &JobInput,
+        answer: &Answered,
+        note: &Note,
+        tags: Vec<String>,
+    ) -> ApiResult<Option<LessonId>> {
         let source = &input.source;
         let mut lesson = self.project_lesson(input, note, &answer.author);
         lesson.fields.tags.extend(tags);
@@ -300,7 +306,7 @@ impl Committer {
         input.runs().into_iter().map(with_ids).collect()
     }
 
-    pub(super) fn record(&self, source: &Source, entries: Vec<(ledger::Key, u64)>) -> Answer<()> {
+    pub(super) fn record(&self, source: &Source, entries: Vec<(ledger::Key, u64)>) -> ApiResult<()> {
         let _updating = self.queue.updating.lock();
         let mut ledger = Ledger::new(self.ingest.store());
         entries.iter().for_each(|(key, value)| ledger.set(key, *value));

@@ -30,7 +30,7 @@ use folklore_protocol::Outcome;
 use self::{agent::Agent, imported::Imported};
 pub(crate) use self::{case_log::DIR as CASES_DIR, imported::MAX_IMPORTED_CASES, tools::RunTools};
 pub(super) use self::{
-    entry::{Entry, State},
+    entry::{EvidenceEntry, State},
     imported::{CaseFile, ImportedEntry, NewCase, agent_key},
     removed::RefusedChange,
     system_prompts::{FixedText, SystemPrompts},
@@ -47,7 +47,7 @@ use super::{
     source::Source,
 };
 use crate::{
-    api::Answer,
+    api::ApiResult,
     config::private_files as files,
     learning::{
         ingest::{Ingest, SourceId},
@@ -74,7 +74,7 @@ pub(super) enum Urgency {
 
 /// How long a run waits for others to share its call, given its agent's earlier runs. Zero means now,
 /// and `None` that no call needs it.
-pub(super) type Hold<'a> = &'a dyn Fn(&Entry, &[Entry]) -> Option<u64>;
+pub(super) type Hold<'a> = &'a dyn Fn(&EvidenceEntry, &[EvidenceEntry]) -> Option<u64>;
 
 pub(super) struct Evidence {
     dir: PathBuf,
@@ -123,17 +123,17 @@ impl Evidence {
     }
 
     /// A crash may leave a case in two places, because its new version is written first.
-    fn remove_replaced_imports(&mut self) -> Answer<()> {
+    fn remove_replaced_imports(&mut self) -> ApiResult<()> {
         let mut versions = Vec::from_iter(self.entries().map(|it| (it.id, it.graded_ms)));
         versions.sort_unstable();
         let replaced = BTreeSet::from_iter(versions.windows(2).filter(|it| it[0].0 == it[1].0).map(|it| it[0]));
         self.expire(|it| replaced.contains(&(it.id, it.graded_ms)))
     }
 
-    fn load(&self, name: &str) -> Answer<Option<(Source, Entry)>> {
+    fn load(&self, name: &str) -> ApiResult<Option<(Source, EvidenceEntry)>> {
         let path = self.dir.join(name);
         let Some(run) = kept_run::read(&path)? else { return Ok(None) };
-        let mut entry = Entry::of_file(&path, &run);
+        let mut entry = EvidenceEntry::of_file(&path, &run);
         let state = Ledger::new(self.ingest.store()).get(&entry.key());
         let max_hold_ms = if self.window > 1 { MAX_HOLD_MS } else { retries::MAX_HOLD_MS };
         entry.state = State::decode(state, self.ingest.now_ms() + max_hold_ms);
@@ -144,17 +144,17 @@ impl Evidence {
         &self.queue.induction
     }
 
-    pub fn entries(&self) -> impl Iterator<Item = &Entry> {
+    pub fn entries(&self) -> impl Iterator<Item = &EvidenceEntry> {
         self.live_entries().chain(self.imported.entries())
     }
 
     /// The runs that have come one by one. Only they can be held.
-    pub fn live_entries(&self) -> impl Iterator<Item = &Entry> {
+    pub fn live_entries(&self) -> impl Iterator<Item = &EvidenceEntry> {
         self.agents.iter().flat_map(|agent| &agent.runs)
     }
 
     /// The other runs of the same task, if it has scores.
-    pub fn attempts_beside(&self, run: &CapturedRun) -> Vec<&Entry> {
+    pub fn attempts_beside(&self, run: &CapturedRun) -> Vec<&EvidenceEntry> {
         let input = &run.input;
         let task = kept_run::task_of(run);
         let on_track = self.agents.iter().filter(|it| it.source.track == input.source.track).flat_map(|it| &it.runs);
@@ -186,7 +186,7 @@ impl Evidence {
         urgency: Urgency,
         hold: Hold<'_>,
         ledger: &mut Ledger<'_>,
-    ) -> Answer<State> {
+    ) -> ApiResult<State> {
         let now_ms = self.ingest.now_ms();
         let source = &mut run.input.source;
         let id = source.id();
@@ -196,7 +196,7 @@ impl Evidence {
         if let Some(prompt) = prompt {
             source.instructions = self.agent_mut(source).note_prompt(&source.conversation, &prompt)?;
         }
-        let mut entry = Entry::create(&self.dir, run)?;
+        let mut entry = EvidenceEntry::create(&self.dir, run)?;
         let earlier = self.take(|it| it.id == entry.id);
         for old in &earlier {
             // An answer that has read a run without a grade is not wrong for lacking the grade.
@@ -229,7 +229,7 @@ impl Evidence {
     }
 
     /// Durably keeps imported cases in place of their earlier versions.
-    pub fn add_imported(&mut self, cases: Vec<NewCase>, replaced: &BTreeSet<SourceId>) -> Answer<()> {
+    pub fn add_imported(&mut self, cases: Vec<NewCase>, replaced: &BTreeSet<SourceId>) -> ApiResult<()> {
         let first_ms = self.next_graded_ms();
         self.last_graded_ms = first_ms + cases.len() as u64;
         self.imported.add(cases, first_ms)?;
@@ -254,15 +254,16 @@ impl Evidence {
     /// the run's key in the ledger.
     pub fn release(
         &mut self,
-        is_due: impl Fn(&Entry) -> bool,
-        queue: impl Fn(CapturedRun, ledger::Key) -> Answer<()>,
-    ) -> Answer<()> {
+        is_due: impl Fn(&EvidenceEntry) -> bool,
+        queue: impl Fn(CapturedRun, ledger::Key) -> ApiResult<()>,
+    ) -> ApiResult<()> {
         /// When a release that has failed is tried again.
         const RETRY_MS: u64 = 60_000;
         let now_ms = self.ingest.now_ms();
         for agent in &mut self.agents {
             let tasks = BTreeSet::from_iter(agent.runs.iter().filter(|it| is_due(it)).map(|it| it.task.clone()));
-            let shares_call = |it: &Entry| if self.window > 1 { !tasks.is_empty() } else { tasks.contains(&it.task) };
+            let shares_call =
+                |it: &EvidenceEntry| if self.window > 1 { !tasks.is_empty() } else { tasks.contains(&it.task) };
             let mut held =
                 Vec::from_iter(agent.runs.iter_mut().filter(|it| it.state.held_until().is_some() && shares_call(it)));
             held.iter_mut().for_each(|it| it.state = State::Held { until_ms: now_ms + RETRY_MS });
@@ -294,7 +295,7 @@ impl Evidence {
     }
 
     /// Deletes these runs, also if their files are damaged, and discards the answers that they are being read for.
-    pub fn erase(&mut self, ids: &[SourceId]) -> Answer<()> {
+    pub fn erase(&mut self, ids: &[SourceId]) -> ApiResult<()> {
         let endings = BTreeSet::from_iter(ids.iter().map(|id| format!("{id}.json")));
         let is_erased = |name: &str| name.split_once('-').is_some_and(|(_, ending)| endings.contains(ending));
         self.revoke(ids.iter().copied());
@@ -309,7 +310,7 @@ impl Evidence {
     }
 
     /// Erases the lines of a file of imported cases for which `has_words` holds, and returns the ids of their cases.
-    pub fn erase_lines(&mut self, path: &Path, has_words: impl Fn(&str) -> bool) -> Answer<Vec<SourceId>> {
+    pub fn erase_lines(&mut self, path: &Path, has_words: impl Fn(&str) -> bool) -> ApiResult<Vec<SourceId>> {
         let found = self.imported.lines_with(path, has_words)?;
         let ids = Vec::from_iter(found.iter().filter_map(|(_, entry)| Some(entry.as_ref()?.id)));
         let others = Vec::from_iter(found.into_iter().filter(|(_, entry)| entry.is_none()).map(|(line, _)| line));
@@ -318,7 +319,7 @@ impl Evidence {
     }
 
     /// Deletes runs that have expired. An answer that rests on one still counts.
-    pub fn expire(&mut self, is_expired: impl Fn(&Entry) -> bool) -> Answer<()> {
+    pub fn expire(&mut self, is_expired: impl Fn(&EvidenceEntry) -> bool) -> ApiResult<()> {
         self.queue.copy_into_jobs(&self.references(&is_expired))?;
         for run in self.live_entries().filter(|it| is_expired(it)) {
             files::remove(&run.path)?;
@@ -328,7 +329,7 @@ impl Evidence {
     }
 
     /// Deletes the runs beyond the limits, and those whose bank or recorded run is gone. Unread ones expire only by age.
-    pub fn sweep(&mut self) -> Answer<()> {
+    pub fn sweep(&mut self) -> ApiResult<()> {
         let now_ms = self.ingest.now_ms();
         let max_age_ms = if self.window > 1 { 30 * DAY_MS } else { 7 * DAY_MS };
         let is_old = |at_ms: u64| now_ms.saturating_sub(at_ms) > max_age_ms;
@@ -349,7 +350,7 @@ impl Evidence {
         }
         for file in &self.imported.files {
             let has_bank = self.ingest.library().bank_info(&file.agent.bank).is_some();
-            let is_expired = |it: &&Entry| !has_bank || !self.is_stored(it) || is_old(it.graded_ms);
+            let is_expired = |it: &&EvidenceEntry| !has_bank || !self.is_stored(it) || is_old(it.graded_ms);
             expired.extend(file.entries().filter(is_expired).map(|it| it.id));
         }
         // A busy agent's old runs go before a quiet one's.
@@ -367,7 +368,7 @@ impl Evidence {
         self.imported.remove_damaged(is_old)
     }
 
-    fn references(&self, is_wanted: impl Fn(&Entry) -> bool) -> Vec<(&str, Reference)> {
+    fn references(&self, is_wanted: impl Fn(&EvidenceEntry) -> bool) -> Vec<(&str, Reference)> {
         self.live_entries()
             .filter(|it| is_wanted(it))
             .map(|it| (it.conversation_hash.as_str(), it.reference()))
@@ -380,14 +381,14 @@ impl Evidence {
         self.live_entries().count() >= MAX_RUNS / 8 * 7 || bytes >= MAX_BYTES / 8 * 7
     }
 
-    fn is_stored(&self, run: &Entry) -> bool {
+    fn is_stored(&self, run: &EvidenceEntry) -> bool {
         match &run.id {
             SourceId::Run(key) => self.ingest.store().run_outcome(key).is_some(),
             SourceId::Conversation(_) => true,
         }
     }
 
-    fn take(&mut self, is_wanted: impl Fn(&Entry) -> bool) -> Vec<Entry> {
+    fn take(&mut self, is_wanted: impl Fn(&EvidenceEntry) -> bool) -> Vec<EvidenceEntry> {
         self.agents.iter_mut().flat_map(|agent| agent.runs.extract_if(.., |it| is_wanted(it))).collect()
     }
 

@@ -4,9 +4,9 @@ use std::{path::Path, sync::Arc};
 
 use folklore_store::storage::jobs::JobId;
 
-use super::{Reflections, evidence::Entry, input::JobInput, reflection::Answered, source::Inquiry};
+use super::{LessonWriter, evidence::EvidenceEntry, input::JobInput, reflection::Answered, source::Inquiry};
 use crate::{
-    api::Answer,
+    api::ApiResult,
     learning::{ingest::SourceId, worker::Subject},
 };
 
@@ -19,7 +19,7 @@ pub(crate) struct RowFile {
     pub arrived_ms: u64,
 }
 
-impl Reflections {
+impl LessonWriter {
     /// What a job about imported cases goes on with: those that the model's context had no room for, or else the test
     /// of the rules, if it is the last job. `None` if there is nothing, or if the job was dropped.
     pub(super) fn rest_of_history(
@@ -53,7 +53,7 @@ impl Reflections {
         &self,
         path: &Path,
         has_words: impl Fn(&str) -> bool,
-    ) -> Answer<Vec<(SourceId, String)>> {
+    ) -> ApiResult<Vec<(SourceId, String)>> {
         let evidence = self.intake.evidence.lock();
         let mut found = Vec::new();
         for entry in evidence.imported.lines_with(path, has_words)?.into_iter().filter_map(|(_, entry)| entry) {
@@ -63,7 +63,7 @@ impl Reflections {
     }
 
     /// Erases those cases, and any other line of the file for which `has_words` holds.
-    pub fn erase_imported_with(&self, path: &Path, has_words: impl Fn(&str) -> bool) -> Answer<()> {
+    pub fn erase_imported_with(&self, path: &Path, has_words: impl Fn(&str) -> bool) -> ApiResult<()> {
         let ids = self.intake.evidence.lock().erase_lines(path, has_words)?;
         self.erase_sources(&ids)
     }
@@ -94,13 +94,13 @@ impl Reflections {
     }
 
     /// Deletes the rows in a file, and returns their ids. Their rules stay.
-    pub fn expire_rows(&self, path: &Arc<Path>) -> Answer<Vec<SourceId>> {
+    pub fn expire_rows(&self, path: &Arc<Path>) -> ApiResult<Vec<SourceId>> {
         let ids = self.rows_in(path);
         self.intake.evidence.lock().expire(|it| Arc::ptr_eq(&it.path, path) && is_row(it)).map(|()| ids)
     }
 }
 
 /// An imported run is stored as a run too, and goes with that.
-fn is_row(case: &Entry) -> bool {
+fn is_row(case: &EvidenceEntry) -> bool {
     matches!(case.id, SourceId::Conversation(_))
 }

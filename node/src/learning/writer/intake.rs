@@ -19,7 +19,7 @@ pub(crate) use self::{
 };
 use super::{
     case::{CapturedRun, without_secrets},
-    evidence::{Entry, Evidence, OfferedTools, State, SystemPrompts, Urgency},
+    evidence::{Evidence, EvidenceEntry, OfferedTools, State, SystemPrompts, Urgency},
     input::JobInput,
     interest::is_worth_reflection,
     kept_corrections::KeptCorrections,
@@ -32,7 +32,7 @@ use super::{
     support,
 };
 use crate::{
-    api::Answer,
+    api::ApiResult,
     learning::{
         ingest::{Ingest, Reflected, SourceId},
         job_plan::{JobPlan, ReflectionKind},
@@ -67,7 +67,7 @@ impl Intake {
     ///
     /// `trial` says which lessons the run was given or denied. Only a guess needs it, and without it a failure gets a
     /// selective reflection.
-    pub fn take(&self, plan: &JobPlan, mut case: CapturedRun, trial: Option<&TrialRun<'_>>) -> Answer<Taken> {
+    pub fn take(&self, plan: &JobPlan, mut case: CapturedRun, trial: Option<&TrialRun<'_>>) -> ApiResult<Taken> {
         let Some((kind, model)) = &plan.reflection else { return Ok(Taken::default()) };
         let conversation = case.input.source.conversation.clone();
         if self.assign_track(&mut case, || self.offered_tools.of(&conversation)) {
@@ -83,7 +83,7 @@ impl Intake {
     }
 
     /// Durably queues what is new and not trivial in each conversation. Returns the number of jobs.
-    pub fn queue_routine(&self, plan: &Plan, bank: BankId, conversations: Vec<CapturedRun>) -> Answer<u64> {
+    pub fn queue_routine(&self, plan: &Plan, bank: BankId, conversations: Vec<CapturedRun>) -> ApiResult<u64> {
         let _updating = self.queue.updating.lock();
         let mut ledger = Ledger::new(self.ingest.store());
         let mut jobs = Vec::new();
@@ -130,7 +130,7 @@ impl Intake {
         run: &mut CapturedRun,
         mut urgency: Urgency,
         ledger: &mut Ledger<'_>,
-    ) -> Answer<State> {
+    ) -> ApiResult<State> {
         let source = &mut run.input.source;
         source.model = self.other_model(plan);
         if urgency == Urgency::Paced && (source.model.is_some() || source.import_stamp_ms.is_some()) {
@@ -177,18 +177,18 @@ impl Intake {
     }
 
     /// Queues the held runs that have waited long enough.
-    pub fn release_due(&self) -> Answer<()> {
+    pub fn release_due(&self) -> ApiResult<()> {
         let now_ms = self.ingest.now_ms();
         self.release(&mut self.evidence.lock(), |it| it.state.held_until().is_some_and(|until_ms| until_ms <= now_ms))
     }
 
     /// Queues all held runs, for a caller who knows that no further one comes.
-    pub fn release_all(&self) -> Answer<()> {
+    pub fn release_all(&self) -> ApiResult<()> {
         self.release(&mut self.evidence.lock(), |_| true)
     }
 
     /// Without a model, the runs stay held until the daemon starts with one again.
-    pub(super) fn release(&self, evidence: &mut Evidence, is_due: impl Fn(&Entry) -> bool) -> Answer<()> {
+    pub(super) fn release(&self, evidence: &mut Evidence, is_due: impl Fn(&EvidenceEntry) -> bool) -> ApiResult<()> {
         let Some(plan) = &self.author else { return Ok(()) };
         evidence.release(is_due, |run, key| {
             let _updating = self.queue.updating.lock();

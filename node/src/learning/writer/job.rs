@@ -13,7 +13,7 @@ use folklore_store::{
 use futures::future::BoxFuture;
 
 use super::{
-    Reflections, asking,
+    LessonWriter, asking,
     commit::Committer,
     grade::CaseGrade,
     input::JobInput,
@@ -23,7 +23,7 @@ use super::{
     support,
 };
 use crate::{
-    api::{Answer, ErrorCode},
+    api::{ApiResult, ErrorCode},
     banks::blocking::BlockingPool,
     config::private_files as files,
     learning::{
@@ -40,7 +40,7 @@ use crate::{
 };
 
 struct ReflectionJob {
-    reflections: Reflections,
+    lesson_writer: LessonWriter,
     pool: BlockingPool,
     subject: Subject,
     work: Work,
@@ -70,26 +70,26 @@ impl LoadedJob for ReflectionJob {
     }
 
     /// Commits nothing if the job was dropped while the model was answering, or if what it has read is outdated.
-    fn commit(&self, id: &JobId) -> Answer<Completion> {
-        let Self { reflections, subject, .. } = self;
-        let _committing = reflections.committing();
+    fn commit(&self, id: &JobId) -> ApiResult<Completion> {
+        let Self { lesson_writer, subject, .. } = self;
+        let _committing = lesson_writer.committing();
         let answer = self.answer.as_ref();
         let answered = answer.zip(self.question.as_ref().map(|(_, committer)| committer));
         if let Some((answer, committer)) = answered
-            && reflections.is_outdated(answer, committer)?
+            && lesson_writer.is_outdated(answer, committer)?
         {
             return Ok(Completion::Requeue);
         }
-        let rest = reflections.rest_of_history(id, subject, answer);
-        let rest = rest.or_else(|| reflections.rest_of_relearning(id, subject, answer?));
+        let rest = lesson_writer.rest_of_history(id, subject, answer);
+        let rest = rest.or_else(|| lesson_writer.rest_of_relearning(id, subject, answer?));
         let mut is_applied = false;
-        let completion = reflections.finish_job(id, subject, self.work.bank, rest, || {
+        let completion = lesson_writer.finish_job(id, subject, self.work.bank, rest, || {
             let written =
-                answered.map_or(Ok(Vec::new()), |(answer, committer)| reflections.apply(answer, committer))?;
+                answered.map_or(Ok(Vec::new()), |(answer, committer)| lesson_writer.apply(answer, committer))?;
             if let Subject::Episode(id) = subject
-                && let Some(episode) = reflections.open_episode(id)?
+                && let Some(episode) = lesson_writer.open_episode(id)?
             {
-                reflections.episodes.close(episode, written.first().copied())?;
+                lesson_writer.episodes.close(episode, written.first().copied())?;
             }
             is_applied = true;
             Ok(())
@@ -98,7 +98,7 @@ impl LoadedJob for ReflectionJob {
             && is_applied
             && completion == Completion::Done
         {
-            reflections.queue.drop_shared(&answer.shown.input)?;
+            lesson_writer.queue.drop_shared(&answer.shown.input)?;
         }
         Ok(completion)
     }
@@ -108,7 +108,7 @@ impl LoadedJob for ReflectionJob {
     fn give_up(&self, error: &ModelError) -> String {
         if let (ModelError::NoLesson(_), Some((reflection, _))) = (error, &self.question)
             && let Some((_, shown)) = reflection.fit(PromptBudget::of_bytes(self.work.prompt_bytes as usize))
-            && let Err(error) = self.reflections.queue.drop_shared(&shown.input)
+            && let Err(error) = self.lesson_writer.queue.drop_shared(&shown.input)
         {
             tracing::warn!(%error, "cannot drop the jobs that have shared a failed call");
         }
@@ -116,15 +116,15 @@ impl LoadedJob for ReflectionJob {
     }
 }
 
-impl Reflections {
+impl LessonWriter {
     /// How long a job should still wait, so that a burst of runs shares its call.
-    pub(super) fn delay(&self, subject: &Subject) -> Answer<Duration> {
+    pub(super) fn delay(&self, subject: &Subject) -> ApiResult<Duration> {
         let Subject::Input(id) = subject else { return Ok(Duration::ZERO) };
         let input = self.queue.read(id)?;
         Ok(self.mode_of(&input).runs.delay(&self.intake.evidence.lock(), &input))
     }
 
-    pub(super) fn load(&self, subject: Subject, work: Work, pool: BlockingPool) -> Answer<Box<dyn LoadedJob>> {
+    pub(super) fn load(&self, subject: Subject, work: Work, pool: BlockingPool) -> ApiResult<Box<dyn LoadedJob>> {
         let erasing = self.erasing.read();
         let loaded_at = Instant::now();
         let mut input = match &subject {
@@ -144,11 +144,11 @@ impl Reflections {
         let filled = input.map(|input| self.choose_runs(input)).transpose()?.flatten();
         drop(erasing);
         let question = filled.map(|(mode, input)| self.choose_lessons(mode, input, loaded_at)).transpose()?;
-        Ok(Box::new(ReflectionJob { reflections: self.clone(), pool, subject, work, question, answer: None }))
+        Ok(Box::new(ReflectionJob { lesson_writer: self.clone(), pool, subject, work, question, answer: None }))
     }
 
     /// `None` if the job has nothing left to read.
-    fn choose_runs(&self, mut input: JobInput) -> Answer<Option<(&'static Mode, JobInput)>> {
+    fn choose_runs(&self, mut input: JobInput) -> ApiResult<Option<(&'static Mode, JobInput)>> {
         if let Some(Inquiry::Verification { lessons }) = &mut input.source.inquiry {
             *lessons = self.known.latest_of_others(&input.source.bank, lessons);
             if lessons.is_empty() {
@@ -168,7 +168,12 @@ impl Reflections {
         Ok(has_subject.then_some((mode, input)))
     }
 
-    fn choose_lessons(&self, mode: &Mode, input: JobInput, loaded_at: Instant) -> Answer<(Reflection, Arc<Committer>)> {
+    fn choose_lessons(
+        &self,
+        mode: &Mode,
+        input: JobInput,
+        loaded_at: Instant,
+    ) -> ApiResult<(Reflection, Arc<Committer>)> {
         let committer = self.committer(mode);
         let mut input = self.with_labels(support::with_earlier_lessons(&self.ingest, input)?);
         committer.note_redaction(&mut input);
@@ -200,14 +205,14 @@ impl Reflections {
         Committer { mode: mode.commits, ingest, teacher: known.teacher.clone(), queue, known, memo: RunMemo::default() }
     }
 
-    fn is_outdated(&self, answer: &Answered, committer: &Committer) -> Answer<bool> {
+    fn is_outdated(&self, answer: &Answered, committer: &Committer) -> ApiResult<bool> {
         let shown = &answer.shown;
         let has_revoked_run = self.intake.evidence.lock().has_revoked(&shown.input, shown.loaded_at);
         Ok(has_revoked_run || committer.mode.is_outdated(&self.known, answer) || self.has_undone_grade(&shown.input)?)
     }
 
     /// Returns the lessons that were written.
-    fn apply(&self, answer: &Answered, committer: &Committer) -> Answer<Vec<LessonId>> {
+    fn apply(&self, answer: &Answered, committer: &Committer) -> ApiResult<Vec<LessonId>> {
         let input = &answer.shown.input;
         let written = committer.apply(answer)?;
         if !written.is_empty() && input.is_sample() {
@@ -227,8 +232,8 @@ impl Reflections {
         subject: &Subject,
         bank: BankId,
         rest: Option<JobInput>,
-        apply: impl FnOnce() -> Answer<()>,
-    ) -> Answer<Completion> {
+        apply: impl FnOnce() -> ApiResult<()>,
+    ) -> ApiResult<Completion> {
         let commit = |mut settings: Settings| {
             apply()?;
             settings.push(self.queue.induction.spending());
@@ -268,7 +273,7 @@ impl Reflections {
         input
     }
 
-    fn open_episode(&self, id: &str) -> Answer<Option<Episode>> {
+    fn open_episode(&self, id: &str) -> ApiResult<Option<Episode>> {
         match self.episodes.find(id) {
             Err(error) if error.code == ErrorCode::NotFound => Ok(None),
             found => Ok(Some(found?).filter(|episode| episode.state == State::Open)),

@@ -32,7 +32,7 @@ const MAX_RUNS: usize = 4_096;
 const MAX_AGE: Duration = Duration::from_secs(30 * 24 * 3600);
 
 #[derive(Serialize, Deserialize)]
-struct Entry {
+struct KeptCorrection {
     remark: CorrectionText,
     /// The timestamp of the import that brought it.
     import_stamp_ms: Option<u64>,
@@ -42,13 +42,14 @@ struct Entry {
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct RunCorrections {
     /// Oldest first.
-    entries: Vec<Entry>,
+    entries: Vec<KeptCorrection>,
     is_incomplete: bool,
 }
 
 impl RunCorrections {
     pub fn of(correction: &Correction) -> Self {
-        let entries = correction.remarks().map(|remark| Entry { remark: remark.clone(), import_stamp_ms: None });
+        let entries =
+            correction.remarks().map(|remark| KeptCorrection { remark: remark.clone(), import_stamp_ms: None });
         Self { entries: entries.collect(), is_incomplete: correction.is_incomplete }
     }
 
@@ -64,7 +65,7 @@ impl RunCorrections {
             let repeated = position.map(|position| self.entries.remove(position));
             // Undoing this import must not delete what the run had before it.
             let import_stamp_ms = import_stamp_ms.and(repeated.map_or(import_stamp_ms, |it| it.import_stamp_ms));
-            self.entries.push(Entry { remark: remark.clone(), import_stamp_ms });
+            self.entries.push(KeptCorrection { remark: remark.clone(), import_stamp_ms });
             while self.entries.len() > MAX_JOINED || (self.entries.len() > 1 && self.bytes() > MAX_JOINED_BYTES) {
                 self.entries.remove(0);
                 self.is_incomplete = true;

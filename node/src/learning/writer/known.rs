@@ -16,7 +16,7 @@ use super::{
     source::{Inquiry, Source},
 };
 use crate::{
-    api::{Answer, OtherBanks},
+    api::{ApiResult, OtherBanks},
     banks::{engine::local_bank, shards::Shards},
     learning::{ingest::Ingest, teaching::Teacher},
     privacy::readers::{self, Readers},
@@ -56,7 +56,7 @@ pub(super) trait LessonSelection: Sync {
     fn choose(&self, known: &KnownLessons, input: &JobInput, remote: &RemoteHits) -> Vec<KnownLesson>;
 
     /// What people have removed or rejected, the most relevant first.
-    fn removed(&self, _known: &KnownLessons, _input: &JobInput) -> Answer<Vec<RemovedRule>> {
+    fn removed(&self, _known: &KnownLessons, _input: &JobInput) -> ApiResult<Vec<RemovedRule>> {
         Ok(Vec::new())
     }
 }

@@ -4,7 +4,7 @@ use std::{path::PathBuf, sync::Arc};
 
 use folklore_store::storage::jobs::Job;
 
-use super::{Reflections, modes::induction::Inductions};
+use super::{LessonWriter, modes::induction::Inductions};
 use crate::{
     api::Ask,
     banks::{blocking::BlockingPool, remote_runs::RemoteRuns, service::Banks},
@@ -15,17 +15,17 @@ use crate::{
 };
 
 pub(crate) struct Loader {
-    reflections: Arc<Reflections>,
+    lesson_writer: Arc<LessonWriter>,
     inductions: Arc<Inductions>,
     scratch_dir: PathBuf,
     pool: BlockingPool,
 }
 
 impl Loader {
-    pub fn new(reflections: Reflections, banks: Arc<Banks>, remote: Arc<RemoteRuns>, pool: BlockingPool) -> Self {
+    pub fn new(lesson_writer: LessonWriter, banks: Arc<Banks>, remote: Arc<RemoteRuns>, pool: BlockingPool) -> Self {
         let scratch_dir = banks.home.dir().join(upload::DIR);
-        let inductions = Arc::new(Inductions::new(reflections.ingest.clone(), banks, remote, pool.clone()));
-        Self { reflections: Arc::new(reflections), inductions, scratch_dir, pool }
+        let inductions = Arc::new(Inductions::new(lesson_writer.ingest.clone(), banks, remote, pool.clone()));
+        Self { lesson_writer: Arc::new(lesson_writer), inductions, scratch_dir, pool }
     }
 }
 
@@ -35,19 +35,19 @@ impl JobLoader for Loader {
         // The policy may have changed while the job waited. A verdict is local and needs no write access.
         if work.ask != Ask::Judge {
             let bank = work.bank;
-            self.pool.run(&self.reflections, move |it| Ok(it.ingest.check_may_write(&bank)?)).await?;
+            self.pool.run(&self.lesson_writer, move |it| Ok(it.ingest.check_may_write(&bank)?)).await?;
         }
         let Some(subject) = Work::subject(&job.work) else { return self.inductions.load(job.id(), work).await };
         loop {
             let subject = subject.clone();
-            let delay = self.pool.run(&self.reflections, move |it| it.delay(&subject)).await?;
+            let delay = self.pool.run(&self.lesson_writer, move |it| it.delay(&subject)).await?;
             if delay.is_zero() {
                 break;
             }
             tokio::time::sleep(delay).await;
         }
         let pool = self.pool.clone();
-        Ok(self.pool.run(&self.reflections, move |it| it.load(subject, work, pool)).await?)
+        Ok(self.pool.run(&self.lesson_writer, move |it| it.load(subject, work, pool)).await?)
     }
 
     fn scratch_dir(&self) -> PathBuf {

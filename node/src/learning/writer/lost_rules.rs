@@ -6,14 +6,14 @@ use folklore_protocol::LessonId;
 use folklore_store::storage::jobs::JobId;
 
 use super::{
-    Reflections,
+    LessonWriter,
     input::JobInput,
     ledger,
     reflection::{Answered, Operation},
     source::{Inquiry, Relearning},
 };
 use crate::{
-    api::Answer,
+    api::ApiResult,
     learning::{source_id::SourceId, worker::Subject},
     stats::ended_runs::EndedKind,
 };
@@ -36,7 +36,7 @@ impl Relearning {
     }
 }
 
-impl Reflections {
+impl LessonWriter {
     /// What a relearning goes on with after `answer`. `None` if it has read all runs, or if the job was dropped.
     pub(super) fn rest_of_relearning(&self, job: &JobId, subject: &Subject, answer: &Answered) -> Option<JobInput> {
         let Subject::Input(id) = subject else { return None };
@@ -55,7 +55,7 @@ impl Reflections {
 
     /// Durably keeps some runs from the writer, and the conversations that they were stored from. Their rules are
     /// learned again after a crash too, and that may come before the runs themselves are erased.
-    pub fn withhold(&self, mut runs: BTreeSet<SourceId>) -> Answer<()> {
+    pub fn withhold(&self, mut runs: BTreeSet<SourceId>) -> ApiResult<()> {
         for ended in self.ingest.usage().ended.newest_first() {
             let is_withheld = ended.digest.is_some_and(|digest| runs.contains(&SourceId::Run(digest)));
             if ended.kind == EndedKind::Conversation && is_withheld {

@@ -16,13 +16,13 @@ use folklore_protocol::{AuthorId, BankId, LessonId};
 use folklore_store::example::agent::may_be_same;
 
 use super::{
-    Reflections,
+    LessonWriter,
     ledger::{self, Ledger},
     source::Inquiry,
     terms::{Frequencies, Terms},
 };
 use crate::{
-    api::Answer,
+    api::ApiResult,
     recall::{
         Candidate,
         rules::{MERGED_TAG, track_of},
@@ -60,7 +60,7 @@ impl Pair {
 }
 
 pub(crate) struct Merges {
-    reflections: Reflections,
+    lesson_writer: LessonWriter,
     open: BTreeMap<Project, Vec<Pair>>,
     /// How often in a row this site has merged rivals out of turn. Sites whose records travel slowly, as through a
     /// mailbox, would otherwise go on merging at once.
@@ -68,8 +68,8 @@ pub(crate) struct Merges {
 }
 
 impl Merges {
-    pub fn new(reflections: Reflections) -> Self {
-        Self { reflections, open: BTreeMap::new(), collisions: BTreeMap::new() }
+    pub fn new(lesson_writer: LessonWriter) -> Self {
+        Self { lesson_writer, open: BTreeMap::new(), collisions: BTreeMap::new() }
     }
 
     pub fn has_open_pairs(&self) -> bool {
@@ -78,8 +78,8 @@ impl Merges {
 
     /// Finds the open pairs, and queues the verifications of projects that have none. A public bank is left out,
     /// because only its curators may replace a lesson.
-    pub fn scan(&mut self) -> Answer<()> {
-        let Reflections { ingest, known, .. } = &self.reflections;
+    pub fn scan(&mut self) -> ApiResult<()> {
+        let LessonWriter { ingest, known, .. } = &self.lesson_writer;
         let mut projects = BTreeMap::<Project, Vec<Candidate>>::new();
         for bank in ingest.store().banks().iter().filter(|it| !it.is_public() && ingest.check_may_write(&it.id).is_ok())
         {
@@ -104,8 +104,8 @@ impl Merges {
         Ok(())
     }
 
-    fn queue_verifications(&self, (bank, project): &Project, rules: &[Candidate]) -> Answer<()> {
-        let Reflections { ingest, known, intake, .. } = &self.reflections;
+    fn queue_verifications(&self, (bank, project): &Project, rules: &[Candidate]) -> ApiResult<()> {
+        let LessonWriter { ingest, known, intake, .. } = &self.lesson_writer;
         let catalogue = ingest.catalogue();
         let is_merge = |id: LessonId| catalogue.lesson(&id).ok().flatten().is_some_and(|it| it.tags.has(MERGED_TAG));
         let former = known.former_versions(bank, project.as_ref());
@@ -129,7 +129,7 @@ impl Merges {
 
     /// Pairs each rule with its rivals, and with each other author's most similar rule for the same agent.
     fn open_pairs(&self, rules: &[Candidate]) -> Vec<Pair> {
-        let Reflections { ingest, known, .. } = &self.reflections;
+        let LessonWriter { ingest, known, .. } = &self.lesson_writer;
         let terms = Vec::from_iter(rules.iter().map(|rule| Terms::of([rule.lesson.text().as_str()])));
         let frequencies = Frequencies::of(&terms);
         let mut pairs = BTreeMap::new();
@@ -154,12 +154,12 @@ impl Merges {
     }
 
     fn was_queued(&self, pair: &Pair) -> bool {
-        Ledger::new(self.reflections.ingest.store()).get(&ledger::merged(&pair.ids())) != 0
+        Ledger::new(self.lesson_writer.ingest.store()).get(&ledger::merged(&pair.ids())) != 0
     }
 
     /// Queues the merges for which it is this site's turn. `present` has the sites that it is connected to.
-    pub fn queue_due(&mut self, present: &[AuthorId]) -> Answer<()> {
-        let me = self.reflections.ingest.author();
+    pub fn queue_due(&mut self, present: &[AuthorId]) -> ApiResult<()> {
+        let me = self.lesson_writer.ingest.author();
         for (project, mut pairs) in std::mem::take(&mut self.open) {
             let authors =
                 BTreeSet::from_iter(pairs.iter().flat_map(|it| &it.rules).flat_map(|it| it.standing.authors.clone()));
@@ -177,7 +177,7 @@ impl Merges {
             while let Some(rule) = pairs.first().map(|pair| pair.rules[0].clone()) {
                 let batch = take_batch(&mut pairs, &rule);
                 let keys = Vec::from_iter(batch.iter().map(ledger::merged));
-                self.reflections.intake.queue_about(&rule, Inquiry::Merge { lessons: batch.concat() }, &keys)?;
+                self.lesson_writer.intake.queue_about(&rule, Inquiry::Merge { lessons: batch.concat() }, &keys)?;
             }
         }
         Ok(())

@@ -77,7 +77,7 @@ pub(crate) use self::{
     support::was_removed,
 };
 use self::{
-    evidence::{Entry, Evidence, OfferedTools, SystemPrompts},
+    evidence::{Evidence, EvidenceEntry, OfferedTools, SystemPrompts},
     intake::Intake,
     kept_corrections::KeptCorrections,
     known::KnownLessons,
@@ -91,7 +91,7 @@ use super::{
     teaching::Teacher,
 };
 use crate::{
-    api::Answer,
+    api::ApiResult,
     learning::worker::{Induction, Plan},
     precedents::{CaseId, Origin},
     privacy::sanitize::OperatorText,
@@ -100,7 +100,7 @@ use crate::{
 
 /// Holds the parts of reflection together, and erases from all of them. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Reflections {
+pub(crate) struct LessonWriter {
     pub intake: Arc<Intake>,
     pub queue: Arc<Queue>,
     known: Arc<KnownLessons>,
@@ -112,7 +112,7 @@ pub(crate) struct Reflections {
     erasing: Arc<RwLock<()>>,
 }
 
-impl Reflections {
+impl LessonWriter {
     pub fn open(home: &Path, ingest: Ingest, induction: Arc<Induction>, teacher: Teacher, episodes: Episodes) -> Self {
         let models = Arc::new(configured_models(&induction));
         let window = induction.window_setting().unwrap_or(1);
@@ -179,7 +179,7 @@ impl Reflections {
     }
 
     /// Drops the jobs of an import, and lets a later import reflect on its runs again. Returns the number of jobs.
-    pub fn forget_import(&self, bank: BankId, stamp_ms: u64) -> Answer<u64> {
+    pub fn forget_import(&self, bank: BankId, stamp_ms: u64) -> ApiResult<u64> {
         let is_of_import =
             |id: &str| self.queue.read(id).is_ok_and(|input| input.source.import_stamp_ms == Some(stamp_ms));
         let dropped = self.queue.drop_inputs(is_of_import)?;
@@ -200,14 +200,14 @@ impl Reflections {
     }
 
     /// Deletes a conversation's corrections, its evidence, its waiting lessons and inputs, and their jobs.
-    pub fn erase_conversation(&self, conversation: &str) -> Answer<()> {
+    pub fn erase_conversation(&self, conversation: &str) -> ApiResult<()> {
         self.intake.corrections.erase(conversation)?;
         self.erase_sources(&[SourceId::conversation(conversation)])?;
         self.queue.erase(conversation)
     }
 
     /// Takes finished runs out of the evidence, and the conversations that they were stored from.
-    pub fn erase_finished(&self, runs: &[RunDigest]) -> Answer<()> {
+    pub fn erase_finished(&self, runs: &[RunDigest]) -> ApiResult<()> {
         let mut ids = Vec::from_iter(runs.iter().copied().map(SourceId::Run));
         let runs = BTreeSet::from_iter(runs);
         for ended in self.ingest.usage().ended.newest_first() {
@@ -221,30 +221,30 @@ impl Reflections {
     }
 
     /// Drops the jobs and the evidence that are in the files at `paths`.
-    pub fn erase_files(&self, paths: &[PathBuf]) -> Answer<()> {
+    pub fn erase_files(&self, paths: &[PathBuf]) -> ApiResult<()> {
         self.erase_evidence(|run| paths.iter().any(|path| **path == *run.path))?;
         self.queue.drop_inputs(|id| paths.contains(&self.queue.path(id))).map(drop)
     }
 
-    fn erase_evidence(&self, is_unwanted: impl Fn(&Entry) -> bool) -> Answer<()> {
+    fn erase_evidence(&self, is_unwanted: impl Fn(&EvidenceEntry) -> bool) -> ApiResult<()> {
         let ids = Vec::from_iter(self.intake.evidence.lock().entries().filter(|it| is_unwanted(it)).map(|it| it.id));
         self.erase_sources(&ids)
     }
 
     /// Erases runs and imported rows from the evidence, and their cases for precedents.
-    pub fn erase_sources(&self, ids: &[SourceId]) -> Answer<()> {
+    pub fn erase_sources(&self, ids: &[SourceId]) -> ApiResult<()> {
         self.erase_precedents(ids)?;
         self.intake.evidence.lock().erase(ids)?;
         self.ingest.waiting().erase(ids)?;
         self.queue.erase_from_comparisons(ids)
     }
 
-    fn erase_precedents(&self, ids: &[SourceId]) -> Answer<()> {
+    fn erase_precedents(&self, ids: &[SourceId]) -> ApiResult<()> {
         Ok(self.ingest.library().precedents.erase(&Vec::from_iter(ids.iter().copied().map(CaseId::from)))?)
     }
 
     /// Deletes the evidence of a conversation that expires. If it is held, the writer gets it first.
-    pub fn expire_conversation(&self, conversation: &str) -> Answer<()> {
+    pub fn expire_conversation(&self, conversation: &str) -> ApiResult<()> {
         let id = SourceId::conversation(conversation);
         let mut evidence = self.intake.evidence.lock();
         let released = self.intake.release(&mut evidence, |it| it.id == id && it.state.held_until().is_some());
@@ -252,7 +252,7 @@ impl Reflections {
     }
 
     /// Queues the corrections that have waited for room, and deletes what has expired or belongs to no job.
-    pub fn sweep(&self) -> Answer<()> {
+    pub fn sweep(&self) -> ApiResult<()> {
         let queued = self.models.author().map_or(Ok(()), |plan| self.queue.queue_overflow(plan));
         let corrections = self.intake.corrections.sweep().map_err(Into::into);
         let evidence = self.intake.evidence.lock().sweep();
@@ -260,7 +260,7 @@ impl Reflections {
     }
 
     /// Writes the counts of the sample.
-    pub fn save_sample(&self) -> Answer<()> {
+    pub fn save_sample(&self) -> ApiResult<()> {
         Ok(self.intake.sample.save()?)
     }
 }

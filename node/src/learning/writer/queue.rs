@@ -27,7 +27,7 @@ use super::{
     source::Source,
 };
 use crate::{
-    api::{Answer, ApiError, Ask},
+    api::{ApiError, ApiResult, Ask},
     config::private_files as files,
     learning::{
         ingest::{ImportHistory, Ingest, IngestError, Reflected, SourceId},
@@ -58,7 +58,7 @@ impl Queue {
     /// Durably queues a run, atomically with `ledger`. The caller holds `updating`.
     ///
     /// Returns the ids of its inputs: none if there is no room, and several for a user's long conversation.
-    pub(super) fn submit(&self, plan: &Plan, run: &CapturedRun, ledger: Ledger<'_>) -> Answer<Vec<String>> {
+    pub(super) fn submit(&self, plan: &Plan, run: &CapturedRun, ledger: Ledger<'_>) -> ApiResult<Vec<String>> {
         let JobInput { source, grade, transcript, .. } = &run.input;
         let is_whole = source.is_unattended || run.input.is_graders_case();
         let parts = if is_whole { vec![transcript.clone()] } else { transcript.parts(plan.prompt_bytes) };
@@ -99,7 +99,7 @@ impl Queue {
     }
 
     /// The settings of a changed ledger. For an import, their earlier values are saved, so that an undo can restore them.
-    pub(super) fn undoable(&self, import_stamp_ms: Option<u64>, ledger: Ledger<'_>) -> Answer<Settings> {
+    pub(super) fn undoable(&self, import_stamp_ms: Option<u64>, ledger: Ledger<'_>) -> ApiResult<Settings> {
         if let Some(stamp_ms) = import_stamp_ms {
             let changes = Vec::from_iter(ledger.before.iter().map(|&(key, before)| Reflected::Ledger { key, before }));
             self.import_history().note_all(stamp_ms, &changes)?;
@@ -108,13 +108,13 @@ impl Queue {
     }
 
     /// Writes an input's file, and returns the job that reads it.
-    pub(super) fn save_input(&self, plan: &Plan, id: String, input: &JobInput) -> Answer<Vec<u8>> {
+    pub(super) fn save_input(&self, plan: &Plan, id: String, input: &JobInput) -> ApiResult<Vec<u8>> {
         files::replace_json(&self.path(&id), input)?;
         Ok(job_about(plan, input.source.bank, id))
     }
 
     /// Adds jobs to the queue, atomically with `settings`.
-    pub fn queue_jobs(&self, bank: BankId, jobs: Vec<Vec<u8>>, settings: Settings) -> Answer<()> {
+    pub fn queue_jobs(&self, bank: BankId, jobs: Vec<Vec<u8>>, settings: Settings) -> ApiResult<()> {
         let queue = if jobs.iter().all(|job| Work::is_correction(job)) { Jobs::queue_urgent } else { Jobs::queue };
         let queued = queue(&self.induction.jobs, jobs, self.ingest.now_ms()).map_err(IngestError::from)?;
         self.commit_queued(bank, queued, settings)
@@ -122,7 +122,7 @@ impl Queue {
 
     /// Like [`Self::queue_jobs`], for a run that has just ended: old routine jobs make room. Returns the number of
     /// jobs, which is 0 if the queue is full of corrections. Nothing is written then.
-    pub(super) fn queue_run_jobs(&self, bank: BankId, jobs: Vec<Vec<u8>>, settings: Settings) -> Answer<u64> {
+    pub(super) fn queue_run_jobs(&self, bank: BankId, jobs: Vec<Vec<u8>>, settings: Settings) -> ApiResult<u64> {
         let count = jobs.len() as u64;
         match self.induction.queue_making_room(jobs, self.ingest.now_ms()) {
             Ok(queued) => self.commit_queued(bank, queued, settings).map(|()| count),
@@ -131,7 +131,7 @@ impl Queue {
         }
     }
 
-    fn commit_queued(&self, bank: BankId, queued: Queued, mut settings: Settings) -> Answer<()> {
+    fn commit_queued(&self, bank: BankId, queued: Queued, mut settings: Settings) -> ApiResult<()> {
         settings.extend(queued.settings());
         self.write(bank, &settings)?;
         queued.keep();
@@ -145,7 +145,7 @@ impl Queue {
     }
 
     /// Notes that an episode's conversation was queued before its end.
-    pub fn note_hastened(&self, bank: BankId, episode: &str) -> Answer<()> {
+    pub fn note_hastened(&self, bank: BankId, episode: &str) -> ApiResult<()> {
         self.update(bank, [(ledger::hastened(episode), 1)])
     }
 
@@ -195,7 +195,7 @@ impl Queue {
     }
 
     /// Drops the jobs of the other runs that a call has read or passed over.
-    pub(super) fn drop_shared(&self, input: &JobInput) -> Answer<()> {
+    pub(super) fn drop_shared(&self, input: &JobInput) -> ApiResult<()> {
         let grades = input.new_grades();
         let new = input.job.others.iter().filter(|run| grades.contains(&run.grade.graded_ms));
         let mut names = BTreeSet::from_iter(new.map(|run| short_hash(&run.conversation)));
@@ -208,20 +208,20 @@ impl Queue {
     }
 
     /// Drops the jobs of a conversation, and its correction that waits for room.
-    pub(super) fn erase(&self, conversation: &str) -> Answer<()> {
+    pub(super) fn erase(&self, conversation: &str) -> ApiResult<()> {
         self.erase_overflow(conversation)?;
         let name = short_hash(conversation);
         self.drop_inputs(|id| conversation_in(id) == name).map(drop)
     }
 
     /// Drops the comparisons that release 0.1.4 queued, if their inputs hold copies of these runs.
-    pub(super) fn erase_from_comparisons(&self, runs: &[SourceId]) -> Answer<()> {
+    pub(super) fn erase_from_comparisons(&self, runs: &[SourceId]) -> ApiResult<()> {
         let has_run = |input: JobInput| input.ids().iter().any(|id| runs.contains(id));
         self.drop_inputs(|id| id.ends_with(COMPARISON_SUFFIX) && self.read(id).is_ok_and(has_run)).map(drop)
     }
 
     /// A drop or a crash leaves such inputs behind.
-    pub(super) fn delete_unused_inputs(&self) -> Answer<()> {
+    pub(super) fn delete_unused_inputs(&self) -> ApiResult<()> {
         let _updating = self.updating.lock();
         let stored = files::list(&self.home.join(DIR))?;
         if stored.is_empty() {
@@ -235,7 +235,7 @@ impl Queue {
         Ok(())
     }
 
-    pub(super) fn drop_inputs(&self, is_unwanted: impl Fn(&str) -> bool) -> Answer<u64> {
+    pub(super) fn drop_inputs(&self, is_unwanted: impl Fn(&str) -> bool) -> ApiResult<u64> {
         let mut dropped = 0;
         for (job, id) in self.input_jobs().into_iter().filter(|(_, id)| is_unwanted(id)) {
             dropped += u64::from(self.induction.jobs.drop_job(&job)?);
@@ -253,14 +253,14 @@ impl Queue {
         .collect()
     }
 
-    pub(super) fn read(&self, id: &str) -> Answer<JobInput> {
+    pub(super) fn read(&self, id: &str) -> ApiResult<JobInput> {
         let read = || InputFile::read(&self.path(id))?.resolve(&self.home);
         // The evidence may have copied the run into the job, and deleted its own file, between the two reads.
         let read = read().or_else(|_| read());
         read.map_err(|error| ApiError::failed(format!("the conversation's digest is lost, so drop this job: {error}")))
     }
 
-    pub(super) fn update(&self, bank: BankId, changes: impl IntoIterator<Item = (ledger::Key, u64)>) -> Answer<()> {
+    pub(super) fn update(&self, bank: BankId, changes: impl IntoIterator<Item = (ledger::Key, u64)>) -> ApiResult<()> {
         let _updating = self.updating.lock();
         let mut ledger = Ledger::new(self.ingest.store());
         for (key, value) in changes {
@@ -270,7 +270,7 @@ impl Queue {
         if settings.is_empty() { Ok(()) } else { self.write(bank, &settings) }
     }
 
-    pub(super) fn write(&self, bank: BankId, settings: &Settings) -> Answer<()> {
+    pub(super) fn write(&self, bank: BankId, settings: &Settings) -> ApiResult<()> {
         Ok(self.ingest.write_settings(&bank, settings)?)
     }
 

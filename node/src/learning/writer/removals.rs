@@ -6,14 +6,14 @@ use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, LessonId};
 
 use super::{
-    Reflections,
+    LessonWriter,
     evidence::RefusedChange,
     input::JobInput,
     job_context::ShownRun,
     ledger::{self, Ledger},
 };
 use crate::{
-    api::Answer,
+    api::ApiResult,
     learning::ingest::WaitingLesson,
     recall::{
         lineage::Removal,
@@ -21,9 +21,9 @@ use crate::{
     },
 };
 
-impl Reflections {
+impl LessonWriter {
     /// Sets aside the grades behind the changes that people have undone or refused, as far as this node has heard.
-    pub fn follow_restorations(&self) -> Answer<()> {
+    pub fn follow_restorations(&self) -> ApiResult<()> {
         if self.has_wide_window() {
             let restorations = self.known.lineage.restorations_with_lost(self.ingest.library())?;
             for restoration in restorations.iter().filter(|it| !it.only_overrules(&restorations)) {
@@ -36,7 +36,7 @@ impl Reflections {
     }
 
     /// A restoration or a removal may have arrived a moment ago, so a job cannot rely on the periodic scan.
-    pub(super) fn has_undone_grade(&self, input: &JobInput) -> Answer<bool> {
+    pub(super) fn has_undone_grade(&self, input: &JobInput) -> ApiResult<bool> {
         self.follow_restorations()?;
         let evidence = self.intake.evidence.lock();
         let is_set_aside = |run: &ShownRun| {
@@ -48,7 +48,7 @@ impl Reflections {
     }
 
     /// Follows the removals that the banks' records show. Safe to repeat.
-    fn follow_removals(&self) -> Answer<()> {
+    fn follow_removals(&self) -> ApiResult<()> {
         for removal in self.known.lineage.removals(self.ingest.library())? {
             let key = ledger::removed(&removal.lesson, removal.at_ms);
             // The records that link it to this node's own versions may arrive later.
@@ -63,13 +63,13 @@ impl Reflections {
     }
 
     /// Call it before a person's `forget` of a current rule, which erases its phrases.
-    pub fn follow_forgetting(&self, bank: BankId, rule: LessonId) -> Answer<()> {
+    pub fn follow_forgetting(&self, bank: BankId, rule: LessonId) -> ApiResult<()> {
         let removal = self.known.lineage.local_removal(self.ingest.library(), bank, rule, self.ingest.now_ms())?;
         self.set_aside(&self.refused_change(&removal)?)
     }
 
     /// Call it when a person drops a lesson that waits outside the store.
-    pub fn follow_discarding(&self, lesson: &WaitingLesson) -> Answer<()> {
+    pub fn follow_discarding(&self, lesson: &WaitingLesson) -> ApiResult<()> {
         let Some(placement) = lesson.placement.as_ref().filter(|_| lesson.fields.tags.has(RULE_TAG)) else {
             return Ok(());
         };
@@ -89,7 +89,7 @@ impl Reflections {
         })
     }
 
-    fn refused_change(&self, removal: &Removal) -> Answer<RefusedChange> {
+    fn refused_change(&self, removal: &Removal) -> ApiResult<RefusedChange> {
         Ok(RefusedChange {
             bank: removal.bank,
             rule: self.known.latest_text(removal)?.map(|rule| rule.fields().clone()),
@@ -100,7 +100,7 @@ impl Reflections {
         })
     }
 
-    fn set_aside(&self, change: &RefusedChange) -> Answer<()> {
+    fn set_aside(&self, change: &RefusedChange) -> ApiResult<()> {
         let mut evidence = self.intake.evidence.lock();
         self.queue.update(change.bank, evidence.set_aside_refused(change)?)
     }

@@ -7,12 +7,12 @@ use folklore_store::run::Run;
 
 use super::{
     case::CapturedRun,
-    evidence::{Entry, Evidence, RunTools},
+    evidence::{Evidence, EvidenceEntry, RunTools},
     input::JobInput,
     source::Source,
 };
 use crate::{
-    api::Answer,
+    api::ApiResult,
     learning::{ingest::Ingest, worker::Induction},
     timing,
 };
@@ -47,7 +47,7 @@ pub(super) trait RunSelection: Sync {
 
     /// How long a kept run waits for others to share its call. `before` has its agent's other runs, oldest first.
     /// `None` if no call needs it.
-    fn hold_ms(&self, _run: &Entry, _before: &[Entry]) -> Option<u64> {
+    fn hold_ms(&self, _run: &EvidenceEntry, _before: &[EvidenceEntry]) -> Option<u64> {
         Some(0)
     }
 
@@ -57,16 +57,21 @@ pub(super) trait RunSelection: Sync {
     }
 
     /// Adds the other runs to a job's input, the most important first. Returns false if it cannot read the job.
-    fn fill_window(&self, evidence: &Evidence, input: &mut JobInput) -> Answer<bool>;
+    fn fill_window(&self, evidence: &Evidence, input: &mut JobInput) -> ApiResult<bool>;
 
     /// For each call about an import, the positions of its `cases`. `None` leaves that to the
     /// [reading plan](super::reading_plan).
-    fn plan_import(&self, _cases: &[&Entry]) -> Option<Vec<Vec<usize>>> {
+    fn plan_import(&self, _cases: &[&EvidenceEntry]) -> Option<Vec<Vec<usize>>> {
         None
     }
 
     /// Adds some imported cases to an input, as its new runs.
-    fn fill_from_import<'e>(&self, evidence: &'e Evidence, input: &mut JobInput, cases: Vec<&'e Entry>) -> Answer<()>;
+    fn fill_from_import<'e>(
+        &self,
+        evidence: &'e Evidence,
+        input: &mut JobInput,
+        cases: Vec<&'e EvidenceEntry>,
+    ) -> ApiResult<()>;
 
     /// What the writer gets to revise a lesson. The sanitized `runs` have failed with it, and `first` is the first.
     fn revision(&self, ingest: &Ingest, lesson: &Lesson, first: CapturedRun, runs: &[Run]) -> CapturedRun;

@@ -11,7 +11,7 @@ use super::{
     reflection::Operation,
 };
 use crate::{
-    api::Answer,
+    api::ApiResult,
     learning::ingest::{CORRECTED, Ingest, Relation, is_label_free},
     recall::rules::{Loss, is_final_withdrawal},
 };
@@ -27,7 +27,7 @@ pub(super) fn note_reading(ledger: &mut Ledger<'_>, conversation: &CapturedRun) 
 }
 
 /// Lists in a corrected input the current lessons that its run wrote or confirmed.
-pub(super) fn with_earlier_lessons(ingest: &Ingest, mut input: JobInput) -> Answer<JobInput> {
+pub(super) fn with_earlier_lessons(ingest: &Ingest, mut input: JobInput) -> ApiResult<JobInput> {
     let lessons = lessons_of_corrected(ingest, &input)?;
     let ids = input.ids();
     let bank = &input.source.bank;
@@ -52,7 +52,7 @@ pub(super) fn with_earlier_lessons(ingest: &Ingest, mut input: JobInput) -> Answ
     Ok(input)
 }
 
-fn lessons_of_corrected(ingest: &Ingest, input: &JobInput) -> Answer<BTreeMap<LessonId, Relation>> {
+fn lessons_of_corrected(ingest: &Ingest, input: &JobInput) -> ApiResult<BTreeMap<LessonId, Relation>> {
     let JobInput { source, grade, transcript, .. } = input;
     let mut lessons = BTreeMap::new();
     let Some(correction) = &grade.correction else { return Ok(lessons) };
@@ -78,7 +78,7 @@ fn lessons_of_corrected(ingest: &Ingest, input: &JobInput) -> Answer<BTreeMap<Le
 
 /// Takes back the corrected run's support for each lesson that the model has neither confirmed nor replaced, and
 /// retracts those that have no other.
-pub(super) fn take_back_support(ingest: &Ingest, input: &JobInput, operations: &[Operation]) -> Answer<()> {
+pub(super) fn take_back_support(ingest: &Ingest, input: &JobInput, operations: &[Operation]) -> ApiResult<()> {
     let source = &input.source;
     let ids = input.ids();
     let sources = ingest.sources();
@@ -98,7 +98,7 @@ pub(super) fn take_back_support(ingest: &Ingest, input: &JobInput, operations: &
 }
 
 /// Takes back a run's support for its lessons, and withdraws those that have no other.
-pub(super) fn retract_lessons_of(ingest: &Ingest, input: &JobInput) -> Answer<()> {
+pub(super) fn retract_lessons_of(ingest: &Ingest, input: &JobInput) -> ApiResult<()> {
     let bank = &input.source.bank;
     let ids = input.ids();
     let sources = ingest.sources();

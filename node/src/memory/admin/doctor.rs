@@ -14,7 +14,7 @@ use super::{
     fleet, recovery, secrets, shards,
 };
 use crate::{
-    api::{self, Answer, BankState, Check, MemberState, NatKind},
+    api::{self, ApiResult, BankState, Check, MemberState, NatKind},
     banks::engine::Snapshot,
     config::settings::RAISED_BY,
     learning::ingest::SharedRule,
@@ -29,7 +29,7 @@ const FULL_FOR: Duration = Duration::from_secs(300);
 
 impl Admin {
     /// The report ends with `others`, the checks of parts outside the memory.
-    pub fn doctor(&self, request: api::DoctorRequest, others: Vec<Check>) -> Answer<api::DoctorResponse> {
+    pub fn doctor(&self, request: api::DoctorRequest, others: Vec<Check>) -> ApiResult<api::DoctorResponse> {
         let snapshot = &self.snapshot()?;
         let mut checks = Vec::new();
         if request.secrets {
@@ -86,7 +86,7 @@ impl Admin {
         Ok(api::DoctorResponse { ok: checks.iter().all(|c| c.ok), checks })
     }
 
-    fn check_identity(&self) -> Answer<Check> {
+    fn check_identity(&self) -> ApiResult<Check> {
         let private = self.banks.home.identity_exposure()? == 0;
         let detail = if private {
             format!("node {}, key private", self.banks.me)
@@ -140,7 +140,7 @@ impl Admin {
     }
 
     /// Informational: only the user can judge whether such a rule is personal.
-    fn check_shared_rules(&self) -> Answer<Vec<Check>> {
+    fn check_shared_rules(&self) -> ApiResult<Vec<Check>> {
         const NAME: &str = "shared prompt";
         let rules = self.jobs.ingest.shared_rules()?;
         let describe = |SharedRule { id, bank_name, words }: &SharedRule| {

@@ -10,7 +10,7 @@ use super::{
     fleet::{self, Fleet},
 };
 use crate::{
-    api::{Answer, BankHealth, BankState, MemberHealth, MemberState, NetworkHealth, PeerHealth, TimeMs},
+    api::{ApiResult, BankHealth, BankState, MemberHealth, MemberState, NetworkHealth, PeerHealth, TimeMs},
     banks::{
         blocking::wait,
         engine::{Snapshot, local_bank::is_local},
@@ -27,22 +27,22 @@ const BEHIND_SECONDS: u64 = 300;
 const SHARD_REMEDY: &str = "Start or replace the shard's holders";
 
 impl Admin {
-    pub fn health(&self) -> Answer<NetworkHealth> {
+    pub fn health(&self) -> ApiResult<NetworkHealth> {
         self.health_at(&self.snapshot()?)
     }
 
     /// Like [`Self::health`], without the copies of shards, so that it waits for no peer.
-    pub fn replication_health(&self) -> Answer<NetworkHealth> {
+    pub fn replication_health(&self) -> ApiResult<NetworkHealth> {
         self.replication_health_at(&self.snapshot()?)
     }
 
-    pub(super) fn health_at(&self, snapshot: &Snapshot) -> Answer<NetworkHealth> {
+    pub(super) fn health_at(&self, snapshot: &Snapshot) -> ApiResult<NetworkHealth> {
         let mut health = self.replication_health_at(snapshot)?;
         self.count_copies(&mut health.banks)?;
         Ok(health)
     }
 
-    fn replication_health_at(&self, snapshot: &Snapshot) -> Answer<NetworkHealth> {
+    fn replication_health_at(&self, snapshot: &Snapshot) -> ApiResult<NetworkHealth> {
         let observed = wait(self.peers.engine.observations())?;
         let (now, tickets) = (self.peers.engine.clock.now(), self.banks.home.tickets()?);
         let remedy = advice::remedy(&self.banks.home.config());

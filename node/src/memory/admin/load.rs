@@ -4,7 +4,7 @@ use folklore_store::storage::jobs::MAX_JOBS;
 
 use super::Admin;
 use crate::{
-    api::{Answer, Check, Incidents, LoadHealth, NetworkHealth, TimeMs},
+    api::{ApiResult, Check, Incidents, LoadHealth, NetworkHealth, TimeMs},
     config::induction::FLEET_WINDOW,
     conversations::{DropCause, Losses, Spool},
 };
@@ -17,7 +17,7 @@ const LESS_LOAD: &str = "run fewer agents or builds at once, or give the machine
 
 impl Admin {
     /// [`Self::health`], with the load.
-    pub fn full_health(&self) -> Answer<NetworkHealth> {
+    pub fn full_health(&self) -> ApiResult<NetworkHealth> {
         Ok(NetworkHealth { load: Some(self.load()), ..self.health()? })
     }
 
@@ -53,7 +53,8 @@ impl Admin {
 
     /// Names `induction.window`, at a fleet's site that has a model and has not decided.
     pub(super) fn check_window(&self) -> Option<Check> {
-        if !self.serves_fleet() || self.induction.window_setting().is_some() || self.jobs.reflections.plan().is_none() {
+        if !self.serves_fleet() || self.induction.window_setting().is_some() || self.jobs.lesson_writer.plan().is_none()
+        {
             return None;
         }
         let detail = format!(

@@ -6,7 +6,7 @@ use folklore_protocol::AuthorId;
 
 use super::Admin;
 use crate::{
-    api::{self, Answer, Check},
+    api::{self, ApiResult, Check},
     banks::names::SiteNames,
     memory::lost_rules::Losses,
     recall::rules::RULE_TAG,
@@ -14,11 +14,11 @@ use crate::{
 
 impl Admin {
     /// Leaves out the banks that miss none.
-    pub(super) fn lost_rules(&self) -> Answer<Vec<api::LostRules>> {
-        let reflections = &self.jobs.reflections;
+    pub(super) fn lost_rules(&self) -> ApiResult<Vec<api::LostRules>> {
+        let lesson_writer = &self.jobs.lesson_writer;
         // Other nodes need not read all their records for this.
         let may_have_had_rules = self.banks.catalogue.has_tagged(&[RULE_TAG])
-            || reflections.intake.has_evidence()
+            || lesson_writer.intake.has_evidence()
             || !self.banks.store.forgotten().is_empty();
         if !may_have_had_rules {
             return Ok(Vec::new());
@@ -40,8 +40,8 @@ impl Admin {
         Ok(found)
     }
 
-    fn relearning_sites(&self, losses: &Losses<'_>) -> Answer<Vec<api::RelearningSite>> {
-        let reflections = &self.jobs.reflections;
+    fn relearning_sites(&self, losses: &Losses<'_>) -> ApiResult<Vec<api::RelearningSite>> {
+        let lesson_writer = &self.jobs.lesson_writer;
         let mut counts = losses.unacknowledged()?;
         let published = self.review.lineage.read(&self.banks)?.relearning().in_bank(&losses.bank.id);
         for (site, rules) in published {
@@ -49,8 +49,8 @@ impl Admin {
             *count = rules.max(*count);
         }
         // A rule is queued before it counts as relearned, so one of two readings has it.
-        let unqueued = losses.pending_here(reflections, &BTreeSet::new())?;
-        let pending = losses.pending_here(reflections, &reflections.rules_being_relearned())?;
+        let unqueued = losses.pending_here(lesson_writer, &BTreeSet::new())?;
+        let pending = losses.pending_here(lesson_writer, &lesson_writer.rules_being_relearned())?;
         counts.insert(self.banks.me, unqueued.max(pending));
         let roster = self.banks.roster(&losses.bank);
         let is_writer = |key: &AuthorId| {
@@ -63,7 +63,7 @@ impl Admin {
     }
 
     /// It passes while only other sites have work left, because their own check fails.
-    pub(super) fn check_lost_rules(&self) -> Answer<Vec<Check>> {
+    pub(super) fn check_lost_rules(&self) -> ApiResult<Vec<Check>> {
         let check = |lost: &api::LostRules| {
             let is_ok = lost.proposed.is_empty() && lost.sites.iter().all(|it| !it.site.own);
             Check::new("lost rules", is_ok, format!("{}: {}", lost.heading(), lost.reasons().join("; ")))

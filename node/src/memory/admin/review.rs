@@ -7,7 +7,7 @@ use folklore_store::storage::bank::BankInfo;
 
 use super::Admin;
 use crate::{
-    api::{self, Answer, BankHealth, MemberState, SiteBacklog},
+    api::{self, ApiResult, BankHealth, MemberState, SiteBacklog},
     banks::names::SiteNames,
     learning::ingest::WaitingBanks,
     stats::metrics::{MAX_BANK_LABELS, QueueSample, ReviewSample, bank_label},
@@ -19,7 +19,7 @@ impl Admin {
         &self,
         request: &api::ReviewRequest,
         unstored: Option<Vec<api::ReviewItem>>,
-    ) -> Answer<api::ReviewQueue> {
+    ) -> ApiResult<api::ReviewQueue> {
         let unlisted = if unstored.is_none() { self.waiting_counts()? } else { BTreeMap::new() };
         let mut lost_rules = self.lost_rules()?;
         let mut queue = self.review.queue(request, unstored.unwrap_or_default())?;
@@ -49,7 +49,7 @@ impl Admin {
         Ok(queue)
     }
 
-    pub(super) fn review_sample(&self, health: &[BankHealth]) -> Answer<ReviewSample> {
+    pub(super) fn review_sample(&self, health: &[BankHealth]) -> ApiResult<ReviewSample> {
         let is_partial = !self.review.scan_briefly();
         let waiting = self.waiting_counts()?;
         let mut banks = Vec::new();
@@ -76,11 +76,11 @@ impl Admin {
         Ok(ReviewSample { banks, is_partial })
     }
 
-    fn waiting_counts(&self) -> Answer<BTreeMap<BankId, u32>> {
+    fn waiting_counts(&self) -> ApiResult<BTreeMap<BankId, u32>> {
         Ok(self.ingest.waiting().count_by_bank(&mut WaitingBanks::default())?)
     }
 
-    fn other_sites(&self, bank: &BankInfo, health: &BankHealth) -> Answer<Vec<SiteBacklog>> {
+    fn other_sites(&self, bank: &BankInfo, health: &BankHealth) -> ApiResult<Vec<SiteBacklog>> {
         let names = SiteNames::new(&self.banks, bank);
         // Query-only members are only among the peers.
         let connected = health.peers.iter().filter(|peer| peer.connected).map(|peer| &peer.id);

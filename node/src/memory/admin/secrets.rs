@@ -17,7 +17,7 @@ use folklore_store::{
 use serde_json::Value;
 
 use crate::{
-    api::{Answer, Check},
+    api::{ApiResult, Check},
     banks::archive,
     privacy::sanitize::{Reason, SUPPLIED_VALUE, is_automatic, mask_prompt, mask_step, private_values_of},
     workspace::notes,
@@ -166,7 +166,7 @@ impl Findings {
 }
 
 /// Reads all stored text, which takes seconds per hundred megabytes.
-pub(super) fn scan(store: &Store, home: &Path) -> Answer<Vec<Check>> {
+pub(super) fn scan(store: &Store, home: &Path) -> ApiResult<Vec<Check>> {
     let mut audit = Audit::default();
     let mut automatic = BTreeSet::new();
     for bank in store.banks() {

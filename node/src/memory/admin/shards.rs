@@ -5,7 +5,7 @@ use futures::future::join_all;
 
 use super::Admin;
 use crate::{
-    api::{Answer, BankHealth, Check, MemberState, ShardHealth},
+    api::{ApiResult, BankHealth, Check, MemberState, ShardHealth},
     banks::{
         blocking::wait,
         completeness::{describe_gap, restore_remedy},
@@ -18,7 +18,7 @@ const MAX_COUNTED_ELSEWHERE: u64 = 3;
 
 impl Admin {
     /// Adds the complete copies to the health of each shard. Only holders count, because other members know too few.
-    pub(super) fn count_copies(&self, banks: &mut [BankHealth]) -> Answer<()> {
+    pub(super) fn count_copies(&self, banks: &mut [BankHealth]) -> ApiResult<()> {
         let known = self.banks.all();
         let counts = banks.iter_mut().filter_map(|health| {
             let bank = known.iter().find(|bank| bank.name == health.name && bank.id.to_string() == health.id)?;
@@ -44,7 +44,7 @@ impl Admin {
         holders
     }
 
-    async fn count_copies_of(&self, bank: &BankInfo, health: &mut BankHealth) -> Answer<()> {
+    async fn count_copies_of(&self, bank: &BankInfo, health: &mut BankHealth) -> ApiResult<()> {
         let is_held = |shard: &BankInfo| self.banks.catalogue.query_only(&shard.id).is_none();
         let Some(name) = self.banks.shard(bank).filter(|_| bank.shards().iter().any(is_held)) else { return Ok(()) };
         let gap = self.banks.check_copy(bank).await?;

@@ -6,7 +6,7 @@ use folklore_store::{example::Situation, run::Step, storage::runs::log::RunInfo}
 use super::Contexts;
 use crate::{
     advisor::Advisor,
-    api::{Answer, ContextRequest, ContextResponse, UpcomingRun},
+    api::{ApiResult, ContextRequest, ContextResponse, UpcomingRun},
     memory::runs::to_run,
     privacy::sanitize::OperatorText,
     recall::{deliveries::Progress, examples::ExampleRequest},
@@ -21,7 +21,7 @@ impl Contexts {
         run: Option<&RunInfo>,
         progress: &mut Progress,
         response: &mut ContextResponse,
-    ) -> Answer<()> {
+    ) -> ApiResult<()> {
         if request.candidates.is_some() || request.error || !advisor.gives_examples() {
             return Ok(());
         }
@@ -78,7 +78,7 @@ impl Contexts {
         request: &ContextRequest,
         run: Option<&RunInfo>,
         progress: &mut Progress,
-    ) -> Answer<Option<Situation>> {
+    ) -> ApiResult<Option<Situation>> {
         let Some(action) = &request.action else {
             progress.situation = Situation::new(&request.query);
             return Ok(Some(progress.situation.clone()));

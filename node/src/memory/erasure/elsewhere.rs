@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use folklore_protocol::Status;
 
 use crate::{
-    api::Answer,
+    api::ApiResult,
     banks::{blocking::wait, engine::local_bank, members::Members, names::SiteNames, service::Banks},
 };
 
@@ -16,7 +16,7 @@ const FORMER: &str = "former members keep what they have read";
 const BACKUPS: &str =
     "earlier backups, bundles and exports keep the text: replace them, and repeat this after a restore";
 
-pub(super) fn warnings(banks: &Banks) -> Answer<Vec<String>> {
+pub(super) fn warnings(banks: &Banks) -> ApiResult<Vec<String>> {
     let snapshot = wait(banks.engine.snapshot())?;
     let mut sites = BTreeMap::<&str, BTreeSet<String>>::new();
     for bank in banks.all().iter().filter(|bank| !local_bank::is_local(bank)) {

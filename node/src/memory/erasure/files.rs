@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use super::phrase::Phrase;
 use crate::{
-    api::{Answer, ApiError},
+    api::{ApiError, ApiResult},
     config::private_files::{self, DAEMON_LOG, HOOKS_DIR},
     conversations::{JOURNALS_DIR, RECEIPTS_DIR, TRACES_DIR},
     learning::{
@@ -28,7 +28,7 @@ const DELETED: [(&str, &str); 5] = [
 ];
 
 /// The paths within `home` of the files that have the phrase. A file may be deleted meanwhile.
-pub(super) fn holding(home: &Path, phrase: &Phrase) -> Answer<Vec<PathBuf>> {
+pub(super) fn holding(home: &Path, phrase: &Phrase) -> ApiResult<Vec<PathBuf>> {
     let mut found = Vec::new();
     for entry in SEARCHED.iter().flat_map(|name| walkdir::WalkDir::new(home.join(name)).sort_by_file_name()) {
         let path = match entry {
@@ -56,13 +56,13 @@ pub(super) fn kind(path: &Path) -> &'static str {
 
 /// Deletes the jobs, attempts, imported cases, corrections, evaluations and waiting lessons that have the phrase although
 /// no run led to them. Returns a warning for each other file that still has it.
-pub(super) fn erase(services: &Services, phrase: &Phrase) -> Answer<Vec<String>> {
+pub(super) fn erase(services: &Services, phrase: &Phrase) -> ApiResult<Vec<String>> {
     let home = services.banks.home.dir();
     let mut doomed = Vec::new();
     let mut left = Vec::new();
     for path in holding(home, phrase)? {
         if path.starts_with(CASES_DIR) {
-            services.reflections.erase_imported_with(&home.join(path), |line| phrase.is_in_line(line))?;
+            services.lesson_writer.erase_imported_with(&home.join(path), |line| phrase.is_in_line(line))?;
         } else if path.starts_with(precedents::DIR) {
             services.ingest.library().precedents.erase_words(&home.join(path), |line| phrase.is_in_line(line))?;
         } else if DELETED.iter().any(|(dir, _)| path.starts_with(dir)) {
@@ -74,7 +74,7 @@ pub(super) fn erase(services: &Services, phrase: &Phrase) -> Answer<Vec<String>>
             ));
         }
     }
-    services.reflections.erase_files(&doomed)?;
+    services.lesson_writer.erase_files(&doomed)?;
     for path in &doomed {
         private_files::remove(path)?;
     }

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::{escapes, masks::Masks};
 use crate::{
-    api::{Answer, ApiError},
+    api::{ApiError, ApiResult},
     learning::induction::quotation::single_spaced,
     privacy::sanitize::RecentValues,
 };
@@ -43,7 +43,7 @@ pub(super) struct Phrase {
 }
 
 impl Phrase {
-    pub fn parse(words: &str, recent: &RecentValues) -> Answer<Self> {
+    pub fn parse(words: &str, recent: &RecentValues) -> ApiResult<Self> {
         let invalid =
             || ApiError::bad_request(format!("the words need a letter or a digit, and at most {MAX_BYTES} bytes"));
         if words.len() > MAX_BYTES {

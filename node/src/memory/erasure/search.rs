@@ -11,7 +11,7 @@ use folklore_store::{
 
 use super::{files, phrase::Phrase};
 use crate::{
-    api::Answer,
+    api::ApiResult,
     banks::{
         archive::{self, LoadError},
         service::Banks,
@@ -42,7 +42,7 @@ impl Found {
     }
 }
 
-pub(super) fn find(services: &Services, conversations: &Conversations, phrase: &Phrase) -> Answer<Found> {
+pub(super) fn find(services: &Services, conversations: &Conversations, phrase: &Phrase) -> ApiResult<Found> {
     let banks = &services.banks;
     // Listing moves queued events into their journals.
     conversations.listing.states()?;
@@ -73,7 +73,7 @@ pub(super) fn find(services: &Services, conversations: &Conversations, phrase: &
     Ok(found)
 }
 
-fn lessons(banks: &Banks, phrase: &Phrase) -> Answer<BTreeSet<LessonId>> {
+fn lessons(banks: &Banks, phrase: &Phrase) -> ApiResult<BTreeSet<LessonId>> {
     let mut found = BTreeSet::new();
     let mut check = |lesson: &Lesson| {
         if let Some(texts) = pooled::texts(lesson) {
@@ -96,7 +96,7 @@ fn lessons(banks: &Banks, phrase: &Phrase) -> Answer<BTreeSet<LessonId>> {
     Ok(found)
 }
 
-fn add_finished_runs(services: &Services, phrase: &Phrase, found: &mut Found) -> Answer<()> {
+fn add_finished_runs(services: &Services, phrase: &Phrase, found: &mut Found) -> ApiResult<()> {
     let store = &services.banks.store;
     let named = store.runs_here().into_iter().filter(|run| phrase.is_in(&run.name));
     let named: BTreeSet<_> = named.filter_map(|run| Some(run.ended?.digest)).collect();
@@ -123,10 +123,10 @@ fn add_finished_runs(services: &Services, phrase: &Phrase, found: &mut Found) ->
 }
 
 /// A file of imported cases is listed itself only if its words are in no case.
-fn add_imported_cases(services: &Services, phrase: &Phrase, found: &mut Found) -> Answer<()> {
+fn add_imported_cases(services: &Services, phrase: &Phrase, found: &mut Found) -> ApiResult<()> {
     for path in Vec::from_iter(found.files.extract_if(.., |path| path.starts_with(CASES_DIR))) {
         let file = services.banks.home.dir().join(&path);
-        let mut cases = services.reflections.imported_cases_with(&file, |line| phrase.is_in_line(line))?;
+        let mut cases = services.lesson_writer.imported_cases_with(&file, |line| phrase.is_in_line(line))?;
         if cases.is_empty() {
             found.files.push(path);
         }
@@ -136,7 +136,7 @@ fn add_imported_cases(services: &Services, phrase: &Phrase, found: &mut Found) -
     Ok(())
 }
 
-fn is_in_open_run(banks: &Banks, run: &RunInfo, phrase: &Phrase) -> Answer<bool> {
+fn is_in_open_run(banks: &Banks, run: &RunInfo, phrase: &Phrase) -> ApiResult<bool> {
     if phrase.is_in(&run.name) || phrase.is_in(&run.task) {
         return Ok(true);
     }

@@ -21,7 +21,7 @@ use tokio::{sync::Notify, time::Instant};
 use super::{Grades, Submission};
 use crate::{
     activity,
-    api::{self, Answer, ApiError, ErrorCode, Grade, TimeMs},
+    api::{self, ApiError, ApiResult, ErrorCode, Grade, TimeMs},
     banks::grade_questions::{NameHash, RunQuery},
     config::private_files::{self as files, FileError},
     conversations::{DropCause, Losses, Verdict, Verdicts, digest},
@@ -124,7 +124,7 @@ impl EvaluationQueue {
 
 impl Grades {
     /// Durably queues the evaluations of a request, and counts in `export` those that are refused. Blocks.
-    pub fn receive_evaluations(&self, export: &mut Export, pass_mark: Option<f64>) -> Answer<()> {
+    pub fn receive_evaluations(&self, export: &mut Export, pass_mark: Option<f64>) -> ApiResult<()> {
         let mut by_run: BTreeMap<_, Vec<(Evaluation, bool)>> = BTreeMap::new();
         let mut received = std::mem::take(&mut export.evaluations).into_iter().peekable();
         while let Some(evaluation) = received.next() {
@@ -170,7 +170,7 @@ impl Grades {
     }
 
     /// Deletes the file, or returns the wait before its next attempt.
-    async fn deliver_file(&self, name: String) -> Answer<Option<Duration>> {
+    async fn deliver_file(&self, name: String) -> ApiResult<Option<Duration>> {
         let path = self.queue().dir.join(&name);
         if let Some(queued) = self.blocking(move |this| Ok(this.queue().read(&name)?)).await?
             && let Err(error) = self.deliver_queued(&queued).await
@@ -189,7 +189,7 @@ impl Grades {
         Ok(None)
     }
 
-    async fn deliver_queued(&self, queued: &Queued) -> Answer<()> {
+    async fn deliver_queued(&self, queued: &Queued) -> ApiResult<()> {
         let query = |name: &str| RunQuery { name: NameHash::of(name), project: None };
         let grades = self.within(queued.bank);
         let mut delivered = grades.deliver(query(&queued.run), queued.submission.clone()).await?;

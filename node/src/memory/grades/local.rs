@@ -9,7 +9,7 @@ use folklore_store::{
 
 use super::{Grades, Submission};
 use crate::{
-    api::{self, Answer, ApiError, EndResponse, Grade, InBank},
+    api::{self, ApiError, ApiResult, EndResponse, Grade, InBank},
     banks::{
         archive,
         grade_questions::{NameHash, RunQuery},
@@ -41,7 +41,7 @@ enum Target {
 
 impl Grades {
     /// Ends a run for the agent that has its lease. `None` if this node has no such run.
-    pub(super) fn end_leased(&self, lease: &Lease, grade: Grade) -> Answer<Option<InBank<EndResponse>>> {
+    pub(super) fn end_leased(&self, lease: &Lease, grade: Grade) -> ApiResult<Option<InBank<EndResponse>>> {
         let banks = self.memory.banks();
         if banks.view.run(&banks.store, &lease.name).is_err() {
             return Ok(None);
@@ -50,7 +50,7 @@ impl Grades {
         self.apply(found, Submission { grade, verdicts: Default::default() }, None).map(Some)
     }
 
-    fn end_recorded(&self, lease: &Lease, grade: Grade) -> Answer<InBank<EndResponse>> {
+    fn end_recorded(&self, lease: &Lease, grade: Grade) -> ApiResult<InBank<EndResponse>> {
         let ended = self.memory.services().runs.grade(lease.to_string(), grade)?;
         self.conversations.aliases.add(Alias {
             name: NameHash::of(&lease.name),
@@ -61,7 +61,7 @@ impl Grades {
     }
 
     /// The latest visible run that matches `query`.
-    pub(super) fn find(&self, query: &RunQuery, grader: Grader) -> Answer<Option<Found>> {
+    pub(super) fn find(&self, query: &RunQuery, grader: Grader) -> ApiResult<Option<Found>> {
         let banks = self.memory.banks();
         let is_visible = |origin: &Origin| {
             // Choosing a bank for hooks shares their lessons, but not the user's conversations.
@@ -79,7 +79,7 @@ impl Grades {
     }
 
     /// How gateways refer to the run of `query`. `None` if it is known to be none of theirs.
-    pub(super) fn gateway_tag(&self, query: &RunQuery) -> Answer<Option<RunTag>> {
+    pub(super) fn gateway_tag(&self, query: &RunQuery) -> ApiResult<Option<RunTag>> {
         Ok(match self.find(query, Grader::Caller)?.map(|found| found.target) {
             Some(Target::Conversation(conversation)) => conversation.gateway_tag(),
             Some(Target::Open(_) | Target::Finished(_)) => None,
@@ -88,7 +88,7 @@ impl Grades {
     }
 
     /// The age for an offer. Of the parts of a gateway's run, the one with the latest step has the most.
-    pub(super) fn age_ms(&self, found: &Found) -> Answer<u64> {
+    pub(super) fn age_ms(&self, found: &Found) -> ApiResult<u64> {
         let part = match &found.target {
             Target::Conversation(conversation) => self.conversations.part_of(conversation)?,
             Target::Open(_) | Target::Finished(_) => None,
@@ -96,7 +96,7 @@ impl Grades {
         Ok(self.memory.ingest().now_ms().saturating_sub(part.map_or(found.began_ms, |part| part.touched_ms)))
     }
 
-    fn gradable(&self, run: RunInfo, grader: Grader) -> Answer<Option<Found>> {
+    fn gradable(&self, run: RunInfo, grader: Grader) -> ApiResult<Option<Found>> {
         let is_hidden = grader == Grader::Member && run.tags.has(PRIVATE_TAG);
         // After a takeover, the grade belongs to the other node's branch.
         if is_hidden || self.memory.services().runs.failover.successor(&run)?.is_some() {
@@ -110,7 +110,7 @@ impl Grades {
     }
 
     /// Finds a finished run by its digest, or by a name that the store has forgotten.
-    fn find_finished(&self, name: &NameHash, grader: Grader) -> Answer<Option<Found>> {
+    fn find_finished(&self, name: &NameHash, grader: Grader) -> ApiResult<Option<Found>> {
         let banks = self.memory.banks();
         let aliases = self.conversations.aliases.of(name).into_iter().rev();
         for (NameHash(digest), began_ms) in aliases.map(|alias| (alias.target, alias.at_ms)).chain([(*name, 0)]) {
@@ -129,7 +129,7 @@ impl Grades {
         found: Found,
         submission: Submission,
         warning: Option<&str>,
-    ) -> Answer<InBank<EndResponse>> {
+    ) -> ApiResult<InBank<EndResponse>> {
         if !submission.verdicts.is_empty() {
             self.conversations.check_takes_evaluations()?;
         }
@@ -145,7 +145,7 @@ impl Grades {
         Ok(ended)
     }
 
-    fn end_conversation(&self, found: NamedConversation, submission: Submission) -> Answer<InBank<EndResponse>> {
+    fn end_conversation(&self, found: NamedConversation, submission: Submission) -> ApiResult<InBank<EndResponse>> {
         let Submission { mut grade, verdicts } = submission;
         let is_evaluation = !verdicts.is_empty();
         // An evaluation may be about one span of a run that is still at work.

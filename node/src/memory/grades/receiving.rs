@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{
     activity::Busy,
-    api::{self, Answer, ApiError, EndResponse},
+    api::{self, ApiError, ApiResult, EndResponse},
     banks::{
         blocking::wait,
         grade_questions::{ExchangeKey, GradeQuestion, GradeReceiver, Offer, RunQuery},
@@ -39,7 +39,7 @@ pub(super) struct Receiver {
 }
 
 impl GradeReceiver for Receiver {
-    fn answer(&self, bank: BankId, question: GradeQuestion) -> Answer<Option<Vec<u8>>> {
+    fn answer(&self, bank: BankId, question: GradeQuestion) -> ApiResult<Option<Vec<u8>>> {
         Ok(match question {
             GradeQuestion::Find(query) => self.offer(bank, query)?.as_ref().map(canonical::encode),
             GradeQuestion::Piece { offer, bytes, is_last } => {
@@ -54,7 +54,7 @@ impl Receiver {
         Self { grades, offers: Mutex::default() }
     }
 
-    fn offer(&self, bank: BankId, query: RunQuery) -> Answer<Option<Offer>> {
+    fn offer(&self, bank: BankId, query: RunQuery) -> ApiResult<Option<Offer>> {
         let age_ms = match self.grades.within(bank).find(&query, Grader::Member)? {
             Some(found) => self.grades.age_ms(&found)?,
             None if self.grades.conversations.gateways.may_bring(query.name.into(), bank) => UNRECORDED_AGE_MS,
@@ -80,7 +80,7 @@ impl Receiver {
         offers.remove(position)
     }
 
-    fn receive(&self, key: &ExchangeKey, piece: &[u8], is_last: bool) -> Answer<Option<Vec<u8>>> {
+    fn receive(&self, key: &ExchangeKey, piece: &[u8], is_last: bool) -> ApiResult<Option<Vec<u8>>> {
         let Some(mut offer) = self.take(key) else { return Ok(None) };
         offer.envelope.extend_from_slice(piece);
         if offer.envelope.len() > MAX_ENVELOPE_BYTES {
@@ -95,7 +95,7 @@ impl Receiver {
         Ok(Some(key.seal_result(serde_json::json!(result).to_string().into())?))
     }
 
-    fn apply(&self, bank: BankId, query: &RunQuery, sender: &AuthorId, json: &[u8]) -> Answer<EndResponse> {
+    fn apply(&self, bank: BankId, query: &RunQuery, sender: &AuthorId, json: &[u8]) -> ApiResult<EndResponse> {
         let grades = self.grades.within(bank);
         if !grades.may_grade(&bank, sender) {
             return Err(ApiError::refused("only a member that may write to the run's bank can grade it"));

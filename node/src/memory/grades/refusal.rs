@@ -7,7 +7,7 @@ use folklore_protocol::BankId;
 use super::Grades;
 use crate::{
     activity::Pacer,
-    api::{Answer, NODE_REFUSED},
+    api::{ApiResult, NODE_REFUSED},
     banks::members::Members,
     conversations::{Ended, Ending},
     timing,
@@ -27,7 +27,7 @@ impl Grades {
     }
 
     /// Serves `POST /v1/hook/end`. Blocks.
-    pub fn end_for_gateway(&self, ending: Ending) -> Answer<Ended> {
+    pub fn end_for_gateway(&self, ending: Ending) -> ApiResult<Ended> {
         let is_graded = ending.event.outcome.is_some() || ending.correction.is_some() || ending.grade.is_some();
         let bank = ending.event.bank().and_then(|name| self.memory.bank(Some(name)).ok());
         let mut ended = self.memory.services().jobs.end_conversation(&self.conversations, ending)?;

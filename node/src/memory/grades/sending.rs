@@ -14,7 +14,7 @@ use super::{
     envelope::{MAX_ENVELOPE_BYTES, OneTimeKey},
 };
 use crate::{
-    api::{self, Answer, ApiError, EndResponse, Graded, InBank},
+    api::{self, ApiError, ApiResult, EndResponse, Graded, InBank},
     banks::{
         engine::{decode_reply, local_bank},
         grade_questions::{GradeQuestion, Offer, RunQuery},
@@ -95,7 +95,7 @@ impl Grades {
     }
 
     /// The member with the latest run that matches `query`.
-    pub(super) async fn find_holder(&self, query: RunQuery) -> Answer<Result<Holder, Missing>> {
+    pub(super) async fn find_holder(&self, query: RunQuery) -> ApiResult<Result<Holder, Missing>> {
         let mut banks = self.blocking(|this| Ok(this.memory.banks().all())).await?;
         banks.retain(|bank| !bank.is_public() && !local_bank::is_local(bank));
         let searches: Vec<_> =
@@ -104,7 +104,7 @@ impl Grades {
         self.blocking(move |this| Ok(this.choose_holder(&banks, searches))).await
     }
 
-    pub(super) async fn search(&self, bank: &BankInfo, query: RunQuery, wait: Duration) -> Answer<Search> {
+    pub(super) async fn search(&self, bank: &BankInfo, query: RunQuery, wait: Duration) -> ApiResult<Search> {
         let engine = &self.memory.banks().engine;
         let question = Question::Grade(GradeQuestion::Find(query));
         let survey = engine.survey(bank.id, &question, wait.as_millis() as u64).await?;
@@ -137,16 +137,16 @@ impl Grades {
     }
 
     /// The name of another site that has a run of this name, if one answers.
-    pub async fn site_of(&self, run: &str) -> Answer<Option<String>> {
+    pub async fn site_of(&self, run: &str) -> ApiResult<Option<String>> {
         let Ok(holder) = self.find_holder(RunQuery::in_any_project(run)).await? else { return Ok(None) };
         self.name_of(holder).await.map(Some)
     }
 
-    async fn name_of(&self, Holder { bank, member, .. }: Holder) -> Answer<String> {
+    async fn name_of(&self, Holder { bank, member, .. }: Holder) -> ApiResult<String> {
         self.blocking(move |this| Ok(site_name(&SiteNames::new(this.memory.banks(), &bank), &member))).await
     }
 
-    pub(super) async fn send(&self, holder: Holder, submission: &Submission) -> Answer<Graded> {
+    pub(super) async fn send(&self, holder: Holder, submission: &Submission) -> ApiResult<Graded> {
         let result = self.exchange(&holder, submission).await;
         let bank = Some((&holder.bank).into());
         let site = self.name_of(holder).await?;
@@ -156,7 +156,7 @@ impl Grades {
         }
     }
 
-    async fn exchange(&self, holder: &Holder, submission: &Submission) -> Answer<EndResponse> {
+    async fn exchange(&self, holder: &Holder, submission: &Submission) -> ApiResult<EndResponse> {
         let banks = self.memory.banks();
         let json = serde_json::json!(submission).to_string();
         let (envelope, key) = OneTimeKey::generate()?.seal(&banks.key, &holder.offer.key, json.as_bytes())?;
@@ -173,7 +173,7 @@ impl Grades {
             result =
                 reply.ok_or_else(|| ApiError::unavailable("it has not confirmed the grade, so send that again"))?;
         }
-        serde_json::from_slice::<Answer<EndResponse>>(&key.open_result(result)?)
+        serde_json::from_slice::<ApiResult<EndResponse>>(&key.open_result(result)?)
             .map_err(|error| ApiError::failed(format!("its reply cannot be read: {error}")))?
     }
 }

@@ -10,7 +10,7 @@ use super::{
     sending::{Holder, SEARCH_TIMEOUT, Search},
 };
 use crate::{
-    api::{Answer, ApiError, CALL_NOT_DECODED, CALL_TOO_LONG, RUN_LACKS_ANSWER, RUN_LACKS_STEPS, RUN_MAY_BE_SPLIT},
+    api::{ApiError, ApiResult, CALL_NOT_DECODED, CALL_TOO_LONG, RUN_LACKS_ANSWER, RUN_LACKS_STEPS, RUN_MAY_BE_SPLIT},
     banks::{
         engine::local_bank,
         grade_questions::{NameHash, RunQuery},
@@ -43,7 +43,7 @@ pub(super) struct Settled {
 
 impl Grades {
     /// Serves `POST /v1/hook/gateways`. `origin` has the caller's bank, confined as its token demands.
-    pub async fn answer_gateway(self, origin: Origin, number: u64, call: GatewayCall) -> Answer<GatewayReply> {
+    pub async fn answer_gateway(self, origin: Origin, number: u64, call: GatewayCall) -> ApiResult<GatewayReply> {
         let mut bank = None;
         if origin.confined {
             bank = Some(self.blocking(move |this| this.memory.bank(origin.bank.as_deref())).await?.id);
@@ -78,7 +78,7 @@ impl Grades {
         Ok(reply)
     }
 
-    async fn update_gateways(&self, update: impl FnOnce(&Gateways) + Send + 'static) -> Answer<()> {
+    async fn update_gateways(&self, update: impl FnOnce(&Gateways) + Send + 'static) -> ApiResult<()> {
         self.blocking(move |this| {
             update(&this.conversations.gateways);
             Ok(())
@@ -87,7 +87,7 @@ impl Grades {
     }
 
     /// Waits until the site's gateways have sent the run. Fails as unavailable if more of it may come soon.
-    pub(super) async fn settle(&self, query: RunQuery, asking: Option<GatewayId>) -> Answer<Settled> {
+    pub(super) async fn settle(&self, query: RunQuery, asking: Option<GatewayId>) -> ApiResult<Settled> {
         let mut run = RunTag::from(query.name);
         if asking.is_none() {
             // The grade may name a run of another route, or a gateway's run by its id.
@@ -114,7 +114,7 @@ impl Grades {
         Ok(Settled { part, warning, may_follow: arrival.may_follow })
     }
 
-    fn part(&self, query: &RunQuery) -> Answer<Option<RunPart>> {
+    fn part(&self, query: &RunQuery) -> ApiResult<Option<RunPart>> {
         let banks = self.memory.banks();
         let found = self.conversations.find_named(query, |_, bank| banks.view.shows(&banks.store, bank))?;
         found.map_or(Ok(None), |found| self.conversations.part_of(&found))
@@ -126,7 +126,7 @@ impl Grades {
         query: RunQuery,
         settled: &mut Settled,
         teaches: bool,
-    ) -> Answer<Option<Holder>> {
+    ) -> ApiResult<Option<Holder>> {
         let Some(part) = &settled.part else { return Ok(None) };
         if part.looks_complete && !teaches {
             let others = self.memory.banks().engine.presence(part.bank).await?.members.len();
@@ -164,7 +164,7 @@ impl Grades {
         Ok(None)
     }
 
-    async fn search_parts(&self, part: &RunPart, query: RunQuery, wait: Duration) -> Answer<Search> {
+    async fn search_parts(&self, part: &RunPart, query: RunQuery, wait: Duration) -> ApiResult<Search> {
         let bank = self.memory.banks().all().into_iter().find(|bank| bank.id == part.bank);
         let Some(bank) = bank.filter(|bank| !local_bank::is_local(bank)) else { return Ok(Search::default()) };
         let mut search = self.search(&bank, query, wait).await?;

@@ -10,7 +10,7 @@ use folklore_store::{
 
 use super::{History, comparison::compare, recent::unless_erased};
 use crate::{
-    api::{self, Answer, ApiError, RunDetail, RunSummary, TimeMs},
+    api::{self, ApiError, ApiResult, RunDetail, RunSummary, TimeMs},
     banks::{archive, remote_runs::BankRun},
     conversations::{Conversations, ShownConversation},
     memory::runs::{current_outcome, to_detail, to_run, to_summary},
@@ -25,8 +25,8 @@ impl History {
         &self,
         conversations: &Conversations,
         request: &api::ShowRunRequest,
-        may_read_conversations: Answer<()>,
-    ) -> Answer<RunDetail> {
+        may_read_conversations: ApiResult<()>,
+    ) -> ApiResult<RunDetail> {
         let store = &self.banks.store;
         if let Some(key) = archive::parse_digest(&request.id).filter(|key| store.run_outcome(key).is_some()) {
             return self.show_stored(key, request.offset, may_read_conversations);
@@ -41,7 +41,12 @@ impl History {
         self.show_conversation(summary, shown, request.offset)
     }
 
-    fn show_stored(&self, key: RunDigest, offset: usize, may_read_conversations: Answer<()>) -> Answer<RunDetail> {
+    fn show_stored(
+        &self,
+        key: RunDigest,
+        offset: usize,
+        may_read_conversations: ApiResult<()>,
+    ) -> ApiResult<RunDetail> {
         let row = self.finder.ingest.usage().ended.find(|row| row.digest == Some(key));
         let is_visible_recording = row.as_ref().is_some_and(|row| {
             row.kind != EndedKind::Conversation && self.banks.view.shows(&self.banks.store, &row.bank)
@@ -66,7 +71,7 @@ impl History {
         Ok(detail)
     }
 
-    fn show_recorded(&self, info: RunInfo, offset: usize) -> Answer<RunDetail> {
+    fn show_recorded(&self, info: RunInfo, offset: usize) -> ApiResult<RunDetail> {
         let store = &self.banks.store;
         let summary = RunSummary { outcome: current_outcome(store, &info), ..to_summary(info.clone()) };
         if let Some(ended) = info.ended
@@ -90,7 +95,7 @@ impl History {
         Ok(detail)
     }
 
-    fn show_conversation(&self, summary: RunSummary, shown: ShownConversation, offset: usize) -> Answer<RunDetail> {
+    fn show_conversation(&self, summary: RunSummary, shown: ShownConversation, offset: usize) -> ApiResult<RunDetail> {
         let row = self.finder.ingest.usage().ended.find(|row| row.id == summary.id && row.at_ms >= summary.began.0);
         let mut detail = page(summary, &shown.run, offset);
         detail.cost = shown.meter.cost();
@@ -99,7 +104,7 @@ impl History {
         detail.given_examples = self.shown_examples(&shown.given_examples)?;
         detail.given_precedents = self.given_precedents(&shown.given_precedents, true)?;
         detail.lessons = self.lessons_of(&detail.run, None)?;
-        detail.grade.corrections = self.reflections.intake.corrections.of_conversation(&detail.run.id)?;
+        detail.grade.corrections = self.lesson_writer.intake.corrections.of_conversation(&detail.run.id)?;
         let Some(row) = row else { return Ok(detail) };
         if detail.run.outcome.is_some() {
             // A model may have judged the stored run.
@@ -114,7 +119,7 @@ impl History {
     }
 
     /// Adds what is known from the finished run.
-    fn add_stored(&self, detail: &mut RunDetail, BankRun { digest, bank, run }: &BankRun) -> Answer<()> {
+    fn add_stored(&self, detail: &mut RunDetail, BankRun { digest, bank, run }: &BankRun) -> ApiResult<()> {
         if detail.answer.is_none() {
             detail.answer = answer_of(run);
         }
@@ -127,7 +132,7 @@ impl History {
             detail.comparison = Some(compare(answer, expected));
         }
         detail.examples = self.shown_examples(&made.examples)?;
-        detail.grade.corrections.extend(self.reflections.intake.corrections.of_run(bank.id, run)?);
+        detail.grade.corrections.extend(self.lesson_writer.intake.corrections.of_run(bank.id, run)?);
         detail.lessons.extend(self.lessons_of(&detail.run, Some((*digest, run)))?);
         detail.lessons.sort_unstable();
         detail.lessons.dedup();
@@ -136,7 +141,7 @@ impl History {
     }
 
     /// Leaves out those that this node does not store.
-    fn shown_examples(&self, ids: &[LessonId]) -> Answer<Vec<api::RunExample>> {
+    fn shown_examples(&self, ids: &[LessonId]) -> ApiResult<Vec<api::RunExample>> {
         let mut shown = Vec::new();
         for id in ids {
             let Some(lesson) = self.banks.catalogue.lesson(id)? else { continue };

@@ -7,7 +7,7 @@ use folklore_store::run::{Run, digest_hex};
 
 use super::History;
 use crate::{
-    api::{Answer, ApiError, DropRunResponse, RunSummary},
+    api::{ApiError, ApiResult, DropRunResponse, RunSummary},
     banks::{archive, grade_questions::RunQuery},
     conversations::{Conversations, NamedConversation, Origin},
     learning::{
@@ -65,7 +65,7 @@ impl History {
         conversations: &Conversations,
         name: &str,
         selection: &mut Selection,
-    ) -> Answer<Vec<DropRunResponse>> {
+    ) -> ApiResult<Vec<DropRunResponse>> {
         let query = RunQuery::in_any_project(name);
         let recorded = run_names::recorded(&self.banks, &query.name);
         if recorded.as_ref().is_some_and(|run| run.ended.is_none()) {
@@ -115,7 +115,7 @@ impl History {
     }
 
     /// Adds those of some cases for precedents that the caller sees, or their runs while those are stored.
-    pub(in crate::memory) fn select_cases(&self, ids: &[CaseId], selection: &mut Selection) -> Answer<Vec<CaseId>> {
+    pub(in crate::memory) fn select_cases(&self, ids: &[CaseId], selection: &mut Selection) -> ApiResult<Vec<CaseId>> {
         let store = &self.banks.store;
         let mut selected = Vec::new();
         for id in ids {
@@ -143,7 +143,7 @@ impl History {
         conversations: &Conversations,
         id: &str,
         selection: &mut Selection,
-    ) -> Answer<Option<DropRunResponse>> {
+    ) -> ApiResult<Option<DropRunResponse>> {
         let Some((summary, _)) = conversations.listing.get(id, None)? else { return Ok(None) };
         let Some((origin, run)) = conversations.as_run(id)? else { return Ok(None) };
         if let Ok(bank) = summary.bank.parse::<BankId>() {
@@ -157,7 +157,7 @@ impl History {
     }
 
     /// The stored lessons that were learned from the selected runs.
-    pub(in crate::memory) fn lessons_from(&self, selection: &Selection) -> Answer<BTreeSet<LessonId>> {
+    pub(in crate::memory) fn lessons_from(&self, selection: &Selection) -> ApiResult<BTreeSet<LessonId>> {
         let mut lessons = BTreeSet::new();
         let mut cited = BTreeMap::<BankId, BTreeSet<RunDigest>>::new();
         for (bank, run) in selection.finished.values() {
@@ -199,7 +199,7 @@ impl History {
         &self,
         conversations: &Conversations,
         selection: &Selection,
-    ) -> Answer<Vec<String>> {
+    ) -> ApiResult<Vec<String>> {
         let ingest = &self.finder.ingest;
         let examples = self.examples_from(selection);
         for (bank, part) in selection.by_bank() {
@@ -208,7 +208,7 @@ impl History {
         let sessions = Vec::from_iter(selection.conversations.values().map(|(_, origin, _)| origin.session.as_str()));
         conversations.telemetry.erase_sessions(&sessions)?;
         self.erase_receipts(conversations, selection)?;
-        self.reflections.erase_sources(&Vec::from_iter(selection.cases.values().map(|(source, _)| *source)))?;
+        self.lesson_writer.erase_sources(&Vec::from_iter(selection.cases.values().map(|(source, _)| *source)))?;
         let mut left = self.erase_finished(selection)?;
         for (id, (summary, ..)) in &selection.conversations {
             left.extend(ingest.usage().erase_errors(&self.banks.home, &summary.task_key));
@@ -228,7 +228,7 @@ impl History {
         Ok(left)
     }
 
-    fn erase_receipts(&self, conversations: &Conversations, selection: &Selection) -> Answer<()> {
+    fn erase_receipts(&self, conversations: &Conversations, selection: &Selection) -> ApiResult<()> {
         let origins = selection.conversations.values().map(|(_, origin, _)| origin);
         let sessions = Vec::from_iter(origins.map(|origin| (origin.session.as_str(), origin.branch.as_deref())));
         let mut tasks = Vec::new();
@@ -239,7 +239,7 @@ impl History {
         conversations.receipts.erase_sessions(&sessions, &tasks)
     }
 
-    fn erase_finished(&self, selection: &Selection) -> Answer<Vec<String>> {
+    fn erase_finished(&self, selection: &Selection) -> ApiResult<Vec<String>> {
         let finished = &selection.finished;
         if finished.is_empty() {
             return Ok(Vec::new());

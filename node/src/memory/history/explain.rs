@@ -11,7 +11,7 @@ use folklore_store::{
 
 use super::History;
 use crate::{
-    api::{self, Answer, ApiError, Check, JobState, LessonInBank, RunReport, RunSummary, short_id},
+    api::{self, ApiError, ApiResult, Check, JobState, LessonInBank, RunReport, RunSummary, short_id},
     banks::{archive, engine::local_bank},
     conversations::{Conversations, Origin, gateway_run_name},
     learning::{ingest::SourceId, writer::imported_conversation},
@@ -36,7 +36,7 @@ enum FleetRun {
 }
 
 impl History {
-    pub fn why(&self, conversations: &Conversations, request: &api::WhyRequest) -> Answer<api::WhyResponse> {
+    pub fn why(&self, conversations: &Conversations, request: &api::WhyRequest) -> ApiResult<api::WhyResponse> {
         let mut response = api::WhyResponse::default();
         let mut id = None;
         if let Some(name) = &request.conversation {
@@ -112,7 +112,7 @@ impl History {
         self.banks.view.runs(&self.banks.store).into_iter().filter(|run| run.copy_of.is_none() && !run.is_state())
     }
 
-    fn latest_fleet_run(&self, conversations: &Conversations) -> Answer<Option<FleetRun>> {
+    fn latest_fleet_run(&self, conversations: &Conversations) -> ApiResult<Option<FleetRun>> {
         let gateway = conversations.listing.latest_of_gateway(self.banks.view.bank)?;
         let gateway_ms = gateway.as_ref().map_or(0, |run| run.touched.0);
         Ok(match self.recorded().max_by_key(|run| run.touched_ms) {
@@ -122,7 +122,7 @@ impl History {
     }
 
     /// `None` if the conversation has expired meanwhile.
-    fn report_conversation(&self, conversations: &Conversations, id: &str) -> Answer<Option<RunReport>> {
+    fn report_conversation(&self, conversations: &Conversations, id: &str) -> ApiResult<Option<RunReport>> {
         let Some((summary, shown)) = conversations.listing.get(id, self.banks.view.bank)? else { return Ok(None) };
         let Some((origin, run)) = conversations.as_run(id)? else { return Ok(None) };
         let bank = self.shareable_bank(&summary);
@@ -143,7 +143,7 @@ impl History {
         Ok(Some(RunReport { name, cost, teach, given_examples, given_precedents, no_precedents, ..report }))
     }
 
-    fn report_recorded(&self, conversations: &Conversations, info: RunInfo) -> Answer<RunReport> {
+    fn report_recorded(&self, conversations: &Conversations, info: RunInfo) -> ApiResult<RunReport> {
         let arms = self.finder.ingest.library().ledger.arms(&TrialRun::of(&info).key);
         let mut given = BTreeSet::from_iter(info.given.iter().copied());
         let mut withheld = Vec::new();
@@ -195,7 +195,7 @@ impl History {
     }
 
     /// A run that is known only by its digest, such as an imported one.
-    fn report_stored(&self, conversations: &Conversations, key: RunDigest) -> Answer<RunReport> {
+    fn report_stored(&self, conversations: &Conversations, key: RunDigest) -> ApiResult<RunReport> {
         let (summary, run) = self.archived(key)?;
         let usage = self.finder.ingest.usage();
         let indexed = || usage.ended.find(|row| row.digest == Some(key))?.cost;
@@ -215,17 +215,17 @@ impl History {
         names: &[String],
         stored: &[(RunDigest, Run)],
         mut lessons: BTreeSet<LessonId>,
-    ) -> Answer<RunReport> {
+    ) -> ApiResult<RunReport> {
         let mut sources: Vec<SourceId> = names.iter().map(|name| SourceId::conversation(name)).collect();
         for (key, run) in stored {
             sources.push(SourceId::Run(*key));
             lessons.extend(self.lesson_ids(&summary, Some((*key, run)))?);
         }
-        let reflections = names.iter().flat_map(|name| self.reflections.queue.jobs_of(name));
-        let reflections: Vec<String> = reflections.map(|id| id.to_string()).collect();
+        let lesson_writer = names.iter().flat_map(|name| self.lesson_writer.queue.jobs_of(name));
+        let lesson_writer: Vec<String> = lesson_writer.map(|id| id.to_string()).collect();
         let digests: Vec<String> = stored.iter().map(|(key, _)| digest_hex(key)).collect();
         let api::JobsResponse { mut jobs, error, .. } = self.jobs.list();
-        jobs.retain(|job| reflections.contains(&job.id) || job.runs.iter().any(|run| digests.contains(run)));
+        jobs.retain(|job| lesson_writer.contains(&job.id) || job.runs.iter().any(|run| digests.contains(run)));
         let waiting = self.finder.ingest.waiting().all()?;
         let waiting = waiting.iter().filter(|lesson| lesson.sources.iter().any(|source| sources.contains(source)));
         let left_out = summary.bank.parse().map(|bank| self.finder.ingest.left_out().reasons(&bank, &sources));
@@ -234,9 +234,9 @@ impl History {
         Ok(RunReport {
             name: summary.name.clone(),
             bank: self.shareable_bank(&summary).as_ref().map(Into::into),
-            model: self.reflections.correction_plan().map(|plan| plan.target.describe()),
-            samples_passes: self.reflections.models().samples(),
-            awaits_runs: self.reflections.intake.is_held(&sources),
+            model: self.lesson_writer.correction_plan().map(|plan| plan.target.describe()),
+            samples_passes: self.lesson_writer.models().samples(),
+            awaits_runs: self.lesson_writer.intake.is_held(&sources),
             queue_error: error.filter(|_| !jobs.is_empty()),
             jobs,
             given: Vec::new(),

@@ -11,7 +11,7 @@ use folklore_store::{
 
 use super::History;
 use crate::{
-    api::{Answer, GivenPrecedent, PrecedentAnswer, PrecedentCase, TimeMs},
+    api::{ApiResult, GivenPrecedent, PrecedentAnswer, PrecedentCase, TimeMs},
     precedents::{Case, CaseId, CountedAnswer, Decision, Label, Origin, Precedent, Reader, label_key},
     privacy::sanitize::redacted,
     recall::kind_of_work::work_tags,
@@ -22,8 +22,8 @@ const MAX_TASK_BYTES: usize = 400;
 
 impl History {
     /// The cases are other customers' tasks, so they are left out unless the caller `may_read_cases`.
-    pub(super) fn given_precedents(&self, given: &[Precedent], may_read_cases: bool) -> Answer<Vec<GivenPrecedent>> {
-        let shown_answer = |counted: &CountedAnswer| -> Answer<PrecedentAnswer> {
+    pub(super) fn given_precedents(&self, given: &[Precedent], may_read_cases: bool) -> ApiResult<Vec<GivenPrecedent>> {
+        let shown_answer = |counted: &CountedAnswer| -> ApiResult<PrecedentAnswer> {
             let CountedAnswer { field, answer, count, cases } = counted;
             let cases = if may_read_cases { self.read_cases(cases)? } else { Vec::new() };
             let cases = cases.iter().map(|case| self.shown_case(case, Some(label_key(counted)))).collect();
@@ -31,14 +31,18 @@ impl History {
         };
         let mut shown = Vec::new();
         for Precedent { text, answers } in given {
-            let answers = answers.iter().map(shown_answer).collect::<Answer<_>>()?;
+            let answers = answers.iter().map(shown_answer).collect::<ApiResult<_>>()?;
             shown.push(GivenPrecedent { text: redacted(text), answers });
         }
         Ok(shown)
     }
 
     /// The lines of a run of `begin` and `end` are only in memory. After that, the index of ended runs has its counts.
-    pub(super) fn precedents_of_recorded(&self, info: &RunInfo, may_read_cases: bool) -> Answer<Vec<GivenPrecedent>> {
+    pub(super) fn precedents_of_recorded(
+        &self,
+        info: &RunInfo,
+        may_read_cases: bool,
+    ) -> ApiResult<Vec<GivenPrecedent>> {
         let remembered = self.runs.given_precedents(info);
         if !remembered.is_empty() {
             return self.given_precedents(&remembered, may_read_cases);
@@ -48,16 +52,16 @@ impl History {
         row.map_or(Ok(Vec::new()), |row| self.restored_precedents(&row, may_read_cases))
     }
 
-    pub(super) fn restored_precedents(&self, row: &EndedRun, may_read_cases: bool) -> Answer<Vec<GivenPrecedent>> {
+    pub(super) fn restored_precedents(&self, row: &EndedRun, may_read_cases: bool) -> ApiResult<Vec<GivenPrecedent>> {
         let mut shown = Vec::new();
         for counts in &row.given_precedents {
             let answers = counts.iter().map(|count| self.restored_answer(count, may_read_cases));
-            shown.push(GivenPrecedent { text: String::new(), answers: answers.collect::<Answer<_>>()? });
+            shown.push(GivenPrecedent { text: String::new(), answers: answers.collect::<ApiResult<_>>()? });
         }
         Ok(shown)
     }
 
-    fn restored_answer(&self, given: &GivenCount, may_read_cases: bool) -> Answer<PrecedentAnswer> {
+    fn restored_answer(&self, given: &GivenCount, may_read_cases: bool) -> ApiResult<PrecedentAnswer> {
         let cases = self.read_cases(&given.short_ids())?;
         let mut answer = PrecedentAnswer { count: given.count, ..PrecedentAnswer::default() };
         let mut labels = cases.iter().flat_map(|case| &case.decisions).flat_map(right_labels);
@@ -72,7 +76,7 @@ impl History {
     }
 
     /// The case with this id, or the latest whose run had this name.
-    pub(super) fn find_case(&self, name: &str) -> Answer<Option<PrecedentCase>> {
+    pub(super) fn find_case(&self, name: &str) -> ApiResult<Option<PrecedentCase>> {
         let mut cases = Vec::new();
         for id in self.finder.ingest.library().precedents.named(name) {
             cases.extend(self.read_case(&id)?);
@@ -103,7 +107,7 @@ impl History {
         Some(reason.to_owned())
     }
 
-    fn read_cases(&self, short_ids: &[String]) -> Answer<Vec<Case>> {
+    fn read_cases(&self, short_ids: &[String]) -> ApiResult<Vec<Case>> {
         let precedents = &self.finder.ingest.library().precedents;
         let mut cases = Vec::new();
         for id in short_ids.iter().filter_map(|id| precedents.with_prefix(id)) {
@@ -112,7 +116,7 @@ impl History {
         Ok(cases)
     }
 
-    fn read_case(&self, id: &CaseId) -> Answer<Option<Case>> {
+    fn read_case(&self, id: &CaseId) -> ApiResult<Option<Case>> {
         let case = self.finder.ingest.library().precedents.read(id)?;
         Ok(case.filter(|case| self.banks.view.shows(&self.banks.store, &case.agent.bank)))
     }

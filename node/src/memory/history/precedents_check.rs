@@ -46,7 +46,7 @@ impl History {
                 if banks.iter().any(|bank| library.decisions(bank).is_ok_and(|it| it.changes.baseline().is_some())) {
                     parts.push(APPROVAL.to_owned());
                 }
-                if !self.reflections.has_wide_window() {
+                if !self.lesson_writer.has_wide_window() {
                     parts.push(NO_IMPORTS.to_owned());
                 }
             }

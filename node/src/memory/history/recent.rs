@@ -17,7 +17,7 @@ use super::{
     search::{Readable, Words},
 };
 use crate::{
-    api::{self, Answer, ApiError, ErrorCode, RunCost, RunSummary, TimeMs},
+    api::{self, ApiError, ApiResult, ErrorCode, RunCost, RunSummary, TimeMs},
     banks::{archive, shards::Shards},
     conversations::Conversations,
     memory::runs::to_summary,
@@ -39,7 +39,7 @@ impl History {
         conversations: &Conversations,
         request: &api::RecentRunsRequest,
         readable: Readable,
-    ) -> Answer<api::RecentRuns> {
+    ) -> ApiResult<api::RecentRuns> {
         let words = Words::parse(&request.text)?;
         if request.agent.as_deref().is_some_and(|agent| !is_work_tag(agent)) {
             return Err(ApiError::bad_request("agent is the tag of a fleet's agent, as `handbook` gives it"));
@@ -82,7 +82,7 @@ impl History {
     }
 
     /// Makes sure that the index of ended runs has all that are stored.
-    pub fn backfill_index(&self, conversations: &Conversations) -> Answer<()> {
+    pub fn backfill_index(&self, conversations: &Conversations) -> ApiResult<()> {
         self.finder.ingest.usage().ended.backfill(|known| {
             conversations.counters.backfill_index(known)?;
             self.runs.backfill_index(known)
@@ -90,7 +90,12 @@ impl History {
     }
 
     /// Measuring a recorded run reads all its steps, so it is left to the page unless the list `needs_costs`.
-    fn open_runs(&self, conversations: &Conversations, only: Option<BankId>, needs_costs: bool) -> Answer<Vec<Listed>> {
+    fn open_runs(
+        &self,
+        conversations: &Conversations,
+        only: Option<BankId>,
+        needs_costs: bool,
+    ) -> ApiResult<Vec<Listed>> {
         let shards = only.map(|bank| Shards::of(&self.banks.store, &bank));
         let mut runs = Vec::new();
         for info in self.banks.view.runs(&self.banks.store) {
@@ -121,7 +126,7 @@ impl History {
     }
 
     /// Leaves out the runs that were erased, and the conversations that have gone on.
-    fn ended_runs(&self, conversations: &Conversations, only: Option<BankId>) -> Answer<Vec<Listed>> {
+    fn ended_runs(&self, conversations: &Conversations, only: Option<BankId>) -> ApiResult<Vec<Listed>> {
         self.backfill_index(conversations)?;
         let store = &self.banks.store;
         let shards = only.map(|bank| Shards::of(store, &bank));
@@ -158,7 +163,7 @@ impl History {
     }
 
     /// `None` if the run was erased meanwhile.
-    fn listed_summary(&self, conversations: &Conversations, run: &Listed) -> Answer<Option<RunSummary>> {
+    fn listed_summary(&self, conversations: &Conversations, run: &Listed) -> ApiResult<Option<RunSummary>> {
         match run {
             Listed::Open { summary, .. } => Ok(Some(RunSummary::clone(summary))),
             Listed::Conversation(row) => {
@@ -184,7 +189,7 @@ impl History {
         runs: &mut Vec<(usize, &Listed)>,
         words: &Words,
         readable: Readable,
-    ) -> Answer<bool> {
+    ) -> ApiResult<bool> {
         let progress = self.searches.progress(words, readable);
         let mut progress = progress.lock();
         if progress.len() > MAX_SEARCHED_RUNS {
@@ -211,7 +216,7 @@ impl History {
         run: &Listed,
         words: &Words,
         readable: Readable,
-    ) -> Answer<bool> {
+    ) -> ApiResult<bool> {
         match run {
             Listed::Conversation(row) if run.is_readable(readable) => {
                 if !words.may_be_in_json(&conversations.listing.ended_journal(&row.id)?) {
@@ -240,14 +245,14 @@ fn latest_projects(runs: &[Listed]) -> Vec<String> {
 }
 
 /// One damaged run must not hide the others.
-fn unless_unreadable<T>(result: Answer<T>) -> Option<T> {
+fn unless_unreadable<T>(result: ApiResult<T>) -> Option<T> {
     unless_erased(result).unwrap_or_else(|error| {
         tracing::warn!("cannot read a stored run: {error}");
         None
     })
 }
 
-pub(super) fn unless_erased<T>(result: Answer<T>) -> Answer<Option<T>> {
+pub(super) fn unless_erased<T>(result: ApiResult<T>) -> ApiResult<Option<T>> {
     match result {
         Err(error) if error.code == ErrorCode::NotFound => Ok(None),
         result => result.map(Some),

@@ -7,7 +7,7 @@ use std::{collections::HashMap, sync::Arc};
 use folklore_store::{memo::Memo, run::Run};
 use parking_lot::Mutex;
 
-use crate::api::{Answer, ApiError};
+use crate::api::{ApiError, ApiResult};
 
 const MAX_TEXT_BYTES: usize = 256;
 /// The searches whose progress is kept.
@@ -19,7 +19,7 @@ pub(super) struct Words(Vec<String>);
 
 impl Words {
     /// `None` for a blank text.
-    pub fn parse(text: &str) -> Answer<Option<Self>> {
+    pub fn parse(text: &str) -> ApiResult<Option<Self>> {
         if text.len() > MAX_TEXT_BYTES {
             return Err(ApiError::bad_request(format!("search for at most {MAX_TEXT_BYTES} bytes of text")));
         }

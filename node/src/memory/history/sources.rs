@@ -14,7 +14,7 @@ use folklore_store::{
 
 use super::History;
 use crate::{
-    api::{self, Answer, RunSummary, TimeMs},
+    api::{self, ApiResult, RunSummary, TimeMs},
     banks::archive,
     conversations::Conversations,
     learning::{
@@ -30,7 +30,7 @@ use crate::{
 };
 
 impl History {
-    pub fn sources(&self, conversations: &Conversations, id: &LessonId) -> Answer<api::LessonSources> {
+    pub fn sources(&self, conversations: &Conversations, id: &LessonId) -> ApiResult<api::LessonSources> {
         let mut episodes = self.episodes.all()?;
         episodes.retain(|it| it.state == State::Answered(*id));
         let sources = self.source_ids(id)?;
@@ -50,7 +50,7 @@ impl History {
     }
 
     /// The rules cite a conversation as it was at that moment, which is not stored, but they count its session.
-    fn seen_in(&self, conversations: &Conversations, id: &LessonId) -> Answer<Vec<RunSummary>> {
+    fn seen_in(&self, conversations: &Conversations, id: &LessonId) -> ApiResult<Vec<RunSummary>> {
         let sightings = &self.finder.ingest.library().sightings;
         // The ended conversations of a project in which the lesson was never seen need not be read.
         let ended = self.finder.ingest.usage().ended.newest_first();
@@ -64,7 +64,7 @@ impl History {
     }
 
     /// The runs that a lesson's evidence names, and the runs and conversations that a reflection wrote it from.
-    fn source_ids(&self, id: &LessonId) -> Answer<Vec<Vec<SourceId>>> {
+    fn source_ids(&self, id: &LessonId) -> ApiResult<Vec<Vec<SourceId>>> {
         let mut sources = Vec::new();
         for bank in self.banks.all().iter().filter(|bank| self.banks.catalogue.standing(id, Some(&bank.id)).is_some()) {
             sources.extend(self.finder.ingest.sources().writers(&bank.id, id));
@@ -81,7 +81,7 @@ impl History {
     }
 
     /// Those of `sources` that are still stored. Each has all the ids of one run.
-    fn origins(&self, sources: Vec<Vec<SourceId>>, live: &[RunSummary]) -> Answer<Vec<RunSummary>> {
+    fn origins(&self, sources: Vec<Vec<SourceId>>, live: &[RunSummary]) -> ApiResult<Vec<RunSummary>> {
         let recorded = self.banks.view.runs(&self.banks.store);
         let mut runs = Vec::new();
         for ids in sources {
@@ -96,7 +96,12 @@ impl History {
     }
 
     /// `None` if the source is gone, or is in a bank that the caller cannot see.
-    fn find_source(&self, source: &SourceId, live: &[RunSummary], recorded: &[RunInfo]) -> Answer<Option<RunSummary>> {
+    fn find_source(
+        &self,
+        source: &SourceId,
+        live: &[RunSummary],
+        recorded: &[RunInfo],
+    ) -> ApiResult<Option<RunSummary>> {
         let SourceId::Run(key) = *source else {
             return Ok(live.iter().find(|run| SourceId::conversation(&run.id) == *source).cloned());
         };
@@ -112,7 +117,11 @@ impl History {
     }
 
     /// The ids of the lessons that were written from a run or conversation. `finished` has a run's storage key.
-    pub(super) fn lessons_of(&self, summary: &RunSummary, finished: Option<(RunDigest, &Run)>) -> Answer<Vec<String>> {
+    pub(super) fn lessons_of(
+        &self,
+        summary: &RunSummary,
+        finished: Option<(RunDigest, &Run)>,
+    ) -> ApiResult<Vec<String>> {
         Ok(self.lesson_ids(summary, finished)?.iter().map(ToString::to_string).collect())
     }
 
@@ -120,7 +129,7 @@ impl History {
         &self,
         summary: &RunSummary,
         finished: Option<(RunDigest, &Run)>,
-    ) -> Answer<BTreeSet<LessonId>> {
+    ) -> ApiResult<BTreeSet<LessonId>> {
         let ingest = &self.finder.ingest;
         let banks = self.banks.all();
         let source = finished.map_or_else(|| SourceId::conversation(&summary.id), |(key, _)| SourceId::Run(key));
@@ -155,7 +164,7 @@ impl History {
     }
 
     /// A finished run by its storage key. An imported one has no other id, and no times.
-    pub(super) fn archived(&self, key: RunDigest) -> Answer<(RunSummary, Run)> {
+    pub(super) fn archived(&self, key: RunDigest) -> ApiResult<(RunSummary, Run)> {
         let found = self.finder.load(key)?;
         let summary = RunSummary {
             name: redacted(&found.run.source),

@@ -10,7 +10,7 @@ use folklore_store::run::{digest_hex, shorten};
 
 use super::{History, detail::answer_of, recent::unless_erased};
 use crate::{
-    api::{Answer, EXPECTED_ANSWER, SourceRun},
+    api::{ApiResult, EXPECTED_ANSWER, SourceRun},
     banks::archive,
     conversations::Conversations,
     learning::ingest::{Relation, SourceId},
@@ -37,7 +37,7 @@ pub(crate) struct Supporters<'a> {
 
 impl History {
     /// Only for a caller that may read conversations.
-    pub fn supporters<'a>(&'a self, conversations: &'a Conversations) -> Answer<Supporters<'a>> {
+    pub fn supporters<'a>(&'a self, conversations: &'a Conversations) -> ApiResult<Supporters<'a>> {
         let ended = self.finder.ingest.usage().ended.newest_first();
         let digests = BTreeMap::from_iter(ended.iter().rev().filter_map(|row| Some((&row.id, row.digest?))));
         let ended_ms = ended.iter().filter_map(|row| Some((row.digest?, row.at_ms))).collect();
@@ -52,7 +52,7 @@ impl History {
 
 impl Supporters<'_> {
     /// Up to `limit` runs that support a lesson, and the number of all.
-    pub fn of(&mut self, bank: &BankId, id: &LessonId, limit: usize) -> Answer<(Vec<SourceRun>, usize)> {
+    pub fn of(&mut self, bank: &BankId, id: &LessonId, limit: usize) -> ApiResult<(Vec<SourceRun>, usize)> {
         let sources = self.sources(bank, id)?.into_iter();
         let mut locations = Vec::from_iter(sources.filter_map(|(relation, ids)| Some((relation, self.locate(&ids)?))));
         locations.sort_by_cached_key(|(relation, location)| {
@@ -72,7 +72,7 @@ impl Supporters<'_> {
         Ok((runs, locations.len()))
     }
 
-    fn sources(&self, bank: &BankId, id: &LessonId) -> Answer<Vec<(Relation, Vec<SourceId>)>> {
+    fn sources(&self, bank: &BankId, id: &LessonId) -> ApiResult<Vec<(Relation, Vec<SourceId>)>> {
         let ingest = &self.history.finder.ingest;
         let mut sources = ingest.sources().supporters(bank, id);
         for record in ingest.catalogue().claims(bank, id)? {
@@ -97,8 +97,8 @@ impl Supporters<'_> {
     }
 }
 
-fn read(history: &History, conversations: &Conversations, location: &Location) -> Answer<Option<SourceRun>> {
-    let kept = &history.reflections.intake.corrections;
+fn read(history: &History, conversations: &Conversations, location: &Location) -> ApiResult<Option<SourceRun>> {
+    let kept = &history.lesson_writer.intake.corrections;
     let mut found = None;
     if let Some(id) = &location.conversation
         && let Some((summary, shown)) = conversations.listing.get(id, history.banks.view.bank)?

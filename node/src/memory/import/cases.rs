@@ -13,7 +13,7 @@ use rayon::prelude::*;
 
 use super::precedents::Offered;
 use crate::{
-    api::{self, Answer, DEFAULT_PROJECT, Grade, ImportNotes, NoteKind, TimeMs},
+    api::{self, ApiResult, DEFAULT_PROJECT, Grade, ImportNotes, NoteKind, TimeMs},
     learning::{
         ingest::{ImportLog, Ingest},
         worker::Plan,
@@ -73,7 +73,7 @@ impl<'a> ImportedCases<'a> {
     ) -> Self {
         let system_prompt = options.cases.system_prompt.as_deref().map(Arc::from);
         Self {
-            import: CaseImport::new(&jobs.reflections, plan, log.stamp_ms, dry_run),
+            import: CaseImport::new(&jobs.lesson_writer, plan, log.stamp_ms, dry_run),
             ingest,
             log,
             bank,
@@ -124,7 +124,7 @@ impl<'a> ImportedCases<'a> {
     }
 
     /// Durably keeps the cases of those runs, once the runs are stored.
-    pub fn flush_unread_runs(&mut self) -> Answer<()> {
+    pub fn flush_unread_runs(&mut self) -> ApiResult<()> {
         let cases = take(&mut self.unread_runs);
         self.offered.note(&cases);
         if self.dry_run || cases.is_empty() {
@@ -220,7 +220,7 @@ impl<'a> ImportedCases<'a> {
     }
 
     /// Durably keeps some cases. `file` names their origin in the notes.
-    pub fn add(&mut self, cases: Vec<ImportedCase>, file: &str, notes: &mut ImportNotes) -> Answer<Added> {
+    pub fn add(&mut self, cases: Vec<ImportedCase>, file: &str, notes: &mut ImportNotes) -> ApiResult<Added> {
         if !self.has_shown_case
             && let Some(first) = cases.first()
         {
@@ -239,7 +239,7 @@ impl<'a> ImportedCases<'a> {
     }
 
     /// Queues the writer's calls, and adds them to `response`.
-    pub fn finish(self, response: &mut api::ImportResponse, notes: &mut ImportNotes) -> Answer<()> {
+    pub fn finish(self, response: &mut api::ImportResponse, notes: &mut ImportNotes) -> ApiResult<()> {
         let has_model = self.import.has_model();
         let reading = self.import.finish(|| Ok(self.log.prepare(self.bank, Vec::new())?))?;
         if let Some(remark) = self.offered.remark(self.ingest.library(), &self.bank, self.dry_run) {

@@ -9,12 +9,12 @@ use folklore_store::storage::bank::BankInfo;
 
 use super::Importer;
 use crate::{
-    api::Answer,
+    api::ApiResult,
     learning::ingest::{OUTDATED, UNDONE},
 };
 
 impl Importer {
-    pub(super) fn is_decided(&self, passage: &Lesson) -> Answer<bool> {
+    pub(super) fn is_decided(&self, passage: &Lesson) -> ApiResult<bool> {
         let banks = &self.jobs.banks;
         let id = passage.id();
         if banks.store.is_forgotten(&id) || banks.catalogue.has_tagged(&[&History::tag(&id)]) {
@@ -28,7 +28,7 @@ impl Importer {
         Ok(false)
     }
 
-    fn is_decided_in(&self, bank: &BankInfo, passage: &Lesson) -> Answer<bool> {
+    fn is_decided_in(&self, bank: &BankInfo, passage: &Lesson) -> ApiResult<bool> {
         let catalogue = &self.jobs.banks.catalogue;
         let id = passage.id();
         let Some((_, state, standing)) = catalogue.standing(&id, Some(&bank.id)) else { return Ok(false) };

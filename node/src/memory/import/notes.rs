@@ -13,7 +13,7 @@ use folklore_store::{sameness::wording_tag, storage::bank::BankInfo};
 
 use super::{ImportOptions, Importer, Reader, tidied::Tidied};
 use crate::{
-    api::{Answer, ImportNotes, ImportedFile, NoteKind, NoteOrigin},
+    api::{ApiResult, ImportNotes, ImportedFile, NoteKind, NoteOrigin},
     banks::engine::local_bank,
     learning::ingest::{Backend, Bulk, ImportLog, OUTDATED},
     privacy::{
@@ -117,7 +117,7 @@ impl<'a> Notes<'a> {
     }
 
     /// Withdraws the lessons that the files used to have, also in banks that only this node reads.
-    pub fn withdraw_outdated(&self, notes: &mut ImportNotes) -> Answer<()> {
+    pub fn withdraw_outdated(&self, notes: &mut ImportNotes) -> ApiResult<()> {
         if self.files.is_empty() {
             return Ok(());
         }
@@ -141,7 +141,7 @@ impl<'a> Notes<'a> {
     }
 
     /// Reports the lessons in `bank` that the files no longer have, and returns those that this node can withdraw.
-    fn find_outdated(&self, bank: &BankInfo, notes: &mut ImportNotes) -> Answer<BTreeSet<LessonId>> {
+    fn find_outdated(&self, bank: &BankInfo, notes: &mut ImportNotes) -> ApiResult<BTreeSet<LessonId>> {
         let banks = &self.importer.jobs.banks;
         let is_curator = !bank.is_public() && banks.curates(bank);
         let mut outdated = BTreeSet::new();
@@ -195,7 +195,12 @@ impl<'a> Reader<'a> {
         is_declared || notes::is_note_file(path, self.read.format.map(|format| format.name))
     }
 
-    pub(super) fn read_note(&mut self, path: &Path, bulk: &mut Bulk<'_>, file: &mut ImportedFile) -> Answer<NoteFile> {
+    pub(super) fn read_note(
+        &mut self,
+        path: &Path,
+        bulk: &mut Bulk<'_>,
+        file: &mut ImportedFile,
+    ) -> ApiResult<NoteFile> {
         let mut supplied = Supplied::default();
         let checkout = self.checkout_of(path);
         let mut redact = |text: &mut String| {
@@ -259,7 +264,7 @@ impl<'a> Reader<'a> {
         contents: &markdown::Contents,
         origin: &NoteOrigin,
         supplied: &Supplied,
-    ) -> Answer<Vec<markdown::Note>> {
+    ) -> ApiResult<Vec<markdown::Note>> {
         let importer = self.note_files.importer;
         let mut failure = None;
         let mut is_changed = false;
@@ -328,7 +333,7 @@ impl<'a> Reader<'a> {
         withheld: Vec<(markdown::Note, Withheld)>,
         name: &str,
         file: &mut ImportedFile,
-    ) -> Answer<()> {
+    ) -> ApiResult<()> {
         let bank = self.note_files.personal_bank(self.options);
         for (_, reason) in &withheld {
             match reason {
@@ -344,7 +349,7 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    fn add_notes(&mut self, notes: Vec<markdown::Note>, bulk: &mut Bulk<'_>, file: &mut ImportedFile) -> Answer<()> {
+    fn add_notes(&mut self, notes: Vec<markdown::Note>, bulk: &mut Bulk<'_>, file: &mut ImportedFile) -> ApiResult<()> {
         for note in notes {
             bulk.add_lesson(note.position, note.fields, note.evidence);
             if bulk.is_full() {

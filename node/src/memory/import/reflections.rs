@@ -8,7 +8,7 @@ use folklore_store::run::{MAX_STEP_TEXT_BYTES, Run, RunOutcome, RunStatus};
 
 use super::cases::{ImportedCases, case_of_run};
 use crate::{
-    api::{self, Answer},
+    api::{self, ApiResult},
     config::private_files,
     learning::{
         ingest::{ImportLog, Ingest, upload},
@@ -140,10 +140,10 @@ impl<'a> ImportedConversations<'a> {
 
     /// Whether the writer reads a run together with its agent's others, even without a grade.
     pub fn is_claimed(&self, run: &Run) -> bool {
-        let reflections = &self.jobs.reflections;
+        let lesson_writer = &self.jobs.lesson_writer;
         self.jobs.ingest.library().has_playbooks
             && !RunFacts::of(run).is_reasoning_trace
-            && reflections.intake.is_claimed(&CapturedRun::of_any_run(self.bank, run, self.file.modified_ms))
+            && lesson_writer.intake.is_claimed(&CapturedRun::of_any_run(self.bank, run, self.file.modified_ms))
     }
 
     /// For a run that [is a graded case](is_graded_case), or [is claimed](Self::is_claimed). Returns its digest as it is stored.
@@ -172,7 +172,7 @@ impl<'a> ImportedConversations<'a> {
 
     fn push(&mut self, mut conversation: CapturedRun) {
         self.add_context(&mut conversation);
-        if self.jobs.reflections.intake.pending(&self.plan, &conversation).is_empty() {
+        if self.jobs.lesson_writer.intake.pending(&self.plan, &conversation).is_empty() {
             return;
         }
         conversation.mask(self.strictness());
@@ -202,19 +202,19 @@ impl<'a> ImportedConversations<'a> {
         if !self.estimated.insert(conversation.identity.clone()) {
             return;
         }
-        for input in self.jobs.reflections.intake.pending(&self.plan, conversation) {
+        for input in self.jobs.lesson_writer.intake.pending(&self.plan, conversation) {
             self.queued += 1;
             self.tokens += estimated_tokens(&input.transcript, self.plan.prompt_bytes);
             if self.first_prompt.is_some() {
                 continue;
             }
-            let prompt = self.jobs.reflections.preview(input).fit(PromptBudget::of_bytes(self.plan.prompt_bytes));
+            let prompt = self.jobs.lesson_writer.preview(input).fit(PromptBudget::of_bytes(self.plan.prompt_bytes));
             self.first_prompt = prompt.map(|(prompt, _)| prompt_view(&prompt, &self.plan));
         }
     }
 
     /// Takes in the cases of a committed batch. By then the bank has the lessons that the rules found in it.
-    pub fn flush(&mut self, cases: Option<&mut ImportedCases<'_>>, notes: &mut api::ImportNotes) -> Answer<()> {
+    pub fn flush(&mut self, cases: Option<&mut ImportedCases<'_>>, notes: &mut api::ImportNotes) -> ApiResult<()> {
         if self.batch.is_empty() && self.cases.is_empty() {
             return Ok(());
         }
@@ -231,7 +231,7 @@ impl<'a> ImportedConversations<'a> {
             graded.iter().for_each(|case| self.estimate(case));
             return Ok(());
         }
-        let intake = &self.jobs.reflections.intake;
+        let intake = &self.jobs.lesson_writer.intake;
         for case in graded {
             let task = brief(&case.input.transcript.task);
             let plan = JobPlan::of_imported_grade(&self.plan, case.input.grade.correction.is_some());
@@ -245,7 +245,7 @@ impl<'a> ImportedConversations<'a> {
         Ok(())
     }
 
-    fn count_errors(&self) -> Answer<()> {
+    fn count_errors(&self) -> ApiResult<()> {
         let episodes = &self.jobs.episodes;
         for CapturedRun { input, .. } in self.batch.iter().chain(self.cases.iter().map(|it| &it.case)) {
             let source = &input.source;

@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use super::{ImportOptions, Reader};
 use crate::{
-    api::{Answer, ImportResponse, ImportedFile, NoteKind},
+    api::{ApiResult, ImportResponse, ImportedFile, NoteKind},
     learning::ingest::{Backend, Rejected},
     privacy::{
         personal::is_personal,
@@ -134,7 +134,7 @@ impl Reader<'_> {
         self.notes.add(NoteKind::Withheld, &format!("they come from {reason}, and {fate}; {remedy}"), file);
     }
 
-    pub(super) fn flush_withheld(&mut self, file: &mut ImportedFile) -> Answer<()> {
+    pub(super) fn flush_withheld(&mut self, file: &mut ImportedFile) -> ApiResult<()> {
         let Some(local) = &mut self.withheld else { return Ok(()) };
         super::skip_items(file, local.stage_lessons());
         let report = local.flush()?;
@@ -142,7 +142,7 @@ impl Reader<'_> {
         Ok(())
     }
 
-    pub(super) fn finish_withheld(&mut self, file: &mut ImportedFile) -> Answer<()> {
+    pub(super) fn finish_withheld(&mut self, file: &mut ImportedFile) -> ApiResult<()> {
         let Some(local) = self.withheld.take() else { return Ok(()) };
         let report = local.finish(&mut ImportResponse::default(), &mut self.notes)?;
         self.add_report(report, file);

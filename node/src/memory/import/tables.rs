@@ -15,7 +15,7 @@ use folklore_store::run::MAX_TASK_BYTES;
 
 use super::{Reader, skip_items};
 use crate::{
-    api::{self, Answer, ImportedFile, NoteKind},
+    api::{self, ApiResult, ImportedFile, NoteKind},
     learning::{
         ingest::{Bulk, ExampleRow, ImportLog, Ingest, Rejected},
         writer::MAX_IMPORTED_CASES,
@@ -65,7 +65,7 @@ impl Reader<'_> {
         entry: &Found,
         bulk: &mut Bulk<'_>,
         file: &mut ImportedFile,
-    ) -> Answer<Option<FileError>> {
+    ) -> ApiResult<Option<FileError>> {
         let mut refusal = None;
         // The other formats would unpack a workbook as an archive, however large it is.
         let is_workbook = !entry.walked && self.read.format.is_none() && table::is_workbook(&entry.path);
@@ -132,7 +132,7 @@ impl Reader<'_> {
         have_examples: bool,
         bulk: &mut Bulk<'_>,
         file: &mut ImportedFile,
-    ) -> Answer<()> {
+    ) -> ApiResult<()> {
         let name = file_name(path);
         if !have_examples {
             let rejected = |BadRow { place, reason, .. }: BadRow| Rejected { source: place, reason };
@@ -190,7 +190,13 @@ impl Reader<'_> {
         }
     }
 
-    fn store_table(&mut self, table: Table, path: &Path, bulk: &mut Bulk<'_>, file: &mut ImportedFile) -> Answer<()> {
+    fn store_table(
+        &mut self,
+        table: Table,
+        path: &Path,
+        bulk: &mut Bulk<'_>,
+        file: &mut ImportedFile,
+    ) -> ApiResult<()> {
         self.note_table(&table, &file_name(path));
         file.duplicates += table.repeats;
         let rejected = |BadRow { place, reason, .. }: BadRow| Rejected { source: place, reason };

@@ -6,7 +6,7 @@ use folklore_formats::IMPORTED;
 use folklore_protocol::{BankId, Claim, LessonId};
 
 use crate::{
-    api::Answer,
+    api::ApiResult,
     banks::service::Banks,
     learning::ingest::{OUTDATED, UNDONE},
     memory::tidy::is_tidied,
@@ -24,7 +24,7 @@ pub(super) struct Tidied {
 
 impl Tidied {
     /// `gone` may have any lessons. Only the imported ones that a pass has replaced count.
-    pub fn of(banks: &Banks, bank: &BankId, gone: impl IntoIterator<Item = LessonId>) -> Answer<Self> {
+    pub fn of(banks: &Banks, bank: &BankId, gone: impl IntoIterator<Item = LessonId>) -> ApiResult<Self> {
         let catalogue = &banks.catalogue;
         let is_curator = catalogue.roster(bank).is_some_and(|roster| roster.role(&banks.me).curator);
         let mut tidied = Self::default();
@@ -63,7 +63,7 @@ enum Origin {
     None,
 }
 
-fn origin(banks: &Banks, bank: &BankId, id: &LessonId) -> Answer<Origin> {
+fn origin(banks: &Banks, bank: &BankId, id: &LessonId) -> ApiResult<Origin> {
     let mut records = banks.catalogue.claims(bank, id)?;
     // This node's own last word decides, because its checkout may differ from a member's.
     records.sort_by_key(|record| record.author() == banks.me);

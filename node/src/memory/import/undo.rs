@@ -12,11 +12,11 @@ use folklore_store::{example, learn::digest_together, run::digest_hex, storage::
 
 use super::{Importer, tidied::Tidied};
 use crate::{
-    api::{self, Answer, ApiError, TimeMs},
+    api::{self, ApiError, ApiResult, TimeMs},
     banks::archive,
     learning::{
         episodes::{Episode, State},
-        ingest::{Entry, ImportHistory, OUTDATED, Reflected, UNDONE},
+        ingest::{ImportHistory, OUTDATED, PastImport, Reflected, UNDONE},
         worker::{Subject, Work},
         writer::imported_conversation,
     },
@@ -60,9 +60,9 @@ impl Importer {
     }
 
     /// The imports whose bank the caller can see, newest first.
-    fn visible(&self) -> Vec<(Entry, BankInfo)> {
+    fn visible(&self) -> Vec<(PastImport, BankInfo)> {
         let banks = self.jobs.banks.all();
-        let with_bank = |entry: Entry| {
+        let with_bank = |entry: PastImport| {
             let bank = banks.iter().find(|bank| entry.banks.first() == Some(&bank.id))?.clone();
             let is_confined = self.jobs.banks.view.bank.is_some();
             (!is_confined || entry.banks.iter().all(|other| self.ingest.is_same_bank(&bank.id, other)))
@@ -75,7 +75,7 @@ impl Importer {
         api::ImportHistory { imports: self.visible().iter().map(|(entry, bank)| describe(entry, bank)).collect() }
     }
 
-    pub fn undo(&self, request: &api::UndoRequest) -> Answer<api::UndoneImport> {
+    pub fn undo(&self, request: &api::UndoRequest) -> ApiResult<api::UndoneImport> {
         let _alone = self.ingest.imports.running.try_write_for(MAX_WAIT).ok_or_else(|| {
             ApiError::unavailable("an import is still running: stop it or wait for its end, then undo again")
         })?;
@@ -96,7 +96,7 @@ impl Importer {
             kept: 0,
             restored: 0,
             runs: runs.len() as u64,
-            cases: self.jobs.reflections.rows_of_import(entry.stamp_ms),
+            cases: self.jobs.lesson_writer.rows_of_import(entry.stamp_ms),
             precedents: precedents.len() as u64,
             jobs: 0,
             shared: false,
@@ -106,7 +106,7 @@ impl Importer {
         let in_bank =
             |episode: &Episode| entry.banks.contains(&episode.bank) && conversations.contains(&episode.conversation);
         done.jobs = self.drop_jobs(&runs, &self.jobs.episodes.matching(in_bank)?)?;
-        done.jobs += self.jobs.reflections.forget_import(bank.id, entry.stamp_ms)?;
+        done.jobs += self.jobs.lesson_writer.forget_import(bank.id, entry.stamp_ms)?;
         let cited = if entry.has_jobs { self.cited(&runs) } else { BTreeSet::new() };
         let reflected = history.reflected(entry.stamp_ms)?.into_iter().filter_map(|done| match done {
             Reflected::Lesson { id, replaced } => Some((id, replaced)),
@@ -136,7 +136,7 @@ impl Importer {
         Ok(done)
     }
 
-    fn find(&self, request: &api::UndoRequest) -> Answer<(Entry, BankInfo)> {
+    fn find(&self, request: &api::UndoRequest) -> ApiResult<(PastImport, BankInfo)> {
         let only = self.jobs.banks.search_filter(request.bank.as_deref())?;
         let mut entries = self
             .visible()
@@ -175,7 +175,7 @@ impl Importer {
         cited
     }
 
-    fn drop_jobs(&self, runs: &BTreeSet<RunDigest>, episodes: &[Episode]) -> Answer<u64> {
+    fn drop_jobs(&self, runs: &BTreeSet<RunDigest>, episodes: &[Episode]) -> ApiResult<u64> {
         let mut dropped = 0;
         for (job, _) in self.induction.jobs.list() {
             let is_ours = match Work::subject(&job.work) {
@@ -193,11 +193,11 @@ impl Importer {
     /// Returns the import's examples, which lose only the support that it gave them.
     fn revert_records(
         &self,
-        entry: &Entry,
+        entry: &PastImport,
         bank: &BankInfo,
         work: &ModelWork,
         done: &mut api::UndoneImport,
-    ) -> Answer<Vec<LessonId>> {
+    ) -> ApiResult<Vec<LessonId>> {
         let banks = &self.jobs.banks;
         let roster = banks.roster(bank);
         let is_own = |author: &AuthorId| roster.role(author).current_key == banks.me;
@@ -233,11 +233,11 @@ impl Importer {
     /// Replays this node's records in `bank` to find the import's changes that are still in force.
     fn changes(
         &self,
-        entry: &Entry,
+        entry: &PastImport,
         bank: &BankInfo,
         work: &ModelWork,
         is_own: impl Fn(&AuthorId) -> bool,
-    ) -> Answer<Changes> {
+    ) -> ApiResult<Changes> {
         let answers: BTreeSet<LessonId> =
             work.episodes.iter().filter_map(answer).chain(work.reflected.keys().copied()).collect();
         let mut added = BTreeSet::new();
@@ -290,7 +290,7 @@ impl Importer {
     }
 
     /// Teaches a lesson again with its earlier evidence and timestamp, so that it keeps its origin and its import.
-    fn restore(&self, bank: &BankId, id: &LessonId) -> Answer<bool> {
+    fn restore(&self, bank: &BankId, id: &LessonId) -> ApiResult<bool> {
         let banks = &self.jobs.banks;
         let Some(lesson) = banks.store.lesson(id)? else { return Ok(false) };
         let mut teachings = banks.catalogue.claims(bank, id)?;
@@ -313,7 +313,7 @@ fn answer(episode: &Episode) -> Option<LessonId> {
     }
 }
 
-fn describe(entry: &Entry, bank: &BankInfo) -> api::PastImport {
+fn describe(entry: &PastImport, bank: &BankInfo) -> api::PastImport {
     api::PastImport {
         id: entry.id,
         at: TimeMs(entry.stamp_ms),

@@ -9,7 +9,7 @@ use super::{
     end_report::{EndReport, complete},
 };
 use crate::{
-    api::{Answer, ApiError, Grade, ModelRequest},
+    api::{ApiError, ApiResult, Grade, ModelRequest},
     banks::archive,
     conversations::{Conversations, DropCause, Ended, Ending, Finished, GRADE_WITHOUT_RUN, Judge, Losses},
     learning::{
@@ -26,7 +26,7 @@ impl Jobs {
     ///
     /// Without a judge, a labelled run goes to the configured model, or else to the extractor. Its fixes were learned and
     /// counted while it ran.
-    pub fn end_conversation(&self, conversations: &Conversations, mut ending: Ending) -> Answer<Ended> {
+    pub fn end_conversation(&self, conversations: &Conversations, mut ending: Ending) -> ApiResult<Ended> {
         // A bare outcome comes from the header of a model call, whose sender never sees this reply.
         let is_sender_waiting = ending.grade.is_some() || ending.correction.is_some();
         let grade = ending.take_grade()?;
@@ -58,7 +58,7 @@ impl Jobs {
             let grade = Grade { reason: graded.outcome.reason, ..report.grade };
             let runs = versions.iter().map(|(_, run)| run.digest()).collect();
             case.attach_grade(&grade, runs, self.ingest.library().strictness(&finished.bank));
-            let taken = self.reflections.intake.take(&finished.plan, case, None)?;
+            let taken = self.lesson_writer.intake.take(&finished.plan, case, None)?;
             ended.queued = Some(taken.jobs);
             ended.warning = taken.warning;
         }
@@ -66,10 +66,10 @@ impl Jobs {
         Ok(ended)
     }
 
-    fn models_of(&self, judge: Option<Judge>) -> Answer<Models> {
+    fn models_of(&self, judge: Option<Judge>) -> ApiResult<Models> {
         Ok(match judge {
             Some(judge) => self.backend_of(judge)?.plan().map(Models::requested).unwrap_or_default(),
-            None => self.reflections.models(),
+            None => self.lesson_writer.models(),
         })
     }
 
@@ -79,7 +79,7 @@ impl Jobs {
     }
 
     /// Refuses the grade of a conversation that was never recorded. `doctor` reports it if its sender cannot be told.
-    fn end_unknown(&self, report: &EndReport, is_sender_waiting: bool) -> Answer<Ended> {
+    fn end_unknown(&self, report: &EndReport, is_sender_waiting: bool) -> ApiResult<Ended> {
         if !report.has_grade() && report.grade.correction.is_none() {
             return Ok(Ended { warning: report.unread_correction(false), ..Ended::default() });
         }
@@ -111,7 +111,7 @@ impl Jobs {
         digest: RunDigest,
         run: &Run,
         report: &EndReport,
-    ) -> Answer<Option<String>> {
+    ) -> ApiResult<Option<String>> {
         let Finished { bank, key, dialogue, .. } = finished;
         let grade = &report.grade;
         let ended = &self.ingest.usage().ended;
@@ -133,7 +133,7 @@ impl Jobs {
     }
 
     /// Stores a run with its induction jobs, unless it is stored and has no new grade.
-    fn store_run(&self, Finished { bank, facts, plan, .. }: &Finished, digest: RunDigest, run: &Run) -> Answer<()> {
+    fn store_run(&self, Finished { bank, facts, plan, .. }: &Finished, digest: RunDigest, run: &Run) -> ApiResult<()> {
         let plan = match self.banks.store.run_outcome(&digest) {
             Some(stored) if Some(stored) == facts.outcome || !facts.is_graded() => return Ok(()),
             None | Some(Outcome::Unknown) => plan,
@@ -177,7 +177,7 @@ impl Jobs {
     }
 
     /// An API key is sent only to the exact configured or default URL, so that URL replaces an equivalent spelling.
-    fn backend_of(&self, Judge { provider, url, model }: Judge) -> Answer<Backend> {
+    fn backend_of(&self, Judge { provider, url, model }: Judge) -> ApiResult<Backend> {
         let configured = &self.induction.configured;
         let api = ChatProvider::named(&provider);
         let address = |url: &str| Endpoint::parse(url).ok().map(|endpoint| endpoint.join("/v1/"));

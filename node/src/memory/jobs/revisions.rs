@@ -20,7 +20,7 @@ use tokio_util::sync::CancellationToken;
 use super::Jobs;
 use crate::{
     activity::Pacer,
-    api::Answer,
+    api::ApiResult,
     banks::archive,
     privacy::readers::PRIVATE_TAG,
     recall::{Recipients, results::BankView},
@@ -44,7 +44,7 @@ struct Due {
 impl Jobs {
     /// Returns at once if this node has no model. Otherwise runs until `stop` is cancelled.
     pub(crate) async fn revise_lessons(self: Arc<Self>, stop: CancellationToken) {
-        if self.reflections.correction_plan().is_some() {
+        if self.lesson_writer.correction_plan().is_some() {
             stop.run_until_cancelled(self.revise_forever()).await;
         }
     }
@@ -77,11 +77,11 @@ impl Jobs {
     }
 
     /// The other sites' writers get both versions with their next ordinary call.
-    fn revise_worse_rules(&self) -> Answer<()> {
-        if !self.reflections.has_wide_window() {
+    fn revise_worse_rules(&self) -> ApiResult<()> {
+        if !self.lesson_writer.has_wide_window() {
             return Ok(());
         }
-        let (library, intake) = (self.ingest.library(), &self.reflections.intake);
+        let (library, intake) = (self.ingest.library(), &self.lesson_writer.intake);
         for bank in self.banks.all().into_iter().filter(|bank| !bank.is_public()) {
             let worse = library.regressions(&bank.id).into_keys().filter(|id| !intake.was_revised(&bank.id, id));
             for rule in worse.filter_map(|id| library.rule(&bank.id, &id)) {
@@ -93,7 +93,7 @@ impl Jobs {
         Ok(())
     }
 
-    fn due_for_revision(&self) -> Answer<Vec<Due>> {
+    fn due_for_revision(&self) -> ApiResult<Vec<Due>> {
         let (library, catalogue) = (self.ingest.library(), self.ingest.catalogue());
         let mut due = Vec::new();
         // A public bank's runs are not shared, so its lessons get no revision.
@@ -101,10 +101,10 @@ impl Jobs {
             for (id, evaluation) in library.troubled(&bank.id)? {
                 let standing = catalogue.standing(&id, Some(&bank.id));
                 let is_own = standing.is_some_and(|(.., standing)| standing.authors.first() == Some(&self.banks.me));
-                let is_rule = self.reflections.has_wide_window() && library.rule(&bank.id, &id).is_some();
+                let is_rule = self.lesson_writer.has_wide_window() && library.rule(&bank.id, &id).is_some();
                 if (is_own || is_rule)
                     && evaluation.finding.is_bad()
-                    && !self.reflections.intake.was_revised(&bank.id, &id)
+                    && !self.lesson_writer.intake.was_revised(&bank.id, &id)
                     && library.may_withhold(&bank.id, &id, Recipients::OtherNodes)
                     && let Some(lesson) = catalogue.lesson(&id)?
                 {
@@ -115,11 +115,11 @@ impl Jobs {
         Ok(due)
     }
 
-    fn failures(&self, bank: &BankInfo, lesson: &LessonId) -> Answer<Vec<(RunDigest, AuthorId)>> {
+    fn failures(&self, bank: &BankInfo, lesson: &LessonId) -> ApiResult<Vec<(RunDigest, AuthorId)>> {
         let (library, me) = (self.ingest.library(), self.banks.me);
         let own = library.ledger.totals(&(bank.id, *lesson)).unwrap_or_default().failed_runs;
         let mut failures: Vec<_> = own.into_iter().map(|run| (run, me)).collect();
-        if self.reflections.has_wide_window() {
+        if self.lesson_writer.has_wide_window() {
             return Ok(failures);
         }
         let of_others = |view: BankView<'_>| {
@@ -131,7 +131,7 @@ impl Jobs {
     }
 
     /// Returns the number of jobs, which is 0 if none of the runs can be had.
-    async fn revise(self: &Arc<Self>, Due { bank, lesson, failures }: Due) -> Answer<u64> {
+    async fn revise(self: &Arc<Self>, Due { bank, lesson, failures }: Due) -> ApiResult<u64> {
         let (own, of_others): (Vec<_>, Vec<_>) = failures.into_iter().partition(|(_, member)| *member == self.banks.me);
         let bank_id = bank.id;
         let wanted = of_others.into_iter().take(MAX_RUNS).map(|(run, member)| (run, vec![member])).collect();
@@ -142,7 +142,7 @@ impl Jobs {
             let stored = stored.filter(|(_, task_key)| task_key.starts_with(&archive::task_in_bank(&bank_id, "")));
             let runs = stored.map(|(run, _)| run).chain(fetched.into_iter().map(|fetched| fetched.run));
             let runs: Vec<Run> = runs.filter(|run| !run.tags.has(PRIVATE_TAG)).take(MAX_RUNS).collect();
-            this.reflections.intake.queue_revision(bank_id, &lesson, &runs)
+            this.lesson_writer.intake.queue_revision(bank_id, &lesson, &runs)
         };
         self.pool.run(self, queue).await
     }

@@ -9,7 +9,7 @@ use super::{
 };
 use crate::{
     api::{
-        self, Answer, ApiError, MAX_SOURCE_RUNS, OtherBanks, RuleChangeKind, SetAsideReason, Span, SpanOp,
+        self, ApiError, ApiResult, MAX_SOURCE_RUNS, OtherBanks, RuleChangeKind, SetAsideReason, Span, SpanOp,
         VersionStatus, WriterKind,
     },
     banks::{names::SiteNames, shards::Shards, views::to_claim},
@@ -30,7 +30,7 @@ const DEFAULT_RUNS: usize = 5;
 const MAX_COMPARED: usize = 200;
 
 /// Finds up to so many runs behind a version, and the number of all.
-type SupporterLookup<'a> = &'a mut dyn FnMut(&BankId, &LessonId, usize) -> Answer<(Vec<api::SourceRun>, usize)>;
+type SupporterLookup<'a> = &'a mut dyn FnMut(&BankId, &LessonId, usize) -> ApiResult<(Vec<api::SourceRun>, usize)>;
 
 impl Lessons {
     /// A caller that may not read runs has no `supporters`.
@@ -38,7 +38,7 @@ impl Lessons {
         &self,
         request: &api::RuleHistoryRequest,
         mut supporters: Option<SupporterLookup<'_>>,
-    ) -> Answer<api::RuleHistory> {
+    ) -> ApiResult<api::RuleHistory> {
         let limit = request.limit.unwrap_or(DEFAULT_VERSIONS);
         let runs = request.runs.unwrap_or(DEFAULT_RUNS);
         if !(1..=MAX_VERSIONS).contains(&limit) || runs > MAX_SOURCE_RUNS {
@@ -89,7 +89,7 @@ fn page<'a>(
     events: &'a [Event<'a>],
     from: Option<LessonId>,
     limit: usize,
-) -> Answer<(&'a [Event<'a>], &'a [Event<'a>])> {
+) -> ApiResult<(&'a [Event<'a>], &'a [Event<'a>])> {
     let start = from.map_or(Some(0), |from| events.iter().rposition(|event| event.version.id == from));
     let events = &events[start.ok_or_else(|| ApiError::bad_request("`from` is no version of this lesson"))?..];
     let end = (0..events.len()).filter(|at| !events[*at].is_removal()).nth(limit);
@@ -107,7 +107,7 @@ pub(super) struct ChangeReader<'a> {
 }
 
 impl ChangeReader<'_> {
-    pub fn change(&self, event: &Event<'_>) -> Answer<api::RuleChange> {
+    pub fn change(&self, event: &Event<'_>) -> ApiResult<api::RuleChange> {
         let id = event.version.id;
         let lesson = self.readable(&id)?;
         let parents = if event.is_removal() { Vec::new() } else { self.timeline.parents(&id) };
@@ -142,7 +142,7 @@ impl ChangeReader<'_> {
     }
 
     /// Fills in how a version differs from the earlier ones.
-    fn compare(&self, change: &mut api::RuleChange, lesson: &Lesson, parents: &[LessonId]) -> Answer<()> {
+    fn compare(&self, change: &mut api::RuleChange, lesson: &Lesson, parents: &[LessonId]) -> ApiResult<()> {
         let mut bases = Vec::new();
         for parent in parents {
             bases.extend(self.readable(parent)?);
@@ -164,7 +164,7 @@ impl ChangeReader<'_> {
     }
 
     /// A lesson, unless it has a secret or its erasure was requested. The body outlasts that request for a moment.
-    pub fn readable(&self, id: &LessonId) -> Answer<Option<Lesson>> {
+    pub fn readable(&self, id: &LessonId) -> ApiResult<Option<Lesson>> {
         let assessment = self.catalogue.assess(&self.timeline.shard_of(id), id);
         if assessment.is_none_or(|it| it.disclosure == Disclosure::Erased) || self.catalogue.kept_back_by(id).is_some()
         {

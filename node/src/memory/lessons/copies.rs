@@ -7,7 +7,9 @@ use folklore_protocol::{Claim, Lesson, LessonId};
 use folklore_store::{sameness::Advice, storage::bank::BankInfo};
 
 use super::{Lessons, listing::share_project};
-use crate::{api::Answer, learning::induction::quotation::single_spaced, privacy::readers::public, recall::triggers};
+use crate::{
+    api::ApiResult, learning::induction::quotation::single_spaced, privacy::readers::public, recall::triggers,
+};
 
 /// The latest teachings of a bank that are compared, besides its withdrawn lessons and those of the project.
 const COMPARED_TEACHINGS: usize = 50_000;
@@ -25,7 +27,7 @@ pub(super) struct Copies {
 
 impl Lessons {
     /// Empty if the lesson's own text is gone.
-    pub(super) fn copies(&self, id: &LessonId) -> Answer<Copies> {
+    pub(super) fn copies(&self, id: &LessonId) -> ApiResult<Copies> {
         let catalogue = &self.banks.catalogue;
         let mut copies = Copies::default();
         let Some(lesson) = catalogue.lesson(id)? else { return Ok(copies) };
@@ -53,7 +55,7 @@ impl Lessons {
     }
 
     /// The lines of a response's `left` about the stored versions of lessons that were just erased.
-    pub(super) fn remaining_versions(&self, erased: &[LessonId]) -> Answer<Vec<String>> {
+    pub(super) fn remaining_versions(&self, erased: &[LessonId]) -> ApiResult<Vec<String>> {
         let versions = self.review.lineage.read(&self.banks)?;
         let is_erased = |id: &LessonId| Ok(erased.contains(id));
         let mut earlier = BTreeSet::new();
@@ -84,7 +86,7 @@ impl Lessons {
         remaining(what, &ids)
     }
 
-    fn candidates(&self, bank: &BankInfo, lesson: &Lesson) -> Answer<BTreeSet<LessonId>> {
+    fn candidates(&self, bank: &BankInfo, lesson: &Lesson) -> ApiResult<BTreeSet<LessonId>> {
         let mut candidates = BTreeSet::new();
         let mut latest = VecDeque::new();
         self.banks.store.for_each_record(&bank.id, |record| match record.claim() {

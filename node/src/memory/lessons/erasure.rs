@@ -13,7 +13,7 @@ use super::{
     copies::{Copies, remaining},
 };
 use crate::{
-    api::{self, Answer, ApiError},
+    api::{self, ApiError, ApiResult},
     banks::{
         engine::local_bank,
         members::{Members, ids},
@@ -25,7 +25,7 @@ const REQUESTS_PER_COMMIT: usize = 256;
 impl Lessons {
     /// Requests the erasure of a lesson, its copies and their [versions](Self::versions_to_erase) in each bank where
     /// this node may, and then forgets them all. Safe to repeat.
-    pub(super) fn forget_everywhere(&self, text: &str) -> Answer<api::ForgetResponse> {
+    pub(super) fn forget_everywhere(&self, text: &str) -> ApiResult<api::ForgetResponse> {
         let id = self.resolve(text)?;
         let was_stored = self.banks.catalogue.lesson(&id)?.is_some();
         let again = self.banks.store.is_forgotten(&id);
@@ -63,7 +63,7 @@ impl Lessons {
     }
 
     /// Requests the erasure of exactly these lessons where this node may, and forgets them all in one compaction.
-    pub(in crate::memory) fn erase_all(&self, lessons: &[LessonId], report: &mut api::ErasureReport) -> Answer<()> {
+    pub(in crate::memory) fn erase_all(&self, lessons: &[LessonId], report: &mut api::ErasureReport) -> ApiResult<()> {
         if lessons.is_empty() {
             return Ok(());
         }
@@ -94,12 +94,12 @@ impl Lessons {
 
     /// The earlier wordings of a lesson and its folded copies, and the later ones that have its text word for word. A
     /// person must judge any other later wording, which may be the lesson without its secret.
-    fn versions_to_erase(&self, id: &LessonId, copies: &Copies) -> Answer<(BTreeSet<LessonId>, BTreeSet<LessonId>)> {
+    fn versions_to_erase(&self, id: &LessonId, copies: &Copies) -> ApiResult<(BTreeSet<LessonId>, BTreeSet<LessonId>)> {
         let catalogue = &self.banks.catalogue;
         let banks = self.banks.all();
         let restorations = self.review.lineage.restorations(self.ingest.library())?;
         let versions = self.review.lineage.read(&self.banks)?;
-        let is_original = |other: &LessonId| Answer::Ok(other == id || copies.folded.contains(other));
+        let is_original = |other: &LessonId| ApiResult::Ok(other == id || copies.folded.contains(other));
         let mut earlier = BTreeSet::new();
         let mut descendants = BTreeSet::new();
         for original in copies.folded.iter().chain([id]) {
@@ -134,7 +134,7 @@ impl Lessons {
     }
 
     /// The other answers to an example's situation that it outranks or that are no longer given. They repeat its task.
-    fn former_answers(&self, id: &LessonId) -> Answer<BTreeSet<LessonId>> {
+    fn former_answers(&self, id: &LessonId) -> ApiResult<BTreeSet<LessonId>> {
         let catalogue = &self.banks.catalogue;
         let mut answers = BTreeSet::new();
         let Some(example) = catalogue.lesson(id)?.and_then(|lesson| Example::of(&lesson)) else { return Ok(answers) };
@@ -154,7 +154,7 @@ impl Lessons {
     }
 
     /// The banks that have records of a lesson, each with the reason why this node may not request its erasure there.
-    fn plan_erasure(&self, id: &LessonId) -> Answer<Vec<(BankInfo, Option<String>)>> {
+    fn plan_erasure(&self, id: &LessonId) -> ApiResult<Vec<(BankInfo, Option<String>)>> {
         let mut plan = Vec::new();
         for bank in self.banks.all() {
             let (_, total_claims) = self.banks.catalogue.claims_page(&bank.id, id, 0, 0)?;
@@ -175,7 +175,11 @@ impl Lessons {
     }
 
     /// Signs the requests that `plan` allows, and reports on the banks that other nodes may have.
-    fn request_erasure(&self, id: &LessonId, plan: Vec<(BankInfo, Option<String>)>) -> Answer<Vec<api::BankErasure>> {
+    fn request_erasure(
+        &self,
+        id: &LessonId,
+        plan: Vec<(BankInfo, Option<String>)>,
+    ) -> ApiResult<Vec<api::BankErasure>> {
         let mut reports = Vec::new();
         for (bank, refusal) in plan {
             if refusal.is_none() && !self.has_requested_erasure(&bank, id)? {
@@ -189,7 +193,7 @@ impl Lessons {
     }
 
     /// The claims about a lesson by this node's current and earlier keys.
-    pub(super) fn own_claims(&self, bank: &BankInfo, id: &LessonId) -> Answer<Vec<Record>> {
+    pub(super) fn own_claims(&self, bank: &BankInfo, id: &LessonId) -> ApiResult<Vec<Record>> {
         let roster = self.banks.roster(bank);
         let mut claims = self.banks.catalogue.claims(&bank.id, id)?;
         claims.retain(|record| roster.role(&record.author()).current_key == self.banks.me);
@@ -197,13 +201,13 @@ impl Lessons {
     }
 
     /// Whether the request is this node's latest claim about the lesson.
-    fn has_requested_erasure(&self, bank: &BankInfo, id: &LessonId) -> Answer<bool> {
+    fn has_requested_erasure(&self, bank: &BankInfo, id: &LessonId) -> ApiResult<bool> {
         let own = self.own_claims(bank, id)?;
         let latest = own.iter().filter(|record| record.author() == self.banks.me).max_by_key(|record| record.seq());
         Ok(latest.is_some_and(|record| *record.claim() == Claim::erasure(*id)))
     }
 
-    fn report_erasure(&self, bank: BankInfo, id: &LessonId, refusal: Option<String>) -> Answer<api::BankErasure> {
+    fn report_erasure(&self, bank: BankInfo, id: &LessonId, refusal: Option<String>) -> ApiResult<api::BankErasure> {
         let assessment = self.banks.catalogue.assess(&bank.id, id);
         let in_force = assessment.as_ref().is_some_and(|it| it.disclosure == Disclosure::Erased);
         let taught_by = match assessment {

@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use folklore_protocol::LessonId;
 
 use super::Lessons;
-use crate::api::{Answer, ApiError, FeedbackRequest, FeedbackResponse, ReportVerdict};
+use crate::api::{ApiError, ApiResult, FeedbackRequest, FeedbackResponse, ReportVerdict};
 
 const MAX_REPORTED: usize = 256;
 
 impl Lessons {
     /// Counts nothing unless all ids are known, so that a corrected call does not count a lesson twice.
-    pub fn report(&self, request: &FeedbackRequest) -> Answer<FeedbackResponse> {
+    pub fn report(&self, request: &FeedbackRequest) -> ApiResult<FeedbackResponse> {
         let verdicts = self.verdicts(request)?;
         let catalogue = &self.banks.catalogue;
         let mut counted = BTreeSet::new();
@@ -41,7 +41,7 @@ impl Lessons {
     }
 
     /// A lesson in several lists gets the verdict that says most: wrong, or else helped.
-    fn verdicts(&self, request: &FeedbackRequest) -> Answer<BTreeMap<LessonId, ReportVerdict>> {
+    fn verdicts(&self, request: &FeedbackRequest) -> ApiResult<BTreeMap<LessonId, ReportVerdict>> {
         let lists = [
             (&request.irrelevant, ReportVerdict::Irrelevant),
             (&request.helped, ReportVerdict::Helped),

@@ -7,7 +7,7 @@ use std::{
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Lesson, LessonId, results::PassRate};
-use folklore_store::{catalogue::Wish, phrases};
+use folklore_store::{catalogue::QueryOptions, phrases};
 
 use super::{
     Lessons,
@@ -16,7 +16,7 @@ use super::{
     timeline::{Event, Timeline},
 };
 use crate::{
-    api::{self, Answer, MAX_TRAIL_SITES, OtherBanks, SetAsideReason, TimeMs},
+    api::{self, ApiResult, MAX_TRAIL_SITES, OtherBanks, SetAsideReason, TimeMs},
     banks::{names::SiteNames, shards::Shards},
     privacy::sanitize::redacted,
     recall::{Audience, Recipients, review::Parties, rules::RULE_TAG},
@@ -40,7 +40,7 @@ struct Contents {
 }
 
 impl Lessons {
-    pub fn handbooks(&self, request: &api::HandbooksRequest) -> Answer<api::HandbookList> {
+    pub fn handbooks(&self, request: &api::HandbooksRequest) -> ApiResult<api::HandbookList> {
         let main = self.banks.resolve(request.bank.as_deref())?.id;
         let mut list = api::HandbookList { fleet: self.mailboxes.is_fleet(&main), ..Default::default() };
         let mut listed = BTreeSet::new();
@@ -80,7 +80,7 @@ impl Lessons {
     }
 
     /// `may_approve` shows the playbooks' lines that wait in `review`.
-    pub fn handbook(&self, request: &api::HandbookRequest, may_approve: bool) -> Answer<api::Handbook> {
+    pub fn handbook(&self, request: &api::HandbookRequest, may_approve: bool) -> ApiResult<api::Handbook> {
         let catalogue = &*self.banks.catalogue;
         let bank = self.banks.resolve(request.bank.as_deref())?;
         let shards = Shards::of(&self.banks.store, &bank.id);
@@ -130,14 +130,14 @@ impl Lessons {
             playbooks,
             marks: marks(&self.times_in_force(&shards, &events)?, &grades),
             grades,
-            changes: page.map(|event| reader.change(event)).collect::<Answer<_>>()?,
+            changes: page.map(|event| reader.change(event)).collect::<ApiResult<_>>()?,
             total_changes: events.len(),
             partial: is_partial || own.past.len() > MAX_PAST_VERSIONS,
         })
     }
 
     /// When each change took effect. For one that needed approval, that is when it got it.
-    pub(super) fn times_in_force(&self, shards: &Shards, events: &[Event<'_>]) -> Answer<Vec<u64>> {
+    pub(super) fn times_in_force(&self, shards: &Shards, events: &[Event<'_>]) -> ApiResult<Vec<u64>> {
         let library = self.ingest.library();
         let mut times_ms = Vec::new();
         for shard in shards.ids().iter().filter_map(|shard| library.bank_info(shard)) {
@@ -159,8 +159,11 @@ impl Lessons {
     /// A bank's newest current lessons, and whether it may have others.
     fn survey(&self, shards: &Shards) -> (Vec<Lesson>, bool) {
         let catalogue = &self.banks.catalogue;
-        let (listed, total) =
-            catalogue.newest(&Wish { bank: Some(shards.whole_id()), ..Wish::default() }, 0, MAX_SURVEYED);
+        let (listed, total) = catalogue.newest(
+            &QueryOptions { bank: Some(shards.whole_id()), ..QueryOptions::default() },
+            0,
+            MAX_SURVEYED,
+        );
         let is_partial = total > MAX_SURVEYED || shards.ids().iter().any(|shard| catalogue.query_only(shard).is_some());
         (listed.into_iter().map(|it| it.lesson).collect(), is_partial)
     }
@@ -180,7 +183,7 @@ impl Lessons {
     }
 
     /// The replaced and removed rules by their project's name. One rule is read for each project.
-    fn past_rules(&self, shards: &Shards) -> Answer<BTreeMap<String, Vec<LessonId>>> {
+    fn past_rules(&self, shards: &Shards) -> ApiResult<BTreeMap<String, Vec<LessonId>>> {
         let catalogue = &self.banks.catalogue;
         let mut by_project: BTreeMap<String, Vec<LessonId>> = BTreeMap::new();
         let mut seen = HashSet::new();
@@ -200,7 +203,12 @@ impl Lessons {
         Ok(by_project)
     }
 
-    fn rules(&self, reader: ChangeReader<'_>, ids: &[LessonId], conflicts: &Parties) -> Answer<Vec<api::HandbookRule>> {
+    fn rules(
+        &self,
+        reader: ChangeReader<'_>,
+        ids: &[LessonId],
+        conflicts: &Parties,
+    ) -> ApiResult<Vec<api::HandbookRule>> {
         let mut rules = Vec::new();
         for id in ids {
             let Some((lesson, version)) = reader.readable(id)?.zip(reader.timeline.version(id)) else { continue };

@@ -8,7 +8,7 @@ use std::{
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Claim, Lesson, LessonId, Record, Standing, State};
 use folklore_store::{
-    catalogue::{Listed, Wish},
+    catalogue::{Listed, QueryOptions},
     example::Example,
     sameness::Advice,
     storage::bank::BankInfo,
@@ -16,7 +16,7 @@ use folklore_store::{
 
 use super::Lessons;
 use crate::{
-    api::{self, Answer, ApiError, LESSON_WINDOW, LessonOrder, LessonQuery, OtherBanks, TimeMs},
+    api::{self, ApiError, ApiResult, LESSON_WINDOW, LessonOrder, LessonQuery, OtherBanks, TimeMs},
     banks::{
         names::SiteNames,
         views::{to_author, to_summary},
@@ -60,7 +60,7 @@ enum ProjectFilter {
 }
 
 impl Lessons {
-    pub fn browse(&self, query: &LessonQuery) -> Answer<api::LessonPage> {
+    pub fn browse(&self, query: &LessonQuery) -> ApiResult<api::LessonPage> {
         if !(1..=api::MAX_LIST_LIMIT).contains(&query.limit) {
             return Err(ApiError::bad_request(format!("limit is 1 to {}", api::MAX_LIST_LIMIT)));
         }
@@ -69,7 +69,11 @@ impl Lessons {
         }
         self.teacher.fallbacks().refresh();
         let banks = self.banks.preferred(query.bank.as_deref())?;
-        let options = Wish { kinds: query.kind.into_iter().collect(), domain: query.domain.clone(), ..Wish::default() };
+        let options = QueryOptions {
+            kinds: query.kind.into_iter().collect(),
+            domain: query.domain.clone(),
+            ..QueryOptions::default()
+        };
         let Rows { mut rows, total, unsearched } = match query.sort {
             _ if query.examples => self.example_rows(query, &banks)?,
             LessonOrder::Id => self.rows_by_id(query, options, &banks)?,
@@ -102,12 +106,12 @@ impl Lessons {
     }
 
     /// One page in id order, which the catalogue serves without a scan.
-    fn rows_by_id<'a>(&self, query: &LessonQuery, options: Wish, banks: &'a [BankInfo]) -> Answer<Rows<'a>> {
+    fn rows_by_id<'a>(&self, query: &LessonQuery, options: QueryOptions, banks: &'a [BankInfo]) -> ApiResult<Rows<'a>> {
         let catalogue = &self.banks.catalogue;
         if query.needs_scan() {
             return Err(ApiError::bad_request("lessons in id order can be filtered only by bank, kind and domain"));
         }
-        let options = Wish { bank: self.banks.catalogue_filter(query.bank.as_deref())?, ..options };
+        let options = QueryOptions { bank: self.banks.catalogue_filter(query.bank.as_deref())?, ..options };
         let (page, total) = catalogue.list(&options, query.offset, query.limit)?;
         let mut rows = Vec::new();
         for listed in page {
@@ -121,7 +125,7 @@ impl Lessons {
 
     /// One page of the current examples, the latest to arrive first. With a filter or another order, one window.
     /// A search by words or by answer has a single window.
-    fn example_rows<'a>(&self, query: &LessonQuery, banks: &'a [BankInfo]) -> Answer<Rows<'a>> {
+    fn example_rows<'a>(&self, query: &LessonQuery, banks: &'a [BankInfo]) -> ApiResult<Rows<'a>> {
         let of_bank =
             |bank: &'a BankInfo| self.banks.catalogue.example_ids(&bank.id).into_iter().rev().map(move |id| (bank, id));
         let mut all: Vec<_> = banks.iter().flat_map(of_bank).collect();
@@ -155,7 +159,7 @@ impl Lessons {
         &self,
         examples: Vec<(&'a BankInfo, LessonId)>,
         query: &LessonQuery,
-    ) -> Answer<Vec<(&'a BankInfo, LessonId)>> {
+    ) -> ApiResult<Vec<(&'a BankInfo, LessonId)>> {
         let words = query.text.as_deref().unwrap_or_default().to_lowercase();
         let ids: Vec<_> = examples.iter().map(|&(_, id)| id).collect();
         let mut matching = BTreeSet::new();
@@ -171,7 +175,12 @@ impl Lessons {
     }
 
     /// The query's window of each bank, still to be filtered, folded and sorted.
-    fn rows_in_window<'a>(&self, query: &LessonQuery, options: &Wish, banks: &'a [BankInfo]) -> Answer<Rows<'a>> {
+    fn rows_in_window<'a>(
+        &self,
+        query: &LessonQuery,
+        options: &QueryOptions,
+        banks: &'a [BankInfo],
+    ) -> ApiResult<Rows<'a>> {
         let mut rows = Vec::new();
         let mut unsearched = 0;
         let tags = query.project.as_deref().and_then(|name| self.project_tags(name, banks));
@@ -203,9 +212,9 @@ impl Lessons {
         &self,
         bank: &BankId,
         tag: Option<&str>,
-        options: &Wish,
+        options: &QueryOptions,
         window: usize,
-    ) -> Answer<(Vec<Listed>, usize)> {
+    ) -> ApiResult<(Vec<Listed>, usize)> {
         let catalogue = &self.banks.catalogue;
         let start = window.saturating_mul(LESSON_WINDOW);
         let end = start.saturating_add(LESSON_WINDOW);
@@ -222,7 +231,7 @@ impl Lessons {
             });
             return Ok((found, ids.len().saturating_sub(end)));
         }
-        let options = Wish { bank: Some(*bank), ..options.clone() };
+        let options = QueryOptions { bank: Some(*bank), ..options.clone() };
         let mut older = 0;
         for offset in (start..end).step_by(BATCH) {
             let (batch, total) = catalogue.newest(&options, offset, BATCH);
@@ -235,7 +244,7 @@ impl Lessons {
         Ok((found, older))
     }
 
-    pub(super) fn recallable(&self, bank: &BankId, id: &LessonId) -> Answer<Option<Listed>> {
+    pub(super) fn recallable(&self, bank: &BankId, id: &LessonId) -> ApiResult<Option<Listed>> {
         let catalogue = &self.banks.catalogue;
         match catalogue.standing(id, Some(bank)) {
             None | Some((_, State::Withdrawn | State::Quarantined, _)) => Ok(None),
@@ -244,7 +253,7 @@ impl Lessons {
         }
     }
 
-    fn row<'a>(&self, listed: Listed, bank: &'a BankInfo) -> Answer<Option<Row<'a>>> {
+    fn row<'a>(&self, listed: Listed, bank: &'a BankInfo) -> ApiResult<Option<Row<'a>>> {
         let Some(first) = self.first_teaching(bank, &listed.lesson.id(), &listed.standing)? else { return Ok(None) };
         let mut author = to_author(&self.banks.roster(bank), &first.author(), &self.banks.me);
         if let Some(credited) = credited_author(&first) {
@@ -255,7 +264,12 @@ impl Lessons {
     }
 
     /// The earliest teaching that its author has not taken back, or else any teaching.
-    pub(super) fn first_teaching(&self, bank: &BankInfo, id: &LessonId, standing: &Standing) -> Answer<Option<Record>> {
+    pub(super) fn first_teaching(
+        &self,
+        bank: &BankInfo,
+        id: &LessonId,
+        standing: &Standing,
+    ) -> ApiResult<Option<Record>> {
         let catalogue = &self.banks.catalogue;
         let roster = self.banks.roster(bank);
         let (records, _) = catalogue.claims_page(&bank.id, id, 0, DATED_CLAIMS)?;

@@ -5,7 +5,7 @@ use folklore_store::example::agent::may_be_same;
 
 use super::{Lessons, handbook::marks_from, timeline::Timeline};
 use crate::{
-    api::{AgentStats, Answer, ChangeMark},
+    api::{AgentStats, ApiResult, ChangeMark},
     banks::shards::Shards,
     recall::rules::PLAYBOOK_TAG,
     workspace::project,
@@ -15,7 +15,11 @@ use crate::{
 const MAX_VERSIONS: usize = 500;
 
 impl Lessons {
-    pub(in crate::memory) fn playbook_changes(&self, banks: &[BankId], agent: &AgentStats) -> Answer<Vec<ChangeMark>> {
+    pub(in crate::memory) fn playbook_changes(
+        &self,
+        banks: &[BankId],
+        agent: &AgentStats,
+    ) -> ApiResult<Vec<ChangeMark>> {
         let Some(first) = agent.trend.first() else { return Ok(Vec::new()) };
         let catalogue = &*self.banks.catalogue;
         let project = project::tag(&agent.project);

@@ -7,7 +7,7 @@ use folklore_store::{example::agent::may_be_same, phrases};
 use super::Lessons;
 use crate::{
     advisor::{Advisor, CHARS_PER_TOKEN},
-    api::{self, Answer, OtherBanks},
+    api::{self, ApiResult, OtherBanks},
     banks::shards::Shards,
     learning::ingest::WaitingLesson,
     privacy::sanitize::redacted,
@@ -32,7 +32,7 @@ impl Lessons {
         project: Project<'_>,
         current: &[LessonId],
         shows_waiting: bool,
-    ) -> Answer<Vec<api::Playbook>> {
+    ) -> ApiResult<Vec<api::Playbook>> {
         let mut stored: Vec<Lesson> = Vec::new();
         for id in current {
             stored.extend(self.banks.catalogue.lesson(id)?.filter(|lesson| lesson.tags.has(PLAYBOOK_TAG)));

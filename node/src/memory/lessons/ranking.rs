@@ -10,7 +10,7 @@ use folklore_store::storage::bank::BankInfo;
 
 use super::Lessons;
 use crate::{
-    api::{self, Answer, MAX_RANKED_LESSONS, RankedLesson},
+    api::{self, ApiResult, MAX_RANKED_LESSONS, RankedLesson},
     privacy::sanitize::redacted,
     recall::{Recipients, compact, results::wording},
 };
@@ -30,7 +30,7 @@ struct Candidate<'a> {
 impl Lessons {
     /// Ranks the lessons of the named bank, or of all banks that the caller can see. The hint depends on whether
     /// this site `has_grades`.
-    pub fn ranking(&self, bank: Option<&str>, has_grades: bool) -> Answer<api::LessonRanking> {
+    pub fn ranking(&self, bank: Option<&str>, has_grades: bool) -> ApiResult<api::LessonRanking> {
         let library = self.ingest.library();
         let banks = self.banks.preferred(bank)?;
         let mut helping = Vec::new();
@@ -60,7 +60,7 @@ impl Lessons {
         Ok(api::LessonRanking { earning, costing, hint: self.hint(&graded_banks, has_grades)? })
     }
 
-    fn hint(&self, graded_banks: &[&BankInfo], has_grades: bool) -> Answer<Option<String>> {
+    fn hint(&self, graded_banks: &[&BankInfo], has_grades: bool) -> ApiResult<Option<String>> {
         if graded_banks.is_empty() && has_grades {
             let hint =
                 "No graded run has had a lesson yet. Results appear once agents with lessons end runs with an outcome.";
@@ -79,7 +79,7 @@ impl Lessons {
     }
 
     /// Leaves out the lessons that can no longer be recalled.
-    fn describe_candidates(&self, mut candidates: Vec<Candidate<'_>>) -> Answer<Vec<RankedLesson>> {
+    fn describe_candidates(&self, mut candidates: Vec<Candidate<'_>>) -> ApiResult<Vec<RankedLesson>> {
         candidates.sort_by_key(|it| (it.evaluation.finding == Finding::Undecided, Reverse(it.evaluation.with.runs)));
         let mut ranked = Vec::new();
         for Candidate { bank, id, evaluation } in candidates {

@@ -5,7 +5,7 @@ use folklore_store::storage::bank::BankInfo;
 
 use super::Lessons;
 use crate::{
-    api::{self, Answer, ApiError, SupersededLesson},
+    api::{self, ApiError, ApiResult, SupersededLesson},
     banks::engine::local_bank,
     conversations::Conversations,
     learning::teaching::Replaced,
@@ -52,7 +52,7 @@ impl Lessons {
         bank: BankInfo,
         lesson: &mut api::TeachRequest,
         phrases: &[String],
-    ) -> Answer<Destination> {
+    ) -> ApiResult<Destination> {
         if lesson.tags.has(PERSONAL_TAG) {
             if self.banks.view.bank.is_some() {
                 return Err(ApiError::refused(
@@ -108,7 +108,7 @@ pub(super) fn visit_behind(
     conversations: Option<&Conversations>,
     lesson: &api::TeachRequest,
     phrases: &[String],
-) -> Answer<Option<String>> {
+) -> ApiResult<Option<String>> {
     let Some(conversations) = conversations else { return Ok(None) };
     let projects: Vec<_> = lesson.tags.projects().cloned().collect();
     let fields = [&lesson.title, &lesson.applies_when, &lesson.content, &lesson.not_when, &lesson.task];

@@ -6,23 +6,23 @@ use folklore_store::storage::bank::BankInfo;
 
 use super::Lessons;
 use crate::{
-    api::Answer,
+    api::ApiResult,
     recall::rules::{ALREADY_REPLACED, Loss, RULE_TAG, is_deliberate_withdrawal},
 };
 
 impl Lessons {
     /// Call it before a person's `forget`. It sets aside this node's grades behind a current rule.
-    pub(super) fn refuse_here(&self, id: &LessonId) -> Answer<()> {
+    pub(super) fn refuse_here(&self, id: &LessonId) -> ApiResult<()> {
         for bank in self.banks.all() {
             if self.is_current_rule(&bank.id, id)? {
-                self.reflections.follow_forgetting(bank.id, *id)?;
+                self.lesson_writer.follow_forgetting(bank.id, *id)?;
             }
         }
         Ok(())
     }
 
     /// Call it before a person's erasure requests, which other sites cannot tell from those for an erased run.
-    pub(super) fn refuse_everywhere(&self, id: &LessonId, plan: &[(BankInfo, Option<String>)]) -> Answer<()> {
+    pub(super) fn refuse_everywhere(&self, id: &LessonId, plan: &[(BankInfo, Option<String>)]) -> ApiResult<()> {
         self.refuse_here(id)?;
         for (bank, refusal) in plan {
             if refusal.is_none() && self.is_current_rule(&bank.id, id)? {
@@ -33,7 +33,7 @@ impl Lessons {
     }
 
     /// Marks the withdrawal of a rule's earlier version, so that the later ones do not end with it.
-    pub(super) fn withdrawal_reason(&self, bank: &BankId, id: &LessonId, reason: String) -> Answer<String> {
+    pub(super) fn withdrawal_reason(&self, bank: &BankId, id: &LessonId, reason: String) -> ApiResult<String> {
         let is_replaced = !self.banks.catalogue.teaches(bank, id) && self.replaced_by(*bank, *id).is_some();
         if is_replaced && self.is_rule(id)? {
             return Ok(format!("{ALREADY_REPLACED} {reason}").trim_end().to_owned());
@@ -42,7 +42,7 @@ impl Lessons {
     }
 
     /// Whether a rule is out of use, but its change is not: that waits within a later proposal, or is learned again.
-    pub(super) fn has_pending_change(&self, bank: &BankId, id: &LessonId) -> Answer<bool> {
+    pub(super) fn has_pending_change(&self, bank: &BankId, id: &LessonId) -> ApiResult<bool> {
         let catalogue = &self.banks.catalogue;
         let records = catalogue.claims(bank, id)?;
         // A rule that goes with an erased run loses its text and its tags, possibly before its loss notice arrives.
@@ -58,11 +58,11 @@ impl Lessons {
         Ok(is_unapproved && later.iter().any(|it| catalogue.teaches(bank, it)))
     }
 
-    fn is_current_rule(&self, bank: &BankId, id: &LessonId) -> Answer<bool> {
+    fn is_current_rule(&self, bank: &BankId, id: &LessonId) -> ApiResult<bool> {
         Ok(self.banks.catalogue.teaches(bank, id) && self.is_rule(id)?)
     }
 
-    fn is_rule(&self, id: &LessonId) -> Answer<bool> {
+    fn is_rule(&self, id: &LessonId) -> ApiResult<bool> {
         Ok(self.banks.catalogue.lesson(id)?.is_some_and(|lesson| lesson.tags.has(RULE_TAG)))
     }
 }

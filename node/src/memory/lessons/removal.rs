@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use folklore_fixes::tags::PROJECT_PREFIX;
 use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonId, Standing};
 use folklore_store::{
-    catalogue::{Listed, Wish},
+    catalogue::{Listed, QueryOptions},
     example::is_example,
     sameness::Advice,
     storage::bank::BankInfo,
@@ -17,7 +17,7 @@ use super::{
     teach::PERSON,
 };
 use crate::{
-    api::{self, Answer, ApiError, RemovalEffect, supersede},
+    api::{self, ApiError, ApiResult, RemovalEffect, supersede},
     banks::{engine::local_bank, views::to_author},
     learning::teaching::{Replaced, Stated, rewording},
     privacy::sanitize::redacted,
@@ -38,7 +38,11 @@ type CopySearches = BTreeMap<(BankId, Option<String>), BTreeMap<Advice, Lesson>>
 
 impl Lessons {
     /// Safe to repeat. `may_forget` is the caller's permission to erase a lesson from this node.
-    pub fn remove(&self, request: api::RemoveLessonsRequest, may_forget: Answer<()>) -> Answer<api::RemovedLessons> {
+    pub fn remove(
+        &self,
+        request: api::RemoveLessonsRequest,
+        may_forget: ApiResult<()>,
+    ) -> ApiResult<api::RemovedLessons> {
         let api::RemoveLessonsRequest { ids, bank, reason, keep_copies, only_own } = request;
         if !(1..=api::MAX_LIST_LIMIT).contains(&ids.len()) {
             return Err(ApiError::bad_request(format!("give 1 to {} lesson ids", api::MAX_LIST_LIMIT)));
@@ -49,7 +53,7 @@ impl Lessons {
     }
 
     /// Replaces a lesson, and each of its copies, by one with the new wording.
-    pub fn edit(&self, request: &api::EditLessonRequest) -> Answer<api::EditedLesson> {
+    pub fn edit(&self, request: &api::EditLessonRequest) -> ApiResult<api::EditedLesson> {
         let mut first = None;
         let mut removed = Vec::new();
         for target in self.targets(std::slice::from_ref(&request.id), request.bank.as_deref(), true)? {
@@ -106,7 +110,7 @@ impl Lessons {
     /// The named lessons, and then their copies in the same banks or the local one.
     ///
     /// An edit writes to the bank of each copy, so a copy in any other bank would publish the new wording there.
-    fn targets(&self, ids: &[String], bank: Option<&str>, with_copies: bool) -> Answer<Vec<Target>> {
+    fn targets(&self, ids: &[String], bank: Option<&str>, with_copies: bool) -> ApiResult<Vec<Target>> {
         let banks = self.banks.preferred(bank)?;
         let mut targets = self.named_targets(ids, &banks)?;
         if with_copies {
@@ -117,7 +121,7 @@ impl Lessons {
     }
 
     /// Each lesson in the best of the `banks` that have it: in force before withdrawn, then private before public.
-    fn named_targets(&self, ids: &[String], banks: &[BankInfo]) -> Answer<Vec<Target>> {
+    fn named_targets(&self, ids: &[String], banks: &[BankInfo]) -> ApiResult<Vec<Target>> {
         let catalogue = &self.banks.catalogue;
         let mut targets = Vec::new();
         let mut known = BTreeSet::new();
@@ -143,12 +147,12 @@ impl Lessons {
     }
 
     /// The other lessons that have the advice and the project of a `named` one.
-    fn copy_targets(&self, named: &[Target], banks: &[BankInfo]) -> Answer<Vec<Target>> {
+    fn copy_targets(&self, named: &[Target], banks: &[BankInfo]) -> ApiResult<Vec<Target>> {
         let mut known: BTreeSet<_> = named.iter().map(|target| (target.bank.id, target.id)).collect();
         let mut copies = Vec::new();
         for ((searched, tag), originals) in self.copy_searches(named, banks) {
             let Some(bank) = banks.iter().find(|bank| bank.id == searched) else { continue };
-            let (candidates, _) = self.window(&bank.id, tag.as_deref(), &Wish::default(), 0)?;
+            let (candidates, _) = self.window(&bank.id, tag.as_deref(), &QueryOptions::default(), 0)?;
             for Listed { lesson, standing, .. } in candidates {
                 let Some(original) = originals.get(&Advice::of(&lesson)) else { continue };
                 let id = lesson.id();
@@ -199,8 +203,8 @@ impl Lessons {
         &self,
         targets: Vec<Target>,
         only_own: bool,
-        may_forget: Answer<()>,
-    ) -> Answer<Vec<(Target, RemovalEffect)>> {
+        may_forget: ApiResult<()>,
+    ) -> ApiResult<Vec<(Target, RemovalEffect)>> {
         let banks = &self.banks;
         let effect = |Target { id, bank, standing, .. }: &Target| {
             let withdrawal = Claim::Withdrawn { lesson_id: *id, reason: String::new() };
@@ -238,7 +242,7 @@ impl Lessons {
     }
 
     /// Erasing a lesson from this node takes it from every bank, so all banks that teach it must be among `targets`.
-    fn check_forgettable(&self, id: &LessonId, targets: &[Target]) -> Answer<()> {
+    fn check_forgettable(&self, id: &LessonId, targets: &[Target]) -> ApiResult<()> {
         let is_target = |bank: &BankInfo| targets.iter().any(|it| it.id == *id && it.bank.id == bank.id);
         let mut others = self.banks.all().into_iter().filter(|bank| !is_target(bank));
         let Some(bank) = others.find(|bank| self.banks.catalogue.teaches(&bank.id, id)) else { return Ok(()) };
@@ -250,7 +254,11 @@ impl Lessons {
     }
 
     /// Writes one commit for each bank.
-    fn carry_out(&self, planned: Vec<(Target, RemovalEffect)>, reason: Option<String>) -> Answer<api::RemovedLessons> {
+    fn carry_out(
+        &self,
+        planned: Vec<(Target, RemovalEffect)>,
+        reason: Option<String>,
+    ) -> ApiResult<api::RemovedLessons> {
         let (reason, _) = super::checked_reason(reason)?;
         let mut claims = BTreeMap::<BankId, Vec<Claim>>::new();
         let mut forgotten = Vec::new();

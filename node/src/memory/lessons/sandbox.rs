@@ -6,13 +6,13 @@ use folklore_protocol::LessonId;
 
 use super::Lessons;
 use crate::{
-    api::{Answer, SupersedeResponse},
+    api::{ApiResult, SupersedeResponse},
     sharing::mailbox::Link,
 };
 
 impl Lessons {
     /// A sandbox may vanish at any time, so its lesson must be on its way before the author hears of success.
-    pub(super) fn send_to_team(&self, response: &mut SupersedeResponse) -> Answer<()> {
+    pub(super) fn send_to_team(&self, response: &mut SupersedeResponse) -> ApiResult<()> {
         let link = response.bank.as_ref().and_then(|id| self.mailboxes.of_bank(&id.parse().ok()?));
         let Some(lesson) = response.stored_id() else { return Ok(()) };
         let warning = match link {
@@ -34,7 +34,7 @@ impl Lessons {
     }
 
     /// Call this after lessons were withdrawn or replaced. Fails if an outdated file may remain.
-    pub fn update_lesson_files(&self) -> Answer<()> {
+    pub fn update_lesson_files(&self) -> ApiResult<()> {
         self.sandbox_links().try_for_each(|link| link.deliver_changes())
     }
 

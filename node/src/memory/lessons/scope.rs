@@ -6,7 +6,7 @@ use folklore_store::storage::bank::BankInfo;
 
 use super::{Lessons, readers::visit_behind, teach::is_by_agent};
 use crate::{
-    api::{Answer, ApiError, MCP_AGENT, SupersedeRequest},
+    api::{ApiError, ApiResult, MCP_AGENT, SupersedeRequest},
     banks::engine::local_bank,
     conversations::Conversations,
     learning::teaching::{ProjectSource, Role, Sharing, Stated},
@@ -21,7 +21,7 @@ impl Lessons {
         &self,
         conversations: Option<&Conversations>,
         request: &mut SupersedeRequest,
-    ) -> Answer<()> {
+    ) -> ApiResult<()> {
         if self.is_for_all_projects(request) && visit_behind(conversations, &request.lesson, &request.when)?.is_none() {
             request.lesson.tags.retain(|tag| tag != FACT && !tag.starts_with(PROJECT_PREFIX));
         }

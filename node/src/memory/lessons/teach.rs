@@ -6,7 +6,7 @@ use folklore_store::{learn::Draft, storage::bank::BankInfo};
 
 use super::Lessons;
 use crate::{
-    api::{self, Answer, ApiError, SupersedeRequest, SupersedeResponse, supersede},
+    api::{self, ApiError, ApiResult, SupersedeRequest, SupersedeResponse, supersede},
     banks::visibility::short_bank_id,
     conversations::Conversations,
     learning::{
@@ -29,7 +29,11 @@ impl Lessons {
     /// A correction is stored before the old lesson is retired, so an interruption loses neither. Safe to repeat.
     ///
     /// With `conversations`, a lesson about a project gets the bank of that project's latest conversation.
-    pub fn teach(&self, conversations: Option<&Conversations>, request: SupersedeRequest) -> Answer<SupersedeResponse> {
+    pub fn teach(
+        &self,
+        conversations: Option<&Conversations>,
+        request: SupersedeRequest,
+    ) -> ApiResult<SupersedeResponse> {
         let dropped_characters = request.dropped_characters();
         let mut response = SupersedeResponse { dropped_characters, ..self.store_taught(conversations, request)? };
         response.rules_left_out = self.rules_left_out(&response).unwrap_or_default();
@@ -47,7 +51,7 @@ impl Lessons {
         &self,
         conversations: Option<&Conversations>,
         mut request: SupersedeRequest,
-    ) -> Answer<SupersedeResponse> {
+    ) -> ApiResult<SupersedeResponse> {
         if let Some(known) = request.same_as.take() {
             return self.teach_same(&known, &request);
         }
@@ -99,7 +103,7 @@ impl Lessons {
 
     /// Makes a personal lesson that replaces a fleet's rule the site's exception. It also replaces the rule's present
     /// exceptions, so that agents never get two.
-    fn mark_exception(&self, tags: &mut Vec<String>, old: &mut Vec<Replaced>) -> Answer<()> {
+    fn mark_exception(&self, tags: &mut Vec<String>, old: &mut Vec<Replaced>) -> ApiResult<()> {
         let library = self.ingest.library();
         let local = library.local_bank();
         let exceptions = library.site_exceptions();
@@ -120,7 +124,7 @@ impl Lessons {
     }
 
     /// A successor that stays personal needs its tag before its bank is chosen.
-    fn keep_personal(&self, tags: &mut Vec<String>, stated: &Stated, old: &[Replaced]) -> Answer<()> {
+    fn keep_personal(&self, tags: &mut Vec<String>, stated: &Stated, old: &[Replaced]) -> ApiResult<()> {
         for Replaced { id, .. } in old {
             if self.banks.catalogue.lesson(id)?.is_some_and(|old| stated.keeps_personal(&old)) {
                 tags.push(PERSONAL_TAG.into());
@@ -129,7 +133,7 @@ impl Lessons {
         Ok(())
     }
 
-    fn teach_same(&self, known: &str, request: &SupersedeRequest) -> Answer<SupersedeResponse> {
+    fn teach_same(&self, known: &str, request: &SupersedeRequest) -> ApiResult<SupersedeResponse> {
         if request.supersedes.is_some() || request.episode.is_some() || request.personal {
             return Err(ApiError::bad_request(
                 "same_as keeps a known lesson: give no supersedes, episode or personal with it",
@@ -151,7 +155,7 @@ impl Lessons {
         request: SupersedeRequest,
         stated: &Stated,
         named: &[Replaced],
-    ) -> Answer<SupersedeResponse> {
+    ) -> ApiResult<SupersedeResponse> {
         let SupersedeRequest { mut lesson, when, .. } = request;
         let implied = named.first().map(|old| old.bank.to_string());
         let bank = self.banks.resolve(lesson.bank.as_deref().or(implied.as_deref()))?;
@@ -182,7 +186,7 @@ impl Lessons {
         request: SupersedeRequest,
         stated: Stated,
         named: &[Replaced],
-    ) -> Answer<SupersedeResponse> {
+    ) -> ApiResult<SupersedeResponse> {
         let SupersedeRequest { mut lesson, when, .. } = request;
         let projects: Vec<_> = lesson.tags.projects().cloned().collect();
         let only = self.banks.view.bank;
@@ -224,7 +228,7 @@ impl Lessons {
     }
 
     /// The lessons that an author names as replaced. Each is replaced in the new lesson's `bank`, if that has it.
-    pub(super) fn replaced(&self, prefixes: Option<&str>, bank: Option<&str>) -> Answer<Vec<Replaced>> {
+    pub(super) fn replaced(&self, prefixes: Option<&str>, bank: Option<&str>) -> ApiResult<Vec<Replaced>> {
         let prefixes: Vec<&str> = prefixes.into_iter().flat_map(|all| all.splitn(MAX_REPLACED + 1, ',')).collect();
         if prefixes.len() > MAX_REPLACED {
             return Err(ApiError::bad_request(format!("one lesson supersedes at most {MAX_REPLACED}: do it in steps")));
@@ -243,7 +247,7 @@ impl Lessons {
     }
 
     /// Completes the response with what keeps the lesson from agents, and with the lessons that it disagrees with.
-    pub(super) fn conclude(&self, mut response: SupersedeResponse, bank: BankInfo) -> Answer<SupersedeResponse> {
+    pub(super) fn conclude(&self, mut response: SupersedeResponse, bank: BankInfo) -> ApiResult<SupersedeResponse> {
         let shard = response.stored_id().map_or(bank.id, |id| self.ingest.shard_of(&bank.id, &id));
         let bank = bank.shards().into_iter().find(|it| it.id == shard).unwrap_or(bank);
         if let Some(lesson) = response.stored_id().map(|id| self.banks.catalogue.lesson(&id)).transpose()?.flatten() {
@@ -257,7 +261,7 @@ impl Lessons {
         Ok(SupersedeResponse { bank: Some(bank.id.to_string()), bank_name: Some(bank.name), warning, ..response })
     }
 
-    pub(super) fn commit_draft(&self, bank: &BankInfo, draft: Draft) -> Answer<api::TeachResponse> {
+    pub(super) fn commit_draft(&self, bank: &BankInfo, draft: Draft) -> ApiResult<api::TeachResponse> {
         self.ingest.check_may_write(&bank.id)?;
         Ok(self.ingest.teach(&bank.id, draft.fields, draft.evidence)?)
     }
@@ -268,7 +272,7 @@ impl Lessons {
         id: &str,
         mut request: SupersedeRequest,
         stated: Stated,
-    ) -> Answer<SupersedeResponse> {
+    ) -> ApiResult<SupersedeResponse> {
         let mut episode = self.episodes.find(id)?;
         let bank = self.banks.all().into_iter().find(|bank| bank.id == episode.bank);
         let bank = bank.ok_or_else(|| unknown_episode(id))?;

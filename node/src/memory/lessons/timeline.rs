@@ -13,7 +13,7 @@ use folklore_protocol::{BankId, Claim, History, LessonId, Record};
 use folklore_store::{catalogue::Catalogue, storage::bank::Store};
 use parking_lot::Mutex;
 
-use crate::{api::Answer, banks::shards::Shards, recall::proposals::proposal_tag};
+use crate::{api::ApiResult, banks::shards::Shards, recall::proposals::proposal_tag};
 
 /// A pass over a bank is faster than looking up each lesson, while the bank has at most so many records for each.
 const MAX_SCANNED_PER_LESSON: usize = 8;
@@ -74,7 +74,7 @@ impl TimelineCache {
         catalogue: &'a Catalogue,
         shards: &'a Shards,
         lessons: Vec<LessonId>,
-    ) -> Answer<Timeline<'a>> {
+    ) -> ApiResult<Timeline<'a>> {
         let key = CacheKey { revision: catalogue.revision(), shards: shards.ids().to_vec(), lessons: lessons.clone() };
         if let Some((known, versions)) = &*self.0.lock()
             && *known == key
@@ -91,12 +91,12 @@ impl TimelineCache {
 
 impl<'a> Timeline<'a> {
     /// The lessons with all versions that replacements connect them to.
-    pub fn of_lessons(catalogue: &'a Catalogue, shards: &'a Shards, lessons: Vec<LessonId>) -> Answer<Self> {
+    pub fn of_lessons(catalogue: &'a Catalogue, shards: &'a Shards, lessons: Vec<LessonId>) -> ApiResult<Self> {
         Self::new(catalogue, shards).read(lessons, Claims::new(), false)
     }
 
     /// Likewise for one lesson, and with proposals, which only tags connect.
-    pub fn of_rule(catalogue: &'a Catalogue, shards: &'a Shards, rule: LessonId) -> Answer<Self> {
+    pub fn of_rule(catalogue: &'a Catalogue, shards: &'a Shards, rule: LessonId) -> ApiResult<Self> {
         Self::new(catalogue, shards).read(vec![rule], Claims::new(), true)
     }
 
@@ -122,7 +122,7 @@ impl<'a> Timeline<'a> {
         Some(claims)
     }
 
-    fn read(self, mut pending: Vec<LessonId>, mut scanned: Claims, follows_tags: bool) -> Answer<Self> {
+    fn read(self, mut pending: Vec<LessonId>, mut scanned: Claims, follows_tags: bool) -> ApiResult<Self> {
         let mut versions = Versions::with_capacity(pending.len());
         // The catalogue lists indirect versions too, so it need not be asked again about those.
         let mut ancestors = HashSet::with_capacity(pending.len());

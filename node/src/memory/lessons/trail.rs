@@ -10,7 +10,7 @@ use folklore_store::storage::bank::BankInfo;
 
 use super::Lessons;
 use crate::{
-    api::{self, Answer, MAX_TRAIL_SITES, TimeMs},
+    api::{self, ApiResult, MAX_TRAIL_SITES, TimeMs},
     banks::names::SiteNames,
     recall::{
         Recipients,
@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// Finds the runs behind a lesson. Only a caller that may read conversations has one.
-pub(crate) type RunLookup<'a> = &'a dyn Fn(&LessonId) -> Answer<Vec<api::RunSummary>>;
+pub(crate) type RunLookup<'a> = &'a dyn Fn(&LessonId) -> ApiResult<Vec<api::RunSummary>>;
 
 /// One node's totals for a lesson.
 pub(super) struct Site {
@@ -38,7 +38,7 @@ impl Lessons {
         bank: &BankInfo,
         id: &LessonId,
         runs: Option<RunLookup<'_>>,
-    ) -> Answer<api::LessonTrail> {
+    ) -> ApiResult<api::LessonTrail> {
         let names = SiteNames::new(&self.banks, bank);
         let evaluation = self.ingest.library().read_results(&bank.id, |mut view| view.evaluation(id))?;
         let trial = self.trial(bank, id, &evaluation)?;
@@ -83,7 +83,7 @@ impl Lessons {
     }
 
     /// The nodes that have used or withheld a lesson, in the order of a trail.
-    pub(super) fn sites(&self, bank: &BankId, id: &LessonId) -> Answer<Vec<Site>> {
+    pub(super) fn sites(&self, bank: &BankId, id: &LessonId) -> ApiResult<Vec<Site>> {
         let library = self.ingest.library();
         let me = self.banks.me;
         let mut sites: BTreeMap<AuthorId, Site> = library.read_results(bank, |view| {
@@ -103,7 +103,7 @@ impl Lessons {
         Ok(sites)
     }
 
-    fn trial(&self, bank: &BankInfo, id: &LessonId, evaluation: &Evaluation) -> Answer<api::TrialStatus> {
+    fn trial(&self, bank: &BankInfo, id: &LessonId, evaluation: &Evaluation) -> ApiResult<api::TrialStatus> {
         let library = self.ingest.library();
         let on = library.decisions(bank)?.trials.is_on;
         let exempt = !library.may_withhold(&bank.id, id, Recipients::ThisNode);
@@ -152,7 +152,7 @@ impl Lessons {
         notes.into_iter().map(String::from).collect()
     }
 
-    fn origin(&self, bank: &BankInfo, id: &LessonId, names: &SiteNames<'_>) -> Answer<Option<api::LessonOrigin>> {
+    fn origin(&self, bank: &BankInfo, id: &LessonId, names: &SiteNames<'_>) -> ApiResult<Option<api::LessonOrigin>> {
         let Some((.., standing)) = self.banks.catalogue.standing(id, Some(&bank.id)) else { return Ok(None) };
         let Some(record) = self.first_teaching(bank, id, &standing)? else { return Ok(None) };
         let Claim::Taught { evidence, .. } = record.claim() else { return Ok(None) };

@@ -6,8 +6,8 @@ use folklore_protocol::LessonId;
 
 use super::{Losses, LostRules};
 use crate::{
-    api::Answer,
-    learning::{ingest::Ingest, writer::Reflections},
+    api::ApiResult,
+    learning::{ingest::Ingest, writer::LessonWriter},
     recall::coauthors::copy_request,
 };
 
@@ -15,10 +15,10 @@ use crate::{
 /// before their texts are erased, because a coauthor may become known only after a partition.
 pub(in crate::memory) fn allow_copies(
     ingest: &Ingest,
-    reflections: &Reflections,
+    lesson_writer: &LessonWriter,
     lost: &BTreeSet<LessonId>,
     with_words: &BTreeSet<LessonId>,
-) -> Answer<()> {
+) -> ApiResult<()> {
     let catalogue = ingest.catalogue();
     for bank in ingest.store().banks() {
         let mut allowed = lost - with_words;
@@ -27,7 +27,7 @@ pub(in crate::memory) fn allow_copies(
             allowed.remove(&earlier);
         }
         if !allowed.is_empty() {
-            reflections.intake.note_may_return(bank.id, allowed)?;
+            lesson_writer.intake.note_may_return(bank.id, allowed)?;
         }
     }
     Ok(())
@@ -35,13 +35,13 @@ pub(in crate::memory) fn allow_copies(
 
 impl LostRules<'_> {
     /// Asks for the copies that this site needs, and teaches those that others have asked for. Safe to repeat.
-    pub(super) fn exchange_copies(&self, losses: &Losses<'_>) -> Answer<()> {
+    pub(super) fn exchange_copies(&self, losses: &Losses<'_>) -> ApiResult<()> {
         let bank = &losses.bank.id;
         if self.ingest.check_may_write(bank).is_err() {
             return Ok(());
         }
         let me = self.ingest.author();
-        for id in losses.coauthored.difference(&losses.lost).filter(|id| self.reflections.intake.may_return(id)) {
+        for id in losses.coauthored.difference(&losses.lost).filter(|id| self.lesson_writer.intake.may_return(id)) {
             let request = copy_request(*id);
             if !losses.records(id)?.iter().any(|it| it.author() == me && *it.claim() == request) {
                 self.ingest.claim(bank, vec![request])?;

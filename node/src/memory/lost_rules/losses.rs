@@ -7,10 +7,10 @@ use folklore_store::storage::bank::BankInfo;
 
 use super::{later_versions, may_be_rule, teachers};
 use crate::{
-    api::Answer,
+    api::ApiResult,
     learning::{
         ingest::{Ingest, UNDONE, is_retraction},
-        writer::{Reflections, was_removed},
+        writer::{LessonWriter, was_removed},
     },
     recall::{
         proposals::Proposal,
@@ -47,7 +47,7 @@ pub(super) struct LostRule {
 
 impl<'a> Losses<'a> {
     /// Leaves out the banks without any.
-    pub fn of_all_banks(review: &Review, ingest: &'a Ingest) -> Answer<Vec<Self>> {
+    pub fn of_all_banks(review: &Review, ingest: &'a Ingest) -> ApiResult<Vec<Self>> {
         let announced = review.lineage.read(&review.banks)?.lost().clone();
         if announced.is_empty() {
             return Ok(Vec::new());
@@ -82,7 +82,7 @@ impl<'a> Losses<'a> {
         mut by_cause: BTreeMap<Loss, BTreeSet<LessonId>>,
         coauthored: BTreeSet<LessonId>,
         undone: BTreeSet<LessonId>,
-    ) -> Answer<Self> {
+    ) -> ApiResult<Self> {
         for lost in by_cause.values_mut() {
             lost.extend(later_versions(ingest, lost)?);
             // A member of one bank has no say about the lessons of another.
@@ -119,7 +119,7 @@ impl<'a> Losses<'a> {
 
     /// The ancestors of those `removed` versions that were written after the loss of `latest`. What had come back of
     /// its rule went on in them, and must not come back again.
-    fn removed_since_loss(&self, latest: &LessonId, removed: &BTreeSet<LessonId>) -> Answer<BTreeSet<LessonId>> {
+    fn removed_since_loss(&self, latest: &LessonId, removed: &BTreeSet<LessonId>) -> ApiResult<BTreeSet<LessonId>> {
         let announcements = self.records(latest)?.into_iter().filter(|it| Loss::of(it.claim()).is_some());
         let Some(lost_ms) = announcements.map(|it| it.fields().at_ms).min() else { return Ok(BTreeSet::new()) };
         let mut ancestors = BTreeSet::new();
@@ -153,7 +153,7 @@ impl<'a> Losses<'a> {
     }
 
     /// The rules in use of which a coauthor wants a copy, each with the authors that can teach one.
-    pub(super) fn needing_copies(&self) -> Answer<BTreeMap<LessonId, Vec<AuthorId>>> {
+    pub(super) fn needing_copies(&self) -> ApiResult<BTreeMap<LessonId, Vec<AuthorId>>> {
         let catalogue = self.ingest.catalogue();
         let library = self.ingest.library();
         let bank = &self.bank.id;
@@ -175,12 +175,12 @@ impl<'a> Losses<'a> {
     }
 
     /// The number of rules that this site has yet to bring back. Its writer's jobs are about the `queued` ones.
-    pub fn pending_here(&self, reflections: &Reflections, queued: &BTreeSet<LessonId>) -> Answer<u32> {
+    pub fn pending_here(&self, lesson_writer: &LessonWriter, queued: &BTreeSet<LessonId>) -> ApiResult<u32> {
         let me = self.ingest.author();
         let mut count = 0;
         for rule in &self.rules {
             let mut is_pending = !rule.versions.is_disjoint(queued) || self.authors_of_orphans(rule)?.contains(&me);
-            if !reflections.intake.was_relearned(&rule.latest) {
+            if !lesson_writer.intake.was_relearned(&rule.latest) {
                 for id in &rule.versions {
                     is_pending |= teachers(&self.records(id)?).contains(&me);
                 }
@@ -191,7 +191,7 @@ impl<'a> Losses<'a> {
     }
 
     /// For each author, the number of its rules whose loss it has not acted on, for example because it is away.
-    pub fn unacknowledged(&self) -> Answer<BTreeMap<AuthorId, u32>> {
+    pub fn unacknowledged(&self) -> ApiResult<BTreeMap<AuthorId, u32>> {
         let mut counts = BTreeMap::new();
         for rule in &self.rules {
             let mut authors = self.authors_of_orphans(rule)?;
@@ -213,7 +213,7 @@ impl<'a> Losses<'a> {
     }
 
     /// Whether a proposal brings a lost rule back: it was learned again or put back, or builds on one that was.
-    pub fn is_brought_back_by(&self, proposal: &Proposal) -> Answer<bool> {
+    pub fn is_brought_back_by(&self, proposal: &Proposal) -> ApiResult<bool> {
         if proposal.is_removal {
             return Ok(false);
         }
@@ -230,7 +230,7 @@ impl<'a> Losses<'a> {
         Ok((is_put_back || is_coauthors_copy) && proposal.replaces.is_empty())
     }
 
-    fn authors_of_orphans(&self, rule: &LostRule) -> Answer<BTreeSet<AuthorId>> {
+    fn authors_of_orphans(&self, rule: &LostRule) -> ApiResult<BTreeSet<AuthorId>> {
         let mut authors = BTreeSet::new();
         for id in rule.before.iter().filter(|id| self.is_orphan(id)) {
             authors.extend(teachers(&self.records(id)?));
@@ -238,7 +238,7 @@ impl<'a> Losses<'a> {
         Ok(authors)
     }
 
-    pub(super) fn records(&self, id: &LessonId) -> Answer<Vec<Record>> {
+    pub(super) fn records(&self, id: &LessonId) -> ApiResult<Vec<Record>> {
         Ok(self.ingest.catalogue().claims(&self.shard_of(id), id)?)
     }
 
@@ -248,7 +248,7 @@ impl<'a> Losses<'a> {
 }
 
 /// Only a rule's authors can say where it came from. A curator may erase any rule, and is believed too.
-fn is_validly_announced(ingest: &Ingest, bank: &BankId, id: &LessonId, loss: Loss) -> Answer<bool> {
+fn is_validly_announced(ingest: &Ingest, bank: &BankId, id: &LessonId, loss: Loss) -> ApiResult<bool> {
     let Some(roster) = ingest.catalogue().roster(bank) else { return Ok(false) };
     let records = ingest.catalogue().claims(bank, id)?;
     let announcements = records.iter().filter(|it| Loss::of(it.claim()) == Some(loss));

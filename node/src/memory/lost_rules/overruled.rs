@@ -6,7 +6,7 @@ use folklore_protocol::{Claim, LessonId};
 
 use super::{Losses, LostRules, announce, may_be_rule};
 use crate::{
-    api::Answer,
+    api::ApiResult,
     learning::writer::was_removed,
     recall::rules::{Loss, evidence_in, restored_from, written_ms},
 };
@@ -18,7 +18,7 @@ impl LostRules<'_> {
     /// Any job of the writer may add a lost rule again, as a lesson that no record connects with the earlier versions.
     /// A person's decision about one of the two must hold for the other, and only the site of their common runs can
     /// tell that they are one rule. The grades behind the decision must be set aside by now. Safe to repeat.
-    pub(super) fn end_repetitions(&self, losses: &Losses<'_>) -> Answer<()> {
+    pub(super) fn end_repetitions(&self, losses: &Losses<'_>) -> ApiResult<()> {
         let bank = &losses.bank.id;
         let mut refused = losses.undone.clone();
         // The decision itself, or the loss, deals with these.
@@ -33,7 +33,7 @@ impl LostRules<'_> {
         }
         let runs = BTreeSet::from_iter(refused.iter().flat_map(|id| self.supporters(bank, id)));
         let mut pairs = BTreeSet::new();
-        for run in self.reflections.intake.set_aside_among(&runs) {
+        for run in self.lesson_writer.intake.set_aside_among(&runs) {
             let supported = self.ingest.sources().supported_by(&run);
             for other in supported.iter().filter(|id| !covered.contains(id)) {
                 pairs.extend(supported.iter().filter(|id| refused.contains(id)).map(|ended| (*ended, *other)));
@@ -52,7 +52,7 @@ impl LostRules<'_> {
     }
 
     /// Whether `new` was written after `old` or one of its later versions was lost.
-    fn follows_loss(&self, losses: &Losses<'_>, new: &LessonId, old: &LessonId) -> Answer<bool> {
+    fn follows_loss(&self, losses: &Losses<'_>, new: &LessonId, old: &LessonId) -> ApiResult<bool> {
         let catalogue = self.ingest.catalogue();
         let bank = self.ingest.shard_of(&losses.bank.id, old);
         let mut lost = BTreeSet::new();
@@ -72,13 +72,13 @@ impl LostRules<'_> {
     }
 
     /// Withdraws what this node has put back for a lost rule before it heard of the rule's removal. Safe to repeat.
-    pub(super) fn withdraw_copies_for_removed(&self, losses: &Losses<'_>) -> Answer<()> {
+    pub(super) fn withdraw_copies_for_removed(&self, losses: &Losses<'_>) -> ApiResult<()> {
         let bank = &losses.bank.id;
         if self.ingest.check_may_write(bank).is_err() {
             return Ok(());
         }
         for id in losses.ended.difference(&losses.undone) {
-            if self.reflections.intake.was_relearned(id) && !self.ingest.library().is_proposed(bank, id) {
+            if self.lesson_writer.intake.was_relearned(id) && !self.ingest.library().is_proposed(bank, id) {
                 self.withdraw_copies_before(losses, id)?;
             }
         }
@@ -86,7 +86,7 @@ impl LostRules<'_> {
     }
 
     /// Withdraws the copies that this node has put back in place of `removed`, unless another lost rule needs them.
-    fn withdraw_copies_before(&self, losses: &Losses<'_>, removed: &LessonId) -> Answer<()> {
+    fn withdraw_copies_before(&self, losses: &Losses<'_>, removed: &LessonId) -> ApiResult<()> {
         let catalogue = self.ingest.catalogue();
         let bank = self.ingest.shard_of(&losses.bank.id, removed);
         let mut earlier = catalogue.earlier_versions(&bank, removed);

@@ -4,7 +4,7 @@ use std::thread;
 
 use folklore_protocol::{LessonId, LessonKind};
 use folklore_store::{
-    catalogue::{Catalogue, Hit, Query, Recalled, RemoteHits, Wish},
+    catalogue::{Catalogue, Hit, Query, QueryOptions, Recalled, RemoteHits},
     search::recall::TASK_KINDS,
 };
 
@@ -62,7 +62,9 @@ impl Withheld {
             Status::Stopped => format!("its results have stopped it, as `folklore show {id}` explains"),
             Status::Held(danger) => format!("it is held for a person's review, because it {danger}"),
             Status::Untrusted => "it is disputed, or no trusted member backs it".to_owned(),
-            Status::Invalid | Status::Repeated => "it has expired, has been replaced, or fixes no real error".to_owned(),
+            Status::Invalid | Status::Repeated => {
+                "it has expired, has been replaced, or fixes no real error".to_owned()
+            }
             Status::Eligible => return format!("lesson {id} matches, but is unconfirmed and comes only at its error"),
         };
         format!("lesson {id} matches, but no agent gets it: {reason}")
@@ -70,14 +72,14 @@ impl Withheld {
 }
 
 impl Search<'_> {
-    pub fn run(&self, mut options: Wish) -> Filtered {
+    pub fn run(&self, mut options: QueryOptions) -> Filtered {
         let mut recalled = self.unfiltered(&options);
         let withheld = self.withheld(&recalled.hits);
         if withheld.is_empty() || (self.reader == Reader::Person && options.explain) {
             return Filtered { recalled, withheld };
         }
         // The next best may be withheld too, so look further once instead of searching again for each.
-        let further = self.unfiltered(&Wish { k: MAX_K, diversity: 0.0, explain: false, ..options.clone() });
+        let further = self.unfiltered(&QueryOptions { k: MAX_K, diversity: 0.0, explain: false, ..options.clone() });
         options.exclude.extend(withheld.iter().chain(&self.withheld(&further.hits)).map(|it| it.id));
         recalled = self.unfiltered(&options);
         recalled.hits.retain(|hit| self.check(hit).is_none());
@@ -87,8 +89,8 @@ impl Search<'_> {
         Filtered { recalled, withheld }
     }
 
-    fn unfiltered(&self, options: &Wish) -> Recalled {
-        let of_kinds = |kinds: &[LessonKind]| Wish { kinds: kinds.to_vec(), ..options.clone() };
+    fn unfiltered(&self, options: &QueryOptions) -> Recalled {
+        let of_kinds = |kinds: &[LessonKind]| QueryOptions { kinds: kinds.to_vec(), ..options.clone() };
         let rankings = if self.is_step {
             vec![of_kinds(&[LessonKind::Procedure]), of_kinds(TASK_KINDS)]
         } else {

@@ -5,7 +5,7 @@ use folklore_protocol::{BankId, Claim};
 use folklore_store::storage::bank::BankInfo;
 
 use crate::{
-    api::{self, Answer, ApiError},
+    api::{self, ApiError, ApiResult},
     banks::shards::all_shards,
     memory::Services,
     precedents::{Agent, Period, SetAside},
@@ -28,7 +28,7 @@ impl Rollback {
         projects: &ProjectTags,
         after_ms: u64,
         until_ms: u64,
-    ) -> Answer<Option<Self>> {
+    ) -> ApiResult<Option<Self>> {
         let library = ingest.library();
         if !has_decisions(bank) || !(library.is_fleet_bank(&bank.id) || library.has_examples(&bank.id)) {
             return Ok(None);
@@ -64,7 +64,11 @@ impl Rollback {
 }
 
 /// Whether this node knows of a case, an example or a rollback of the project in a bank.
-pub(super) fn has_grades(Services { ingest, .. }: &Services, bank: &BankInfo, projects: &ProjectTags) -> Answer<bool> {
+pub(super) fn has_grades(
+    Services { ingest, .. }: &Services,
+    bank: &BankInfo,
+    projects: &ProjectTags,
+) -> ApiResult<bool> {
     let library = ingest.library();
     let is_of_project = |agent: &Agent| agent.bank == bank.id && projects.contains(&agent.project);
     if library.decisions(bank)?.rollbacks.in_force().iter().any(|period| projects.contains(&period.project))

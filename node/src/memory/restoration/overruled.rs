@@ -10,15 +10,15 @@ use super::{
     removed::{self, MAX_AGE_MS},
 };
 use crate::{
-    api::{self, Answer},
+    api::{self, ApiResult},
     memory::Services,
     recall::{Candidate, lineage::Restoration, results::may_be_persons_word},
 };
 
 /// Ends the rewrites that lose to a removal, or to a restoration if this node has made either of the two.
 /// Safe to repeat.
-pub(in crate::memory) fn overrule_rewrites(services: &Services) -> Answer<()> {
-    let Services { ingest, reflections, review, .. } = services;
+pub(in crate::memory) fn overrule_rewrites(services: &Services) -> ApiResult<()> {
+    let Services { ingest, lesson_writer, review, .. } = services;
     let restorations = review.lineage.restorations(ingest.library())?;
     for restoration in &restorations {
         for id in &restoration.overruled {
@@ -27,7 +27,7 @@ pub(in crate::memory) fn overrule_rewrites(services: &Services) -> Answer<()> {
             if !is_concerned || may_be_persons_word(&rewrite.lesson, &rewrite.standing) {
                 continue;
             }
-            let _paused = reflections.pause();
+            let _paused = lesson_writer.pause();
             let step = Planner { services, bank: restoration.bank }.overrule(*id, restoration, &restorations)?;
             commit_if_allowed(services, step)?;
         }
@@ -40,7 +40,7 @@ pub(in crate::memory) fn overrule_rewrites(services: &Services) -> Answer<()> {
 
 /// A rewrite that is in use, or that is quarantined for repeating a merge which a curator has split. Either keeps what
 /// it has replaced out of use.
-fn unended(Services { ingest, .. }: &Services, bank: &BankId, id: &LessonId) -> Answer<Option<Candidate>> {
+fn unended(Services { ingest, .. }: &Services, bank: &BankId, id: &LessonId) -> ApiResult<Option<Candidate>> {
     let catalogue = ingest.catalogue();
     Ok(match catalogue.assess(bank, id) {
         Some(Assessment { basis: Basis::ResemblesWithdrawn, standing, .. }) => {
@@ -51,8 +51,8 @@ fn unended(Services { ingest, .. }: &Services, bank: &BankId, id: &LessonId) -> 
 }
 
 /// Replaced texts are not sent. So another site may have ended a merge without the text of one of its parts.
-fn bring_back_missed_parts(services: &Services, ending: &Restoration, all: &[Restoration]) -> Answer<()> {
-    let Services { ingest, reflections, .. } = services;
+fn bring_back_missed_parts(services: &Services, ending: &Restoration, all: &[Restoration]) -> ApiResult<()> {
+    let Services { ingest, lesson_writer, .. } = services;
     let is_recent = ingest.now_ms().saturating_sub(ending.at_ms) <= MAX_AGE_MS;
     if ending.original.is_some() || ending.is_own || !ending.is_complete || !is_recent {
         return Ok(());
@@ -62,13 +62,13 @@ fn bring_back_missed_parts(services: &Services, ending: &Restoration, all: &[Res
     if !earlier.any(|it| it.overruled.contains(&ending.lesson)) {
         return Ok(());
     }
-    let _paused = reflections.pause();
+    let _paused = lesson_writer.pause();
     commit_if_allowed(services, Planner { services, bank: ending.bank }.missed_parts(ending.lesson, all)?)
 }
 
 /// A spared merge is quarantined if it has the text of the one that a curator's node has ended. It would keep its parts
 /// out of use, so its author puts them back.
-fn split_quarantined_merges(services: &Services, ending: &Restoration) -> Answer<()> {
+fn split_quarantined_merges(services: &Services, ending: &Restoration) -> ApiResult<()> {
     let Services { ingest, review, .. } = services;
     let bank = ending.bank;
     for id in &ending.spared {
@@ -84,7 +84,7 @@ fn split_quarantined_merges(services: &Services, ending: &Restoration) -> Answer
 }
 
 /// Leaves out the parts that a person has removed.
-fn commit_if_allowed(services: &Services, mut step: Step) -> Answer<()> {
+fn commit_if_allowed(services: &Services, mut step: Step) -> ApiResult<()> {
     if !step.restored.is_empty() {
         let removals = services.review.lineage.removals(services.ingest.library())?;
         step.restored.retain(|id| removals.iter().all(|it| !it.ended.contains(id)));
@@ -99,7 +99,7 @@ fn commit_if_allowed(services: &Services, mut step: Step) -> Answer<()> {
 }
 
 /// Erases this node's copy of a version that another site had erased meanwhile.
-fn erase_with_original(Services { banks, lessons, .. }: &Services, restoration: &Restoration) -> Answer<()> {
+fn erase_with_original(Services { banks, lessons, .. }: &Services, restoration: &Restoration) -> ApiResult<()> {
     let original = restoration.original.and_then(|id| banks.catalogue.assess(&restoration.bank, &id));
     if restoration.is_own
         && original.is_some_and(|it| it.disclosure == Disclosure::Erased)

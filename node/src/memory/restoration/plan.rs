@@ -6,7 +6,7 @@ use folklore_protocol::{BankId, Claim, Disclosure, Evidence, History, Lesson, Le
 use folklore_store::{catalogue::Catalogue, example::is_example};
 
 use crate::{
-    api::{Answer, short_id},
+    api::{ApiResult, short_id},
     memory::Services,
     privacy::sanitize::is_automatic,
     recall::{
@@ -37,7 +37,7 @@ pub(super) struct Planner<'a> {
 
 impl Planner<'_> {
     /// The lessons that were merged into the version's successors come back too, or they would be lost.
-    pub fn back_to_version(&self, id: LessonId) -> Answer<Step> {
+    pub fn back_to_version(&self, id: LessonId) -> ApiResult<Step> {
         let ancestry = self.ancestry(id);
         let mut family = ancestry.clone();
         let roots = ancestry.iter().filter(|it| self.catalogue().earlier_versions(&self.bank, it).is_empty());
@@ -49,7 +49,7 @@ impl Planner<'_> {
     }
 
     /// `versions` are a project's, in the order of their arrival.
-    pub fn back_to_time(&self, versions: &[LessonId], at_ms: u64) -> Answer<Vec<Step>> {
+    pub fn back_to_time(&self, versions: &[LessonId], at_ms: u64) -> ApiResult<Vec<Step>> {
         let freeze = self.services.ingest.library().freeze_at(&self.bank, at_ms)?;
         let mut outdated = BTreeSet::new();
         let mut then = Vec::new();
@@ -79,7 +79,7 @@ impl Planner<'_> {
     /// Ends a rewrite that was made without knowing of a restoration, and brings back what it had merged.
     ///
     /// Several of `all` restorations may overrule a merge, one for each part. What any of them has closed stays out.
-    pub fn overrule(&self, rewrite: LessonId, restoration: &Restoration, all: &[Restoration]) -> Answer<Step> {
+    pub fn overrule(&self, rewrite: LessonId, restoration: &Restoration, all: &[Restoration]) -> ApiResult<Step> {
         let mut step = Step { ended: vec![rewrite], is_overruling: true, ..self.empty_step() };
         step.restored = self.other_parts(&step.ended, &self.closed_with(&rewrite, all))?;
         if restoration.original.is_some() && self.ancestry(rewrite).is_subset(&restoration.closed) {
@@ -89,7 +89,7 @@ impl Planner<'_> {
     }
 
     /// Brings back the parts of an ended merge that this node wrote or merged, unless they have had another successor.
-    pub fn missed_parts(&self, merge: LessonId, all: &[Restoration]) -> Answer<Step> {
+    pub fn missed_parts(&self, merge: LessonId, all: &[Restoration]) -> ApiResult<Step> {
         let catalogue = self.catalogue();
         let closed = self.closed_with(&merge, all);
         let mut restored = self.other_parts(&[merge], &closed)?;
@@ -107,7 +107,7 @@ impl Planner<'_> {
     }
 
     /// A version's text and latest evidence, or the reason why it cannot come back.
-    pub fn restorable(&self, id: &LessonId) -> Answer<Result<(Lesson, Evidence), String>> {
+    pub fn restorable(&self, id: &LessonId) -> ApiResult<Result<(Lesson, Evidence), String>> {
         let Services { review, banks, .. } = self.services;
         let is_erased = self.catalogue().assess(&self.bank, id).is_some_and(|it| it.disclosure == Disclosure::Erased);
         let is_lost = review.lineage.read(banks)?.is_lost(id);
@@ -140,7 +140,7 @@ impl Planner<'_> {
     }
 
     /// The latest ancestors of `ended` outside `family`, unless they live on in another lesson.
-    pub fn other_parts(&self, ended: &[LessonId], family: &BTreeSet<LessonId>) -> Answer<Vec<LessonId>> {
+    pub fn other_parts(&self, ended: &[LessonId], family: &BTreeSet<LessonId>) -> ApiResult<Vec<LessonId>> {
         let ancestors = BTreeSet::from_iter(ended.iter().flat_map(|id| self.ancestry(*id)));
         let mut parts = BTreeSet::new();
         for id in ancestors.difference(family) {
@@ -176,7 +176,7 @@ impl Planner<'_> {
     }
 
     /// Whether agents could be given a version at a time after it was written.
-    fn had_begun(&self, id: &LessonId, records: &[Record], at_ms: u64) -> Answer<bool> {
+    fn had_begun(&self, id: &LessonId, records: &[Record], at_ms: u64) -> ApiResult<bool> {
         if !self.is_released(id)? || self.accepted_ms(id)?.is_some_and(|ms| ms > at_ms) {
             return Ok(false);
         }
@@ -204,7 +204,7 @@ impl Planner<'_> {
     }
 
     /// When a curator approved a proposal.
-    fn accepted_ms(&self, id: &LessonId) -> Answer<Option<u64>> {
+    fn accepted_ms(&self, id: &LessonId) -> ApiResult<Option<u64>> {
         let ingest = &self.services.ingest;
         let Some(bank) = ingest.library().bank_info(&self.bank) else { return Ok(None) };
         let mut times = Vec::new();
@@ -216,7 +216,7 @@ impl Planner<'_> {
 
     /// Whether a version needed no approval, or got it. [`Approvals`](crate::recall::Approvals) knows that only of
     /// current ones.
-    fn is_released(&self, id: &LessonId) -> Answer<bool> {
+    fn is_released(&self, id: &LessonId) -> ApiResult<bool> {
         let Services { ingest, teacher, .. } = self.services;
         let library = ingest.library();
         if library.is_proposed(&self.bank, id) {

@@ -11,7 +11,7 @@ use folklore_store::catalogue::Catalogue;
 
 use super::plan::{Planner, Step};
 use crate::{
-    api::{Answer, ApiError},
+    api::{ApiError, ApiResult},
     memory::Services,
     recall::{
         decisions::Decision,
@@ -35,7 +35,7 @@ pub(super) struct RestoredCopy {
 
 impl Change {
     /// `None` if the current versions have the wanted texts already, or if none of those is left.
-    pub fn of(services: &Services, step: Step, warnings: &mut Vec<String>) -> Answer<Option<Self>> {
+    pub fn of(services: &Services, step: Step, warnings: &mut Vec<String>) -> ApiResult<Option<Self>> {
         let Step { bank, restored, ended, winner, is_overruling } = step;
         let catalogue = &services.banks.catalogue;
         let planner = Planner { services, bank };
@@ -66,7 +66,7 @@ impl Change {
     }
 
     /// Any member may replace a lesson. Fails if the change needs more than that, and this node is no curator.
-    pub fn check_allowed(&self, services: &Services) -> Answer<()> {
+    pub fn check_allowed(&self, services: &Services) -> ApiResult<()> {
         let ingest = &services.ingest;
         let catalogue = ingest.catalogue();
         let bank = &self.bank;
@@ -141,7 +141,7 @@ impl RestoredCopy {
     }
 
     /// Approvals name a lesson by its id. Gives the copy this node's, and returns the claims for the bank's.
-    fn inherit_approvals(&self, services: &Services, bank: &BankId) -> Answer<Vec<Claim>> {
+    fn inherit_approvals(&self, services: &Services, bank: &BankId) -> ApiResult<Vec<Claim>> {
         let library = services.ingest.library();
         let approvals = services.teacher.approvals();
         let lesson = self.lesson.id();
@@ -165,7 +165,7 @@ impl RestoredCopy {
 }
 
 /// Each of the `decisions` joins the commit of its bank.
-pub(super) fn commit(services: &Services, changes: &[Change], decisions: Vec<(BankId, Claim)>) -> Answer<()> {
+pub(super) fn commit(services: &Services, changes: &[Change], decisions: Vec<(BankId, Claim)>) -> ApiResult<()> {
     let mut batches = BTreeMap::<BankId, Vec<(Claim, Option<Lesson>)>>::new();
     for change in changes {
         let batch = batches.entry(change.bank).or_default();

@@ -9,7 +9,7 @@ use folklore_protocol::{BankId, Basis, Claim, LessonId, Record};
 
 use super::plan::Planner;
 use crate::{
-    api::Answer,
+    api::ApiResult,
     memory::Services,
     recall::{Recipients, lineage::Removal, retraction::BUILT_ON_REMOVED, rules::evidence_in},
 };
@@ -18,7 +18,7 @@ use crate::{
 pub(super) const MAX_AGE_MS: u64 = 30 * 24 * 3600 * 1000;
 
 /// Safe to repeat.
-pub(super) fn end_rewrites(services: &Services) -> Answer<()> {
+pub(super) fn end_rewrites(services: &Services) -> ApiResult<()> {
     let Services { ingest, review, .. } = services;
     let removals = review.lineage.removals(ingest.library())?;
     let removed = BTreeSet::from_iter(removals.iter().flat_map(|it| &it.ended).copied());
@@ -45,7 +45,7 @@ pub(super) fn end_rewrites(services: &Services) -> Answer<()> {
 }
 
 /// With approval, a branch is either a proposal or a curator's choice, and stays. That holds once approval is off too.
-fn adopt_unseen_branches(Services { ingest, review, .. }: &Services, removal: &Removal) -> Answer<()> {
+fn adopt_unseen_branches(Services { ingest, review, .. }: &Services, removal: &Removal) -> ApiResult<()> {
     let library = ingest.library();
     let bank = &removal.bank;
     if library.needs_approval(bank) || library.needed_approval_at(bank, removal.at_ms)? {
@@ -84,9 +84,9 @@ fn must_end(Services { ingest, teacher, .. }: &Services, removal: &Removal, id: 
 }
 
 /// Withdraws a rewrite of this node's, and puts back its parts outside `family`.
-pub(super) fn end(services: &Services, bank: BankId, rewrite: LessonId, family: &BTreeSet<LessonId>) -> Answer<()> {
-    let Services { ingest, reflections, teacher, .. } = services;
-    let _paused = reflections.pause();
+pub(super) fn end(services: &Services, bank: BankId, rewrite: LessonId, family: &BTreeSet<LessonId>) -> ApiResult<()> {
+    let Services { ingest, lesson_writer, teacher, .. } = services;
+    let _paused = lesson_writer.pause();
     let planner = Planner { services, bank };
     for part in planner.other_parts(&[rewrite], family)? {
         if !ingest.catalogue().teaches(&bank, &part)
@@ -105,7 +105,7 @@ fn ending(rewrite: LessonId) -> Claim {
 
 /// A curator may approve a rewrite while this node ends it. The approval replaces the earlier versions, so agents would
 /// be left with none.
-fn reinstate_if_approved(Services { ingest, .. }: &Services, bank: &BankId, rewrite: LessonId) -> Answer<()> {
+fn reinstate_if_approved(Services { ingest, .. }: &Services, bank: &BankId, rewrite: LessonId) -> ApiResult<()> {
     let catalogue = ingest.catalogue();
     if catalogue.teaches(bank, &rewrite) || !ingest.library().is_accepted(bank, &rewrite)? {
         return Ok(());
@@ -136,21 +136,21 @@ fn relearn_if_ended(
     rewrite: LessonId,
     later: &[LessonId],
     removals: &[Removal],
-) -> Answer<()> {
-    let Services { ingest, reflections, .. } = services;
+) -> ApiResult<()> {
+    let Services { ingest, lesson_writer, .. } = services;
     let records = ingest.catalogue().claims(&bank, &rewrite)?;
     let withdrawal = ending(rewrite);
     let authors = Vec::from_iter(records.iter().filter(|it| it.claim().body().is_some()).map(Record::author));
     let is_ended = records.iter().any(|it| authors.contains(&it.author()) && *it.claim() == withdrawal);
     let stays = ingest.catalogue().teaches(&bank, &rewrite) || ingest.library().is_accepted(&bank, &rewrite)?;
-    if !is_ended || stays || reflections.intake.was_relearned(&rewrite) {
+    if !is_ended || stays || lesson_writer.intake.was_relearned(&rewrite) {
         return Ok(());
     }
-    let _paused = reflections.pause();
+    let _paused = lesson_writer.pause();
     // A merge may build on several removed rules, and is learned again only once.
     let lines = removals.iter().map(|it| ingest.catalogue().later_versions(&bank, &it.lesson));
     let versions = lines.filter(|line| line.contains(&rewrite)).flatten().chain(later.iter().copied());
     let supporters = versions.flat_map(|id| ingest.sources().supporters(&bank, &id));
     let runs = BTreeSet::from_iter(supporters.flat_map(|(_, ids)| ids));
-    reflections.intake.queue_relearning(bank, &[rewrite], &Vec::from_iter(runs))
+    lesson_writer.intake.queue_relearning(bank, &[rewrite], &Vec::from_iter(runs))
 }

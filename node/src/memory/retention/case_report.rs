@@ -4,13 +4,13 @@ use std::{collections::BTreeSet, time::Duration};
 
 use super::{Location, Retention};
 use crate::{
-    api::{Answer, CaseRetention, RetentionRequest},
+    api::{ApiResult, CaseRetention, RetentionRequest},
     precedents::{CaseId, MAX_AGE, MAX_CASES_OF_AGENT},
 };
 
 impl Retention {
     /// What the request would do to the cases. `None` if the site has none and keeps none.
-    pub(super) fn case_report(&self, request: &RetentionRequest) -> Answer<Option<CaseRetention>> {
+    pub(super) fn case_report(&self, request: &RetentionRequest) -> ApiResult<Option<CaseRetention>> {
         let precedents = &self.ingest.library().precedents;
         if !precedents.is_in_use() {
             return Ok(None);
@@ -25,7 +25,7 @@ impl Retention {
                 match location {
                     Location::Store(digest) => of_expired_runs.extend([CaseId(digest)]),
                     Location::Rows(path, _) => {
-                        of_expired_runs.extend(self.reflections.rows_in(&path).into_iter().map(CaseId::from));
+                        of_expired_runs.extend(self.lesson_writer.rows_in(&path).into_iter().map(CaseId::from));
                     }
                     Location::Journal(_) => {}
                 }

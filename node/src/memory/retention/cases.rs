@@ -8,7 +8,7 @@ use tokio_util::sync::CancellationToken;
 use super::Retention;
 use crate::{
     activity::Pacer,
-    api::Answer,
+    api::ApiResult,
     precedents::{KeptCase, MAX_AGE, Origin},
     timing,
 };
@@ -49,7 +49,7 @@ impl Retention {
     }
 
     /// Erases the cases that are too old or too many, and those whose bank is gone.
-    pub(super) fn expire_cases(&self) -> Answer<()> {
+    pub(super) fn expire_cases(&self) -> ApiResult<()> {
         let precedents = &self.ingest.library().precedents;
         let banks = self.ingest.store().banks();
         let now_ms = self.ingest.now_ms();

@@ -7,13 +7,13 @@ use super::{
     lookup::{only_one, open_runs_of_task},
 };
 use crate::{
-    api::{Answer, ApiError},
+    api::{ApiError, ApiResult},
     banks::service::Banks,
     privacy::sanitize::brief,
 };
 
 /// The wanted run, if it is open and stays on this node.
-pub(super) fn unshared_run(banks: &Banks, wanted: &Wanted<'_>) -> Answer<Option<RunInfo>> {
+pub(super) fn unshared_run(banks: &Banks, wanted: &Wanted<'_>) -> ApiResult<Option<RunInfo>> {
     let open = match wanted {
         Wanted::Named(name) => {
             banks.view.run(&banks.store, name).into_iter().filter(|run| run.ended.is_none()).collect()
@@ -24,7 +24,7 @@ pub(super) fn unshared_run(banks: &Banks, wanted: &Wanted<'_>) -> Answer<Option<
 }
 
 /// Picks the run to resume. One that is open here goes before other nodes' runs, and those go before ended ones.
-pub(super) fn choose<'a>(banks: &Banks, wanted: &Wanted<'_>, search: &'a Search) -> Answer<&'a Found> {
+pub(super) fn choose<'a>(banks: &Banks, wanted: &Wanted<'_>, search: &'a Search) -> ApiResult<&'a Found> {
     let (ended, mut open): (Vec<&Found>, Vec<&Found>) =
         search.runs.iter().partition(|run| matches!(run.state, State::Ended(..)));
     if open.iter().any(|run| run.is_open_here()) {

@@ -12,7 +12,7 @@ use folklore_store::{
 
 use super::Runs;
 use crate::{
-    api::{self, Answer, ApiError, ErrorCode, ResumeRequest, ResumeResponse},
+    api::{self, ApiError, ApiResult, ErrorCode, ResumeRequest, ResumeResponse},
     banks::grade_questions::RunQuery,
     conversations::{Conversations, Handover},
     memory::run_names::{self, continuation_id},
@@ -28,8 +28,8 @@ impl Runs {
         &self,
         conversations: &Conversations,
         request: &ResumeRequest,
-        may_read_conversations: Answer<()>,
-    ) -> Answer<ResumeResponse> {
+        may_read_conversations: ApiResult<()>,
+    ) -> ApiResult<ResumeResponse> {
         // `resume` refuses an invalid request before anything has changed.
         let (Some(name), None, 0..=api::MAX_K) = (&request.run, &request.task, request.k) else {
             return self.resume(request);
@@ -57,12 +57,17 @@ impl Runs {
             .ok_or_else(|| RunError::Unknown(name.clone()).into())
     }
 
-    fn resume_named(&self, name: &str, k: usize) -> Answer<ResumeResponse> {
+    fn resume_named(&self, name: &str, k: usize) -> ApiResult<ResumeResponse> {
         self.resume(&ResumeRequest { run: Some(name.to_owned()), task: None, k })
     }
 
     /// `None` if the conversation is not stored.
-    fn resume_conversation(&self, conversations: &Conversations, id: &str, k: usize) -> Answer<Option<ResumeResponse>> {
+    fn resume_conversation(
+        &self,
+        conversations: &Conversations,
+        id: &str,
+        k: usize,
+    ) -> ApiResult<Option<ResumeResponse>> {
         let Some((summary, _)) = conversations.listing.get(id, None)? else { return Ok(None) };
         let run_id = continuation_id(&summary);
         let existing = self.banks.store.runs_here().into_iter().find(|run| run.id == run_id);
@@ -90,7 +95,7 @@ impl Runs {
         Ok(Some(resumed))
     }
 
-    fn begin_continuation(&self, id: RunId, handover: &Handover) -> Answer<Lease> {
+    fn begin_continuation(&self, id: RunId, handover: &Handover) -> ApiResult<Lease> {
         let mut run = Run { steps: Vec::new(), ..handover.run.clone() };
         run.tidy();
         if run.task.is_empty() {
@@ -123,7 +128,7 @@ impl Runs {
     }
 
     /// Idempotent, so that the next `resume` completes an interrupted copy.
-    fn copy_steps(&self, lease: &Lease, handover: &Handover) -> Answer<()> {
+    fn copy_steps(&self, lease: &Lease, handover: &Handover) -> ApiResult<()> {
         let store = &self.banks.store;
         let now_ms = self.ingest.now_ms();
         for (n, step) in (1..).zip(&handover.run.steps) {

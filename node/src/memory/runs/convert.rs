@@ -14,7 +14,7 @@ use folklore_store::{
 };
 
 use crate::{
-    api::{self, Answer, ApiError, TimeMs},
+    api::{self, ApiError, ApiResult, TimeMs},
     privacy::sanitize::{Redactions, redacted},
 };
 
@@ -91,7 +91,7 @@ pub(super) fn finished(checkpoint: Checkpoint, request: &api::EndRequest) -> (Ru
 }
 
 /// Answers `end` for a run that already ended. The lease and outcome must match.
-pub(super) fn repeated_end(info: &RunInfo, lease: &Lease, outcome: Outcome) -> Answer<api::EndResponse> {
+pub(super) fn repeated_end(info: &RunInfo, lease: &Lease, outcome: Outcome) -> ApiResult<api::EndResponse> {
     let (name, steps) = (info.name.clone(), info.steps);
     let Some(ended) = info.ended else { return Err(ApiError::failed("the run has not ended")) };
     if ended.outcome != outcome || lease.number != info.lease {

@@ -11,7 +11,7 @@ use folklore_store::{
 
 use super::{Runs, convert::to_outcome};
 use crate::{
-    api::{self, Answer, ApiError, NO_AUTHOR},
+    api::{self, ApiError, ApiResult, NO_AUTHOR},
     banks::archive,
     learning::{
         ingest::{GradedRun, LiveRun},
@@ -24,8 +24,8 @@ use crate::{
 
 impl Runs {
     /// Gives a checked grade to the run with this handle or digest.
-    pub fn grade(&self, run: String, grade: api::Grade) -> Answer<api::InBank<api::EndResponse>> {
-        let has_model = self.reflections.correction_plan().is_some();
+    pub fn grade(&self, run: String, grade: api::Grade) -> ApiResult<api::InBank<api::EndResponse>> {
+        let has_model = self.lesson_writer.correction_plan().is_some();
         let expected = &grade.expected;
         let is_graded = grade.known_outcome().is_some() || expected.is_some() || grade.correction.is_some();
         // Only a model can read the expected answer as a correction.
@@ -57,7 +57,7 @@ impl Runs {
     }
 
     /// A new score is news to the writer even if the run's outcome stays.
-    fn store_score(&self, score: f64, response: &mut api::EndResponse) -> Answer<()> {
+    fn store_score(&self, score: f64, response: &mut api::EndResponse) -> ApiResult<()> {
         let digest = archive::parse_digest(&response.digest).ok_or_else(not_stored)?;
         let is_new = self.ingest.usage().ended.set_score(&digest, score)?;
         if is_new && response.known {
@@ -72,7 +72,7 @@ impl Runs {
         Ok(())
     }
 
-    fn store_grade(&self, run: String, grade: &api::Grade) -> Answer<api::InBank<api::EndResponse>> {
+    fn store_grade(&self, run: String, grade: &api::Grade) -> ApiResult<api::InBank<api::EndResponse>> {
         let request = grade.to_end_request(run);
         if !grade.corrects() && self.is_agents_own_end(&request)? {
             return self.end_with(&request, grade).map(|(ended, _)| ended);
@@ -109,7 +109,7 @@ impl Runs {
         grade: &api::Grade,
         plan: Option<JobPlan>,
         response: &mut api::EndResponse,
-    ) -> Answer<()> {
+    ) -> ApiResult<()> {
         let no_lesson = |reason: String| api::NoLesson { run: run.source.clone(), reason };
         let facts = self.facts(&bank, run);
         if facts.follows_exception {
@@ -130,7 +130,7 @@ impl Runs {
         case.attach_grade(&api::Grade { reason, ..grade.clone() }, vec![run.digest()], strictness);
         // A model's verdict must not contradict the correction.
         case.input.grade.outcome = grade.outcome;
-        let taken = self.reflections.intake.take(&plan, case, None)?;
+        let taken = self.lesson_writer.intake.take(&plan, case, None)?;
         response.queued += taken.jobs;
         response.no_lesson.extend(taken.warning.map(no_lesson));
         response.known &= response.queued == 0;
@@ -139,7 +139,7 @@ impl Runs {
 
     /// Whether a request ends an open run, or repeats its end. A handle changes no outcome that it has given, because
     /// two outcomes from one agent are more likely a bug than a review.
-    fn is_agents_own_end(&self, request: &api::EndRequest) -> Answer<bool> {
+    fn is_agents_own_end(&self, request: &api::EndRequest) -> ApiResult<bool> {
         let Ok(lease) = request.run.parse::<Lease>() else { return Ok(false) };
         let info = self.banks.view.run(&self.banks.store, &lease.name)?;
         let Some(ended) = info.ended else { return Ok(true) };
@@ -153,7 +153,7 @@ impl Runs {
     }
 
     /// The storage key of the run with this handle, name or digest. `None` while the run is open.
-    fn ended_digest(&self, run: &str) -> Answer<Option<RunDigest>> {
+    fn ended_digest(&self, run: &str) -> ApiResult<Option<RunDigest>> {
         let name = run.rsplit_once('@').map_or(run, |(name, _)| name);
         match (self.banks.view.run(&self.banks.store, name), archive::parse_digest(run)) {
             (Err(_), Some(digest)) => Ok(Some(digest)),
@@ -162,7 +162,7 @@ impl Runs {
     }
 
     /// A run of a bank that the caller cannot see gets the same error as a missing one.
-    fn visible_run(&self, digest: &RunDigest) -> Answer<(BankInfo, Run)> {
+    fn visible_run(&self, digest: &RunDigest) -> ApiResult<(BankInfo, Run)> {
         let row = self.banks.store.run(digest)?.ok_or_else(not_stored)?;
         let has_run = |bank: &BankInfo| row.task_key.starts_with(&archive::task_in_bank(&bank.id, ""));
         let bank = self.banks.all().into_iter().find(has_run).ok_or_else(not_stored)?;

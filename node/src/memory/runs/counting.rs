@@ -7,7 +7,7 @@ use folklore_store::{run::Step, storage::runs::log::RunInfo};
 
 use super::Runs;
 use crate::{
-    api::Answer,
+    api::ApiResult,
     precedents::Precedent,
     recall::{kind_of_work::work_tags, results::TrialRun},
     stats::{
@@ -41,7 +41,7 @@ impl Runs {
         info: &RunInfo,
         given_examples: Vec<LessonId>,
         precedents: &[Precedent],
-    ) -> Answer<()> {
+    ) -> ApiResult<()> {
         let Some(ended) = info.ended else { return Ok(()) };
         if info.copy_of.is_some() || info.is_state() {
             return Ok(());
@@ -67,7 +67,7 @@ impl Runs {
     }
 
     /// Indexes the ended runs whose ids are not `known`. The index is the node's, so the caller's view does not apply.
-    pub(in crate::memory) fn backfill_index(&self, known: &HashSet<&str>) -> Answer<()> {
+    pub(in crate::memory) fn backfill_index(&self, known: &HashSet<&str>) -> ApiResult<()> {
         let mut runs = self.banks.store.runs_here();
         runs.retain(|info| !known.contains(info.id.to_string().as_str()));
         runs.iter().try_for_each(|info| self.index_ended(info, Vec::new(), &[]))

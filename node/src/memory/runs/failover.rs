@@ -14,10 +14,10 @@ use parking_lot::Mutex;
 
 pub(super) use self::search::{Found, Search, State, Wanted};
 use crate::{
-    api::{Answer, ApiError, ErrorCode},
+    api::{ApiError, ApiResult, ErrorCode},
     banks::{
         blocking::wait,
-        handovers::{End, Handover, Lineage, RecordedBranch, Takeover, branch_id},
+        handovers::{End, Handover, HandoverChain, RecordedBranch, Takeover, branch_id},
         run_copies::confirm_deletion,
         service::Banks,
     },
@@ -42,12 +42,12 @@ pub(crate) struct Failover {
 }
 
 impl Failover {
-    fn lineage(&self, bank: &BankId) -> Answer<Lineage> {
+    fn lineage(&self, bank: &BankId) -> ApiResult<HandoverChain> {
         self.ingest.library().lineage(bank)
     }
 
     /// The branch that has replaced a run or a copy, as far as this node knows.
-    pub(in crate::memory) fn successor(&self, run: &RunInfo) -> Answer<Option<RecordedBranch>> {
+    pub(in crate::memory) fn successor(&self, run: &RunInfo) -> ApiResult<Option<RecordedBranch>> {
         if !run.shared {
             return Ok(None);
         }
@@ -56,7 +56,7 @@ impl Failover {
     }
 
     /// Fails if another branch has replaced a local run.
-    pub(super) fn check_current(&self, run: &RunInfo) -> Answer<()> {
+    pub(super) fn check_current(&self, run: &RunInfo) -> ApiResult<()> {
         let Some(RecordedBranch { node, end, .. }) = self.successor(run)? else { return Ok(()) };
         let name = &run.name;
         let advice = match end {
@@ -67,7 +67,7 @@ impl Failover {
     }
 
     /// Reads the newest reachable copy, without taking the run over.
-    pub(super) fn checkpoint(&self, found: &Found) -> Answer<Checkpoint> {
+    pub(super) fn checkpoint(&self, found: &Found) -> ApiResult<Checkpoint> {
         found.check()?;
         for copy in &found.sources {
             if let Some(checkpoint) = copy.read(&self.banks)? {
@@ -81,7 +81,7 @@ impl Failover {
     }
 
     /// Takes the next lease of this node's own run, or takes another's over. Also returns warnings for the agent.
-    pub(super) fn acquire(&self, found: &Found) -> Answer<(Lease, Vec<String>)> {
+    pub(super) fn acquire(&self, found: &Found) -> ApiResult<(Lease, Vec<String>)> {
         found.check()?;
         let Banks { me, store, .. } = &*self.banks;
         if found.info.copy_of.is_none() && branch_id(me, &found.info) == found.current {
@@ -91,7 +91,7 @@ impl Failover {
     }
 
     /// Replaces a run's current branch with a local one that has the steps of `checkpoint`.
-    pub(super) fn continue_from(&self, found: &Found, checkpoint: &Checkpoint) -> Answer<(Lease, Vec<String>)> {
+    pub(super) fn continue_from(&self, found: &Found, checkpoint: &Checkpoint) -> ApiResult<(Lease, Vec<String>)> {
         self.ingest.check_may_write(&found.info.bank)?;
         let _one_at_a_time = self.taking_over.lock();
         let lineage = self.lineage(&found.info.bank)?;
@@ -105,7 +105,12 @@ impl Failover {
         }
     }
 
-    fn take_over(&self, lineage: &Lineage, found: &Found, checkpoint: &Checkpoint) -> Answer<(Lease, Vec<String>)> {
+    fn take_over(
+        &self,
+        lineage: &HandoverChain,
+        found: &Found,
+        checkpoint: &Checkpoint,
+    ) -> ApiResult<(Lease, Vec<String>)> {
         let Banks { me, store, .. } = &*self.banks;
         let RunInfo { name, bank, task_key, task, domain, agent, tags, steps, copy_of, .. } = checkpoint.info.clone();
         if !checkpoint.info.is_state() && self.open_runs().len() >= MAX_OPEN_RUNS {
@@ -140,7 +145,7 @@ impl Failover {
 
     /// Writes a record, and syncs with the neighbours at once. Gossip is slow just after nodes have failed, and the
     /// record must get out before this node fails too.
-    fn publish(&self, bank: &BankId, handover: Handover) -> Answer<()> {
+    fn publish(&self, bank: &BankId, handover: Handover) -> ApiResult<()> {
         self.ingest.claim(bank, vec![handover.to_claim()])?;
         let engine = &self.banks.engine;
         for peer in wait(engine.snapshot())?.peers {
@@ -159,7 +164,7 @@ impl Failover {
         from: AuthorId,
         checkpoint: &Checkpoint,
         warnings: &mut Vec<String>,
-    ) -> Answer<Lease> {
+    ) -> ApiResult<Lease> {
         let Banks { store, engine, .. } = &*self.banks;
         let advertised = store.told_run(&old.name);
         let aside = with_suffix(&old.name, &old.id);
@@ -187,7 +192,7 @@ impl Failover {
     /// Makes sure that no node resumes a local run that has ended. Idempotent.
     ///
     /// Records are kept forever, so one is written only if an earlier branch or a copy may remain somewhere.
-    pub(super) fn publish_end(&self, run: &RunInfo) -> Answer<()> {
+    pub(super) fn publish_end(&self, run: &RunInfo) -> ApiResult<()> {
         let Some(ended) = run.ended else { return Ok(()) };
         if !run.shared || self.ingest.check_may_write(&run.bank).is_err() {
             return Ok(());

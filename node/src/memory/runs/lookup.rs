@@ -7,7 +7,7 @@ use folklore_store::{
 };
 
 use crate::{
-    api::{Answer, ApiError},
+    api::{ApiError, ApiResult},
     banks::service::Banks,
     privacy::sanitize::redacted,
 };
@@ -47,7 +47,7 @@ pub(super) fn copies_named(banks: &Banks, name: &str) -> Vec<RunInfo> {
 }
 
 /// Returns the only match, or an error that lists the candidates.
-pub(super) fn only_one(mut found: Vec<RunInfo>, what: &str) -> Answer<RunInfo> {
+pub(super) fn only_one(mut found: Vec<RunInfo>, what: &str) -> ApiResult<RunInfo> {
     match found.pop() {
         Some(run) if found.is_empty() => Ok(run),
         last => {

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::Runs;
 use crate::{
-    api::{self, Answer, ApiError, ModelTurn, TimeMs, TokenUsage},
+    api::{self, ApiError, ApiResult, ModelTurn, TimeMs, TokenUsage},
     recall::results::TrialRun,
     stats::{
         cost::{CostMeter, Measured, MeteredStep},
@@ -22,7 +22,7 @@ const UNREADABLE_USAGE: &str = "'usage' has no token counts: pass the usage obje
 
 impl Runs {
     /// Like [`Self::step`], and notes the call of the model that came before the step.
-    pub fn metered_step(&self, request: api::MeteredStepRequest) -> Answer<api::StepResponse> {
+    pub fn metered_step(&self, request: api::MeteredStepRequest) -> ApiResult<api::StepResponse> {
         let has_only_usage = request.has_only_usage();
         let api::MeteredStepRequest { step, usage, call } = request;
         let Some(usage) = usage.map(Value::Object) else {
@@ -45,7 +45,7 @@ impl Runs {
     }
 
     /// Checks a request that records no step.
-    fn without_step(&self, request: &api::StepRequest) -> Answer<api::StepResponse> {
+    fn without_step(&self, request: &api::StepRequest) -> ApiResult<api::StepResponse> {
         let lease = self.banks.lease(&request.run)?;
         let info = self.deliveries.leased_run(&lease)?;
         self.failover.check_current(&info)?;
@@ -65,7 +65,7 @@ impl Runs {
     }
 
     /// What a run has cost so far. `None` for another node's run, a state log, and one that ended unmeasured.
-    pub(in crate::memory) fn measured(&self, info: &RunInfo) -> Answer<Option<Measured>> {
+    pub(in crate::memory) fn measured(&self, info: &RunInfo) -> ApiResult<Option<Measured>> {
         match info.ended {
             _ if info.copy_of.is_some() || info.is_state() => Ok(None),
             Some(ended) => Ok(self.ingest.usage().turns.finished(&ended.digest)),

@@ -26,13 +26,13 @@ use folklore_store::storage::{
 };
 use parking_lot::{Mutex, MutexGuard};
 
-use self::entries::Entry;
+use self::entries::StateEntry;
 use super::{
     failover::{Failover, Found, State, Wanted, with_suffix},
     run_id,
 };
 use crate::{
-    api::{self, Answer, ApiError, ErrorCode, MAX_STATE_ENTRY_BYTES},
+    api::{self, ApiError, ApiResult, ErrorCode, MAX_STATE_ENTRY_BYTES},
     banks::{blocking::Gate, engine::local_bank::is_local, service::Banks},
     config::home::refuse_secret,
     learning::ingest::Ingest,
@@ -72,7 +72,7 @@ struct Log {
 }
 
 impl States {
-    pub fn read(&self, request: &api::ReadStateRequest) -> Answer<api::StateEntries> {
+    pub fn read(&self, request: &api::ReadStateRequest) -> ApiResult<api::StateEntries> {
         let bank = self.bank(request.bank.as_deref())?;
         let _lock = lock(&request.key)?;
         let Some(log) = self.find(bank.id, &request.key)? else {
@@ -91,7 +91,7 @@ impl States {
         })
     }
 
-    pub fn write(&self, request: api::WriteStateRequest) -> Answer<api::StateVersion> {
+    pub fn write(&self, request: api::WriteStateRequest) -> ApiResult<api::StateVersion> {
         let bank = self.bank(request.bank.as_deref())?;
         self.ingest.check_may_write(&bank.id)?;
         if !BASE64.decode(request.data.as_bytes()).is_ok_and(|data| (1..=MAX_STATE_ENTRY_BYTES).contains(&data.len())) {
@@ -110,7 +110,7 @@ impl States {
         Ok(api::StateVersion { key: request.key, version })
     }
 
-    pub fn list(&self, request: &api::ListStatesRequest) -> Answer<api::StateList> {
+    pub fn list(&self, request: &api::ListStatesRequest) -> ApiResult<api::StateList> {
         let bank = self.bank(request.bank.as_deref())?;
         let mut versions = BTreeMap::new();
         for run in self.stored().filter(|run| run.bank == bank.id) {
@@ -122,7 +122,7 @@ impl States {
         Ok(api::StateList { states: states.collect() })
     }
 
-    pub(in crate::memory) fn logs_with(&self, bank: BankId, key: &str) -> Answer<StateLogs> {
+    pub(in crate::memory) fn logs_with(&self, bank: BankId, key: &str) -> ApiResult<StateLogs> {
         let stored = self.banks.store.state_logs(&bank, key);
         Ok(if stored.iter().any(|run| run.shared) || !self.registered(bank, key)?.is_empty() {
             StateLogs::Shared
@@ -139,7 +139,7 @@ impl States {
         runs.filter(|run| run.is_state() && run.copy_of.is_none() && run.ended.is_none()).count()
     }
 
-    pub(in crate::memory) fn bank(&self, name: Option<&str>) -> Answer<BankInfo> {
+    pub(in crate::memory) fn bank(&self, name: Option<&str>) -> ApiResult<BankInfo> {
         let bank = self.banks.resolve(name)?;
         if name.is_some() && bank.is_public() {
             return Err(ApiError::refused("a public bank does not copy saved state: name a private bank, or none"));
@@ -160,12 +160,12 @@ impl States {
         self.own().filter(|run| run.bank == bank && run.task_key == key).collect()
     }
 
-    fn is_written_here(&self, run: &RunInfo) -> Answer<bool> {
+    fn is_written_here(&self, run: &RunInfo) -> ApiResult<bool> {
         Ok(run.copy_of.is_none() && run.ended.is_none() && self.failover.successor(run)?.is_none())
     }
 
     /// Finds the run of an ordinary write, without reading its steps or asking a peer.
-    fn local_at_version(&self, bank: BankId, request: &api::WriteStateRequest) -> Answer<Option<RunInfo>> {
+    fn local_at_version(&self, bank: BankId, request: &api::WriteStateRequest) -> ApiResult<Option<RunInfo>> {
         let Some((name, state)) = request.version.as_deref().and_then(|it| it.split_once('/')) else { return Ok(None) };
         let Ok(run) = self.banks.store.run_info(name) else { return Ok(None) };
         let is_wanted = run.is_state() && run.bank == bank && run.task_key == request.key;
@@ -173,7 +173,7 @@ impl States {
     }
 
     /// The shared logs with this key, including deleted ones.
-    fn search(&self, bank: BankId, key: &str) -> Answer<Vec<Found>> {
+    fn search(&self, bank: BankId, key: &str) -> ApiResult<Vec<Found>> {
         let mut logs = self.failover.search(&Wanted::Key(bank, key))?.runs;
         for pause in SEARCH_PAUSES {
             if lacks_takeover_record(&logs) {
@@ -185,7 +185,7 @@ impl States {
         Ok(logs)
     }
 
-    fn find(&self, bank: BankId, key: &str) -> Answer<Option<Log>> {
+    fn find(&self, bank: BankId, key: &str) -> ApiResult<Option<Log>> {
         // A crash in `replace_unshared` may leave the old entries behind, under a longer name.
         let own = self.own_branches(bank, key).into_iter().min_by_key(|run| run.name.len());
         if let Some(info) = own.filter(|run| !run.shared) {
@@ -227,7 +227,7 @@ impl States {
         ))
     }
 
-    fn load(&self, log: &Log) -> Answer<(Checkpoint, Vec<Entry>)> {
+    fn load(&self, log: &Log) -> ApiResult<(Checkpoint, Vec<StateEntry>)> {
         let checkpoint = match &log.found {
             Some(found) => self.failover.checkpoint(found)?,
             None => self.banks.store.checkpoint_of(&log.info.id)?,
@@ -242,9 +242,9 @@ impl States {
     }
 
     /// Writes to a log that may be at another node or version. Returns the new version.
-    fn write_to(&self, log: &Log, request: &api::WriteStateRequest, share: bool) -> Answer<String> {
+    fn write_to(&self, log: &Log, request: &api::WriteStateRequest, share: bool) -> ApiResult<String> {
         let (checkpoint, entries) = self.load(log)?;
-        let follows = |entries: &[Entry]| request.version == entries.last().map(|it| version(&log.info, it.state));
+        let follows = |entries: &[StateEntry]| request.version == entries.last().map(|it| version(&log.info, it.state));
         if !follows(&entries) {
             let (last, earlier) = entries.split_last().ok_or_else(|| changed(&request.key))?;
             let is_in_place = if request.replace { earlier.is_empty() } else { follows(earlier) };
@@ -263,7 +263,7 @@ impl States {
     }
 
     /// Continues a log at this node, with the steps of `checkpoint`.
-    fn branch(&self, log: &Log, checkpoint: &Checkpoint, share: bool) -> Answer<Lease> {
+    fn branch(&self, log: &Log, checkpoint: &Checkpoint, share: bool) -> ApiResult<Lease> {
         let Some(found) = &log.found else { return self.replace_unshared(checkpoint, share) };
         if log.info.copy_of.is_some() {
             self.check_room()?;
@@ -275,7 +275,7 @@ impl States {
         Ok(self.failover.continue_from(found, checkpoint)?.0)
     }
 
-    fn replace_unshared(&self, checkpoint: &Checkpoint, share: bool) -> Answer<Lease> {
+    fn replace_unshared(&self, checkpoint: &Checkpoint, share: bool) -> ApiResult<Lease> {
         let Banks { me, store, .. } = &*self.banks;
         let old = &checkpoint.info;
         let new = NewRun { name: old.name.clone(), ..new_log(old.bank, &old.task_key, share)? };
@@ -291,7 +291,7 @@ impl States {
         Ok(lease)
     }
 
-    fn begin(&self, bank: BankId, request: &api::WriteStateRequest, shared: bool) -> Answer<Lease> {
+    fn begin(&self, bank: BankId, request: &api::WriteStateRequest, shared: bool) -> ApiResult<Lease> {
         let key = &request.key;
         refuse_secret("run", key)?;
         self.erase_replaced(bank, key)?;
@@ -304,7 +304,7 @@ impl States {
         Ok(lease)
     }
 
-    fn check_room(&self) -> Answer<()> {
+    fn check_room(&self) -> ApiResult<()> {
         if self.own_count() < MAX_STATE_LOGS {
             return Ok(());
         }
@@ -314,7 +314,7 @@ impl States {
     }
 
     /// Returns the new version.
-    fn append(&self, name: &str, base64: &str) -> Answer<String> {
+    fn append(&self, name: &str, base64: &str) -> ApiResult<String> {
         let run = self.banks.store.run_info(name)?;
         let mut state = run.state;
         for (n, step) in (run.steps + 1..).zip(entries::to_steps(base64)) {
@@ -342,7 +342,7 @@ fn lacks_takeover_record(logs: &[Found]) -> bool {
 }
 
 /// Validates a key, and waits for other requests with it. Keys share a fixed number of locks.
-fn lock(key: &str) -> Answer<MutexGuard<'static, ()>> {
+fn lock(key: &str) -> ApiResult<MutexGuard<'static, ()>> {
     static LOCKS: [Mutex<()>; 256] = [const { Mutex::new(()) }; 256];
     if !(1..=MAX_KEY_BYTES).contains(&key.len()) || !key.chars().all(|c| c.is_ascii_alphanumeric() || c == '-') {
         return Err(ApiError::bad_request(format!("'key' must be 1 to {MAX_KEY_BYTES} letters, digits and dashes")));
@@ -350,7 +350,7 @@ fn lock(key: &str) -> Answer<MutexGuard<'static, ()>> {
     Ok(LOCKS[usize::from(blake3::hash(key.as_bytes()).as_bytes()[0])].lock())
 }
 
-fn new_log(bank: BankId, key: &str, shared: bool) -> Answer<NewRun> {
+fn new_log(bank: BankId, key: &str, shared: bool) -> ApiResult<NewRun> {
     let id = run_id()?;
     Ok(NewRun {
         id,

@@ -5,7 +5,7 @@ use folklore_store::storage::{bank::BankInfo, runs::state::MAX_STATE_LOGS};
 
 use super::{Threads, bad_cursor, can_share, page_size};
 use crate::{
-    api::{self, Answer, Check, MAX_THREAD_PAGE},
+    api::{self, ApiResult, Check, MAX_THREAD_PAGE},
     banks::{blocking::wait, threads::Space},
     privacy::sanitize::brief,
 };
@@ -26,7 +26,7 @@ fn spaces(bank: BankId) -> [Space; 2] {
 }
 
 impl Threads {
-    pub fn list(&self, request: &api::ListThreadsRequest) -> Answer<api::ThreadList> {
+    pub fn list(&self, request: &api::ListThreadsRequest) -> ApiResult<api::ThreadList> {
         let bank = self.states.bank(request.bank.as_deref())?;
         let limit = page_size(request.limit, MAX_THREAD_PAGE)?;
         let before = request.cursor.as_deref().map(|cursor| parse_cursor(cursor).ok_or_else(bad_cursor)).transpose()?;
@@ -51,7 +51,7 @@ impl Threads {
     }
 
     /// In a bank without other members, one copy is all that there can be.
-    fn uncopied(&self, bank: &BankInfo) -> Answer<Uncopied> {
+    fn uncopied(&self, bank: &BankInfo) -> ApiResult<Uncopied> {
         let engine = &self.banks.engine;
         let totals = self.store()?.totals(Space::shared(bank.id));
         if !can_share(bank) || totals.bytes == 0 || wait(engine.bank_peers(bank.id))?.sharing.is_empty() {
@@ -64,7 +64,7 @@ impl Threads {
     }
 
     /// Over the visible banks. Also returns how many of those with too few copies are overdue.
-    pub fn counts(&self) -> Answer<(api::ThreadCounts, u64)> {
+    pub fn counts(&self) -> ApiResult<(api::ThreadCounts, u64)> {
         let mut counts = api::ThreadCounts::default();
         let mut overdue = 0;
         let Some(store) = self.banks.engine.threads() else { return Ok((counts, overdue)) };
@@ -81,7 +81,7 @@ impl Threads {
     }
 
     /// The checks of `doctor`. A node without threads has none.
-    pub fn checks(&self) -> Answer<Vec<Check>> {
+    pub fn checks(&self) -> ApiResult<Vec<Check>> {
         let mut checks = Vec::from_iter(self.check_state_logs());
         if self.banks.engine.threads().is_none() {
             return Ok(checks);

@@ -7,7 +7,7 @@ use folklore_protocol::thread::{Address, Content, ItemId, Payload, Rank, ThreadI
 
 use super::{Threads, bad_cursor, page_size, parse_id, parse_ids};
 use crate::{
-    api::{self, Answer, ApiError},
+    api::{self, ApiError, ApiResult},
     banks::{
         blocking::Gate,
         threads::{LogError, Space, ThreadLog},
@@ -23,7 +23,7 @@ const MAX_TIPS: usize = 100;
 static ASSEMBLING: Gate = Gate::new(8);
 
 impl Threads {
-    pub fn read(&self, request: &api::ReadThreadRequest) -> Answer<api::ThreadPage> {
+    pub fn read(&self, request: &api::ReadThreadRequest) -> ApiResult<api::ThreadPage> {
         let target = self.target(request.bank.as_deref(), &request.key)?;
         let limit = page_size(request.limit, 1)?;
         let have = parse_ids(&request.have)?;
@@ -49,7 +49,7 @@ impl Threads {
         Ok(page)
     }
 
-    pub fn chunks(&self, request: &api::ThreadChunksRequest) -> Answer<api::ThreadChunks> {
+    pub fn chunks(&self, request: &api::ThreadChunksRequest) -> ApiResult<api::ThreadChunks> {
         let target = self.target(request.bank.as_deref(), &request.key)?;
         let ids = parse_ids(&request.ids)?;
         let have = parse_ids(&request.have)?;
@@ -88,7 +88,7 @@ impl<'a> PageReader<'a> {
     }
 
     /// Its cursor is the rank of the last checkpoint that it has passed.
-    fn read_in_order(&mut self, request: &api::ReadThreadRequest) -> Answer<()> {
+    fn read_in_order(&mut self, request: &api::ReadThreadRequest) -> ApiResult<()> {
         let index = self.log.index();
         let namespace = request.namespace.as_deref();
         let before = request.before.as_deref().and_then(|id| {
@@ -122,7 +122,7 @@ impl<'a> PageReader<'a> {
     }
 
     /// Its cursor is the number of checkpoints so far, which ends a cycle, and the id of the next.
-    fn read_ancestors(&mut self, request: &api::ReadThreadRequest) -> Answer<()> {
+    fn read_ancestors(&mut self, request: &api::ReadThreadRequest) -> ApiResult<()> {
         let index = self.log.index();
         let namespace = request.namespace.as_deref().unwrap_or_default();
         let mut count = 0;
@@ -172,7 +172,7 @@ impl<'a> PageReader<'a> {
         api::StoredWrites { refs: to_hex(&payload.refs), data: BASE64.encode(&payload.data) }
     }
 
-    fn finish(mut self, request: &api::ReadThreadRequest, have: Vec<ItemId>) -> Answer<api::ThreadPage> {
+    fn finish(mut self, request: &api::ReadThreadRequest, have: Vec<ItemId>) -> ApiResult<api::ThreadPage> {
         let log = self.log;
         let namespace = request.namespace.as_deref().unwrap_or_default();
         self.page.latest = log.index().latest(namespace).map(|address| checkpoint_id(log, &address)).transpose()?;
@@ -185,7 +185,7 @@ impl<'a> PageReader<'a> {
     }
 }
 
-fn parse_rank(cursor: &str) -> Answer<Rank> {
+fn parse_rank(cursor: &str) -> ApiResult<Rank> {
     let (clock, id) = cursor.split_once('-').ok_or_else(bad_cursor)?;
     Ok((clock.parse().map_err(|_| bad_cursor())?, parse_id(id).map_err(|_| bad_cursor())?))
 }

@@ -6,7 +6,7 @@ use folklore_protocol::Contact;
 
 use super::{Target, Threads, can_share};
 use crate::{
-    api::Answer,
+    api::ApiResult,
     banks::{
         blocking::wait,
         engine::decode_reply,
@@ -25,7 +25,7 @@ const TOTAL_TIMEOUT: Duration = Duration::from_secs(8);
 
 impl Threads {
     /// Returns whether every member that has not announced a stop has answered, and this node has what they have.
-    pub(super) fn refresh(&self, target: &Target) -> Answer<bool> {
+    pub(super) fn refresh(&self, target: &Target) -> ApiResult<bool> {
         let Target { bank, key, .. } = target;
         let store = self.store()?;
         let local = Space::local(bank.id);
@@ -35,7 +35,7 @@ impl Threads {
         self.refresh_shared(target)
     }
 
-    pub(super) fn refresh_shared(&self, target: &Target) -> Answer<bool> {
+    pub(super) fn refresh_shared(&self, target: &Target) -> ApiResult<bool> {
         let Target { bank, key, .. } = target;
         let engine = &self.banks.engine;
         let store = self.store()?;
@@ -60,7 +60,7 @@ impl Threads {
     }
 
     /// Returns whether they have arrived. Replication brings them, over any number of hops.
-    fn await_entries(&self, Target { bank, key, .. }: &Target, mut awaited: Vec<LastEntry>) -> Answer<bool> {
+    fn await_entries(&self, Target { bank, key, .. }: &Target, mut awaited: Vec<LastEntry>) -> ApiResult<bool> {
         let store = self.store()?;
         let space = Space::shared(bank.id);
         let deadline = Instant::now() + timing::wait(TOTAL_TIMEOUT);

@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 use super::{Target, Threads};
 use crate::{
     activity::Pacer,
-    api::Answer,
+    api::ApiResult,
     banks::{
         blocking::wait,
         threads::{LogError, Space, ThreadLog},
@@ -44,7 +44,7 @@ impl Threads {
         self.banks.home.config().threads.keep_seconds.map(Duration::from_secs)
     }
 
-    fn sweep(&self, stop: &CancellationToken) -> Answer<()> {
+    fn sweep(&self, stop: &CancellationToken) -> ApiResult<()> {
         let store = self.store()?;
         let catalogue = &self.banks.catalogue;
         for bank in self.banks.store.banks() {
@@ -65,13 +65,13 @@ impl Threads {
         Ok(())
     }
 
-    fn expired(&self, space: Space) -> Answer<Vec<ThreadKey>> {
+    fn expired(&self, space: Space) -> ApiResult<Vec<ThreadKey>> {
         let Some(keep) = self.keep() else { return Ok(Vec::new()) };
         let keep_ms = u64::try_from(keep.as_millis()).unwrap_or(u64::MAX);
         Ok(self.store()?.written_before(space, self.ingest.now_ms().saturating_sub(keep_ms)))
     }
 
-    fn expire(&self, bank: &BankInfo, space: Space, stop: &CancellationToken) -> Answer<()> {
+    fn expire(&self, bank: &BankInfo, space: Space, stop: &CancellationToken) -> ApiResult<()> {
         let mut count = 0;
         for key in self.expired(space)?.into_iter().take_while(|_| !stop.is_cancelled()) {
             // A deletion would also erase the turns that this node has not heard of.
@@ -87,7 +87,7 @@ impl Threads {
                 if is_due {
                     self.bury(log)?;
                 }
-                Answer::Ok(is_due)
+                ApiResult::Ok(is_due)
             })?;
             if is_deleted {
                 self.delete_state_log(&target)?;
@@ -108,7 +108,7 @@ impl Threads {
     }
 
     /// Whether every other holder is reachable or has announced a stop, and not all of them have.
-    fn can_ask_members(&self, bank: &BankInfo) -> Answer<bool> {
+    fn can_ask_members(&self, bank: &BankInfo) -> ApiResult<bool> {
         let engine = &self.banks.engine;
         let members = wait(engine.thread_holders(bank.id))?.members;
         if members.is_empty() {
@@ -121,7 +121,7 @@ impl Threads {
         Ok(running.peek().is_some() && running.all(|contact| matches!(contact, Contact::Direct | Contact::Indirect)))
     }
 
-    pub(super) fn is_retention_waiting(&self, bank: &BankInfo) -> Answer<bool> {
+    pub(super) fn is_retention_waiting(&self, bank: &BankInfo) -> ApiResult<bool> {
         Ok(!self.expired(Space::shared(bank.id))?.is_empty() && !self.can_ask_members(bank)?)
     }
 }

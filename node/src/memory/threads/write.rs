@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use data_encoding::BASE64;
-use folklore_protocol::thread::{Address, Content, Entry, ItemId, MAX_DROPPED, Payload, ThreadIndex, ThreadItem};
+use folklore_protocol::thread::{Address, Content, ItemId, MAX_DROPPED, Payload, ThreadEntry, ThreadIndex, ThreadItem};
 
 use super::{Target, Threads, invalid, parse_id, parse_ids};
 use crate::{
-    api::{self, Answer, ApiError, ErrorCode},
+    api::{self, ApiError, ApiResult, ErrorCode},
     banks::threads::{Locked, LogError, Space, ThreadLog},
     config::home::refuse_secret,
     memory::runs::StateLogs,
@@ -72,13 +72,13 @@ impl<'a> Clocks<'a> {
     }
 }
 
-fn payload(refs: &[String], data: &str) -> Answer<Payload> {
+fn payload(refs: &[String], data: &str) -> ApiResult<Payload> {
     let data = BASE64.decode(data.as_bytes()).map_err(|_| ApiError::bad_request("'data' must be base64"))?;
     Ok(Payload::new(parse_ids(refs)?, data))
 }
 
 impl Batch {
-    fn parse(request: &api::WriteThreadRequest) -> Answer<Self> {
+    fn parse(request: &api::WriteThreadRequest) -> ApiResult<Self> {
         let mut batch = Self::default();
         for chunk in &request.chunks {
             let payload = payload(&chunk.refs, &chunk.data)?;
@@ -126,7 +126,7 @@ impl Batch {
 }
 
 /// Fails if the writer has been replaced. The repetition of a write that has succeeded passes, and is emptied.
-fn check_fence(log: &ThreadLog, request: &api::WriteThreadRequest, batch: &mut Batch) -> Answer<()> {
+fn check_fence(log: &ThreadLog, request: &api::WriteThreadRequest, batch: &mut Batch) -> ApiResult<()> {
     let conflict = |what: &str| {
         ApiError::new(ErrorCode::Conflict, format!("thread '{}' {what} since it was read: read it again", request.key))
     };
@@ -145,7 +145,7 @@ fn check_fence(log: &ThreadLog, request: &api::WriteThreadRequest, batch: &mut B
 }
 
 impl Threads {
-    pub fn write(&self, request: api::WriteThreadRequest) -> Answer<api::ThreadGeneration> {
+    pub fn write(&self, request: api::WriteThreadRequest) -> ApiResult<api::ThreadGeneration> {
         let target = self.target(request.bank.as_deref(), &request.key)?;
         self.ingest.check_may_write(&target.bank.id)?;
         let mut batch = Batch::parse(&request)?;
@@ -172,14 +172,14 @@ impl Threads {
     }
 
     /// Signs and durably stores a batch.
-    fn append(&self, log: &mut ThreadLog, generation: u32, batch: Batch) -> Answer<()> {
+    fn append(&self, log: &mut ThreadLog, generation: u32, batch: Batch) -> ApiResult<()> {
         let (bank, key) = log.name();
         let at_ms = self.ingest.now_ms();
         let mut items = batch.chunks;
         let mut clocks = Clocks::new(log.index());
         for (content, order) in batch.contents {
             let clock = clocks.assign(&content, order);
-            let entry = Entry::sign(&self.banks.key, (bank, key), generation, clock, at_ms, content);
+            let entry = ThreadEntry::sign(&self.banks.key, (bank, key), generation, clock, at_ms, content);
             let item = ThreadItem::Entry(Box::new(entry));
             items.push((item.id(bank, key), item));
         }
@@ -197,7 +197,7 @@ impl Threads {
     }
 
     /// Moves a thread that has stayed on this node among the bank's shared ones. After a crash, this is repeated.
-    fn share(&self, locked: &Locked<'_>, local: Space) -> Answer<Space> {
+    fn share(&self, locked: &Locked<'_>, local: Space) -> ApiResult<Space> {
         let shared = Space::shared(local.bank);
         let append = |batch| locked.with(shared, |log| self.append(log, log.generation(), batch));
         let base = locked.with(shared, |log| Ok::<_, LogError>(log.index().clock()))?;
@@ -231,7 +231,7 @@ impl Threads {
         })
     }
 
-    pub fn delete(&self, request: &api::DeleteThreadRequest) -> Answer<api::ThreadGeneration> {
+    pub fn delete(&self, request: &api::DeleteThreadRequest) -> ApiResult<api::ThreadGeneration> {
         let target = self.target(request.bank.as_deref(), &request.key)?;
         self.ingest.check_may_write(&target.bank.id)?;
         self.refresh(&target)?;
@@ -245,7 +245,7 @@ impl Threads {
     }
 
     /// Deletes a state log, and the thread into which a later client has imported it.
-    pub fn delete_state(&self, request: &api::DeleteStateRequest) -> Answer<api::Empty> {
+    pub fn delete_state(&self, request: &api::DeleteStateRequest) -> ApiResult<api::Empty> {
         let target = self.target(request.bank.as_deref(), &request.key)?;
         if let Some(store) = self.banks.engine.threads() {
             let locked = store.lock(&target.key);
@@ -258,7 +258,7 @@ impl Threads {
         self.states.delete(request)
     }
 
-    pub(super) fn delete_state_log(&self, target: &Target) -> Answer<()> {
+    pub(super) fn delete_state_log(&self, target: &Target) -> ApiResult<()> {
         if self.states.logs_with(target.bank.id, target.key.as_str())? != StateLogs::None {
             self.states.delete_in(target.bank.id, target.key.as_str())?;
         }
@@ -266,7 +266,7 @@ impl Threads {
     }
 
     /// Writes a tombstone even if the thread is unknown here, because another site may have begun it.
-    fn bury_all(&self, locked: &Locked<'_>, target: &Target) -> Answer<()> {
+    fn bury_all(&self, locked: &Locked<'_>, target: &Target) -> ApiResult<()> {
         let found = self.locate(locked, target)?;
         if target.shares || found.is_shared {
             locked.with(Space::shared(target.bank.id), |log| self.bury(log))?;
@@ -276,7 +276,7 @@ impl Threads {
         })
     }
 
-    pub(super) fn bury(&self, log: &mut ThreadLog) -> Answer<()> {
+    pub(super) fn bury(&self, log: &mut ThreadLog) -> ApiResult<()> {
         let batch = Batch { chunks: Vec::new(), contents: vec![(Content::Deleted, Order::Last)] };
         self.append(log, log.next_generation(), batch)
     }

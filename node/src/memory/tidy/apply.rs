@@ -11,7 +11,7 @@ use super::{
     survey::{Concern, Survey},
 };
 use crate::{
-    api::{Answer, ApiError, AppliedPlan},
+    api::{ApiError, ApiResult, AppliedPlan},
     learning::teaching::Replaced,
 };
 
@@ -19,7 +19,7 @@ use crate::{
 pub(super) const REMOVED: &str = "Removed by tidy: ";
 const WAITS: &str = "the old text stays until a person approves or endorses the new one: see 'folklore review'";
 
-pub(super) fn apply(pass: &mut Pass<'_>, before: &Survey, plan: &CheckedPlan) -> Answer<AppliedPlan> {
+pub(super) fn apply(pass: &mut Pass<'_>, before: &Survey, plan: &CheckedPlan) -> ApiResult<AppliedPlan> {
     let mut applied = AppliedPlan { applied: true, ..plan.describe(before) };
     if plan.changes.is_empty() && plan.kept.is_empty() {
         return Ok(applied);
@@ -56,7 +56,7 @@ pub(super) fn apply(pass: &mut Pass<'_>, before: &Survey, plan: &CheckedPlan) ->
 }
 
 /// Returns the successor, if there is one.
-fn carry_out(pass: &Pass<'_>, change: &Change) -> Answer<Option<LessonId>> {
+fn carry_out(pass: &Pass<'_>, change: &Change) -> ApiResult<Option<LessonId>> {
     let bank = change.intent.bank;
     let old: Vec<_> = change.intent.old.iter().map(|id| Replaced { id: *id, bank }).collect();
     match &change.action {
@@ -90,7 +90,7 @@ fn judge(
     plan: &CheckedPlan,
     results: &BTreeMap<LessonId, Vec<LessonId>>,
     number: u64,
-) -> Answer<()> {
+) -> ApiResult<()> {
     let after = Survey::of(pass)?;
     for (id, sources) in results {
         let Some(entry) = after.entry(id) else { continue };

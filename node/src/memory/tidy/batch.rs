@@ -4,7 +4,7 @@ use folklore_fixes::tags::Tags;
 use folklore_protocol::LessonDraft;
 use folklore_store::run::one_line;
 
-use super::survey::{Entry, Survey};
+use super::survey::{Survey, SurveyedLesson};
 use crate::{
     api::{NominatedLesson, short_id},
     recall::{compact::quote, redacted},
@@ -17,12 +17,12 @@ pub(super) const MAX_BYTES: usize = 22_000;
 const MAX_LESSONS: usize = 60;
 
 /// Lessons of one bank, so that a model cannot carry text from one bank's readers to another's.
-pub(super) struct Batch<'a>(Vec<Vec<&'a Entry>>);
+pub(super) struct Batch<'a>(Vec<Vec<&'a SurveyedLesson>>);
 
 impl<'a> Batch<'a> {
     /// Only the first group is ever cut, and never to fewer than two lessons.
     pub fn next(survey: &'a Survey, max_bytes: usize) -> Self {
-        let size = |group: &[&Entry]| group.iter().map(|entry| render(entry).len()).sum::<usize>();
+        let size = |group: &[&SurveyedLesson]| group.iter().map(|entry| render(entry).len()).sum::<usize>();
         let mut groups = survey.groups.iter().map(|group| Vec::from_iter(group.iter().map(|at| &survey.entries[*at])));
         let Some(mut first) = groups.next() else { return Self(Vec::new()) };
         while first.len() > 2 && size(&first) > max_bytes {
@@ -41,12 +41,12 @@ impl<'a> Batch<'a> {
         batch
     }
 
-    pub fn entries(&self) -> impl Iterator<Item = &'a Entry> {
+    pub fn entries(&self) -> impl Iterator<Item = &'a SurveyedLesson> {
         self.0.iter().flatten().copied()
     }
 
     pub fn describe(&self) -> Vec<Vec<NominatedLesson>> {
-        let describe = |entry: &&Entry| NominatedLesson {
+        let describe = |entry: &&SurveyedLesson| NominatedLesson {
             id: entry.lesson.id().to_string(),
             title: redacted(&entry.lesson).title,
             reasons: entry.concerns.iter().map(ToString::to_string).collect(),
@@ -59,7 +59,7 @@ impl<'a> Batch<'a> {
     }
 
     pub fn lessons(&self) -> String {
-        let render_group = |group: &Vec<&Entry>| {
+        let render_group = |group: &Vec<&SurveyedLesson>| {
             let lessons: String = group.iter().map(|entry| render(entry)).collect();
             if group.len() == 1 { lessons } else { format!("BEGIN GROUP\n{lessons}END GROUP\n") }
         };
@@ -67,7 +67,7 @@ impl<'a> Batch<'a> {
     }
 }
 
-fn render(entry: &Entry) -> String {
+fn render(entry: &SurveyedLesson) -> String {
     let mut remarks: Vec<String> = entry.concerns.iter().map(ToString::to_string).collect();
     if entry.lesson.tags.is_users_word() {
         remarks.push("the user's own decision".into());

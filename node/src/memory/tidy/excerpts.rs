@@ -8,7 +8,7 @@ use std::{
 
 use folklore_protocol::canonical::shorten;
 
-use super::{batch::Batch, survey::Entry};
+use super::{batch::Batch, survey::SurveyedLesson};
 use crate::{
     api::short_id,
     privacy::sanitize::redacted,
@@ -42,7 +42,7 @@ pub(super) fn excerpts(project: &Project, batch: &Batch<'_>, room: usize) -> Opt
     let tree =
         Tree { root: &project.root, files: listing.split('\0').collect(), deadline: Instant::now() + TIME_LIMIT };
     let mut text = section("Folders, with their numbers of files", &tree.folders(), room / PARTS);
-    if batch.entries().any(Entry::is_often_needed) {
+    if batch.entries().any(SurveyedLesson::is_often_needed) {
         text += &section("AGENTS.md and its like", &notes::instructions(project), room / PARTS);
     }
     let doubtful: Vec<_> = batch.entries().filter(|entry| entry.concerns.iter().any(|it| it.is_doubt())).collect();
@@ -89,7 +89,7 @@ impl Tree<'_> {
     }
 
     /// Where the lesson's names occur, and then the first file that it names.
-    fn about(&self, entry: &Entry) -> String {
+    fn about(&self, entry: &SurveyedLesson) -> String {
         let mut lines = Vec::new();
         let mut named_file = None;
         for name in names(entry) {
@@ -129,7 +129,7 @@ impl Tree<'_> {
 }
 
 /// The names that the checkout lacks, the lesson's other anchors, and then its code spans.
-fn names(entry: &Entry) -> Vec<String> {
+fn names(entry: &SurveyedLesson) -> Vec<String> {
     let content = &entry.lesson.content;
     let lacking = entry.lacking.iter().map(|it| it.anchor.clone());
     let encoded = anchors::encode(&Vec::from_iter(lacking.chain(anchors::named_in(content))));

@@ -9,7 +9,7 @@ use folklore_protocol::{BankId, LessonId};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    api::{Answer, ApiError},
+    api::{ApiError, ApiResult},
     config::private_files as files,
     integrity,
 };
@@ -72,7 +72,7 @@ pub(super) fn digest(text: &str) -> String {
 }
 
 impl Journal {
-    pub fn open(home: &Path, project: &str) -> Answer<Self> {
+    pub fn open(home: &Path, project: &str) -> ApiResult<Self> {
         let path = home.join(DIR).join(format!("{}.json", digest(project)));
         let stored = match files::read(&path)? {
             None => Self::default(),
@@ -86,7 +86,7 @@ impl Journal {
         Ok(Self { path, ..stored })
     }
 
-    pub fn save(&self) -> Answer<()> {
+    pub fn save(&self) -> ApiResult<()> {
         Ok(files::replace_json(&self.path, self)?)
     }
 

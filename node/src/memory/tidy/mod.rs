@@ -26,7 +26,7 @@ pub(super) use self::successor::is_tidied;
 use self::{batch::Batch, model::Question, pass::Pass, plan::CheckedPlan, survey::Survey};
 use super::{agents_md::agents_md_line, briefings::Briefings};
 use crate::{
-    api::{self, Answer, ApiError, OtherBanks, TidyRequest},
+    api::{self, ApiError, ApiResult, OtherBanks, TidyRequest},
     banks::service::Banks,
     conversations::Conversations,
     learning::{ingest::Ingest, teaching::Teacher, worker::Induction},
@@ -54,7 +54,7 @@ pub(crate) struct Tidy {
 }
 
 impl Tidy {
-    pub fn work(&self, conversations: &Conversations, request: &TidyRequest) -> Answer<api::TidyWork> {
+    pub fn work(&self, conversations: &Conversations, request: &TidyRequest) -> ApiResult<api::TidyWork> {
         let survey = Survey::of(&self.pass(conversations, request)?)?;
         let batch = Batch::next(&survey, batch::MAX_BYTES);
         Ok(api::TidyWork {
@@ -67,7 +67,7 @@ impl Tidy {
     }
 
     /// Writes nothing unless the whole plan is valid and confirmed. Repeating a plan completes it.
-    pub fn apply(&self, conversations: &Conversations, request: &api::ApplyPlanRequest) -> Answer<api::AppliedPlan> {
+    pub fn apply(&self, conversations: &Conversations, request: &api::ApplyPlanRequest) -> ApiResult<api::AppliedPlan> {
         let _writing = self.tidying.writing.lock();
         let mut pass = self.pass(conversations, &request.pass)?;
         let survey = Survey::of(&pass)?;
@@ -78,13 +78,13 @@ impl Tidy {
         if request.confirmed { apply::apply(&mut pass, &survey, &plan) } else { Ok(plan.describe(&survey)) }
     }
 
-    pub fn undo(&self, conversations: &Conversations, request: &TidyRequest) -> Answer<api::UndonePass> {
+    pub fn undo(&self, conversations: &Conversations, request: &TidyRequest) -> ApiResult<api::UndonePass> {
         let _writing = self.tidying.writing.lock();
         undo::undo(&mut self.pass(conversations, request)?)
     }
 
     /// The first call asks the model, and a later one returns its plan. No request waits for a model.
-    pub fn ask(&self, conversations: &Conversations, request: &TidyRequest) -> Answer<api::ModelPlan> {
+    pub fn ask(&self, conversations: &Conversations, request: &TidyRequest) -> ApiResult<api::ModelPlan> {
         let mut slot = self.tidying.question.lock();
         if slot.as_ref().is_some_and(|question| !question.is_answered()) {
             return Ok(api::ModelPlan::default());
@@ -101,7 +101,7 @@ impl Tidy {
         Ok(api::ModelPlan::default())
     }
 
-    pub fn proposal(&self, conversations: &Conversations, request: &TidyRequest) -> Answer<api::TidyProposal> {
+    pub fn proposal(&self, conversations: &Conversations, request: &TidyRequest) -> ApiResult<api::TidyProposal> {
         let pass = self.pass(conversations, request)?;
         let mut lines = Vec::new();
         let eligibility = self.teacher.eligibility(pass.audience.clone());
@@ -114,7 +114,7 @@ impl Tidy {
         Ok(api::TidyProposal { lines })
     }
 
-    fn pass(&self, conversations: &Conversations, request: &TidyRequest) -> Answer<Pass<'_>> {
+    fn pass(&self, conversations: &Conversations, request: &TidyRequest) -> ApiResult<Pass<'_>> {
         if request.project.trim().is_empty() {
             return Err(ApiError::bad_request("the project is empty: give its name or git remote"));
         }

@@ -16,7 +16,7 @@ use super::{
     survey::Survey,
 };
 use crate::{
-    api::{Answer, ApiError, ModelPlan, TidyPlan, TidyRequest},
+    api::{ApiError, ApiResult, ModelPlan, TidyPlan, TidyRequest},
     learning::{
         induction::answer,
         ingest::upload,
@@ -38,7 +38,7 @@ pub(super) struct Question {
 }
 
 impl Question {
-    pub fn ask(induction: &Arc<Induction>, request: &TidyRequest, pass: &Pass<'_>, survey: &Survey) -> Answer<Self> {
+    pub fn ask(induction: &Arc<Induction>, request: &TidyRequest, pass: &Pass<'_>, survey: &Survey) -> ApiResult<Self> {
         let settings = Plan::of(&induction.configured).map_err(|reason| {
             ApiError::bad_request(format!("no model is configured ({reason}): let your agent run 'folklore tidy'"))
         })?;
@@ -69,7 +69,7 @@ impl Question {
     }
 
     /// The valid decisions about the lessons that the model saw. The other lessons come again in the next batch.
-    pub fn into_plan(mut self, pass: &Pass<'_>, survey: &Survey) -> Answer<ModelPlan> {
+    pub fn into_plan(mut self, pass: &Pass<'_>, survey: &Survey) -> ApiResult<ModelPlan> {
         let answer = (&mut self.call).now_or_never().and_then(Result::ok);
         let text = answer.ok_or_else(|| ApiError::failed("the call to the model was cut off"))?.map_err(explain)?;
         let plan = answer::read(&text, "changes").or_else(|problem| answer::read(&text, "keep").or(Err(problem)));

@@ -3,13 +3,13 @@
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, History, LessonId, LessonKind, State};
 use folklore_store::{
-    catalogue::{Listed, Wish},
+    catalogue::{Listed, QueryOptions},
     storage::bank::BankInfo,
 };
 
 use super::journal::Journal;
 use crate::{
-    api::{Answer, OtherBanks},
+    api::{ApiResult, OtherBanks},
     banks::{engine::local_bank, service::Banks},
     learning::{ingest::Ingest, teaching::Teacher},
     privacy::personal::is_personal,
@@ -42,13 +42,13 @@ impl Pass<'_> {
     }
 
     /// The lessons that the pass may show and change, with their states. Each bank's oldest come first.
-    pub fn lessons(&self, warnings: &mut Vec<String>) -> Answer<Vec<(Candidate, State)>> {
+    pub fn lessons(&self, warnings: &mut Vec<String>) -> ApiResult<Vec<(Candidate, State)>> {
         self.map_lessons(warnings, |candidate, state| (candidate, state))
     }
 
     /// Calls `map` while a lesson's records are in the catalogue's cache. In a large bank, a later loop over all lessons
     /// would read each record from the database again.
-    pub fn map_lessons<T>(&self, warnings: &mut Vec<String>, map: impl Fn(Candidate, State) -> T) -> Answer<Vec<T>> {
+    pub fn map_lessons<T>(&self, warnings: &mut Vec<String>, map: impl Fn(Candidate, State) -> T) -> ApiResult<Vec<T>> {
         let projects = self.projects();
         let mut lessons = Vec::new();
         let mut held = 0;
@@ -90,7 +90,7 @@ impl Pass<'_> {
     }
 
     /// The project's bank comes first. A public bank is never chosen implicitly.
-    fn writable_banks(&self, warnings: &mut Vec<String>) -> Answer<Vec<BankInfo>> {
+    fn writable_banks(&self, warnings: &mut Vec<String>) -> ApiResult<Vec<BankInfo>> {
         let is_named = self.audience.other_banks == OtherBanks::None;
         let mut banks = Vec::new();
         for bank in self.banks.all() {
@@ -110,7 +110,7 @@ impl Pass<'_> {
     /// A bank's lessons, the newest first. Each page is read when it is reached.
     fn read(&self, bank: &BankInfo, warnings: &mut Vec<String>) -> impl Iterator<Item = Listed> {
         let catalogue = &self.banks.catalogue;
-        let options = Wish { bank: Some(bank.id), ..Wish::default() };
+        let options = QueryOptions { bank: Some(bank.id), ..QueryOptions::default() };
         let (_, total) = catalogue.newest(&options, 0, 0);
         if total > MAX_LESSONS || catalogue.query_only(&bank.id).is_some() {
             warnings.push(format!("only {} lessons of bank '{}' are read here", total.min(MAX_LESSONS), bank.name));

@@ -11,10 +11,10 @@ use super::{
     journal::{Intent, digest},
     pass::Pass,
     successor::Successor,
-    survey::{Entry, Survey},
+    survey::{Survey, SurveyedLesson},
 };
 use crate::{
-    api::{Answer, ApiError, AppliedPlan, ClosestLesson, DescribedChange, TidyChange, TidyPlan, short_id},
+    api::{ApiError, ApiResult, AppliedPlan, ClosestLesson, DescribedChange, TidyChange, TidyPlan, short_id},
     privacy::sanitize::{Redactions, brief},
     recall::triggers,
     scope::Scope,
@@ -52,7 +52,7 @@ pub(super) struct CheckedPlan {
 }
 
 impl CheckedPlan {
-    pub fn of(pass: &Pass<'_>, survey: &Survey, plan: &TidyPlan) -> Answer<Self> {
+    pub fn of(pass: &Pass<'_>, survey: &Survey, plan: &TidyPlan) -> ApiResult<Self> {
         if plan.changes.len() > MAX_CHANGES {
             return Err(ApiError::bad_request(format!("a plan has at most {MAX_CHANGES} changes: divide it")));
         }
@@ -113,7 +113,7 @@ impl Change {
 }
 
 /// The lesson that a plan names. Models copy an id with its brackets.
-pub(super) fn resolve(pass: &Pass<'_>, name: &str) -> Answer<LessonId> {
+pub(super) fn resolve(pass: &Pass<'_>, name: &str) -> ApiResult<LessonId> {
     let found = pass.banks.catalogue.find(name.trim().trim_matches(['[', ']']));
     found.map_err(|_| ApiError::bad_request(format!("'{}' is not the id of one lesson", brief(name))))
 }
@@ -131,7 +131,7 @@ struct Checker<'a> {
 
 impl<'a> Checker<'a> {
     /// A lesson of the pass that no earlier change has taken.
-    fn undecided(&self, name: &str) -> Answer<&'a Entry> {
+    fn undecided(&self, name: &str) -> ApiResult<&'a SurveyedLesson> {
         let id = resolve(self.pass, name)?;
         if self.changed.contains(&id) {
             return Err(problem(&id, "is in a change already: name it once"));
@@ -140,7 +140,7 @@ impl<'a> Checker<'a> {
         self.survey.entry(&id).ok_or_else(absent)
     }
 
-    fn add_change(&mut self, change: &TidyChange) -> Answer<()> {
+    fn add_change(&mut self, change: &TidyChange) -> ApiResult<()> {
         let digest = digest(&serde_json::json!(change).to_string());
         let mut why = change.why.clone();
         Redactions::default().sanitize(&mut why, Lines::One);
@@ -172,14 +172,15 @@ impl<'a> Checker<'a> {
         self.plan.changes.push(change);
     }
 
-    fn lessons_of(&self, change: &TidyChange) -> Answer<Vec<&'a Entry>> {
+    fn lessons_of(&self, change: &TidyChange) -> ApiResult<Vec<&'a SurveyedLesson>> {
         if !(1..=MAX_MERGED).contains(&change.ids.len()) {
             return Err(ApiError::bad_request(format!("give 1 to {MAX_MERGED} ids")));
         }
-        let mut old: Vec<&Entry> = Vec::new();
+        let mut old: Vec<&SurveyedLesson> = Vec::new();
         for name in &change.ids {
             let entry = self.undecided(name)?;
-            let fits = |first: &&Entry| if change.remove { first.bank == entry.bank } else { first.may_merge(entry) };
+            let fits =
+                |first: &&SurveyedLesson| if change.remove { first.bank == entry.bank } else { first.may_merge(entry) };
             if !old.first().is_none_or(fits) {
                 return Err(problem(
                     &entry.lesson.id(),
@@ -193,18 +194,18 @@ impl<'a> Checker<'a> {
         Ok(old)
     }
 
-    fn keep(&mut self, name: &str) -> Answer<()> {
+    fn keep(&mut self, name: &str) -> ApiResult<()> {
         let entry = self.undecided(name)?;
         self.plan.kept.insert(entry.lesson.id());
         Ok(())
     }
 
-    fn propose(&mut self, name: &str) -> Answer<()> {
+    fn propose(&mut self, name: &str) -> ApiResult<()> {
         let id = resolve(self.pass, name)?;
         if self.plan.proposed.len() == MAX_PROPOSED {
             return Err(problem(&id, &format!("is too many: propose at most {MAX_PROPOSED}")));
         }
-        if self.survey.entry(&id).is_some_and(Entry::is_private) {
+        if self.survey.entry(&id).is_some_and(SurveyedLesson::is_private) {
             return Err(problem(&id, "is personal, and must stay out of the repository"));
         }
         if !self.changed.contains(&id) {
@@ -215,7 +216,7 @@ impl<'a> Checker<'a> {
     }
 }
 
-fn check_removal(change: &TidyChange, old: &[&Entry]) -> Answer<()> {
+fn check_removal(change: &TidyChange, old: &[&SurveyedLesson]) -> ApiResult<()> {
     let has_text = change.text.as_ref().is_some_and(|text| !text.trim().is_empty());
     if has_text || !change.when.is_empty() || !change.paths.is_empty() || change.why.trim().is_empty() {
         return Err(ApiError::bad_request("a removal needs \"why\", and takes no \"text\", \"when\" or \"paths\""));

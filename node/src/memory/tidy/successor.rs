@@ -6,9 +6,9 @@ use folklore_fixes::tags::PROPOSES_PREFIX;
 use folklore_protocol::{Evidence, History, Lesson, LessonDraft, LessonId, MAX_TAGS, Standing};
 use folklore_store::learn::Draft;
 
-use super::{journal::Intent, pass::Pass, survey::Entry};
+use super::{journal::Intent, pass::Pass, survey::SurveyedLesson};
 use crate::{
-    api::{Answer, ApiError, TidyChange, short_id, spelling::spelling_warning},
+    api::{ApiError, ApiResult, TidyChange, short_id, spelling::spelling_warning},
     learning::teaching::{Replaced, Stated, rewording},
     privacy::sanitize::redacted_passages,
     recall::{results::TIDY_AUTHOR, triggers},
@@ -30,7 +30,7 @@ pub(super) struct Successor {
 
 impl Successor {
     /// `None` if the change leaves its one lesson as it is. `old` is not empty.
-    pub fn draft(pass: &Pass<'_>, change: &TidyChange, old: &[&Entry]) -> Answer<Option<Self>> {
+    pub fn draft(pass: &Pass<'_>, change: &TidyChange, old: &[&SurveyedLesson]) -> ApiResult<Option<Self>> {
         let first = old[0];
         let text = change.text.as_deref().map(str::trim).filter(|it| !it.is_empty() && *it != first.lesson.content);
         if text.is_none() && first.is_disputed {
@@ -82,7 +82,7 @@ fn has_same_condition(one: &LessonDraft, other: &LessonDraft) -> bool {
 }
 
 /// The words that the model added. A link that an old lesson had needs no second approval.
-fn new_words(fields: &LessonDraft, old: &[&Entry]) -> String {
+fn new_words(fields: &LessonDraft, old: &[&SurveyedLesson]) -> String {
     fn words(text: &str) -> impl Iterator<Item = &str> {
         text.split_whitespace().map(|word| word.trim_matches(|c: char| ".,;:()`'\"".contains(c)))
     }
@@ -90,7 +90,7 @@ fn new_words(fields: &LessonDraft, old: &[&Entry]) -> String {
     Vec::from_iter(words(&fields.content).filter(|word| !known.contains(word))).join(" ")
 }
 
-fn notes(pass: &Pass<'_>, lesson: &Lesson, old: &[&Entry], too_general: &[String]) -> Vec<String> {
+fn notes(pass: &Pass<'_>, lesson: &Lesson, old: &[&SurveyedLesson], too_general: &[String]) -> Vec<String> {
     let mut notes = Vec::new();
     if !too_general.is_empty() {
         notes.push(format!("too general to be a trigger, and left out: {too_general:?}"));

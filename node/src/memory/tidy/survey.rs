@@ -16,7 +16,7 @@ use super::{
     similar::Similarity,
 };
 use crate::{
-    api::{Answer, TidyBacklog, short_id},
+    api::{ApiResult, TidyBacklog, short_id},
     privacy::{personal::is_personal, readers::PRIVATE_TAG},
     recall::{Candidate, scope_anchors, triggers},
     scope::Scope,
@@ -84,7 +84,7 @@ impl fmt::Display for Concern {
 }
 
 /// A current lesson, with the evidence about it.
-pub(super) struct Entry {
+pub(super) struct SurveyedLesson {
     pub lesson: Lesson,
     pub bank: BankId,
     pub standing: Standing,
@@ -103,7 +103,7 @@ pub(super) struct Entry {
     wrong_reports: u32,
 }
 
-impl Entry {
+impl SurveyedLesson {
     fn new(pass: &Pass<'_>, candidate: Candidate, state: State) -> Self {
         let reports = pass.ingest.library().report_counts(&candidate);
         let Candidate { lesson, bank, standing } = candidate;
@@ -191,7 +191,7 @@ impl Entry {
 
 #[derive(Default)]
 pub(super) struct Survey {
-    pub entries: Vec<Entry>,
+    pub entries: Vec<SurveyedLesson>,
     positions: BTreeMap<LessonId, usize>,
     /// The positions of the nominated lessons: those that resemble each other together, and then each other one alone.
     pub groups: Vec<Vec<usize>>,
@@ -201,9 +201,11 @@ pub(super) struct Survey {
 }
 
 impl Survey {
-    pub fn of(pass: &Pass<'_>) -> Answer<Self> {
+    pub fn of(pass: &Pass<'_>) -> ApiResult<Self> {
         let mut survey = Self::default();
-        for entry in pass.map_lessons(&mut survey.warnings, |candidate, state| Entry::new(pass, candidate, state))? {
+        for entry in
+            pass.map_lessons(&mut survey.warnings, |candidate, state| SurveyedLesson::new(pass, candidate, state))?
+        {
             if survey.entry(&entry.lesson.id()).is_none() {
                 survey.positions.insert(entry.lesson.id(), survey.entries.len());
                 survey.entries.push(entry);
@@ -217,7 +219,7 @@ impl Survey {
         Ok(survey)
     }
 
-    pub fn entry(&self, id: &LessonId) -> Option<&Entry> {
+    pub fn entry(&self, id: &LessonId) -> Option<&SurveyedLesson> {
         self.positions.get(id).map(|position| &self.entries[*position])
     }
 
@@ -241,7 +243,7 @@ impl Survey {
             return;
         };
         let projects = pass.projects();
-        let named = self.entries.iter().map(|Entry { lesson, standing, .. }| {
+        let named = self.entries.iter().map(|SurveyedLesson { lesson, standing, .. }| {
             [anchors::recorded(lesson, &standing.evidence, &projects), scope_anchors(lesson, &projects)].concat()
         });
         let mut notices = Vec::new();

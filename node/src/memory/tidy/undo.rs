@@ -3,12 +3,12 @@
 use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonId, Record};
 
 use super::{apply::REMOVED, journal::Intent, pass::Pass, successor::Successor};
-use crate::api::{Answer, ApiError, UndonePass, short_id};
+use crate::api::{ApiError, ApiResult, UndonePass, short_id};
 
 const UNDONE: &str = "Its tidy pass was undone.";
 const HANDED_BACK: &str = "It was taught only to undo its replacement.";
 
-pub(super) fn undo(pass: &mut Pass<'_>) -> Answer<UndonePass> {
+pub(super) fn undo(pass: &mut Pass<'_>) -> ApiResult<UndonePass> {
     let log = pass.journal.latest().ok_or_else(|| ApiError::not_found("this project has no pass to undo"))?;
     let mut done = UndonePass::default();
     for intent in log.changes.iter().rev() {
@@ -19,7 +19,7 @@ pub(super) fn undo(pass: &mut Pass<'_>) -> Answer<UndonePass> {
     Ok(done)
 }
 
-fn revert(pass: &Pass<'_>, intent: &Intent, done: &mut UndonePass) -> Answer<()> {
+fn revert(pass: &Pass<'_>, intent: &Intent, done: &mut UndonePass) -> ApiResult<()> {
     let Intent { bank, old, .. } = intent;
     let catalogue = &pass.banks.catalogue;
     let retired = || old.iter().filter(|id| !catalogue.teaches(bank, id));
@@ -57,7 +57,7 @@ fn restoration(
     bank: &BankId,
     id: &LessonId,
     new: Option<LessonId>,
-) -> Answer<Vec<(Claim, Option<Lesson>)>> {
+) -> ApiResult<Vec<(Claim, Option<Lesson>)>> {
     let catalogue = &pass.banks.catalogue;
     let records = catalogue.claims(bank, id)?;
     let own = records.iter().filter(|record| record.author() == pass.banks.me).map(Record::claim);

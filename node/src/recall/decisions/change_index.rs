@@ -14,7 +14,7 @@ use folklore_store::{
 use parking_lot::Mutex;
 
 use super::{changes::Baseline, curators::Curators};
-use crate::{api::Answer, privacy::sanitize::is_automatic};
+use crate::{api::ApiResult, privacy::sanitize::is_automatic};
 
 /// What has happened in one bank since its baseline.
 #[derive(Clone, Default)]
@@ -44,7 +44,7 @@ impl ChangeIndex {
         bank: &BankInfo,
         roster: &Arc<Roster>,
         baseline: &Baseline,
-    ) -> Answer<Arc<LaterChanges>> {
+    ) -> ApiResult<Arc<LaterChanges>> {
         let mut banks = self.0.lock();
         let count = store.record_count(&bank.id);
         let empty = || BankIndex {

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Decision, Decisions, has_decisions};
 use crate::{
-    api::Answer,
+    api::ApiResult,
     banks::{engine::local_bank, handovers::Handovers},
     recall::{
         backlogs::{Backlog, Backlogs},
@@ -37,7 +37,7 @@ const FULL_PASS_RATIO: usize = 16;
 pub(crate) struct DecisionIndex(Arc<Mutex<BTreeMap<BankId, BankIndex>>>);
 
 impl DecisionIndex {
-    pub fn get(&self, store: &Store, catalogue: &Catalogue, bank: &BankInfo) -> Answer<Arc<Decisions>> {
+    pub fn get(&self, store: &Store, catalogue: &Catalogue, bank: &BankInfo) -> ApiResult<Arc<Decisions>> {
         if local_bank::is_local(bank) || catalogue.has_left(&bank.id) {
             return Ok(Arc::default());
         }
@@ -60,7 +60,7 @@ impl DecisionIndex {
 
     /// Every pin and every undo of one, in force or not, with the pinned lesson. Undos come first, so that no prefix
     /// revives a pin.
-    pub fn pin_records(&self, store: &Store, bank: &BankId) -> Answer<Vec<(LessonId, Record)>> {
+    pub fn pin_records(&self, store: &Store, bank: &BankId) -> ApiResult<Vec<(LessonId, Record)>> {
         let mut banks = self.0.lock();
         let records = &current(&mut banks, store, bank)?.records;
         let pinned = |record: &Record| match Decision::of(record.claim()) {
@@ -76,7 +76,7 @@ impl DecisionIndex {
         Ok(undos.chain(pins).collect())
     }
 
-    pub fn handovers(&self, store: &Store, bank: &BankId) -> Answer<Arc<Handovers>> {
+    pub fn handovers(&self, store: &Store, bank: &BankId) -> ApiResult<Arc<Handovers>> {
         Ok(current(&mut self.0.lock(), store, bank)?.handovers.clone())
     }
 
@@ -87,21 +87,25 @@ impl DecisionIndex {
         bank: &BankInfo,
         roster: &Arc<Roster>,
         read: impl FnOnce(BankView<'_>) -> T,
-    ) -> Answer<T> {
+    ) -> ApiResult<T> {
         Ok(read(current(&mut self.0.lock(), store, &bank.id)?.results.view(roster, bank.is_public())))
     }
 
-    pub fn backlogs(&self, store: &Store, bank: &BankId, roster: &Roster) -> Answer<BTreeMap<AuthorId, Backlog>> {
+    pub fn backlogs(&self, store: &Store, bank: &BankId, roster: &Roster) -> ApiResult<BTreeMap<AuthorId, Backlog>> {
         Ok(current(&mut self.0.lock(), store, bank)?.backlogs.open(roster))
     }
 
-    pub fn reports(&self, store: &Store, bank: &BankId) -> Answer<Arc<Reports>> {
+    pub fn reports(&self, store: &Store, bank: &BankId) -> ApiResult<Arc<Reports>> {
         Ok(current(&mut self.0.lock(), store, bank)?.reports.clone())
     }
 }
 
 /// A bank's index, once it has read all records.
-fn current<'a>(banks: &'a mut BTreeMap<BankId, BankIndex>, store: &Store, bank: &BankId) -> Answer<&'a mut BankIndex> {
+fn current<'a>(
+    banks: &'a mut BTreeMap<BankId, BankIndex>,
+    store: &Store,
+    bank: &BankId,
+) -> ApiResult<&'a mut BankIndex> {
     let index = banks.entry(*bank).or_insert_with(|| BankIndex::load(store, bank).unwrap_or_default());
     if index.read != store.record_count(bank) {
         index.catch_up(store, bank)?;
@@ -154,7 +158,7 @@ impl BankIndex {
         (Some(*last) == self.last).then(|| unread.to_vec())
     }
 
-    fn catch_up(&mut self, store: &Store, bank: &BankId) -> Answer<()> {
+    fn catch_up(&mut self, store: &Store, bank: &BankId) -> ApiResult<()> {
         let unread = self.unread(store, bank).unwrap_or_else(|| {
             *self = Self::default();
             store.record_ids(bank)

@@ -9,7 +9,7 @@ use folklore_store::example;
 
 use super::{Edges, Lineage, named_in_tags, restorations::is_by_writer};
 use crate::{
-    api::Answer,
+    api::ApiResult,
     recall::{
         Library,
         rules::{RULE_TAG, WENT_BACK, evidence_in, is_deliberate_withdrawal, written_ms},
@@ -42,7 +42,7 @@ pub(crate) struct Removal {
 impl Removal {
     /// The later versions that may keep the removed text without a person's word. A curator who approves one has
     /// accepted its text, also for the versions after it.
-    pub fn unapproved_rewrites(&self, library: &Library) -> Answer<BTreeSet<LessonId>> {
+    pub fn unapproved_rewrites(&self, library: &Library) -> ApiResult<BTreeSet<LessonId>> {
         let later = library.catalogue.later_versions(&self.bank, &self.lesson);
         let mut approved = BTreeSet::new();
         for id in &later {
@@ -63,7 +63,7 @@ pub(super) fn is_persons_refusal(claim: &Claim) -> bool {
 
 impl Lineage {
     /// The removals of rules that are in force in any bank, the latest first.
-    pub fn removals(&self, library: &Library) -> Answer<Vec<Removal>> {
+    pub fn removals(&self, library: &Library) -> ApiResult<Vec<Removal>> {
         let catalogue = &library.catalogue;
         let rules = LazyCell::new(|| BTreeSet::from_iter(catalogue.tagged_ids(&[RULE_TAG])));
         // A lesson without its text has no tags to go by.
@@ -75,7 +75,7 @@ impl Lineage {
         &self,
         library: &Library,
         is_wanted: impl Fn(&BankId) -> bool,
-    ) -> Answer<Vec<Removal>> {
+    ) -> ApiResult<Vec<Removal>> {
         self.removals_among(library, |bank, id| is_wanted(bank) && library.catalogue.holds(id))
     }
 
@@ -83,7 +83,7 @@ impl Lineage {
         &self,
         library: &Library,
         is_wanted: impl Fn(&BankId, &LessonId) -> bool,
-    ) -> Answer<Vec<Removal>> {
+    ) -> ApiResult<Vec<Removal>> {
         let mut edges = self.0.lock();
         edges.catch_up(&library.store, library.store.banks(), library.me)?;
         let mut candidates = Vec::from_iter(&edges.refused);
@@ -102,14 +102,14 @@ impl Lineage {
 
     /// The time of the latest known erasure. A reason that is no later may hold erased text, because a signed record
     /// cannot be changed.
-    pub fn last_erasure_ms(&self, library: &Library) -> Answer<u64> {
+    pub fn last_erasure_ms(&self, library: &Library) -> ApiResult<u64> {
         let mut edges = self.0.lock();
         edges.catch_up(&library.store, library.store.banks(), library.me)?;
         Ok(edges.last_erased_ms.max(words_erased_ms(library)))
     }
 
     /// Notes an erasure by words for [`Self::last_erasure_ms`].
-    pub fn note_erased_words(&self, library: &Library, now_ms: u64, has_words: impl Fn(&str) -> bool) -> Answer<()> {
+    pub fn note_erased_words(&self, library: &Library, now_ms: u64, has_words: impl Fn(&str) -> bool) -> ApiResult<()> {
         let mut at_ms = now_ms.max(words_erased_ms(library));
         for removal in self.removals_among(library, |_, _| true)? {
             // The clock of the person's node may be ahead.
@@ -122,7 +122,7 @@ impl Lineage {
     }
 
     /// The removal of a rule that this node's user is about to forget. That leaves no record.
-    pub fn local_removal(&self, library: &Library, bank: BankId, rule: LessonId, at_ms: u64) -> Answer<Removal> {
+    pub fn local_removal(&self, library: &Library, bank: BankId, rule: LessonId, at_ms: u64) -> ApiResult<Removal> {
         let mut edges = self.0.lock();
         edges.catch_up(&library.store, library.store.banks(), library.me)?;
         edges.removal(library, bank, rule, at_ms, String::new())
@@ -145,7 +145,7 @@ impl Edges {
         lesson: LessonId,
         at_ms: u64,
         reason: String,
-    ) -> Answer<Removal> {
+    ) -> ApiResult<Removal> {
         let catalogue = &library.catalogue;
         let ancestors = self.ancestors(library, lesson)?;
         let descendants = catalogue.later_versions(&bank, &lesson);
@@ -175,7 +175,7 @@ impl Edges {
     }
 
     /// The nearest first. A withdrawn proposal's tags no longer count in the bank's history, but they do here.
-    fn ancestors(&self, library: &Library, lesson: LessonId) -> Answer<Vec<LessonId>> {
+    fn ancestors(&self, library: &Library, lesson: LessonId) -> ApiResult<Vec<LessonId>> {
         let mut versions = vec![lesson];
         let mut seen = BTreeSet::from([lesson]);
         let mut position = 0;
@@ -195,7 +195,7 @@ fn words_erased_ms(library: &Library) -> u64 {
 }
 
 /// The record with which a person has taken a lesson out of use, unless a person has brought it back since.
-fn deciding_record(library: &Library, bank: &BankId, id: &LessonId) -> Answer<Option<Record>> {
+fn deciding_record(library: &Library, bank: &BankId, id: &LessonId) -> ApiResult<Option<Record>> {
     let catalogue = &library.catalogue;
     let Some((assessment, roster)) = catalogue.assess(bank, id).zip(catalogue.roster(bank)) else { return Ok(None) };
     let records = catalogue.claims(bank, id)?;

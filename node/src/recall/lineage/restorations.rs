@@ -9,7 +9,7 @@ use folklore_protocol::{AuthorId, BankId, Claim, History, LessonId, Record};
 
 use super::{Edges, Lineage, named_in_tags};
 use crate::{
-    api::Answer,
+    api::ApiResult,
     recall::{
         Library,
         rules::{WENT_BACK, evidence_in, is_copy_of_unknown_version, is_writers, restored_from},
@@ -99,14 +99,14 @@ fn original_in(record: &Record) -> Option<LessonId> {
 
 impl Lineage {
     /// The restorations that are in force in any bank.
-    pub fn restorations(&self, library: &Library) -> Answer<Vec<Restoration>> {
+    pub fn restorations(&self, library: &Library) -> ApiResult<Vec<Restoration>> {
         let mut found = self.restorations_with_lost(library)?;
         found.retain(|it| it.is_in_force);
         Ok(found)
     }
 
     /// Also those whose versions are lost. What they have undone must not be learned again.
-    pub fn restorations_with_lost(&self, library: &Library) -> Answer<Vec<Restoration>> {
+    pub fn restorations_with_lost(&self, library: &Library) -> ApiResult<Vec<Restoration>> {
         let mut edges = self.0.lock();
         edges.catch_up(&library.store, library.store.banks(), library.me)?;
         let mut found = Vec::new();
@@ -127,7 +127,7 @@ impl Edges {
         }
     }
 
-    fn restoration(&self, library: &Library, lesson: LessonId, record: &Record) -> Answer<Option<Restoration>> {
+    fn restoration(&self, library: &Library, lesson: LessonId, record: &Record) -> ApiResult<Option<Restoration>> {
         let catalogue = &library.catalogue;
         let bank = record.bank();
         let original = original_in(record);
@@ -192,7 +192,7 @@ impl Edges {
     }
 
     /// Whether all parts of a split merge have arrived. A commit teaches the copies before it retires any version.
-    fn has_all_copies(&self, library: &Library, lesson: LessonId, record: &Record) -> Answer<bool> {
+    fn has_all_copies(&self, library: &Library, lesson: LessonId, record: &Record) -> ApiResult<bool> {
         if record.author() == library.me {
             return Ok(true);
         }
@@ -205,7 +205,7 @@ impl Edges {
     }
 
     /// Whether a copy is lost, or will be announced as lost once its author hears of an earlier version's loss.
-    fn is_lost_with_ancestor(&self, library: &Library, bank: &BankId, copy: LessonId) -> Answer<bool> {
+    fn is_lost_with_ancestor(&self, library: &Library, bank: &BankId, copy: LessonId) -> ApiResult<bool> {
         if self.lost_ids.is_empty() {
             return Ok(false);
         }
@@ -261,7 +261,7 @@ impl Edges {
         library: &Library,
         bank: &BankId,
         closed: &mut BTreeSet<LessonId>,
-    ) -> Answer<BTreeSet<LessonId>> {
+    ) -> ApiResult<BTreeSet<LessonId>> {
         let catalogue = &library.catalogue;
         let mut branches = BTreeSet::new();
         let mut pending = Vec::from_iter(closed.iter().copied());
@@ -296,7 +296,7 @@ fn bypasses_copy(
     old: &LessonId,
     proposal: &LessonId,
     closed: &BTreeSet<LessonId>,
-) -> Answer<bool> {
+) -> ApiResult<bool> {
     let catalogue = &library.catalogue;
     let named = named_in_tags(catalogue, proposal)?;
     let is_known = |tag: &String| !History::is_tag(tag) || named.iter().any(|id| History::tag(id) == *tag);
@@ -311,7 +311,12 @@ fn bypasses_copy(
 }
 
 /// Any member can name a lesson as another's successor, and must not have it overruled that way.
-pub(super) fn is_claimed_by_author(library: &Library, bank: &BankId, old: &LessonId, new: &LessonId) -> Answer<bool> {
+pub(super) fn is_claimed_by_author(
+    library: &Library,
+    bank: &BankId,
+    old: &LessonId,
+    new: &LessonId,
+) -> ApiResult<bool> {
     let teachings = library.catalogue.claims(bank, new)?;
     let is_by_author =
         |claim: &Record| teachings.iter().any(|it| it.author() == claim.author() && it.claim().body().is_some());

@@ -11,12 +11,12 @@ use super::{
     Lineage, Removal,
     restorations::{is_by_writer, is_claimed_by_author},
 };
-use crate::{api::Answer, recall::Library};
+use crate::{api::ApiResult, recall::Library};
 
 impl Lineage {
     /// The first version of each branch of the writers' that has reached this node after its own `removal`. Leaves out
     /// the branches of an ancestor that lives on in a rival which the person has seen, or in a person's version.
-    pub fn unseen_branches(&self, library: &Library, removal: &Removal) -> Answer<BTreeSet<LessonId>> {
+    pub fn unseen_branches(&self, library: &Library, removal: &Removal) -> ApiResult<BTreeSet<LessonId>> {
         let Removal { bank, lesson, ancestors, .. } = removal;
         let catalogue = &library.catalogue;
         let edges = self.0.lock();

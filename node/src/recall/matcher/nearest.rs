@@ -6,7 +6,7 @@
 use folklore_fixes::tags::{RECOVERY, Tags};
 use folklore_protocol::LessonKind;
 use folklore_store::{
-    catalogue::{Query, Wish},
+    catalogue::{Query, QueryOptions},
     nearest,
     sameness::identity,
     search::recall::{Scored, TASK_KINDS},
@@ -138,7 +138,7 @@ impl Selector<'_> {
         }
         for k in [CANDIDATES, CROWDED_CANDIDATES] {
             let hits = self.trusted_hits(query, k, |options, remote| {
-                let options = Wish { min_score: Some(0.0), kinds: TASK_KINDS.to_vec(), ..options };
+                let options = QueryOptions { min_score: Some(0.0), kinds: TASK_KINDS.to_vec(), ..options };
                 self.library.catalogue.recall_query(query, &[options], remote).pop().unwrap_or_default().hits
             });
             let last = hits.get(k - 1).and_then(|hit| hit.scored);

@@ -8,7 +8,7 @@ use folklore_fixes::{
 };
 use folklore_protocol::BankId;
 use folklore_store::{
-    catalogue::{Hit, Listed, Query, RemoteHits, Wish},
+    catalogue::{Hit, Listed, Query, QueryOptions, RemoteHits},
     search::recall::Scored,
 };
 
@@ -66,9 +66,9 @@ impl Selector<'_> {
         let catalogue = &self.library.catalogue;
         let matches = self.matches(query, Some(errors), |options, remote| {
             // The catalogue ranks nothing if the lessons with the tag are as many as it is asked for.
-            match catalogue.tagged(&[&tag], &Wish { k: UNRANKED_CANDIDATES, ..options.clone() }).len() {
+            match catalogue.tagged(&[&tag], &QueryOptions { k: UNRANKED_CANDIDATES, ..options.clone() }).len() {
                 0 => Vec::new(),
-                k => catalogue.recall_output(query, &Wish { k, ..options }, remote),
+                k => catalogue.recall_output(query, &QueryOptions { k, ..options }, remote),
             }
         });
         let best = matches.exact.first()?;
@@ -126,7 +126,7 @@ impl Selector<'_> {
         &self,
         query: &Query,
         k: usize,
-        recall: impl Fn(Wish, &RemoteHits) -> Vec<Hit>,
+        recall: impl Fn(QueryOptions, &RemoteHits) -> Vec<Hit>,
     ) -> Vec<TrustedHit> {
         let mut hits = Vec::new();
         let known = self.library.store.banks();
@@ -172,7 +172,7 @@ impl Selector<'_> {
         &self,
         query: &Query,
         errors: Option<&Analysis>,
-        recall: impl Fn(Wish, &RemoteHits) -> Vec<Hit>,
+        recall: impl Fn(QueryOptions, &RemoteHits) -> Vec<Hit>,
     ) -> Matches {
         let hits = self.trusted_hits(query, CANDIDATES.max(self.eligibility.audience.matches), recall);
         let is_exact =

@@ -9,9 +9,9 @@ use std::{
 use folklore_fixes::tags::{CORRECTION, Tags};
 use folklore_protocol::{BankId, Basis, LessonId, State};
 
-use super::order::{Entry, Order, Section, Tier};
+use super::order::{Order, RankEntry, Section, Tier};
 use crate::{
-    api::Answer,
+    api::ApiResult,
     recall::{
         Library,
         record_cursor::{Changes, RecordCursor},
@@ -70,7 +70,7 @@ impl Ranking {
     }
 
     /// Notes the lessons that have arrived or may have moved.
-    pub fn find_changes(&mut self, library: &Library) -> Answer<()> {
+    pub fn find_changes(&mut self, library: &Library) -> ApiResult<()> {
         let revision = Some(library.catalogue.revision());
         if self.revision != revision {
             self.follow_records(library)?;
@@ -85,7 +85,7 @@ impl Ranking {
     }
 
     /// Ranks stale lessons until `deadline`, if there is one. Returns whether any are left.
-    pub fn work_until(&mut self, library: &Library, deadline: Option<Instant>) -> Answer<bool> {
+    pub fn work_until(&mut self, library: &Library, deadline: Option<Instant>) -> ApiResult<bool> {
         while let Some(&(_, id)) = self.stale.last() {
             let reads = library.store.watch_reads();
             let entry = self.entry(library, id);
@@ -101,7 +101,7 @@ impl Ranking {
         Ok(!self.stale.is_empty())
     }
 
-    fn follow_records(&mut self, library: &Library) -> Answer<()> {
+    fn follow_records(&mut self, library: &Library) -> ApiResult<()> {
         let Library { store, catalogue, .. } = library;
         // The cursor stays where it was if a read fails.
         let mut cursor = self.records_seen;
@@ -121,7 +121,7 @@ impl Ranking {
         Ok(())
     }
 
-    fn follow_lessons(&mut self, library: &Library) -> Answer<()> {
+    fn follow_lessons(&mut self, library: &Library) -> ApiResult<()> {
         let (new, seen) = library.catalogue.tagged_ids_from(&self.tag, self.lessons_seen);
         let (rules, _) = library.catalogue.tagged_ids_from(CORRECTION, self.lessons_seen);
         let rules: HashSet<LessonId> = rules.into_iter().collect();
@@ -142,7 +142,7 @@ impl Ranking {
     }
 
     /// `None` for a lesson that is no candidate. A replaced one that helped keeps its place for its correction.
-    fn entry(&self, library: &Library, id: LessonId) -> Answer<Option<Entry>> {
+    fn entry(&self, library: &Library, id: LessonId) -> ApiResult<Option<RankEntry>> {
         let catalogue = &library.catalogue;
         let Some(assessment) = catalogue.assess(&self.bank, &id) else { return Ok(None) };
         let reports = library.reports_on(&self.bank, id)?;
@@ -165,6 +165,6 @@ impl Ranking {
             score: Reverse(briefing_score(&lesson, support(&assessment.standing), reports)),
             is_by_model: Reverse(lesson.tags.is_by_model()),
         };
-        Ok(teaching.map(|record| Entry { tier, author: record.author(), seq: record.seq(), reports }))
+        Ok(teaching.map(|record| RankEntry { tier, author: record.author(), seq: record.seq(), reports }))
     }
 }

@@ -51,7 +51,7 @@ pub(super) struct Tier {
 
 /// What is kept of a ranked lesson.
 #[derive(Clone, Copy)]
-pub(super) struct Entry {
+pub(super) struct RankEntry {
     pub tier: Tier,
     /// The author and the sequence number of a record that teaches it.
     pub author: AuthorId,
@@ -63,13 +63,13 @@ type ByAuthor = BTreeMap<AuthorId, BTreeSet<(u64, LessonId)>>;
 
 #[derive(Default)]
 pub(super) struct Order {
-    entries: HashMap<LessonId, Entry>,
+    entries: HashMap<LessonId, RankEntry>,
     tiers: BTreeMap<Tier, ByAuthor>,
 }
 
 impl Order {
     /// Adds or moves a lesson, or with `None` removes it.
-    pub fn set(&mut self, id: LessonId, entry: Option<Entry>) {
+    pub fn set(&mut self, id: LessonId, entry: Option<RankEntry>) {
         if let Some(old) = self.entries.remove(&id)
             && let Some(authors) = self.tiers.get_mut(&old.tier)
             && let Some(lessons) = authors.get_mut(&old.author)

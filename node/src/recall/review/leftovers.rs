@@ -5,7 +5,7 @@ use folklore_store::storage::bank::BankInfo;
 
 use super::Review;
 use crate::{
-    api::{Answer, Check, short_id},
+    api::{ApiResult, Check, short_id},
     recall::leftovers::Leftover,
 };
 
@@ -14,19 +14,19 @@ const MAX_NAMED: usize = 10;
 
 impl Review {
     /// Whether this node's user decides about a leftover in `bank`, or has agents that go without it.
-    pub(super) fn is_concerned(&self, bank: &BankInfo, id: &LessonId, leftover: &Leftover) -> Answer<bool> {
+    pub(super) fn is_concerned(&self, bank: &BankInfo, id: &LessonId, leftover: &Leftover) -> ApiResult<bool> {
         let is_missed = leftover.is_later && self.banks.catalogue.teaches(&bank.id, id);
         Ok(is_missed || leftover.is_erased_here || self.may_erase(bank, id)?)
     }
 
-    fn may_erase(&self, bank: &BankInfo, id: &LessonId) -> Answer<bool> {
+    fn may_erase(&self, bank: &BankInfo, id: &LessonId) -> ApiResult<bool> {
         let claims = self.banks.catalogue.claims(&bank.id, id)?;
         let is_author = claims.iter().any(|it| it.author() == self.banks.me && it.claim().body().is_some());
         Ok(is_author || (!claims.is_empty() && self.banks.curates(bank)))
     }
 
     /// What a person can do about a leftover, with commands in backticks.
-    pub(super) fn remedy(&self, bank: &BankInfo, id: &LessonId, leftover: &Leftover) -> Answer<String> {
+    pub(super) fn remedy(&self, bank: &BankInfo, id: &LessonId, leftover: &Leftover) -> ApiResult<String> {
         let text = id.to_string();
         let short = short_id(&text);
         let erase = if !leftover.is_everywhere {
@@ -44,7 +44,7 @@ impl Review {
     }
 
     /// The check of `doctor`. It fails on the node whose user asked all members for the erasure.
-    pub fn check_leftovers(&self) -> Answer<Option<Check>> {
+    pub fn check_leftovers(&self) -> ApiResult<Option<Check>> {
         let banks = self.banks.all();
         let mut named = Vec::new();
         let mut is_ok = true;

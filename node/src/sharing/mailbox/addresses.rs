@@ -6,7 +6,7 @@ use libp2p::{Multiaddr, multiaddr::Protocol};
 
 use super::contents::Contents;
 use crate::{
-    api::{Answer, TimeMs},
+    api::{ApiResult, TimeMs},
     banks::engine::split_address,
     learning::ingest::Ingest,
 };
@@ -25,7 +25,7 @@ pub(super) fn own(network: &NetworkHandle) -> Vec<String> {
 }
 
 /// Tells the engine where the members that accept connections are.
-pub(super) fn introduce_members(ingest: &Ingest, bank: &BankId, contents: &Contents) -> Answer<()> {
+pub(super) fn introduce_members(ingest: &Ingest, bank: &BankId, contents: &Contents) -> ApiResult<()> {
     let Some(roster) = ingest.catalogue().roster(bank) else { return Ok(()) };
     let now = TimeMs::now().0;
     for (&peer, check_in) in &contents.check_ins {

@@ -53,7 +53,7 @@ pub(crate) use self::{
 };
 use crate::{
     activity::{self, Pacer},
-    api::{Answer, GitEnvironment, ticket::Ticket},
+    api::{ApiResult, GitEnvironment, ticket::Ticket},
     banks::engine::local_bank,
     config::home::Home,
     learning::ingest::Ingest,
@@ -96,7 +96,7 @@ impl Mailboxes {
     }
 
     /// Reads the home's settings. Call it before any hook event is handled.
-    pub fn load(&self) -> Answer<()> {
+    pub fn load(&self) -> ApiResult<()> {
         let saved = Settings::load(&self.home)?.into_iter();
         self.set_links(saved.map(|settings| Arc::new(Link::new(self.context.clone(), settings))).collect());
         Ok(())
@@ -163,7 +163,7 @@ impl Mailboxes {
         checkout: &Path,
         slot: &str,
         environment: &GitEnvironment,
-    ) -> Answer<(Option<String>, Vec<Location>)> {
+    ) -> ApiResult<(Option<String>, Vec<Location>)> {
         let config = self.context.git(environment, false)?.config(checkout)?;
         let user_name = config_value(&config, "user.name").map(Into::into);
         Ok((user_name, Location::in_remotes(checkout, &config, slot)))
@@ -175,7 +175,7 @@ impl Mailboxes {
         location: &Location,
         environment: &GitEnvironment,
         is_ci: bool,
-    ) -> Answer<Option<Vec<Ticket>>> {
+    ) -> ApiResult<Option<Vec<Ticket>>> {
         let links = self.all();
         let sharing = links.iter().find(|link| link.settings.location.key() == location.key());
         let _paused = sharing.map(|link| link.pause());
@@ -187,7 +187,7 @@ impl Mailboxes {
     }
 
     /// The ids of the teams that have a mailbox in the repository of `location`, whose slot must be unused.
-    pub fn teams_at(&self, location: &Location, environment: &GitEnvironment, is_ci: bool) -> Answer<Vec<String>> {
+    pub fn teams_at(&self, location: &Location, environment: &GitEnvironment, is_ci: bool) -> ApiResult<Vec<String>> {
         let slots = self.context.open(location, environment, is_ci)?.slots()?;
         Ok(slots.into_iter().filter(|slot| TeamFile::is_id(slot)).collect())
     }
@@ -199,14 +199,14 @@ impl Mailboxes {
         bank: &BankInfo,
         create: Option<bool>,
         environment: &GitEnvironment,
-    ) -> Answer<PageState> {
+    ) -> ApiResult<PageState> {
         let _paused = link.pause();
         let repository = self.context.open(&link.settings.location, environment, false)?;
         Ok(page::publish(&self.context, &repository, bank, create)?)
     }
 
     /// Starts syncing a bank with a mailbox, in place of any earlier one. A project belongs to one team only.
-    pub fn attach(&self, settings: Settings, environment: &GitEnvironment) -> Answer<Arc<Link>> {
+    pub fn attach(&self, settings: Settings, environment: &GitEnvironment) -> ApiResult<Arc<Link>> {
         let link = Arc::new(Link::new(self.context.clone(), settings));
         link.use_environment(environment);
         let mut links = vec![link.clone()];
@@ -224,7 +224,7 @@ impl Mailboxes {
     }
 
     /// Stops syncing a bank, after a last attempt to deliver its records. Returns why that failed, if it did.
-    pub fn detach(&self, bank: &str) -> Answer<Option<String>> {
+    pub fn detach(&self, bank: &str) -> ApiResult<Option<String>> {
         let _changing = self.changing.lock();
         let (leaving, staying): (Vec<_>, Vec<_>) = self.all().into_iter().partition(|link| link.settings.bank == bank);
         let Some(link) = leaving.first() else { return Ok(None) };
@@ -238,7 +238,7 @@ impl Mailboxes {
         Ok(link.report().problem)
     }
 
-    fn replace(&self, links: Vec<Arc<Link>>) -> Answer<()> {
+    fn replace(&self, links: Vec<Arc<Link>>) -> ApiResult<()> {
         Settings::save(&self.home, &links.iter().map(|link| link.settings.clone()).collect::<Vec<_>>())?;
         for old in self.all().iter().filter(|old| !links.iter().any(|link| Arc::ptr_eq(link, old))) {
             old.close();

@@ -22,7 +22,7 @@ use super::{
     repository::Repository,
 };
 use crate::{
-    api::{Answer, ApiError},
+    api::{ApiError, ApiResult},
     recall::FollowerView,
 };
 
@@ -196,7 +196,7 @@ impl Page<'_> {
         })
     }
 
-    fn listing(&self) -> Answer<Listing> {
+    fn listing(&self) -> ApiResult<Listing> {
         let Context { ingest, approvals, .. } = self.context;
         let view = FollowerView::new(ingest.library(), approvals, self.bank);
         Listing::new(&view, ingest.store().lesson_ids(), &ingest.library().decisions(self.bank)?.description.text)

@@ -12,7 +12,7 @@
 use std::collections::BTreeSet;
 
 use folklore_fixes::tags::PROJECT_PREFIX;
-use folklore_store::{catalogue::Wish, storage::bank::BankInfo};
+use folklore_store::{catalogue::QueryOptions, storage::bank::BankInfo};
 
 use super::{
     contents::{Contents, Marks},
@@ -89,8 +89,8 @@ impl ProjectNames<'_> {
     }
 
     fn recent_projects(&self, limit: usize) -> Marks {
-        let wish = Wish { bank: Some(self.bank.id), ..Wish::default() };
-        let (lessons, _) = self.ingest.catalogue().newest(&wish, 0, limit);
+        let options = QueryOptions { bank: Some(self.bank.id), ..QueryOptions::default() };
+        let (lessons, _) = self.ingest.catalogue().newest(&options, 0, limit);
         lessons.iter().flat_map(|it| &it.lesson.tags).filter(|tag| tag.starts_with(PROJECT_PREFIX)).cloned().collect()
     }
 }

@@ -7,7 +7,7 @@ use folklore_store::storage::bank::BankInfo;
 
 use super::Teams;
 use crate::{
-    api::{self, Answer},
+    api::{self, ApiResult},
     privacy::{
         personal::is_personal,
         readers::{Readers, Source},
@@ -35,7 +35,7 @@ impl Teams {
         settings: &Settings,
         tags: &[String],
         keeps_own: bool,
-    ) -> Answer<Earlier> {
+    ) -> ApiResult<Earlier> {
         let (catalogue, history) = (&self.banks.catalogue, self.mailboxes.history());
         let is_predecessor = |bank: &BankInfo| settings.predecessor == Some(bank.id.to_string());
         let predecessor = self.banks.store.banks().into_iter().find(is_predecessor);
@@ -79,7 +79,7 @@ impl Teams {
     }
 
     /// Reads the records, because the catalogue lists nothing of a bank that this node has left.
-    fn lessons_without_project(&self, bank: &BankInfo) -> Answer<Vec<LessonId>> {
+    fn lessons_without_project(&self, bank: &BankInfo) -> ApiResult<Vec<LessonId>> {
         let (store, mut ids) = (&self.banks.store, Vec::new());
         for records in store.record_ids(&bank.id).chunks(RECORDS_PER_READ) {
             let lessons = store.records(records)?.into_iter().filter_map(|(_, lesson)| lesson);

@@ -5,7 +5,7 @@ use folklore_store::storage::bank::BankInfo;
 
 use super::{Teams, describe, sync};
 use crate::{
-    api::{self, Answer, ApiError, GitEnvironment},
+    api::{self, ApiError, ApiResult, GitEnvironment},
     privacy::sanitize::brief,
     sharing::mailbox::Link,
 };
@@ -19,7 +19,7 @@ struct Named {
 
 impl Teams {
     /// Removes every key of a name. The sync before it lets the member's lessons so far count.
-    pub fn remove(&self, request: &api::TeamRemoveRequest) -> Answer<api::MailboxStatus> {
+    pub fn remove(&self, request: &api::TeamRemoveRequest) -> ApiResult<api::MailboxStatus> {
         let Named { link, bank, mut keys } =
             self.named(&request.name, request.bank.as_deref(), &request.environment)?;
         if let Some(problem) = link.report().problem {
@@ -42,7 +42,7 @@ impl Teams {
     }
 
     /// Makes the machines that now have a name owners. A later machine is not, because any member can choose any name.
-    pub fn name_owner(&self, request: &api::TeamOwnerRequest) -> Answer<api::MailboxStatus> {
+    pub fn name_owner(&self, request: &api::TeamOwnerRequest) -> ApiResult<api::MailboxStatus> {
         let Named { link, bank, keys } = self.named(&request.name, request.bank.as_deref(), &request.environment)?;
         if let Some(problem) = link.report().problem {
             return Err(ApiError::failed(format!("the owners are unchanged: {problem}")));
@@ -72,7 +72,7 @@ impl Teams {
     }
 
     /// Syncs, and finds the one team that has a member called `name`.
-    fn named(&self, name: &str, bank: Option<&str>, environment: &GitEnvironment) -> Answer<Named> {
+    fn named(&self, name: &str, bank: Option<&str>, environment: &GitEnvironment) -> ApiResult<Named> {
         let mut teams = Vec::new();
         for (link, bank) in self.links(bank)? {
             sync(&link, environment);

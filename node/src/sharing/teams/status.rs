@@ -7,7 +7,7 @@ use folklore_store::storage::bank::BankInfo;
 
 use super::Upgrades;
 use crate::{
-    api::{Answer, MailboxStatus, TeamMember, TimeMs},
+    api::{ApiResult, MailboxStatus, TeamMember, TimeMs},
     banks::service::Banks,
     privacy::sanitize::redacted,
     sharing::mailbox::Link,
@@ -17,7 +17,7 @@ const MAX_TITLES: usize = 10;
 /// The latest records that are read for their times. Check-ins date the members who have been silent for longer.
 const RECENT_RECORDS: usize = 1_000;
 
-pub(crate) fn describe(banks: &Banks, link: &Link, bank: &BankInfo) -> Answer<MailboxStatus> {
+pub(crate) fn describe(banks: &Banks, link: &Link, bank: &BankInfo) -> ApiResult<MailboxStatus> {
     let (undelivered, report) = (link.undelivered(bank)?, link.report());
     let recent = banks.store.records(&undelivered[undelivered.len().saturating_sub(RECENT_RECORDS)..])?;
     let titles = recent.iter().rev().filter_map(|(_, lesson)| Some(redacted(&lesson.as_ref()?.title)));
@@ -51,7 +51,7 @@ fn members(
     bank: &BankInfo,
     mut heard: BTreeMap<AuthorId, TimeMs>,
     is_following: bool,
-) -> Answer<Vec<TeamMember>> {
+) -> ApiResult<Vec<TeamMember>> {
     // The team does not know a node that has never checked in.
     let is_follower = is_following && !heard.contains_key(&banks.me);
     let roster = banks.roster(bank);

@@ -22,7 +22,7 @@ use super::{
     revocations::{self, Memberships, Revocations},
 };
 use crate::{
-    api::{Answer, ApiError},
+    api::{ApiError, ApiResult},
     banks::threads,
     config::home::{
         Home, IDENTITY, STORE,
@@ -42,7 +42,7 @@ fn names_in(dir: &Path, keep: impl Fn(&str) -> bool) -> io::Result<Vec<String>> 
     Ok(names)
 }
 
-pub(crate) fn write(home: &Home, store: &Store, out: &mut dyn Write) -> Answer<()> {
+pub(crate) fn write(home: &Home, store: &Store, out: &mut dyn Write) -> ApiResult<()> {
     let mut write = || {
         let mut writer = Writer::new(Kind::Backup, out)?;
         // Files come first: a conversation that is marked as learned must find its lessons in the store.
@@ -58,12 +58,12 @@ pub(crate) fn write(home: &Home, store: &Store, out: &mut dyn Write) -> Answer<(
 }
 
 /// Backs up a home whose daemon is stopped.
-pub(crate) fn write_offline(home: &Home, out: &mut dyn Write) -> Answer<()> {
+pub(crate) fn write_offline(home: &Home, out: &mut dyn Write) -> ApiResult<()> {
     let _lock = home.lock()?;
     write(home, &open_store(home, home.was_served()?)?, out)
 }
 
-fn open_store(home: &Home, had_bank: bool) -> Answer<Store> {
+fn open_store(home: &Home, had_bank: bool) -> ApiResult<Store> {
     let entropy = getrandom::u64().map_err(|error| ApiError::failed(format!("no randomness: {error}")))?;
     let opened = Store::open(&home.store_dir(), OpenOptions { entropy, had_bank, ..OpenOptions::default() });
     let opened = opened.map_err(|error| ApiError::failed(error.to_string()))?;
@@ -131,7 +131,7 @@ pub(crate) struct Restored {
 }
 
 /// Restores a backup into `dir`. An existing home needs `force`, and is moved aside once the new one is verified.
-pub(crate) fn restore(file: &File, dir: &Path, force: bool) -> Answer<Restored> {
+pub(crate) fn restore(file: &File, dir: &Path, force: bool) -> ApiResult<Restored> {
     let failed = cannot("restore the backup");
     let mut container = Container::verify(Kind::Backup, file).map_err(&failed)?;
     private::create_dir(dir).map_err(&failed)?;

@@ -16,7 +16,7 @@ use super::{
     container::{Container, Entries, Kind, Writer, invalid},
 };
 use crate::{
-    api::{Answer, ApiError, BundleReport, ErrorCode},
+    api::{ApiError, ApiResult, BundleReport, ErrorCode},
     banks::{engine::local_bank, shards::shard_name},
     learning::ingest::Ingest,
     privacy::sanitize::brief,
@@ -28,7 +28,7 @@ pub(crate) const BATCH: usize = 512;
 const MAX_PASSES: usize = 8;
 const READ: &str = "read the bundle";
 
-pub(crate) fn write(ingest: &Ingest, bank: &BankInfo, out: &mut dyn Write) -> Answer<()> {
+pub(crate) fn write(ingest: &Ingest, bank: &BankInfo, out: &mut dyn Write) -> ApiResult<()> {
     local_bank::check_shareable(bank)?;
     let ids = ingest.store().record_ids(&bank.id);
     if ids.is_empty()
@@ -98,7 +98,11 @@ pub(crate) fn encode_batch(bank: &BankId, items: &[Incoming]) -> io::Result<Vec<
 }
 
 /// Admits a bundle's records as if a peer had sent them. `resolve` finds a bank by its id.
-pub(crate) fn read(ingest: &Ingest, file: &File, resolve: impl Fn(&str) -> Answer<BankInfo>) -> Answer<BundleReport> {
+pub(crate) fn read(
+    ingest: &Ingest,
+    file: &File,
+    resolve: impl Fn(&str) -> ApiResult<BankInfo>,
+) -> ApiResult<BundleReport> {
     let (mut container, bank, records) = inspect(file).map_err(cannot(READ))?;
     let bank = resolve(&bank.to_string()).map_err(|error| match error.code {
         ErrorCode::NotFound => ApiError::not_found(
@@ -121,7 +125,7 @@ pub(crate) fn read(ingest: &Ingest, file: &File, resolve: impl Fn(&str) -> Answe
     Ok(report)
 }
 
-fn admit_all(ingest: &Ingest, mut reader: Reader<'_>, report: &mut BundleReport) -> Answer<()> {
+fn admit_all(ingest: &Ingest, mut reader: Reader<'_>, report: &mut BundleReport) -> ApiResult<()> {
     loop {
         let mut batch = Vec::new();
         while batch.len() < BATCH
@@ -148,7 +152,7 @@ fn admit_all(ingest: &Ingest, mut reader: Reader<'_>, report: &mut BundleReport)
 }
 
 /// Whether the store lacks these very bytes or the body. Skipping the other items saves verifying their signatures.
-pub(crate) fn is_news(store: &Store, item: &Incoming) -> Answer<bool> {
+pub(crate) fn is_news(store: &Store, item: &Incoming) -> ApiResult<bool> {
     let stored = store.record(&item.record.id())?;
     let Some(record) = stored.filter(|record| record.bytes() == item.record.bytes()) else { return Ok(true) };
     let is_missing = |id: LessonId| !store.has_lesson(&id) && (!store.is_forgotten(&id) || store.is_erased(&id));

@@ -11,7 +11,7 @@ use folklore_store::{
 
 use super::cannot;
 use crate::{
-    api::{Answer, ApiError, ExportLine, ExportRequest, LessonLine, LineEvidence, OtherBanks},
+    api::{ApiError, ApiResult, ExportLine, ExportRequest, LessonLine, LineEvidence, OtherBanks},
     banks::engine::local_bank,
     learning::ingest::Ingest,
     privacy::{
@@ -35,7 +35,7 @@ pub(crate) struct Export<'a> {
 }
 
 impl Export<'_> {
-    pub fn write(&self, out: &mut dyn Write) -> Answer<()> {
+    pub fn write(&self, out: &mut dyn Write) -> ApiResult<()> {
         if self.request.examples {
             for id in self.banks.iter().flat_map(|bank| self.ingest.catalogue().example_ids(&bank.id)) {
                 if let Some(line) = self.example_line(id)? {
@@ -56,7 +56,7 @@ impl Export<'_> {
     }
 
     /// Holds back an example that would be imported as the answer to another situation, or as another answer.
-    fn example_line(&self, id: LessonId) -> Answer<Option<ExportLine>> {
+    fn example_line(&self, id: LessonId) -> ApiResult<Option<ExportLine>> {
         let Some(lesson) = self.ingest.store().lesson(&id)? else { return Ok(None) };
         let Some(example) = Example::of(&lesson) else { return Ok(None) };
         let answer = example.answer_text();
@@ -78,7 +78,7 @@ impl Export<'_> {
     }
 
     /// `None` for a lesson that `list` would not show, or that the request excludes.
-    fn line(&self, id: LessonId) -> Answer<Option<ExportLine>> {
+    fn line(&self, id: LessonId) -> ApiResult<Option<ExportLine>> {
         let catalogue = self.ingest.catalogue();
         let mut visible = None;
         for bank in &self.banks {
@@ -144,7 +144,7 @@ impl Export<'_> {
     }
 }
 
-fn write_line(line: &ExportLine, out: &mut dyn Write) -> Answer<()> {
+fn write_line(line: &ExportLine, out: &mut dyn Write) -> ApiResult<()> {
     let written = serde_json::to_writer(&mut *out, line).map_err(io::Error::from);
     written.and_then(|()| out.write_all(b"\n")).map_err(cannot("write the export"))
 }

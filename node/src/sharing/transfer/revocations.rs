@@ -13,7 +13,7 @@ use serde::Serialize;
 
 use super::cannot;
 use crate::{
-    api::Answer,
+    api::ApiResult,
     config::{
         SuppliedTokens,
         home::{Home, HomeLock, SWARM_KEY, drop_tokens_missing_from},
@@ -59,7 +59,7 @@ impl Memberships {
 }
 
 /// Applies the revocations of `home` to the files of `staged`, which is about to replace it.
-pub(super) fn apply(home: &Home, lock: &HomeLock, staged: &Home, memberships: &Memberships) -> Answer<Revocations> {
+pub(super) fn apply(home: &Home, lock: &HomeLock, staged: &Home, memberships: &Memberships) -> ApiResult<Revocations> {
     // A home keeps its own bank through every rotation. Another home says nothing about this one's tokens.
     if home.bank().ok() != Some(staged.bank()?) {
         return Ok(Revocations::default());
@@ -92,7 +92,7 @@ pub(super) fn apply(home: &Home, lock: &HomeLock, staged: &Home, memberships: &M
 }
 
 /// The restored banks have the records that retire the backup's key, so the node must go on with its successor.
-fn keep_rotated_key(home: &Home, lock: &HomeLock, staged: &Home, memberships: &Memberships) -> Answer<()> {
+fn keep_rotated_key(home: &Home, lock: &HomeLock, staged: &Home, memberships: &Memberships) -> ApiResult<()> {
     let restored = staged.node()?;
     let retires_it = |record: &Record| record.author() == restored && matches!(record.claim(), Claim::Rotated { .. });
     if !memberships.records.iter().any(retires_it) {

@@ -45,7 +45,7 @@ use super::{
 };
 use crate::{
     activity::{self, Pacer},
-    api::{Answer, ApiError, LessonView, MAX_TOP_ERRORS, ScannedError, TimeMs, UsageCounts},
+    api::{ApiError, ApiResult, LessonView, MAX_TOP_ERRORS, ScannedError, TimeMs, UsageCounts},
     config::home::{Home, HomeError},
     privacy::sanitize::{OperatorText, redacted},
 };
@@ -299,7 +299,7 @@ impl Usage {
     }
 
     /// Durably records the errors that a scan found in a project. They come with the most frequent first.
-    pub fn scanned(&self, home: &Home, bank: BankId, project: &str, errors: Vec<ScannedError>) -> Answer<()> {
+    pub fn scanned(&self, home: &Home, bank: BankId, project: &str, errors: Vec<ScannedError>) -> ApiResult<()> {
         let is_valid = |error: &ScannedError| {
             error.tag.len().max(error.example.tag.len()) <= MAX_TAG_BYTES
                 && error.conversations.iter().all(|conversation| !conversation.sessions.is_empty())

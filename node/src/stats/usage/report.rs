@@ -4,7 +4,7 @@ use folklore_protocol::BankId;
 
 use super::{AgentReport, Usage};
 use crate::{
-    api::{Answer, ApiError, DEFAULT_STATS_DAYS, MAX_STATS_DAYS, MAX_TOP_ERRORS, Stats, TimeMs, UsageCounts},
+    api::{ApiError, ApiResult, DEFAULT_STATS_DAYS, MAX_STATS_DAYS, MAX_TOP_ERRORS, Stats, TimeMs, UsageCounts},
     stats::{
         days::period,
         errors::{CountedError, Scope, Source},
@@ -20,7 +20,7 @@ impl Usage {
     }
 
     /// The last `days` days of `banks`, with the error lines of `sources`. It lacks what the catalogue knows.
-    pub fn report(&self, banks: &[BankId], days: u64, sources: &[Source]) -> Answer<Stats> {
+    pub fn report(&self, banks: &[BankId], days: u64, sources: &[Source]) -> ApiResult<Stats> {
         if !(1..=MAX_STATS_DAYS).contains(&days) {
             return Err(ApiError::bad_request(format!("days is 1 to {MAX_STATS_DAYS}")));
         }

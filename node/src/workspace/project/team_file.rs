@@ -13,7 +13,7 @@ use serde::Deserialize;
 use toml_writer::ToTomlValue;
 
 use super::remote;
-use crate::api::{Answer, ApiError};
+use crate::api::{ApiError, ApiResult};
 
 const MAX_BYTES: u64 = 16 * 1024;
 /// Enough of a bank's id to recognise it, but not to ask a peer for it.
@@ -42,7 +42,7 @@ impl TeamFile {
     }
 
     /// Reads the file in a checkout's top folder, if there is one.
-    pub fn read(root: &Path) -> Answer<Option<Self>> {
+    pub fn read(root: &Path) -> ApiResult<Option<Self>> {
         let (path, mut bytes) = (root.join(Self::NAME), Vec::new());
         let invalid = |reason: &str| {
             ApiError::bad_request(format!("{} is invalid ({reason}): restore it with git", path.display()))
@@ -66,7 +66,7 @@ impl TeamFile {
         Ok(Some(file))
     }
 
-    pub fn write(&self, root: &Path) -> Answer<()> {
+    pub fn write(&self, root: &Path) -> ApiResult<()> {
         let mut text = String::from(
             "# This project's coding agents share their lessons through Folklore.\n\
              # To take part, run `folklore team join`. Nothing is joined or sent until you do.\n",

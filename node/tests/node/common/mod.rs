@@ -7,7 +7,7 @@ use std::{
 };
 
 use folklore_node::{
-    api::{Answer, UpReady},
+    api::{ApiResult, UpReady},
     config::{
         home::{DaemonNotice, Home},
         settings::UpOptions,
@@ -36,7 +36,7 @@ pub struct Running {
     pub notice: DaemonNotice,
     pub http: reqwest::Client,
     stop: CancellationToken,
-    task: JoinHandle<Answer<()>>,
+    task: JoinHandle<ApiResult<()>>,
 }
 
 impl Running {

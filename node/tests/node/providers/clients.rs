@@ -75,7 +75,7 @@ impl Desk {
 
     #[track_caller]
     pub fn jobs_when(&self, holds: impl Fn(&Value) -> bool) -> Value {
-        until("the state of the queue", PATIENCE, || Some(self.node.door().get("jobs").1).filter(&holds))
+        until("the state of the queue", PATIENCE, || Some(self.node.http().get("jobs").1).filter(&holds))
     }
 
     /// Each lesson as `show` gives it.
@@ -139,7 +139,7 @@ fn each_client_gets_a_redacted_prompt_on_stdin_in_an_empty_folder_without_tools(
         assert!(desk.recorded(0, "env").contains("FOLKLORE_BACKGROUND_AUTHOR=1"));
         let catalog = desk.recorded(0, "catalog");
         assert!(catalog.contains("slug") == (program == "codex") && !catalog.contains("tool_mode"), "{catalog}");
-        let metrics = desk.node.door().request("GET", "/metrics", "").unwrap().1;
+        let metrics = desk.node.http().request("GET", "/metrics", "").unwrap().1;
         assert!(metrics.contains("folklore_induction_tokens_total 105\n"), "{metrics}");
     }
 }
@@ -210,10 +210,10 @@ fn a_write_token_cannot_start_a_client_that_the_daemon_is_not_configured_with() 
     desk.node.up();
     desk.import("none").ok();
     let token = desk.node.json(["token", "create", "worker", "--scope", "write"]);
-    let door = folklore_tests::door::Door::new(desk.node.door().address, token["token"].as_str().unwrap());
+    let http = folklore_tests::http_client::HttpClient::new(desk.node.http().address, token["token"].as_str().unwrap());
     let run = desk.node.json(["attempts", "booking-7"])["tasks"][0]["runs"][0]["run"].clone();
-    let (status, refusal) = door.post("induce", &json!({"runs": [run], "backend": "claude-code"}));
+    let (status, refusal) = http.post("induce", &json!({"runs": [run], "backend": "claude-code"}));
     assert!(status == 403 && refusal.to_string().contains("may not start claude-code"), "{status} {refusal}");
-    let (status, response) = door.post("induce", &json!({"runs": [run], "backend": "codex"}));
+    let (status, response) = http.post("induce", &json!({"runs": [run], "backend": "codex"}));
     assert_eq!(status, 200, "{response}");
 }

@@ -17,7 +17,7 @@ const GRADED_RUNS_PER_RECORD: u64 = 16;
 const UNGRADED_RUNS_PER_RECORD: u64 = 64;
 const FIRST_UNGRADED_RUNS: u64 = 4;
 
-type Entry = (LessonId, LessonResults);
+type ResultsRow = (LessonId, LessonResults);
 
 /// Whether a member publishes after its `count`th graded run in a bank: after 1, 2, 4 and 8, and then after every 16.
 pub fn is_graded_run_due(count: u64) -> bool {
@@ -30,9 +30,9 @@ pub fn is_ungraded_run_due(count: u64) -> bool {
 }
 
 /// The results in `claim`. Empty unless it is a well-formed record of results.
-pub(super) fn results_in(claim: &Claim) -> Vec<Entry> {
+pub(super) fn results_in(claim: &Claim) -> Vec<ResultsRow> {
     let extension = Extension::of(claim).filter(|it| it.kind == EXTENSION_KIND && !it.critical);
-    let entries = extension.and_then(|it| canonical::decode::<Vec<Entry>, MAX_PAYLOAD_BYTES>(&it.payload).ok());
+    let entries = extension.and_then(|it| canonical::decode::<Vec<ResultsRow>, MAX_PAYLOAD_BYTES>(&it.payload).ok());
     entries.filter(|entries| entries.iter().all(|(_, results)| results.is_well_formed())).unwrap_or_default()
 }
 
@@ -97,8 +97,8 @@ impl BankResults {
     }
 }
 
-fn to_claims(entries: impl Iterator<Item = Entry>) -> Vec<Claim> {
-    let mut batches: Vec<Vec<Entry>> = Vec::new();
+fn to_claims(entries: impl Iterator<Item = ResultsRow>) -> Vec<Claim> {
+    let mut batches: Vec<Vec<ResultsRow>> = Vec::new();
     for entry in entries {
         let entry_bytes = canonical::encoded_len(&entry);
         match batches.last_mut() {

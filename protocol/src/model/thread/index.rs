@@ -5,7 +5,7 @@ use std::{
     ops::Bound,
 };
 
-use super::{Address, Content, Entry, ItemId, NameHash, Summary, ThreadItem, name_hash};
+use super::{Address, Content, ItemId, NameHash, Summary, ThreadEntry, ThreadItem, name_hash};
 
 /// An entry's place in the order of its thread: its clock, and its id to break ties.
 pub type Rank = (u64, ItemId);
@@ -65,7 +65,7 @@ impl ThreadIndex {
         self.log.push(item);
     }
 
-    fn add_entry(&mut self, id: ItemId, entry: &Entry) {
+    fn add_entry(&mut self, id: ItemId, entry: &ThreadEntry) {
         self.push(Logged { id, is_entry: true });
         self.summary.digest.toggle(id);
         self.summary.entries += 1;

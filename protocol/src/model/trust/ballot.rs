@@ -12,7 +12,7 @@ use crate::model::{
 };
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Entry {
+pub(super) struct BallotEntry {
     author: AuthorId,
     pub seq: u64,
     record: RecordId,
@@ -44,7 +44,7 @@ impl Reason {
 
 /// All claims about one lesson, sorted. Superseded claims are kept, because a revocation can void the later one.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct LessonClaims(Vec<Entry>);
+pub(crate) struct LessonClaims(Vec<BallotEntry>);
 
 /// A member's claims in one register replace each other.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -79,7 +79,7 @@ struct TeachingHistory {
 }
 
 /// Each member's latest valid claim in each register.
-type Latest<'a> = BTreeMap<(AuthorId, Register), (&'a Entry, Role)>;
+type Latest<'a> = BTreeMap<(AuthorId, Register), (&'a BallotEntry, Role)>;
 
 /// Drops the teachings for which another member of a team speaks, by its name. `teachers` includes former ones.
 ///
@@ -126,11 +126,18 @@ impl LessonClaims {
             _ => return,
         };
         let reason = Reason::of(record.claim());
-        self.insert(Entry { author: record.author(), seq: record.seq(), record: record.id(), kind, reason, evidence });
+        self.insert(BallotEntry {
+            author: record.author(),
+            seq: record.seq(),
+            record: record.id(),
+            kind,
+            reason,
+            evidence,
+        });
     }
 
-    fn insert(&mut self, entry: Entry) {
-        let key = |entry: &Entry| (entry.author, entry.seq, entry.record);
+    fn insert(&mut self, entry: BallotEntry) {
+        let key = |entry: &BallotEntry| (entry.author, entry.seq, entry.record);
         if let Err(at) = self.0.binary_search_by_key(&key(&entry), key) {
             // Most lessons have one claim.
             self.0.reserve_exact(usize::from(self.0.is_empty()));
@@ -148,9 +155,9 @@ impl LessonClaims {
     }
 
     /// The teachings and withdrawals, each member's in the order of writing.
-    pub(super) fn teachings(&self, roster: &Roster) -> Vec<(&Entry, Role)> {
+    pub(super) fn teachings(&self, roster: &Roster) -> Vec<(&BallotEntry, Role)> {
         let entries = self.0.iter().filter(|entry| register(entry.kind) == Register::Teaching);
-        let mut entries: Vec<(&Entry, Role)> = entries.map(|entry| (entry, roster.role(&entry.author))).collect();
+        let mut entries: Vec<(&BallotEntry, Role)> = entries.map(|entry| (entry, roster.role(&entry.author))).collect();
         entries.sort_by_key(|(entry, role)| (role.generation, entry.seq, entry.record));
         entries
     }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
     assessment::{Viewer, VoteKind},
-    ballot::{Entry, LessonClaims, Reason},
+    ballot::{BallotEntry, LessonClaims, Reason},
 };
 use crate::model::{
     identity::AuthorId,
@@ -32,7 +32,7 @@ impl Withdrawals {
         teachings.retain(|(entry, role)| entry.seq <= role.counts_through);
         let mut authors = BTreeSet::new();
         // Teaching a lesson takes back all of that member's earlier withdrawals.
-        let mut in_force: BTreeMap<AuthorId, Vec<(&Entry, Role)>> = BTreeMap::new();
+        let mut in_force: BTreeMap<AuthorId, Vec<(&BallotEntry, Role)>> = BTreeMap::new();
         for (entry, role) in teachings {
             if entry.kind == VoteKind::Taught {
                 authors.insert(role.current_key);

@@ -11,7 +11,7 @@ use super::{
     error::Result,
     journal::Learning,
     plan::{AgentArm, AgentStudy},
-    site::{Entry, Home, PATIENCE, Site, wait_until},
+    site::{Home, JoinMode, PATIENCE, Site, wait_until},
 };
 
 /// A node of a larger fleet keeps links to only some members.
@@ -48,12 +48,12 @@ impl<'a> Fleet<'a> {
         for (index, name) in self.study.sites.iter().enumerate().take(count) {
             let home = Home { program: program.to_owned(), path: folder.join("sites").join(name).join("home") };
             let entry = match self.sites.first() {
-                _ if position > 0 => Entry::Resume,
+                _ if position > 0 => JoinMode::Resume,
                 Some(first) if self.arm == AgentArm::Folklore => {
                     let invitation = first.post("bank/invite", &json!({ "bank": "fleet", "max_uses": 1 }))?;
-                    Entry::Join { ticket: invitation["ticket"].as_str().unwrap_or_default().to_owned() }
+                    JoinMode::Join { ticket: invitation["ticket"].as_str().unwrap_or_default().to_owned() }
                 }
-                _ => Entry::Init,
+                _ => JoinMode::Init,
             };
             if position > 0 && self.arm == AgentArm::Folklore {
                 // A restart forgets the blocks. The others must refuse this site before it can dial them.

@@ -103,7 +103,7 @@ impl Drop for Home {
 }
 
 /// How a site comes to be in a fleet.
-pub(super) enum Entry {
+pub(super) enum JoinMode {
     Init,
     Join { ticket: String },
     Resume,
@@ -121,7 +121,7 @@ pub(super) struct Site {
 }
 
 impl Site {
-    pub fn start(home: Home, entry: &Entry, options: &FleetOptions, stop: &AtomicBool) -> Result<Self> {
+    pub fn start(home: Home, entry: &JoinMode, options: &FleetOptions, stop: &AtomicBool) -> Result<Self> {
         let files = home.gateway_files();
         fs::create_dir_all(files.with_file_name("")).map_err(AgentError::at(&files))?;
         home.answer(&home.output(&fleet_command(entry, options))?)?;
@@ -200,7 +200,7 @@ impl Site {
     }
 }
 
-fn fleet_command(entry: &Entry, options: &FleetOptions) -> Vec<String> {
+fn fleet_command(entry: &JoinMode, options: &FleetOptions) -> Vec<String> {
     let mut flags = vec![
         ("upstream", Some(options.upstream.clone())),
         ("model", options.model.clone()),
@@ -209,14 +209,14 @@ fn fleet_command(entry: &Entry, options: &FleetOptions) -> Vec<String> {
     ];
     let mut args = vec!["fleet".to_owned()];
     match entry {
-        Entry::Init => {
+        JoinMode::Init => {
             args.push("init".into());
             flags.push(("customer-data", options.customer_data.clone()));
             flags.push(("trials", options.trials.map(|on| on.to_string())));
             flags.push(("examples", options.examples.map(|on| on.to_string())));
         }
-        Entry::Join { ticket } => args.extend(["join".into(), ticket.clone()]),
-        Entry::Resume => args.push("set".into()),
+        JoinMode::Join { ticket } => args.extend(["join".into(), ticket.clone()]),
+        JoinMode::Resume => args.push("set".into()),
     }
     args.extend(flags.into_iter().filter_map(|(name, value)| Some(format!("--{name}={}", value?))));
     args

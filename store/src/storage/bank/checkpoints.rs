@@ -19,8 +19,8 @@ use crate::{
         error::{ReadError, WriteError},
         frame::{HEADER_BYTES, Key, Tree},
         runs::log::{
-            Branch, Checkpoint, Ended, Ending, Entry, Head, Lease, MAX_ENDED_KEPT, MAX_LOG_BYTES, MAX_RUN_STEPS,
-            MAX_STARTED, MAX_STEP_BYTES, Mark, NewRun, Recorded, RunError, RunId, RunInfo, StepDone, Uncertain,
+            Branch, Checkpoint, Ended, Ending, Head, Lease, MAX_ENDED_KEPT, MAX_LOG_BYTES, MAX_RUN_STEPS, MAX_STARTED,
+            MAX_STEP_BYTES, Mark, NewRun, Recorded, RunError, RunId, RunInfo, RunLogEntry, StepDone, Uncertain,
             mark_hash,
         },
         runs::state::{check_stored_name, is_state, max_open},
@@ -53,14 +53,14 @@ impl Plan<'_> {
     }
 
     /// Writes a step, a started mark or given lessons.
-    pub(super) fn log_add(&mut self, entry: Entry) -> Result<(), WriteError> {
+    pub(super) fn log_add(&mut self, entry: RunLogEntry) -> Result<(), WriteError> {
         let slot = self.log_entry(&entry)?;
         self.logs().what.push(ChangeKind::Added(slot, entry));
         Ok(())
     }
 
     /// Writes an entry to a free or new slot.
-    fn log_entry(&mut self, entry: &Entry) -> Result<Slot, WriteError> {
+    fn log_entry(&mut self, entry: &RunLogEntry) -> Result<Slot, WriteError> {
         let value = entry.to_bytes();
         let bytes = value.len() as u64;
         let used = self.logs.as_ref().map_or(0, |change| change.used);
@@ -79,7 +79,7 @@ impl Plan<'_> {
     }
 
     /// Replaces the entry in `slot`.
-    fn log_replace(&mut self, slot: Slot, entry: &Entry) -> Result<Slot, WriteError> {
+    fn log_replace(&mut self, slot: Slot, entry: &RunLogEntry) -> Result<Slot, WriteError> {
         let value = entry.to_bytes();
         let generation = self.after(slot.generation);
         let parts = self.put_at(Tree::Log, slot.arrival, generation, &value)?;
@@ -99,12 +99,12 @@ impl Plan<'_> {
     }
 
     pub(super) fn log_head(&mut self, slot: Option<Slot>, head: Head) -> Result<(), WriteError> {
-        let entry = Entry::Head(Box::new(head));
+        let entry = RunLogEntry::Head(Box::new(head));
         let slot = match slot {
             Some(slot) => self.log_replace(slot, &entry)?,
             None => self.log_entry(&entry)?,
         };
-        if let Entry::Head(head) = entry {
+        if let RunLogEntry::Head(head) = entry {
             self.logs().what.push(ChangeKind::Head(slot, head));
         }
         Ok(())
@@ -147,13 +147,13 @@ impl Plan<'_> {
         self.log_head(None, head)?;
         let Some((_, Checkpoint { info, steps, uncertain, .. })) = held else { return Ok(lease) };
         for Recorded { n, state, at_ms, step } in steps.iter().cloned() {
-            self.log_add(Entry::Step { run: new.id, n, state, at_ms, step })?;
+            self.log_add(RunLogEntry::Step { run: new.id, n, state, at_ms, step })?;
         }
         for Uncertain { n, at_ms, what } in uncertain.iter().cloned() {
-            self.log_add(Entry::Started { run: new.id, n, at_ms, what })?;
+            self.log_add(RunLogEntry::Started { run: new.id, n, at_ms, what })?;
         }
         if !info.given.is_empty() {
-            self.log_add(Entry::Given { run: new.id, lessons: info.given.clone() })?;
+            self.log_add(RunLogEntry::Given { run: new.id, lessons: info.given.clone() })?;
         }
         Ok(lease)
     }
@@ -298,7 +298,7 @@ impl Store {
                 return Err(RunError::Conflict { name, n, held, given, next });
             }
             within_limits(state, lease, step, n)?;
-            plan.log_add(Entry::Step { run, n, state: after, at_ms, step: step.clone() })?;
+            plan.log_add(RunLogEntry::Step { run, n, state: after, at_ms, step: step.clone() })?;
             plan.log_answered(run, &state.answered_by(n, step, settles));
             plan.log_erase(state.stray.iter().copied());
             plan.logs().what.push(ChangeKind::Stray(run));
@@ -331,7 +331,7 @@ impl Store {
             }
             within_limits(state, lease, what, n)?;
             let run = state.head.id;
-            plan.log_add(Entry::Started { run, n, at_ms, what: what.clone() })?;
+            plan.log_add(RunLogEntry::Started { run, n, at_ms, what: what.clone() })?;
             Ok(())
         })
     }
@@ -353,7 +353,7 @@ impl Store {
                 return Ok(false);
             }
             let run = state.head.id;
-            plan.log_add(Entry::Given { run, lessons: fresh })?;
+            plan.log_add(RunLogEntry::Given { run, lessons: fresh })?;
             Ok(true)
         })
     }
@@ -398,7 +398,7 @@ impl Store {
         let mut before = root;
         for slot in steps {
             match self.log_read(&mut reader, &name, slot)? {
-                Entry::Step { n, state, at_ms, step, .. } if before.then(n, &step) == state => {
+                RunLogEntry::Step { n, state, at_ms, step, .. } if before.then(n, &step) == state => {
                     before = state;
                     out.steps.push(Recorded { n, state, at_ms, step });
                 }
@@ -407,7 +407,7 @@ impl Store {
         }
         for slot in started {
             match self.log_read(&mut reader, &name, slot)? {
-                Entry::Started { n, at_ms, what, .. } => out.uncertain.push(Uncertain { n, at_ms, what }),
+                RunLogEntry::Started { n, at_ms, what, .. } => out.uncertain.push(Uncertain { n, at_ms, what }),
                 _ => return Err(damaged(slot, "no started mark").into()),
             }
         }
@@ -417,7 +417,7 @@ impl Store {
         }));
         out.uncertain.sort_by_key(|mark| (mark.n, mark.at_ms));
         for slot in stray {
-            if let Ok(Entry::Step { n, state, at_ms, step, .. }) = self.log_read(&mut reader, &name, slot) {
+            if let Ok(RunLogEntry::Step { n, state, at_ms, step, .. }) = self.log_read(&mut reader, &name, slot) {
                 out.beyond.push(Recorded { n, state, at_ms, step });
             }
         }
@@ -425,10 +425,10 @@ impl Store {
         Ok(out)
     }
 
-    pub(super) fn log_read(&self, reader: &mut Reader<'_>, name: &str, slot: Slot) -> Result<Entry, RunError> {
+    pub(super) fn log_read(&self, reader: &mut Reader<'_>, name: &str, slot: Slot) -> Result<RunLogEntry, RunError> {
         // An erased entry means that the run ended after its slots were listed.
         let bytes = reader.fetch_alone(Tree::Log, slot.arrival)?.ok_or_else(|| RunError::Moved(name.to_owned()))?;
-        Ok(Entry::from_bytes(&bytes).map_err(|e| damaged(slot, e))?)
+        Ok(RunLogEntry::from_bytes(&bytes).map_err(|e| damaged(slot, e))?)
     }
 
     /// Ends a run in one durable group: writes its lessons and the finished run, and erases its steps.

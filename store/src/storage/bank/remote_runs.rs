@@ -24,9 +24,9 @@ use crate::{
     storage::{
         error::WriteError,
         runs::log::{
-            Branch, Checkpoint, Copied, Entry, Head, MAX_COPIED_BYTES, MAX_COPIED_BYTES_OF_PEER, MAX_COPIES,
+            Branch, Checkpoint, Copied, Head, MAX_COPIED_BYTES, MAX_COPIED_BYTES_OF_PEER, MAX_COPIES,
             MAX_COPIES_OF_PEER, MAX_DROPPED_COPIES, MAX_LOG_BYTES, MAX_STARTED, MAX_STEP_BYTES, Mark, Recorded,
-            RunError, RunId, RunInfo, StateHash, Uncertain,
+            RunError, RunId, RunInfo, RunLogEntry, StateHash, Uncertain,
         },
         runs::state::{MAX_STATE_LOGS, check_stored_name, is_encoded, is_state},
     },
@@ -349,7 +349,7 @@ impl Store {
             for step in parsed.into_iter().flatten() {
                 n = n.saturating_add(1);
                 after = after.then(n, &step);
-                chain.push(Entry::Step { run: id, n, state: after, at_ms, step });
+                chain.push(RunLogEntry::Step { run: id, n, state: after, at_ms, step });
             }
             if !good
                 || (n == head.steps && after != told)
@@ -429,7 +429,7 @@ impl Store {
         let (mut reader, mut pieces, mut left) = (Reader::new(self), Vec::new(), budget);
         let mut skip = offset as usize;
         for slot in slots {
-            let Entry::Step { step, .. } = self.log_read(&mut reader, &id.to_string(), slot)? else { break };
+            let RunLogEntry::Step { step, .. } = self.log_read(&mut reader, &id.to_string(), slot)? else { break };
             let bytes = canonical::encode(&step);
             let Some(rest) = bytes.get(std::mem::take(&mut skip)..).filter(|rest| !rest.is_empty()) else { break };
             let taken = rest.len().min(left);

@@ -12,7 +12,7 @@ use crate::{
     storage::{
         frame::{HEADER_BYTES, Key, Tree},
         runs::log::{
-            Checkpoint, Entry, Head, Lease, Mark, RunError, RunId, RunInfo, StateHash, action_hash, mark_hash,
+            Checkpoint, Head, Lease, Mark, RunError, RunId, RunInfo, RunLogEntry, StateHash, action_hash, mark_hash,
         },
     },
 };
@@ -198,7 +198,7 @@ pub(crate) struct Logs {
     pub(super) ended: BTreeMap<(u64, RunId), ()>,
     pub(super) free: Vec<(u64, u64)>,
     /// Entries buffered during the scan, until [`Logs::settle`].
-    met: Vec<(Slot, Entry)>,
+    met: Vec<(Slot, RunLogEntry)>,
 }
 
 /// A group's changes to the run logs.
@@ -215,7 +215,7 @@ pub(super) struct Change {
 pub(super) enum ChangeKind {
     Head(Slot, Box<Head>),
     /// A step, a started mark or given lessons.
-    Added(Slot, Entry),
+    Added(Slot, RunLogEntry),
     /// Resolved started marks, by slot.
     Answered(RunId, Vec<u64>),
     Cleared(RunId),
@@ -232,11 +232,13 @@ pub(super) fn identity(arrival: u64) -> [u8; 32] {
 impl Logs {
     /// Buffers a scanned entry. Fails if it cannot be decoded.
     pub(super) fn meet(&mut self, key: Key, generation: u64, parts: u16, bytes: &[u8]) -> Result<(), String> {
-        let entry = Entry::from_bytes(bytes).map_err(|e| e.to_string())?;
+        let entry = RunLogEntry::from_bytes(bytes).map_err(|e| e.to_string())?;
         let slot = Slot { arrival: key.arrival, generation, parts, bytes: bytes.len() as u64 };
         // Drop step texts: together they could be gigabytes.
         let entry = match entry {
-            Entry::Step { run, n, state, at_ms, .. } => Entry::Step { run, n, state, at_ms, step: Step::default() },
+            RunLogEntry::Step { run, n, state, at_ms, .. } => {
+                RunLogEntry::Step { run, n, state, at_ms, step: Step::default() }
+            }
             other => other,
         };
         self.met.push((slot, entry));
@@ -253,8 +255,8 @@ impl Logs {
         let mut others = Vec::new();
         for (slot, entry) in std::mem::take(&mut self.met) {
             match entry {
-                Entry::Head(head) => self.apply(ChangeKind::Head(slot, head)),
-                Entry::Step { run, n, state, at_ms, .. } => {
+                RunLogEntry::Head(head) => self.apply(ChangeKind::Head(slot, head)),
+                RunLogEntry::Step { run, n, state, at_ms, .. } => {
                     let step = StepRef { slot, state, at_ms };
                     // Only corruption leaves two steps with the same number. The later generation was acknowledged
                     // last.
@@ -333,17 +335,21 @@ impl Logs {
     }
 
     /// Adds an entry other than a head to its run, unless that is unknown or has ended.
-    fn add(&mut self, slot: Slot, entry: Entry) {
-        let (Entry::Step { run, .. } | Entry::Started { run, .. } | Entry::Given { run, .. }) = &entry else { return };
+    fn add(&mut self, slot: Slot, entry: RunLogEntry) {
+        let (RunLogEntry::Step { run, .. } | RunLogEntry::Started { run, .. } | RunLogEntry::Given { run, .. }) =
+            &entry
+        else {
+            return;
+        };
         let Some(run) = self.runs.get_mut(run).filter(|run| run.head.ended.is_none()) else { return };
-        if let Entry::Step { at_ms, .. } | Entry::Started { at_ms, .. } = entry {
+        if let RunLogEntry::Step { at_ms, .. } | RunLogEntry::Started { at_ms, .. } = entry {
             run.touched_ms = run.touched_ms.max(at_ms);
         }
         match entry {
-            Entry::Step { state, at_ms, .. } => run.steps.push(StepRef { slot, state, at_ms }),
-            Entry::Started { n, at_ms, what, .. } => run.started.push(StartedRef::new(slot, n, at_ms, &what)),
-            Entry::Given { lessons, .. } => run.given.push((slot, lessons)),
-            Entry::Head(_) => {}
+            RunLogEntry::Step { state, at_ms, .. } => run.steps.push(StepRef { slot, state, at_ms }),
+            RunLogEntry::Started { n, at_ms, what, .. } => run.started.push(StartedRef::new(slot, n, at_ms, &what)),
+            RunLogEntry::Given { lessons, .. } => run.given.push((slot, lessons)),
+            RunLogEntry::Head(_) => {}
         }
     }
 

@@ -267,7 +267,7 @@ pub struct Ended {
 
 /// One value of a log.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Entry {
+pub(crate) enum RunLogEntry {
     Head(Box<Head>),
     Step {
         run: RunId,
@@ -289,7 +289,7 @@ pub(crate) enum Entry {
     },
 }
 
-impl Entry {
+impl RunLogEntry {
     pub fn to_bytes(&self) -> Vec<u8> {
         canonical::encode(self)
     }
@@ -554,16 +554,16 @@ mod tests {
 
     #[test]
     fn an_entry_reads_back_and_a_cut_one_does_not() {
-        let entry = Entry::Started { run: RunId([7; 16]), n: 3, at_ms: 9, what: step("pay") };
+        let entry = RunLogEntry::Started { run: RunId([7; 16]), n: 3, at_ms: 9, what: step("pay") };
         let bytes = entry.to_bytes();
-        assert_eq!(Entry::from_bytes(&bytes), Ok(entry));
-        assert!(Entry::from_bytes(&bytes[..bytes.len() - 1]).is_err());
+        assert_eq!(RunLogEntry::from_bytes(&bytes), Ok(entry));
+        assert!(RunLogEntry::from_bytes(&bytes[..bytes.len() - 1]).is_err());
     }
 
     #[test]
     fn the_longest_step_fits_into_an_entry() {
         let step = Step { observation: "x".repeat(MAX_STEP_BYTES), ..Step::default() };
-        let entry = Entry::Step { run: RunId([7; 16]), n: 1, state: StateHash([0; 32]), at_ms: u64::MAX, step };
-        assert!(Entry::from_bytes(&entry.to_bytes()).is_ok());
+        let entry = RunLogEntry::Step { run: RunId([7; 16]), n: 1, state: StateHash([0; 32]), at_ms: u64::MAX, step };
+        assert!(RunLogEntry::from_bytes(&entry.to_bytes()).is_ok());
     }
 }

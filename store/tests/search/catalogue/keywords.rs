@@ -1,6 +1,6 @@
 //! Queries that are an identifier or a few keywords.
 
-use folklore_store::catalogue::{Query, RemoteHits, Wish};
+use folklore_store::catalogue::{Query, QueryOptions, RemoteHits};
 
 use super::{bench_with, card_lessons, lesson};
 
@@ -18,7 +18,7 @@ fn an_identifier_finds_the_lesson_that_has_it_before_those_with_its_words() {
 
     // A prompt of a few words is no search for them.
     let prompt = Query::new("bank_card").strict(true);
-    let recalled = bench.catalogue.recall_query(&prompt, &[Wish::default()], &RemoteHits::default());
+    let recalled = bench.catalogue.recall_query(&prompt, &[QueryOptions::default()], &RemoteHits::default());
     assert!(recalled[0].hits.iter().all(|hit| hit.lesson.id() != export.id()));
 }
 

@@ -2,7 +2,7 @@
 
 use folklore_protocol::Lesson;
 
-use super::{Bench, Wish, bench_with, lesson};
+use super::{Bench, QueryOptions, bench_with, lesson};
 
 #[test]
 fn more_tied_lessons_than_an_index_returns_give_equal_hits_in_any_order() {
@@ -10,8 +10,10 @@ fn more_tied_lessons_than_an_index_returns_give_equal_hits_in_any_order() {
     let numbered = |number| lesson(&format!("Depot {number}"), TASK, &format!("Use ledger {number}."));
     let mut lessons: Vec<Lesson> = (100..250).map(numbered).collect();
     let hits = |bench: Bench| {
-        let recalled =
-            bench.catalogue.recall(TASK, &Wish { k: 5, min_score: Some(0.0), ..Wish::default() }, &[]).unwrap();
+        let recalled = bench
+            .catalogue
+            .recall(TASK, &QueryOptions { k: 5, min_score: Some(0.0), ..QueryOptions::default() }, &[])
+            .unwrap();
         Vec::from_iter(recalled.hits.iter().map(|hit| hit.lesson.id()))
     };
     let forwards = hits(bench_with(&lessons));

@@ -10,7 +10,7 @@ use std::{
 
 use folklore_protocol::LessonId;
 use folklore_store::{
-    catalogue::{Catalogue, DEFAULT_RERANKED_LESSONS, Query, RemoteHits, RerankError, Wish},
+    catalogue::{Catalogue, DEFAULT_RERANKED_LESSONS, Query, QueryOptions, RemoteHits, RerankError},
     search::embed::{EmbedError, Embedder, EmbedderIdentity},
 };
 
@@ -96,7 +96,7 @@ fn files_below(path: &Path) -> Vec<PathBuf> {
 }
 
 fn best(bench: &Bench, query: &Query) -> Option<LessonId> {
-    let recalled = bench.catalogue.recall_query(query, &[Wish::default()], &RemoteHits::default());
+    let recalled = bench.catalogue.recall_query(query, &[QueryOptions::default()], &RemoteHits::default());
     recalled[0].hits.first().map(|hit| hit.lesson.id())
 }
 
@@ -170,7 +170,7 @@ fn a_clear_match_has_the_same_hits_and_reason_as_without_the_model() {
     for text in ["bank card", CARD_ADVICE[9]] {
         for min_score in [None, Some(0.0), Some(0.6), Some(2.0)] {
             let [with_model, without] = [patient(text), Query::new(text)].map(|query| {
-                let options = Wish { k: 5, min_score, ..Wish::default() };
+                let options = QueryOptions { k: 5, min_score, ..QueryOptions::default() };
                 let recalled = bench.catalogue.recall_query(&query, &[options], &RemoteHits::default()).remove(0);
                 (Vec::from_iter(recalled.hits.iter().map(|hit| (hit.lesson.id(), hit.score))), recalled.reason)
             });

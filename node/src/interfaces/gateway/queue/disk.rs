@@ -14,7 +14,7 @@ use std::{
 use folklore_os::{file, private};
 use parking_lot::Mutex;
 
-use super::{Waiting, message::Entry};
+use super::{Waiting, message::QueuedMessage};
 use crate::{
     config::private_files::{self as files, FileError},
     integrity,
@@ -79,7 +79,7 @@ impl Disk {
         self.dir.join(format!("{:020}.json", self.next_number.fetch_add(1, Ordering::Relaxed)))
     }
 
-    pub fn write(&self, entry: &Entry) -> Result<PathBuf, FileError> {
+    pub fn write(&self, entry: &QueuedMessage) -> Result<PathBuf, FileError> {
         let path = self.next_path();
         files::replace_json(&path, entry)?;
         Ok(path)

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Queue;
 use crate::{
-    api::Answer,
+    api::ApiResult,
     conversations::{
         Ending, Event, Kind, Origin, Reply,
         gateways::{GapCause, GatewayCall, GatewayReply, GatewayRequest, RunTag},
@@ -33,7 +33,7 @@ pub(in crate::interfaces::gateway) enum Message {
 }
 
 #[derive(Clone, Serialize, Deserialize)]
-pub(super) struct Entry {
+pub(super) struct QueuedMessage {
     pub run: RunTag,
     /// Set if the message's session is provisional.
     pub placement: Option<Placement>,
@@ -67,7 +67,7 @@ impl Message {
     }
 }
 
-impl Entry {
+impl QueuedMessage {
     /// The entry as it may be written to disk.
     pub fn redacted(mut self) -> Self {
         if let Some(placement) = &mut self.placement {
@@ -120,7 +120,7 @@ fn redact_words(text: &mut String) {
 }
 
 impl Queue {
-    pub(super) async fn post(&self, entry: &Entry) -> Posted {
+    pub(super) async fn post(&self, entry: &QueuedMessage) -> Posted {
         let mut message = entry.message.clone();
         if let Some(provisional) = &entry.placement {
             let Some(target) = self.placements.resolve(provisional).await else { return Posted::Unanswered };
@@ -141,7 +141,7 @@ impl Queue {
     }
 
     /// Posts a message that has waited, so that other gateways may have earlier or later parts of its run.
-    pub(super) async fn post_late(&self, entry: &Entry) -> Posted {
+    pub(super) async fn post_late(&self, entry: &QueuedMessage) -> Posted {
         if let Message::Receipt(save) = &entry.message
             && save.receipt.is_closed
             && let Some(run) = run_name(&save.receipt.session)
@@ -156,7 +156,7 @@ impl Queue {
     }
 
     /// `None` if the daemon does not answer.
-    pub async fn call(&self, call: GatewayCall) -> Option<Answer<GatewayReply>> {
+    pub async fn call(&self, call: GatewayCall) -> Option<ApiResult<GatewayReply>> {
         self.relay.coordinate(&self.request(call)).await
     }
 

@@ -6,7 +6,7 @@ use folklore_protocol::{AuthorId, BankId, Basis, Claim, Disclosure, LessonId, Re
 use rayon::prelude::*;
 
 use crate::{
-    api::Answer,
+    api::ApiResult,
     learning::ingest::{
         pool_state::{Counted, Follower, Publication, Sent},
         writer::Ingest,
@@ -49,7 +49,7 @@ impl Follower {
         }
     }
 
-    pub fn catch_up(&mut self, ingest: &Ingest, is_pooling: bool, is_sweep: bool) -> Answer<()> {
+    pub fn catch_up(&mut self, ingest: &Ingest, is_pooling: bool, is_sweep: bool) -> ApiResult<()> {
         // After an error, the next round reads everything.
         let known = self.cursor.take().filter(|_| self.is_pooling == is_pooling);
         self.revision += u64::from(self.is_pooling != is_pooling);
@@ -75,7 +75,7 @@ impl Follower {
         Ok(())
     }
 
-    fn changed_lessons(&self, ingest: &Ingest, roster: &Roster, changes: Changes) -> Answer<Vec<LessonId>> {
+    fn changed_lessons(&self, ingest: &Ingest, roster: &Roster, changes: Changes) -> ApiResult<Vec<LessonId>> {
         let mut lessons = Vec::new();
         let mut note = |record: &Record| {
             let Some(id) = record.claim().lesson_id() else { return };
@@ -95,8 +95,9 @@ impl Follower {
         Ok(lessons)
     }
 
-    fn update(&mut self, ingest: &Ingest, roster: &Roster, lessons: &[LessonId]) -> Answer<()> {
-        let findings: Vec<_> = lessons.par_iter().map(|id| self.examine(ingest, roster, id)).collect::<Answer<_>>()?;
+    fn update(&mut self, ingest: &Ingest, roster: &Roster, lessons: &[LessonId]) -> ApiResult<()> {
+        let findings: Vec<_> =
+            lessons.par_iter().map(|id| self.examine(ingest, roster, id)).collect::<ApiResult<_>>()?;
         let mut unread = HashMap::new();
         for (id, finding) in lessons.iter().zip(findings) {
             self.bodiless.remove(id);
@@ -117,7 +118,7 @@ impl Follower {
         self.read_cases(ingest, roster, &unread)
     }
 
-    fn examine(&self, ingest: &Ingest, roster: &Roster, id: &LessonId) -> Answer<Finding> {
+    fn examine(&self, ingest: &Ingest, roster: &Roster, id: &LessonId) -> ApiResult<Finding> {
         let records = ingest.catalogue.claims(&self.bank, id)?;
         let Some(assessment) = ingest.catalogue.assess(&self.bank, id) else { return Ok(Finding::Ended) };
         let own = Vec::from_iter(records.iter().filter(|it| is_own(ingest, roster, it)).map(Record::claim));
@@ -145,7 +146,7 @@ impl Follower {
         ingest: &Ingest,
         roster: &Roster,
         offers: &HashMap<LessonId, Vec<AuthorId>>,
-    ) -> Answer<()> {
+    ) -> ApiResult<()> {
         let mut lessons = Vec::new();
         ingest.store.for_each_lesson_among(&Vec::from_iter(offers.keys().copied()), |it| lessons.push(it.clone()))?;
         let read = lessons.par_iter().filter_map(|lesson| {

@@ -9,7 +9,7 @@ use std::{
 use folklore_protocol::Claim;
 
 use crate::{
-    api::Answer,
+    api::ApiResult,
     learning::ingest::{
         pool_state::{Follower, Publisher, Sent},
         retraction::CORRECTED,
@@ -29,7 +29,7 @@ const CASES_PER_ROUND: usize = 4_096;
 
 impl Publisher {
     /// Ends the lessons whose cases are gone or changed, and finds the cases that have no lesson.
-    pub fn withdraw(&mut self, ingest: &Ingest, follower: &mut Follower, is_urgent: bool) -> Answer<()> {
+    pub fn withdraw(&mut self, ingest: &Ingest, follower: &mut Follower, is_urgent: bool) -> ApiResult<()> {
         let precedents = &ingest.library.precedents;
         let may_erase = is_urgent
             || !follower.is_pooling
@@ -74,7 +74,7 @@ impl Publisher {
     }
 
     /// Sends a batch of the cases that [`Self::withdraw`] has found. Returns whether another can follow at once.
-    pub fn publish(&mut self, ingest: &Ingest, follower: &Follower) -> Answer<bool> {
+    pub fn publish(&mut self, ingest: &Ingest, follower: &Follower) -> ApiResult<bool> {
         self.refusal = None;
         if self.unsent.is_empty() {
             return Ok(false);

@@ -6,7 +6,7 @@ use folklore_store::learn::Draft;
 
 use super::Committer;
 use crate::{
-    api::Answer,
+    api::ApiResult,
     learning::{
         ingest::{Damage, OmissionReason, Placement, SourceId},
         teaching::ProjectLesson,
@@ -26,13 +26,13 @@ impl Committer {
     }
 
     /// What redaction would take from the lesson that an operation writes, if anything.
-    pub fn damage(&self, input: &JobInput, operation: &Operation) -> Answer<Option<Damage>> {
+    pub fn damage(&self, input: &JobInput, operation: &Operation) -> ApiResult<Option<Damage>> {
         let Operation::Write(note) = operation else { return Ok(None) };
         self.damage_of(input, &self.project_lesson(input, note, ""), &note.replaces)
     }
 
     /// The operations that take effect now.
-    pub(super) fn without_ruined(&self, input: &JobInput, operations: &[Operation]) -> Answer<Vec<Operation>> {
+    pub(super) fn without_ruined(&self, input: &JobInput, operations: &[Operation]) -> ApiResult<Vec<Operation>> {
         let mut whole = Vec::new();
         for operation in operations {
             if self.damage(input, operation)?.is_none_or(|damage| damage.words.is_empty()) {
@@ -51,7 +51,7 @@ impl Committer {
         input: &JobInput,
         lesson: &ProjectLesson,
         replaces: &[LessonId],
-    ) -> Answer<bool> {
+    ) -> ApiResult<bool> {
         let source = &input.source;
         let words = self.damage_of(input, lesson, replaces)?.map(|damage| damage.words).unwrap_or_default();
         if words.is_empty() {
@@ -84,7 +84,7 @@ impl Committer {
         Ok(true)
     }
 
-    fn damage_of(&self, input: &JobInput, lesson: &ProjectLesson, replaced: &[LessonId]) -> Answer<Option<Damage>> {
+    fn damage_of(&self, input: &JobInput, lesson: &ProjectLesson, replaced: &[LessonId]) -> ApiResult<Option<Damage>> {
         let text = &lesson.fields.content;
         // The bank has these very words already, so the text only confirms that lesson.
         let closest = self.teacher.closest(&lesson.bank, &lesson.projects, text, 1);
@@ -111,7 +111,7 @@ impl Committer {
     }
 
     /// The lesson with all that decides which of its words stay.
-    pub(super) fn draft_of(&self, lesson: &ProjectLesson, replaced: &[LessonId]) -> Answer<(Draft, Supplied)> {
+    pub(super) fn draft_of(&self, lesson: &ProjectLesson, replaced: &[LessonId]) -> ApiResult<(Draft, Supplied)> {
         let mut draft = Draft { fields: lesson.fields.clone(), evidence: lesson.evidence.clone() };
         if !draft.fields.tags.has_project() {
             draft.fields.tags.extend(lesson.projects.iter().take(2).cloned());

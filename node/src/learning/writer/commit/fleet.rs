@@ -5,7 +5,7 @@ use folklore_protocol::{LessonDraft, LessonId, LessonKind};
 
 use super::Committer;
 use crate::{
-    api::Answer,
+    api::ApiResult,
     learning::writer::{
         input::JobInput,
         reflection::{Note, NoteKind},
@@ -34,7 +34,7 @@ impl Committer {
 
     /// The lesson `id` as a note, if a correction has confirmed it for an agent that does not get it. The note
     /// replaces the lesson, and is then for both agents.
-    pub(super) fn note_for_further_agent(&self, input: &JobInput, id: &LessonId) -> Answer<Option<Note>> {
+    pub(super) fn note_for_further_agent(&self, input: &JobInput, id: &LessonId) -> ApiResult<Option<Note>> {
         let source = &input.source;
         let catalogue = self.ingest.catalogue();
         if input.grade.correction.is_none() || !catalogue.teaches(&self.ingest.shard_of(&source.bank, id), id) {

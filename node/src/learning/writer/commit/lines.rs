@@ -5,7 +5,7 @@ use folklore_store::run::Step;
 
 use super::Committer;
 use crate::{
-    api::Answer,
+    api::ApiResult,
     learning::{
         teaching::links,
         writer::reflection::{Answered, LessonShape, MASK, Note, Operation},
@@ -18,7 +18,7 @@ const MAX_REDACTION_ROUNDS: usize = 3;
 
 impl Committer {
     /// The note without its doubtful lines, and a note for each of those. A note that has no other line stays whole.
-    pub(super) fn split_off_doubtful(&self, answer: &Answered, note: &Note) -> Answer<(Note, Vec<Note>)> {
+    pub(super) fn split_off_doubtful(&self, answer: &Answered, note: &Note) -> ApiResult<(Note, Vec<Note>)> {
         let mut kept = note.clone();
         if note.shape == LessonShape::Whole {
             return Ok((kept, Vec::new()));

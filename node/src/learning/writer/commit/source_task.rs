@@ -4,7 +4,7 @@ use folklore_protocol::{BankId, LessonId, Outcome};
 
 use super::Committer;
 use crate::{
-    api::Answer,
+    api::ApiResult,
     learning::{
         teaching::ProjectLesson,
         writer::{
@@ -61,7 +61,7 @@ impl Committer {
         note: &Note,
         lesson: &ProjectLesson,
         replaced: &[LessonId],
-    ) -> Answer<String> {
+    ) -> ApiResult<String> {
         // The bank's policy may have changed while the model was answering.
         let mut wording = self.task_wording(input);
         if wording == TaskWording::General && note.task.is_empty() && self.may_share_tasks(&input.source.bank) {

@@ -5,7 +5,7 @@ use folklore_store::example::agent::may_be_same;
 
 use super::{
     Hold,
-    entry::{Entry, State},
+    entry::{EvidenceEntry, State},
     retries::Retries,
     system_prompts::FixedText,
 };
@@ -22,7 +22,7 @@ pub(in crate::learning::writer) struct Agent {
     /// Has the bank, the project and the agent, and nothing of any run.
     pub source: Source,
     /// Oldest first.
-    pub runs: Vec<Entry>,
+    pub runs: Vec<EvidenceEntry>,
     fixed_text: FixedText,
     retries: Retries,
 }
@@ -106,7 +106,7 @@ impl Agent {
     }
 
     /// Notes how soon a run has followed the previous attempt at its task. Call it before the run is added.
-    pub(super) fn note_attempt(&mut self, run: &Entry) {
+    pub(super) fn note_attempt(&mut self, run: &EvidenceEntry) {
         let previous = self.runs.iter().rfind(|it| it.task == run.task && it.rank.score.or(run.rank.score).is_some());
         // A first attempt that passes does not show whether its agent tries again.
         if previous.is_some() || (run.rank.score.is_some() && run.rank.outcome != Outcome::Success) {

@@ -65,7 +65,7 @@ impl State {
     }
 }
 
-pub(in crate::learning::writer) struct Entry {
+pub(in crate::learning::writer) struct EvidenceEntry {
     pub id: SourceId,
     pub path: Arc<Path>,
     pub(super) location: Location,
@@ -89,7 +89,7 @@ pub(in crate::learning::writer) struct Entry {
     pub state: State,
 }
 
-impl Entry {
+impl EvidenceEntry {
     pub(super) fn new(path: Arc<Path>, location: Location, run: &CapturedRun) -> Self {
         let JobInput { source, grade, transcript, .. } = &run.input;
         let queries = transcript.queries();

@@ -15,10 +15,10 @@ use rayon::prelude::*;
 use super::{
     agent,
     case_log::{self, DIR, EXTENSION},
-    entry::{Entry, Location},
+    entry::{EvidenceEntry, Location},
 };
 use crate::{
-    api::Answer,
+    api::ApiResult,
     config::private_files::{self as files, FileError},
     integrity,
     learning::{
@@ -35,7 +35,7 @@ const MAX_IMPORTED_BYTES: u64 = 1024 * 1024 * 1024;
 
 /// What is known of an imported case without reading it.
 pub(in crate::learning::writer) struct ImportedEntry {
-    pub entry: Entry,
+    pub entry: EvidenceEntry,
     /// A hash of its texts, its grade and its date.
     fingerprint: u64,
     /// See [`Source::table`].
@@ -50,7 +50,7 @@ pub(in crate::learning::writer) struct ImportedEntry {
 impl ImportedEntry {
     fn new(path: Arc<Path>, location: Location, case: &CapturedRun) -> Self {
         let input = &case.input;
-        let entry = Entry::new(path, location, case);
+        let entry = EvidenceEntry::new(path, location, case);
         let shown = reflection::runs::render_case(input);
         let source = &input.source;
         let own_answer = input.transcript.steps.last().map_or("", |step| step.words().unwrap_or(&step.action));
@@ -178,7 +178,7 @@ impl CaseFile {
         Ok(agent.map(|agent| Self { path, agent, cases }))
     }
 
-    pub fn entries(&self) -> impl Iterator<Item = &Entry> {
+    pub fn entries(&self) -> impl Iterator<Item = &EvidenceEntry> {
         self.cases.iter().map(|case| &case.entry)
     }
 }
@@ -212,12 +212,12 @@ impl Imported {
         Self { dir, files }
     }
 
-    pub fn entries(&self) -> impl Iterator<Item = &Entry> {
+    pub fn entries(&self) -> impl Iterator<Item = &EvidenceEntry> {
         self.files.iter().flat_map(CaseFile::entries)
     }
 
     /// The cases whose rules the agent of `source` gets.
-    pub fn of_agent(&self, source: &Source) -> Vec<&Entry> {
+    pub fn of_agent(&self, source: &Source) -> Vec<&EvidenceEntry> {
         let files = self.files.iter().filter(|file| agent::shares_lessons(&file.agent, source));
         files.flat_map(CaseFile::entries).collect()
     }
@@ -230,7 +230,7 @@ impl Imported {
     }
 
     /// Durably adds cases.
-    pub(super) fn add(&mut self, cases: Vec<NewCase>, first_ms: u64) -> Answer<()> {
+    pub(super) fn add(&mut self, cases: Vec<NewCase>, first_ms: u64) -> ApiResult<()> {
         for (draft, cases) in CaseFile::drafts(&self.dir, cases, first_ms) {
             self.files.push(draft.write(cases)?);
         }
@@ -238,10 +238,10 @@ impl Imported {
     }
 
     /// Durably deletes some cases, and returns their ids.
-    pub(super) fn remove(&mut self, is_unwanted: impl Fn(&Entry) -> bool) -> Answer<Vec<SourceId>> {
+    pub(super) fn remove(&mut self, is_unwanted: impl Fn(&EvidenceEntry) -> bool) -> ApiResult<Vec<SourceId>> {
         let mut removed = Vec::new();
         for file in &mut self.files {
-            let lines = Vec::from_iter(file.entries().filter(|it| is_unwanted(it)).filter_map(Entry::line));
+            let lines = Vec::from_iter(file.entries().filter(|it| is_unwanted(it)).filter_map(EvidenceEntry::line));
             if lines.is_empty() {
                 continue;
             }
@@ -257,7 +257,7 @@ impl Imported {
     }
 
     /// Deletes the oldest cases beyond the limits, and returns their number.
-    pub fn limit(&mut self) -> Answer<usize> {
+    pub fn limit(&mut self) -> ApiResult<usize> {
         let bytes: u64 = self.entries().map(|it| it.bytes).sum();
         if self.entries().count() <= MAX_IMPORTED_CASES && bytes <= MAX_IMPORTED_BYTES {
             return Ok(0);
@@ -274,7 +274,7 @@ impl Imported {
     }
 
     /// Deletes the files without an intact case whose import's timestamp `is_unwanted`.
-    pub fn remove_damaged(&self, is_unwanted: impl Fn(u64) -> bool) -> Answer<()> {
+    pub fn remove_damaged(&self, is_unwanted: impl Fn(u64) -> bool) -> ApiResult<()> {
         for name in files::list(&self.dir)? {
             let path = self.dir.join(&name);
             let stamp_ms = name.split_once('-').and_then(|(stamp, _)| stamp.parse().ok());
@@ -291,7 +291,7 @@ impl Imported {
         &self,
         path: &Path,
         has_words: impl Fn(&str) -> bool,
-    ) -> Answer<Vec<(case_log::Line, Option<&Entry>)>> {
+    ) -> ApiResult<Vec<(case_log::Line, Option<&EvidenceEntry>)>> {
         let entries = self.files.iter().filter(|file| *file.path == *path).flat_map(CaseFile::entries);
         let by_start = BTreeMap::from_iter(entries.filter_map(|entry| Some((entry.line()?.start, entry))));
         let content = files::read(path)?.unwrap_or_default();

@@ -10,10 +10,10 @@ use folklore_store::phrases::Haystack;
 
 use super::{
     Evidence,
-    entry::{Entry, State},
+    entry::{EvidenceEntry, State},
 };
 use crate::{
-    api::Answer,
+    api::ApiResult,
     learning::{
         ingest::{Ingest, SourceId},
         writer::{ledger, source::Source, support::has_other_use, terms::Terms},
@@ -41,7 +41,7 @@ pub(in crate::learning::writer) struct RefusedChange {
 
 impl Evidence {
     /// Returns the entries that the caller must write to the ledger.
-    pub fn set_aside_refused(&mut self, change: &RefusedChange) -> Answer<Vec<(ledger::Key, u64)>> {
+    pub fn set_aside_refused(&mut self, change: &RefusedChange) -> ApiResult<Vec<(ledger::Key, u64)>> {
         let mut entries = Vec::new();
         for agent in &mut self.agents {
             let Some(matcher) = Matcher::for_agent(&self.ingest, change, &agent.source) else { continue };
@@ -96,12 +96,12 @@ impl<'a> Matcher<'a> {
     }
 
     /// Reads no file, unlike [`Self::is_behind_change`].
-    fn may_be_behind_change(&self, run: &Entry) -> bool {
+    fn may_be_behind_change(&self, run: &EvidenceEntry) -> bool {
         let has_words = || self.phrases.iter().any(|phrase| phrase.share_in(&run.terms) >= 1.0);
         self.cited.contains(&run.id) || (self.change.period.contains(&run.graded_ms) && has_words())
     }
 
-    fn is_behind_change(&self, run: &Entry) -> Answer<bool> {
+    fn is_behind_change(&self, run: &EvidenceEntry) -> ApiResult<bool> {
         let is_cited = self.cited.contains(&run.id);
         let is_in_period = self.change.period.contains(&run.graded_ms);
         let is_read = run.state == State::Settled;
@@ -126,7 +126,7 @@ impl<'a> Matcher<'a> {
         })
     }
 
-    fn has_phrase(&self, run: &Entry) -> Answer<bool> {
+    fn has_phrase(&self, run: &EvidenceEntry) -> ApiResult<bool> {
         let Some((rule, case)) = self.change.rule.as_ref().zip(run.read()?) else { return Ok(false) };
         let texts = Vec::from_iter(case.input.transcript.texts().into_iter().map(|(_, text)| text));
         let whole = texts.join("\n");

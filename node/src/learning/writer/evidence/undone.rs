@@ -8,10 +8,10 @@ use folklore_protocol::{Lesson, LessonId};
 
 use super::{
     Evidence,
-    entry::{Entry, State},
+    entry::{EvidenceEntry, State},
 };
 use crate::{
-    api::Answer,
+    api::ApiResult,
     learning::{
         ingest::{LinkedLesson, Relation, SourceId},
         writer::{
@@ -41,7 +41,7 @@ impl Evidence {
     }
 
     /// Returns the entries that the caller must write to the ledger. Safe to repeat.
-    pub fn set_aside(&mut self, restoration: &Restoration) -> Answer<Vec<(ledger::Key, u64)>> {
+    pub fn set_aside(&mut self, restoration: &Restoration) -> ApiResult<Vec<(ledger::Key, u64)>> {
         let Restoration { bank, lesson, original, at_ms, kept, undone, .. } = restoration;
         let done = ledger::restored(lesson, undone.len());
         if Ledger::new(self.ingest.store()).get(&done) != 0 {
@@ -63,7 +63,7 @@ impl Evidence {
         }
         let ingest = &self.ingest;
         let gets_rule = |source: &Source| ingest.is_same_bank(&source.bank, bank) && source.gets_rule(&rule.tags);
-        let is_suspect = |run: &Entry| {
+        let is_suspect = |run: &EvidenceEntry| {
             let supported = ingest.sources().supported_by(&run.id);
             // A merge cites the runs of its parts, and one part may be younger than another.
             let has_written_kept = |it: &LinkedLesson| {

@@ -4,10 +4,10 @@ use std::{cmp::Reverse, collections::BTreeSet};
 
 use super::{
     Evidence, MAX_ATTEMPTS,
-    entry::{Entry, State},
+    entry::{EvidenceEntry, State},
 };
 use crate::{
-    api::Answer,
+    api::ApiResult,
     learning::{
         ingest::SourceId,
         writer::{
@@ -28,7 +28,7 @@ const MAX_SHORTLIST: usize = 500;
 
 impl Evidence {
     /// Those of some imported cases that are still kept, and that a job may read.
-    pub fn read_imported(&self, ids: &BTreeSet<SourceId>, job: &Source) -> Answer<Vec<JobInput>> {
+    pub fn read_imported(&self, ids: &BTreeSet<SourceId>, job: &Source) -> ApiResult<Vec<JobInput>> {
         let mut cases = Vec::new();
         for entry in self.imported.entries().filter(|it| ids.contains(&it.id) && self.may_share_call(it, job)) {
             cases.extend(entry.read()?.map(|case| case.input));
@@ -37,7 +37,7 @@ impl Evidence {
     }
 
     /// The live runs of a job's agent. A job without a run of its own may take those of any agent that it is for.
-    pub fn live_runs_for(&self, source: &Source, has_run: bool) -> &[Entry] {
+    pub fn live_runs_for(&self, source: &Source, has_run: bool) -> &[EvidenceEntry] {
         let mut agent = self.agent_of(source);
         if !has_run {
             agent = agent.or_else(|| self.agents.iter().find(|it| it.gets_lessons_of(source)));
@@ -46,7 +46,7 @@ impl Evidence {
     }
 
     /// The entry of a job's own run, and the other live runs of its agent that may share its call.
-    pub fn own_and_others(&self, input: &JobInput) -> (Option<&Entry>, Vec<&Entry>) {
+    pub fn own_and_others(&self, input: &JobInput) -> (Option<&EvidenceEntry>, Vec<&EvidenceEntry>) {
         let source = &input.source;
         let id = source.id();
         let runs = self.live_runs_for(source, input.has_run());
@@ -55,7 +55,12 @@ impl Evidence {
     }
 
     /// The imported cases that may enter a window: the latest ones, and those that share the rarest words with `wanted`.
-    pub fn shortlist<'e>(&self, mut cases: Vec<&'e Entry>, wanted: &[&Terms], source: &Source) -> Vec<&'e Entry> {
+    pub fn shortlist<'e>(
+        &self,
+        mut cases: Vec<&'e EvidenceEntry>,
+        wanted: &[&Terms],
+        source: &Source,
+    ) -> Vec<&'e EvidenceEntry> {
         cases.sort_unstable_by_key(|it| Reverse(it.order()));
         if cases.len() > self.window + MAX_SHORTLIST {
             let mut older = cases.split_off(self.window);
@@ -68,7 +73,7 @@ impl Evidence {
     }
 
     /// The correction of a run that has taught something needs its own call, which may take that back.
-    pub fn may_share_call(&self, run: &Entry, job: &Source) -> bool {
+    pub fn may_share_call(&self, run: &EvidenceEntry, job: &Source) -> bool {
         let is_new_correction = run.is_corrected && run.state != State::Settled;
         self.is_stored(run)
             && !self.is_set_aside(&run.id, run.graded_ms)
@@ -78,12 +83,15 @@ impl Evidence {
 }
 
 /// Equal prompts alone do not make attempts, because each case may be in a tool's result.
-fn are_attempts(one: &Entry, other: &Entry) -> bool {
+fn are_attempts(one: &EvidenceEntry, other: &EvidenceEntry) -> bool {
     one.task == other.task && one.rank.score.or(other.rank.score).is_some() && !one.is_corrected && !other.is_corrected
 }
 
 /// Takes out attempts at the task of `own`: the best, the worst, the unread ones, and then the latest.
-pub(in crate::learning::writer) fn take_attempts<'e>(own: &Entry, others: &mut Vec<&'e Entry>) -> Vec<&'e Entry> {
+pub(in crate::learning::writer) fn take_attempts<'e>(
+    own: &EvidenceEntry,
+    others: &mut Vec<&'e EvidenceEntry>,
+) -> Vec<&'e EvidenceEntry> {
     let mut attempts = Vec::from_iter(others.iter().copied().filter(|it| are_attempts(own, it)));
     attempts.sort_by(|one, other| one.rank.compare(&other.rank));
     let extremes = [attempts.first(), attempts.last()].map(|it| it.map(|it| it.id));
@@ -95,7 +103,10 @@ pub(in crate::learning::writer) fn take_attempts<'e>(own: &Entry, others: &mut V
 
 /// In turn the most similar failure, the most similar pass and the latest run. A limit shows only between failures and
 /// passes, and a change of policy only in the latest runs.
-pub(in crate::learning::writer) fn by_relevance<'e>(mut runs: Vec<&'e Entry>, wanted: &[&Terms]) -> Vec<&'e Entry> {
+pub(in crate::learning::writer) fn by_relevance<'e>(
+    mut runs: Vec<&'e EvidenceEntry>,
+    wanted: &[&Terms],
+) -> Vec<&'e EvidenceEntry> {
     let frequencies = Frequencies::of(runs.iter().map(|it| &it.terms));
     runs.sort_by_key(|it| Reverse(it.order()));
     let latest = runs.clone();
@@ -117,18 +128,18 @@ pub(in crate::learning::writer) fn by_relevance<'e>(mut runs: Vec<&'e Entry>, wa
 /// their state. `input` then has the strictest privacy of any of them.
 pub(in crate::learning::writer) fn read_window(
     input: &mut JobInput,
-    own: Option<&Entry>,
-    chosen: &[&Entry],
+    own: Option<&EvidenceEntry>,
+    chosen: &[&EvidenceEntry],
     new: &BTreeSet<SourceId>,
-) -> Answer<Vec<JobInput>> {
+) -> ApiResult<Vec<JobInput>> {
     let JobInput { source, grade, job, .. } = input;
-    let own_order = own.map_or((grade.graded_ms, grade.graded_ms), Entry::order);
+    let own_order = own.map_or((grade.graded_ms, grade.graded_ms), EvidenceEntry::order);
     let mut orders = Vec::from_iter(chosen.iter().map(|it| it.order()));
     if grade.graded_ms != 0 {
         orders.push(own_order);
     }
     let number = |order: (u64, u64)| orders.iter().filter(|other| **other <= order).count();
-    let task = |run: &Entry| {
+    let task = |run: &EvidenceEntry| {
         let attempts = chosen.iter().chain(&own).filter(|it| it.id != run.id && are_attempts(run, it));
         attempts.map(|it| number(it.order().min(run.order()))).min()
     };

@@ -6,7 +6,7 @@ use folklore_protocol::{BankId, RunDigest};
 
 use super::{Intake, Taken};
 use crate::{
-    api::{Answer, Ask, OLDEST_LEFT_OUT, QUEUE_FULL},
+    api::{ApiResult, Ask, OLDEST_LEFT_OUT, QUEUE_FULL},
     banks::archive::run_in_bank,
     learning::{
         worker::{Plan, Work},
@@ -23,7 +23,7 @@ use crate::{
 
 impl Intake {
     /// Prevents the guess and the ordinary reflection on a conversation whose correction is about to be queued.
-    pub fn skip(&self, conversation: &CapturedRun) -> Answer<()> {
+    pub fn skip(&self, conversation: &CapturedRun) -> ApiResult<()> {
         let bank = conversation.input.source.bank;
         let id = conversation.input.source.id();
         let mut evidence = self.evidence.lock();
@@ -46,7 +46,7 @@ impl Intake {
     }
 
     /// Durably queues a corrected conversation with all of its corrections, unless the request repeats the latest one.
-    pub(super) fn queue_corrected(&self, plan: &Plan, mut conversation: CapturedRun) -> Answer<Taken> {
+    pub(super) fn queue_corrected(&self, plan: &Plan, mut conversation: CapturedRun) -> ApiResult<Taken> {
         // A correction is news, however old its run is.
         conversation.input.source.ended_ms = self.ingest.now_ms();
         let Some(mut correction) = conversation.input.grade.correction.take() else {
@@ -123,7 +123,7 @@ impl Intake {
     }
 
     /// Drops the jobs that would read the run without its correction. The answer to a running one is discarded.
-    fn drop_induction_jobs(&self, bank: &BankId, correction: &Correction) -> Answer<()> {
+    fn drop_induction_jobs(&self, bank: &BankId, correction: &Correction) -> ApiResult<()> {
         let stored: Vec<RunDigest> = correction.runs.iter().map(|run| run_in_bank(bank, run)).collect();
         let reads_run = |work: Work| work.ask != Ask::Contrast && work.runs.iter().any(|run| stored.contains(run));
         for (job, _) in self.queue.induction.jobs.list() {

@@ -4,7 +4,7 @@ use folklore_protocol::{Outcome, results::Arm};
 
 use super::Intake;
 use crate::{
-    api::Answer,
+    api::ApiResult,
     learning::{
         worker::Plan,
         writer::{
@@ -82,7 +82,7 @@ impl Intake {
         mut run: CapturedRun,
         trial: Option<&TrialRun<'_>>,
         keeps_evidence: bool,
-    ) -> Answer<u64> {
+    ) -> ApiResult<u64> {
         let bank = run.input.source.bank;
         let mut evidence = self.evidence.lock();
         let mut ledger = Ledger::new(self.ingest.store());
@@ -163,7 +163,7 @@ impl Intake {
 
     /// Lets a run be read again if it has turned out to be a failure or no failure after all, or if its grade
     /// `overturns` one in the evidence.
-    fn reopen_if_regraded(&self, CapturedRun { identity, input, .. }: &CapturedRun, overturns: bool) -> Answer<()> {
+    fn reopen_if_regraded(&self, CapturedRun { identity, input, .. }: &CapturedRun, overturns: bool) -> ApiResult<()> {
         let source = &input.source;
         let ledger = Ledger::new(self.ingest.store());
         let [graded, covered, corrected] =

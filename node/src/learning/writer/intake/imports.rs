@@ -7,13 +7,13 @@ use std::{
 
 use super::{ImportedCase, Intake, corrections, grades::grade_of, precedents::Listings};
 use crate::{
-    api::{Answer, HeldOutCases, PromptView},
+    api::{ApiResult, HeldOutCases, PromptView},
     learning::{
         ingest::SourceId,
         render::PromptBudget,
         worker::Plan,
         writer::{
-            Reflections,
+            LessonWriter,
             case::{CapturedRun, without_secrets},
             evidence::{CaseFile, Evidence, FixedText, ImportedEntry, NewCase, RunTools, agent_key},
             held_out,
@@ -75,7 +75,7 @@ pub(crate) struct Reading {
 
 /// One import in progress.
 pub(crate) struct CaseImport<'a> {
-    reflections: &'a Reflections,
+    lesson_writer: &'a LessonWriter,
     plan: Option<Plan>,
     stamp_ms: u64,
     /// In a dry run, the files that would have been written.
@@ -88,8 +88,8 @@ pub(crate) struct CaseImport<'a> {
 
 impl<'a> CaseImport<'a> {
     /// Without a `plan`, the cases are only kept.
-    pub fn new(reflections: &'a Reflections, plan: Option<Plan>, stamp_ms: u64, dry_run: bool) -> Self {
-        Self { reflections, plan, stamp_ms, previewed: dry_run.then(Vec::new), ids: BTreeSet::new(), position: 0 }
+    pub fn new(lesson_writer: &'a LessonWriter, plan: Option<Plan>, stamp_ms: u64, dry_run: bool) -> Self {
+        Self { lesson_writer, plan, stamp_ms, previewed: dry_run.then(Vec::new), ids: BTreeSet::new(), position: 0 }
     }
 
     pub fn has_model(&self) -> bool {
@@ -97,8 +97,12 @@ impl<'a> CaseImport<'a> {
     }
 
     /// Durably keeps the cases that are new or changed. `before_writing` must list the import for an undo.
-    pub fn add(&mut self, cases: Vec<ImportedCase>, before_writing: impl FnOnce() -> Answer<()>) -> Answer<Added> {
-        let intake = &*self.reflections.intake;
+    pub fn add(
+        &mut self,
+        cases: Vec<ImportedCase>,
+        before_writing: impl FnOnce() -> ApiResult<()>,
+    ) -> ApiResult<Added> {
+        let intake = &*self.lesson_writer.intake;
         let listings = Listings::of(&cases);
         let mut cases = self.prepare(cases);
         let mut evidence = intake.evidence.lock();
@@ -168,9 +172,9 @@ impl<'a> CaseImport<'a> {
     pub fn add_precedents(
         &mut self,
         cases: Vec<ImportedCase>,
-        before_writing: impl FnOnce() -> Answer<()>,
-    ) -> Answer<()> {
-        let intake = &*self.reflections.intake;
+        before_writing: impl FnOnce() -> ApiResult<()>,
+    ) -> ApiResult<()> {
+        let intake = &*self.lesson_writer.intake;
         let listings = Listings::of(&cases);
         let cases = self.prepare(cases);
         let new = intake.imported_precedents(&cases, &listings, self.stamp_ms, self.position);
@@ -184,7 +188,7 @@ impl<'a> CaseImport<'a> {
 
     /// A file may have a run twice, and the later grade counts.
     fn prepare(&self, cases: Vec<ImportedCase>) -> Vec<NewCase> {
-        let intake = &*self.reflections.intake;
+        let intake = &*self.lesson_writer.intake;
         let last = BTreeMap::from_iter(cases.iter().enumerate().map(|(at, it)| (it.case.input.source.id(), at)));
         let last = BTreeSet::from_iter(last.into_values());
         let mut cases =
@@ -205,8 +209,8 @@ impl<'a> CaseImport<'a> {
     }
 
     /// Durably queues the calls about the import's unread cases. Those of an interrupted import are among them.
-    pub fn finish(self, before_writing: impl FnOnce() -> Answer<()>) -> Answer<Reading> {
-        let intake = &*self.reflections.intake;
+    pub fn finish(self, before_writing: impl FnOnce() -> ApiResult<()>) -> ApiResult<Reading> {
+        let intake = &*self.lesson_writer.intake;
         intake.ingest.library().precedents.refresh();
         let mut evidence = intake.evidence.lock();
         let mut reading = Reading::default();
@@ -255,10 +259,10 @@ impl<'a> CaseImport<'a> {
         agent: &Source,
         mut cases: Vec<&ImportedEntry>,
         reading: &mut Reading,
-    ) -> Answer<Vec<JobInput>> {
+    ) -> ApiResult<Vec<JobInput>> {
         cases.sort_unstable_by_key(|case| case.entry.order());
         let total = cases.len();
-        let mode = self.reflections.intake.mode_of(agent);
+        let mode = self.lesson_writer.intake.mode_of(agent);
         let own_plan = mode.plan_import(&Vec::from_iter(cases.iter().map(|case| &case.entry)));
         let held_out = if own_plan.is_some() { None } else { self.hold_out(plan, agent, &mut cases, reading)? };
         let candidates = Vec::from_iter(cases.iter().map(|case| case.candidate));
@@ -275,7 +279,7 @@ impl<'a> CaseImport<'a> {
                 let mut filled = input.clone();
                 mode.fill_from_import(evidence, &mut filled, entries)?;
                 if let Some((prompt, _)) =
-                    self.reflections.preview(filled).fit(PromptBudget::of_bytes(plan.prompt_bytes))
+                    self.lesson_writer.preview(filled).fit(PromptBudget::of_bytes(plan.prompt_bytes))
                 {
                     measured.push(prompt.tokens());
                     if self.previewed.is_some() && reading.first_prompt.is_none() {
@@ -299,7 +303,7 @@ impl<'a> CaseImport<'a> {
         agent: &Source,
         cases: &mut Vec<&ImportedEntry>,
         reading: &mut Reading,
-    ) -> Answer<Option<HeldOut>> {
+    ) -> ApiResult<Option<HeldOut>> {
         let candidates = Vec::from_iter(cases.iter().map(|case| case.candidate));
         let testable = (0..cases.len()).filter(|at| cases[*at].is_testable).collect();
         let Some(choice) = held_out::choose(&candidates, testable, self.room(plan)) else { return Ok(None) };
@@ -311,14 +315,14 @@ impl<'a> CaseImport<'a> {
         }
         reading.held_out += held_out.cases.len();
         reading.test_calls += 1;
-        reading.tokens += self.reflections.test_of(agent, &held_out, shown).tokens() + RULES_TOKENS;
+        reading.tokens += self.lesson_writer.test_of(agent, &held_out, shown).tokens() + RULES_TOKENS;
         cases.retain(|case| !held_out.cases.contains(&case.entry.id));
         Ok(Some(held_out))
     }
 
     /// The bytes of cases in one call. A small context gets a smaller sample, and not more calls.
     fn room(&self, plan: &Plan) -> usize {
-        let Some(tokens) = self.reflections.intake.queue.induction.prompt_room(&plan.target) else {
+        let Some(tokens) = self.lesson_writer.intake.queue.induction.prompt_room(&plan.target) else {
             return plan.prompt_bytes;
         };
         let for_cases = tokens.saturating_sub(TOKENS_BESIDE_CASES).max(tokens / 4);
@@ -328,7 +332,7 @@ impl<'a> CaseImport<'a> {
     /// The job names its cases and has no copy of them, so an erasure has nothing to find there.
     fn input_of_call(&self, agent: &Source, inquiry: Inquiry, first_case: SourceId) -> JobInput {
         let name = format!("history of import {} from {first_case}", self.stamp_ms);
-        let mut input = self.reflections.intake.without_run(agent, inquiry).input;
+        let mut input = self.lesson_writer.intake.without_run(agent, inquiry).input;
         input.source = Source {
             session: name.clone(),
             conversation: name,
@@ -340,20 +344,20 @@ impl<'a> CaseImport<'a> {
     }
 
     /// Lists the held-out cases with the import, so that a test that fails or never comes is seen to be missing.
-    fn note_held_out(&self, inputs: &[JobInput]) -> Answer<()> {
+    fn note_held_out(&self, inputs: &[JobInput]) -> ApiResult<()> {
         let mut noted = BTreeSet::new();
         for JobInput { source, .. } in inputs {
             if let Some(held_out) = source.held_out().filter(|it| noted.insert(it.name())) {
                 let totals = HeldOutCases { cases: held_out.cases.len() as u64, ..HeldOutCases::default() };
-                self.reflections.note_held_out(source, held_out, totals)?;
+                self.lesson_writer.note_held_out(source, held_out, totals)?;
             }
         }
         Ok(())
     }
 
     /// Queues the jobs, atomically with the `marks` that keep a further import from paying for their cases again.
-    fn queue(&self, plan: &Plan, inputs: &[JobInput], marks: &[ledger::Key]) -> Answer<()> {
-        let Intake { queue, ingest, .. } = &*self.reflections.intake;
+    fn queue(&self, plan: &Plan, inputs: &[JobInput], marks: &[ledger::Key]) -> ApiResult<()> {
+        let Intake { queue, ingest, .. } = &*self.lesson_writer.intake;
         let _updating = queue.updating.lock();
         let mut jobs = Vec::new();
         for input in inputs {
@@ -374,7 +378,7 @@ impl Intake {
     }
 
     /// Notes the grades of imported runs, so that a repeated one is no news and a changed one is.
-    fn note_first_grades(&self, cases: &[CapturedRun], stamp_ms: u64) -> Answer<()> {
+    fn note_first_grades(&self, cases: &[CapturedRun], stamp_ms: u64) -> ApiResult<()> {
         let Some(bank) = cases.first().map(|case| case.input.source.bank) else { return Ok(()) };
         let _updating = self.queue.updating.lock();
         let mut ledger = Ledger::new(self.ingest.store());

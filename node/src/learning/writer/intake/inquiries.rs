@@ -9,7 +9,7 @@ use folklore_store::run::Run;
 
 use super::Intake;
 use crate::{
-    api::Answer,
+    api::ApiResult,
     learning::{
         ingest::SourceId,
         writer::{
@@ -30,7 +30,7 @@ impl Intake {
     }
 
     /// Durably queues the one revision of a lesson, with some sanitized `runs` of its bank that failed with it.
-    pub fn queue_revision(&self, bank: BankId, lesson: &Lesson, runs: &[Run]) -> Answer<u64> {
+    pub fn queue_revision(&self, bank: BankId, lesson: &Lesson, runs: &[Run]) -> ApiResult<u64> {
         let Some(first) = runs.first() else { return Ok(0) };
         let first = CapturedRun::of_any_run(bank, first, self.ingest.now_ms());
         let revision = self.mode_of(&first.input.source).revision(&self.ingest, lesson, first, runs);
@@ -38,13 +38,13 @@ impl Intake {
     }
 
     /// Durably queues the one revision of a rule. The job finds its runs in the evidence.
-    pub fn queue_rule_revision(&self, rule: &Candidate) -> Answer<u64> {
+    pub fn queue_rule_revision(&self, rule: &Candidate) -> ApiResult<u64> {
         let lesson = rule.lesson.id();
         self.queue_about(rule, Inquiry::Revision { lesson }, &[ledger::revised(&rule.bank, &lesson)])
     }
 
     /// Durably queues an inquiry about some rules for the agent of `rule`, and sets `keys`.
-    pub fn queue_about(&self, rule: &Candidate, inquiry: Inquiry, keys: &[ledger::Key]) -> Answer<u64> {
+    pub fn queue_about(&self, rule: &Candidate, inquiry: Inquiry, keys: &[ledger::Key]) -> ApiResult<u64> {
         let policy = RunPolicy::of_conversation(rule.lesson.tags.projects().cloned().collect(), false, true);
         let agent = rule.standing.evidence.first().map(|it| it.agent.clone()).unwrap_or_default();
         let work = work_tags(&rule.lesson.tags).cloned().collect();
@@ -59,7 +59,7 @@ impl Intake {
     }
 
     /// Notes that some lost versions need no relearning of their own.
-    pub fn note_relearned(&self, bank: BankId, versions: impl IntoIterator<Item = LessonId>) -> Answer<()> {
+    pub fn note_relearned(&self, bank: BankId, versions: impl IntoIterator<Item = LessonId>) -> ApiResult<()> {
         self.queue.update(bank, versions.into_iter().map(|id| (ledger::relearned(&id), 1)))
     }
 
@@ -68,7 +68,7 @@ impl Intake {
         Ledger::new(self.ingest.store()).get(&ledger::may_return(rule)) != 0
     }
 
-    pub fn note_may_return(&self, bank: BankId, rules: impl IntoIterator<Item = LessonId>) -> Answer<()> {
+    pub fn note_may_return(&self, bank: BankId, rules: impl IntoIterator<Item = LessonId>) -> ApiResult<()> {
         self.queue.update(bank, rules.into_iter().map(|id| (ledger::may_return(&id), 1)))
     }
 
@@ -92,7 +92,7 @@ impl Intake {
     }
 
     /// Has the writer read what remains of the `runs` behind some `lost` rules.
-    pub fn queue_relearning(&self, bank: BankId, lost: &[LessonId], runs: &[SourceId]) -> Answer<()> {
+    pub fn queue_relearning(&self, bank: BankId, lost: &[LessonId], runs: &[SourceId]) -> ApiResult<()> {
         if self.author.is_some() {
             self.queue.update(bank, [(ledger::last_loss(), self.ingest.now_ms())])?;
         }
@@ -118,7 +118,7 @@ impl Intake {
     }
 
     /// Queues a job, atomically with the keys that prevent a second one.
-    fn queue_once(&self, conversation: CapturedRun, keys: &[ledger::Key]) -> Answer<u64> {
+    fn queue_once(&self, conversation: CapturedRun, keys: &[ledger::Key]) -> ApiResult<u64> {
         let Some(plan) = &self.author else { return Ok(0) };
         let _updating = self.queue.updating.lock();
         let mut ledger = Ledger::new(self.ingest.store());

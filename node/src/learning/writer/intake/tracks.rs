@@ -5,7 +5,7 @@ use folklore_protocol::Outcome;
 
 use super::{Intake, grades::grade_of};
 use crate::{
-    api::Answer,
+    api::ApiResult,
     learning::{
         worker::Plan,
         writer::{
@@ -50,7 +50,7 @@ impl Intake {
     }
 
     /// Durably keeps a run that has a track, unless it has neither new steps nor a new grade. Returns its jobs' number.
-    pub(super) fn queue_on_track(&self, plan: &Plan, mut run: CapturedRun) -> Answer<u64> {
+    pub(super) fn queue_on_track(&self, plan: &Plan, mut run: CapturedRun) -> ApiResult<u64> {
         let bank = run.input.source.bank;
         let id = run.input.source.id();
         let mut evidence = self.evidence.lock();

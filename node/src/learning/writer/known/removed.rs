@@ -10,7 +10,7 @@ use folklore_store::{
 
 use super::KnownLessons;
 use crate::{
-    api::Answer,
+    api::ApiResult,
     learning::writer::{input::JobInput, reflection::RemovedRule},
     recall::{lineage::Removal, redacted},
 };
@@ -21,7 +21,7 @@ const MIN_OVERLAP: f32 = 0.25;
 
 impl KnownLessons {
     /// The removed rules of a job's agent: first those that a new run has a phrase of, then the latest.
-    pub fn removed(&self, input: &JobInput) -> Answer<Vec<RemovedRule>> {
+    pub fn removed(&self, input: &JobInput) -> ApiResult<Vec<RemovedRule>> {
         let source = &input.source;
         let mut removals = self.lineage.removals(self.ingest.library())?;
         removals.retain(|it| self.ingest.is_same_bank(&source.bank, &it.bank));
@@ -34,7 +34,7 @@ impl KnownLessons {
     }
 
     /// The removed lessons of any kind that may be about a job's conversation, the most similar first.
-    pub fn removed_advice(&self, input: &JobInput) -> Answer<Vec<RemovedRule>> {
+    pub fn removed_advice(&self, input: &JobInput) -> ApiResult<Vec<RemovedRule>> {
         let source = &input.source;
         let is_in_bank = |bank: &BankId| self.ingest.is_same_bank(&source.bank, bank);
         let removals = self.lineage.removals_of_any_lesson(self.ingest.library(), is_in_bank)?;
@@ -64,7 +64,7 @@ impl KnownLessons {
 
     /// Each removal as a prompt has it, after its [text](Self::latest_text). An erased one is left out, with its
     /// reason. So is every reason from before the latest erasure.
-    fn describe_removals(&self, removals: &[Removal]) -> Answer<Vec<(Option<Lesson>, RemovedRule)>> {
+    fn describe_removals(&self, removals: &[Removal]) -> ApiResult<Vec<(Option<Lesson>, RemovedRule)>> {
         let last_erasure_ms = self.lineage.last_erasure_ms(self.ingest.library())?;
         let mut found = Vec::new();
         for removal in removals {
@@ -91,7 +91,7 @@ impl KnownLessons {
     }
 
     /// The latest of the ended versions that this node has. A text no longer travels once it is withdrawn.
-    pub fn latest_text(&self, removal: &Removal) -> Answer<Option<Lesson>> {
+    pub fn latest_text(&self, removal: &Removal) -> ApiResult<Option<Lesson>> {
         for id in &removal.ended {
             if let Some(rule) = self.ingest.catalogue().lesson(id)? {
                 return Ok(Some(rule));

@@ -6,7 +6,7 @@ use folklore_store::storage::jobs::Settings;
 
 use super::Queue;
 use crate::{
-    api::Answer,
+    api::ApiResult,
     config::private_files as files,
     integrity,
     learning::{
@@ -23,7 +23,7 @@ const MAX_QUEUED_AT_ONCE: usize = 256;
 
 impl Queue {
     /// Durably keeps the input `id` in place of its run's earlier one. Returns false if too many are kept.
-    pub(super) fn put_overflow(&self, conversation: &CapturedRun, id: &str) -> Answer<bool> {
+    pub(super) fn put_overflow(&self, conversation: &CapturedRun, id: &str) -> ApiResult<bool> {
         let path = self.overflow_path(conversation);
         if !path.exists() && self.overflow_names()?.len() >= MAX_FILES {
             return Ok(false);
@@ -32,13 +32,13 @@ impl Queue {
         Ok(true)
     }
 
-    pub(super) fn remove_overflow(&self, conversation: &CapturedRun) -> Answer<()> {
+    pub(super) fn remove_overflow(&self, conversation: &CapturedRun) -> ApiResult<()> {
         files::remove(&self.overflow_path(conversation))?;
         Ok(())
     }
 
     /// `conversation` is the name under which it is erased.
-    pub(super) fn erase_overflow(&self, conversation: &str) -> Answer<()> {
+    pub(super) fn erase_overflow(&self, conversation: &str) -> ApiResult<()> {
         let prefix = short_hash(conversation);
         let _updating = self.updating.lock();
         for name in self.overflow_names()?.iter().filter(|name| name.starts_with(&prefix)) {
@@ -53,7 +53,7 @@ impl Queue {
     }
 
     /// Queues the oldest of those corrections, as far as there is room.
-    pub fn queue_overflow(&self, plan: &Plan) -> Answer<()> {
+    pub fn queue_overflow(&self, plan: &Plan) -> ApiResult<()> {
         let mut paths: Vec<_> = self.overflow_names()?.iter().map(|name| self.home.join(DIR).join(name)).collect();
         paths.sort_by_cached_key(|path| Reverse(fs::metadata(path).ok().map(|file| files::age(&file))));
         for path in paths.iter().take(MAX_QUEUED_AT_ONCE) {
@@ -74,7 +74,7 @@ impl Queue {
         Ok(())
     }
 
-    fn overflow_names(&self) -> Answer<Vec<String>> {
+    fn overflow_names(&self) -> ApiResult<Vec<String>> {
         let mut names = files::list(&self.home.join(DIR))?;
         names.retain(|name| name.ends_with(".json"));
         Ok(names)

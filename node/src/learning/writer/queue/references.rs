@@ -8,7 +8,7 @@ use serde::Deserialize;
 
 use super::{Queue, conversation_in};
 use crate::{
-    api::Answer,
+    api::ApiResult,
     config::private_files::{self as files, FileError},
     integrity,
     learning::writer::{
@@ -58,7 +58,7 @@ impl Queue {
     }
 
     /// Durably copies each of these runs into the jobs that refer to it.
-    pub(in crate::learning::writer) fn copy_into_jobs(&self, runs: &KeptRuns<'_>) -> Answer<()> {
+    pub(in crate::learning::writer) fn copy_into_jobs(&self, runs: &KeptRuns<'_>) -> ApiResult<()> {
         for id in self.ids_referring_to(runs) {
             // The job of a damaged run says so when it starts.
             if let Ok(input) = self.read(&id) {
@@ -68,7 +68,7 @@ impl Queue {
         Ok(())
     }
 
-    pub(in crate::learning::writer) fn drop_jobs_referring_to(&self, runs: &KeptRuns<'_>) -> Answer<()> {
+    pub(in crate::learning::writer) fn drop_jobs_referring_to(&self, runs: &KeptRuns<'_>) -> ApiResult<()> {
         let ids = self.ids_referring_to(runs);
         if ids.is_empty() { Ok(()) } else { self.drop_inputs(|id| ids.iter().any(|it| it == id)).map(drop) }
     }

@@ -9,9 +9,9 @@ use super::{
     search::{end_of, group_by_run},
 };
 use crate::{
-    api::{Answer, ListedRun, ListedRuns, Successor},
+    api::{ApiResult, ListedRun, ListedRuns, Successor},
     banks::{
-        handovers::{Lineage, branch_id},
+        handovers::{HandoverChain, branch_id},
         run_copies::RunCopy,
         run_questions::{MAX_FILTER_IDS, RunFilter},
     },
@@ -22,7 +22,7 @@ const LIST_TIMEOUT_MS: u64 = 1_000;
 
 impl Failover {
     /// The local runs, and the runs of other nodes that have a copy here or at a reachable member.
-    pub fn list(&self, with_ended: bool) -> Answer<ListedRuns> {
+    pub fn list(&self, with_ended: bool) -> ApiResult<ListedRuns> {
         let unshared = self.banks.view.runs(&self.banks.store).into_iter().filter(|run| !run.shared);
         let mut list = ListedRuns { runs: unshared.map(|run| to_summary(run).into()).collect(), incomplete: false };
         for bank in self.private_banks() {
@@ -54,7 +54,7 @@ impl Failover {
     }
 
     /// Deletes the copies of runs whose end is on record.
-    pub fn delete_ended_copies(&self) -> Answer<()> {
+    pub fn delete_ended_copies(&self) -> ApiResult<()> {
         for run in self.banks.view.runs(&self.banks.store).iter().filter(|run| run.copy_of.is_some()) {
             let current = self.lineage(&run.bank)?.current(branch_id(&self.banks.me, run));
             if current.is_some_and(|branch| branch.end.is_some()) {
@@ -76,7 +76,7 @@ impl Failover {
     }
 }
 
-fn to_listed(lineage: &Lineage, copy: RunCopy) -> ListedRun {
+fn to_listed(lineage: &HandoverChain, copy: RunCopy) -> ListedRun {
     let successor = lineage.current(copy.branch).filter(|current| current.id != copy.branch);
     let replaced_by = successor.map(|current| Successor {
         node: current.node.to_string(),

@@ -14,11 +14,11 @@ use folklore_store::{
 
 use super::{Failover, ended_error, stem};
 use crate::{
-    api::{Answer, ApiError},
+    api::{ApiError, ApiResult},
     banks::{
         blocking::wait,
         engine::local_bank::is_local,
-        handovers::{End, Lineage, RecordedBranch},
+        handovers::{End, HandoverChain, RecordedBranch},
         run_copies::{RemoteCopies, RunCopy, await_first_sync, find_remote},
         run_questions::{MAX_FILTER_IDS, RunFilter},
     },
@@ -43,7 +43,7 @@ impl Wanted<'_> {
         Some(RunId(HEXLOWER.decode(text.as_bytes()).ok()?.try_into().ok()?))
     }
 
-    fn filter(&self, lineage: &Lineage) -> RunFilter {
+    fn filter(&self, lineage: &HandoverChain) -> RunFilter {
         let mut filter = RunFilter::default();
         match self {
             Self::Named(name) => {
@@ -83,7 +83,7 @@ pub(in crate::memory::runs) struct Found {
 
 impl Found {
     /// Judges the copies of one run. The branch `forced` may stand in for a current one that is unreachable.
-    fn new(me: AuthorId, lineage: &Lineage, mut copies: Vec<RunCopy>, forced: Option<RunId>) -> Option<Self> {
+    fn new(me: AuthorId, lineage: &HandoverChain, mut copies: Vec<RunCopy>, forced: Option<RunId>) -> Option<Self> {
         copies.sort_by_key(|copy| (copy.info.ended.is_some(), Reverse(copy.progress()), copy.route.len()));
         let newest = copies.first()?;
         let recorded = lineage.current(newest.branch);
@@ -102,7 +102,7 @@ impl Found {
     }
 
     /// Fails unless the run can be resumed.
-    pub fn check(&self) -> Answer<()> {
+    pub fn check(&self) -> ApiResult<()> {
         let name = &self.info.name;
         match self.state {
             State::Resumable => Ok(()),
@@ -139,7 +139,7 @@ impl Found {
     }
 
     /// Tells an agent that takes the run over what may have happened beyond the steps that it gets.
-    pub(super) fn warnings(&self, lineage: &Lineage) -> Vec<String> {
+    pub(super) fn warnings(&self, lineage: &HandoverChain) -> Vec<String> {
         let mut warnings = Vec::new();
         let node = lineage.branch(self.current).map(|branch| branch.node).or(self.info.copy_of);
         if let Some(node) = node
@@ -157,7 +157,7 @@ impl Found {
     }
 
     /// Whether a branch without a record continues `other`. Earlier releases take runs over in that way.
-    fn continues(&self, lineage: &Lineage, other: &RunInfo) -> bool {
+    fn continues(&self, lineage: &HandoverChain, other: &RunInfo) -> bool {
         let mut unrecorded = self.copies.iter().filter(|copy| lineage.parent(copy.branch).is_none());
         other.copy_of.is_some_and(|node| unrecorded.any(|copy| is_branch_of(&copy.info, node, other)))
     }
@@ -200,7 +200,10 @@ pub(super) fn end_of(id: RunId, recorded: Option<RecordedBranch>, copies: &[RunC
     })
 }
 
-pub(super) fn group_by_run(lineage: &Lineage, copies: impl Iterator<Item = RunCopy>) -> BTreeMap<RunId, Vec<RunCopy>> {
+pub(super) fn group_by_run(
+    lineage: &HandoverChain,
+    copies: impl Iterator<Item = RunCopy>,
+) -> BTreeMap<RunId, Vec<RunCopy>> {
     let mut runs: BTreeMap<RunId, Vec<RunCopy>> = BTreeMap::new();
     for copy in copies {
         runs.entry(lineage.origin(copy.branch)).or_default().push(copy);
@@ -231,7 +234,7 @@ impl Search {
 
 impl Failover {
     /// Finds shared runs, here and at every member that can be reached.
-    pub(in crate::memory::runs) fn search(&self, wanted: &Wanted<'_>) -> Answer<Search> {
+    pub(in crate::memory::runs) fn search(&self, wanted: &Wanted<'_>) -> ApiResult<Search> {
         let mut search = Search::default();
         for bank in self.private_banks() {
             if !matches!(wanted, Wanted::Key(only, _) if *only != bank.id) {
@@ -241,7 +244,7 @@ impl Failover {
         Ok(search)
     }
 
-    fn search_bank(&self, bank: &BankInfo, wanted: &Wanted<'_>, search: &mut Search) -> Answer<()> {
+    fn search_bank(&self, bank: &BankInfo, wanted: &Wanted<'_>, search: &mut Search) -> ApiResult<()> {
         let me = self.banks.me;
         if self.replicates(&bank.id) {
             await_first_sync(&self.banks, &bank.id)?;
@@ -267,7 +270,7 @@ impl Failover {
     }
 
     /// Selects the wanted runs, and their current branches under whatever name.
-    fn filter(&self, bank: &BankId, wanted: &Wanted<'_>) -> Answer<RunFilter> {
+    fn filter(&self, bank: &BankId, wanted: &Wanted<'_>) -> ApiResult<RunFilter> {
         let lineage = self.lineage(bank)?;
         let mut filter = wanted.filter(&lineage);
         let local = self.local_copies(bank).into_iter().filter(|copy| filter.matches(&self.banks.me, &copy.info));
@@ -293,7 +296,7 @@ impl Failover {
         shared.map(|run| RunCopy::local(self.banks.me, run)).collect()
     }
 
-    pub(super) fn remote_copies(&self, bank: &BankInfo, filter: RunFilter, within_ms: u64) -> Answer<RemoteCopies> {
+    pub(super) fn remote_copies(&self, bank: &BankInfo, filter: RunFilter, within_ms: u64) -> ApiResult<RemoteCopies> {
         if self.replicates(&bank.id) {
             find_remote(&self.banks, bank, filter, within_ms)
         } else {

@@ -11,7 +11,7 @@ use folklore_store::{
 /// Leaves room for the action.
 const PART_BYTES: usize = MAX_STEP_BYTES - 1024;
 
-pub(super) struct Entry {
+pub(super) struct StateEntry {
     /// Base64.
     pub data: String,
     /// The run's hash after the entry's last part.
@@ -32,7 +32,7 @@ pub(super) fn to_steps(base64: &str) -> impl Iterator<Item = Step> {
 }
 
 /// The complete entries, or `None` if a step is no part of an entry.
-pub(super) fn from_steps(steps: &[Recorded]) -> Option<Vec<Entry>> {
+pub(super) fn from_steps(steps: &[Recorded]) -> Option<Vec<StateEntry>> {
     let mut entries = Vec::new();
     let mut parts: Vec<&str> = Vec::new();
     for Recorded { step, state, .. } in steps {
@@ -45,7 +45,7 @@ pub(super) fn from_steps(steps: &[Recorded]) -> Option<Vec<Entry>> {
             return None;
         }
         if number == count {
-            entries.push(Entry { data: std::mem::take(&mut parts).concat(), state: *state });
+            entries.push(StateEntry { data: std::mem::take(&mut parts).concat(), state: *state });
         }
     }
     Some(entries)

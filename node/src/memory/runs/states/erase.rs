@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 use super::{States, entries, is_deleted, lease_of, lock};
 use crate::{
     activity::Pacer,
-    api::{self, Answer, Empty},
+    api::{self, ApiResult, Empty},
     banks::handovers::branch_id,
     memory::runs::failover::{Found, State, Wanted},
 };
@@ -19,11 +19,11 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 const IDLE_SWEEP_INTERVAL: Duration = Duration::from_secs(3600);
 
 impl States {
-    pub fn delete(&self, request: &api::DeleteStateRequest) -> Answer<Empty> {
+    pub fn delete(&self, request: &api::DeleteStateRequest) -> ApiResult<Empty> {
         self.delete_in(self.bank(request.bank.as_deref())?.id, &request.key).map(|()| Empty {})
     }
 
-    pub(in crate::memory) fn delete_in(&self, bank: BankId, key: &str) -> Answer<()> {
+    pub(in crate::memory) fn delete_in(&self, bank: BankId, key: &str) -> ApiResult<()> {
         let _lock = lock(key)?;
         for found in self.search(bank, key)?.iter().filter(|found| !is_deleted(found)) {
             self.delete_shared(found)?;
@@ -35,7 +35,7 @@ impl States {
     }
 
     /// Deletes an open log or branch of this node, if one has that name or id and `may_erase` is no refusal.
-    pub fn drop_own(&self, name: &str, may_erase: &Answer<()>) -> Answer<Option<RunInfo>> {
+    pub fn drop_own(&self, name: &str, may_erase: &ApiResult<()>) -> ApiResult<Option<RunInfo>> {
         let Some(run) = self.own().find(|run| run.name == name || run.id.to_string() == name) else { return Ok(None) };
         may_erase.clone()?;
         let _lock = lock(&run.task_key)?;
@@ -49,7 +49,7 @@ impl States {
 
     /// Only a run's own node can end it, so another node's log is first continued here as an empty one. Searches
     /// then find the deletion even before its records arrive.
-    fn delete_shared(&self, found: &Found) -> Answer<()> {
+    fn delete_shared(&self, found: &Found) -> ApiResult<()> {
         if self.is_written_here(&found.info)? {
             return self.end(&found.info);
         }
@@ -59,20 +59,20 @@ impl States {
     }
 
     /// A success outranks every concurrent branch, so a deleted log cannot come back after a partition.
-    fn end(&self, run: &RunInfo) -> Answer<()> {
+    fn end(&self, run: &RunInfo) -> ApiResult<()> {
         self.erase(run, Outcome::Success)?;
         self.failover.publish_end(&self.banks.store.run_info(&run.name)?)
     }
 
     /// Erases the steps of a local branch, and has the neighbours erase their copies.
-    pub(super) fn erase(&self, run: &RunInfo, outcome: Outcome) -> Answer<()> {
+    pub(super) fn erase(&self, run: &RunInfo, outcome: Outcome) -> ApiResult<()> {
         let ending = Ending { lease: lease_of(run), state: run.state, outcome, digest: run.state.0 };
         self.banks.store.discard_run(&ending, self.ingest.now_ms())?;
         self.deliveries.announce(&run.name)
     }
 
     /// Erases the local branches of a log that were replaced.
-    pub(super) fn erase_replaced(&self, bank: BankId, key: &str) -> Answer<()> {
+    pub(super) fn erase_replaced(&self, bank: BankId, key: &str) -> ApiResult<()> {
         for run in self.own_branches(bank, key) {
             if self.failover.successor(&run)?.is_some() {
                 self.erase(&run, Outcome::Unknown)?;
@@ -94,7 +94,7 @@ impl States {
     }
 
     /// A replaced branch stays as a fallback until two nodes have its successor.
-    fn sweep(&self, stop: &CancellationToken) -> Answer<()> {
+    fn sweep(&self, stop: &CancellationToken) -> ApiResult<()> {
         let is_safe = |found: &Found| match found.state {
             // After a crash in a snapshot, the best copy is still that of the replaced branch.
             State::Resumable => found.holders() > 1 && branch_id(&self.banks.me, &found.info) == found.current,

@@ -7,7 +7,7 @@ use folklore_store::storage::runs::log::RunId;
 
 use super::States;
 use crate::{
-    api::Answer,
+    api::ApiResult,
     banks::handovers::{End, Handover, RecordedBranch, Takeover},
     memory::runs::{failover::recorded_name, run_id},
 };
@@ -15,14 +15,14 @@ use crate::{
 impl States {
     /// The first branch is recorded as the takeover of a branch that never existed. Later takeovers inherit its name.
     /// A copy with fewer than `steps` steps does not count.
-    pub(super) fn register(&self, bank: BankId, key: &str, id: RunId, steps: u32) -> Answer<()> {
+    pub(super) fn register(&self, bank: BankId, key: &str, id: RunId, steps: u32) -> ApiResult<()> {
         let takeover = Takeover { parent: run_id()?, steps, name: recorded_name(key) };
         self.ingest.claim(&bank, vec![Handover::TookOver(RunKey(id.0), takeover).to_claim()])?;
         Ok(())
     }
 
     /// The current branches of the logs with this key that are not deleted, according to the records.
-    pub(super) fn registered(&self, bank: BankId, key: &str) -> Answer<Vec<RecordedBranch>> {
+    pub(super) fn registered(&self, bank: BankId, key: &str) -> ApiResult<Vec<RecordedBranch>> {
         let lineage = self.ingest.library().lineage(&bank)?;
         let current = lineage.open_branches_named(recorded_name(key)).filter_map(|id| lineage.current(id));
         let open: BTreeMap<_, _> = current.filter(|branch| branch.end.is_none()).map(|it| (it.id, it)).collect();
@@ -30,7 +30,7 @@ impl States {
     }
 
     /// Deletes a log that has no reachable copy, by recording a further branch that ends at once.
-    pub(super) fn record_deletion(&self, bank: BankId, key: &str, branch: RunId) -> Answer<()> {
+    pub(super) fn record_deletion(&self, bank: BankId, key: &str, branch: RunId) -> ApiResult<()> {
         self.ingest.check_may_write(&bank)?;
         let last = RunKey(run_id()?.0);
         let takeover = Handover::TookOver(last, Takeover { parent: branch, steps: 0, name: recorded_name(key) });

@@ -11,7 +11,7 @@ use folklore_protocol::{Incoming, LessonId, Record, Statement, UnverifiedRecord}
 
 use super::file::{FOLDER, LessonFile, MAX_FILE_BYTES, subject};
 use crate::{
-    api::{Answer, ApiError},
+    api::{ApiError, ApiResult},
     privacy::sanitize::brief,
     sharing::{
         mailbox::{git::Git, publisher::Publisher},
@@ -30,7 +30,7 @@ pub(in crate::sharing::mailbox) struct WorkingTree<'a> {
 
 impl<'a> WorkingTree<'a> {
     /// The first of the `checkouts` whose commits go to the repository that holds the mailbox.
-    pub fn find(checkouts: Vec<PathBuf>, git: &Git, publisher: Publisher<'a>) -> Answer<Self> {
+    pub fn find(checkouts: Vec<PathBuf>, git: &Git, publisher: Publisher<'a>) -> ApiResult<Self> {
         let location = &publisher.settings.location;
         for root in checkouts {
             let remotes = location.compare_remotes(&root, &git.config(&root)?);
@@ -52,7 +52,7 @@ impl<'a> WorkingTree<'a> {
 
     /// Deletes this node's files with the text of `lessons`, also those that git tracks. Returns a warning for each file
     /// with such a text that stays, or that git's index has. The index and the history are the user's to change.
-    pub fn erase(&self, lessons: &[LessonId]) -> Answer<Vec<String>> {
+    pub fn erase(&self, lessons: &[LessonId]) -> ApiResult<Vec<String>> {
         let prefixes: Vec<String> = lessons.iter().map(LessonFile::path_prefix).collect();
         let is_about = |path: &String| prefixes.iter().any(|prefix| path.starts_with(prefix));
         // A file that cannot be read was named after the lesson, so it is taken to have the text.
@@ -95,7 +95,7 @@ impl<'a> WorkingTree<'a> {
 
     /// Writes the files for the `waiting` records, and deletes this node's other files unless git tracks them.
     /// Returns the file of each lesson.
-    pub fn update(&self, waiting: &[Record]) -> Answer<BTreeMap<LessonId, PathBuf>> {
+    pub fn update(&self, waiting: &[Record]) -> ApiResult<BTreeMap<LessonId, PathBuf>> {
         let folder = self.root.join(FOLDER);
         // A repository can hold a link to any place.
         if folder.symlink_metadata().is_ok_and(|metadata| !metadata.is_dir()) {
@@ -117,7 +117,7 @@ impl<'a> WorkingTree<'a> {
         Ok(files.into_keys().zip(paths.iter().map(|path| self.root.join(path))).collect())
     }
 
-    fn files_for(&self, waiting: &[Record]) -> Answer<BTreeMap<LessonId, LessonFile>> {
+    fn files_for(&self, waiting: &[Record]) -> ApiResult<BTreeMap<LessonId, LessonFile>> {
         let mut by_lesson: BTreeMap<LessonId, Vec<&Record>> = BTreeMap::new();
         for record in waiting {
             if let Some(lesson) = subject(record.claim()) {
@@ -130,7 +130,7 @@ impl<'a> WorkingTree<'a> {
         let tracked = self.list("--cached")?;
         let mut files = BTreeMap::new();
         for (lesson, records) in by_lesson {
-            let mut items = records.into_iter().map(|record| self.item(record)).collect::<Answer<Vec<_>>>()?;
+            let mut items = records.into_iter().map(|record| self.item(record)).collect::<ApiResult<Vec<_>>>()?;
             let prefix = LessonFile::path_prefix(&lesson);
             if is_taken_back(&items) && !tracked.iter().any(|path| path.starts_with(&prefix)) {
                 continue;
@@ -143,7 +143,7 @@ impl<'a> WorkingTree<'a> {
     }
 
     /// A record with its lesson's text, unless that was withdrawn or forgotten.
-    fn item(&self, record: &Record) -> Answer<Incoming> {
+    fn item(&self, record: &Record) -> ApiResult<Incoming> {
         let Publisher { ingest, bank, .. } = self.publisher;
         let lesson = match record.claim().body() {
             Some(id) if ingest.catalogue().may_share(&bank.id, &id) => ingest.store().lesson(&id)?,
@@ -153,7 +153,7 @@ impl<'a> WorkingTree<'a> {
         Ok(Incoming { record, body: lesson.map(|lesson| lesson.bytes().to_vec()) })
     }
 
-    fn enrolment(&self) -> Answer<Incoming> {
+    fn enrolment(&self) -> ApiResult<Incoming> {
         let Publisher { ingest, bank, .. } = self.publisher;
         let me = ingest.author();
         let no_member = || ApiError::refused("this node is not a member of the team");
@@ -163,7 +163,7 @@ impl<'a> WorkingTree<'a> {
         self.item(enrolments.max_by_key(|record| record.seq()).ok_or_else(no_member)?)
     }
 
-    fn check_not_ignored(&self, paths: &[String]) -> Answer<()> {
+    fn check_not_ignored(&self, paths: &[String]) -> ApiResult<()> {
         let mut args = vec!["check-ignore", "--"];
         args.extend(paths.iter().map(String::as_str));
         if paths.is_empty() || self.git(&args)?.is_empty() {
@@ -195,12 +195,12 @@ impl<'a> WorkingTree<'a> {
     }
 
     /// The paths in the folder that an option of `git ls-files` selects.
-    fn list(&self, option: &str) -> Answer<Vec<String>> {
+    fn list(&self, option: &str) -> ApiResult<Vec<String>> {
         let listed = self.git(&["ls-files", "-z", option, "--", FOLDER])?;
         Ok(listed.split_terminator('\0').map(str::to_owned).collect())
     }
 
-    fn git(&self, args: &[&str]) -> Answer<String> {
+    fn git(&self, args: &[&str]) -> ApiResult<String> {
         read_git(&self.root, args).ok_or_else(|| ApiError::failed(format!("git cannot read {}", self.root.display())))
     }
 }

@@ -13,7 +13,7 @@ use folklore_store::storage::bank::BankInfo;
 
 use super::Link;
 use crate::{
-    api::{Answer, ApiError},
+    api::{ApiError, ApiResult},
     sharing::mailbox::{
         error::MailboxError,
         lesson_files::{WorkingTree, checkouts},
@@ -28,7 +28,7 @@ const STUCK_AFTER: Duration = Duration::from_secs(2);
 
 impl Link {
     /// Pushes a new lesson, or else returns the file that it was written to. Fails if neither is possible.
-    pub fn deliver(self: &Arc<Self>, lesson: &LessonId) -> Answer<Option<PathBuf>> {
+    pub fn deliver(self: &Arc<Self>, lesson: &LessonId) -> ApiResult<Option<PathBuf>> {
         let Some(bank) = &self.bank() else { return Ok(None) };
         if !self.is_waiting(bank, lesson)? {
             return Ok(None);
@@ -51,7 +51,7 @@ impl Link {
     }
 
     /// Pushes the withdrawals and replacements that are waiting, or else puts them into the files.
-    pub fn deliver_changes(self: &Arc<Self>) -> Answer<()> {
+    pub fn deliver_changes(self: &Arc<Self>) -> ApiResult<()> {
         let Some(bank) = &self.bank() else { return Ok(()) };
         if !self.records_for_files(bank)?.is_empty() {
             self.sync_within(timing::wait(PUSH_WAIT));
@@ -60,7 +60,7 @@ impl Link {
     }
 
     /// Fails only if a checkout has files, which may then be outdated. A sync reports what cannot be delivered.
-    pub fn update_files(&self) -> Answer<()> {
+    pub fn update_files(&self) -> ApiResult<()> {
         match self.write_lesson_files() {
             Err(obstacle) if !self.checkouts_with_files().is_empty() => Err(outdated_files(&obstacle)),
             _ => Ok(()),
@@ -68,7 +68,7 @@ impl Link {
     }
 
     /// Deletes this node's files that have the text of `erased` lessons. Returns a warning for each that git has.
-    pub fn erase_files(&self, erased: &[LessonId]) -> Answer<Vec<String>> {
+    pub fn erase_files(&self, erased: &[LessonId]) -> ApiResult<Vec<String>> {
         let Some(bank) = self.bank() else { return Ok(Vec::new()) };
         let _writing = self.writing_files.lock();
         let mut warnings = Vec::new();
@@ -86,7 +86,7 @@ impl Link {
     }
 
     /// Makes the lesson files match what is undelivered, and returns them by lesson. Needs no network.
-    fn write_lesson_files(&self) -> Answer<BTreeMap<LessonId, PathBuf>> {
+    fn write_lesson_files(&self) -> ApiResult<BTreeMap<LessonId, PathBuf>> {
         let Some(bank) = self.bank() else { return Ok(BTreeMap::new()) };
         let _writing = self.writing_files.lock();
         let waiting = self.records_for_files(&bank)?;
@@ -132,13 +132,13 @@ impl Link {
         }
     }
 
-    fn records_for_files(&self, bank: &BankInfo) -> Answer<Vec<Record>> {
+    fn records_for_files(&self, bank: &BankInfo) -> ApiResult<Vec<Record>> {
         let mut waiting = self.publisher(bank).waiting(&self.report().delivered.unwrap_or_default())?;
         waiting.retain(WorkingTree::takes);
         Ok(waiting)
     }
 
-    fn is_waiting(&self, bank: &BankInfo, lesson: &LessonId) -> Answer<bool> {
+    fn is_waiting(&self, bank: &BankInfo, lesson: &LessonId) -> ApiResult<bool> {
         let waiting = self.records_for_files(bank)?;
         Ok(waiting.iter().map(Record::claim).any(|claim| claim.body().or(claim.successor()) == Some(*lesson)))
     }

@@ -7,7 +7,7 @@ use folklore_store::storage::bank::BankInfo;
 
 use super::Link;
 use crate::{
-    api::{Answer, ApiError, TimeMs},
+    api::{ApiError, ApiResult, TimeMs},
     sharing::mailbox::{
         addresses,
         contents::Contents,
@@ -41,7 +41,7 @@ impl Link {
     }
 
     /// The records that this node has yet to push.
-    pub fn undelivered(&self, bank: &BankInfo) -> Answer<Vec<RecordId>> {
+    pub fn undelivered(&self, bank: &BankInfo) -> ApiResult<Vec<RecordId>> {
         // A sync reads the copy before it uses the network, so this wait is short.
         while self.report.lock().delivered.is_none() {
             let Some(mut guard) = self.contents.try_lock_for(LOAD_POLL) else { continue };

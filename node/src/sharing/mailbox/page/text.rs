@@ -16,7 +16,7 @@ use super::{
     topics::{self, Subject},
 };
 use crate::{
-    api::{Answer, TimeMs, short_id},
+    api::{ApiResult, TimeMs, short_id},
     privacy::sanitize,
     recall::{Danger, FollowerView, compact::repeats, redacted},
     scope::{Scope, own_not_when},
@@ -42,7 +42,7 @@ const MAX_HEADING_CHARS: usize = 80;
 const MIN_HEADING_CHARS: usize = 16;
 
 /// One lesson on a page.
-struct Entry {
+struct PageLesson {
     id: LessonId,
     title: String,
     subject: Subject,
@@ -54,13 +54,13 @@ struct Entry {
 pub(super) struct Listing {
     description: String,
     /// By title.
-    entries: Vec<Entry>,
+    entries: Vec<PageLesson>,
     is_complete: bool,
 }
 
 impl Listing {
     /// If not all fit, the lowest ids are listed, so that all curators choose the same.
-    pub fn new(view: &FollowerView<'_>, mut ids: Vec<LessonId>, description: &str) -> Answer<Self> {
+    pub fn new(view: &FollowerView<'_>, mut ids: Vec<LessonId>, description: &str) -> ApiResult<Self> {
         ids.sort_unstable();
         let mut entries = Vec::new();
         let mut bytes = 0;
@@ -78,7 +78,7 @@ impl Listing {
             let Some(record) = view.teaching(&id)? else { continue };
             let byline = Byline::of(view, &record);
             let section = section(&id, &title, &lesson, &byline);
-            entries.push(Entry { id, title, subject, section, is_from_file: byline.markup == Markup::Curated });
+            entries.push(PageLesson { id, title, subject, section, is_from_file: byline.markup == Markup::Curated });
         }
         entries.sort_by_cached_key(|entry| (entry.title.to_lowercase(), entry.id));
         Ok(Self { description: sanitize::redacted(description), entries, is_complete })

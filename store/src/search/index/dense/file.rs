@@ -30,7 +30,7 @@ use super::{
     basis::Basis,
     block::{BLOCK_ROWS, Block, OpenBlock, Precision, Shape, erase},
     head::Head,
-    log::{self, Entry, Log},
+    log::{self, Log, VectorFrame},
 };
 use crate::mapped::require_space;
 use crate::{raw::Map, search::embed::EmbedderIdentity};
@@ -99,7 +99,7 @@ pub(super) struct Files {
 /// Log entries and damage reports from opening.
 #[derive(Debug, Default)]
 pub(super) struct Found {
-    pub entries: Vec<Entry>,
+    pub entries: Vec<VectorFrame>,
     pub notes: Vec<String>,
 }
 
@@ -232,7 +232,7 @@ impl Files {
             found.notes.push(format!("the vector log ends in {torn} incomplete bytes"));
         }
         for entry in &entries {
-            if let Entry::Damaged { row } = entry {
+            if let VectorFrame::Damaged { row } = entry {
                 files.damaged.push(*row);
             }
         }
@@ -465,7 +465,7 @@ impl Files {
     /// Syncs the blocks and restarts the log with the entries not in them.
     pub fn settle(&mut self, frames: &[u8]) -> Result<(), VectorFileError> {
         let path = self.dir.join("log");
-        let damaged: Vec<u8> = self.damaged.iter().flat_map(|row| Entry::damaged_frame(*row)).collect();
+        let damaged: Vec<u8> = self.damaged.iter().flat_map(|row| VectorFrame::damaged_frame(*row)).collect();
         let started = self.sync().and_then(|()| Log::start(&path, &[&damaged, frames].concat()));
         self.log = Some(started.map_err(VectorFileError::new("write", &path))?);
         self.reread();
@@ -482,7 +482,7 @@ impl Files {
     /// Logs a vector as damaged, so that the next open does not use it.
     pub fn log_damaged(&mut self, row: u32) -> Result<(), VectorFileError> {
         self.damaged.push(row);
-        self.log(&Entry::damaged_frame(row))
+        self.log(&VectorFrame::damaged_frame(row))
     }
 }
 

@@ -24,12 +24,12 @@ const DAMAGED: u8 = 2;
 
 /// A decoded log frame.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) enum Entry {
+pub(super) enum VectorFrame {
     Vector { row: u32, key: Key, vector: Vec<f32> },
     Damaged { row: u32 },
 }
 
-impl Entry {
+impl VectorFrame {
     /// The frame of a vector.
     pub fn vector_frame(row: u32, key: &Key, vector: &[f32]) -> Vec<u8> {
         let numbers = [key.part.to_le_bytes(), key.of.to_le_bytes()].concat();
@@ -46,7 +46,7 @@ impl Entry {
         let (row, rest) = rest.split_first_chunk::<4>()?;
         let row = u32::from_le_bytes(*row);
         if *kind == DAMAGED && rest.is_empty() {
-            return Some(Entry::Damaged { row });
+            return Some(VectorFrame::Damaged { row });
         }
         let (id, rest) = rest.split_first_chunk::<32>()?;
         let (part, rest) = rest.split_first_chunk::<2>()?;
@@ -54,7 +54,7 @@ impl Entry {
         let (numbers, after) = rest.as_chunks::<4>();
         let key = Key { id: *id, part: u16::from_le_bytes(*part), of: u16::from_le_bytes(*of) };
         let fits = *kind == VECTOR && numbers.len() == dim && after.is_empty();
-        fits.then(|| Entry::Vector { row, key, vector: numbers.iter().map(|x| f32::from_le_bytes(*x)).collect() })
+        fits.then(|| VectorFrame::Vector { row, key, vector: numbers.iter().map(|x| f32::from_le_bytes(*x)).collect() })
     }
 }
 
@@ -66,7 +66,7 @@ fn frame(parts: &[&[u8]]) -> Vec<u8> {
 }
 
 /// Returns the log's entries up to the first invalid frame, and the number of remaining bytes.
-pub(super) fn read(path: &Path, dim: usize) -> io::Result<(Vec<Entry>, usize)> {
+pub(super) fn read(path: &Path, dim: usize) -> io::Result<(Vec<VectorFrame>, usize)> {
     let bytes = match fs::read(path) {
         Ok(bytes) => bytes,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok((Vec::new(), 0)),
@@ -75,7 +75,7 @@ pub(super) fn read(path: &Path, dim: usize) -> io::Result<(Vec<Entry>, usize)> {
     Ok(entries(&bytes, dim))
 }
 
-fn entries(bytes: &[u8], dim: usize) -> (Vec<Entry>, usize) {
+fn entries(bytes: &[u8], dim: usize) -> (Vec<VectorFrame>, usize) {
     let mut rest = bytes;
     let mut entries = Vec::new();
     while let Some((entry, after)) = next(rest, dim) {
@@ -89,18 +89,18 @@ fn entries(bytes: &[u8], dim: usize) -> (Vec<Entry>, usize) {
 pub(crate) fn reread(bytes: &[u8], dim: usize) -> (Vec<u8>, usize) {
     let (entries, rest) = entries(bytes, dim);
     let frames = entries.iter().flat_map(|entry| match entry {
-        Entry::Vector { row, key, vector } => Entry::vector_frame(*row, key, vector),
-        Entry::Damaged { row } => Entry::damaged_frame(*row),
+        VectorFrame::Vector { row, key, vector } => VectorFrame::vector_frame(*row, key, vector),
+        VectorFrame::Damaged { row } => VectorFrame::damaged_frame(*row),
     });
     (frames.collect(), rest)
 }
 
-fn next(bytes: &[u8], dim: usize) -> Option<(Entry, &[u8])> {
+fn next(bytes: &[u8], dim: usize) -> Option<(VectorFrame, &[u8])> {
     let (len, rest) = bytes.split_first_chunk::<4>()?;
     let (payload, rest) = rest.split_at_checked(u32::from_le_bytes(*len) as usize)?;
     let (check, rest) = rest.split_first_chunk::<CHECK_BYTES>()?;
     let whole = blake3::hash(payload).as_bytes().starts_with(check);
-    Entry::decode(payload, dim).filter(|_| whole).map(|entry| (entry, rest))
+    VectorFrame::decode(payload, dim).filter(|_| whole).map(|entry| (entry, rest))
 }
 
 /// The log, open for appending.
@@ -130,17 +130,17 @@ mod tests {
         let path = dir.path().join("log");
         assert_eq!(read(&path, 2).unwrap(), (Vec::new(), 0));
         let key = Key { id: [7; 32], part: 1, of: 2 };
-        let mut log = Log::start(&path, &Entry::damaged_frame(4)).unwrap();
-        log.append(&Entry::vector_frame(5, &key, &[1.0, 0.0])).unwrap();
-        log.append(&Entry::vector_frame(6, &key, &[0.0, 1.0])).unwrap();
+        let mut log = Log::start(&path, &VectorFrame::damaged_frame(4)).unwrap();
+        log.append(&VectorFrame::vector_frame(5, &key, &[1.0, 0.0])).unwrap();
+        log.append(&VectorFrame::vector_frame(6, &key, &[0.0, 1.0])).unwrap();
         let expected = [
-            Entry::Damaged { row: 4 },
-            Entry::Vector { row: 5, key, vector: vec![1.0, 0.0] },
-            Entry::Vector { row: 6, key, vector: vec![0.0, 1.0] },
+            VectorFrame::Damaged { row: 4 },
+            VectorFrame::Vector { row: 5, key, vector: vec![1.0, 0.0] },
+            VectorFrame::Vector { row: 6, key, vector: vec![0.0, 1.0] },
         ];
         assert_eq!(read(&path, 2).unwrap(), (expected.to_vec(), 0));
         let bytes = fs::read(&path).unwrap();
-        let first = Entry::damaged_frame(4).len();
+        let first = VectorFrame::damaged_frame(4).len();
         let second = first + (bytes.len() - first) / 2;
         for cut in 0..bytes.len() {
             let whole = [first, second, bytes.len()].iter().filter(|end| **end <= cut).count();

@@ -38,7 +38,7 @@ use self::{
     basis::Basis,
     block::{BLOCK_ROWS, Block, OpenBlock, Precision, Shape},
     file::Files,
-    log::Entry,
+    log::VectorFrame,
     slots::Slots,
     stored::Stored,
 };
@@ -184,7 +184,7 @@ impl DenseIndex {
         index.files = Some(files);
         index.stored = Some(Stored::default());
         for entry in found.entries {
-            if let Entry::Vector { row, key, vector } = entry
+            if let VectorFrame::Vector { row, key, vector } = entry
                 && row as usize >= sealed
             {
                 index.open.push(&key, &vector, index.basis.as_ref());
@@ -298,7 +298,7 @@ impl DenseIndex {
         let (base, view, mut frames) = (self.open_base(), self.open.view(), Vec::new());
         for row in first..view.rows {
             if let (Some((key, _)), Some(vector)) = (view.key(row), view.vector(row)) {
-                frames.extend(Entry::vector_frame((base + row) as u32, &key, &vector));
+                frames.extend(VectorFrame::vector_frame((base + row) as u32, &key, &vector));
             }
         }
         frames
@@ -353,7 +353,7 @@ impl DenseIndex {
         self.slots.assign(row, slot);
         if self.stored.is_none() && self.full.is_empty() {
             if !self.in_batch {
-                self.write(|files| files.log(&Entry::vector_frame(row, key, vector)));
+                self.write(|files| files.log(&VectorFrame::vector_frame(row, key, vector)));
             }
             let damaged = std::mem::take(&mut *self.damaged.get_mut().unwrap_or_else(|e| e.into_inner()));
             for row in damaged {

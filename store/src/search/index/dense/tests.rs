@@ -640,7 +640,7 @@ fn cut_files(stride: usize) {
     let n = 4_200;
     drop(load(master.path(), n));
     let own = generation_dir(master.path());
-    let log_frame = Entry::vector_frame(0, &Key { id: id(0), part: 0, of: 2 }, &pair(0)[0]).len();
+    let log_frame = VectorFrame::vector_frame(0, &Key { id: id(0), part: 0, of: 2 }, &pair(0)[0]).len();
     for (file, cuts) in [("log", 40), ("hot", 12), ("warm", 12), ("cold", 12), ("head", 6)] {
         let len = fs::metadata(own.join(file)).unwrap().len();
         for at in (0..cuts).step_by(stride) {

@@ -21,14 +21,14 @@ const TERMS_MAX: usize = 8;
 /// An unused entry is that of the empty chunk, which has no terms.
 #[derive(Clone, Copy, Debug, Default)]
 #[repr(align(64))]
-struct Entry {
+struct CachedChunk {
     text: [u8; TEXT_BYTES_MAX],
     text_bytes: u8,
     terms: [u32; TERMS_MAX],
     term_count: u8,
 }
 
-impl Entry {
+impl CachedChunk {
     fn new(chunk: &str, terms: &[u32]) -> Option<Self> {
         let mut entry = Self { text_bytes: chunk.len() as u8, term_count: terms.len() as u8, ..Self::default() };
         entry.text.get_mut(..chunk.len())?.copy_from_slice(chunk.as_bytes());
@@ -48,7 +48,7 @@ impl Entry {
 #[derive(Debug, Default)]
 pub(super) struct ChunkCache {
     /// Their number is a power of two, or zero before the first insertion.
-    sets: Vec<[Entry; WAYS]>,
+    sets: Vec<[CachedChunk; WAYS]>,
     insertions: usize,
     hasher: RandomState,
 }
@@ -64,7 +64,7 @@ impl ChunkCache {
 
     pub fn get(&self, chunk: &str) -> Option<&[u32]> {
         let set = self.sets.get(self.set_of(chunk.as_bytes()))?;
-        set.iter().find(|entry| entry.text() == chunk.as_bytes()).map(Entry::terms)
+        set.iter().find(|entry| entry.text() == chunk.as_bytes()).map(CachedChunk::terms)
     }
 
     /// Like [`ChunkCache::get`], and marks the chunk as recently used.
@@ -79,7 +79,7 @@ impl ChunkCache {
     }
 
     pub fn insert(&mut self, chunk: &str, terms: &[u32]) {
-        let Some(entry) = Entry::new(chunk, terms) else { return };
+        let Some(entry) = CachedChunk::new(chunk, terms) else { return };
         self.insertions += 1;
         if self.sets.len() < SETS_MAX && self.insertions > self.sets.len() * WAYS / 2 {
             self.grow();
@@ -88,14 +88,14 @@ impl ChunkCache {
     }
 
     fn grow(&mut self) {
-        let sets = vec![[Entry::default(); WAYS]; SETS_MIN.max(2 * self.sets.len())];
+        let sets = vec![[CachedChunk::default(); WAYS]; SETS_MIN.max(2 * self.sets.len())];
         for set in std::mem::replace(&mut self.sets, sets) {
             set.into_iter().rev().filter(|entry| entry.text_bytes > 0).for_each(|entry| self.put(entry));
         }
     }
 
     /// Replaces the least recently used entry of a set.
-    fn put(&mut self, entry: Entry) {
+    fn put(&mut self, entry: CachedChunk) {
         let number = self.set_of(entry.text());
         let set = &mut self.sets[number];
         set.copy_within(..WAYS - 1, 1);

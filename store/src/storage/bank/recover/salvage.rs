@@ -16,7 +16,7 @@ use crate::storage::{
     error::{OpenError, open_io},
     frame::{self, Frame, Key, Kind, MAX_FRAME_BYTES, Tree},
     packer::Packer,
-    runs::log::Entry,
+    runs::log::RunLogEntry,
 };
 
 /// Raw files are read in windows of this size, overlapping by a frame.
@@ -273,12 +273,12 @@ fn with_later_lease(value: &SalvagedValue, frames: &[Vec<u8>]) -> Option<Vec<Vec
     if (value.tree, value.kind) != (Tree::Log, Kind::Value) {
         return None;
     }
-    let Ok(Entry::Head(mut head)) = Entry::from_bytes(&joined(frames)) else { return None };
+    let Ok(RunLogEntry::Head(mut head)) = RunLogEntry::from_bytes(&joined(frames)) else { return None };
     if head.ended.is_some() || head.copy.is_some() {
         return None;
     }
     head.lease = head.lease.saturating_add(LEASE_GAP);
-    let later = frame::split(value.tree, value.arrival, value.generation + 1, &Entry::Head(head).to_bytes())?;
+    let later = frame::split(value.tree, value.arrival, value.generation + 1, &RunLogEntry::Head(head).to_bytes())?;
     Some(later.into_iter().map(|(_, frame)| frame).collect())
 }
 

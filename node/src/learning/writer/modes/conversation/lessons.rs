@@ -6,7 +6,7 @@ use folklore_store::catalogue::RemoteHits;
 
 use super::{Conversation, check::LIMITS};
 use crate::{
-    api::Answer,
+    api::ApiResult,
     learning::writer::{
         input::JobInput,
         known::{KnownLessons, LessonSelection},
@@ -24,7 +24,7 @@ impl LessonSelection for Conversation {
         candidates.iter().map(|it| known.describe(input, it, replaceable(known, input, it))).collect()
     }
 
-    fn removed(&self, known: &KnownLessons, input: &JobInput) -> Answer<Vec<RemovedRule>> {
+    fn removed(&self, known: &KnownLessons, input: &JobInput) -> ApiResult<Vec<RemovedRule>> {
         known.removed_advice(input)
     }
 }

@@ -8,14 +8,14 @@ use folklore_store::run::Run;
 
 use super::Conversation;
 use crate::{
-    api::Answer,
+    api::ApiResult,
     learning::{
         ingest::{Ingest, Relation},
         render::Transcript,
         worker::Induction,
         writer::{
             case::CapturedRun,
-            evidence::{Entry, Evidence, State, read_window, take_attempts},
+            evidence::{Evidence, EvidenceEntry, State, read_window, take_attempts},
             input::JobInput,
             modes::rules,
             run_selection::RunSelection,
@@ -30,7 +30,7 @@ impl RunSelection for Conversation {
         true
     }
 
-    fn fill_window(&self, evidence: &Evidence, input: &mut JobInput) -> Answer<bool> {
+    fn fill_window(&self, evidence: &Evidence, input: &mut JobInput) -> ApiResult<bool> {
         input.job.place.number = 1;
         if input.grade.graded_ms != 0 {
             let (own, mut others) = evidence.own_and_others(input);
@@ -46,7 +46,12 @@ impl RunSelection for Conversation {
     }
 
     /// An import's cases are always read together.
-    fn fill_from_import<'e>(&self, evidence: &'e Evidence, input: &mut JobInput, cases: Vec<&'e Entry>) -> Answer<()> {
+    fn fill_from_import<'e>(
+        &self,
+        evidence: &'e Evidence,
+        input: &mut JobInput,
+        cases: Vec<&'e EvidenceEntry>,
+    ) -> ApiResult<()> {
         rules::fill_history(evidence, input, cases)
     }
 
@@ -76,7 +81,7 @@ impl RunSelection for Conversation {
 }
 
 /// Whether a pass lies within the range of the attempts that were read before, so that comparing it shows nothing.
-fn is_ordinary_pass(run: &Entry, attempts: &[&Entry]) -> bool {
+fn is_ordinary_pass(run: &EvidenceEntry, attempts: &[&EvidenceEntry]) -> bool {
     run.rank.outcome == Outcome::Success
         && attempts.iter().all(|it| it.state == State::Settled)
         && attempts.iter().any(|it| run.rank.compare(&it.rank).is_le())

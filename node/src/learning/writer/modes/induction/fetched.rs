@@ -16,10 +16,10 @@ const LIFETIME: Duration = Duration::from_secs(3600);
 
 /// The cached runs of each job.
 #[derive(Debug, Default)]
-pub(super) struct Fetched(BTreeMap<JobId, Entry>);
+pub(super) struct Fetched(BTreeMap<JobId, FetchedRuns>);
 
 #[derive(Debug)]
-struct Entry {
+struct FetchedRuns {
     runs: Vec<Run>,
     bytes: usize,
     since: Instant,
@@ -33,7 +33,7 @@ impl Fetched {
         let bytes: usize = bytes.sum();
         let held: usize = self.0.values().map(|entry| entry.bytes).sum();
         if held + bytes <= MAX_BYTES {
-            self.0.insert(job, Entry { runs, bytes, since });
+            self.0.insert(job, FetchedRuns { runs, bytes, since });
         }
     }
 

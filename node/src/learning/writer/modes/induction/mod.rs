@@ -19,7 +19,7 @@ use parking_lot::Mutex;
 
 use self::{fetched::Fetched, traces::TraceProgress};
 use crate::{
-    api::{Answer, ApiError, Ask, ErrorCode},
+    api::{ApiError, ApiResult, Ask, ErrorCode},
     banks::{
         archive,
         blocking::BlockingPool,
@@ -108,7 +108,7 @@ impl LoadedJob for InductionJob {
         self.stage == Stage::Lessons
     }
 
-    fn commit(&self, id: &JobId) -> Answer<Completion> {
+    fn commit(&self, id: &JobId) -> ApiResult<Completion> {
         Ok(self.mode.ingest.complete_job(id, self.output.clone())?)
     }
 
@@ -156,7 +156,7 @@ impl Inductions {
     }
 
     /// A job's runs in order, and the time if any came from a peer. Only an `Unavailable` error is worth retrying.
-    async fn load_runs(self: &Arc<Self>, work: &Work) -> Answer<(Vec<Run>, Option<Instant>)> {
+    async fn load_runs(self: &Arc<Self>, work: &Work) -> ApiResult<(Vec<Run>, Option<Instant>)> {
         let bank = work.bank;
         let digests = work.runs.clone();
         let mut runs = self.pool.run(self, move |this| this.stored_runs(&digests)).await?;
@@ -178,12 +178,12 @@ impl Inductions {
                 ApiError::unavailable(format!("run {id} is at another node, which is not serving it now"))
             })
         };
-        let runs = runs.into_iter().zip(&work.runs).map(require).collect::<Answer<_>>()?;
+        let runs = runs.into_iter().zip(&work.runs).map(require).collect::<ApiResult<_>>()?;
         Ok((runs, any_remote.then(Instant::now)))
     }
 
     /// The run for each digest, or `None` if this node does not store it.
-    fn stored_runs(&self, digests: &[RunDigest]) -> Answer<Vec<Option<Run>>> {
+    fn stored_runs(&self, digests: &[RunDigest]) -> ApiResult<Vec<Option<Run>>> {
         let mut runs = Vec::new();
         for digest in digests {
             if self.banks.store.run_outcome(digest).is_some() {
@@ -206,7 +206,7 @@ impl Inductions {
     }
 
     /// Returns the number of lessons.
-    fn extract(&self, work: &Work, runs: &[Run]) -> Answer<usize> {
+    fn extract(&self, work: &Work, runs: &[Run]) -> ApiResult<usize> {
         let relabelled = |(digest, run): (_, &Run)| {
             self.banks.store.run_outcome(digest).is_some_and(|now| now != run.outcome.status.into())
         };

@@ -6,7 +6,7 @@ use folklore_store::catalogue::RemoteHits;
 
 use super::Playbook;
 use crate::{
-    api::Answer,
+    api::ApiResult,
     learning::writer::{
         input::JobInput,
         known::{KnownLessons, LessonSelection},
@@ -39,7 +39,7 @@ impl LessonSelection for Playbook {
         lessons.iter().map(describe).collect()
     }
 
-    fn removed(&self, known: &KnownLessons, input: &JobInput) -> Answer<Vec<RemovedRule>> {
+    fn removed(&self, known: &KnownLessons, input: &JobInput) -> ApiResult<Vec<RemovedRule>> {
         known.removed(input)
     }
 }

@@ -12,7 +12,7 @@ use super::{
     signals::{Kind, failed_grade},
 };
 use crate::{
-    learning::writer::evidence::{Entry, MAX_HOLD_MS},
+    learning::writer::evidence::{EvidenceEntry, MAX_HOLD_MS},
     timing,
 };
 
@@ -47,7 +47,7 @@ pub(super) struct PacedRun<'a> {
 }
 
 impl<'a> PacedRun<'a> {
-    pub fn of(run: &'a Entry) -> Self {
+    pub fn of(run: &'a EvidenceEntry) -> Self {
         Self { is_held: run.state.held_until().is_some(), steps: run.steps, signals: &run.signals }
     }
 }

@@ -14,7 +14,7 @@ use super::{
     signals,
 };
 use crate::{
-    api::Answer,
+    api::ApiResult,
     config::induction::DEFAULT_PROMPT_BYTES,
     learning::{
         ingest::Ingest,
@@ -23,7 +23,7 @@ use crate::{
         worker::Induction,
         writer::{
             case::CapturedRun,
-            evidence::{Entry, Evidence, RunTools, State},
+            evidence::{Evidence, EvidenceEntry, RunTools, State},
             input::JobInput,
             interest::is_worth_reflection,
             job_context::PassedOver,
@@ -89,7 +89,7 @@ impl RunSelection for Playbook {
         true
     }
 
-    fn hold_ms(&self, run: &Entry, before: &[Entry]) -> Option<u64> {
+    fn hold_ms(&self, run: &EvidenceEntry, before: &[EvidenceEntry]) -> Option<u64> {
         pace::hold_ms(PacedRun::of(run), &Vec::from_iter(before.iter().map(PacedRun::of)))
     }
 
@@ -101,7 +101,7 @@ impl RunSelection for Playbook {
         BURST.rest(input.grade.graded_ms, latest.graded_ms, evidence.ingest.now_ms())
     }
 
-    fn fill_window(&self, evidence: &Evidence, input: &mut JobInput) -> Answer<bool> {
+    fn fill_window(&self, evidence: &Evidence, input: &mut JobInput) -> ApiResult<bool> {
         set_up_job(evidence, input);
         match input.source.inquiry {
             // Sites share their agent's environment, so another site's merge needs no second reading of the runs.
@@ -115,7 +115,7 @@ impl RunSelection for Playbook {
     }
 
     /// A few calls show an environment, however many runs a log has. The latest runs are read last.
-    fn plan_import(&self, cases: &[&Entry]) -> Option<Vec<Vec<usize>>> {
+    fn plan_import(&self, cases: &[&EvidenceEntry]) -> Option<Vec<Vec<usize>>> {
         let all = Vec::from_iter(cases.iter().map(|it| PacedRun::of(it)));
         let history = History::new(&all, 0);
         let wanted = CALLS_OF_IMPORT * RUNS_OF_CALL;
@@ -127,7 +127,12 @@ impl RunSelection for Playbook {
         Some(chosen.chunks(size).map(<[usize]>::to_vec).collect())
     }
 
-    fn fill_from_import<'e>(&self, evidence: &'e Evidence, input: &mut JobInput, cases: Vec<&'e Entry>) -> Answer<()> {
+    fn fill_from_import<'e>(
+        &self,
+        evidence: &'e Evidence,
+        input: &mut JobInput,
+        cases: Vec<&'e EvidenceEntry>,
+    ) -> ApiResult<()> {
         set_up_job(evidence, input);
         rules::fill_history(evidence, input, cases)
     }
@@ -146,16 +151,19 @@ fn set_up_job(evidence: &Evidence, input: &mut JobInput) {
 
 /// Adds the unread runs, and then the latest of the others. Once the playbook is no longer young, one call stands for
 /// all unread runs, whether they fit or not.
-fn fill_from_live_runs(evidence: &Evidence, input: &mut JobInput) -> Answer<()> {
+fn fill_from_live_runs(evidence: &Evidence, input: &mut JobInput) -> ApiResult<()> {
     let (own, others) = evidence.own_and_others(input);
-    let (mut read, mut unread): (Vec<&Entry>, Vec<&Entry>) = others.iter().partition(|it| it.state == State::Settled);
+    let (mut read, mut unread): (Vec<&EvidenceEntry>, Vec<&EvidenceEntry>) =
+        others.iter().partition(|it| it.state == State::Settled);
     if !input.has_run() {
         // A revision reads the latest runs again.
         unread.extend(read.split_off(read.len().saturating_sub(RUNS_OF_CALL)));
     }
     if read.len() >= YOUNG_RUNS {
-        let name =
-            |it: &&Entry| PassedOver { graded_ms: it.graded_ms, conversation_hash: it.conversation_hash.clone() };
+        let name = |it: &&EvidenceEntry| PassedOver {
+            graded_ms: it.graded_ms,
+            conversation_hash: it.conversation_hash.clone(),
+        };
         input.job.passed_over = unread.iter().map(name).collect();
     }
     let all = Vec::from_iter(read.iter().chain(&unread).map(|it| PacedRun::of(it)));

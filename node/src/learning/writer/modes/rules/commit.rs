@@ -4,7 +4,7 @@ use folklore_protocol::{BankId, Evidence, LessonId, MAX_INJECTED, MAX_TAGS};
 
 use super::Rules;
 use crate::{
-    api::Answer,
+    api::ApiResult,
     learning::{
         ingest::{SourceId, WaitingLesson},
         teaching::{ProjectLesson, Replaced, Role},
@@ -73,16 +73,16 @@ impl Commits for Rules {
         }
     }
 
-    fn note_waiting(&self, committer: &Committer, waiting: &WaitingLesson) -> Answer<()> {
+    fn note_waiting(&self, committer: &Committer, waiting: &WaitingLesson) -> ApiResult<()> {
         Ok(committer.ingest.waiting().remove_all(|old| is_earlier_draft(old, waiting))?)
     }
 
-    fn link(&self, committer: &Committer, input: &JobInput, note: &Note, id: &LessonId) -> Answer<()> {
+    fn link(&self, committer: &Committer, input: &JobInput, note: &Note, id: &LessonId) -> ApiResult<()> {
         link_rule(committer, input, note, id)?;
         drop_earlier_drafts(committer, input, note, id)
     }
 
-    fn conclude(&self, committer: &Committer, answer: &Answered) -> Answer<()> {
+    fn conclude(&self, committer: &Committer, answer: &Answered) -> ApiResult<()> {
         if answer.shown.input.source.is_merge() { note_kept_apart(committer, answer) } else { Ok(()) }
     }
 }
@@ -150,7 +150,7 @@ fn support(committer: &Committer, Answered { shown, .. }: &Answered, note: &Note
 }
 
 /// Links a rule to every run that its writer has read, because its words may come from any of them.
-fn link_rule(committer: &Committer, input: &JobInput, note: &Note, rule: &LessonId) -> Answer<()> {
+fn link_rule(committer: &Committer, input: &JobInput, note: &Note, rule: &LessonId) -> ApiResult<()> {
     let source = &input.source;
     let mut supporters = Vec::new();
     let mut others = Vec::new();
@@ -169,7 +169,7 @@ fn link_rule(committer: &Committer, input: &JobInput, note: &Note, rule: &Lesson
 }
 
 /// Deletes the waiting drafts of a rule that is now stored, if its writer has read the runs behind them.
-fn drop_earlier_drafts(committer: &Committer, input: &JobInput, note: &Note, rule: &LessonId) -> Answer<()> {
+fn drop_earlier_drafts(committer: &Committer, input: &JobInput, note: &Note, rule: &LessonId) -> ApiResult<()> {
     let source = &input.source;
     let catalogue = committer.ingest.catalogue();
     let Some(stored) = catalogue.lesson(rule)? else { return Ok(()) };
@@ -187,7 +187,7 @@ fn drop_earlier_drafts(committer: &Committer, input: &JobInput, note: &Note, rul
 }
 
 /// Tells the other sites which rules a merge has left beside this node's, so that they need no call about them.
-fn note_kept_apart(committer: &Committer, answer: &Answered) -> Answer<()> {
+fn note_kept_apart(committer: &Committer, answer: &Answered) -> ApiResult<()> {
     let source = &answer.shown.input.source;
     let asked = source.inquiry.as_ref().map_or(&[][..], Inquiry::lessons);
     let left = Vec::from_iter(kept_apart(answer).filter(|id| asked.contains(id)));

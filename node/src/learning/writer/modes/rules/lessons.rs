@@ -7,7 +7,7 @@ use folklore_store::catalogue::RemoteHits;
 
 use super::Rules;
 use crate::{
-    api::Answer,
+    api::ApiResult,
     learning::writer::{
         input::JobInput,
         known::{KnownLessons, LessonSelection},
@@ -44,7 +44,7 @@ impl LessonSelection for Rules {
         candidates.iter().map(describe).collect()
     }
 
-    fn removed(&self, known: &KnownLessons, input: &JobInput) -> Answer<Vec<RemovedRule>> {
+    fn removed(&self, known: &KnownLessons, input: &JobInput) -> ApiResult<Vec<RemovedRule>> {
         known.removed(input)
     }
 }

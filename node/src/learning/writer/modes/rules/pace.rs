@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use crate::{
     learning::writer::{
-        evidence::{DAY_MS, Entry, MAX_HOLD_MS, MAX_RUNS_OF_AGENT},
+        evidence::{DAY_MS, EvidenceEntry, MAX_HOLD_MS, MAX_RUNS_OF_AGENT},
         reading_plan::MAX_CASES_OF_CALL,
         run_selection::Burst,
         terms::Terms,
@@ -48,7 +48,7 @@ pub(super) struct PacedRun<'a> {
 }
 
 impl<'a> PacedRun<'a> {
-    pub fn of(run: &'a Entry) -> Self {
+    pub fn of(run: &'a EvidenceEntry) -> Self {
         Self {
             graded_ms: run.graded_ms,
             is_failure: run.is_failure,

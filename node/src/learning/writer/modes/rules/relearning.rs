@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::learning::{
     ingest::SourceId,
     writer::{
-        evidence::{Entry, Evidence, MAX_COMPARED, MAX_READ_BYTES, State, by_relevance},
+        evidence::{Evidence, EvidenceEntry, MAX_COMPARED, MAX_READ_BYTES, State, by_relevance},
         source::{Relearning, Source},
     },
 };
@@ -22,12 +22,12 @@ pub(super) fn choose<'e>(
     evidence: &'e Evidence,
     source: &Source,
     relearning: &Relearning,
-) -> (Vec<&'e Entry>, BTreeSet<SourceId>) {
+) -> (Vec<&'e EvidenceEntry>, BTreeSet<SourceId>) {
     let unread = BTreeSet::from_iter(&relearning.runs);
     let read = BTreeSet::from_iter(&relearning.read);
     // A run with a new grade has a job of its own.
     let live = evidence.live_runs_for(source, false).iter().filter(|it| it.state == State::Settled);
-    let (mut new, mut others): (Vec<&Entry>, Vec<&Entry>) =
+    let (mut new, mut others): (Vec<&EvidenceEntry>, Vec<&EvidenceEntry>) =
         live.chain(evidence.imported.of_agent(source)).partition(|it| unread.contains(&it.id));
     new.retain(|it| evidence.may_share_call(it, source));
     new.sort_by_key(|it| it.order());

@@ -12,12 +12,12 @@ use folklore_store::storage::jobs::JobId;
 use futures::future::BoxFuture;
 
 use crate::{
-    api::{Answer, HeldOutCases},
+    api::{ApiResult, HeldOutCases},
     learning::{
         ingest::{Reflected, SourceId},
         worker::{Completion, LoadedJob, ModelCalls, ModelError, Subject},
         writer::{
-            Reflections,
+            LessonWriter,
             case::is_masked,
             held_out::right_answer,
             input::JobInput,
@@ -72,7 +72,7 @@ struct Score {
 }
 
 pub(crate) struct TestJob {
-    reflections: Reflections,
+    lesson_writer: LessonWriter,
     subject: Subject,
     bank: BankId,
     test: Option<RuleTest>,
@@ -93,14 +93,14 @@ impl LoadedJob for TestJob {
         })
     }
 
-    fn commit(&self, id: &JobId) -> Answer<Completion> {
-        let _committing = self.reflections.committing();
-        let count = || self.scores.as_ref().map_or(Ok(()), |scores| self.reflections.count_test(scores));
-        self.reflections.finish_job(id, &self.subject, self.bank, None, count)
+    fn commit(&self, id: &JobId) -> ApiResult<Completion> {
+        let _committing = self.lesson_writer.committing();
+        let count = || self.scores.as_ref().map_or(Ok(()), |scores| self.lesson_writer.count_test(scores));
+        self.lesson_writer.finish_job(id, &self.subject, self.bank, None, count)
     }
 }
 
-impl Reflections {
+impl LessonWriter {
     /// A test without its rules, which is enough for an estimate. `cases` has those that `held_out` names.
     pub(in crate::learning::writer) fn test_of(
         &self,
@@ -137,11 +137,11 @@ impl Reflections {
         &self,
         input: &JobInput,
         subject: &Subject,
-    ) -> Answer<Option<TestJob>> {
+    ) -> ApiResult<Option<TestJob>> {
         let Some(held_out) = input.source.cases_to_test() else { return Ok(None) };
         let test = self.test_with_rules(input, held_out)?;
         Ok(Some(TestJob {
-            reflections: self.clone(),
+            lesson_writer: self.clone(),
             subject: subject.clone(),
             bank: input.source.bank,
             test,
@@ -150,7 +150,7 @@ impl Reflections {
     }
 
     /// `None` if the import has left no rule, no unread case remains, or the test is done.
-    fn test_with_rules(&self, input: &JobInput, held_out: &HeldOut) -> Answer<Option<RuleTest>> {
+    fn test_with_rules(&self, input: &JobInput, held_out: &HeldOut) -> ApiResult<Option<RuleTest>> {
         let Some(stamp_ms) = input.source.import_stamp_ms else { return Ok(None) };
         if self.queue.import_history().held_out(stamp_ms, &held_out.name()).is_some_and(|it| it.counted > 0) {
             return Ok(None);
@@ -171,7 +171,7 @@ impl Reflections {
     }
 
     /// The agent's rules that are not stopped.
-    fn rules_to_test(&self, input: &JobInput, stamp_ms: u64) -> Answer<Vec<Rule>> {
+    fn rules_to_test(&self, input: &JobInput, stamp_ms: u64) -> ApiResult<Vec<Rule>> {
         let mut imported = BTreeSet::new();
         for done in self.queue.import_history().reflected(stamp_ms)? {
             if let Reflected::Lesson { id, .. } = done {
@@ -195,7 +195,7 @@ impl Reflections {
 
     /// Counts each case for its rule and publishes the totals. A repeat counts nothing twice, and neither does a later
     /// import that tests a new version on the same case.
-    fn count_test(&self, Scores { source, held_out, cases }: &Scores) -> Answer<()> {
+    fn count_test(&self, Scores { source, held_out, cases }: &Scores) -> ApiResult<()> {
         let project = source.projects.first().map_or("", String::as_str);
         for Score { case, rule, has_passed } in cases {
             let run = RunKey::new(&format!("held-out case {case}"), &source.bank, AGENT, project);
@@ -218,7 +218,7 @@ impl Reflections {
         job: &Source,
         held_out: &HeldOut,
         totals: HeldOutCases,
-    ) -> Answer<()> {
+    ) -> ApiResult<()> {
         let Some(stamp_ms) = job.import_stamp_ms else { return Ok(()) };
         Ok(self.queue.import_history().note_held_out(stamp_ms, held_out.name(), totals)?)
     }

@@ -15,15 +15,15 @@ use super::{
     relearning,
 };
 use crate::{
-    api::Answer,
+    api::ApiResult,
     learning::{
         ingest::{Ingest, SourceId},
         worker::Induction,
         writer::{
             case::CapturedRun,
             evidence::{
-                Entry, Evidence, MAX_COMPARED, MAX_READ_BYTES, MAX_RUNS_OF_AGENT, State, by_relevance, read_window,
-                take_attempts,
+                Evidence, EvidenceEntry, MAX_COMPARED, MAX_READ_BYTES, MAX_RUNS_OF_AGENT, State, by_relevance,
+                read_window, take_attempts,
             },
             input::JobInput,
             job_context::Kinship,
@@ -58,7 +58,7 @@ impl RunSelection for Rules {
         true
     }
 
-    fn hold_ms(&self, run: &Entry, before: &[Entry]) -> Option<u64> {
+    fn hold_ms(&self, run: &EvidenceEntry, before: &[EvidenceEntry]) -> Option<u64> {
         Some(pace::hold_ms(PacedRun::of(run), &Vec::from_iter(before.iter().map(PacedRun::of))))
     }
 
@@ -72,7 +72,7 @@ impl RunSelection for Rules {
         }
     }
 
-    fn fill_window(&self, evidence: &Evidence, input: &mut JobInput) -> Answer<bool> {
+    fn fill_window(&self, evidence: &Evidence, input: &mut JobInput) -> ApiResult<bool> {
         match input.source.inquiry.clone() {
             Some(Inquiry::History { runs, .. }) => {
                 let ids = BTreeSet::from_iter(&runs);
@@ -93,7 +93,12 @@ impl RunSelection for Rules {
         Ok(true)
     }
 
-    fn fill_from_import<'e>(&self, evidence: &'e Evidence, input: &mut JobInput, cases: Vec<&'e Entry>) -> Answer<()> {
+    fn fill_from_import<'e>(
+        &self,
+        evidence: &'e Evidence,
+        input: &mut JobInput,
+        cases: Vec<&'e EvidenceEntry>,
+    ) -> ApiResult<()> {
         fill_history(evidence, input, cases)
     }
 
@@ -105,7 +110,7 @@ impl RunSelection for Rules {
 }
 
 /// Adds the attempts at the run's task, then the agent's other new runs, and then earlier ones.
-fn fill_from_live_runs(evidence: &Evidence, input: &mut JobInput) -> Answer<()> {
+fn fill_from_live_runs(evidence: &Evidence, input: &mut JobInput) -> ApiResult<()> {
     let has_run = input.has_run();
     let (own, mut others) = evidence.own_and_others(input);
     let JobInput { source, job, .. } = &mut *input;
@@ -142,8 +147,8 @@ fn fill_from_live_runs(evidence: &Evidence, input: &mut JobInput) -> Answer<()> 
 pub(in crate::learning::writer) fn fill_history<'e>(
     evidence: &'e Evidence,
     input: &mut JobInput,
-    mut cases: Vec<&'e Entry>,
-) -> Answer<()> {
+    mut cases: Vec<&'e EvidenceEntry>,
+) -> ApiResult<()> {
     let source = &input.source;
     cases.retain(|it| evidence.may_share_call(it, source));
     let new = BTreeSet::from_iter(cases.iter().map(|it| it.id));
@@ -163,8 +168,8 @@ pub(in crate::learning::writer) fn fill_history<'e>(
 
 /// The first of some runs whose files are not too large to read together.
 pub(in crate::learning::writer::modes) fn readable<'e>(
-    runs: impl Iterator<Item = &'e Entry>,
-) -> impl Iterator<Item = &'e Entry> {
+    runs: impl Iterator<Item = &'e EvidenceEntry>,
+) -> impl Iterator<Item = &'e EvidenceEntry> {
     let mut bytes = 0;
     runs.take_while(move |run| {
         bytes += run.bytes;
@@ -177,10 +182,10 @@ pub(in crate::learning::writer::modes) fn readable<'e>(
 pub(in crate::learning::writer::modes) fn attach(
     evidence: &Evidence,
     input: &mut JobInput,
-    own: Option<&Entry>,
-    chosen: &[&Entry],
+    own: Option<&EvidenceEntry>,
+    chosen: &[&EvidenceEntry],
     new: &BTreeSet<SourceId>,
-) -> Answer<()> {
+) -> ApiResult<()> {
     input.job.given_lessons.extend(given_to(&input.source));
     let others = read_window(input, own, chosen, new)?;
     let JobInput { source, grade, job, .. } = input;
@@ -208,7 +213,7 @@ pub(in crate::learning::writer::modes) fn attach(
     Ok(())
 }
 
-fn is_call_rare(runs: &[Entry], window: usize) -> bool {
+fn is_call_rare(runs: &[EvidenceEntry], window: usize) -> bool {
     let since_unread = runs.iter().skip_while(|it| it.state == State::Settled).count();
     runs.len() > window && since_unread >= MIN_RARE_RUNS.max(window / RARE_FACTOR)
 }
@@ -216,7 +221,7 @@ fn is_call_rare(runs: &[Entry], window: usize) -> bool {
 /// Whether each of the latest `runs` has passed, as far back as no limit can have deleted one.
 ///
 /// A sweep keeps the same number of passes and of failures, so that many of the latest runs are complete.
-fn latest_passes(evidence: &Evidence, runs: &[Entry], job: &Source) -> Vec<bool> {
+fn latest_passes(evidence: &Evidence, runs: &[EvidenceEntry], job: &Source) -> Vec<bool> {
     let passes = runs.iter().filter(|it| it.rank.outcome == Outcome::Success).count();
     let complete = if evidence.is_crowded() { passes.max(runs.len() - passes) } else { runs.len() };
     let latest = runs.iter().rev().take(complete.min(MAX_RUNS_OF_AGENT));
@@ -226,7 +231,7 @@ fn latest_passes(evidence: &Evidence, runs: &[Entry], job: &Source) -> Vec<bool>
     counted.map(|it| it.rank.outcome == Outcome::Success && !it.is_corrected).collect()
 }
 
-fn terms_of_lessons(ingest: &Ingest, source: &Source) -> Answer<Vec<Terms>> {
+fn terms_of_lessons(ingest: &Ingest, source: &Source) -> ApiResult<Vec<Terms>> {
     let mut terms = Vec::new();
     for id in source.inquiry.iter().flat_map(Inquiry::lessons) {
         terms.extend(ingest.catalogue().lesson(id)?.map(|lesson| Terms::of([lesson.text().as_str()])));

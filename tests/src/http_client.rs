@@ -1,4 +1,4 @@
-//! The HTTP door without the client: a few lines of HTTP/1.1, so that a test sees what is on the socket.
+//! A plain HTTP client: a few lines of HTTP/1.1, so that a test sees what is on the socket.
 
 use std::{
     io::{self, BufRead, BufReader, Read, Write},
@@ -11,16 +11,16 @@ use crate::PATIENCE;
 
 const JSON: &str = "application/json";
 
-/// A daemon's HTTP door and the token that opens it.
+/// A daemon's HTTP address, and a token for it.
 #[derive(Debug, Clone)]
-pub struct Door {
+pub struct HttpClient {
     /// Where it is.
     pub address: SocketAddr,
     token: String,
 }
 
-impl Door {
-    /// The door at an address.
+impl HttpClient {
+    /// A client of the daemon at an address.
     pub fn new(address: SocketAddr, token: &str) -> Self {
         Self { address, token: token.to_owned() }
     }
