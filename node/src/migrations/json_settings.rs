@@ -47,7 +47,7 @@ pub(super) fn move_into_toml(dir: &Path, named: Option<PathBuf>) -> ApiResult<()
 }
 
 fn is_file_of_home(path: &Path, dir: &Path) -> bool {
-    canonicalize(path).is_ok_and(|path| canonicalize(&dir.join(toml_file::FILE)).is_ok_and(|own| own == path))
+    canonicalize(path).is_ok_and(|path| canonicalize(dir.join(toml_file::FILE)).is_ok_and(|own| own == path))
 }
 
 /// The old file goes only once the new one is durable.

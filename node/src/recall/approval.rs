@@ -9,7 +9,7 @@ mod verdicts;
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::{Path, PathBuf},
-    sync::{Arc, LazyLock},
+    sync::Arc,
     time::Instant,
 };
 
@@ -18,7 +18,7 @@ use folklore_protocol::{Evidence, Lesson, LessonDraft, LessonId, State};
 use folklore_store::{
     learn::INDUCED_BY,
     memo::Memo,
-    redact::{Classes, fires, redact},
+    redact::{Classes, fires},
     storage::bank::BankInfo,
 };
 use parking_lot::Mutex;
@@ -32,6 +32,7 @@ use super::{
     leftovers::Leftovers,
     library::Library,
     local_pins::Pins,
+    shown::{given_text, shown_text},
     triggers,
 };
 use crate::{
@@ -44,7 +45,6 @@ use crate::{
     privacy::sanitize::{Reason, is_automatic, private_values_of, words::pieces},
 };
 
-const MAX_SCANNED_LESSONS: usize = 4_096;
 const SCAN_BATCH: usize = 256;
 /// The lessons whose danger is remembered. `tidy` reads up to 50,000 in a row, and would find none of them in a smaller cache.
 const MAX_JUDGED: usize = 65_536;
@@ -395,36 +395,4 @@ fn has_secret(lesson: &Lesson, is_automatic: bool) -> bool {
     let reasons = private_values_of(&shown, is_automatic || crate::workspace::notes::is_note(&shown.tags));
     reasons.iter().any(|reason| *reason <= Reason::Opaque)
         || fires(&judged_text(lesson.fields()), Classes::CREDENTIAL).is_some()
-}
-
-/// A lesson as it is shown. A peer's lesson may hold personal data that this node would have removed.
-pub(crate) fn redacted(lesson: &Lesson) -> LessonDraft {
-    // Nearly every lesson is clean, and each briefing shows the same ones.
-    static IS_CLEAN: LazyLock<Memo<LessonId, bool>> = LazyLock::new(|| Memo::new(MAX_SCANNED_LESSONS));
-    let scan = || {
-        let mut view = lesson.fields().clone();
-        for field in [&mut view.title, &mut view.applies_when, &mut view.content, &mut view.not_when] {
-            *field = redact(field, Classes::ALL).text.into_owned();
-        }
-        view
-    };
-    let is_clean = IS_CLEAN.get_or_compute(lesson.id(), || scan() == *lesson.fields());
-    if is_clean { lesson.fields().clone() } else { scan() }
-}
-
-/// All the text of a lesson that an agent may be given, without a title that only repeats it.
-pub(crate) fn shown_text(lesson: &Lesson) -> String {
-    let mut view = redacted(lesson);
-    // The title of a lesson in plain text is the start of its content.
-    let words = view.content.split_whitespace().collect::<Vec<_>>().join(" ");
-    if words.starts_with(view.title.trim_end_matches('…')) {
-        view.title.clear();
-    }
-    given_text(&view)
-}
-
-/// Agents are not shown the trigger phrases, which quote errors and commands that the lesson may warn of.
-pub(crate) fn given_text(lesson: &LessonDraft) -> String {
-    let fields = [&lesson.title, &triggers::condition(lesson), &lesson.content, &lesson.not_when];
-    fields.into_iter().map(String::as_str).filter(|field| !field.is_empty()).collect::<Vec<_>>().join("\n")
 }

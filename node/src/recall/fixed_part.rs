@@ -18,8 +18,8 @@ use folklore_protocol::{
 
 use super::{
     Candidate, Selection,
-    approval::redacted,
     compact::{self, FOOTER, FROM_ONE_RUN},
+    shown::redacted,
 };
 use crate::api::{Reliance, short_id};
 

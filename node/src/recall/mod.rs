@@ -88,6 +88,7 @@ mod selection;
 mod selector;
 pub(crate) mod serving;
 mod set_aside;
+mod shown;
 pub(crate) mod sightings;
 mod site_exceptions;
 mod state;
@@ -97,7 +98,7 @@ mod unconfirmed;
 mod validity;
 
 pub(crate) use self::{
-    approval::{Approval, Approvals, ApproveRequest, HeldLesson, danger_by_rules, given_text, redacted, shown_text},
+    approval::{Approval, Approvals, ApproveRequest, HeldLesson, danger_by_rules},
     audience::{Audience, NEAREST_LESSONS, Seen},
     danger::RISKY_TAG,
     danger::{Danger, Harm, is_hold_tag, ran, recommended},
@@ -115,6 +116,7 @@ pub(crate) use self::{
     results::Recipients,
     selection::{BUDGET, Candidate, Selection, scope_anchors, shown_anchors},
     selector::Selector,
+    shown::{given_text, redacted, shown_text},
     state::SelectionState,
     validity::{expiry_tag, needs},
 };

@@ -9,7 +9,7 @@ use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Lesson, LessonDraft, LessonId, Standing};
 use folklore_store::sameness::{Profile, identity};
 
-use super::{approval::redacted, compact, danger::Danger};
+use super::{compact, danger::Danger, shown::redacted};
 use crate::{
     api::Reliance,
     scope::{PATHS_TAG, PathPattern, Reach, Scope},

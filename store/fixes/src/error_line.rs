@@ -2,10 +2,8 @@
 
 use crate::passed_tests::without_passed_tests;
 use crate::platform::MARK;
-use crate::text::head;
+use crate::text::{MAX_LINE_CHARS, head};
 
-/// Characters of a line that are read. Longer lines are minified code or data.
-pub(crate) const MAX_LINE_CHARS: usize = 500;
 /// Lines that are returned.
 const MAX_LINES: usize = 32;
 

@@ -5,7 +5,7 @@
 use std::borrow::Cow;
 use std::cell::OnceCell;
 
-use crate::error_line::{Confidence, MAX_LINE_CHARS, error_lines, plain};
+use crate::error_line::{Confidence, error_lines, plain};
 use crate::error_tag;
 use crate::json_error::JsonError;
 use crate::lesson_text::HIDDEN_ERROR;
@@ -13,7 +13,7 @@ use crate::platform::restate;
 use crate::refusal::is_refused_call;
 use crate::status::{has_failure_status, starts_with_error};
 use crate::step::without_exit_code;
-use crate::text::{among, basename, has_extension, head, mentions};
+use crate::text::{MAX_LINE_CHARS, among, basename, has_extension, head, mentions};
 use crate::wrapper::{below_call, hides_message, tool_key};
 
 /// Words of a message that identify it. What follows is usually a list of values.

@@ -2,6 +2,9 @@
 
 use std::collections::BTreeSet;
 
+/// Characters of a line that are read. Longer lines are minified code or data.
+pub(crate) const MAX_LINE_CHARS: usize = 500;
+
 /// Whether `word` is in a space-separated list.
 pub(crate) fn among(word: &str, list: &str) -> bool {
     list.split(' ').any(|entry| entry == word)

@@ -15,14 +15,19 @@ mod memo;
 mod records;
 mod run_words;
 mod shared;
+mod side;
 #[cfg(test)]
 mod tests;
+mod word_key;
 
 use std::{collections::HashSet, ops::Range};
 
 pub(crate) use self::memo::RunMemo;
-use self::run_words::{Reader, RunWords, is_among_upper_case, key_of, may_begin_with_name, significant_digits};
-pub(super) use self::{records::identifying_fields, run_words::Side};
+pub(super) use self::{records::identifying_fields, side::Side};
+use self::{
+    run_words::{Reader, RunWords, is_among_upper_case, may_begin_with_name, significant_digits},
+    word_key::key_of,
+};
 use super::{
     amounts::UNIT_FACTORS,
     codes::{is_amount, is_record_id},

@@ -1,7 +1,6 @@
 //! Reads one line of a test runner, behind the prefixes that task runners, containers and CI logs add.
 
-use crate::error_line::MAX_LINE_CHARS;
-use crate::text::head;
+use crate::text::{MAX_LINE_CHARS, head};
 
 /// The most prefixes that are removed from a line.
 const MAX_PREFIXES: usize = 6;

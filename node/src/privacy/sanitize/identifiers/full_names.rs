@@ -8,7 +8,7 @@ use std::{
     ops::Range,
 };
 
-use super::run_words::{Side, key_of};
+use super::{side::Side, word_key::key_of};
 use crate::privacy::sanitize::{
     script::{is_inflected, without_case},
     sentence::{Article, Case, MAX_NAME_WORDS, PERSONS, Sentence, Word},

@@ -4,10 +4,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use super::{
-    run_words::{Reader, Side},
-    shared::WordUses,
-};
+use super::{run_words::Reader, shared::WordUses, side::Side};
 use crate::privacy::sanitize::{operator::Operator, sources::Sources};
 
 /// What some runs show, whatever the lesson.

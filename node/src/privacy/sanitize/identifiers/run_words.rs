@@ -6,12 +6,13 @@ use std::{
 };
 
 use folklore_store::run::Step;
-use unicode_normalization::char::is_combining_mark;
 
 use super::{
     caseless::{CaselessWords, units},
     full_names::FullNames,
     records::{self, ValueKind},
+    side::Side,
+    word_key::key_of,
 };
 use crate::privacy::sanitize::{
     calls::is_shell_command,
@@ -35,16 +36,6 @@ use crate::privacy::sanitize::{
 const PROMPT_SENTENCES_PER_WORD: usize = 4;
 /// A shorter group of an id's digits may be a year or a count.
 const MIN_ID_GROUP_DIGITS: usize = 5;
-
-/// Who wrote a text.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::privacy::sanitize) enum Side {
-    /// A user, a tool or a system prompt.
-    Customer,
-    Grader,
-    /// The agent, or a program in its shell. Their words in lower case are their own.
-    Program,
-}
 
 /// Each set holds [keys](key_of).
 #[derive(Debug, Default, Clone)]
@@ -116,16 +107,6 @@ impl RunWords {
     pub fn is_applications(&self, key: &str) -> bool {
         self.offered.contains(key) || self.quoted.contains(key)
     }
-}
-
-/// The form in which words are compared. It is equal for `AC-1200` and `ac1200`, and for `1,200.00` and `1200`.
-pub(super) fn key_of(text: &str) -> String {
-    let is_decimal =
-        text.rsplit_once('.').is_some_and(|(whole, part)| is_digits(part) && whole.split(',').all(is_digits));
-    if is_decimal {
-        return text.trim_end_matches('0').trim_end_matches('.').replace(',', "");
-    }
-    text.chars().filter(|c| c.is_alphanumeric() || is_combining_mark(*c)).flat_map(char::to_lowercase).collect()
 }
 
 pub(super) fn significant_digits(number: &str) -> usize {

@@ -11,7 +11,7 @@ use std::{
 use folklore_store::run::Step;
 use regex::Regex;
 
-use super::run_words::{RunWords, key_of};
+use super::{run_words::RunWords, word_key::key_of};
 use crate::privacy::sanitize::{
     codes::RECORDS,
     fields::{CONTACTS, FieldKind, IDS},
