@@ -94,3 +94,10 @@ def test_ordinary_uses_of_such_words_are_shared(new_daemon: Callable[[], Daemon]
     daemon = start(new_daemon, author, "identifiers")
     lost = [text for task, record, text in ORDINARY if copied(daemon, author, PROMPT, task, record, text) != [text]]
     assert lost == []
+
+
+@pytest.mark.parametrize("policy", ["identifiers", "yes", "yes --correction-words no"])
+def test_a_kind_of_thing_is_no_name(new_daemon: Callable[[], Daemon], author: Author, policy: str) -> None:
+    daemon = start(new_daemon, author, policy)
+    lesson = "Never repair a garden table."
+    assert copied(daemon, author, PROMPT, "Please refund one Garden Table.", RECORD, lesson) == [lesson]

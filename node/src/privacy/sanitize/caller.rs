@@ -31,7 +31,7 @@ use super::{
     text::{range_in, unescape},
     vocabulary::Vocabulary,
     word_ranges::{identifier_around, is_capitalised, proper_names, word_ranges},
-    words::{is_digits, is_listed, pieces, segments},
+    words::{among, is_digits, is_listed, pieces, segments},
 };
 
 /// The agent of the gateway's conversations and runs.
@@ -262,6 +262,16 @@ impl CallerData {
         self.schema.extend(segments(name).chain(pieces(name)).map(str::to_lowercase));
     }
 
+    fn full_names_in(&self, text: &str) -> Vec<Range<usize>> {
+        let is_name =
+            |pair: &[String; 2]| self.name_pairs.contains(pair) && !pair.iter().all(|word| self.is_applications(word));
+        let words: Vec<_> = word_ranges(text).collect();
+        adjacent_pairs(text, &words)
+            .filter(|(pair, range)| is_name(pair) && !follows_indefinite_article(text, range.start))
+            .map(|(_, range)| range)
+            .collect()
+    }
+
     fn read_prompt(&mut self, prompt: &str) {
         self.read_text(prompt);
         self.add_name_pairs(prompt);
@@ -319,11 +329,7 @@ impl CallerData {
         let mut ranges: Vec<_> = word_ranges(text).filter(|range| is_private(&text[range.clone()])).collect();
         ranges.extend(numbers(text).filter(|number| is_private(&fold(number))).map(|number| range_in(text, number)));
         if !self.name_pairs.is_empty() {
-            let is_name = |pair: &[String; 2]| {
-                self.name_pairs.contains(pair) && !pair.iter().all(|word| self.is_applications(word))
-            };
-            let words: Vec<_> = word_ranges(text).collect();
-            ranges.extend(adjacent_pairs(text, &words).filter(|(pair, _)| is_name(pair)).map(|(_, range)| range));
+            ranges.extend(self.full_names_in(text));
         }
         // The common words of an id such as `mark_green_7731` are private too.
         for range in &mut ranges {
@@ -340,6 +346,12 @@ impl CallerData {
         ranges.extend(quotes.windows(2).map(|pair| pair[0] + 1..pair[1]).filter(is_value));
         ranges
     }
+}
+
+/// As in "a reefer container", which is a kind of thing however the caller wrote it.
+fn follows_indefinite_article(text: &str, start: usize) -> bool {
+    let previous = text[..start].strip_suffix(' ').and_then(|before| before.rsplit(char::is_whitespace).next());
+    previous.is_some_and(|word| among(&word.to_lowercase(), "a an"))
 }
 
 /// Each two of `words` that only a space, a hyphen or an underscore separates, in lower case and with their place.
