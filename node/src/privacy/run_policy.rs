@@ -92,7 +92,7 @@ impl RunPolicy {
             RunKind::Gateway | RunKind::Unattended => (true, true),
             _ if is_coding || run.tags.has(REASONING_TRACE) => (false, false),
             _ if kind.is_fleet(|| bank) => (true, !mostly_calls(run, is_shell_command)),
-            _ => (!mostly_calls(run, is_local_work), false),
+            _ => (is_own_work(run) && !mostly_calls(run, is_local_work), false),
         };
         let mut caller = Self::caller(serves_callers, &run.agent, &run.steps);
         // A lesson about a plain question is of no use without the question's words.

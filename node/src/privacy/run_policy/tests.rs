@@ -23,15 +23,14 @@ fn a_fleets_bank_protects_callers_on_every_route() {
 }
 
 #[test]
-fn another_bank_exempts_only_shell_work() {
+fn another_bank_exempts_only_data_sets_and_shell_work() {
     for (run, caller) in [
         (recorded(&[]), Caller::Unknown),
         (recorded(&[REFUND]), Caller::Program),
         (recorded(&[REFUND, "ls"]), Caller::Program),
         (recorded(&[REFUND, "respond: Which card?"]), Caller::Customer),
         (recorded(&["make", "make test", REFUND]), Caller::Team),
-        (imported(&[REFUND]), Caller::Program),
-        (imported(&["make", "make test", REFUND]), Caller::Team),
+        (imported(&[REFUND]), Caller::Team),
     ] {
         assert_eq!(RunPolicy::of(&run, BankUse::General).caller, caller, "{run:?}");
     }
