@@ -81,6 +81,13 @@ impl Conversations {
             }
             Some((ReflectionKind::Routine, _)) if !models.is_requested => Some(plan.clone()),
             _ => {
+                // The model must be shown what the extractor learns from this run, or it would write that again.
+                if plan.reflection.is_some() {
+                    logged(
+                        "learn",
+                        self.journals.learning(&conversation, || self.learner.learn_and_announce(&conversation)),
+                    );
+                }
                 let queued = self.learner.queue_planned_reflection(&plan, &conversation, Some(&event), Some(grade));
                 // After an error the end tries again, as it would after an idle timeout.
                 logged("queue a model job", queued.map(|()| Some(JobPlan::default())))

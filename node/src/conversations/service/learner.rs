@@ -137,12 +137,16 @@ impl Learner {
         Ok(ids)
     }
 
+    pub(super) fn learn_and_announce(&self, id: &str) -> ApiResult<()> {
+        self.teacher.announce_later(&self.learn(id)?)
+    }
+
     pub(super) fn expire(&self, id: &str, expiry: Expiry) -> ApiResult<()> {
         self.conclude(id, expiry, None)
     }
 
     fn conclude(&self, id: &str, expiry: Expiry, plan: Option<JobPlan>) -> ApiResult<()> {
-        let learned = self.learn(id).and_then(|lessons| self.teacher.announce_later(&lessons));
+        let learned = self.learn_and_announce(id);
         // After an error the conversation stays open, and the idle timeout tries again.
         let learned = learned.and(self.counters.count_results(id, expiry));
         let learned = learned.and(match plan {
