@@ -121,7 +121,7 @@ impl Attempts {
         for bank in self.finder.banks_in(request.bank.as_deref())? {
             let key = Run::key_from_task(&text);
             let mut out =
-                api::TaskAttempts { key, task: text.clone(), bank: bank.id.to_string(), ..Default::default() };
+                api::TaskAttempts { key, task: redacted(&text), bank: bank.id.to_string(), ..Default::default() };
             for words in &wordings {
                 self.lessons_of_task(words, &wordings, &mut out)?;
             }
