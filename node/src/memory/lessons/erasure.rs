@@ -100,16 +100,23 @@ impl Lessons {
         let restorations = self.review.lineage.restorations(self.ingest.library())?;
         let versions = self.review.lineage.read(&self.banks)?;
         let is_original = |other: &LessonId| ApiResult::Ok(other == id || copies.folded.contains(other));
+        // The approved version does not go with a proposal. Nor do its own earlier wordings, whose erasure would hold it.
+        let library = self.ingest.library();
+        let is_approved_version = |old: &LessonId| {
+            banks.iter().any(|bank| {
+                library.is_proposed(&bank.id, id)
+                    && !library.is_proposed(&bank.id, old)
+                    && catalogue.teaches(&bank.id, old)
+            })
+        };
         let mut earlier = BTreeSet::new();
         let mut descendants = BTreeSet::new();
         for original in copies.folded.iter().chain([id]) {
-            earlier.extend(versions.earlier(original, is_original)?);
+            earlier.extend(versions.earlier(original, |old| Ok(is_original(old)? || is_approved_version(old)))?);
             descendants.extend(versions.later(original, is_original)?);
         }
         // A wording that is in use again is a lesson of its own. Members may have one that this node never received.
         earlier.retain(|old| {
-            let library = self.ingest.library();
-            // The approved version does not go with a proposal.
             let goes_with_it = |bank: &BankId| library.is_fallback(bank, old) && !library.is_proposed(bank, id);
             let is_kept =
                 |bank: &BankInfo| catalogue.assess(&bank.id, old).is_some_and(|it| it.disclosure != Disclosure::Erased);
