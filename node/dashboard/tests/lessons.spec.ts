@@ -113,7 +113,7 @@ test("lessons show people, projects and use, and are filtered, sorted and remove
   const choose = (name: string, label: string) => ui.getByRole("combobox", { name }).selectOption({ label });
   await expect(rows).toContainText([
     "Guess",
-    /Sleep.*bloglabjust nowno known use/,
+    /Sleep.*bloglab \(person\)just nowno known use/,
     "Cache",
     /acme\/shopthis site.*given 1, helped 1/,
   ]);
