@@ -50,7 +50,8 @@
 //!
 //! ```
 //! use folklore_protocol::{
-//!     BankId, Claim, Config, Effect, Event, Evidence, Keypair, Lesson, LessonDraft, LessonKind, Node, Record, Time,
+//!     BankId, Claim, Effect, Event, Evidence, Keypair, Lesson, LessonDraft, LessonKind, Node, Record, Time,
+//!     config::Config,
 //! };
 //!
 //! let key = Keypair::from_seed(&[1; 32]);

@@ -761,6 +761,8 @@ async fn compares_with_another_node(dir: &Path, fake: &Fake) -> (Running, Runnin
     fake.plan([], Some(Act::Status(503, None)));
     let other = Running::start(&dir.join("other"), UpOptions::default()).await;
     let node = Running::start(&dir.join("node"), options(fake)).await;
+    // Only such a bank shares its imported runs.
+    other.post("bank/policy/set", &json!({"customer_data": false})).await;
     let ticket = other.post("bank/invite", &json!({})).await["ticket"].clone();
     node.post("bank/join", &json!({"ticket": ticket})).await;
     import(&other, &file(dir, "other.json", &[run("booking-1", 0, 0.0, "north")]), "none").await;

@@ -70,7 +70,8 @@ fn the_site_and_its_backup_open_whole() {
             // The second start reads what this build wrote when it closed the home.
             for _ in 0..2 {
                 node.up();
-                assert_same_answers(release, "playbooks-owner.jsonl", &node, |_| true);
+                // The open run has been idle since, so it ends and adds a job. The last test below runs them all.
+                assert_same_answers(release, "playbooks-owner.jsonl", &node, |query| query["args"] != json!(["jobs"]));
                 assert_clerks_playbook(&node);
                 assert!(briefing(&node, &DOCKER).contains(OWNERS_LINE));
                 node.stop();

@@ -88,7 +88,7 @@ fn a_member_that_never_had_the_erased_text_holds_its_successor_until_the_eraser_
     ann.node.json(["approve", &new]);
     meet(&[owner, ann, late]);
     assert_eq!([owner, ann, late].map(is_given), [false, true, false]);
-    assert!(owner.node.run(["approve", &new]).ok().stdout.contains("for all members"));
+    assert!(owner.node.printed(&["approve", &new], None).contains("for all members"));
     meet(&[owner, ann, late]);
     assert_eq!([owner, ann, late].map(is_given), [true; 3]);
 }

@@ -57,7 +57,8 @@ impl Site {
     async fn start(section: &str, settings: &Value) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let (home, _) = Home::create(&dir.path().join("home"), "home").unwrap();
-        let lines = settings.as_object().unwrap().iter().map(|(key, value)| format!("{section}.{key} = {value}"));
+        let given = settings.as_object().unwrap().iter().filter(|(_, value)| !value.is_null());
+        let lines = given.map(|(key, value)| format!("{section}.{key} = {value}"));
         std::fs::write(home.dir().join("folklore.toml"), Vec::from_iter(lines).join("\n")).unwrap();
         Self { node: Running::start(home.dir(), UpOptions::default()).await, dir }
     }
