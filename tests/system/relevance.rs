@@ -33,7 +33,8 @@ fn on_topic(sources: &[&str]) -> Vec<String> {
 fn answered(node: &Node, queries: &[String], wanted: bool) -> f64 {
     let mut with_answer = 0;
     for query in queries {
-        let answer = node.recall(&json!({"task": query}));
+        // The threshold is under test, and not the filter, which gives a tool's fix only at its own error.
+        let answer = node.recall(&json!({"task": query, "include_withheld": true}));
         let has_hits = answer["hits"].as_array().is_some_and(|hits| !hits.is_empty());
         if has_hits {
             assert_eq!(answer["reason"], Value::Null, "{query}");

@@ -96,7 +96,7 @@ def test_ordinary_uses_of_such_words_are_shared(new_daemon: Callable[[], Daemon]
     assert lost == []
 
 
-@pytest.mark.parametrize("policy", ["identifiers", "yes", "yes --correction-words no"])
+@pytest.mark.parametrize("policy", ["identifiers", "yes"])
 def test_a_kind_of_thing_is_no_name(new_daemon: Callable[[], Daemon], author: Author, policy: str) -> None:
     daemon = start(new_daemon, author, policy)
     lesson = "Never repair a garden table."

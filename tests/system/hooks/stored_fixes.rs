@@ -33,7 +33,8 @@ fn a_fix_that_an_output_may_have_named_waits_for_its_error() {
         let node = node_with_fix(error, &[&["error:08b2d7bf89f4ba9b"], tags].concat());
         let agent = Conversation::new(&node, "shop").remote(REMOTE);
         assert_eq!(agent.prompt("Add a page").context().contains(REMEDY), is_briefed);
-        agent.tool("./sync.sh", 1, error).gives(REMEDY);
+        // A conversation gets a lesson once.
+        assert_eq!(agent.tool("./sync.sh", 1, error).context().contains(REMEDY), !is_briefed);
     }
 }
 
