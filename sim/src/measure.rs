@@ -100,7 +100,7 @@ impl Phases {
 /// What one run came to.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct RunFigures {
-    /// Figures by name, those that this run has; see [`figures`].
+    /// Figures by name, those that this run has; see [`crate::figures`].
     pub figures: BTreeMap<String, f64>,
     /// Curves by name.
     pub curves: BTreeMap<String, Curve>,

@@ -60,7 +60,7 @@ impl BankInfo {
         (1..=shard.count).map(at).collect()
     }
 
-    /// The id that selects all of [`Self::shards`] in a [search](crate::catalogue::Wish::bank). It is never stored or sent.
+    /// The id that selects all of [`Self::shards`] in a [search](crate::catalogue::QueryOptions::bank). It is never stored or sent.
     pub fn whole_id(&self) -> BankId {
         let Some(shard) = self.shard() else { return self.id };
         let first = BankId::new(&self.owner, &self.salt, &ShardName { index: 1, ..shard }.to_string());
