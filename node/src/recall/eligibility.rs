@@ -38,7 +38,7 @@ use crate::{
 #[derive(PartialEq, Eq)]
 pub(crate) enum Status {
     Eligible,
-    /// It is disputed, or nobody whom the audience trusts backs it.
+    /// It is disputed, or no member that the audience trusts backs it.
     Untrusted,
     /// The conversation has the lesson or its advice already.
     Repeated,

@@ -222,7 +222,7 @@ impl Search<'_> {
         Ok(requests)
     }
 
-    /// Whether a person has looked at a version of `erased` since its erasure. Whoever asked for the erasure knows
+    /// Whether a person has looked at a version of `erased` since its erasure. The member that erased it knows
     /// what had to go, and decides for all members. Anyone else decides only for their own node.
     fn is_released(&self, id: &LessonId, erased: &LessonId, erasure: &Erasure) -> ApiResult<bool> {
         if !erasure.is_everywhere() && self.approved.contains(id) {
