@@ -117,7 +117,7 @@ mod thread_event;
 mod threads;
 mod wire;
 
-pub use model::{canonical, results};
+pub use model::{canonical, results, rulebook};
 pub use wire::{attempts, message, run_log};
 
 /// Threads: the checkpoints of agent frameworks, and their replication.
@@ -136,6 +136,7 @@ pub use backlog::Backlog;
 pub use event::{Admission, Effect, EffectId, Event, Incoming, PeerAnswer, TaskAnswer};
 pub use model::{
     admission::{AuthorUsage, Usage},
+    approval::{ApprovalPolicy, Baseline},
     bank::{
         Access, BankId, BankSalt, DEFAULT_RECORDS_PER_AUTHOR, MAX_BANK_NAME_BYTES, MAX_POLICY_KEYS,
         MAX_PRINCIPAL_NAME_BYTES, MAX_PRINCIPALS, PUBLIC_SALT, Policy, Principal,
@@ -152,7 +153,7 @@ pub use model::{
         MAX_DOMAIN_BYTES, MAX_TAG_BYTES, MAX_TAGS, MAX_TASK_BYTES, MAX_TITLE_BYTES,
     },
     record::{MAX_RECORD_BYTES, Record, RecordError, RecordFields, RecordId, UnverifiedRecord},
-    roster::{Change, Denial, InvitationState, Role, Roster, Status, Voice},
+    roster::{Change, Curators, Denial, InvitationState, Role, Roster, Status, Voice},
     statement::{Invitation, InvitationId, Statement},
     tally::{LocalPolicy, Tally},
     time::Time,

@@ -1,6 +1,7 @@
 //! The data model: ids, lessons, claims, records, policy and CRDT state. Depends on no other module of this crate.
 
 pub(crate) mod admission;
+pub(crate) mod approval;
 pub mod bank;
 pub mod canonical;
 pub mod claim;
@@ -13,6 +14,7 @@ pub mod lesson;
 pub mod record;
 pub mod results;
 pub(crate) mod roster;
+pub mod rulebook;
 pub(crate) mod sketch;
 pub(crate) mod statement;
 pub mod tally;

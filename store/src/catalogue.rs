@@ -37,6 +37,7 @@ mod remote_cache;
 mod rerank_indexer;
 mod reranking;
 mod rescan;
+mod rulebook;
 mod saving;
 mod search;
 mod serve;

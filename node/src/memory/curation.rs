@@ -97,7 +97,7 @@ impl Curation {
             if assessment.is_none_or(|it| it.standing.withdrawn && it.basis != Basis::Replaced) {
                 return Err(ApiError::not_found(format!("lesson {lesson} was withdrawn: see 'folklore review'")));
             }
-            let decisions = match (freeze.decisions.changes.accepted.get(&lesson), revoke) {
+            let decisions = match (freeze.decisions.changes.approval.approvals_of(&lesson), revoke) {
                 (Some(records), true) => records.iter().map(|record| Decision::Undo { record: *record }).collect(),
                 (None, false) => vec![Decision::Accept { lesson }],
                 (Some(_), false) | (None, true) => Vec::new(),

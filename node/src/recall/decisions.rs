@@ -7,7 +7,6 @@
 
 mod change_index;
 mod changes;
-mod curators;
 mod index;
 mod owner_switch;
 mod rollbacks;
@@ -18,7 +17,7 @@ mod verdicts;
 use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_protocol::{
-    AuthorId, Claim, Extension, LessonId, MAX_TAG_BYTES, Record, RecordId, Roster,
+    AuthorId, Claim, Curators, Extension, LessonId, MAX_TAG_BYTES, Record, RecordId, Roster,
     canonical::{self, Lines},
 };
 use folklore_store::storage::bank::BankInfo;
@@ -28,13 +27,7 @@ pub(super) use self::{
     change_index::{ChangeIndex, LaterChanges},
     index::DecisionIndex,
 };
-use self::{
-    changes::{ChangeControl, Switch},
-    curators::Curators,
-    owner_switch::OwnerSwitch,
-    rollbacks::Rollbacks,
-    verdicts::Verdicts,
-};
+use self::{changes::ChangeControl, owner_switch::OwnerSwitch, rollbacks::Rollbacks, verdicts::Verdicts};
 use super::danger::Harm;
 use crate::banks::engine::local_bank;
 
@@ -312,8 +305,8 @@ impl TrialSwitch {
 
 impl Decisions {
     /// Ignores the records that hold no decision, or whose author had no right to make it.
-    fn evaluate<'a>(founder: AuthorId, roster: &Roster, records: impl IntoIterator<Item = &'a Record>) -> Self {
-        let curators = Curators::new(founder, roster);
+    fn evaluate<'a>(roster: &Roster, records: impl IntoIterator<Item = &'a Record>) -> Self {
+        let curators = Curators::new(roster);
         let mut pins = BTreeSet::new();
         let mut approvals = BTreeSet::new();
         let mut undone = BTreeSet::new();
@@ -329,6 +322,7 @@ impl Decisions {
         let mut changes = ChangeControl::default();
         let mut relaxed_declaration = None;
         for record in records {
+            changes.approval.add(&curators, record);
             match Decision::of(record.claim()) {
                 Some(Decision::Pin { lesson, project, position }) if curators.may_grant(record) => {
                     let curator = roster.role(&record.author()).current_key;
@@ -370,14 +364,7 @@ impl Decisions {
                 Some(Decision::Verdict { lesson, harm }) if roster.admits(record).is_ok() => {
                     verdicts.add(roster, record, lesson, harm);
                 }
-                Some(Decision::Approval { round, on, authors, baseline }) if curators.is_by_owner(record) => {
-                    let switch = Switch { round, on, owner: record.author(), authors };
-                    changes.add_switch(switch, baseline, record.fields().at_ms);
-                }
                 Some(Decision::BindTokens { round }) if curators.is_by_owner(record) => changes.add_binding(round),
-                Some(Decision::Accept { lesson }) if curators.may_grant(record) => {
-                    changes.accepted.entry(lesson).or_default().insert(record.id());
-                }
                 Some(Decision::ProposeRemoval { lesson }) if roster.admits(record).is_ok() => {
                     changes.removals.insert(lesson);
                 }
@@ -392,12 +379,11 @@ impl Decisions {
         }
         let mut rollbacks = Rollbacks::default();
         for (record, decision) in set_aside {
-            let needs_curator = changes.covers(record) || roster.policy().endorsed_only;
+            let needs_curator = changes.approval.covers(record) || roster.policy().endorsed_only;
             if !needs_curator || curators.may_grant(record) {
                 rollbacks.add(decision);
             }
         }
-        changes.accepted.retain(|_, records| !records.is_subset(&undone));
         pins.retain(|pin| !undone.contains(&pin.record));
         let mut decisions = Self {
             pins: pins.into_iter().collect(),

@@ -167,7 +167,7 @@ impl Library {
     pub fn has_fallbacks(&self, bank: &BankId) -> bool {
         let Some(info) = self.bank_info(bank).filter(has_decisions) else { return false };
         self.catalogue.query_only(bank).is_none()
-            && self.decisions(&info).is_ok_and(|it| it.verdicts.were_switched() || it.changes.was_switched())
+            && self.decisions(&info).is_ok_and(|it| it.verdicts.were_switched() || it.changes.approval.was_switched())
     }
 
     /// Whether a lesson is replaced in its bank, and kept only because this node holds the replacement.

@@ -69,7 +69,7 @@ pub(crate) struct Freeze {
 impl Freeze {
     /// Whether a lesson lacks the approval that it needs. It may be replaced or rejected by now.
     pub fn is_proposed(&self, id: &LessonId) -> bool {
-        self.since.taught.contains(id) && !self.decisions.changes.accepted.contains_key(id)
+        self.since.taught.contains(id) && self.decisions.changes.approval.approvals_of(id).is_none()
     }
 }
 
@@ -78,7 +78,7 @@ impl Library {
     pub fn freeze(&self, bank: &BankId) -> ApiResult<Option<Freeze>> {
         let Some(info) = self.bank_info(bank).filter(has_decisions) else { return Ok(None) };
         let decisions = self.decisions(&info)?;
-        let Some(baseline) = decisions.changes.baseline() else { return Ok(None) };
+        let Some(baseline) = decisions.changes.approval.baseline() else { return Ok(None) };
         // A member that has become query-only gets no more decisions. Its holders leave the proposals out.
         let (Some(roster), None) = (self.catalogue.roster(bank), self.catalogue.query_only(bank)) else {
             return Ok(None);
@@ -90,14 +90,14 @@ impl Library {
     /// Whether a bank's changes needed approval at an earlier time.
     pub fn needed_approval_at(&self, bank: &BankId, at_ms: u64) -> ApiResult<bool> {
         let Some(info) = self.bank_info(bank).filter(has_decisions) else { return Ok(false) };
-        Ok(self.decisions(&info)?.changes.baseline_at(at_ms).is_some())
+        Ok(self.decisions(&info)?.changes.approval.baseline_at(at_ms).is_some())
     }
 
     /// Like [`Self::freeze`], under the policy of an earlier time. It reads all of the bank's records.
     pub fn freeze_at(&self, bank: &BankId, at_ms: u64) -> ApiResult<Option<Freeze>> {
         let Some(info) = self.bank_info(bank).filter(has_decisions) else { return Ok(None) };
         let decisions = self.decisions(&info)?;
-        let Some(baseline) = decisions.changes.baseline_at(at_ms) else { return Ok(None) };
+        let Some(baseline) = decisions.changes.approval.baseline_at(at_ms) else { return Ok(None) };
         let Some(roster) = self.catalogue.roster(bank) else { return Ok(None) };
         let since = ChangeIndex::default().get(&self.store, &info, &roster, baseline)?;
         Ok(Some(Freeze { decisions, since }))
@@ -112,7 +112,7 @@ impl Library {
     }
 
     pub(super) fn has_approval_switch(&self, bank: &BankInfo) -> bool {
-        has_decisions(bank) && self.decisions(bank).is_ok_and(|it| it.changes.was_switched())
+        has_decisions(bank) && self.decisions(bank).is_ok_and(|it| it.changes.approval.was_switched())
     }
 
     /// Whether any bank keeps a lesson from agents as a proposal. A rejected one cannot be approved, so it does not
@@ -136,7 +136,7 @@ impl Library {
     /// Whether a curator has approved a lesson. That outlasts the bank's need for approval.
     pub fn is_accepted(&self, bank: &BankId, id: &LessonId) -> ApiResult<bool> {
         let Some(info) = self.bank_info(bank).filter(has_decisions) else { return Ok(false) };
-        Ok(self.decisions(&info)?.changes.accepted.contains_key(id))
+        Ok(self.decisions(&info)?.changes.approval.approvals_of(id).is_some())
     }
 
     /// A bank's proposals as of the last refresh of its fallbacks. Searches leave them out, so that they take no

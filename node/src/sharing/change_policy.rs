@@ -22,7 +22,7 @@ pub(super) struct ChangePolicy<'a> {
 impl ChangePolicy<'_> {
     pub fn switch(&self) -> ApiResult<Vec<Decision>> {
         let changes = &self.decisions.changes;
-        match (self.update.approval, changes.baseline()) {
+        match (self.update.approval, changes.approval.baseline()) {
             (Some(true), None) => Ok(changes.turn_on(self.baseline()?)),
             (Some(true), Some(_)) => Ok(Vec::from_iter(changes.missing_binding())),
             (Some(false), Some(_)) => Ok(vec![changes.turn_off()]),

@@ -67,7 +67,7 @@ impl Governance {
             examples,
             pool_cases: decisions.pooling.is_on(),
             verdicts: decisions.verdicts.are_on(),
-            approval: decisions.changes.baseline().is_some(),
+            approval: decisions.changes.approval.baseline().is_some(),
             ..policy
         })
     }

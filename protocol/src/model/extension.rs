@@ -5,7 +5,13 @@
 
 use data_encoding::HEXLOWER;
 
-use super::{claim::Claim, identity::AuthorId};
+use super::{
+    claim::{Claim, MAX_REASON_BYTES},
+    identity::AuthorId,
+};
+
+/// A payload is written as hex digits in place of a reason.
+pub(super) const MAX_PAYLOAD_BYTES: usize = MAX_REASON_BYTES / 2;
 
 /// Not derived from a secret, so no author has this id.
 const MARKER: AuthorId = AuthorId(*b"folklore extension claim v1\0\0\0\0\0");

@@ -6,6 +6,8 @@
 //! - as a [tag](History::tag) of the new lesson, which counts while that lesson is taught. Nodes up to release 0.1.0
 //!   write and read only this form for another member's lesson.
 //!
+//! For a rule, the [rulebook](crate::rulebook) adds the edges of its revisions, and decides which of the others count.
+//!
 //! A lesson with an edge is replaced. Current lessons with a common ancestor are *rivals*, until one lesson replaces
 //! them all. All of this follows from the set of records, and none of it from their order or from who is asking.
 
@@ -54,6 +56,7 @@ impl IdPrefix {
 enum Source {
     Claim,
     Tag,
+    Revision,
 }
 
 /// The replacements in one bank. The order of updates does not matter.
@@ -92,17 +95,32 @@ impl History {
             self.insert(prefix, *new, Source::Claim);
         }
 
-        let was_tagged = |(old, source)| (source == Source::Tag).then_some(old);
-        let before: BTreeSet<IdPrefix> = self.edges_to(prefix).filter_map(was_tagged).collect();
+        self.set_edges_to(id, Source::Revision, assessment.parents.iter().map(IdPrefix::of).collect());
         let tags = if assessment.may_replace { tags } else { &[] };
-        let after: BTreeSet<IdPrefix> = tags.iter().filter_map(|tag| IdPrefix::in_tag(tag)).collect();
+        self.set_edges_to(id, Source::Tag, tags.iter().filter_map(|tag| IdPrefix::in_tag(tag)).collect())
+    }
+
+    /// Drops the edges of a lesson's tags, because the lesson is no longer known. Returns the same as [`Self::update`].
+    pub fn forget_tags(&mut self, id: LessonId) -> Vec<IdPrefix> {
+        self.set_edges_to(id, Source::Tag, BTreeSet::new())
+    }
+
+    /// Returns the lessons that have gained or lost an edge.
+    fn set_edges_to(&mut self, id: LessonId, source: Source, after: BTreeSet<IdPrefix>) -> Vec<IdPrefix> {
+        let edges = self.edges_to(IdPrefix::of(&id)).filter(|(_, from)| *from == source);
+        let before: BTreeSet<IdPrefix> = edges.map(|(old, _)| old).collect();
         for old in before.difference(&after) {
-            self.remove(*old, id, Source::Tag);
+            self.remove(*old, id, source);
         }
         for old in after.difference(&before) {
-            self.insert(*old, id, Source::Tag);
+            self.insert(*old, id, source);
         }
         before.symmetric_difference(&after).copied().collect()
+    }
+
+    /// The lessons that `id` names as replaced. Its tags also name some of their own predecessors.
+    pub fn predecessors(&self, id: &LessonId) -> BTreeSet<IdPrefix> {
+        self.edges_to(IdPrefix::of(id)).map(|(old, _)| old).collect()
     }
 
     /// Whether the tag of another lesson replaces this one: an [input](crate::Viewer) to its assessment.
@@ -112,7 +130,7 @@ impl History {
 
     /// Whether a lesson is replaced although none of its own records shows that.
     pub fn is_replaced_only_by_tag(&self, id: &LessonId) -> bool {
-        self.is_tagged_as_replaced(id) && self.edges_from(IdPrefix::of(id)).all(|(_, source)| source == Source::Tag)
+        self.is_tagged_as_replaced(id) && self.edges_from(IdPrefix::of(id)).all(|(_, source)| source != Source::Claim)
     }
 
     /// The current lessons that have taken the place of `id`, ascending. Empty if it is not replaced, or if all its

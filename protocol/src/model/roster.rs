@@ -5,6 +5,7 @@
 
 mod change;
 mod credentials;
+mod curators;
 mod digest;
 mod log;
 mod owners;
@@ -18,6 +19,7 @@ use std::{
 
 pub use self::{
     change::Change,
+    curators::Curators,
     role::{Denial, InvitationState, Role, Status, Voice},
 };
 pub(crate) use self::{digest::ROSTER_BUCKETS, log::ControlLog};

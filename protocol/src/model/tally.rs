@@ -114,7 +114,7 @@ impl Tally {
 
     /// Like [`Tally::assess`], with the lesson's claims from `about` and the roster from `self`.
     pub fn assess_in(&self, about: &Self, id: &LessonId, viewer: &Viewer) -> Option<Assessment> {
-        about.lessons.get(id).map(|claims| trust::assess(claims, self.roster(), viewer))
+        about.lessons.get(id).map(|claims| trust::assess(id, claims, self.roster(), viewer))
     }
 
     /// A lesson's reputation as an uninvolved node sees it, or `None` if it has no claims.

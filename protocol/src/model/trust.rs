@@ -17,4 +17,5 @@ pub use self::{
 pub(super) use self::{
     ballot::LessonClaims,
     judge::{assess, score},
+    withdrawals::may_replace,
 };

@@ -7,7 +7,7 @@ use std::{
 
 use folklore_protocol::{
     Assessment, AuthorId, Claim, Credibility, Denial, Fingerprint, History, LessonId, RecordId, Roster, State, Tally,
-    Usage, Viewer, Voice,
+    Usage, Viewer, Voice, rulebook::Rulebook,
 };
 
 use super::claim_keys::{Claims, author_prefix};
@@ -33,6 +33,7 @@ pub(super) struct BankState {
     /// CRDT state. Includes every control record, and for each lesson either all of its records or none.
     pub tally: Tally,
     pub trust: TrustState,
+    pub rulebook: Rulebook,
     pub overrides: BTreeMap<LessonId, VersionOverride>,
     pub usage: Usage,
     /// Claims that are not in the catalogue file.
@@ -63,6 +64,7 @@ impl BankState {
         Self {
             trust: TrustState::new(tally.roster().clone(), Credibility::default()),
             tally,
+            rulebook: Rulebook::new(info.is_public()),
             overrides: BTreeMap::new(),
             usage: Usage::default(),
             info,
@@ -84,7 +86,9 @@ impl BankState {
         let mut viewer = Viewer::new(me);
         viewer.distrusted = &self.trust.distrusted;
         viewer.is_public = self.info.is_public();
-        viewer.is_tagged_as_replaced = self.trust.history.is_tagged_as_replaced(id);
+        viewer.is_tagged_as_replaced =
+            self.trust.history.is_tagged_as_replaced(id) || self.rulebook.status(id).is_some_and(|it| it.is_replaced);
+        viewer.rulebook = (!self.rulebook.is_empty()).then_some(&self.rulebook);
         viewer
     }
 

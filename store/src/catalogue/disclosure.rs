@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use folklore_protocol::{BankId, Disclosure, Lesson, LessonId, Record, State, Viewer};
+use folklore_protocol::{BankId, Disclosure, Lesson, LessonId, Record, State};
 
 use super::{index::Index, state::Inner};
 use crate::storage::bank::{Incoming, Store};
@@ -28,7 +28,7 @@ impl Inner {
         let state = self.bank_states.get(usize::from(number))?;
         let (mut tally, complete) = self.reads.tally(store, &state.info.owner, &self.claims_of(number, id));
         arriving.iter().for_each(|record| tally.apply(record));
-        let disclosure = state.tally.assess_in(&tally, id, &Viewer::new(self.me))?.disclosure;
+        let disclosure = state.tally.assess_in(&tally, id, &state.viewer(self.me, id))?.disclosure;
         Some(if complete { disclosure } else { Disclosure::Withheld })
     }
 

@@ -70,7 +70,10 @@ pub(super) fn lineage(index: &Index, bank: &BankId, id: &LessonId, limit: usize)
         let authors: Vec<u64> = withdrawals.take(limit).map(|vote| author_prefix(&vote.author)).collect();
         let claims = inner.claims_of(number, &old).into_iter().rev().filter(|(author, ..)| authors.contains(author));
         let records = claims.take(limit).filter_map(|(.., id)| index.store.record(&id).ok()?);
-        lineage.extend(records.filter(|record| record.claim().successor().is_some()));
+        // A member keeps these claims for good, but a rule's version returns if its successor turns out void.
+        let is_final =
+            |record: &Record| record.claim().successor().is_some_and(|new| !state.rulebook.has_written(&new));
+        lineage.extend(records.filter(is_final));
     }
     lineage
 }

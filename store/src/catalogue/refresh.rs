@@ -1,18 +1,15 @@
 //! Keeps each lesson's view current.
 //!
-//! A view depends on the lesson's claims and on four things that span lessons: the roster, the history of corrections,
-//! the voices that this node distrusts, and the lessons that curators withdrew. A change to one of these refreshes only
+//! A view depends on the lesson's claims and on five things that span lessons: the roster, the rulebook, the history of
+//! corrections, the voices that this node distrusts, and the lessons that curators withdrew. A change to one of these refreshes only
 //! the lessons it affects.
 
 use std::collections::BTreeSet;
 
-use folklore_protocol::{BankId, Basis, Claim, Fingerprint, IdPrefix, LessonId};
+use folklore_protocol::{BankId, Basis, Fingerprint, IdPrefix, LessonId};
 
 use super::{entries::View, history, state::Inner};
 use crate::storage::bank::Store;
-
-/// Ends the reasons with which a node withdraws a rule whose runs are read again. Stored in signed records.
-const RELEARNING_NOTICE: &str = "The rule is learned again from the other runs.";
 
 /// How refreshed views have changed the inputs of other lessons.
 #[derive(Default)]
@@ -29,6 +26,7 @@ impl Inner {
         let Some(number) = self.number(bank) else { return };
         let authors = self.bank_states[usize::from(number)].adopt_roster(&self.me);
         lessons.extend(self.lessons_claimed_by(number, &authors));
+        lessons.extend(self.update_rulebook(number));
         let mut effects = Effects::default();
         self.refresh_all(store, number, lessons, &mut effects);
         // A correction counts whether or not it is replaced itself, so this does not cascade.
@@ -96,17 +94,15 @@ impl Inner {
             trust.credibility.update(*id, &assessment);
         }
         let Some(slot) = slot else {
-            // A curator's erasure request may arrive, and take the text, before the record that gives its reason.
-            if assessment.basis == Basis::WithdrawnByCurator && self.is_withdrawn_for_relearning(store, number, id) {
+            // A curator's erasure request may arrive, and take the text, before the revision that gives its cause.
+            if assessment.basis == Basis::Lost {
                 effects.fingerprints.extend(self.bank_states[usize::from(number)].trust.clear_overruled(*id));
             }
             return;
         };
         let Some(mut entry) = self.entries.get(slot as usize) else { return };
         let assessment = self.overridden(store, number, id, assessment);
-        let is_overruled = assessment.basis == Basis::WithdrawnByCurator
-            && !entry.is_example()
-            && !self.is_withdrawn_for_relearning(store, number, id);
+        let is_overruled = assessment.basis == Basis::WithdrawnByCurator && !entry.is_example();
         let trust = &mut self.bank_states[usize::from(number)].trust;
         let view = View { bank_number: number, state: assessment.state, weight: assessment.weight };
         entry.set_view(number, (!trust.roster.role(&self.me).left).then_some(view));
@@ -117,27 +113,5 @@ impl Inner {
         }
         self.show(slot);
         self.evict(number, slot, id);
-    }
-
-    /// Whether curators have withdrawn a rule only because one of its runs is gone. They have not judged its text, so
-    /// a member may teach the same words again.
-    fn is_withdrawn_for_relearning(&self, store: &Store, number: u16, id: &LessonId) -> bool {
-        let roster = &self.bank_states[usize::from(number)].trust.roster;
-        let mut has_notice = false;
-        let mut has_removal = false;
-        let records = self.claims_of(number, id).into_iter().map(|(.., record)| record);
-        let is_complete = store.each_readable(records, |record| {
-            let claim = record.claim();
-            if let Claim::Withdrawn { reason, .. } = claim
-                && roster.role(&record.author()).curator
-            {
-                if reason.ends_with(RELEARNING_NOTICE) {
-                    has_notice = true;
-                } else if !claim.is_erasure() && claim.successor().is_none() {
-                    has_removal = true;
-                }
-            }
-        });
-        is_complete && has_notice && !has_removal
     }
 }

@@ -232,8 +232,8 @@ impl Inner {
                 bank_state.records += 1;
             }
         }
-        for ((bank_state, bank), records) in self.bank_states.iter_mut().zip(header.banks).zip(control) {
-            for record in &records {
+        for ((bank_state, bank), records) in self.bank_states.iter_mut().zip(header.banks).zip(&control) {
+            for record in records {
                 bank_state.tally.apply(record);
                 bank_state.records += usize::from(bank_state.control_records.insert(record.id()));
             }
@@ -243,6 +243,7 @@ impl Inner {
             }
         }
         trust.into_iter().zip(&mut self.bank_states).for_each(|(trust, bank_state)| trust.restore(bank_state));
+        (0..).zip(&control).for_each(|(number, records)| self.load_rulebook(store, number, records));
         Some(header.below)
     }
 

@@ -377,6 +377,7 @@ impl Inner {
             bank_state.records += 1;
             bank_state.usage.add(record);
         }
+        self.add_to_rulebook(store, number, record);
         about
     }
 

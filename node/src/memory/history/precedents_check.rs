@@ -43,7 +43,10 @@ impl History {
                 for bank in with_examples {
                     parts.push(format!("bank {bank} has examples on, and gives those in their place"));
                 }
-                if banks.iter().any(|bank| library.decisions(bank).is_ok_and(|it| it.changes.baseline().is_some())) {
+                if banks
+                    .iter()
+                    .any(|bank| library.decisions(bank).is_ok_and(|it| it.changes.approval.baseline().is_some()))
+                {
                     parts.push(APPROVAL.to_owned());
                 }
                 if !self.lesson_writer.has_wide_window() {

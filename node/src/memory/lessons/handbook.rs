@@ -147,7 +147,7 @@ impl Lessons {
                 if freeze.as_ref().is_some_and(|freeze| freeze.is_proposed(&version.id)) {
                     continue;
                 }
-                let approvals = decisions.changes.accepted.get(&version.id).into_iter().flatten();
+                let approvals = decisions.changes.approval.approvals_of(&version.id).into_iter().flatten();
                 let approved_ms =
                     approvals.filter_map(|id| Some(self.banks.store.record(id).ok()??.fields().at_ms)).min();
                 times_ms.push(record.fields().at_ms.max(approved_ms.unwrap_or(0)));

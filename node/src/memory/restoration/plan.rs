@@ -208,7 +208,7 @@ impl Planner<'_> {
         let ingest = &self.services.ingest;
         let Some(bank) = ingest.library().bank_info(&self.bank) else { return Ok(None) };
         let mut times = Vec::new();
-        for record in ingest.library().decisions(&bank)?.changes.accepted.get(id).into_iter().flatten() {
+        for record in ingest.library().decisions(&bank)?.changes.approval.approvals_of(id).into_iter().flatten() {
             times.extend(ingest.store().record(record)?.map(|it| it.fields().at_ms));
         }
         Ok(times.into_iter().min())

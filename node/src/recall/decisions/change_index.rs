@@ -6,14 +6,13 @@ use std::{
     sync::Arc,
 };
 
-use folklore_protocol::{BankId, Claim, LessonId, Record, Roster};
+use folklore_protocol::{BankId, Baseline, Claim, Curators, LessonId, Record, Roster};
 use folklore_store::{
     example,
     storage::bank::{BankInfo, Store},
 };
 use parking_lot::Mutex;
 
-use super::{changes::Baseline, curators::Curators};
 use crate::{api::ApiResult, privacy::sanitize::is_automatic};
 
 /// What has happened in one bank since its baseline.
@@ -59,7 +58,7 @@ impl ChangeIndex {
             *index = empty();
         }
         if index.read < count {
-            let curators = Curators::new(bank.owner, roster);
+            let curators = Curators::new(roster);
             // Unlike the count, these leave out the records that are not synced to disk yet.
             let unread = store.record_ids_after(&bank.id, index.read);
             if index.read == 0 {

@@ -49,7 +49,7 @@ impl DecisionIndex {
         {
             return Ok(decisions.clone());
         }
-        let mut decisions = Decisions::evaluate(bank.owner, &roster, index.records.values());
+        let mut decisions = Decisions::evaluate(&roster, index.records.values());
         if !has_decisions(bank) {
             decisions = Decisions { pins: Vec::new(), approvals: BTreeMap::new(), ..decisions };
         }

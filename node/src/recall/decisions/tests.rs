@@ -43,7 +43,7 @@ impl Bank {
     /// Also checks that other arrival orders give the same.
     fn decisions(&self) -> Decisions {
         let founder = key(FOUNDER).author();
-        let evaluate = |records: &[Record]| Decisions::evaluate(founder, &Roster::new(founder).with(records), records);
+        let evaluate = |records: &[Record]| Decisions::evaluate(&Roster::new(founder).with(records), records);
         let expected = evaluate(&self.0);
         let mut records = self.0.clone();
         records.reverse();

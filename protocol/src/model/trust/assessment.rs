@@ -13,6 +13,7 @@ use crate::model::{
     lesson::LessonId,
     record::RecordId,
     roster::{Roster, Voice},
+    rulebook::Rulebook,
 };
 
 /// A lesson's reputation, aggregated from its claims.
@@ -92,12 +93,14 @@ pub struct Viewer<'a> {
     pub has_secret: bool,
     /// Whether a curator withdrew a lesson with the same [`Fingerprint`](crate::Fingerprint).
     pub resembles_withdrawn: bool,
-    /// From [`History::is_tagged_as_replaced`](crate::History::is_tagged_as_replaced).
+    /// From [`History::is_tagged_as_replaced`](crate::History::is_tagged_as_replaced), or from the rulebook.
     pub is_tagged_as_replaced: bool,
     /// Whether the lesson is a note that holds only for a while.
     pub is_temporary: bool,
     /// Whether the bank is public, so that a stranger's correction waits for a curator.
     pub is_public: bool,
+    /// The bank's rulebook, if it has any revision.
+    pub rulebook: Option<&'a Rulebook>,
 }
 
 impl Viewer<'_> {
@@ -112,6 +115,7 @@ impl Viewer<'_> {
             is_tagged_as_replaced: false,
             is_temporary: false,
             is_public: false,
+            rulebook: None,
         }
     }
 }
@@ -138,6 +142,8 @@ pub struct Assessment {
     pub disclosure: Disclosure,
     /// The lessons that valid claims name as its replacement, ascending.
     pub(crate) successors: Vec<LessonId>,
+    /// The lessons that it replaces by its revisions, ascending.
+    pub(crate) parents: Vec<LessonId>,
     /// Whether the lessons that its tags name are replaced by it.
     pub(crate) may_replace: bool,
     pub(super) testimony: Testimony,
@@ -296,6 +302,9 @@ pub enum Basis {
     Uncorroborated,
     Replaced,
     Ended,
+    Overruled,
+    Lost,
+    Undone,
 }
 
 impl Basis {
@@ -315,6 +324,9 @@ impl Basis {
             Self::Uncorroborated => "uncorroborated",
             Self::Replaced => "replaced",
             Self::Ended => "ended",
+            Self::Overruled => "overruled",
+            Self::Lost => "lost",
+            Self::Undone => "undone",
         }
     }
 }
@@ -335,6 +347,9 @@ impl fmt::Display for Basis {
             Self::Uncorroborated => "no independent vouched member has confirmed it",
             Self::Replaced => "a correction replaces it",
             Self::Ended => "it was a temporary note, and its command passes again",
+            Self::Overruled => "its writer did not know of a person's decision about the same rule",
+            Self::Lost => "it went with one of its runs",
+            Self::Undone => "a person went back to before it",
         })
     }
 }

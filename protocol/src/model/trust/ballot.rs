@@ -1,6 +1,9 @@
 //! A lesson's claims, and the selection of those in force.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    borrow::Cow,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use super::assessment::{Disclosure, Discount, Viewer, Vote, VoteKind};
 use crate::model::{
@@ -160,6 +163,26 @@ impl LessonClaims {
         let mut entries: Vec<(&BallotEntry, Role)> = entries.map(|entry| (entry, roster.role(&entry.author))).collect();
         entries.sort_by_key(|(entry, role)| (role.generation, entry.seq, entry.record));
         entries
+    }
+
+    /// The claims without those withdrawals whose author and reason `is_ignored` accepts.
+    pub(super) fn without(&self, is_ignored: impl Fn(&AuthorId, Reason) -> bool) -> Cow<'_, Self> {
+        let stays = |entry: &&BallotEntry| entry.kind != VoteKind::Withdrew || !is_ignored(&entry.author, entry.reason);
+        if self.0.iter().all(|entry| stays(&entry)) {
+            return Cow::Borrowed(self);
+        }
+        Cow::Owned(Self(self.0.iter().filter(stays).cloned().collect()))
+    }
+
+    /// Whether all who have taught the lesson are among `members`.
+    pub(super) fn is_taught_by(&self, members: &BTreeSet<AuthorId>, roster: &Roster) -> bool {
+        let mut teachings = self.0.iter().filter(|entry| entry.kind == VoteKind::Taught);
+        teachings.all(|entry| members.contains(&roster.role(&entry.author).current_key))
+    }
+
+    /// Whether any member has withdrawn the lesson without naming a successor.
+    pub(super) fn has_plain_withdrawal(&self) -> bool {
+        self.0.iter().any(|entry| entry.kind == VoteKind::Withdrew && !matches!(entry.reason, Reason::Replaced(_)))
     }
 
     pub(super) fn has_withdrawal(&self) -> bool {

@@ -5,10 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
     assessment::{Assessment, Basis, Disclosure, Discount, Standing, State, Testimony, Viewer, VoteKind},
-    ballot::{Ballot, LessonClaims},
+    ballot::{Ballot, LessonClaims, Reason},
     withdrawals::{Withdrawals, may_replace},
 };
-use crate::model::roster::{Roster, Voice};
+use crate::model::{
+    lesson::LessonId,
+    roster::{Roster, Voice},
+    rulebook::{Ending, Status},
+};
 
 /// Added to the score multiplier per net supporting voice, for up to four voices.
 const HELPED_STEP: f32 = 0.05;
@@ -137,7 +141,36 @@ impl Poll {
     }
 }
 
-pub(crate) fn assess(claims: &LessonClaims, roster: &Roster, viewer: &Viewer) -> Assessment {
+pub(crate) fn assess(id: &LessonId, claims: &LessonClaims, roster: &Roster, viewer: &Viewer) -> Assessment {
+    let Some(rulebook) = viewer.rulebook else { return assess_claims(claims, roster, viewer, Status::default()) };
+    let status = rulebook.status(id).unwrap_or_default();
+    // A revision's author repeats it in claims for the nodes that have no rulebook. Those follow the revision's fate.
+    let claims = claims.without(|author, reason| match reason {
+        Reason::Replaced(successor) => rulebook.status(&successor).is_some_and(|it| it.is_dead_end()),
+        Reason::Other => {
+            status.is_retirement_proposed && rulebook.has_requested_end(id, &roster.role(author).current_key)
+        }
+        Reason::Erasure | Reason::Ended => false,
+    });
+    let mut assessment = assess_claims(&claims, roster, viewer, status);
+    assessment.parents = rulebook.replaced_by(id).into_iter().collect();
+    if status.is_erased {
+        assessment.disclosure = Disclosure::Erased;
+    } else if status.may_return() && assessment.basis == Basis::Replaced {
+        // Every site needs the text if the later versions turn out void. Any member can mention a lesson in a revision.
+        let is_rule = claims.is_taught_by(&rulebook.writers(id), roster);
+        if is_rule && !claims.has_plain_withdrawal() {
+            assessment.disclosure = Disclosure::Shared;
+        }
+    }
+    if status.is_void() && assessment.disclosure == Disclosure::Shared {
+        assessment.disclosure = Disclosure::Withheld;
+    }
+    assessment.may_replace &= !status.is_dead_end();
+    assessment
+}
+
+fn assess_claims(claims: &LessonClaims, roster: &Roster, viewer: &Viewer, status: Status) -> Assessment {
     let ballots = claims.ballots(roster, viewer);
     let poll = Poll::of(&ballots);
     let withdrawals = Withdrawals::of(claims, roster, viewer);
@@ -146,7 +179,7 @@ pub(crate) fn assess(claims: &LessonClaims, roster: &Roster, viewer: &Viewer) ->
         && claims.disclosure(roster, &viewer.me, withdrawals.is_overruled) == Disclosure::Erased;
     // Only this decides what happens to its body. Apart from examples, all releases agree on it.
     let is_retracted = standing.withdrawn || is_erased_example;
-    let retirement = retirement(&withdrawals, is_retracted, viewer);
+    let retirement = retirement(&withdrawals, is_retracted, viewer, status);
     standing.withdrawn = retirement.is_some();
     let (basis, (state, weight)) = if let Some(basis) = retirement {
         (basis, (State::Withdrawn, 0.0))
@@ -168,12 +201,14 @@ pub(crate) fn assess(claims: &LessonClaims, roster: &Roster, viewer: &Viewer) ->
     let testimony = testimony(&ballots, is_outdated, roster.role(&viewer.me).voice);
     let disclosure =
         if is_retracted { claims.disclosure(roster, &viewer.me, withdrawals.is_overruled) } else { Disclosure::Shared };
-    let has_entitled_author = standing.authors.iter().any(|author| may_replace(&roster.role(author), roster, viewer));
+    let has_entitled_author =
+        standing.authors.iter().any(|author| may_replace(&roster.role(author), roster, viewer.is_public));
     // A correction that still awaits review would leave agents with neither text, even if a curator wrote it.
     let is_accepted = poll.curators.endorses || (has_entitled_author && !roster.policy().endorsed_only);
     Assessment {
         may_replace: !is_retracted && is_accepted,
         successors: withdrawals.successors.into_iter().collect(),
+        parents: Vec::new(),
         votes: ballots.into_iter().map(|it| it.vote).collect(),
         standing,
         state,
@@ -187,15 +222,22 @@ pub(crate) fn assess(claims: &LessonClaims, roster: &Roster, viewer: &Viewer) ->
 }
 
 /// Why a lesson is no longer current, if it is not.
-fn retirement(withdrawals: &Withdrawals, is_retracted: bool, viewer: &Viewer) -> Option<Basis> {
-    if withdrawals.is_removed_by_curator {
+fn retirement(withdrawals: &Withdrawals, is_retracted: bool, viewer: &Viewer, status: Status) -> Option<Basis> {
+    let is_replaced = !withdrawals.successors.is_empty() || viewer.is_tagged_as_replaced;
+    if status.loss.is_some() {
+        Some(Basis::Lost)
+    } else if status.is_overruled {
+        Some(Basis::Overruled)
+    } else if status.ending == Some(Ending::Undone) {
+        Some(if withdrawals.successors.is_empty() { Basis::Undone } else { Basis::Replaced })
+    } else if withdrawals.is_removed_by_curator {
         Some(Basis::WithdrawnByCurator)
-    } else if !withdrawals.successors.is_empty() || viewer.is_tagged_as_replaced {
+    } else if is_replaced {
         Some(Basis::Replaced)
     } else if withdrawals.has_ended {
         Some(Basis::Ended)
     } else {
-        is_retracted.then_some(Basis::Withdrawn)
+        (is_retracted || status.is_erased || status.ending.is_some()).then_some(Basis::Withdrawn)
     }
 }
 

@@ -44,7 +44,7 @@ impl Withdrawals {
         let mut all = Self::default();
         for (entry, role) in in_force.into_values().flatten() {
             let is_by_curator = role.curates_at(entry.seq);
-            let is_entitled = is_by_curator || may_replace(&role, roster, viewer);
+            let is_entitled = is_by_curator || may_replace(&role, roster, viewer.is_public);
             all.is_overruled |= is_by_curator;
             match entry.reason {
                 Reason::Replaced(successor) => {
@@ -61,7 +61,7 @@ impl Withdrawals {
 }
 
 /// Whether a member's corrections replace the lessons of others without a curator's endorsement.
-pub(super) fn may_replace(role: &Role, roster: &Roster, viewer: &Viewer) -> bool {
-    let is_trusted = !viewer.is_public || role.voice != Voice::Unvouched;
+pub(crate) fn may_replace(role: &Role, roster: &Roster, is_public: bool) -> bool {
+    let is_trusted = !is_public || role.voice != Voice::Unvouched;
     role.curator || (is_trusted && !roster.policy().endorsed_only)
 }

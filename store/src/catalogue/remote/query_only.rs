@@ -87,7 +87,14 @@ pub(in crate::catalogue) fn open_cache(index: &Index, dir: &Path) {
 
 pub(in crate::catalogue) fn uncache(index: &Index, bank: &BankId, lessons: &[LessonId]) {
     let mut inner = index.write();
-    lessons.iter().for_each(|id| inner.cache.evict(bank, id));
+    let Some(number) = inner.number(bank) else { return };
+    for id in lessons {
+        inner.cache.evict(bank, id);
+        // The lessons that it has replaced may be current again. If they are not, the holders say so.
+        if inner.slot(id).is_none() {
+            inner.bank_states[usize::from(number)].trust.history.forget_tags(*id);
+        }
+    }
 }
 
 pub(in crate::catalogue) fn store_context(index: &Index, bank: &BankId, mut records: Vec<&Record>) -> bool {

@@ -6,10 +6,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use folklore_protocol::{AuthorId, Claim, Record, Roster, Statement};
+use super::Roster;
+use crate::model::{claim::Claim, identity::AuthorId, record::Record, statement::Statement};
 
-/// Members are identified by their current key.
-pub(super) struct Curators<'a> {
+/// A bank's present and former curators. Members are identified by their current key.
+pub struct Curators<'a> {
     roster: &'a Roster,
     /// Each owner's terms, numbered by the resignations before them.
     terms: BTreeSet<(AuthorId, u32)>,
@@ -22,11 +23,12 @@ pub(super) struct Curators<'a> {
 }
 
 impl<'a> Curators<'a> {
-    pub fn new(founder: AuthorId, roster: &'a Roster) -> Self {
+    /// Reads the roster's control records once.
+    pub fn new(roster: &'a Roster) -> Self {
         let member = |key: &AuthorId| roster.role(key).current_key;
         let mut curators = Self {
             roster,
-            terms: BTreeSet::from([(member(&founder), 0)]),
+            terms: BTreeSet::from([(member(&roster.founder), 0)]),
             ever_listed: BTreeSet::new(),
             resignations: BTreeMap::new(),
             predecessors: BTreeMap::new(),
@@ -53,6 +55,7 @@ impl<'a> Curators<'a> {
         self.roster.admits(record).is_ok() && (self.roster.role(&record.author()).curator || self.is_in_term(record))
     }
 
+    /// Whether the record was signed during a term as an owner.
     pub fn is_by_owner(&self, record: &Record) -> bool {
         self.roster.admits(record).is_ok() && self.is_in_term(record)
     }

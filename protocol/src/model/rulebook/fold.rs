@@ -1,0 +1,329 @@
+//! Works out each version's status from the revisions, in five passes that each read only the earlier ones' results.
+//!
+//! 1. **End**: a request ends a version if a curator has made it, or else all of the version's authors.
+//! 2. **Lose**: a loss passes to what writers have built on the version, and an erasure to its copies.
+//! 3. **Close**: a person's decision closes the versions before it, and marks those that the person had seen.
+//! 4. **Overrule**: a writer's version on a closed one is concurrent with that decision, unless it is marked as seen.
+//! 5. **Replace**: every version that is no dead end replaces its ancestors.
+//!
+//! Each pass only adds to a set until nothing changes, so neither the order of revisions nor a cycle matters.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{
+    graph::{Author, Demand, Graph, Index, Origin, Request},
+    revision::{Change, Loss, Maker, Revision, RevisionKey, Signed},
+    rights::{Authority, Rights},
+    status::Ending,
+};
+use crate::model::{identity::AuthorId, lesson::LessonId, record::Record};
+
+/// The first record with which each key has taught a version.
+pub(super) type Teachings = BTreeMap<LessonId, BTreeMap<AuthorId, Record>>;
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct Fold {
+    pub graph: Graph,
+    /// The versions that an extension has changed.
+    pub touched: Vec<Index>,
+    /// Whether an extension has marked a version in a way that may change what is overruled.
+    is_disturbed: bool,
+}
+
+/// The two sides of a rollback.
+pub(super) struct Partition {
+    pub kept: BTreeSet<Index>,
+    pub undone: BTreeSet<Index>,
+}
+
+impl Fold {
+    pub fn of(revisions: &BTreeMap<RevisionKey, Signed>, teachings: &Teachings, authority: &Authority<'_>) -> Self {
+        let mut fold = Self::default();
+        let counted = revisions.iter().filter_map(|(key, it)| Some((*key, &it.revision, authority.rights(it)?)));
+        let counted = Vec::from_iter(counted);
+        for (key, revision, rights) in &counted {
+            fold.add(*key, revision, *rights);
+        }
+        let all = 0..fold.graph.versions.len();
+        fold.add_teachers(0, teachings, authority);
+        all.clone().for_each(|index| fold.end(index, authority));
+        fold.spread(Self::lose);
+        for (_, revision, rights) in &counted {
+            fold.decide(revision, *rights, authority);
+        }
+        all.clone().for_each(|index| fold.see_if_approved(index, authority));
+        fold.spread(Self::overrule);
+        all.for_each(|index| fold.replace_ancestors(index));
+        fold.touched.clear();
+        fold
+    }
+
+    /// Adds a revision that makes no version void, at a cost that does not grow with the history. Returns false if it
+    /// is not such a one, and the fold must then be made again.
+    pub fn extend(
+        &mut self,
+        key: RevisionKey,
+        signed: &Signed,
+        teachings: &Teachings,
+        authority: &Authority<'_>,
+    ) -> bool {
+        let Some(rights) = authority.rights(signed) else { return true };
+        let revision = &signed.revision;
+        if !revision.changes.iter().all(|change| self.is_plain(change)) {
+            return false;
+        }
+        let first_new = self.graph.versions.len();
+        self.is_disturbed = false;
+        self.add(key, revision, rights);
+        self.add_teachers(first_new, teachings, authority);
+        let changed = Vec::from_iter(revision.changes.iter().map(|change| self.graph.intern(change.version())));
+        changed.iter().for_each(|index| self.end(*index, authority));
+        self.decide(revision, rights, authority);
+        let new = first_new..self.graph.versions.len();
+        new.clone().for_each(|index| self.see_if_approved(index, authority));
+        changed.iter().for_each(|index| self.replace_ancestors(*index));
+        self.touched.extend(new.chain(changed));
+        !self.is_disturbed
+    }
+
+    /// Like [`Self::extend`], for a new approval.
+    pub fn approve(&mut self, id: &LessonId, authority: &Authority<'_>) -> bool {
+        let Some(index) = self.graph.index(id) else { return true };
+        // A person's proposal begins to overrule writers.
+        self.is_disturbed = self.graph.versions[index].authors.iter().any(|author| author.origin > Origin::Writer);
+        self.see_if_approved(index, authority);
+        !self.is_disturbed
+    }
+
+    /// Whether a change writes an unknown version or is the first to end one, and touches nothing void or closed.
+    fn is_plain(&self, change: &Change) -> bool {
+        let is_open = |id| self.graph.get(id).is_none_or(|it| !it.status.is_void() && !it.status.refuses_writers());
+        match change {
+            Change::Write { version, parents, follows, .. } => {
+                self.graph.index(version).is_none() && parents.iter().all(is_open) && follows.is_empty()
+            }
+            Change::Remove { version } => {
+                is_open(version) && self.graph.get(version).is_none_or(|it| it.requests.is_empty())
+            }
+            _ => false,
+        }
+    }
+
+    fn add(&mut self, key: RevisionKey, revision: &Revision, rights: Rights) {
+        revision.changes.iter().for_each(|change| self.graph.add(change, revision.maker, rights, key));
+        for id in &revision.seen {
+            self.graph.intern(*id);
+        }
+    }
+
+    /// Without this, a member could claim to have written another's lesson, and then take it back.
+    fn add_teachers(&mut self, first: Index, teachings: &Teachings, authority: &Authority<'_>) {
+        for version in &mut self.graph.versions[first..] {
+            let records = teachings.get(&version.id).into_iter().flat_map(BTreeMap::values);
+            for member in records.filter_map(|record| authority.member(record)) {
+                version.author_mut(member);
+            }
+        }
+    }
+
+    fn end(&mut self, index: Index, authority: &Authority<'_>) {
+        let version = &self.graph.versions[index];
+        let granted = |is_wanted: &dyn Fn(&Request) -> bool| {
+            let requests = version.open_requests().filter(|request| is_wanted(request));
+            // A person may end on one machine what they have written on another.
+            let is_own = |author: &Author, request: &Request| {
+                let member = &request.rights.member;
+                *member == author.member || authority.roster.share_name(member, &author.member)
+            };
+            let is_unanimous = version.authors.iter().all(|author| requests.clone().any(|it| is_own(author, it)));
+            let counts = |request: &&Request| {
+                request.rights.is_curator || (is_unanimous && version.authors.iter().any(|it| is_own(it, request)))
+            };
+            Vec::from_iter(requests.clone().filter(counts))
+        };
+        let waits = |request: &Request| request.demand == Demand::End(Ending::Retired) && request.rights.needs_approval;
+        let endings = granted(&|request| !waits(request)).into_iter().filter_map(|request| match request.demand {
+            Demand::End(ending) => Some((ending, request.revision)),
+            _ => None,
+        });
+        let (ending, ended_by) = endings.max().unzip();
+        let is_erased = !granted(&|request| request.demand == Demand::Erase).is_empty();
+        let is_retirement_proposed = ending.is_none() && !granted(&waits).is_empty();
+
+        let version = &mut self.graph.versions[index];
+        version.ended_by = ended_by;
+        version.status.ending = ending;
+        version.status.is_erased = is_erased;
+        version.status.is_retirement_proposed = is_retirement_proposed;
+    }
+
+    /// Applies `update` to every version, and again to the children and followers of each that it has changed.
+    fn spread(&mut self, update: fn(&mut Self, Index) -> bool) {
+        let mut pending = Vec::from_iter(0..self.graph.versions.len());
+        while let Some(index) = pending.pop() {
+            if update(self, index) {
+                let version = &self.graph.versions[index];
+                pending.extend(version.children.iter().chain(&version.followers));
+            }
+        }
+    }
+
+    /// A version stays while one of its authors has written it from sound runs. A person's version ends the line.
+    fn lose(&mut self, index: Index) -> bool {
+        let versions = &self.graph.versions;
+        let version = &versions[index];
+        let requested = |is_wanted: &dyn Fn(&Rights) -> bool| {
+            let requests = version.open_requests().filter(|request| is_wanted(&request.rights));
+            requests.filter_map(|it| if let Demand::Lose(loss) = it.demand { Some(loss) } else { None }).max()
+        };
+        let loss_for = |author: &Author| {
+            let sources = if author.origin == Origin::Person { &[][..] } else { &author.parents };
+            let inherited = sources.iter().filter_map(|parent| versions[*parent].status.loss).max();
+            inherited.max(requested(&|rights| rights.member == author.member))
+        };
+        let by_curator = requested(&|rights| rights.is_curator).filter(|loss| *loss == Loss::Erased);
+        let loss = version.authors.iter().map(loss_for).min().flatten().max(by_curator);
+        let copies_erased = |author: &Author| {
+            author.origin == Origin::Copy && author.parents.iter().any(|it| versions[*it].status.is_erased)
+        };
+        let is_erased = version.status.is_erased
+            || loss == Some(Loss::Erased)
+            || (!version.authors.is_empty() && version.authors.iter().all(copies_erased));
+
+        let status = &mut self.graph.versions[index].status;
+        let before = *status;
+        status.loss = loss;
+        status.is_erased = is_erased;
+        *status != before
+    }
+
+    fn decide(&mut self, revision: &Revision, rights: Rights, authority: &Authority<'_>) {
+        if revision.maker != Maker::Person {
+            return;
+        }
+        let mut seen = Vec::new();
+        let mut closed = Vec::new();
+        for change in &revision.changes {
+            let index = self.graph.intern(change.version());
+            let version = &self.graph.versions[index];
+            let is_released = !rights.needs_approval || authority.approval.approvals_of(&version.id).is_some();
+            match change {
+                Change::Write { .. } | Change::Restore { .. }
+                    if rights.may_replace && is_released && !version.status.is_void() =>
+                {
+                    seen.push(index);
+                    closed.extend(change.parents().iter().filter_map(|id| self.graph.index(id)));
+                }
+                Change::Remove { .. } if version.status.ending == Some(Ending::Removed) => {
+                    seen.push(index);
+                    closed.push(index);
+                }
+                _ => {}
+            }
+        }
+        let partition = self.partition(revision, rights);
+        if !seen.is_empty() || partition.is_some() {
+            seen.extend(revision.seen.iter().filter_map(|id| self.graph.index(id)));
+        }
+        self.see(seen);
+        self.close(closed);
+        for index in partition.into_iter().flat_map(|it| it.undone) {
+            self.undo(index);
+        }
+    }
+
+    /// `None` unless the revision is a rollback that counts.
+    pub fn partition(&self, revision: &Revision, rights: Rights) -> Option<Partition> {
+        let mut originals = revision.seen.clone();
+        let mut ended = Vec::new();
+        for change in &revision.changes {
+            match change {
+                Change::Restore { original, .. } => originals.push(*original),
+                Change::Undo { version } => ended.push(*version),
+                _ => {}
+            }
+        }
+        let is_rollback = !ended.is_empty() || originals.len() > revision.seen.len();
+        if !is_rollback || revision.maker != Maker::Person || !rights.may_replace || rights.needs_approval {
+            return None;
+        }
+        let ancestry = |ids: &[LessonId]| self.graph.ancestry(ids.iter().filter_map(|id| self.graph.index(id)));
+        let kept = ancestry(&originals);
+        let undone = &ancestry(&ended) - &kept;
+        Some(Partition { kept, undone })
+    }
+
+    /// Holds whatever becomes of the restored versions, so that an undone change cannot return with their loss.
+    fn undo(&mut self, index: Index) {
+        let version = &mut self.graph.versions[index];
+        version.is_undone = true;
+        if version.status.ending < Some(Ending::Undone) {
+            version.status.ending = Some(Ending::Undone);
+            version.status.is_retirement_proposed = false;
+            version.ended_by = None;
+        }
+    }
+
+    fn see_if_approved(&mut self, index: Index, authority: &Authority<'_>) {
+        if authority.approval.approvals_of(&self.graph.versions[index].id).is_some() {
+            self.see(vec![index]);
+        }
+    }
+
+    fn see(&mut self, mut pending: Vec<Index>) {
+        while let Some(index) = pending.pop() {
+            let version = &mut self.graph.versions[index];
+            if !version.is_seen {
+                version.is_seen = true;
+                self.is_disturbed |= version.status.is_overruled;
+                pending.extend(version.parents());
+            }
+        }
+    }
+
+    fn close(&mut self, mut pending: Vec<Index>) {
+        while let Some(index) = pending.pop() {
+            let version = &self.graph.versions[index];
+            if version.status.is_closed {
+                continue;
+            }
+            let mut dependants = version.children.iter().chain(&version.followers);
+            self.is_disturbed |= dependants.any(|it| !self.graph.versions[*it].is_seen);
+            pending.extend(version.parents());
+            self.graph.versions[index].status.is_closed = true;
+            self.touched.push(index);
+        }
+    }
+
+    fn overrule(&mut self, index: Index) -> bool {
+        let versions = &self.graph.versions;
+        let version = &versions[index];
+        let is_refused = |index: &Index| versions[*index].status.refuses_writers();
+        let is_concurrent = |author: &Author| {
+            author.origin == Origin::Writer && author.parents.iter().chain(&author.follows).any(is_refused)
+        };
+        let is_new = !version.status.is_overruled
+            && !version.is_seen
+            && !version.is_undone
+            && !version.authors.is_empty()
+            && version.authors.iter().all(is_concurrent);
+        self.graph.versions[index].status.is_overruled |= is_new;
+        is_new
+    }
+
+    fn replace_ancestors(&mut self, index: Index) {
+        let version = &self.graph.versions[index];
+        if version.status.is_dead_end() {
+            return;
+        }
+        let mut pending = Vec::from_iter(version.replaced_parents());
+        while let Some(index) = pending.pop() {
+            let version = &mut self.graph.versions[index];
+            if !version.status.is_replaced {
+                version.status.is_replaced = true;
+                self.touched.push(index);
+                pending.extend(version.replaced_parents());
+            }
+        }
+    }
+}

@@ -1,0 +1,208 @@
+//! The graph of a bank's versions, with what each revision asks for them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{
+    revision::{Change, Loss, Maker, RevisionKey, RuleId},
+    rights::Rights,
+    status::{Ending, Status},
+};
+use crate::model::{identity::AuthorId, lesson::LessonId};
+
+/// A position in [`Graph::versions`]. It depends on the order of arrival, and never leaves the rulebook.
+pub(super) type Index = usize;
+
+/// Where a version's text comes from. The greatest of a member's claims counts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Origin {
+    /// The member has taught the lesson without a revision, so nothing is known about it.
+    Taught,
+    Writer,
+    /// It has its parent's text.
+    Copy,
+    Person,
+}
+
+/// One member's authorship of a version. Members who arrive at the same text apart are all its authors.
+#[derive(Debug, Clone)]
+pub(super) struct Author {
+    pub member: AuthorId,
+    pub origin: Origin,
+    pub parents: Vec<Index>,
+    pub follows: Vec<Index>,
+    pub may_replace: bool,
+    /// Of its latest writing, which takes back the member's earlier requests.
+    pub rank: (usize, u64),
+}
+
+/// What a request to end a version asks for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Demand {
+    End(Ending),
+    Lose(Loss),
+    Erase,
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct Request {
+    pub demand: Demand,
+    pub rights: Rights,
+    pub revision: RevisionKey,
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct Version {
+    pub id: LessonId,
+    /// The least that any author names.
+    pub rule: Option<RuleId>,
+    pub authors: Vec<Author>,
+    pub children: Vec<Index>,
+    pub followers: Vec<Index>,
+    pub requests: Vec<Request>,
+    pub status: Status,
+    /// A person has decided with this version before them, so it is not concurrent with people's decisions.
+    pub is_seen: bool,
+    /// A rollback has ended it. Unlike [`Self::is_seen`], this says nothing about its ancestors.
+    pub is_undone: bool,
+    /// The revision behind `status.ending`, unless that is a rollback.
+    pub ended_by: Option<RevisionKey>,
+}
+
+impl Version {
+    pub fn is_written(&self) -> bool {
+        self.rule.is_some()
+    }
+
+    pub fn parents(&self) -> impl Iterator<Item = Index> {
+        self.authors.iter().flat_map(|author| &author.parents).copied()
+    }
+
+    /// The parents that it takes the place of.
+    pub fn replaced_parents(&self) -> impl Iterator<Item = Index> {
+        self.authors.iter().filter(|author| author.may_replace).flat_map(|author| &author.parents).copied()
+    }
+
+    /// The requests that their own authors have not taken back.
+    pub fn open_requests(&self) -> impl Iterator<Item = &Request> + Clone {
+        self.requests.iter().filter(|Request { rights, .. }| {
+            !self.authors.iter().any(|author| author.member == rights.member && author.rank > rights.rank)
+        })
+    }
+
+    /// Returns a member's authorship, which is at least a teaching.
+    pub fn author_mut(&mut self, member: AuthorId) -> &mut Author {
+        let position = self.authors.iter().position(|author| author.member == member).unwrap_or_else(|| {
+            let (parents, follows) = Default::default();
+            self.authors.push(Author {
+                member,
+                origin: Origin::Taught,
+                parents,
+                follows,
+                may_replace: false,
+                rank: (0, 0),
+            });
+            self.authors.len() - 1
+        });
+        &mut self.authors[position]
+    }
+}
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct Graph {
+    pub versions: Vec<Version>,
+    indexes: BTreeMap<LessonId, Index>,
+}
+
+impl Graph {
+    pub fn index(&self, id: &LessonId) -> Option<Index> {
+        self.indexes.get(id).copied()
+    }
+
+    pub fn get(&self, id: &LessonId) -> Option<&Version> {
+        self.index(id).map(|index| &self.versions[index])
+    }
+
+    /// Ascending by id.
+    pub fn iter(&self) -> impl Iterator<Item = &Version> {
+        self.indexes.values().map(|index| &self.versions[*index])
+    }
+
+    pub fn ids(&self, indexes: impl IntoIterator<Item = Index>) -> BTreeSet<LessonId> {
+        indexes.into_iter().map(|index| self.versions[index].id).collect()
+    }
+
+    pub fn intern(&mut self, id: LessonId) -> Index {
+        *self.indexes.entry(id).or_insert_with(|| {
+            self.versions.push(Version {
+                id,
+                rule: None,
+                authors: Vec::new(),
+                children: Vec::new(),
+                followers: Vec::new(),
+                requests: Vec::new(),
+                status: Status::default(),
+                is_seen: false,
+                is_undone: false,
+                ended_by: None,
+            });
+            self.versions.len() - 1
+        })
+    }
+
+    /// Adds a change's edges or its request. It decides nothing.
+    pub fn add(&mut self, change: &Change, maker: Maker, rights: Rights, revision: RevisionKey) {
+        let index = self.intern(change.version());
+        let demand = match (change, maker) {
+            (Change::Write { rule, .. }, Maker::Person) => return self.write(change, *rule, Origin::Person, rights),
+            (Change::Restore { rule, .. }, Maker::Person) => return self.write(change, *rule, Origin::Copy, rights),
+            (Change::Write { rule, .. } | Change::Restore { rule, .. }, Maker::Writer) => {
+                return self.write(change, *rule, Origin::Writer, rights);
+            }
+            // It concerns a whole stretch of history, which is known only once all edges are.
+            (Change::Undo { .. }, _) => return,
+            (Change::Remove { .. } | Change::Reject { .. }, Maker::Writer) => Demand::End(Ending::Retired),
+            (Change::Remove { .. }, Maker::Person) => Demand::End(Ending::Removed),
+            (Change::Reject { .. }, Maker::Person) => Demand::End(Ending::Rejected),
+            (Change::Lose { loss, .. }, _) => Demand::Lose(*loss),
+            (Change::Erase { .. }, _) => Demand::Erase,
+        };
+        self.versions[index].requests.push(Request { demand, rights, revision });
+    }
+
+    fn write(&mut self, change: &Change, rule: RuleId, origin: Origin, rights: Rights) {
+        let index = self.intern(change.version());
+        let parents = Vec::from_iter(change.parents().iter().map(|id| self.intern(*id)));
+        let follows = Vec::from_iter(change.follows().iter().map(|id| self.intern(*id)));
+        parents.iter().for_each(|parent| self.versions[*parent].children.push(index));
+        follows.iter().for_each(|lost| self.versions[*lost].followers.push(index));
+        let version = &mut self.versions[index];
+        version.rule = Some(version.rule.map_or(rule, |known| known.min(rule)));
+        let author = version.author_mut(rights.member);
+        author.origin = author.origin.max(origin);
+        author.parents.extend(parents);
+        author.follows.extend(follows);
+        author.may_replace |= rights.may_replace;
+        author.rank = author.rank.max(rights.rank);
+    }
+
+    /// `starts`, and all versions that they come from.
+    pub fn ancestry(&self, starts: impl IntoIterator<Item = Index>) -> BTreeSet<Index> {
+        self.reach(starts, |version| version.parents().collect())
+    }
+
+    /// `starts`, and all versions that `next` leads to from them.
+    pub fn reach(
+        &self,
+        starts: impl IntoIterator<Item = Index>,
+        next: impl Fn(&Version) -> Vec<Index>,
+    ) -> BTreeSet<Index> {
+        let mut found = BTreeSet::new();
+        let mut pending = Vec::from_iter(starts);
+        while let Some(index) = pending.pop() {
+            if found.insert(index) {
+                pending.extend(next(&self.versions[index]));
+            }
+        }
+        found
+    }
+}
