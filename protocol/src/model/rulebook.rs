@@ -96,9 +96,8 @@ impl Rulebook {
     fn add_teaching(&mut self, id: LessonId, record: &Record) {
         if record.claim().body().is_some()
             && let Some(teachings) = self.teachings.get_mut(&id)
-            && teachings.get(&record.author()).is_none_or(|known| record.seq() < known.seq())
+            && teachings.insert(record.id(), record.clone()).is_none()
         {
-            teachings.insert(record.author(), record.clone());
             self.arrivals.push(Arrival::Teaching(id, record.clone()));
         }
     }
@@ -151,12 +150,7 @@ impl Rulebook {
         let authority = Authority { roster, curators, approval: &self.approval, is_public: self.is_public };
         match arrival {
             Arrival::Revision(key) => self.fold.extend(*key, &self.revisions[key], &self.teachings, &authority),
-            Arrival::Teaching(id, record) => {
-                let Some((version, member)) = self.fold.graph.get(id).zip(authority.member(record)) else {
-                    return true;
-                };
-                version.authors.iter().any(|author| author.member == member)
-            }
+            Arrival::Teaching(id, record) => self.fold.teach(id, record, &authority),
             Arrival::Decision(record) => match Decision::of(record) {
                 Some(Decision::Accept(id)) => self.fold.approve(&id, &authority),
                 _ => false,

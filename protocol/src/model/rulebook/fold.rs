@@ -16,10 +16,10 @@ use super::{
     rights::{Authority, Rights},
     status::Ending,
 };
-use crate::model::{identity::AuthorId, lesson::LessonId, record::Record};
+use crate::model::{lesson::LessonId, record::{Record, RecordId}};
 
-/// The first record with which each key has taught a version.
-pub(super) type Teachings = BTreeMap<LessonId, BTreeMap<AuthorId, Record>>;
+/// The records that teach each version.
+pub(super) type Teachings = BTreeMap<LessonId, BTreeMap<RecordId, Record>>;
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Fold {
@@ -95,6 +95,17 @@ impl Fold {
         !self.is_disturbed
     }
 
+    /// Like [`Self::extend`], for a new teaching.
+    pub fn teach(&mut self, id: &LessonId, record: &Record, authority: &Authority<'_>) -> bool {
+        let Some((index, (member, rank))) = self.graph.index(id).zip(authority.member(record)) else { return true };
+        let version = &mut self.graph.versions[index];
+        let is_ended = !version.requests.is_empty() || version.is_undone;
+        let Some(author) = version.authors.iter_mut().find(|author| author.member == member) else { return false };
+        let is_later = rank > author.rank;
+        author.rank = author.rank.max(rank);
+        !(is_ended && is_later)
+    }
+
     /// Whether a change writes an unknown version or is the first to end one, and touches nothing void or closed.
     fn is_plain(&self, change: &Change) -> bool {
         let is_open = |id| self.graph.get(id).is_none_or(|it| !it.status.is_void() && !it.status.refuses_writers());
@@ -120,8 +131,9 @@ impl Fold {
     fn add_teachers(&mut self, first: Index, teachings: &Teachings, authority: &Authority<'_>) {
         for version in &mut self.graph.versions[first..] {
             let records = teachings.get(&version.id).into_iter().flat_map(BTreeMap::values);
-            for member in records.filter_map(|record| authority.member(record)) {
-                version.author_mut(member);
+            for (member, rank) in records.filter_map(|record| authority.member(record)) {
+                let author = version.author_mut(member);
+                author.rank = author.rank.max(rank);
             }
         }
     }
@@ -249,7 +261,8 @@ impl Fold {
         }
         let ancestry = |ids: &[LessonId]| self.graph.ancestry(ids.iter().filter_map(|id| self.graph.index(id)));
         let kept = ancestry(&originals);
-        let undone = &ancestry(&ended) - &kept;
+        let mut undone = &ancestry(&ended) - &kept;
+        undone.retain(|index| !self.graph.versions[*index].is_taught_since(&rights));
         Some(Partition { kept, undone })
     }
 

@@ -31,7 +31,7 @@ pub(super) struct Author {
     pub parents: Vec<Index>,
     pub follows: Vec<Index>,
     pub may_replace: bool,
-    /// Of its latest writing, which takes back the member's earlier requests.
+    /// Of its latest teaching, which takes back the member's earlier requests.
     pub rank: (usize, u64),
 }
 
@@ -84,9 +84,12 @@ impl Version {
 
     /// The requests that their own authors have not taken back.
     pub fn open_requests(&self) -> impl Iterator<Item = &Request> + Clone {
-        self.requests.iter().filter(|Request { rights, .. }| {
-            !self.authors.iter().any(|author| author.member == rights.member && author.rank > rights.rank)
-        })
+        self.requests.iter().filter(|request| !self.is_taught_since(&request.rights))
+    }
+
+    /// Whether a revision's author has taught the version again after it.
+    pub fn is_taught_since(&self, rights: &Rights) -> bool {
+        self.authors.iter().any(|author| author.member == rights.member && author.rank > rights.rank)
     }
 
     /// Returns a member's authorship, which is at least a teaching.
@@ -160,9 +163,9 @@ impl Graph {
             }
             // It concerns a whole stretch of history, which is known only once all edges are.
             (Change::Undo { .. }, _) => return,
-            (Change::Remove { .. } | Change::Reject { .. }, Maker::Writer) => Demand::End(Ending::Retired),
+            (Change::Remove { .. }, Maker::Writer) => Demand::End(Ending::Retired),
             (Change::Remove { .. }, Maker::Person) => Demand::End(Ending::Removed),
-            (Change::Reject { .. }, Maker::Person) => Demand::End(Ending::Rejected),
+            (Change::Reject { .. }, _) => Demand::End(Ending::Rejected),
             (Change::Lose { loss, .. }, _) => Demand::Lose(*loss),
             (Change::Erase { .. }, _) => Demand::Erase,
         };
@@ -182,7 +185,6 @@ impl Graph {
         author.parents.extend(parents);
         author.follows.extend(follows);
         author.may_replace |= rights.may_replace;
-        author.rank = author.rank.max(rights.rank);
     }
 
     /// `starts`, and all versions that they come from.

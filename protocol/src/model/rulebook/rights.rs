@@ -32,20 +32,21 @@ pub(super) struct Rights {
 impl Authority<'_> {
     /// `None` if the revision does not count at all.
     pub fn rights(&self, Signed { revision, record }: &Signed) -> Option<Rights> {
-        let member = self.member(record)?;
+        let (member, rank) = self.member(record)?;
         let role = self.roster.role(&record.author());
         let is_curator = self.curators.may_grant(record);
         Some(Rights {
             member,
-            rank: (role.generation, record.seq()),
+            rank,
             is_curator,
             may_replace: is_curator || may_replace(&role, self.roster, self.is_public),
             needs_approval: self.approval.covers(record) && !(is_curator && revision.maker == Maker::Person),
         })
     }
 
-    /// The current key of a record's author, if the record counts.
-    pub fn member(&self, record: &Record) -> Option<AuthorId> {
-        self.roster.admits(record).is_ok().then(|| self.roster.role(&record.author()).current_key)
+    /// The current key of a record's author and the record's rank, if the record counts.
+    pub fn member(&self, record: &Record) -> Option<(AuthorId, (usize, u64))> {
+        let role = self.roster.role(&record.author());
+        self.roster.admits(record).is_ok().then_some((role.current_key, (role.generation, record.seq())))
     }
 }

@@ -9,7 +9,7 @@ pub enum Ending {
     Retired,
     /// A person has gone back to before it.
     Undone,
-    /// A person has refused it, and its parents have returned.
+    /// It was refused before agents got it, and its parents have returned.
     Rejected,
     /// A person has removed its rule.
     Removed,
