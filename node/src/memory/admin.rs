@@ -9,6 +9,7 @@ mod load;
 mod lost_rules;
 mod recovery;
 mod review;
+mod revisions;
 mod secrets;
 mod shards;
 mod stores;

@@ -6,15 +6,17 @@ mod files;
 mod masks;
 mod phrase;
 mod repeats;
+mod rules;
 mod search;
 
 use std::collections::BTreeSet;
 
 use folklore_protocol::LessonId;
+use folklore_protocol::rulebook::Loss;
 use folklore_store::{example::is_example, run::digest_hex, storage::runs::log::Lease};
 
 use self::{phrase::Phrase, search::Found};
-use super::{Services, lost_rules};
+use super::Services;
 use crate::{
     api::{ApiError, ApiResult, ErasureReport, ErasureRequest, TextHolder},
     banks::archive,
@@ -22,7 +24,7 @@ use crate::{
     learning::ingest::SourceId,
     precedents::pooled,
     privacy::sanitize::{brief, redacted},
-    recall::rules::Loss,
+    recall::revisions::is_reason,
 };
 
 /// Words that select more runs, conversations, examples and lessons need a confirmation.
@@ -44,18 +46,19 @@ pub(crate) fn erase(
         request.words.as_deref().map(|words| Phrase::parse(words, &services.ingest.values.recent())).transpose()?;
     let mut found = select(services, conversations, request, phrase.as_ref())?;
     let _paused = services.lesson_writer.pause();
-    let mut learned = services.history.lessons_from(&found.runs)?;
-    learned.extend(lost_rules::later_versions(&services.ingest, &learned)?);
+    let written = services.history.lessons_from(&found.runs)?;
+    let mut learned = rules::with_derived(&services.ingest, &written);
     learned.retain(|id| services.banks.store.has_lesson(id));
     let with_words = &learned & &found.lessons;
     if request.lessons {
         found.lessons.extend(&learned);
     }
-    let lost = rules_to_relearn(services, &learned, &found)?;
+    let lost = rules::to_relearn(&services.ingest, &learned, &found.lessons);
+    found.lessons.extend(rules::reasons_about(&services.ingest, &found.lessons));
     let sources = sources(&found);
     let mut report = ErasureReport {
         dry_run: request.dry_run,
-        rules: lost_rules::count_in_use(&services.ingest, &lost),
+        rules: rules::count_in_use(&services.ingest, &lost),
         found: describe(services, &found)?,
         lessons: learned.difference(&found.lessons).map(ToString::to_string).collect(),
         left: found.left,
@@ -72,10 +75,13 @@ pub(crate) fn erase(
         }
         if !lost.is_empty() {
             services.lesson_writer.withhold(sources)?;
-            lost_rules::allow_copies(&services.ingest, &services.lesson_writer, &lost, &with_words)?;
-            lost_rules::withdraw(&services.ingest, &lost, Loss::Erased)?;
+            // The others go with these, unless another site has written the same text from its own runs.
+            let causes = lost.iter().copied().filter(|id| written.contains(id) || with_words.contains(id));
+            services.ingest.lose_rules(&Vec::from_iter(causes), Loss::Erased)?;
         }
-        services.lessons.erase_all(&Vec::from_iter(found.lessons), &mut report)?;
+        let may_return = &lost - &with_words;
+        let staying = &may_return & &rules::coauthored(&services.ingest);
+        services.lessons.erase_all(&Vec::from_iter(&found.lessons - &staying), &may_return, &mut report)?;
         report.left.extend(services.history.erase_selection(conversations, &found.runs)?);
         if let Some(phrase) = &phrase {
             conversations.receipts.erase_matching(|text| phrase.is_in(text))?;
@@ -94,23 +100,6 @@ pub(crate) fn erase(
 fn withhold_reasons(Services { ingest, review, .. }: &Services, phrase: &Phrase) -> Option<String> {
     let noted = review.lineage.note_erased_words(ingest.library(), ingest.now_ms(), |reason| phrase.is_in(reason));
     noted.err().map(|error| format!("the writer may still get the words in a removal's reason ({error}): repeat this"))
-}
-
-/// The rules that go with their runs. One that has a later version which stays is left to a person, like any lesson.
-fn rules_to_relearn(services: &Services, learned: &BTreeSet<LessonId>, found: &Found) -> ApiResult<BTreeSet<LessonId>> {
-    let ingest = &services.ingest;
-    let rules = lost_rules::rules_among(ingest, learned.intersection(&found.lessons))?;
-    if learned.is_subset(&found.lessons) {
-        return Ok(rules);
-    }
-    let mut lost = BTreeSet::new();
-    for id in rules {
-        let later = lost_rules::later_versions(ingest, &BTreeSet::from([id]))?;
-        if later.iter().all(|it| found.lessons.contains(it) || !learned.contains(it)) {
-            lost.insert(id);
-        }
-    }
-    Ok(lost)
 }
 
 fn sources(Found { runs, .. }: &Found) -> BTreeSet<SourceId> {
@@ -181,6 +170,7 @@ fn describe(services: &Services, found: &Found) -> ApiResult<Vec<TextHolder>> {
         if let Some(lesson) = services.banks.catalogue.lesson(&id)? {
             holders.push(match pooled::texts(&lesson) {
                 Some(texts) => holder("pooled case", id.to_string(), texts.first().unwrap_or(&lesson.title)),
+                None if is_reason(&lesson) => holder("reason", id.to_string(), &lesson.content),
                 None => holder(if is_example(&lesson) { "example" } else { "lesson" }, id.to_string(), &lesson.title),
             });
         }

@@ -136,12 +136,14 @@ impl Lessons {
         let retracted = self.ingest.was_retracted(&bank.id, &id);
         let is_curator = roster.role(&self.banks.me).curator;
         // A rule may have been built on, or have lost one of its runs, while the curator was reading it.
-        if is_curator && self.has_pending_change(&bank.id, &id)? {
-            return self
-                .claim_with_reason(id, &bank, request.reason, |reason| Claim::Withdrawn { lesson_id: id, reason });
+        if is_curator && self.has_pending_change(&bank.id, &id) {
+            return self.withdraw_with_reason(id, &bank, request.reason);
         }
         let allowed = retracted || is_author || is_curator || self.is_from_other_machine(&id, &bank, &standing);
-        if standing.withdrawn && !is_author && !retracted {
+        // Withdrawing a rule's earlier version would keep it from returning, and removes nothing.
+        let is_past_rule =
+            self.ingest.library().is_rule_version(&bank.id, &id) && self.replaced_by(bank.id, id).is_some();
+        if standing.withdrawn && (is_past_rule || !(is_author || retracted)) {
             // The lessons of a node that lost the right to write only look withdrawn: they return with that right.
             self.ingest.check_may_write(&bank.id)?;
             return self.standing_of(id, &bank); // Already withdrawn.
@@ -152,8 +154,14 @@ impl Lessons {
                  tells others that it misleads",
             ));
         }
-        let reason = self.withdrawal_reason(&bank.id, &id, request.reason.unwrap_or_default())?;
-        self.claim_with_reason(id, &bank, Some(reason), |reason| Claim::Withdrawn { lesson_id: id, reason })
+        self.withdraw_with_reason(id, &bank, request.reason)
+    }
+
+    fn withdraw_with_reason(&self, id: LessonId, bank: &BankInfo, reason: Option<String>) -> ApiResult<NewStanding> {
+        self.decide_with_reason(id, bank, reason, |reason| {
+            check_not_erasure(id, &reason)?;
+            self.teacher.withdraw(&bank.id, &[id], &reason)
+        })
     }
 
     /// Lets a correction that has just been approved replace the lessons that its author named.
@@ -165,7 +173,8 @@ impl Lessons {
     pub fn dispute(&self, request: api::DisputeRequest) -> ApiResult<NewStanding> {
         let id = self.resolve(&request.id)?;
         let bank = self.banks.of_lesson(&id, request.bank.as_deref())?;
-        self.claim_with_reason(id, &bank, request.reason, |reason| Claim::Disputed { lesson_id: id, reason })
+        let dispute = |reason| Ok(self.ingest.claim(&bank.id, vec![Claim::Disputed { lesson_id: id, reason }])?);
+        self.decide_with_reason(id, &bank, request.reason, dispute)
     }
 
     pub fn endorse(&self, request: &api::EndorseRequest) -> ApiResult<NewStanding> {
@@ -175,20 +184,15 @@ impl Lessons {
         self.standing_of(id, &bank)
     }
 
-    fn claim_with_reason(
+    fn decide_with_reason(
         &self,
         id: LessonId,
         bank: &BankInfo,
         reason: Option<String>,
-        claim: impl FnOnce(String) -> Claim,
+        commit: impl FnOnce(String) -> ApiResult<()>,
     ) -> ApiResult<NewStanding> {
         let (reason, redactions) = checked_reason(reason)?;
-        let claim = claim(reason);
-        check_not_erasure(&claim)?;
-        if matches!(claim, Claim::Withdrawn { .. }) {
-            self.teacher.keep_fallbacks_of(&bank.id, &[id])?;
-        }
-        self.ingest.claim(&bank.id, vec![claim])?;
+        commit(reason)?;
         self.update_lesson_files()?;
         let mut standing = self.standing_of(id, bank)?;
         standing.response.redacted = redactions.report();
@@ -226,11 +230,16 @@ impl Lessons {
 
     /// Returns whether the store had any of the texts, and a warning for each place where one may remain.
     fn erase_texts(&self, ids: &[LessonId]) -> ApiResult<(bool, Vec<String>)> {
+        self.erase_traces(ids, ids)
+    }
+
+    /// Like [`Self::erase_texts`], if the store has erased all but the `stored` ones already.
+    fn erase_traces(&self, ids: &[LessonId], stored: &[LessonId]) -> ApiResult<(bool, Vec<String>)> {
         let mut was_stored = false;
         let mut left = Vec::new();
         for eraser in files::erasers() {
             match eraser {
-                Eraser::Database => was_stored = self.erase_bodies(ids, &mut left)?,
+                Eraser::Database => was_stored = self.erase_bodies(stored, &mut left)?,
                 Eraser::Indexes => {
                     if let Err(traces) = self.banks.catalogue.forget(ids) {
                         left.extend(traces.lines());
@@ -340,6 +349,7 @@ impl Lessons {
         let end = request.offset.saturating_add(claims.len());
         let describe = |record| {
             let mut claim = to_claim(record);
+            claim.reason = self.ingest.library().shown_reason(record);
             if let (Some(view), Some(evidence)) = (&mut claim.evidence, evidence_in(record)) {
                 view.induced_by = redacted(authorship::induced_by(evidence, &lesson.fields.tags));
             }
@@ -426,8 +436,8 @@ fn checked_reason(reason: Option<String>) -> ApiResult<(String, Redactions)> {
     Ok((reason, redactions))
 }
 
-fn check_not_erasure(claim: &Claim) -> ApiResult<()> {
-    if claim.is_erasure() {
+fn check_not_erasure(lesson_id: LessonId, reason: &str) -> ApiResult<()> {
+    if (Claim::Withdrawn { lesson_id, reason: reason.into() }).is_erasure() {
         return Err(ApiError::bad_request("that reason is reserved for 'folklore forget --everywhere'"));
     }
     Ok(())

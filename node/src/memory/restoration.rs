@@ -1,14 +1,10 @@
 //! `lessons/restore`: goes back to a lesson's earlier version, or to a project as it was. See `docs/concepts/rules.md`.
 //!
-//! [`plan`] chooses the versions, and [`records`] turns them into ordinary lessons and claims, which members of any
-//! release follow. Rewrites that arrive later are [`overruled`] with the same means. A project's
-//! [`grades`] go back too.
+//! [`plan`] chooses the versions, and [`records`] turns them into one revision. A project's [`grades`] go back too.
 
 mod grades;
-mod overruled;
 mod plan;
 mod records;
-mod removed;
 
 use std::collections::BTreeSet;
 
@@ -16,7 +12,6 @@ use folklore_fixes::tags::Tags;
 use folklore_protocol::{Lesson, LessonId};
 use folklore_store::{example::is_example, storage::bank::BankInfo};
 
-pub(super) use self::overruled::overrule_rewrites;
 use self::{grades::Rollback, plan::Planner, records::Change};
 use super::Services;
 use crate::{

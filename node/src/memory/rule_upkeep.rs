@@ -1,4 +1,4 @@
-//! Watches the banks' records for rules that must be merged or learned again, or that replace others now.
+//! Watches the banks' records for rules that must be merged or learned again.
 
 use std::{
     collections::BTreeSet,
@@ -10,14 +10,9 @@ use folklore_protocol::LessonId;
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
-use super::{Memory, Services, lost_rules::LostRules, restoration::overrule_rewrites};
+use super::{Memory, Services, relearning::Relearning};
 use crate::{
-    activity::Pacer,
-    api::ApiResult,
-    banks::blocking::wait,
-    learning::writer::Merges,
-    recall::rules::{RULE_TAG, copy_tag},
-    timing,
+    activity::Pacer, api::ApiResult, banks::blocking::wait, learning::writer::Merges, recall::rules::RULE_TAG, timing,
 };
 
 const ROUND_INTERVAL: Duration = Duration::from_millis(500);
@@ -29,12 +24,12 @@ const RESCAN_INTERVAL: Duration = Duration::from_secs(30);
 
 struct Upkeep {
     merges: Merges,
-    /// The catalogue's revision when proposals were last settled.
+    /// The catalogue's revision when this node's removals were last checked against the approval policy.
     settled: Option<u64>,
     /// The stored rules and the lineage's revision at the last scan, and its time.
     scanned: Option<((Vec<LessonId>, usize), Instant)>,
-    /// The lost rules that the writer's jobs were about at the last scan.
-    relearning: BTreeSet<LessonId>,
+    /// The lost rules that the writer's jobs were about, if the last scan told the other sites of work left.
+    relearning: Option<BTreeSet<LessonId>>,
 }
 
 impl Memory {
@@ -44,7 +39,7 @@ impl Memory {
             merges: Merges::new(self.0.lesson_writer.clone()),
             settled: None,
             scanned: None,
-            relearning: BTreeSet::new(),
+            relearning: None,
         }));
         let mut pacer = Pacer::new(ROUND_INTERVAL);
         let mut max_sleep = IDLE_INTERVAL;
@@ -60,29 +55,27 @@ impl Memory {
 
 impl Upkeep {
     fn is_waiting(&self) -> bool {
-        self.merges.has_open_pairs() || !self.relearning.is_empty()
+        self.merges.has_open_pairs() || self.relearning.is_some()
     }
 
-    fn round(
-        &mut self,
-        services @ Services { review, ingest, lessons, lesson_writer, banks, teacher, .. }: &Services,
-    ) -> ApiResult<()> {
+    fn round(&mut self, Services { review, ingest, lesson_writer, banks, teacher, .. }: &Services) -> ApiResult<()> {
         for id in teacher.fallbacks().cleared_proposals() {
             teacher.replace_proposed(&id)?;
         }
         let revision = Some(banks.catalogue.revision());
         if self.settled != revision {
-            teacher.settle_proposals()?;
+            ingest.take_back_removals()?;
             self.settled = revision;
         }
         let rules = banks.catalogue.tagged_ids(&[RULE_TAG]);
         let has_evidence = lesson_writer.has_wide_window() && lesson_writer.intake.has_evidence();
-        let has_copies = banks.catalogue.has_tagged(&[&copy_tag(1)]);
-        let has_past = has_evidence || has_copies || lesson_writer.intake.has_had_loss();
+        let has_past =
+            has_evidence || banks.all().iter().any(|bank| banks.catalogue.rulebook(&bank.id, |it| !it.is_empty()));
         if rules.is_empty() && !has_past && self.scanned.is_none() {
             return Ok(());
         }
-        if !self.relearning.is_empty() && self.relearning != lesson_writer.rules_being_relearned() {
+        // The jobs may have ended between the count and the reading of their rules.
+        if self.relearning.as_ref().is_some_and(|it| it.is_empty() || *it != lesson_writer.rules_being_relearned()) {
             self.scanned = None;
         }
         let state = (rules, review.lineage.read(banks)?.revision());
@@ -95,8 +88,12 @@ impl Upkeep {
             // An erasure on this node must first have announced all of its rules.
             drop(lesson_writer.pause());
             lesson_writer.follow_restorations()?;
-            self.relearning = LostRules { review, ingest, lessons, lesson_writer }.follow()?;
-            overrule_rewrites(services)?;
+            self.relearning = None;
+            for relearning in Relearning::of_all_banks(review, ingest, lesson_writer) {
+                if relearning.follow()? {
+                    self.relearning = Some(lesson_writer.rules_being_relearned());
+                }
+            }
             if lesson_writer.has_wide_window() && lesson_writer.correction_plan().is_some() {
                 self.merges.scan()?;
             }

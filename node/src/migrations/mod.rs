@@ -1,10 +1,11 @@
 //! Brings what an earlier release has left in a home into today's shape.
 //!
-//! Each migration finds its work by looking at the files, and can be repeated after a crash. It therefore needs no
+//! Each migration finds its work by looking at the files or the records, and can be repeated after a crash. It therefore needs no
 //! version number, and also applies to a restored backup.
 
 mod json_settings;
 mod retired_settings;
+mod rule_records;
 
 use std::path::Path;
 
@@ -16,6 +17,7 @@ use crate::{
         home::{Home, HomeLock},
         toml_file,
     },
+    learning::ingest::Ingest,
 };
 
 /// Called by each command that reads the settings, because it would misread them otherwise. `flags` are those of `up`.
@@ -27,5 +29,12 @@ pub(crate) fn before_reading_settings(dir: &Path, flags: &ArgMatches) -> ApiResu
 pub(crate) fn at_start(home: &Home, _lock: &HomeLock) {
     if let Err(error) = retired_settings::remove(home) {
         tracing::warn!(%error, "the ignored settings stay in folklore.toml until you remove them");
+    }
+}
+
+/// Called by the daemon once its banks are open, and before it takes requests.
+pub(crate) fn with_open_banks(ingest: &Ingest) {
+    if let Err(error) = rule_records::convert(ingest) {
+        tracing::warn!(%error, "cannot convert this site's rules into revisions; they stay in use, and the next start retries");
     }
 }

@@ -81,25 +81,17 @@ impl<'a> Fallbacks<'a> {
         }
         let decisions =
             self.library.bank_info(bank).filter(has_decisions).and_then(|it| self.library.decisions(&it).ok());
-        for id in decisions.iter().flat_map(|it| &it.changes.removals).copied().filter(is_current) {
+        let mut removals = BTreeSet::from_iter(decisions.iter().flat_map(|it| &it.changes.removals).copied());
+        catalogue.rulebook(bank, |rulebook| {
+            removals.extend(rulebook.versions().filter(|(_, it)| it.is_retirement_proposed).map(|(id, _)| id));
+        });
+        for id in removals.into_iter().filter(is_current) {
             let is_kept = catalogue.assess(bank, &id).is_some_and(|it| it.standing.endorsed_by_curator);
             if !is_kept && !self.library.is_proposed(bank, &id) {
                 found.push(Proposal { id, replaces: Vec::new(), rivals: Vec::new(), is_removal: true });
             }
         }
         found
-    }
-
-    /// The approved versions that a claim has replaced by proposals which have all been withdrawn since.
-    pub fn stranded(self, bank: &BankId) -> BTreeSet<LessonId> {
-        self.refresh();
-        let Library { catalogue, fallbacks, .. } = self.library;
-        let proposed = fallbacks.0.lock().plans.get(bank).map(|plan| plan.proposed.clone()).unwrap_or_default();
-        let is_stranded = |old: &LessonId| {
-            self.library.is_fallback(bank, old)
-                && catalogue.later_versions(bank, old).iter().all(|later| !catalogue.teaches(bank, later))
-        };
-        proposed.into_iter().flat_map(|it| it.earlier).filter(is_stranded).collect()
     }
 
     /// The lessons of all banks that wait for a curator, and the held versions that have an earlier one in their place.
@@ -167,7 +159,10 @@ impl Library {
     pub fn has_fallbacks(&self, bank: &BankId) -> bool {
         let Some(info) = self.bank_info(bank).filter(has_decisions) else { return false };
         self.catalogue.query_only(bank).is_none()
-            && self.decisions(&info).is_ok_and(|it| it.verdicts.were_switched() || it.changes.approval.was_switched())
+            && (self.catalogue.rulebook(bank, |rulebook| !rulebook.is_empty())
+                || self
+                    .decisions(&info)
+                    .is_ok_and(|it| it.verdicts.were_switched() || it.changes.approval.was_switched()))
     }
 
     /// Whether a lesson is replaced in its bank, and kept only because this node holds the replacement.

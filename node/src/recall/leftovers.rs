@@ -15,9 +15,7 @@ use parking_lot::Mutex;
 
 use super::{
     Library,
-    coauthors::copy_request,
     lineage::{Lineage, Versions},
-    rules::{Loss, evidence_in, is_writers, restored_from},
 };
 use crate::{
     api::{ApiResult, short_id},
@@ -134,15 +132,10 @@ fn is_erased_in(library: &Library, bank: &BankId, id: &LessonId) -> bool {
 
 /// How a lesson was erased.
 struct Erasure {
-    /// The sequence number of each author's latest request in a bank. Empty if only this node has erased it.
+    /// The sequence number of each author's latest request in a bank.
     requests: BTreeMap<(BankId, AuthorId), u64>,
+    is_everywhere: bool,
     is_by_this_node: bool,
-}
-
-impl Erasure {
-    fn is_everywhere(&self) -> bool {
-        !self.requests.is_empty()
-    }
 }
 
 /// One search through all erasures.
@@ -160,11 +153,10 @@ impl Search<'_> {
         if erasures.is_empty() {
             return Ok(leftovers);
         }
-        let independent = self.written_independently()?;
-        for (&erased, erasure) in erasures.iter().filter(|(id, _)| !independent.contains(*id)) {
-            let is_everywhere = erasure.is_everywhere();
+        for (&erased, erasure) in &erasures {
+            let is_everywhere = erasure.is_everywhere;
             // Another erased lesson has leftovers of its own, and a chain of them would be walked once for each.
-            let is_covered = |id: &LessonId| erasures.get(id).is_some_and(|it| it.is_everywhere() || !is_everywhere);
+            let is_covered = |id: &LessonId| erasures.get(id).is_some_and(|it| it.is_everywhere || !is_everywhere);
             let is_end = |id: &LessonId| Ok(is_covered(id) || self.is_released(id, &erased, erasure)?);
             let mut related = Vec::from_iter(self.later(&erased, is_end)?.into_iter().map(|id| (id, true)));
             // The writers of a lost rule's earlier versions have not read the erased run.
@@ -188,11 +180,14 @@ impl Search<'_> {
         let mut erasures = BTreeMap::new();
         for id in candidates.into_iter().filter(|id| self.versions.has_other_versions(id)) {
             let requests = self.requests(&id)?;
+            // The rulebook erases what writers have built on a lost rule without a request of its own.
+            let is_everywhere =
+                !requests.is_empty() || self.banks.iter().any(|it| is_erased_in(self.library, &it.id, &id));
             // The store also writes off withdrawn texts that it has lost.
             let is_refused = store.is_forgotten(&id) && !store.is_erased(&id);
             let is_by_this_node = is_refused || requests.keys().any(|(_, author)| author == me);
-            if is_by_this_node || !requests.is_empty() {
-                erasures.insert(id, Erasure { requests, is_by_this_node });
+            if is_by_this_node || is_everywhere {
+                erasures.insert(id, Erasure { requests, is_everywhere, is_by_this_node });
             }
         }
         Ok(erasures)
@@ -225,7 +220,7 @@ impl Search<'_> {
     /// Whether a person has looked at a version of `erased` since its erasure. The member that erased it knows
     /// what had to go, and decides for all members. Anyone else decides only for their own node.
     fn is_released(&self, id: &LessonId, erased: &LessonId, erasure: &Erasure) -> ApiResult<bool> {
-        if !erasure.is_everywhere() && self.approved.contains(id) {
+        if !erasure.is_everywhere && self.approved.contains(id) {
             return Ok(true);
         }
         for bank in &self.banks {
@@ -246,37 +241,15 @@ impl Search<'_> {
     /// The versions that may have text of `erased`.
     fn later(&self, erased: &LessonId, is_end: impl Fn(&LessonId) -> ApiResult<bool>) -> ApiResult<BTreeSet<LessonId>> {
         let has_it = |bank: &BankInfo| self.library.catalogue.standing(erased, Some(&bank.id)).is_some();
-        if self.versions.is_lost(erased) {
-            self.built_on(erased, is_end)
-        } else if self.banks.iter().any(|bank| bank.is_public() && has_it(bank)) {
+        if self.banks.iter().any(|bank| bank.is_public() && has_it(bank)) {
             // A guest could hold any lesson by claiming that it replaces one which the guest then erases.
             self.versions.later_by_tags(erased, is_end)
         } else {
-            self.versions.later(erased, is_end)
+            self.built_on(erased, is_end)
         }
     }
 
-    /// The versions that went only with an erased run, although a coauthor wrote the same text from its own runs.
-    fn written_independently(&self) -> ApiResult<BTreeSet<LessonId>> {
-        let mut found = BTreeSet::new();
-        for (bank, lost, _) in self.versions.lost().iter().filter(|(.., loss)| *loss == Loss::Erased) {
-            if !self.library.is_lost_to_some_authors(bank, lost)? {
-                continue;
-            }
-            for id in self.library.wanted_by_coauthor(bank, lost)? {
-                let records = self.library.catalogue.claims(bank, &id)?;
-                let request = copy_request(id);
-                let wants_copy = |key: AuthorId| records.iter().any(|it| it.author() == key && *it.claim() == request);
-                let has_other_erasure = records.iter().any(|it| it.claim().is_erasure() && !wants_copy(it.author()));
-                if !has_other_erasure && records.iter().filter_map(evidence_in).all(is_writers) {
-                    found.insert(id);
-                }
-            }
-        }
-        Ok(found)
-    }
-
-    /// The later versions that may have text of a `lost` rule. A restored copy also replaces the versions that it has
+    /// The later versions that may have text of a `lost` one. A restored copy also replaces the versions that it has
     /// undone, but has only its original's text.
     fn built_on(
         &self,
@@ -286,9 +259,8 @@ impl Search<'_> {
         let mut known = BTreeSet::new();
         loop {
             let is_unrelated = |original: LessonId| original != *lost && !known.contains(&original);
-            let found = self.versions.rewrites(self.library, lost, |id| {
-                Ok(is_end(id)? || self.original_of(id)?.is_some_and(is_unrelated))
-            })?;
+            let found =
+                self.versions.later(lost, |id| Ok(is_end(id)? || self.original_of(id)?.is_some_and(is_unrelated)))?;
             if found.len() <= known.len() {
                 return Ok(found);
             }
@@ -299,8 +271,7 @@ impl Search<'_> {
     /// The version that a lesson is a restored copy of.
     fn original_of(&self, id: &LessonId) -> ApiResult<Option<LessonId>> {
         for bank in &self.banks {
-            let records = self.library.catalogue.claims(&bank.id, id)?;
-            if let Some(original) = records.iter().filter_map(evidence_in).find_map(restored_from) {
+            if let Some(original) = self.library.original_of(&bank.id, id)? {
                 return Ok(Some(original));
             }
         }

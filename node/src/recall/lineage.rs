@@ -3,27 +3,20 @@
 //! A bank's history has only the replacements in force. Erasure needs all that were ever written or proposed, in any
 //! bank, because each of them may have copied the text.
 
-mod removals;
-mod restorations;
-mod sequences;
-mod unseen;
-
 use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_fixes::tags::{PROPOSES_PREFIX, SUPERSEDES_PREFIX};
-use folklore_protocol::{AuthorId, BankId, Claim, History, LessonId, Record};
+use folklore_protocol::{AuthorId, BankId, Claim, History, LessonId};
 use folklore_store::{
     catalogue::Catalogue,
     storage::bank::{BankInfo, Store},
 };
 use parking_lot::{Mutex, MutexGuard};
 
-use self::sequences::Sequences;
-pub(crate) use self::{removals::Removal, restorations::Restoration};
 use crate::{
     api::ApiResult,
     banks::{service::Banks, shards::Shards, visibility::View},
-    recall::{Library, proposals::proposal_tag, relearning_counts::RelearningCounts, rules::Loss},
+    recall::{Library, proposals::proposal_tag, relearning_progress::RelearningProgress, retraction::is_removal},
     scope::exception_tag,
 };
 
@@ -33,31 +26,17 @@ pub(crate) struct Lineage(Mutex<Edges>);
 
 #[derive(Default)]
 struct Edges {
-    /// The rules that were withdrawn with one of their runs.
-    lost: BTreeSet<(BankId, LessonId, Loss)>,
-    /// The ids in `lost`.
-    lost_ids: BTreeSet<LessonId>,
-    /// When a rule last went with an erased run, by the clock of the site that announced it.
-    last_erased_ms: u64,
-    /// The first record of each restoration, by its lesson, its author and its original.
-    restorations: BTreeMap<(LessonId, AuthorId, Option<LessonId>), Record>,
     /// The lessons that a person has withdrawn or disputed, with the latest time of that.
     refused: BTreeMap<(BankId, LessonId), u64>,
-    /// Where this node's latest withdrawal of a lesson for a person stands among its bank's records, by arrival.
-    own_removals: BTreeMap<(BankId, LessonId), usize>,
-    /// Likewise for the first record that names a lesson as a successor.
-    arrivals: BTreeMap<(BankId, LessonId), usize>,
-    /// Likewise for the latest request to erase a lesson.
-    erasures: BTreeMap<(BankId, LessonId), usize>,
-    /// Likewise for this node's latest endorsement of a lesson.
+    /// The latest request to erase a lesson: where it stands among its bank's records by arrival, and its time.
+    erasures: BTreeMap<(BankId, LessonId), (usize, u64)>,
+    /// Where this node's latest endorsement of a lesson stands.
     own_endorsements: BTreeMap<(BankId, LessonId), usize>,
     withdrawals: usize,
-    /// Only for private banks, since no others have restorations.
-    sequences: Sequences,
     records_read: BTreeMap<BankId, usize>,
     successors: BTreeMap<LessonId, BTreeSet<LessonId>>,
     predecessors: BTreeMap<LessonId, BTreeSet<LessonId>>,
-    relearning: RelearningCounts,
+    relearning: RelearningProgress,
 }
 
 /// The lineage as of [`Lineage::read`]. It holds a lock.
@@ -100,39 +79,19 @@ impl Edges {
             for (id, position) in new.iter().zip(read..) {
                 let Some(record) = store.record(id)? else { continue };
                 self.relearning.add(&record);
-                if !bank.is_public() {
-                    self.sequences.add(&record);
-                }
-                // Any member of a private bank may replace a rule, but a public bank's guests may not.
-                if let Some((rule, loss)) = record.claim().lesson_id().zip(Loss::of(record.claim()))
-                    && (!bank.is_public() || record.author() == me)
-                {
-                    self.lost.insert((bank.id, rule, loss));
-                    self.lost_ids.insert(rule);
-                    if loss == Loss::Erased {
-                        self.last_erased_ms = self.last_erased_ms.max(record.fields().at_ms);
-                    }
-                }
                 self.withdrawals += usize::from(matches!(record.claim(), Claim::Withdrawn { .. }));
+                let at_ms = record.fields().at_ms;
+                // Any member of a private bank may refuse a lesson, but a public bank's guests may not.
                 if let Some(lesson) = record.claim().lesson_id()
-                    && restorations::is_restoration(&record)
-                    && !bank.is_public()
-                {
-                    self.add_restoration(lesson, &record);
-                }
-                if let Some(lesson) = record.claim().lesson_id()
-                    && removals::is_persons_refusal(record.claim())
+                    && (is_removal(record.claim()) || matches!(record.claim(), Claim::Disputed { .. }))
                     && (!bank.is_public() || record.author() == me)
                 {
-                    let at_ms = self.refused.entry((bank.id, lesson)).or_default();
-                    *at_ms = record.fields().at_ms.max(*at_ms);
-                    if record.author() == me && matches!(record.claim(), Claim::Withdrawn { .. }) {
-                        self.own_removals.insert((bank.id, lesson), position);
-                    }
+                    let latest_ms = self.refused.entry((bank.id, lesson)).or_default();
+                    *latest_ms = at_ms.max(*latest_ms);
                 }
                 match record.claim() {
                     Claim::Withdrawn { lesson_id, .. } if record.claim().is_erasure() => {
-                        self.erasures.insert((bank.id, *lesson_id), position);
+                        self.erasures.insert((bank.id, *lesson_id), (position, at_ms));
                     }
                     Claim::Endorsed { lesson_id } if record.author() == me => {
                         self.own_endorsements.insert((bank.id, *lesson_id), position);
@@ -142,7 +101,6 @@ impl Edges {
                 if let Some((old, new)) = record.claim().lesson_id().zip(record.claim().successor()) {
                     self.successors.entry(old).or_default().insert(new);
                     self.predecessors.entry(new).or_default().insert(old);
-                    self.arrivals.entry((bank.id, new)).or_insert(position);
                 }
             }
             self.records_read.insert(bank.id, read + new.len());
@@ -157,23 +115,37 @@ impl Versions<'_> {
         self.view.banks(self.store).into_iter().filter(|bank| !self.catalogue.has_left(&bank.id)).collect()
     }
 
-    /// Grows with each replacement, withdrawal and restoration, and when a gap before a restoration is filled.
+    /// Grows with each replacement, withdrawal and revision.
     pub fn revision(&self) -> usize {
-        let Edges { withdrawals, restorations, sequences, .. } = &*self.edges;
-        let without_gap = restorations.values().filter(|record| sequences.unbroken_through(record).is_some());
-        withdrawals + restorations.len() + without_gap.count()
+        let revisions = self.banks().into_iter().map(|bank| self.catalogue.rulebook(&bank.id, |it| it.len()));
+        self.edges.withdrawals + revisions.sum::<usize>()
     }
 
-    pub fn lost(&self) -> &BTreeSet<(BankId, LessonId, Loss)> {
-        &self.edges.lost
-    }
-
-    pub fn relearning(&self) -> &RelearningCounts {
+    pub fn relearning(&self) -> &RelearningProgress {
         &self.edges.relearning
     }
 
+    /// Whether a lesson went with one of its runs.
     pub fn is_lost(&self, id: &LessonId) -> bool {
-        self.edges.lost_ids.contains(id)
+        self.banks().iter().any(|bank| self.catalogue.rule_status(&bank.id, id).is_some_and(|it| it.loss.is_some()))
+    }
+
+    /// The lessons that a person has withdrawn or disputed, in force or not, with the latest time of that.
+    pub fn refused(&self) -> &BTreeMap<(BankId, LessonId), u64> {
+        &self.edges.refused
+    }
+
+    /// When a rule last went with an erased run, by the clock of the site that erased it.
+    pub fn last_loss_ms(&self) -> u64 {
+        let is_lost =
+            |(bank, id): &(BankId, LessonId)| self.catalogue.rule_status(bank, id).is_some_and(|it| it.loss.is_some());
+        self.edges.erasures.iter().filter(|(key, _)| is_lost(key)).map(|(_, (_, at_ms))| *at_ms).max().unwrap_or(0)
+    }
+
+    /// The lessons that claims or its own tags name as replaced by a lesson, also if it is withdrawn.
+    pub fn predecessors(&self, id: &LessonId) -> ApiResult<Vec<LessonId>> {
+        let claimed = self.edges.predecessors.get(id).into_iter().flatten().copied();
+        Ok(claimed.chain(named_in_tags(self.catalogue, id)?).collect())
     }
 
     /// The lessons that anyone has asked to erase, whether or not the request is in force.
@@ -184,7 +156,7 @@ impl Versions<'_> {
     /// Whether this node has endorsed a lesson in `bank` after any request to erase `erased` had arrived there.
     pub fn is_endorsed_here_since(&self, bank: &BankId, id: &LessonId, erased: &LessonId) -> bool {
         let Some(endorsement) = self.edges.own_endorsements.get(&(*bank, *id)) else { return false };
-        self.edges.erasures.get(&(*bank, *erased)).is_none_or(|request| request < endorsement)
+        self.edges.erasures.get(&(*bank, *erased)).is_none_or(|(request, _)| request < endorsement)
     }
 
     /// Whether a claim or a tag links a lesson, whose own text may be gone, to another version.
@@ -209,28 +181,6 @@ impl Versions<'_> {
         self.walk(id, is_end, |old| Ok(self.with_tagged_successors(old, Vec::new())))
     }
 
-    /// Like [`Self::later`], but only by the word of each successor's own author. A person's node also declares
-    /// lessons the successors of a removed rule that their writers have never read.
-    pub fn rewrites(
-        &self,
-        library: &Library,
-        id: &LessonId,
-        is_end: impl Fn(&LessonId) -> ApiResult<bool>,
-    ) -> ApiResult<BTreeSet<LessonId>> {
-        let banks = self.banks();
-        self.walk(id, is_end, |old| {
-            let mut claimed = Vec::new();
-            for new in self.claimed_successors(old) {
-                for bank in &banks {
-                    if restorations::is_claimed_by_author(library, &bank.id, old, &new)? {
-                        claimed.push(new);
-                    }
-                }
-            }
-            Ok(self.with_tagged_successors(old, claimed))
-        })
-    }
-
     fn claimed_successors(&self, old: &LessonId) -> Vec<LessonId> {
         self.edges.successors.get(old).into_iter().flatten().copied().collect()
     }
@@ -251,11 +201,7 @@ impl Versions<'_> {
         id: &LessonId,
         is_end: impl Fn(&LessonId) -> ApiResult<bool>,
     ) -> ApiResult<BTreeSet<LessonId>> {
-        self.walk(id, is_end, |new| {
-            let mut next = Vec::from_iter(self.edges.predecessors.get(new).into_iter().flatten().copied());
-            next.extend(named_in_tags(self.catalogue, new)?);
-            Ok(next)
-        })
+        self.walk(id, is_end, |new| self.predecessors(new))
     }
 
     /// Returns only lessons of the banks that the caller may see.

@@ -87,12 +87,6 @@ impl Library {
         Ok(Some(Freeze { decisions, since }))
     }
 
-    /// Whether a bank's changes needed approval at an earlier time.
-    pub fn needed_approval_at(&self, bank: &BankId, at_ms: u64) -> ApiResult<bool> {
-        let Some(info) = self.bank_info(bank).filter(has_decisions) else { return Ok(false) };
-        Ok(self.decisions(&info)?.changes.approval.baseline_at(at_ms).is_some())
-    }
-
     /// Like [`Self::freeze`], under the policy of an earlier time. It reads all of the bank's records.
     pub fn freeze_at(&self, bank: &BankId, at_ms: u64) -> ApiResult<Option<Freeze>> {
         let Some(info) = self.bank_info(bank).filter(has_decisions) else { return Ok(None) };
@@ -131,12 +125,6 @@ impl Library {
             Ok(freeze) => freeze.is_some_and(|it| it.is_proposed(id)),
             Err(_) => self.ever_needed_approval(bank) && self.catalogue.teaches(bank, id),
         }
-    }
-
-    /// Whether a curator has approved a lesson. That outlasts the bank's need for approval.
-    pub fn is_accepted(&self, bank: &BankId, id: &LessonId) -> ApiResult<bool> {
-        let Some(info) = self.bank_info(bank).filter(has_decisions) else { return Ok(false) };
-        Ok(self.decisions(&info)?.changes.approval.approvals_of(id).is_some())
     }
 
     /// A bank's proposals as of the last refresh of its fallbacks. Searches leave them out, so that they take no

@@ -66,8 +66,6 @@ pub(crate) struct QueueCounts {
 struct Waiting {
     is_dangerous: bool,
     proposal: Option<Proposal>,
-    /// For a proposal, a warning that it may bring back what a person has refused.
-    refused_base: Option<&'static str>,
     /// Its assessment, if it needs a curator.
     undecided: Option<Assessment>,
     party: Option<Party>,
@@ -168,7 +166,6 @@ impl Review {
             let entry = waiting.entry(proposal.id).or_default();
             entry.proposal = Some(proposal);
         }
-        self.mark_refused_bases(bank, &mut waiting)?;
         let decides = all || self.banks.curates(bank);
         if decides {
             for (id, assessment) in
@@ -208,32 +205,6 @@ impl Review {
             None => it.party.iter().flat_map(|party| &party.others).fold(*id, |min, id| min.min(*id)),
         });
         Ok(waiting)
-    }
-
-    /// A proposal's site may be away, and know nothing of a person's decision. The curator may not know either.
-    fn mark_refused_bases(&self, bank: &BankInfo, waiting: &mut BTreeMap<LessonId, Waiting>) -> ApiResult<()> {
-        if waiting.values().all(|it| it.proposal.is_none()) {
-            return Ok(());
-        }
-        for removal in self.lineage.removals(&self.library)?.iter().filter(|it| it.bank == bank.id) {
-            let is_rejection = self.library.is_proposed(&bank.id, &removal.lesson);
-            for id in removal.unapproved_rewrites(&self.library)? {
-                let Some(entry) = waiting.get_mut(&id).filter(|it| it.proposal.is_some()) else { continue };
-                if is_rejection {
-                    entry.refused_base = Some("it builds on a proposal that a person has rejected");
-                } else {
-                    entry.refused_base.get_or_insert("it builds on a rule that a person has removed");
-                }
-            }
-        }
-        for restoration in self.lineage.restorations(&self.library)?.iter().filter(|it| it.bank == bank.id) {
-            for id in &restoration.overruled {
-                if let Some(entry) = waiting.get_mut(id).filter(|it| it.proposal.is_some()) {
-                    entry.refused_base = Some("it builds on a version that a person has undone");
-                }
-            }
-        }
-        Ok(())
     }
 
     /// The lessons of a bank that the queue lists for a conflict.
@@ -338,7 +309,6 @@ impl Review {
             reasons.push("a member's model found it harmless".into());
         }
         reasons.extend(proposal.as_ref().map(Proposal::reason).or_else(|| self.versions_in_use(bank, id)));
-        reasons.extend(waiting.refused_base.map(str::to_owned));
         reasons.extend(undecided.as_ref().map(|it| format!("{}: {}", it.state.as_str(), it.basis)));
         if self.library.is_in_disagreement(&bank.id, id) {
             reasons.push("the sites' graders disagree, so each site keeps its own version until you decide".into());

@@ -21,7 +21,7 @@ use super::{
         Ancestry, BankState, EarlierRuns, OPENING_RUNS, Regression, SiteRates, Version, VersionResults,
         compared_versions, find_regression,
     },
-    rules::{RULE_TAG, evidence_in, restored_from},
+    rules::RULE_TAG,
 };
 use crate::{api::ApiResult, stats::run_ledger::BankLesson};
 
@@ -79,10 +79,7 @@ impl Library {
 
     fn ancestry(&self, bank: &BankId, rule: &LessonId) -> Arc<Ancestry> {
         let ancestors = |id: &LessonId| self.catalogue.earlier_versions(bank, id);
-        let original = |id: &LessonId| {
-            let records = self.catalogue.claims(bank, id).ok()?;
-            records.iter().filter_map(evidence_in).find_map(restored_from)
-        };
+        let original = |id: &LessonId| self.original_of(bank, id).ok()?;
         let earlier = ancestors(rule);
         let new = || Arc::new(Ancestry::new(*rule, &earlier, ancestors, original));
         self.records.ancestries.get_or_compute((*bank, *rule, earlier.len()), new)

@@ -1,6 +1,6 @@
 //! Rules: the lessons that a writer with a wide window works out from many runs. See `docs/concepts/rules.md`.
 //!
-//! A rule is an ordinary lesson with a tag, so a node of any release gives it to agents. The tags and reasons here are
+//! A rule is an ordinary lesson with a tag, so a node of any release gives it to agents. The tags here are
 //! stored in signed records. Never edit them.
 
 use folklore_fixes::tags::Tags;
@@ -27,14 +27,7 @@ const RECOVERED_PREFIX: &str = "recovered:";
 const REVERSALS_PREFIX: &str = "reversals:";
 /// Marks the evidence of a copy with which a person has gone back to an earlier version.
 pub(crate) const RESTORED: &str = "restored";
-/// The reason for withdrawing a version that no single copy replaces: it was added since, or is a merge that is split.
-pub(crate) const WENT_BACK: &str = "A person went back to before it.";
-/// Begins the reason with which a person has withdrawn a version that was known to be replaced.
-pub(crate) const ALREADY_REPLACED: &str = "It was already replaced.";
-/// Repeats [`Loss::Erased`], and asks the rule's [coauthors](super::coauthors) for a copy.
-pub(crate) const COPY_WANTED: &str =
-    "Another site wrote it without the erased run. The rule is learned again from the other runs.";
-/// Numbers the restored copies of one version, because a replaced id never becomes current again.
+/// Numbers the restored copies of one version, because a rewrite must show which of them its writer had read.
 pub(crate) const COPY_PREFIX: &str = "restored:";
 
 /// The writer's track that the rule with these tags is on. Rules on different tracks are never merged.
@@ -67,14 +60,6 @@ pub(crate) fn restored_from(evidence: &Evidence) -> Option<LessonId> {
     }
 }
 
-/// Whether a copy's first teaching, which alone says what it restores, is missing from its `records`. Later ones also
-/// list the lessons that a writer has kept apart from it.
-pub(crate) fn is_copy_of_unknown_version(records: &[Record]) -> bool {
-    let is_later_teaching = |evidence: &Evidence| evidence.induced_by == RESTORED && evidence.injected.len() > 1;
-    let mut teachings = records.iter().filter_map(evidence_in).peekable();
-    teachings.peek().is_some() && teachings.all(is_later_teaching)
-}
-
 /// Whether a version was written without a person's word.
 pub(crate) fn is_writers(evidence: &Evidence) -> bool {
     is_automatic(evidence) && evidence.induced_by != TIDY_AUTHOR
@@ -87,48 +72,6 @@ pub(crate) fn evidence_in(record: &Record) -> Option<&Evidence> {
 /// When the lesson with these records was first taught, by its author's clock.
 pub(crate) fn written_ms(records: &[Record]) -> Option<u64> {
     records.iter().filter(|it| it.claim().body().is_some()).map(|it| it.fields().at_ms).min()
-}
-
-/// Why a rule goes with one of its runs, together with its later versions at every site.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Loss {
-    /// It was learned again at a site that had yet to hear of a person's removal or rollback.
-    Overruled,
-    Undone,
-    Erased,
-}
-
-impl Loss {
-    /// The store knows these reasons by their second sentence.
-    pub fn reason(self) -> &'static str {
-        match self {
-            Self::Overruled => "A person overruled one of its runs. The rule is learned again from the other runs.",
-            Self::Undone => "Its import was undone. The rule is learned again from the other runs.",
-            Self::Erased => "One of its runs was erased. The rule is learned again from the other runs.",
-        }
-    }
-
-    pub fn of(claim: &Claim) -> Option<Self> {
-        let Claim::Withdrawn { reason, .. } = claim else { return None };
-        if reason == COPY_WANTED {
-            return Some(Self::Erased);
-        }
-        [Self::Overruled, Self::Undone, Self::Erased].into_iter().find(|loss| loss.reason() == reason)
-    }
-}
-
-/// Whether a withdrawal takes a version out of use for good: it is no retraction, loss or replacement, and the version
-/// was not known to be replaced. Erasure requests and the withdrawals of a rollback count.
-pub(crate) fn is_final_withdrawal(claim: &Claim) -> bool {
-    let Claim::Withdrawn { reason, .. } = claim else { return false };
-    let is_automatic = super::retraction::is_retraction(reason) || Loss::of(claim).is_some();
-    let is_replacement = claim.successor().is_some() || reason.starts_with(ALREADY_REPLACED);
-    !is_automatic && !is_replacement
-}
-
-/// A [final withdrawal](is_final_withdrawal) that is no erasure request. Such a request may come from an erased run.
-pub(crate) fn is_deliberate_withdrawal(claim: &Claim) -> bool {
-    is_final_withdrawal(claim) && !claim.is_erasure()
 }
 
 /// An erased id is never stored again, so a rule that is learned again in the same words needs another.

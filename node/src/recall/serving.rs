@@ -235,9 +235,15 @@ impl Library {
             return Some((*id, SearchHits::UNCACHEABLE, Vec::new()));
         }
         // A version is the number of claims plus a digest of the context.
+        let is_past_rule = self.catalogue.rule_status(bank, id).is_some() && !self.catalogue.teaches(bank, id);
         let digest = digest(pins.iter().map(Record::id).chain(self.result_records(bank, id)));
+        let digest = digest.wrapping_add(is_past_rule.into());
         let (_, claims, mut records) =
             self.catalogue.changed_claims(bank, &[(*id, known_version.wrapping_sub(digest))]).pop()?;
+        // A member keeps the claims about a cached lesson for good, but a rule's version may become current again.
+        if is_past_rule {
+            return Some((*id, SearchHits::UNCACHEABLE, records));
+        }
         let mut context = Context::default();
         context.extend(pins);
         if !self.add_results(&mut context, bank, id) && self.is_stopped(bank, id, Recipients::OtherNodes) {

@@ -241,7 +241,7 @@ fn membership() -> Vec<Route> {
         post("/v1/bank/policy", ReadBank, "Show a bank's policy", |s, q| s.governance.policy(&q)),
         post("/v1/bank/policy/set", ManageBank, "Change a bank's policy", |s, q: api::PolicyUpdate| {
             if q.approval == Some(false) {
-                s.teacher.settle_proposals()?;
+                s.ingest.take_back_removals()?;
             }
             let set = |bank| s.governance.set_policy(&api::PolicyUpdate { bank, ..q.clone() });
             let change = s.governance.in_all_shards(q.bank.clone(), set)?;

@@ -26,6 +26,7 @@ mod provenance;
 mod provenance_index;
 mod relabel;
 mod results;
+mod revisions;
 mod signer;
 mod sources;
 mod streaks;

@@ -38,8 +38,14 @@ impl Ingest {
         kept
     }
 
-    /// Teaches the approved lessons again that this node has withdrawn before it heard of the policy.
-    pub fn take_back_removals(&self, bank: &BankId) -> ApiResult<()> {
+    /// Teaches the approved lessons again that this node has withdrawn before it heard of the policy. A rule needs no
+    /// such help, because its revision waits by itself.
+    pub fn take_back_removals(&self) -> ApiResult<()> {
+        let banks = self.store.banks().into_iter().map(|bank| bank.id);
+        banks.filter(|bank| self.check_may_write(bank).is_ok()).try_for_each(|bank| self.take_back_removals_in(&bank))
+    }
+
+    fn take_back_removals_in(&self, bank: &BankId) -> ApiResult<()> {
         let Some(freeze) = self.library().freeze(bank)? else { return Ok(()) };
         let catalogue = self.catalogue();
         for id in freeze.since.withdrawn.iter().filter(|id| !freeze.is_proposed(id) && !catalogue.teaches(bank, id)) {

@@ -20,6 +20,7 @@ use super::{
     origins::Origins,
     pool_state::Pools,
     provenance_index::ProvenanceIndex,
+    revisions::OpenRevisions,
     signer,
     streaks::Streaks,
     value_log::ValueLog,
@@ -64,6 +65,8 @@ pub(crate) struct Ingest {
     pub(super) is_write_token: bool,
     /// Whether the local bank is the caller's, so that it can keep what is personal.
     keeps_personal: bool,
+    /// Collects the changes of rules instead of signing each by itself.
+    pub(super) open_revisions: Option<OpenRevisions>,
 }
 
 impl Ingest {
@@ -105,6 +108,7 @@ impl Ingest {
             is_import: false,
             is_write_token: false,
             keeps_personal: true,
+            open_revisions: None,
         }
     }
 
@@ -121,6 +125,10 @@ impl Ingest {
     /// A handle for a caller who has no local bank here, such as one with a token for one bank.
     pub fn without_personal(&self) -> Self {
         Self { keeps_personal: false, ..self.clone() }
+    }
+
+    pub(super) fn with_open_revisions(&self, open: OpenRevisions) -> Self {
+        Self { open_revisions: Some(open), ..self.clone() }
     }
 
     pub fn keeps_personal(&self) -> bool {

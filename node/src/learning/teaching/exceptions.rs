@@ -19,7 +19,9 @@ impl Teacher {
         let catalogue = self.0.ingest.catalogue();
         let fields = &mut successor.draft.fields;
         let scope = Scope::of(fields);
-        let Some(places) = scope.places() else { return self.replace_wholly(successor, commit) };
+        let Some(places) = scope.places() else {
+            return self.in_one_revision(|teacher| teacher.replace_wholly(successor, commit));
+        };
 
         let mut covered = Vec::new();
         let mut kept = Vec::new();
@@ -43,7 +45,7 @@ impl Teacher {
             kept.push(SupersededLesson::unchanged(&replaced.id, &format!("{effect}. {remedy}")));
         }
         successor.old = covered;
-        let mut response = self.replace_wholly(successor, commit)?;
+        let mut response = self.in_one_revision(|teacher| teacher.replace_wholly(successor, commit))?;
         response.set_superseded(response.all_superseded().cloned().chain(kept).collect());
         Ok(response)
     }

@@ -12,6 +12,7 @@ mod release;
 mod replacement;
 mod reporting;
 mod restatement;
+mod revisions;
 mod successor;
 mod text;
 
@@ -90,6 +91,10 @@ impl Teacher {
 
     pub fn selector<'a>(&'a self, audience: Audience<'a>) -> Selector<'a> {
         Selector::new(self.eligibility(audience), &self.0.history, &self.0.selection)
+    }
+
+    pub fn ingest(&self) -> &Ingest {
+        &self.0.ingest
     }
 
     pub fn approvals(&self) -> &Approvals {

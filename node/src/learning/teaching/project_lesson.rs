@@ -92,7 +92,7 @@ impl Teacher {
         let ignored_phrases = triggers::set_phrases(&mut lesson.fields, &lesson.when)?;
         lesson.stated.scope.apply(&mut lesson.fields)?;
         let similar = self.similar(&lesson);
-        let mut response = self.add_or_confirm(lesson, &similar)?;
+        let mut response = self.in_one_revision(|teacher| teacher.add_or_confirm(lesson, &similar))?;
         let is_involved = |id: &String| {
             let is_authors_text = *id == response.taught.id && response.taught.merged_into.is_none();
             is_authors_text
@@ -240,14 +240,15 @@ impl Teacher {
         let role = if lesson.fields.tags.has(RULE_TAG) { RULE_TAG } else { FACT };
         Shards::of(ingest.store(), &lesson.bank).ids().iter().find_map(|shard| {
             let withdrawn = catalogue.withdrawn_tagged_ids(shard, &[project, role]).into_iter().rev();
-            // The earlier version of a rule that went with one of its runs may be learned again.
+            // No person has judged the text of a version that is lost or overruled.
+            let is_void =
+                |id: &LessonId| catalogue.rule_status(shard, id).is_some_and(|it| it.is_void() && it.ending.is_none());
+            // Neither has one judged the earlier version of a rule that its writer has dropped since.
             let is_orphan = |id: &LessonId| {
-                let claims = catalogue.claims(shard, id).unwrap_or_default();
-                claims.iter().any(|it| it.claim().successor().is_some())
-                    && catalogue.current_versions(shard, id).is_empty()
+                !catalogue.later_versions(shard, id).is_empty() && catalogue.current_versions(shard, id).is_empty()
             };
             let removed = withdrawn
-                .filter(|id| !(ingest.was_retracted(shard, id) || (role == RULE_TAG && is_orphan(id))))
+                .filter(|id| !(ingest.was_retracted(shard, id) || is_void(id) || (role == RULE_TAG && is_orphan(id))))
                 .take(MAX_REMOVED);
             removed.filter_map(|id| catalogue.lesson(&id).ok()?).find(|known| repeats(lesson, known))
         })

@@ -1,14 +1,10 @@
 //! Writes the records that follow from a decision about a [proposal](crate::recall::proposals).
 
-use std::collections::BTreeSet;
-
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Claim, History, LessonId};
 
 use super::Teacher;
-use crate::{api::ApiResult, recall::rules::RULE_TAG};
-
-const REJECTED: &str = "The proposal that built on it was rejected.";
+use crate::api::ApiResult;
 
 impl Teacher {
     /// Approves a lesson that a person has just read and released, if it is a proposal and this node curates.
@@ -47,40 +43,5 @@ impl Teacher {
 
     pub(super) fn claim_if_approved(&self, bank: &BankId, id: &LessonId) -> ApiResult<()> {
         if self.0.ingest.library().is_proposed(bank, id) { Ok(()) } else { self.claim_drafts(bank, id) }
-    }
-
-    /// Keeps a person's withdrawal of `ending` from bringing back a draft, or a version that an approved one replaced.
-    pub(super) fn end_drafts_of(&self, bank: &BankId, ending: &[LessonId]) -> ApiResult<()> {
-        ending.iter().try_for_each(|id| self.claim_if_approved(bank, id))?;
-        let drafts = self.0.ingest.library().drafts_of(bank, ending).into_iter();
-        let claims = drafts.map(|lesson_id| Claim::Withdrawn { lesson_id, reason: REJECTED.into() });
-        Ok(self.0.ingest.claim(bank, claims.collect())?)
-    }
-
-    /// Makes the records say what agents get, so that it lasts when approval is off. Safe to repeat.
-    pub fn settle_proposals(&self) -> ApiResult<()> {
-        let ingest = &self.0.ingest;
-        let catalogue = ingest.catalogue();
-        for bank in ingest.store().banks().iter().map(|bank| &bank.id) {
-            if !ingest.library().ever_needed_approval(bank) || ingest.check_may_write(bank).is_err() {
-                continue;
-            }
-            ingest.take_back_removals(bank)?;
-            if !ingest.library().curates(bank) {
-                continue;
-            }
-            for id in self.fallbacks().stranded(bank) {
-                if let Some(approved) = ingest.library().current(bank, &id).filter(|it| !ingest.library().stops(it))
-                    && let Some(evidence) = approved.standing.evidence.first()
-                {
-                    self.put_back(bank, &approved.lesson, evidence.clone())?;
-                }
-            }
-            let withdrawn = BTreeSet::from_iter(catalogue.withdrawn_tagged_ids(bank, &[RULE_TAG]));
-            for id in catalogue.tagged_ids(&[RULE_TAG]).iter().filter(|id| !withdrawn.contains(id)) {
-                self.claim_if_approved(bank, id)?;
-            }
-        }
-        Ok(())
     }
 }

@@ -49,7 +49,9 @@ impl Teacher {
         commit: impl FnOnce(Draft) -> ApiResult<TeachResponse>,
     ) -> ApiResult<SupersedeResponse> {
         if successor.old.is_empty() {
-            return commit(successor.draft).map(SupersedeResponse::of);
+            let response = SupersedeResponse::of(commit(successor.draft)?);
+            response.stored_id().map_or(Ok(()), |new| self.record_version(&successor.bank, new, &[]))?;
+            return Ok(response);
         }
         let catalogue = self.0.ingest.catalogue();
         // Text of another bank must not reach this one's readers.
@@ -79,6 +81,7 @@ impl Teacher {
 
         let mut response = SupersedeResponse::of(commit(Draft { fields, evidence })?);
         let new = response.stored_id().ok_or_else(|| ApiError::failed("the stored lesson has no valid id"))?;
+        self.record_version(bank, new, old)?;
         if !self.is_usable(&new, bank) || self.0.ingest.library().is_proposed(bank, &new) {
             let waits =
                 |it: &Replaced| SupersededLesson::unchanged(&it.id, "agents cannot be given the new lesson yet");
@@ -88,7 +91,8 @@ impl Teacher {
         old_texts.iter().try_for_each(|lesson| self.claim_tagged_predecessors(bank, lesson))?;
         let copies =
             related.copies.iter().chain(&related.first_tries).map(|copy| Replaced { id: copy.id(), bank: *bank });
-        let copies = copies.filter(|copy| copy.id != new && !old.contains(copy));
+        let copies = Vec::from_iter(copies.filter(|copy| copy.id != new && !old.contains(copy)));
+        self.record_version(bank, new, &copies)?;
         let mut superseded = Vec::new();
         for replaced in old.iter().copied().chain(copies) {
             let failed = |error| supersede::not_retired(&replaced.id.to_string(), &new.to_string(), &error);
@@ -122,6 +126,7 @@ impl Teacher {
 
     /// The part of [`Self::replace_exactly`] that follows the commit. Safe to repeat.
     pub fn retire_all(&self, bank: &BankId, old: &[Replaced], new: LessonId) -> ApiResult<()> {
+        self.record_version(bank, new, old)?;
         if !self.is_usable(&new, bank) {
             return Ok(());
         }
@@ -143,6 +148,7 @@ impl Teacher {
             for bank in catalogue.banks().into_iter().map(|bank| bank.id) {
                 if self.is_usable(id, &bank) && catalogue.standing(&old, Some(&bank)).is_some() {
                     self.claim_drafts(&bank, &old)?;
+                    self.record_version(&bank, *id, &[Replaced { id: old, bank }])?;
                     self.retire(Replaced { id: old, bank }, *id, &bank)?;
                 }
             }

@@ -12,7 +12,7 @@ use std::{
     sync::Arc,
 };
 
-use folklore_protocol::{BankId, Claim, LessonId};
+use folklore_protocol::{BankId, LessonId};
 
 pub(super) use self::lines::take_lines;
 use super::{
@@ -102,6 +102,7 @@ pub(super) struct Background<'a> {
     pub reasons: Vec<&'a str>,
 }
 
+#[derive(Clone)]
 pub(super) struct Committer {
     pub(super) mode: &'static dyn Commits,
     pub(super) ingest: Ingest,
@@ -112,8 +113,14 @@ pub(super) struct Committer {
 }
 
 impl Committer {
-    /// Returns the lessons that were written.
+    /// Returns the lessons that were written. All changes of rules make one revision.
     pub(super) fn apply(&self, answer: &Answered) -> ApiResult<Vec<LessonId>> {
+        self.teacher.in_one_revision(|teacher| {
+            Self { ingest: teacher.ingest().clone(), teacher: teacher.clone(), ..self.clone() }.apply_each(answer)
+        })
+    }
+
+    fn apply_each(&self, answer: &Answered) -> ApiResult<Vec<LessonId>> {
         let input = &answer.shown.input;
         let source = &input.source;
         if input.grade.correction.is_some() {
@@ -134,7 +141,7 @@ impl Committer {
                     None => self.confirm(input, id)?,
                 },
                 Operation::Report(verdicts) => self.report(source, verdicts.clone())?,
-                Operation::Retire(id) => retirements.push(Claim::Withdrawn { lesson_id: *id, reason: RETIRED.into() }),
+                Operation::Retire(id) => retirements.push(*id),
                 Operation::Invalid(text) => {
                     is_whole = false;
                     self.leave_out(source, OmissionReason::Invalid, text)?;
@@ -155,7 +162,7 @@ impl Committer {
         }
         // A retired lesson's rules may have moved into one that was refused, or that waits for a person.
         if is_whole {
-            self.ingest.claim(&source.bank, retirements)?;
+            self.ingest.retract(&source.bank, &retirements, RETIRED)?;
             self.mode.conclude(self, answer)?;
         }
         Ok(written)

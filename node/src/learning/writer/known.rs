@@ -134,8 +134,6 @@ impl KnownLessons {
         show(proposals.iter().map(|(it, _)| it.clone()).filter(is_related).collect(), MAX_NEAREST);
         show(self.most_confirmed(source, remote), MAX_CONFIRMED);
         shown.retain(|it| !self.ingest.store().is_forgotten(&it.lesson.id()));
-        let overruled = self.overruled_proposals(&source.bank);
-        shown.retain(|it| !overruled.contains(&it.lesson.id()));
         shown
     }
 

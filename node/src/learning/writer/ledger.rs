@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeMap, path::Path};
 
-use folklore_protocol::{BankId, LessonId};
+use folklore_protocol::{BankId, LessonId, RecordId};
 use folklore_store::storage::{bank::Store, jobs::Settings};
 
 use crate::learning::ingest::SourceId;
@@ -115,11 +115,6 @@ pub(super) fn relearned(lesson: &LessonId) -> Key {
     key(&format!("relearned {lesson}"))
 }
 
-/// Set if this node has erased a rule only because its writer had read an erased run, and not for its words.
-pub(super) fn may_return(lesson: &LessonId) -> Key {
-    key(&format!("may return {lesson}"))
-}
-
 /// Set if a person has undone what this grade of a run may have taught.
 pub(super) fn set_aside(run: &SourceId, graded_ms: u64) -> Key {
     key(&format!("set aside {run} {graded_ms}"))
@@ -130,9 +125,9 @@ pub(super) fn import_set_aside(stamp_ms: u64, project: Option<&String>) -> Key {
     key(&format!("import set aside {stamp_ms} {}", project.map_or("", String::as_str)))
 }
 
-/// Set once the grades behind so many `undone` versions of a restored lesson are set aside.
-pub(super) fn restored(lesson: &LessonId, undone: usize) -> Key {
-    key(&format!("restored {lesson} {undone}"))
+/// Set once the grades behind so many `undone` versions of a rollback are set aside.
+pub(super) fn rolled_back(revision: &RecordId, undone: usize) -> Key {
+    key(&format!("rolled back {revision} {undone}"))
 }
 
 /// The number of a removed rule's versions that were known when the grades behind them were set aside.

@@ -74,7 +74,6 @@ pub(crate) use self::{
     reading_plan::MAX_SAMPLE_CALLS,
     reflection::prompt_view,
     source::Source,
-    support::was_removed,
 };
 use self::{
     evidence::{Evidence, EvidenceEntry, OfferedTools, SystemPrompts},

@@ -16,7 +16,7 @@ use crate::{
     api::ApiResult,
     learning::ingest::WaitingLesson,
     recall::{
-        lineage::Removal,
+        removals::Removal,
         rules::{RULE_TAG, written_ms},
     },
 };
@@ -25,10 +25,11 @@ impl LessonWriter {
     /// Sets aside the grades behind the changes that people have undone or refused, as far as this node has heard.
     pub fn follow_restorations(&self) -> ApiResult<()> {
         if self.has_wide_window() {
-            let restorations = self.known.lineage.restorations_with_lost(self.ingest.library())?;
-            for restoration in restorations.iter().filter(|it| !it.only_overrules(&restorations)) {
-                let mut evidence = self.intake.evidence.lock();
-                self.queue.update(restoration.bank, evidence.set_aside(restoration)?)?;
+            for bank in self.ingest.store().banks() {
+                for rollback in self.ingest.catalogue().rulebook(&bank.id, |rulebook| rulebook.rollbacks()) {
+                    let mut evidence = self.intake.evidence.lock();
+                    self.queue.update(bank.id, evidence.set_aside(&rollback)?)?;
+                }
             }
             self.follow_removals()?;
         }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use folklore_protocol::{BankId, Claim, LessonId};
+use folklore_protocol::{BankId, LessonId};
 
 use super::{
     case::CapturedRun,
@@ -13,7 +13,6 @@ use super::{
 use crate::{
     api::ApiResult,
     learning::ingest::{CORRECTED, Ingest, Relation, is_label_free},
-    recall::rules::{Loss, is_final_withdrawal},
 };
 
 /// Notes a conversation that is about to be read for the first time. Call it before its steps count as covered.
@@ -91,10 +90,10 @@ pub(super) fn take_back_support(ingest: &Ingest, input: &JobInput, operations: &
         sources.take_back(&source.bank, id, &ids)?;
         // A lesson may have gained support while the model was answering.
         if input.job.earlier_lessons.contains(id) && !sources.has_other_support(&source.bank, id, &ids)? {
-            retractions.push(Claim::Withdrawn { lesson_id: *id, reason: CORRECTED.into() });
+            retractions.push(*id);
         }
     }
-    Ok(ingest.claim(&source.bank, retractions)?)
+    ingest.retract(&source.bank, &retractions, CORRECTED)
 }
 
 /// Takes back a run's support for its lessons, and withdraws those that have no other.
@@ -113,7 +112,7 @@ pub(super) fn retract_lessons_of(ingest: &Ingest, input: &JobInput) -> ApiResult
         }
         sources.take_back(bank, &lesson_id, &ids)?;
         if !sources.has_other_support(bank, &lesson_id, &ids)? {
-            ingest.claim(bank, vec![Claim::Withdrawn { lesson_id, reason: CORRECTED.into() }])?;
+            ingest.retract(bank, &[lesson_id], CORRECTED)?;
         }
     }
     Ok(())
@@ -142,12 +141,4 @@ pub(super) fn has_other_use(
     };
     supported.iter().any(|id| !is_ended(id) && kept.contains(id))
         || others.iter().any(|id| !is_ended(id) && (is_in_use(id) || !was_relearned(id)))
-}
-
-/// Whether a person took a rule out of use, before any loss of one of its runs.
-pub(crate) fn was_removed(ingest: &Ingest, bank: &BankId, id: &LessonId) -> bool {
-    let mut records = ingest.catalogue().claims(&ingest.shard_of(bank, id), id).unwrap_or_default();
-    records.sort_by_key(|it| (it.fields().at_ms, it.seq()));
-    let mut claims = records.iter().map(|it| it.claim()).take_while(|it| Loss::of(it).is_none());
-    claims.any(is_final_withdrawal)
 }

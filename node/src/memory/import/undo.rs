@@ -7,7 +7,7 @@ use std::{
 
 use folklore_fixes::lesson_text::successor_in;
 use folklore_formats::IMPORTED;
-use folklore_protocol::{AuthorId, BankId, Claim, Evidence, LessonId, RunDigest};
+use folklore_protocol::{AuthorId, BankId, Claim, Evidence, LessonId, RunDigest, rulebook::Loss};
 use folklore_store::{example, learn::digest_together, run::digest_hex, storage::bank::BankInfo};
 
 use super::{Importer, tidied::Tidied};
@@ -20,12 +20,8 @@ use crate::{
         worker::{Subject, Work},
         writer::imported_conversation,
     },
-    memory::{
-        lost_rules,
-        run_erasure::{Cause, RunErasure},
-    },
+    memory::run_erasure::{Cause, RunErasure},
     precedents::Origin,
-    recall::rules::Loss,
 };
 
 /// An interrupted import stops at its next batch, which an undo waits for.
@@ -120,7 +116,7 @@ impl Importer {
             examples.extend(self.revert_records(&entry, bank, &work, &mut done)?);
             done.shared |= banks.is_shared(bank)?;
         }
-        lost_rules::withdraw(&self.ingest, work.reflected.keys(), Loss::Undone)?;
+        self.ingest.lose_rules(&Vec::from_iter(work.reflected.keys().copied()), Loss::Undone)?;
         let withdrawn = self.ingest.undo_examples(&bank.id, &runs, &examples)?;
         done.withdrawn += withdrawn as u64;
         done.kept += (examples.len() - withdrawn) as u64;

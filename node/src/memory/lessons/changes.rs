@@ -12,14 +12,10 @@ use crate::{
         self, ApiError, ApiResult, MAX_SOURCE_RUNS, OtherBanks, RuleChangeKind, SetAsideReason, Span, SpanOp,
         VersionStatus, WriterKind,
     },
-    banks::{names::SiteNames, shards::Shards, views::to_claim},
+    banks::{names::SiteNames, shards::Shards},
     learning::ingest::{RETIRED, is_retraction},
     privacy::sanitize::redacted,
-    recall::{
-        Audience, Eligibility, Library,
-        authorship::Writer,
-        rules::{Loss, restored_from},
-    },
+    recall::{Audience, Eligibility, Library, authorship::Writer, rules::restored_from},
     workspace::project,
 };
 
@@ -125,7 +121,7 @@ impl ChangeReader<'_> {
             writing: self.writing(event.record),
             replaces: parents.iter().map(ToString::to_string).collect(),
             restores: restores.map(|id| id.to_string()),
-            reason: to_claim(event.record).reason,
+            reason: self.library.shown_reason(event.record),
             status: lesson.as_ref().map_or(VersionStatus::Past, |lesson| self.status(lesson)),
             unapproved: self.library.is_proposed(&event.record.bank(), &id),
             erased: lesson.is_none(),
@@ -225,7 +221,7 @@ fn remover(claim: &Claim) -> WriterKind {
     let Claim::Withdrawn { lesson_id, reason } = claim else { return WriterKind::Person };
     if reason == RETIRED {
         WriterKind::Model
-    } else if is_retraction(reason) || Loss::of(claim).is_some() || *claim == Claim::ending(*lesson_id) {
+    } else if is_retraction(reason) || *claim == Claim::ending(*lesson_id) {
         WriterKind::Folklore
     } else {
         WriterKind::Person

@@ -2,7 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use folklore_protocol::{AuthorId, BankId, Claim, Disclosure, LessonId, Record, Status};
+use folklore_protocol::{
+    AuthorId, BankId, Claim, Disclosure, LessonId, Record, Status,
+    rulebook::{Change, Maker, Revision},
+};
 use folklore_store::{
     example::{Example, Grades},
     storage::bank::BankInfo,
@@ -18,6 +21,7 @@ use crate::{
         engine::local_bank,
         members::{Members, ids},
     },
+    recall::decisions::has_decisions,
 };
 
 const REQUESTS_PER_COMMIT: usize = 256;
@@ -41,7 +45,9 @@ impl Lessons {
         }
         // The copies come first: once the lesson's own text is gone, a repeated request could not find them.
         let (earlier, later) = self.versions_to_erase(&id, &copies)?;
-        let others: Vec<_> = earlier.iter().chain(&later).chain(&copies.folded).copied().collect();
+        let mut others: Vec<_> = earlier.iter().chain(&later).chain(&copies.folded).copied().collect();
+        let reasons = plan.iter().filter_map(|(bank, _)| self.ingest.library().reason_for_ending(&bank.id, &id));
+        others.extend(reasons.map(|body| body.id()));
         self.refuse_everywhere(&id, &plan)?;
         let mut erased_copies = Vec::new();
         for other in &others {
@@ -63,7 +69,15 @@ impl Lessons {
     }
 
     /// Requests the erasure of exactly these lessons where this node may, and forgets them all in one compaction.
-    pub(in crate::memory) fn erase_all(&self, lessons: &[LessonId], report: &mut api::ErasureReport) -> ApiResult<()> {
+    ///
+    /// The rulebook erases those of them that `may_return`. That ends if another site turns out to have written the same
+    /// text from its own runs.
+    pub(in crate::memory) fn erase_all(
+        &self,
+        lessons: &[LessonId],
+        may_return: &BTreeSet<LessonId>,
+        report: &mut api::ErasureReport,
+    ) -> ApiResult<()> {
         if lessons.is_empty() {
             return Ok(());
         }
@@ -71,7 +85,8 @@ impl Lessons {
         let mut shared = Vec::new();
         for id in lessons {
             for (bank, refusal) in self.plan_erasure(id)? {
-                if refusal.is_none() && !self.has_requested_erasure(&bank, id)? {
+                let is_erased = self.banks.catalogue.rule_status(&bank.id, id).is_some_and(|it| it.is_erased);
+                if refusal.is_none() && !is_erased && !self.has_requested_erasure(&bank, id)? {
                     requests.entry(bank.id).or_default().push(Claim::erasure(*id));
                 }
                 if !local_bank::is_local(&bank) {
@@ -88,7 +103,12 @@ impl Lessons {
                 report.elsewhere.push(format!("other members of '{}' keep {id}: {reason}", bank.name));
             }
         }
-        report.left.extend(self.erase_texts(lessons)?.1);
+        if !may_return.is_empty() {
+            self.banks.catalogue.erase_requested()?;
+        }
+        let is_revocable = |id: &LessonId| may_return.contains(id) && self.banks.store.is_erased(id);
+        let forgotten = Vec::from_iter(lessons.iter().copied().filter(|id| !is_revocable(id)));
+        report.left.extend(self.erase_traces(lessons, &forgotten)?.1);
         Ok(())
     }
 
@@ -97,7 +117,6 @@ impl Lessons {
     fn versions_to_erase(&self, id: &LessonId, copies: &Copies) -> ApiResult<(BTreeSet<LessonId>, BTreeSet<LessonId>)> {
         let catalogue = &self.banks.catalogue;
         let banks = self.banks.all();
-        let restorations = self.review.lineage.restorations(self.ingest.library())?;
         let versions = self.review.lineage.read(&self.banks)?;
         let is_original = |other: &LessonId| ApiResult::Ok(other == id || copies.folded.contains(other));
         // The approved version does not go with a proposal. Nor do its own earlier wordings, whose erasure would hold it.
@@ -124,12 +143,18 @@ impl Lessons {
                 && (catalogue.holds(old) || banks.iter().any(is_kept))
         });
         // So is a restored one, whose copy would be erased with it.
-        for restoration in restorations {
-            let copy = &restoration.lesson;
-            if !earlier.contains(copy) && !is_original(copy)? {
-                earlier.retain(|old| Some(*old) != restoration.original);
+        let mut restored = BTreeSet::new();
+        for (bank, old) in banks.iter().flat_map(|bank| earlier.iter().map(move |old| (&bank.id, old))) {
+            for later in catalogue.rulebook(bank, |rulebook| rulebook.children(old)) {
+                if !earlier.contains(&later)
+                    && !is_original(&later)?
+                    && library.original_of(bank, &later)? == Some(*old)
+                {
+                    restored.insert(*old);
+                }
             }
         }
+        earlier = &earlier - &restored;
         earlier.extend(self.former_answers(id)?.difference(&copies.folded));
         let mut later = BTreeSet::new();
         for new in descendants.intersection(&copies.quoting).filter(|new| !earlier.contains(new)) {
@@ -190,7 +215,16 @@ impl Lessons {
         let mut reports = Vec::new();
         for (bank, refusal) in plan {
             if refusal.is_none() && !self.has_requested_erasure(&bank, id)? {
-                self.ingest.claim(&bank.id, vec![Claim::erasure(*id)])?;
+                // Another site may be restoring it just now, and only a revision reaches that copy.
+                let is_restorable = has_decisions(&bank)
+                    && (self.ingest.library().is_rule_version(&bank.id, id)
+                        || !self.banks.catalogue.later_versions(&bank.id, id).is_empty());
+                let changes = Vec::from_iter(is_restorable.then_some(Change::Erase { version: *id }));
+                self.ingest.revise(
+                    &bank.id,
+                    Revision::new(Maker::Person, changes),
+                    vec![(Claim::erasure(*id), None)],
+                )?;
             }
             if !local_bank::is_local(&bank) {
                 reports.push(self.report_erasure(bank, id, refusal)?);

@@ -260,30 +260,26 @@ impl Lessons {
         reason: Option<String>,
     ) -> ApiResult<api::RemovedLessons> {
         let (reason, _) = super::checked_reason(reason)?;
-        let mut claims = BTreeMap::<BankId, Vec<Claim>>::new();
+        let mut withdrawn = BTreeMap::<BankId, Vec<LessonId>>::new();
         let mut forgotten = Vec::new();
         for (Target { id, bank, standing, .. }, effect) in &planned {
-            let lesson_id = *id;
-            let claims = claims.entry(bank.id).or_default();
-            let withdrawal = Claim::Withdrawn { lesson_id, reason: reason.clone() };
-            super::check_not_erasure(&withdrawal)?;
+            super::check_not_erasure(*id, &reason)?;
+            let withdrawn = withdrawn.entry(bank.id).or_default();
             match effect {
-                RemovalEffect::Withdrawn => claims.push(withdrawal),
+                RemovalEffect::Withdrawn => withdrawn.push(*id),
                 RemovalEffect::Forgotten => {
+                    let withdrawal = Claim::Withdrawn { lesson_id: *id, reason: String::new() };
                     let may_withdraw = self.banks.catalogue.check_claim(&bank.id, &withdrawal).is_ok();
                     if may_withdraw && standing.authors.contains(&self.banks.me) {
-                        claims.push(withdrawal);
+                        withdrawn.push(*id);
                     }
                     self.refuse_here(id)?;
-                    forgotten.push(lesson_id);
+                    forgotten.push(*id);
                 }
                 RemovalEffect::Kept | RemovalEffect::AlreadyRemoved => {}
             }
         }
-        for (bank, claims) in claims {
-            self.teacher.keep_fallbacks_of(&bank, &Vec::from_iter(claims.iter().filter_map(Claim::lesson_id)))?;
-            self.ingest.claim(&bank, claims)?;
-        }
+        withdrawn.iter().try_for_each(|(bank, ids)| self.teacher.withdraw(bank, ids, &reason))?;
         let left = if forgotten.is_empty() {
             Vec::from_iter(self.update_lesson_files().err().map(|error| error.message))
         } else {

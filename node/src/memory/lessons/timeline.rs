@@ -165,6 +165,7 @@ impl<'a> Timeline<'a> {
         let mut successors = Vec::new();
         let mut withdrawals = Vec::new();
         let mut runs = 0;
+        let is_dead_end = |id: &LessonId| self.catalogue.rule_status(bank, id).is_some_and(|it| it.is_dead_end());
         for record in records {
             match (record.claim(), record.claim().successor()) {
                 (Claim::Taught { evidence, .. }, _) => {
@@ -173,7 +174,7 @@ impl<'a> Timeline<'a> {
                 }
                 (_, Some(successor)) => successors.push(successor),
                 // Erasing a version that is replaced already changes nothing for agents.
-                (Claim::Withdrawn { .. }, None) if successors.is_empty() => withdrawals.push(record),
+                (Claim::Withdrawn { .. }, None) if successors.iter().all(is_dead_end) => withdrawals.push(record),
                 _ => {}
             }
         }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use folklore_protocol::{BankId, Claim, Disclosure, Evidence, History, Lesson, LessonId, Record};
+use folklore_protocol::{BankId, Claim, Disclosure, Evidence, History, Lesson, LessonId, Record, rulebook::Status};
 use folklore_store::{catalogue::Catalogue, example::is_example};
 
 use crate::{
@@ -10,7 +10,6 @@ use crate::{
     memory::Services,
     privacy::sanitize::is_automatic,
     recall::{
-        lineage::Restoration,
         proposals::proposal_tag,
         rules::{evidence_in, written_ms},
     },
@@ -24,10 +23,6 @@ pub(super) struct Step {
     pub bank: BankId,
     pub restored: Vec<LessonId>,
     pub ended: Vec<LessonId>,
-    /// An existing copy that replaces the `ended` versions.
-    pub winner: Option<LessonId>,
-    /// They end even if nothing can be restored.
-    pub is_overruling: bool,
 }
 
 pub(super) struct Planner<'a> {
@@ -40,12 +35,12 @@ impl Planner<'_> {
     pub fn back_to_version(&self, id: LessonId) -> ApiResult<Step> {
         let ancestry = self.ancestry(id);
         let mut family = ancestry.clone();
-        let roots = ancestry.iter().filter(|it| self.catalogue().earlier_versions(&self.bank, it).is_empty());
+        let roots = ancestry.iter().filter(|it| self.catalogue().predecessors(&self.bank, it).is_empty());
         family.extend(roots.flat_map(|root| self.catalogue().later_versions(&self.bank, root)));
         let ended = Vec::from_iter(family.iter().copied().filter(|it| self.is_current(it)));
         let mut restored = vec![id];
         restored.extend(self.other_parts(&ended, &family)?);
-        Ok(Step { restored, ended, ..self.empty_step() })
+        Ok(Step { bank: self.bank, restored, ended })
     }
 
     /// `versions` are a project's, in the order of their arrival.
@@ -55,7 +50,7 @@ impl Planner<'_> {
         let mut then = Vec::new();
         let mut now = Vec::new();
         for id in self.with_relatives(versions) {
-            if outdated.contains(&id) && !self.is_current(&id) {
+            if self.status(&id).is_dead_end() || (outdated.contains(&id) && !self.is_current(&id)) {
                 continue;
             }
             let records = self.catalogue().claims(&self.bank, &id)?;
@@ -76,41 +71,11 @@ impl Planner<'_> {
         Ok(self.by_family(&then, &now))
     }
 
-    /// Ends a rewrite that was made without knowing of a restoration, and brings back what it had merged.
-    ///
-    /// Several of `all` restorations may overrule a merge, one for each part. What any of them has closed stays out.
-    pub fn overrule(&self, rewrite: LessonId, restoration: &Restoration, all: &[Restoration]) -> ApiResult<Step> {
-        let mut step = Step { ended: vec![rewrite], is_overruling: true, ..self.empty_step() };
-        step.restored = self.other_parts(&step.ended, &self.closed_with(&rewrite, all))?;
-        if restoration.original.is_some() && self.ancestry(rewrite).is_subset(&restoration.closed) {
-            step.winner = Some(restoration.lesson);
-        }
-        Ok(step)
-    }
-
-    /// Brings back the parts of an ended merge that this node wrote or merged, unless they have had another successor.
-    pub fn missed_parts(&self, merge: LessonId, all: &[Restoration]) -> ApiResult<Step> {
-        let catalogue = self.catalogue();
-        let closed = self.closed_with(&merge, all);
-        let mut restored = self.other_parts(&[merge], &closed)?;
-        restored.retain(|id| {
-            catalogue.has_spoken(&self.bank, id, &self.services.ingest.author())
-                && catalogue.later_versions(&self.bank, id).iter().all(|it| closed.contains(it))
-        });
-        Ok(Step { restored, is_overruling: true, ..self.empty_step() })
-    }
-
-    /// All that the restorations which overrule `rewrite` have closed.
-    fn closed_with(&self, rewrite: &LessonId, all: &[Restoration]) -> BTreeSet<LessonId> {
-        let overruling = all.iter().filter(|it| it.bank == self.bank && it.overruled.contains(rewrite));
-        overruling.flat_map(|it| &it.closed).copied().collect()
-    }
-
     /// A version's text and latest evidence, or the reason why it cannot come back.
     pub fn restorable(&self, id: &LessonId) -> ApiResult<Result<(Lesson, Evidence), String>> {
-        let Services { review, banks, .. } = self.services;
+        let banks = &self.services.banks;
         let is_erased = self.catalogue().assess(&self.bank, id).is_some_and(|it| it.disclosure == Disclosure::Erased);
-        let is_lost = review.lineage.read(banks)?.is_lost(id);
+        let is_lost = self.status(id).loss.is_some();
         let records = self.catalogue().claims(&self.bank, id)?;
         let evidence = records.iter().filter_map(evidence_in).max_by_key(|it| (!is_automatic(it), it.attempts));
         let reason = match self.catalogue().lesson(id)?.zip(evidence) {
@@ -140,7 +105,7 @@ impl Planner<'_> {
     }
 
     /// The latest ancestors of `ended` outside `family`, unless they live on in another lesson.
-    pub fn other_parts(&self, ended: &[LessonId], family: &BTreeSet<LessonId>) -> ApiResult<Vec<LessonId>> {
+    fn other_parts(&self, ended: &[LessonId], family: &BTreeSet<LessonId>) -> ApiResult<Vec<LessonId>> {
         let ancestors = BTreeSet::from_iter(ended.iter().flat_map(|id| self.ancestry(*id)));
         let mut parts = BTreeSet::new();
         for id in ancestors.difference(family) {
@@ -154,7 +119,7 @@ impl Planner<'_> {
     }
 
     /// Whether a version has a current successor besides the `ended` ones.
-    pub fn lives_on(&self, id: &LessonId, ended: &[LessonId]) -> bool {
+    fn lives_on(&self, id: &LessonId, ended: &[LessonId]) -> bool {
         self.catalogue().later_versions(&self.bank, id).iter().any(|it| self.is_current(it) && !ended.contains(it))
     }
 
@@ -168,9 +133,9 @@ impl Planner<'_> {
             families.push(family);
         }
         let step = |family: BTreeSet<LessonId>| Step {
+            bank: self.bank,
             restored: then.iter().copied().filter(|id| family.contains(id)).collect(),
             ended: now.iter().copied().filter(|id| family.contains(id)).collect(),
-            ..self.empty_step()
         };
         families.into_iter().map(step).filter(|step| step.restored != step.ended).collect()
     }
@@ -238,13 +203,22 @@ impl Planner<'_> {
         self.catalogue().teaches(&self.bank, id) && !self.services.ingest.library().is_proposed(&self.bank, id)
     }
 
-    /// A version and all that it has replaced.
+    /// A version and all that it has replaced. One that is overruled or rejected replaces nothing now, but had parents.
     fn ancestry(&self, id: LessonId) -> BTreeSet<LessonId> {
-        self.catalogue().earlier_versions(&self.bank, &id).into_iter().chain([id]).collect()
+        let mut found = BTreeSet::new();
+        let mut pending = vec![id];
+        while let Some(id) = pending.pop() {
+            if found.insert(id) && self.status(&id).is_dead_end() {
+                pending.extend(self.catalogue().rulebook(&self.bank, |rulebook| rulebook.parents(&id)));
+            } else {
+                found.extend(self.catalogue().earlier_versions(&self.bank, &id));
+            }
+        }
+        found
     }
 
-    fn empty_step(&self) -> Step {
-        Step { bank: self.bank, restored: Vec::new(), ended: Vec::new(), winner: None, is_overruling: false }
+    fn status(&self, id: &LessonId) -> Status {
+        self.catalogue().rule_status(&self.bank, id).unwrap_or_default()
     }
 
     fn catalogue(&self) -> &Catalogue {

@@ -1,12 +1,16 @@
-//! Turns a [`Step`] into lessons and claims.
+//! Turns [`Step`]s into one revision.
 //!
-//! A version comes back as a copy that replaces both it and the current one. The parts of a split merge must not share
-//! an ancestor, or they would be rivals. So each replaces only its original, and the merge is withdrawn.
+//! A version comes back as a copy, so that a later rewrite shows whether its writer knew of the rollback. In the claims
+//! beside the revision, the copy replaces both its original and the current version. The parts of a split merge must
+//! not share an ancestor, or they would be rivals. So each replaces only its original, and the merge is withdrawn.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_fixes::tags::PROPOSES_PREFIX;
-use folklore_protocol::{BankId, Basis, Claim, Evidence, History, Lesson, LessonDraft, LessonId, MAX_TAGS};
+use folklore_protocol::{
+    BankId, Basis, Claim, Evidence, History, Lesson, LessonDraft, LessonId, MAX_TAGS,
+    rulebook::{self, Maker, Revision},
+};
 use folklore_store::catalogue::Catalogue;
 
 use super::plan::{Planner, Step};
@@ -15,7 +19,8 @@ use crate::{
     memory::Services,
     recall::{
         decisions::Decision,
-        rules::{COPY_PREFIX, MERGED_TAG, RESTORED, WENT_BACK, copy_tag, is_dispute_tag, is_writers},
+        retraction::WENT_BACK,
+        rules::{COPY_PREFIX, MERGED_TAG, RESTORED, copy_tag, is_dispute_tag, is_writers},
     },
 };
 
@@ -36,7 +41,7 @@ pub(super) struct RestoredCopy {
 impl Change {
     /// `None` if the current versions have the wanted texts already, or if none of those is left.
     pub fn of(services: &Services, step: Step, warnings: &mut Vec<String>) -> ApiResult<Option<Self>> {
-        let Step { bank, restored, ended, winner, is_overruling } = step;
+        let Step { bank, restored, ended } = step;
         let catalogue = &services.banks.catalogue;
         let planner = Planner { services, bank };
         let mut copies = Vec::new();
@@ -45,12 +50,6 @@ impl Change {
                 Ok(copy) => copies.push(copy),
                 Err(reason) => warnings.push(reason),
             }
-        }
-        if is_overruling {
-            // Another site may be ending the same merge. If its copy has arrived since the step was planned, this one
-            // has got the next number, and would stand beside it. So this check must follow the choice of numbers.
-            copies.retain(|copy| !planner.lives_on(&copy.original.id(), &ended));
-            return Ok(Some(Self { bank, copies, ended, successor: winner }));
         }
         let mut current = Vec::new();
         for id in &ended {
@@ -166,21 +165,35 @@ impl RestoredCopy {
 
 /// Each of the `decisions` joins the commit of its bank.
 pub(super) fn commit(services: &Services, changes: &[Change], decisions: Vec<(BankId, Claim)>) -> ApiResult<()> {
-    let mut batches = BTreeMap::<BankId, Vec<(Claim, Option<Lesson>)>>::new();
+    let library = services.ingest.library();
+    let mut batches = BTreeMap::<BankId, (Vec<rulebook::Change>, Vec<(Claim, Option<Lesson>)>)>::new();
     for change in changes {
-        let batch = batches.entry(change.bank).or_default();
+        let (revised, claims) = batches.entry(change.bank).or_default();
         for copy in &change.copies {
-            let taught = Claim::Taught { lesson_id: copy.lesson.id(), evidence: copy.evidence.clone() };
-            batch.push((taught, Some(copy.lesson.clone())));
-            batch.extend(copy.inherit_approvals(services, &change.bank)?.into_iter().map(|claim| (claim, None)));
+            let (version, original) = (copy.lesson.id(), copy.original.id());
+            revised.push(rulebook::Change::Restore {
+                rule: library.rule_id(&change.bank, &original),
+                version,
+                original,
+            });
+            claims.push((
+                Claim::Taught { lesson_id: version, evidence: copy.evidence.clone() },
+                Some(copy.lesson.clone()),
+            ));
+            claims.extend(copy.inherit_approvals(services, &change.bank)?.into_iter().map(|claim| (claim, None)));
         }
-        batch.extend(change.retirements(&services.banks.catalogue).into_iter().map(|claim| (claim, None)));
+        revised.extend(change.ended.iter().map(|id| rulebook::Change::Undo { version: *id }));
+        claims.extend(change.retirements(&services.banks.catalogue).into_iter().map(|claim| (claim, None)));
     }
     for (bank, claim) in decisions {
-        batches.entry(bank).or_default().push((claim, None));
+        batches.entry(bank).or_default().1.push((claim, None));
     }
-    for (bank, claims) in batches {
-        services.ingest.claim_together(&bank, claims)?;
+    for (bank, (revised, claims)) in batches {
+        let mut revision = Revision::new(Maker::Person, revised);
+        revision.seen = library.branches_beside(&bank, &revision.changes);
+        // A proposal would bring back what is undone.
+        revision.seen.retain(|id| !library.is_proposed(&bank, id));
+        services.ingest.revise(&bank, revision, claims)?;
     }
     services.teacher.fallbacks().refresh();
     Ok(())
@@ -193,34 +206,4 @@ fn without_history(lesson: &Lesson) -> LessonDraft {
         .retain(|tag| !History::is_tag(tag) && !tag.starts_with(PROPOSES_PREFIX) && !tag.starts_with(COPY_PREFIX));
     fields.tags.retain(|tag| tag != MERGED_TAG && !is_dispute_tag(tag));
     fields
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-    use crate::daemon::tests::with_services;
-
-    #[tokio::test(flavor = "multi_thread")]
-    async fn a_part_does_not_come_back_twice_if_a_copy_arrives_after_the_plan() {
-        with_services(|services| {
-            let bank = services.banks.resolve(None).unwrap();
-            let lesson = json!({"kind": "strategy", "title": "Shipping", "content": "Ship parcels by rail."});
-            let taught = services.lessons.teach(None, serde_json::from_value(lesson).unwrap()).unwrap();
-            let part = services.lessons.resolve(&taught.taught.id).unwrap();
-            let follow_plan = || {
-                let step =
-                    Step { bank: bank.id, restored: vec![part], ended: Vec::new(), winner: None, is_overruling: true };
-                let change = Change::of(services, step, &mut Vec::new()).unwrap().unwrap();
-                commit(services, &[change], Vec::new()).unwrap();
-                services.banks.catalogue.current_versions(&bank.id, &part)
-            };
-
-            let other_sites_copy = follow_plan();
-            assert_eq!(other_sites_copy.len(), 1);
-            assert_eq!(follow_plan(), other_sites_copy);
-        })
-        .await;
-    }
 }

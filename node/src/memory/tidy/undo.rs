@@ -1,6 +1,9 @@
 //! Takes back the latest pass, with one commit for each change. An interrupted undo is simply run again.
 
-use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonId, Record};
+use folklore_protocol::{
+    BankId, Claim, Evidence, Lesson, LessonId, Record,
+    rulebook::{Change, Maker, Revision},
+};
 
 use super::{apply::REMOVED, journal::Intent, pass::Pass, successor::Successor};
 use crate::api::{ApiError, ApiResult, UndonePass, short_id};
@@ -40,7 +43,9 @@ fn revert(pass: &Pass<'_>, intent: &Intent, done: &mut UndonePass) -> ApiResult<
         claims.push((withdrawal, None));
         done.withdrawn += 1;
     }
-    pass.ingest.claim_at(bank, claims.into_iter(), None)?;
+    let version = new.filter(|id| catalogue.rulebook(bank, |rulebook| rulebook.has_written(id)));
+    let rejection = Vec::from_iter(version.map(|version| Change::Reject { version }));
+    pass.ingest.revise(bank, Revision::new(Maker::Writer, rejection), claims)?;
     done.restored += retired_before.saturating_sub(retired().count()) as u64;
     for id in retired() {
         let id = id.to_string();

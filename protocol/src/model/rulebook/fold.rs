@@ -16,7 +16,10 @@ use super::{
     rights::{Authority, Rights},
     status::Ending,
 };
-use crate::model::{lesson::LessonId, record::{Record, RecordId}};
+use crate::model::{
+    lesson::LessonId,
+    record::{Record, RecordId},
+};
 
 /// The records that teach each version.
 pub(super) type Teachings = BTreeMap<LessonId, BTreeMap<RecordId, Record>>;

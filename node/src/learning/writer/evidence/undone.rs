@@ -4,7 +4,9 @@
 //! rule, at any site, and those that are still unread. So the agent's grades since the restored version go too, unless
 //! they support only other lessons or have led to a restored version. A run counts again once it has a new grade.
 
-use folklore_protocol::{Lesson, LessonId};
+use std::collections::BTreeSet;
+
+use folklore_protocol::{LessonId, rulebook::Rollback};
 
 use super::{
     Evidence,
@@ -20,14 +22,8 @@ use crate::{
             support::has_other_use,
         },
     },
-    recall::{lineage::Restoration, rules::written_ms},
+    recall::rules::written_ms,
 };
-
-/// The agents that a rule is for.
-struct RuleScope {
-    /// Among them are those of its project and its kinds of work.
-    tags: Vec<String>,
-}
 
 impl Evidence {
     pub fn is_set_aside(&self, run: &SourceId, graded_ms: u64) -> bool {
@@ -41,15 +37,20 @@ impl Evidence {
     }
 
     /// Returns the entries that the caller must write to the ledger. Safe to repeat.
-    pub fn set_aside(&mut self, restoration: &Restoration) -> ApiResult<Vec<(ledger::Key, u64)>> {
-        let Restoration { bank, lesson, original, at_ms, kept, undone, .. } = restoration;
-        let done = ledger::restored(lesson, undone.len());
+    pub fn set_aside(&mut self, rollback: &Rollback) -> ApiResult<Vec<(ledger::Key, u64)>> {
+        let Rollback { record, originals, kept, undone } = rollback;
+        let bank = &record.bank();
+        let at_ms = &record.fields().at_ms;
+        let done = ledger::rolled_back(&record.id(), undone.len());
         if Ledger::new(self.ingest.store()).get(&done) != 0 {
             return Ok(Vec::new());
         }
-        let Some(rule) = self.scope_of(restoration) else { return Ok(Vec::new()) };
+        let scopes = self.scopes_of(rollback);
+        if scopes.is_empty() {
+            return Ok(Vec::new());
+        }
         let mut times = vec![*at_ms];
-        for id in undone.iter().chain(original) {
+        for id in undone.iter().chain(originals) {
             // The period lasts longer only at a site that went on rewriting before it heard of the restoration.
             let mut records = self.ingest.catalogue().claims(bank, id)?;
             records.retain(|it| it.fields().at_ms <= *at_ms || it.author() == self.ingest.author());
@@ -57,12 +58,11 @@ impl Evidence {
         }
         times.sort_unstable();
         let period = times[0]..=times[times.len() - 1];
-        let mut entries = Vec::new();
-        if restoration.is_complete {
-            entries.push((done, 1));
-        }
+        let mut entries = vec![(done, 1)];
         let ingest = &self.ingest;
-        let gets_rule = |source: &Source| ingest.is_same_bank(&source.bank, bank) && source.gets_rule(&rule.tags);
+        let gets_rule = |source: &Source| {
+            ingest.is_same_bank(&source.bank, bank) && scopes.iter().any(|tags| source.gets_rule(tags))
+        };
         let is_suspect = |run: &EvidenceEntry| {
             let supported = ingest.sources().supported_by(&run.id);
             // A merge cites the runs of its parts, and one part may be younger than another.
@@ -101,24 +101,19 @@ impl Evidence {
         Ok(entries)
     }
 
-    /// If all versions are erased, this site's runs behind them tell.
-    fn scope_of(&self, restoration: &Restoration) -> Option<RuleScope> {
-        if let Some(rule) = self.any_version(restoration) {
-            return Some(RuleScope { tags: rule.tags.clone() });
-        }
-        let links = restoration.closed.iter().flat_map(|id| self.ingest.sources().writers(&restoration.bank, id));
-        let agents = self.agents_with(&Vec::from_iter(links.flatten()));
-        if agents.is_empty() {
-            return None;
-        }
-        let tags = agents.into_iter().flat_map(|agent| agent.projects.into_iter().chain(agent.work));
-        Some(RuleScope { tags: tags.collect() })
-    }
-
-    /// A site that was away lacks the texts that were replaced meanwhile.
-    fn any_version(&self, Restoration { bank, lesson, closed, .. }: &Restoration) -> Option<Lesson> {
+    /// The tags that say which agents the rules are for. If all versions are erased, this site's runs behind them tell.
+    fn scopes_of(&self, Rollback { record, originals, undone, .. }: &Rollback) -> BTreeSet<Vec<String>> {
         let catalogue = self.ingest.catalogue();
-        let read = |id: &LessonId| catalogue.lesson(id).ok().flatten();
-        [lesson].into_iter().chain(closed).chain(&catalogue.current_versions(bank, lesson)).find_map(read)
+        let bank = record.bank();
+        // A site that was away lacks the texts that were replaced meanwhile.
+        let current = originals.iter().flat_map(|id| catalogue.current_versions(&bank, id));
+        let versions = undone.iter().chain(originals).copied().chain(current);
+        let scopes = BTreeSet::from_iter(versions.filter_map(|id| Some(catalogue.lesson(&id).ok()??.tags.clone())));
+        if !scopes.is_empty() {
+            return scopes;
+        }
+        let links = undone.iter().chain(originals).flat_map(|id| self.ingest.sources().writers(&bank, id));
+        let agents = self.agents_with(&Vec::from_iter(links.flatten()));
+        agents.into_iter().map(|agent| agent.projects.into_iter().chain(agent.work).collect()).collect()
     }
 }

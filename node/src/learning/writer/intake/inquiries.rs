@@ -63,27 +63,6 @@ impl Intake {
         self.queue.update(bank, versions.into_iter().map(|id| (ledger::relearned(&id), 1)))
     }
 
-    /// Whether this site would take back the very text of a rule that it has erased.
-    pub fn may_return(&self, rule: &LessonId) -> bool {
-        Ledger::new(self.ingest.store()).get(&ledger::may_return(rule)) != 0
-    }
-
-    pub fn note_may_return(&self, bank: BankId, rules: impl IntoIterator<Item = LessonId>) -> ApiResult<()> {
-        self.queue.update(bank, rules.into_iter().map(|id| (ledger::may_return(&id), 1)))
-    }
-
-    /// Whether this site has ever had to learn a rule again.
-    pub fn has_had_loss(&self) -> bool {
-        Ledger::new(self.ingest.store()).get(&ledger::last_loss()) != 0
-    }
-
-    /// Those of some `runs` that are kept, and whose grades are set aside.
-    pub fn set_aside_among(&self, runs: &BTreeSet<SourceId>) -> Vec<SourceId> {
-        let evidence = self.evidence.lock();
-        let kept = evidence.entries().filter(|it| runs.contains(&it.id));
-        kept.filter(|it| evidence.is_set_aside(&it.id, it.graded_ms)).map(|it| it.id).collect()
-    }
-
     /// Those of some `runs` that are kept, have failed, and support no lesson.
     pub fn uncited_failures(&self, runs: &BTreeSet<SourceId>) -> Vec<SourceId> {
         let evidence = self.evidence.lock();

@@ -12,7 +12,7 @@ use super::KnownLessons;
 use crate::{
     api::ApiResult,
     learning::writer::{input::JobInput, reflection::RemovedRule},
-    recall::{lineage::Removal, redacted},
+    recall::{redacted, removals::Removal},
 };
 
 const MAX_REMOVED: usize = 12;

@@ -16,12 +16,12 @@ use crate::{
         input::JobInput,
         rewrites::is_same_rule,
         source::{Inquiry, Source},
-        support::was_removed,
         terms::{Frequencies, Terms},
     },
     recall::{
         Candidate, Recipients,
         results::may_be_persons_word,
+        retraction::is_removal,
         rules::{RESTORED, RULE_TAG, were_compared},
     },
 };
@@ -42,8 +42,7 @@ impl KnownLessons {
     /// The current rules with these tags that are not held as dangerous. Stopped ones are included, and proposals
     /// stand in for their approved versions.
     pub fn rules(&self, bank: &BankId, tags: &[&str]) -> Vec<Candidate> {
-        let mut outdated = self.overruled_proposals(bank);
-        outdated.extend(self.proposals(bank).into_iter().flat_map(|(_, replaces)| replaces));
+        let outdated = BTreeSet::from_iter(self.proposals(bank).into_iter().flat_map(|(_, replaces)| replaces));
         let ids = self.ingest.catalogue().tagged_ids(&[tags, &[RULE_TAG]].concat());
         let rules =
             ids.iter().filter(|id| !outdated.contains(id)).filter_map(|id| self.ingest.library().rule(bank, id));
@@ -52,22 +51,9 @@ impl KnownLessons {
 
     /// The proposals on which a writer builds, the latest first, each with the approved versions that it replaces.
     pub(super) fn proposals(&self, bank: &BankId) -> Vec<(Candidate, Vec<LessonId>)> {
-        let overruled = self.overruled_proposals(bank);
-        let proposals = self.teacher.fallbacks().proposals(bank).into_iter();
-        let proposals = proposals.filter(|it| !it.is_removal && !overruled.contains(&it.id));
+        let proposals = self.teacher.fallbacks().proposals(bank).into_iter().filter(|it| !it.is_removal);
         let stored = proposals.filter_map(|it| Some((self.ingest.library().current(bank, &it.id)?, it.replaces)));
         stored.filter(|(it, _)| self.teacher.approvals().holds_for_danger(&it.lesson).is_none()).collect()
-    }
-
-    /// The proposals that keep what a person has undone. The sites that can end them may be away, and a writer would
-    /// merge them into the restored version meanwhile.
-    pub(super) fn overruled_proposals(&self, bank: &BankId) -> BTreeSet<LessonId> {
-        let library = self.ingest.library();
-        if !library.needs_approval(bank) {
-            return BTreeSet::new();
-        }
-        let restorations = self.lineage.restorations(library).unwrap_or_default();
-        restorations.into_iter().flat_map(|it| it.overruled).filter(|id| library.is_proposed(bank, id)).collect()
     }
 
     /// The most like the new runs first. A search would leave out a rule that another one covers.
@@ -185,8 +171,10 @@ impl KnownLessons {
         let tags = Vec::from_iter(source.projects.first().map(String::as_str).into_iter().chain([RULE_TAG]));
         Shards::of(self.ingest.store(), &source.bank).ids().iter().any(|shard| {
             let gone = catalogue.withdrawn_tagged_ids(shard, &tags).into_iter().rev().take(MAX_VERSIONS);
+            let was_removed =
+                |id| catalogue.claims(shard, &id).is_ok_and(|all| all.iter().any(|it| is_removal(it.claim())));
             gone.filter_map(|id| catalogue.lesson(&id).ok().flatten())
-                .any(|rule| is_same_rule(&rule.content, text) && was_removed(&self.ingest, &source.bank, &rule.id()))
+                .any(|rule| is_same_rule(&rule.content, text) && was_removed(rule.id()))
         })
     }
 
@@ -212,8 +200,9 @@ impl KnownLessons {
             }
         }
         // A person's going back is no disagreement between sites, and the writer must not be shown what it has undone.
-        let restorations = self.lineage.restorations(self.ingest.library()).unwrap_or_default();
-        former.retain(|_, own| restorations.iter().all(|it| !it.closed.contains(own)));
+        former.retain(|_, own| {
+            catalogue.rule_status(&self.ingest.shard_of(bank, own), own).is_none_or(|it| !it.refuses_writers())
+        });
         former
     }
 }

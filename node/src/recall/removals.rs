@@ -1,4 +1,4 @@
-//! Works out from a bank's records which rules a person has removed, and which proposed versions a person has rejected.
+//! Finds the lessons that a person has removed, disputed or rejected, so that a writer can be told of them.
 //!
 //! An erasure request is no removal, because it also follows the erasure of a run, whose rules are learned again.
 
@@ -7,14 +7,13 @@ use std::{cell::LazyCell, cmp::Reverse, collections::BTreeSet};
 use folklore_protocol::{BankId, Claim, Disclosure, LessonId, Record, Roster, State};
 use folklore_store::example;
 
-use super::{Edges, Lineage, named_in_tags, restorations::is_by_writer};
-use crate::{
-    api::ApiResult,
-    recall::{
-        Library,
-        rules::{RULE_TAG, WENT_BACK, evidence_in, is_deliberate_withdrawal, written_ms},
-    },
+use super::{
+    Library,
+    lineage::{Lineage, Versions},
+    retraction::is_removal,
+    rules::{RULE_TAG, evidence_in, is_writers, restored_from, written_ms},
 };
+use crate::api::ApiResult;
 
 /// The latest removals that are examined.
 const MAX_REMOVALS: usize = 256;
@@ -37,28 +36,6 @@ pub(crate) struct Removal {
     pub ancestors: BTreeSet<LessonId>,
     /// Whether its text or that of an earlier version is erased, or is about to be.
     pub is_erased: bool,
-}
-
-impl Removal {
-    /// The later versions that may keep the removed text without a person's word. A curator who approves one has
-    /// accepted its text, also for the versions after it.
-    pub fn unapproved_rewrites(&self, library: &Library) -> ApiResult<BTreeSet<LessonId>> {
-        let later = library.catalogue.later_versions(&self.bank, &self.lesson);
-        let mut approved = BTreeSet::new();
-        for id in &later {
-            if !approved.contains(id) && library.is_accepted(&self.bank, id)? {
-                approved.insert(*id);
-                approved.extend(library.catalogue.later_versions(&self.bank, id));
-            }
-        }
-        Ok(later.into_iter().filter(|id| !approved.contains(id)).collect())
-    }
-}
-
-/// Whether a claim disputes a lesson, or withdraws it on a person's word. Going back is a [`super::Restoration`].
-pub(super) fn is_persons_refusal(claim: &Claim) -> bool {
-    let Claim::Withdrawn { lesson_id, reason } = claim else { return matches!(claim, Claim::Disputed { .. }) };
-    is_deliberate_withdrawal(claim) && *claim != Claim::ending(*lesson_id) && reason != WENT_BACK
 }
 
 impl Lineage {
@@ -84,9 +61,8 @@ impl Lineage {
         library: &Library,
         is_wanted: impl Fn(&BankId, &LessonId) -> bool,
     ) -> ApiResult<Vec<Removal>> {
-        let mut edges = self.0.lock();
-        edges.catch_up(&library.store, library.store.banks(), library.me)?;
-        let mut candidates = Vec::from_iter(&edges.refused);
+        let versions = self.read_all(library)?;
+        let mut candidates = Vec::from_iter(versions.refused());
         candidates.retain(|((bank, id), _)| is_wanted(bank, id));
         candidates.sort_by_key(|(_, at_ms)| Reverse(**at_ms));
         let mut found = Vec::new();
@@ -94,7 +70,9 @@ impl Lineage {
             if let Some(record) = deciding_record(library, bank, id)?
                 && let Claim::Withdrawn { reason, .. } | Claim::Disputed { reason, .. } = record.claim()
             {
-                found.push(edges.removal(library, *bank, *id, record.fields().at_ms, reason.clone())?);
+                let reason =
+                    library.reason_for_ending(bank, id).map_or_else(|| reason.clone(), |it| it.content.clone());
+                found.push(versions.removal(library, *bank, *id, record.fields().at_ms, reason)?);
             }
         }
         Ok(found)
@@ -103,9 +81,7 @@ impl Lineage {
     /// The time of the latest known erasure. A reason that is no later may hold erased text, because a signed record
     /// cannot be changed.
     pub fn last_erasure_ms(&self, library: &Library) -> ApiResult<u64> {
-        let mut edges = self.0.lock();
-        edges.catch_up(&library.store, library.store.banks(), library.me)?;
-        Ok(edges.last_erased_ms.max(words_erased_ms(library)))
+        Ok(self.read_all(library)?.last_loss_ms().max(words_erased_ms(library)))
     }
 
     /// Notes an erasure by words for [`Self::last_erasure_ms`].
@@ -123,21 +99,11 @@ impl Lineage {
 
     /// The removal of a rule that this node's user is about to forget. That leaves no record.
     pub fn local_removal(&self, library: &Library, bank: BankId, rule: LessonId, at_ms: u64) -> ApiResult<Removal> {
-        let mut edges = self.0.lock();
-        edges.catch_up(&library.store, library.store.banks(), library.me)?;
-        edges.removal(library, bank, rule, at_ms, String::new())
+        self.read_all(library)?.removal(library, bank, rule, at_ms, String::new())
     }
 }
 
-impl Edges {
-    /// Whether a person has refused a lesson or one of its later versions, and none of them is lost.
-    pub(super) fn was_refused(&self, library: &Library, bank: BankId, lesson: LessonId) -> bool {
-        let mut versions = library.catalogue.later_versions(&bank, &lesson);
-        versions.push(lesson);
-        versions.iter().any(|id| self.refused.contains_key(&(bank, *id)))
-            && versions.iter().all(|id| !self.lost_ids.contains(id))
-    }
-
+impl Versions<'_> {
     fn removal(
         &self,
         library: &Library,
@@ -147,7 +113,7 @@ impl Edges {
         reason: String,
     ) -> ApiResult<Removal> {
         let catalogue = &library.catalogue;
-        let ancestors = self.ancestors(library, lesson)?;
+        let ancestors = self.ancestors(lesson)?;
         let descendants = catalogue.later_versions(&bank, &lesson);
         let is_proposal = library.is_proposed(&bank, &lesson);
         let is_elsewhere = |current: &LessonId| *current != lesson && !descendants.contains(current);
@@ -166,7 +132,7 @@ impl Edges {
             }
         }
         let is_erased = ancestors.iter().chain([&lesson]).any(|id| {
-            self.lost_ids.contains(id)
+            self.is_lost(id)
                 || library.store.is_forgotten(id)
                 || catalogue.assess(&bank, id).is_some_and(|it| it.disclosure == Disclosure::Erased)
         });
@@ -175,14 +141,12 @@ impl Edges {
     }
 
     /// The nearest first. A withdrawn proposal's tags no longer count in the bank's history, but they do here.
-    fn ancestors(&self, library: &Library, lesson: LessonId) -> ApiResult<Vec<LessonId>> {
+    fn ancestors(&self, lesson: LessonId) -> ApiResult<Vec<LessonId>> {
         let mut versions = vec![lesson];
         let mut seen = BTreeSet::from([lesson]);
         let mut position = 0;
         while let Some(new) = versions.get(position).copied() {
-            let claimed = self.predecessors.get(&new).into_iter().flatten().copied();
-            let earlier = claimed.chain(named_in_tags(&library.catalogue, &new)?);
-            versions.extend(earlier.filter(|old| seen.insert(*old)));
+            versions.extend(self.predecessors(&new)?.into_iter().filter(|old| seen.insert(*old)));
             position += 1;
         }
         Ok(versions.split_off(1))
@@ -210,7 +174,8 @@ fn deciding_record(library: &Library, bank: &BankId, id: &LessonId) -> ApiResult
     };
     let Some(refusal) = refusal else { return Ok(None) };
     for later in catalogue.later_versions(bank, id) {
-        if !is_by_writer(&catalogue.claims(bank, &later)?) {
+        let records = catalogue.claims(bank, &later)?;
+        if records.iter().filter_map(evidence_in).any(|it| !is_writers(it) || restored_from(it).is_some()) {
             return Ok(None);
         }
     }
@@ -224,9 +189,7 @@ fn withdrawal_in_force<'r>(records: &'r [Record], roster: &Roster) -> Option<&'r
         teachings.iter().any(|it| it.author() == withdrawal.author() && it.seq() > withdrawal.seq())
     };
     let mut withdrawals = Vec::from_iter(records);
-    withdrawals.retain(|it| {
-        matches!(it.claim(), Claim::Withdrawn { .. }) && is_persons_refusal(it.claim()) && !is_taken_back(it)
-    });
+    withdrawals.retain(|it| is_removal(it.claim()) && !is_taken_back(it));
     let has_withdrawn = |teaching: &Record| {
         let teacher = teaching.author();
         withdrawals.iter().any(|it| it.author() == teacher || roster.share_name(&it.author(), &teacher))

@@ -1,0 +1,142 @@
+//! Signs the [revisions](folklore_protocol::rulebook) of rules.
+//!
+//! The claims beside a revision repeat it for the nodes that have no rulebook: query-only members, and release 0.1.7.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use folklore_protocol::{
+    BankId, Claim, Lesson, LessonId,
+    rulebook::{Change, Loss, Maker, Revision},
+};
+use parking_lot::Mutex;
+
+use super::{Ingest, retraction::reason_for};
+use crate::api::{ApiError, ApiResult};
+
+/// The lost versions that one new version names, the latest last.
+const MAX_FOLLOWED: usize = 8;
+
+/// The revisions that are being put together, by their shard, their maker and their reason.
+pub(super) type OpenRevisions = Arc<Mutex<BTreeMap<(BankId, Maker, Option<LessonId>), Revision>>>;
+
+impl Ingest {
+    /// Commits a revision and its claims atomically. Within [`Self::in_one_revision`], the claims go ahead.
+    pub fn revise(&self, shard: &BankId, revision: Revision, claims: Vec<(Claim, Option<Lesson>)>) -> ApiResult<()> {
+        let Some(open) = self.open_revisions.as_ref().filter(|_| !revision.changes.is_empty()) else {
+            let all = Vec::from_iter(claims_of(&revision)?.chain(claims));
+            return if all.is_empty() { Ok(()) } else { Ok(self.claim_together(shard, all)?) };
+        };
+        if !claims.is_empty() {
+            self.claim_together(shard, claims)?;
+        }
+        let Revision { maker, changes, seen, reason } = revision;
+        let mut open = open.lock();
+        let whole = open.entry((*shard, maker, reason));
+        let whole = whole.or_insert_with(|| Revision { reason, ..Revision::new(maker, Vec::new()) });
+        changes.into_iter().for_each(|change| add_change(whole, change));
+        whole.seen.extend(seen);
+        Ok(())
+    }
+
+    /// Signs all changes that `work` makes through the given handle as one revision, also if it fails midway. If the
+    /// daemon dies before that, its next start [converts](crate::migrations) their claims.
+    pub fn in_one_revision<T>(&self, work: impl FnOnce(&Self) -> ApiResult<T>) -> ApiResult<T> {
+        if self.open_revisions.is_some() {
+            return work(self);
+        }
+        let open = OpenRevisions::default();
+        let result = work(&self.with_open_revisions(open.clone()));
+        for ((shard, ..), mut revision) in std::mem::take(&mut *open.lock()) {
+            revision.seen.sort_unstable();
+            revision.seen.dedup();
+            for change in &mut revision.changes {
+                if let (Change::Write { version, follows, .. }, Maker::Writer) = (change, revision.maker) {
+                    *follows = self.lost_versions_behind(&shard, version);
+                }
+            }
+            self.revise(&shard, revision, Vec::new())?;
+        }
+        result
+    }
+
+    /// Commits the conversion of this node's earlier claims, with their time if that is given.
+    pub fn revise_at(&self, shard: &BankId, revision: &Revision, at_ms: Option<u64>) -> ApiResult<()> {
+        Ok(self.claim_at(shard, claims_of(revision)?, at_ms)?)
+    }
+
+    /// Withdraws lessons that grades contradict, or proposes that while the bank's changes need approval.
+    pub fn retract(&self, bank: &BankId, lessons: &[LessonId], reason: &str) -> ApiResult<()> {
+        let withdrawals = lessons.iter().map(|id| Claim::Withdrawn { lesson_id: *id, reason: reason.into() });
+        let mut batches = BTreeMap::<BankId, (Vec<Change>, Vec<_>)>::new();
+        for claim in self.propose_removals(bank, withdrawals.collect()) {
+            let shard = claim.lesson_id().map_or(*bank, |id| self.shard_of(bank, &id));
+            let (changes, claims) = batches.entry(shard).or_default();
+            if let Some(version) = claim.lesson_id() {
+                changes.extend(self.library.ending(&shard, version, self.library.is_proposed(&shard, &version)));
+            }
+            claims.push((claim, None));
+        }
+        let mut batches = batches.into_iter();
+        batches.try_for_each(|(shard, (changes, claims))| {
+            self.revise(&shard, Revision::new(Maker::Writer, changes), claims)
+        })
+    }
+
+    /// Takes back those of `lessons` that are rules, because one of their runs is gone. A curator can erase another
+    /// site's too. Safe to repeat.
+    pub fn lose_rules(&self, lessons: &[LessonId], loss: Loss) -> ApiResult<()> {
+        for bank in self.store.banks().iter().map(|it| it.id).filter(|bank| self.check_may_write(bank).is_ok()) {
+            let erases_all = loss == Loss::Erased && self.library.curates(&bank);
+            let mut changes = Vec::new();
+            let mut claims = Vec::new();
+            for &version in lessons.iter().filter(|id| self.library.is_rule_version(&bank, id)) {
+                let records = self.catalogue.claims(&bank, &version)?;
+                let notice = Claim::Withdrawn { lesson_id: version, reason: reason_for(loss) };
+                let own = Vec::from_iter(records.iter().filter(|it| it.author() == self.author()).map(|it| it.claim()));
+                let is_concerned = own.iter().any(|it| it.body().is_some()) || (erases_all && !records.is_empty());
+                let is_done = own.iter().rev().take_while(|it| it.body().is_none()).any(|it| **it == notice);
+                if is_concerned && !is_done {
+                    changes.push(Change::Lose { version, loss });
+                    claims.push((notice, None));
+                    if loss == Loss::Erased {
+                        claims.push((Claim::erasure(version), None));
+                    }
+                }
+            }
+            self.revise(&bank, Revision::new(Maker::Person, changes), claims)?;
+        }
+        Ok(())
+    }
+
+    /// The lost versions that the runs behind a new one have supported, unless a person has decided about them.
+    fn lost_versions_behind(&self, bank: &BankId, version: &LessonId) -> Vec<LessonId> {
+        let runs = self.sources().supporters(bank, version).into_iter().flat_map(|(_, ids)| ids);
+        let mut lost = Vec::new();
+        for id in runs.flat_map(|run| self.sources().supported_by(&run)) {
+            let status = self.catalogue.rule_status(bank, &id);
+            if status.is_some_and(|it| it.loss.is_some() && !it.refuses_writers()) && !lost.contains(&id) {
+                lost.push(id);
+            }
+        }
+        lost.split_off(lost.len().saturating_sub(MAX_FOLLOWED))
+    }
+}
+
+fn claims_of(revision: &Revision) -> ApiResult<impl Iterator<Item = (Claim, Option<Lesson>)> + use<>> {
+    let claims = if revision.changes.is_empty() { Ok(Vec::new()) } else { revision.to_claims() };
+    let claims =
+        claims.map_err(|error| ApiError::bad_request(format!("too many changes for one revision: {error}")))?;
+    Ok(claims.into_iter().map(|claim| (claim, None)))
+}
+
+/// A version whose parents are named in several steps gets one change.
+fn add_change(revision: &mut Revision, change: Change) {
+    let is_same_writing = |it: &&mut Change| matches!(it, Change::Write { .. }) && it.version() == change.version();
+    match (revision.changes.iter_mut().find(is_same_writing), &change) {
+        (Some(Change::Write { parents, .. }), Change::Write { parents: further, .. }) => {
+            let new = Vec::from_iter(further.iter().filter(|id| !parents.contains(id)));
+            parents.extend(new);
+        }
+        _ => revision.changes.push(change),
+    }
+}
