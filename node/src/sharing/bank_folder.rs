@@ -2,8 +2,8 @@
 //!
 //! Unlike `import`, which makes the best of any note, this reader refuses what would not reach followers as written.
 
-mod fields;
-mod lesson;
+pub(super) mod fields;
+pub(super) mod lesson;
 mod origin;
 mod values;
 
@@ -18,7 +18,7 @@ use folklore_protocol::{
     Lesson, MAX_BANK_NAME_BYTES,
     canonical::{Lines, normalise},
 };
-use serde::Deserialize;
+use serde::{Deserialize, de::DeserializeOwned};
 use toml::Spanned;
 use walkdir::WalkDir;
 
@@ -77,7 +77,7 @@ impl BankFolder {
         let (mut bank, package) = Self::read_settings(&settings).map_err(|mistake| vec![mistake.in_file(&settings)])?;
         let mut mistakes = Vec::new();
         let mut first_files = BTreeMap::new();
-        for file in markdown_files(folder).map_err(|reason| vec![reason])? {
+        for file in markdown_files(folder, MAX_FILES).map_err(|reason| vec![reason])? {
             let path = file.strip_prefix(folder).unwrap_or(&file).to_string_lossy().replace('\\', "/");
             match read_text(&file).and_then(|text| lesson::parse(&text, package.as_ref())) {
                 Ok((lesson, author)) => match first_files.insert(lesson.id(), path.clone()) {
@@ -96,8 +96,7 @@ impl BankFolder {
     fn read_settings(path: &Path) -> Result<(Self, Option<PackageVersions>), Mistake> {
         let text = read_text(path)?;
         let line_at = |offset: usize| line_number(text.as_bytes(), offset);
-        let settings: Settings = toml::from_str(&text)
-            .map_err(|error| Mistake::new(line_at(error.span().unwrap_or_default().start), error.message()))?;
+        let settings: Settings = parse_toml(&text)?;
         let located = |value: Spanned<String>| fields::Value {
             line: line_at(value.span().start),
             text: normalise(value.get_ref(), Lines::One),
@@ -111,28 +110,33 @@ impl BankFolder {
     }
 }
 
-fn markdown_files(folder: &Path) -> Result<Vec<PathBuf>, String> {
+/// Leaves out READMEs, hidden files and folders, and the lock files of office programs.
+pub(super) fn markdown_files(folder: &Path, limit: usize) -> Result<Vec<PathBuf>, String> {
     let is_visible = |entry: &walkdir::DirEntry| !entry.file_name().as_encoded_bytes().starts_with(b".");
     let mut files = Vec::new();
     for entry in WalkDir::new(folder).min_depth(1).sort_by_file_name().into_iter().filter_entry(is_visible) {
         let entry = entry.map_err(|error| error.to_string())?;
         let name = entry.file_name().to_string_lossy().to_lowercase();
-        if (name.ends_with(".md") || name.ends_with(".markdown")) && name != "readme.md" {
+        if (name.ends_with(".md") || name.ends_with(".markdown")) && name != "readme.md" && !name.starts_with("~$") {
             files.push(entry.into_path());
         }
-        if files.len() > MAX_FILES {
-            return Err(format!("{} has more than {MAX_FILES} lessons: split the bank", folder.display()));
+        if files.len() > limit {
+            return Err(format!("{} has more than {limit} lessons: split it", folder.display()));
         }
     }
     Ok(files)
 }
 
 /// A link is refused, because a pull request could point one at a private file of the CI job.
-fn read_text(path: &Path) -> Result<String, Mistake> {
+pub(super) fn read_text(path: &Path) -> Result<String, Mistake> {
+    read_text_within(path, MAX_FILE_BYTES)
+}
+
+pub(super) fn read_text_within(path: &Path, max_bytes: u64) -> Result<String, Mistake> {
     let unreadable = |error: std::io::Error| Mistake::new(1, format!("it cannot be read: {error}"));
     let metadata = fs::symlink_metadata(path).map_err(unreadable)?;
-    if !metadata.is_file() || metadata.len() > MAX_FILE_BYTES {
-        return Err(Mistake::new(1, format!("it must be a regular file of at most {MAX_FILE_BYTES} bytes")));
+    if !metadata.is_file() || metadata.len() > max_bytes {
+        return Err(Mistake::new(1, format!("it must be a regular file of at most {max_bytes} bytes")));
     }
     let bytes = fs::read(path).map_err(unreadable)?;
     let decoded = folklore_os::text::decode(&bytes);
@@ -141,6 +145,12 @@ fn read_text(path: &Path) -> Result<String, Mistake> {
         return Err(Mistake::new(line_number(&bytes, offset), "this is not UTF-8: save the file as UTF-8"));
     };
     Ok(text.replace("\r\n", "\n").replace('\r', "\n"))
+}
+
+pub(super) fn parse_toml<T: DeserializeOwned>(text: &str) -> Result<T, Mistake> {
+    toml::from_str(text).map_err(|error| {
+        Mistake::new(line_number(text.as_bytes(), error.span().unwrap_or_default().start), error.message())
+    })
 }
 
 fn line_number(text: &[u8], offset: usize) -> usize {

@@ -6,11 +6,10 @@ use std::{collections::BTreeMap, fmt::Display, path::Path};
 
 use super::values;
 
-const KEYS: [&str; 5] = ["package", "versions", "when", "author", "risky"];
 const DELIMITER: &str = "---";
 
 #[derive(Debug)]
-pub(super) struct Mistake {
+pub(in crate::sharing) struct Mistake {
     line: usize,
     message: String,
 }
@@ -25,7 +24,7 @@ impl Mistake {
     }
 }
 
-pub(super) struct Value {
+pub(in crate::sharing) struct Value {
     pub line: usize,
     pub text: String,
 }
@@ -41,15 +40,20 @@ impl Value {
 }
 
 /// A line's number and text.
-pub(super) type Line<'a> = (usize, &'a str);
+pub(in crate::sharing) type Line<'a> = (usize, &'a str);
 
-#[derive(Default)]
-pub(super) struct Fields(BTreeMap<&'static str, Vec<Value>>);
+/// The fields that a kind of file may have.
+pub(in crate::sharing) type Keys = &'static [&'static str];
+
+pub(in crate::sharing) struct Fields {
+    keys: Keys,
+    values: BTreeMap<&'static str, Vec<Value>>,
+}
 
 impl Fields {
     /// The fields, if `lines` start with any, and the lines after them.
-    pub fn split<'a>(lines: &'a [Line<'a>]) -> Result<(Self, &'a [Line<'a>]), Mistake> {
-        let mut fields = Self::default();
+    pub fn split<'a>(lines: &'a [Line<'a>], keys: Keys) -> Result<(Self, &'a [Line<'a>]), Mistake> {
+        let mut fields = Self { keys, values: BTreeMap::new() };
         let is_delimiter = |(_, text): &Line<'_>| text.trim() == DELIMITER;
         let Some((first, rest)) = lines.split_first().filter(|(first, _)| is_delimiter(first)) else {
             return Ok((fields, lines));
@@ -68,9 +72,9 @@ impl Fields {
                 Some(entry) => entry,
                 None => fields.new_field(text).map_err(at_line)?,
             };
-            let (continuation, after) = below.split_at(continuation_len(text, value, below));
+            let (continuation, after) = below.split_at(continuation_len(text, value, below, keys));
             let texts = read_value(text, value, continuation).map_err(at_line)?;
-            fields.0.entry(key).or_default().extend(texts.into_iter().map(|text| Value { line, text }));
+            fields.values.entry(key).or_default().extend(texts.into_iter().map(|text| Value { line, text }));
             open = Some(key);
             unread = after;
         }
@@ -78,17 +82,17 @@ impl Fields {
     }
 
     fn new_field<'a>(&self, text: &'a str) -> Result<(&'static str, &'a str), String> {
-        let (key, value) = field(text)?;
-        if self.0.contains_key(key) {
+        let (key, value) = field(text, self.keys)?;
+        if self.values.contains_key(key) {
             return Err(format!("the field '{key}' is given twice"));
         }
-        // Only a phrase or a name can contain ` #`.
-        let is_free_text = matches!(key, "when" | "author");
+        // Only a phrase, a condition or a name can contain ` #`.
+        let is_free_text = matches!(key, "when" | "applies_when" | "not_when" | "author");
         Ok((key, if is_free_text { value } else { value.split(" #").next().unwrap_or(value).trim_end() }))
     }
 
     pub fn take_list(&mut self, key: &str) -> Vec<Value> {
-        self.0.remove(key).unwrap_or_default()
+        self.values.remove(key).unwrap_or_default()
     }
 
     pub fn take(&mut self, key: &str) -> Result<Option<Value>, Mistake> {
@@ -101,11 +105,11 @@ impl Fields {
 }
 
 /// The key and the value in `KEY: VALUE`.
-fn field(text: &str) -> Result<(&'static str, &str), String> {
+fn field(text: &str, keys: Keys) -> Result<(&'static str, &str), String> {
     let (name, value) = text.split_once(':').ok_or("expected 'FIELD: VALUE' or '- ITEM'")?;
     let name = name.trim().trim_matches(['"', '\'']);
-    let key = KEYS.into_iter().find(|key| key.eq_ignore_ascii_case(name));
-    let key = key.ok_or_else(|| format!("unknown field '{name:.40}': use {}", KEYS.join(", ")))?;
+    let key = keys.iter().copied().find(|key| key.eq_ignore_ascii_case(name));
+    let key = key.ok_or_else(|| format!("unknown field '{name:.40}': use {}", keys.join(", ")))?;
     Ok((key, value.trim()))
 }
 
@@ -123,7 +127,7 @@ fn indentation(text: &str) -> usize {
 }
 
 /// How many of the lines `below` continue the `value` that starts in the line `first`.
-fn continuation_len(first: &str, value: &str, below: &[Line<'_>]) -> usize {
+fn continuation_len(first: &str, value: &str, below: &[Line<'_>], keys: Keys) -> usize {
     let is_block = matches!(value.split(" #").next().map(str::trim_end), Some("|" | "|-" | "|+" | ">" | ">-" | ">+"));
     let mut len = 0;
     for (index, (_, text)) in below.iter().enumerate() {
@@ -131,7 +135,7 @@ fn continuation_len(first: &str, value: &str, below: &[Line<'_>]) -> usize {
         if is_block && is_deeper {
             len = index + 1;
         } else if !is_blank_or_comment(text) {
-            let starts_entry = item(text).is_some() || field(text).is_ok();
+            let starts_entry = item(text).is_some() || field(text, keys).is_ok();
             if starts_entry || !(is_deeper || text.trim_start().starts_with([']', '"', '\''])) {
                 break;
             }

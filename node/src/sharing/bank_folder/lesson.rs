@@ -4,7 +4,7 @@ use folklore_protocol::{Lesson, LessonDraft, LessonKind, MAX_TITLE_BYTES};
 use folklore_store::redact::{Classes, fires};
 
 use super::{
-    fields::{Fields, Line, Mistake, Value},
+    fields::{Fields, Keys, Line, Mistake, Value},
     origin::MAX_AUTHOR_BYTES,
 };
 use crate::{
@@ -13,6 +13,7 @@ use crate::{
     scope,
 };
 
+const KEYS: Keys = &["package", "versions", "when", "author", "risky"];
 /// Leaves room for a block's header and remarks, so that the lesson is never cut.
 const MAX_LESSON_CHARS: usize = BUDGET - 500;
 
@@ -20,7 +21,7 @@ const MAX_LESSON_CHARS: usize = BUDGET - 500;
 pub(super) fn parse(text: &str, default: Option<&PackageVersions>) -> Result<(Lesson, Option<String>), Mistake> {
     check_redaction(text)?;
     let lines: Vec<Line<'_>> = (1..).zip(text.lines()).collect();
-    let (mut fields, body) = Fields::split(without_blank_start(&lines))?;
+    let (mut fields, body) = Fields::split(without_blank_start(&lines), KEYS)?;
     let body = without_blank_start(body);
     let title_line = body.first().map_or(lines.len().max(1), |(line, _)| *line);
     let at_title = |message: String| Mistake::new(title_line, message);
@@ -53,11 +54,12 @@ pub(super) fn parse(text: &str, default: Option<&PackageVersions>) -> Result<(Le
     Ok((lesson, author))
 }
 
-fn without_blank_start<'a>(lines: &'a [Line<'a>]) -> &'a [Line<'a>] {
+pub(in crate::sharing) fn without_blank_start<'a>(lines: &'a [Line<'a>]) -> &'a [Line<'a>] {
     &lines[lines.iter().take_while(|(_, text)| text.trim().is_empty()).count()..]
 }
 
-fn draft(line: usize, body: &[Line<'_>]) -> Result<LessonDraft, Mistake> {
+/// The heading with which `body` starts in this `line`, and the text below it.
+pub(in crate::sharing) fn title_and_advice(line: usize, body: &[Line<'_>]) -> Result<(Value, String), Mistake> {
     let Some(((_, heading), advice)) = body.split_first().filter(|((_, text), _)| text.trim().starts_with('#')) else {
         return Err(Mistake::new(line, "expected the lesson's title, as in '# Use proxy, not proxies'"));
     };
@@ -66,9 +68,20 @@ fn draft(line: usize, body: &[Line<'_>]) -> Result<LessonDraft, Mistake> {
     if content.is_empty() {
         return Err(Mistake::new(line, "no advice follows the title"));
     }
-    if let Some((line, _)) = advice.iter().find(|(_, text)| text.starts_with("<<<<<<< ")) {
-        return Err(Mistake::new(*line, "a merge conflict is not resolved"));
+    Ok((title, content))
+}
+
+pub(in crate::sharing) fn check_merged(lines: &[Line<'_>]) -> Result<(), Mistake> {
+    match lines.iter().find(|(_, text)| text.starts_with("<<<<<<< ")) {
+        Some((line, _)) => Err(Mistake::new(*line, "a merge conflict is not resolved")),
+        None => Ok(()),
     }
+}
+
+fn draft(line: usize, body: &[Line<'_>]) -> Result<LessonDraft, Mistake> {
+    let (title, content) = title_and_advice(line, body)?;
+    let advice = &body[1..];
+    check_merged(advice)?;
     // A host's preview hides a comment from the reviewer, but agents would read it.
     let mut is_code = false;
     for (line, text) in advice {
