@@ -26,7 +26,7 @@ use crate::{
 
 pub(crate) const CHARS_PER_TOKEN: usize = 4;
 /// The size of a playbook's block. It holds the playbooks of three sites, until those are merged.
-const PLAYBOOK_BUDGET: usize = 24_000;
+pub(crate) const PLAYBOOK_BUDGET: usize = 24_000;
 const MIN_BUDGET_WITH_PLAYBOOK: usize = 12_000;
 
 /// What has just happened in a run.

@@ -1,6 +1,6 @@
 //! Folklore's own bulk format, which `folklore export` writes: one lesson per line.
 
-use super::{IMPORTED, parts::Part, prelude::*};
+use super::{IMPORTED, LineOrigin, parts::Part, prelude::*};
 use folklore_protocol::{Evidence, Lesson, LessonDraft, LessonId, Outcome};
 use serde_json::Map;
 
@@ -50,12 +50,16 @@ fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Parsed {
             _ => return Err(ItemError::BadField(name.clone())),
         }
     }
+    let is_from_export = object.contains_key("bank") || object.contains_key("state");
     let line: LessonLine = serde_json::from_value(object.into()).map_err(ItemError::BadLesson)?;
     // Files from other tools may have ids of their own, which mean nothing here.
     let id = line.id.and_then(|id| id.parse::<LessonId>().ok());
-    if id.is_some_and(|id| Lesson::new(line.fields.clone()).is_ok_and(|lesson| lesson.id() != id)) {
-        return Err("its text does not match its id: remove \"id\" to import an edited lesson".into());
-    }
+    let origin = match id {
+        Some(id) if Lesson::new(line.fields.clone()).is_ok_and(|lesson| lesson.id() != id) => LineOrigin::EditOf(id),
+        Some(_) => LineOrigin::Export,
+        None if is_from_export => LineOrigin::ExportWithoutId,
+        None => LineOrigin::Other,
+    };
     let given = line.evidence.unwrap_or_default();
     let outcome = given.outcome.unwrap_or(Outcome::Unknown);
     let evidence = Evidence {
@@ -68,6 +72,6 @@ fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Parsed {
     };
     let LessonDraft { title, applies_when, not_when, content, task, .. } = &line.fields;
     parts.check_spelling("", [title, applies_when, not_when, content, task].map(String::as_str));
-    parts.0.push((String::new(), Part::Lesson(Box::new(line.fields), Box::new(evidence))));
+    parts.0.push((String::new(), Part::Line(Box::new(line.fields), Box::new(evidence), origin)));
     Ok(())
 }

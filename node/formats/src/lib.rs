@@ -96,7 +96,7 @@ mod zip_archive;
 pub use details::RunDetails;
 pub use error::FileError;
 pub use notes::{ImportNote, ImportNotes, NoteKind};
-pub use parts::{BankLesson, IMPORTED};
+pub use parts::{BankLesson, IMPORTED, LineOrigin};
 pub use reasoning_traces::REASONING_TRACE;
 pub use spelling::dropped_characters;
 pub use split::MAX_VALUE_BYTES;

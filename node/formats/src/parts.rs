@@ -1,7 +1,7 @@
 //! The output of a format's parser: runs, lessons and skipped parts.
 
 use folklore_protocol::{
-    Evidence, LessonDraft, LessonKind, MAX_CONDITION_BYTES, MAX_TAG_BYTES, MAX_TITLE_BYTES, Outcome,
+    Evidence, LessonDraft, LessonId, LessonKind, MAX_CONDITION_BYTES, MAX_TAG_BYTES, MAX_TITLE_BYTES, Outcome,
 };
 use folklore_store::run::{Run, Step, clean, one_line, shorten_unredacted};
 
@@ -20,10 +20,27 @@ pub const IMPORTED: &str = "imported";
 pub struct BankLesson {
     /// Format, file name and item, for people.
     pub source: String,
+    /// Its place in the file, such as `line 3`.
+    pub item: String,
+    /// Whether it comes from an export of Folklore's own.
+    pub origin: LineOrigin,
     /// What it says. It fits a lesson's limits.
     pub fields: LessonDraft,
     /// What the bank says it rests on; `induced_by` is [`IMPORTED`].
     pub evidence: Evidence,
+}
+
+/// What a lesson's line shows of an export by Folklore.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LineOrigin {
+    /// Nothing.
+    Other,
+    /// It is as it was exported.
+    Export,
+    /// It has the fields that only an export writes, but no id.
+    ExportWithoutId,
+    /// It was exported with this id, and has been edited since.
+    EditOf(LessonId),
 }
 
 /// One result of parsing an item.
@@ -31,6 +48,8 @@ pub(super) enum Part {
     Run(Box<Run>),
     Detailed(Box<DetailedRun>),
     Lesson(Box<LessonDraft>, Box<Evidence>),
+    /// A lesson in Folklore's own format.
+    Line(Box<LessonDraft>, Box<Evidence>, LineOrigin),
     Skipped(ItemError),
     /// Says that a lesson or a note file had invisible characters.
     Respelled,

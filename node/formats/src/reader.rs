@@ -13,12 +13,13 @@ use super::{
     split::{self, Splitter},
     steps::UNNAMED_TOOL,
 };
+use crate::LineOrigin;
 use crate::{
     ImportNotes, NoteKind,
     json::{repair_surrogates, strip_bom},
     usage::RunUsage,
 };
-use folklore_protocol::Lesson;
+use folklore_protocol::{Evidence, Lesson, LessonDraft};
 use folklore_store::run::one_line;
 use std::{
     borrow::Cow,
@@ -222,15 +223,19 @@ impl<'a> Reader<'a> {
                 Part::Respelled => self.notes.add_respelled(&source),
                 Part::Run(run) => self.run((*run).into(), source),
                 Part::Detailed(run) => self.run(*run, source),
-                Part::Lesson(fields, evidence) => match Lesson::new(*fields) {
-                    Err(error) => self.skip(name, error),
-                    Ok(lesson) => {
-                        self.summary.lessons += 1;
-                        let fields = lesson.fields().clone();
-                        let lesson = BankLesson { source, fields, evidence: *evidence };
-                        self.send(Item::Lesson(Box::new(lesson)), RunDetails::default());
-                    }
-                },
+                Part::Lesson(fields, evidence) => self.lesson(name, source, *fields, *evidence, LineOrigin::Other),
+                Part::Line(fields, evidence, origin) => self.lesson(name, source, *fields, *evidence, origin),
+            }
+        }
+    }
+
+    fn lesson(&mut self, item: String, source: String, fields: LessonDraft, evidence: Evidence, origin: LineOrigin) {
+        match Lesson::new(fields) {
+            Err(error) => self.skip(item, error),
+            Ok(lesson) => {
+                self.summary.lessons += 1;
+                let lesson = BankLesson { source, item, origin, fields: lesson.fields().clone(), evidence };
+                self.send(Item::Lesson(Box::new(lesson)), RunDetails::default());
             }
         }
     }

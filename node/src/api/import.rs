@@ -112,6 +112,9 @@ pub struct Skipped {
     pub item: Option<String>,
     /// Why it was skipped.
     pub reason: String,
+    /// Present for an edited line of an export. `lessons/import` takes it among its `files`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub edit: Option<super::RuleFile>,
 }
 
 /// A run that produced no lesson.

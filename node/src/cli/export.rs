@@ -1,6 +1,7 @@
 //! `folklore export`: write lessons for `import`, for agents or for ReasoningBank.
 
 mod library_skill;
+mod playbook;
 mod project;
 mod prompt;
 mod skills;
@@ -43,7 +44,8 @@ pub(super) struct ExportArgs {
     /// --bank the private ones
     #[arg(long, value_enum, default_value = "jsonl")]
     format: Format,
-    /// The file to write [default: stdout], or the directory for skills [default: .agents/skills]
+    /// The file to write [default: stdout], or the directory for skills [default: .agents/skills] or for a playbook
+    /// [default: playbook]
     #[arg(short, long, value_name = "PATH")]
     out: Option<PathBuf>,
     /// Only this kind: strategy, pitfall, contrast or procedure
@@ -69,6 +71,8 @@ enum Format {
     Markdown,
     /// A folder with a SKILL.md for each lesson
     Skill,
+    /// A folder with a Markdown file for each rule of a project, which 'folklore import' reads back after editing
+    Playbook,
     /// A ReasoningBank memory file
     ReasoningBank,
     /// The examples as CSV, which 'folklore import' reads back after editing
@@ -120,12 +124,23 @@ pub(super) async fn run(args: ExportArgs, context: &mut Context) -> ApiResult<u8
         return Err(ApiError::bad_request("--answer needs --format examples"));
     }
     let noun = if examples { "example" } else { "lesson" };
-    let path = out.unwrap_or_else(|| if format == Format::Skill { ".agents/skills" } else { "-" }.into());
-    if format == Format::Skill && is_stdio(&path) {
-        return Err(ApiError::bad_request("skills are folders: name a directory with --out"));
+    let default_folder = match format {
+        Format::Skill => Some(".agents/skills"),
+        Format::Playbook => Some("playbook"),
+        _ => None,
+    };
+    let path = out.unwrap_or_else(|| default_folder.unwrap_or("-").into());
+    if default_folder.is_some() && is_stdio(&path) {
+        return Err(ApiError::bad_request("skills and playbooks are folders: name a directory with --out"));
     }
     if let Some(folder) = from {
         return export_folder(&folder, format, &path, context);
+    }
+    if format == Format::Playbook {
+        if kind.is_some() {
+            return Err(ApiError::bad_request("a playbook is exported whole: omit --kind"));
+        }
+        return playbook::export(&path, bank, project, context).await;
     }
     let among = LessonQuery { bank: bank.clone(), examples, ..LessonQuery::default() };
     let selected = match project {
@@ -192,6 +207,7 @@ async fn write(lessons: &mut Lessons, format: Format, path: &Path) -> io::Result
     let render: fn(&LessonLine) -> io::Result<String> = match format {
         Format::Skill => return write_skills(lessons, path).await,
         Format::Examples => return write_examples(lessons, path).await,
+        Format::Playbook => unreachable!("a playbook has a route of its own"),
         Format::Jsonl => |lesson| Ok(serde_json::to_string(lesson)?),
         Format::Markdown => |lesson| Ok(markdown::lesson(lesson, "###")),
         Format::ReasoningBank => |lesson| Ok(reasoning_bank(lesson).to_string()),

@@ -1,6 +1,7 @@
 //! `folklore import`: import runs and lessons from files.
 
 mod consent;
+mod edits;
 mod history;
 mod team;
 
@@ -13,6 +14,7 @@ use std::{
 
 use clap::Args;
 use indicatif::ProgressBar;
+use serde::Serialize;
 use tempfile::TempDir;
 
 use super::{
@@ -26,9 +28,9 @@ use super::{
 };
 use crate::{
     api::{
-        ApiError, ApiResult, BankLabel, CaseOptions, DEFAULT_INDUCE, ImportBound, ImportEvent, ImportNote, ImportNotes,
-        ImportReport, ImportRequest, ImportResponse, ImportedFile, InBank, Labels, NoLesson, NoteKind, Overruled,
-        Redacted, ResolvedBank, Shard, Skipped, UndoRequest, Unlabelled,
+        ApiError, ApiResult, BankLabel, CaseOptions, DEFAULT_INDUCE, FolderImport, ImportBound, ImportEvent,
+        ImportNote, ImportNotes, ImportReport, ImportRequest, ImportResponse, ImportedFile, InBank, Labels, NoLesson,
+        NoteKind, Overruled, Redacted, ResolvedBank, Shard, Skipped, UndoRequest, Unlabelled,
     },
     interfaces::client::{Client, Download},
 };
@@ -40,7 +42,7 @@ const EXAMPLES_HINT: &str = "\n  the lessons from a table are examples: 'folklor
 #[derive(Debug, Args)]
 pub(super) struct ImportArgs {
     /// Runs, transcripts, notes (CLAUDE.md, AGENTS.md, rules, skills, memory) or tables of past cases: files or
-    /// directories, plain or as gzip, zstd or zip; '-' reads standard input
+    /// directories, plain or as gzip, zstd or zip; '-' reads standard input. Or an exported playbook's folder
     #[arg(required_unless_present_any = ["undo", "list"], value_name = "PATH")]
     paths: Vec<PathBuf>,
     /// Format of all files; see 'folklore formats' [default: detected from the content]
@@ -85,7 +87,8 @@ pub(super) struct ImportArgs {
     /// [default: they stay in the bank that is never shared]
     #[arg(long)]
     personal: bool,
-    /// Do not ask before a large import into a shared bank, or whether a team gets the lessons
+    /// Do not ask before a large import into a shared bank, before edited rules replace theirs, or whether a team gets
+    /// the lessons
     #[arg(long, short)]
     yes: bool,
     /// Take back what the last import added, or the import with this number
@@ -121,11 +124,24 @@ impl ImportArgs {
     }
 }
 
+/// What `--json` prints.
+#[derive(Serialize)]
+struct Report {
+    #[serde(flatten)]
+    import: InBank<ImportReport>,
+    /// What the edited lines of an export have changed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    edited: Option<FolderImport>,
+}
+
 pub(super) async fn run(mut args: ImportArgs, context: &mut Context) -> ApiResult<u8> {
     if let Some(id) = args.undo {
         return history::undo(UndoRequest { id, bank: args.bank }, context).await;
     } else if args.list {
         return history::list(context).await;
+    }
+    if let Some(folder) = edits::playbook_among(&args.paths)? {
+        return edits::import_folder(&folder, args, context).await;
     }
     let client = context.client()?;
     let ImportArgs { events: events_wanted, dry_run, shard, personal, yes, .. } = args;
@@ -166,6 +182,7 @@ pub(super) async fn run(mut args: ImportArgs, context: &mut Context) -> ApiResul
     {
         incomplete_shard = Some(id.clone());
     }
+    let bank = request.bank.clone();
     let mut events = start(&client, request, context, &mut unsent, &mut notes).await?;
     if let Some(target) = target.as_ref().filter(|_| !is_watched) {
         announce(target, shard, dry_run, events_wanted, context);
@@ -196,6 +213,10 @@ pub(super) async fn run(mut args: ImportArgs, context: &mut Context) -> ApiResul
     {
         context.out.note("folklore: with this import, the node's copy of the shard counts as complete");
     }
+    let mut edited = None;
+    if !events_wanted {
+        edited = edits::import_lines(&mut done.totals.skipped, bank, edits::Consent { dry_run, yes }, context).await;
+    }
     done.totals.skipped.splice(0..0, unsent);
     let code = if done.totals.skipped.is_empty() { 0 } else { EXIT_SKIPPED };
     if events_wanted {
@@ -203,7 +224,8 @@ pub(super) async fn run(mut args: ImportArgs, context: &mut Context) -> ApiResul
         notes.iter().for_each(|note| context.out.note(&format!("folklore: {}", note_line(note))));
     } else {
         done.notes.merge(notes);
-        context.show_own(&InBank { response: done, bank: target.map(|it| it.bank) }, |InBank { response, bank }| {
+        let import = InBank { response: done, bank: target.map(|it| it.bank) };
+        context.show_own(&Report { import, edited }, |Report { import: InBank { response, bank }, .. }| {
             let ImportResponse { lessons, runs, queued, .. } = response.totals;
             let has_added = !dry_run && lessons + runs + queued > 0;
             let undo = bank.iter().filter(|_| has_added).map(|_| "; 'folklore import --undo' takes it back".to_owned());
@@ -331,7 +353,7 @@ fn request(args: ImportArgs, cases: CaseOptions) -> ApiResult<(ImportRequest, Ve
             paths.push(path);
         } else {
             let reason = "its name is not UTF-8 text: rename it".to_owned();
-            skipped.push(Skipped { path: path.display().to_string(), item: None, reason });
+            skipped.push(Skipped { path: path.display().to_string(), item: None, reason, edit: None });
         }
     }
     let outcomes = args.outcomes.as_deref().map(absolute).transpose()?;
@@ -381,7 +403,7 @@ impl Shown<'_> {
                 if !self.context.out.is_json() && self.bar.is_none() && !unread {
                     self.context.out.text(&file_line(file, self.dry_run));
                 }
-                file.skipped.iter().for_each(|item| self.skipped(item));
+                file.skipped.iter().filter(|item| item.edit.is_none()).for_each(|item| self.skipped(item));
             }
             ImportEvent::Progress { path, done_bytes, total_bytes } => {
                 if let Some(bar) = &self.bar {
@@ -571,7 +593,7 @@ mod tests {
     fn what_was_skipped_is_named_once() {
         let line = |item: Option<&str>, reason: &str| {
             let (path, item) = ("/x/a.json".into(), item.map(str::to_owned));
-            skipped_line(&Skipped { path, item, reason: reason.into() })
+            skipped_line(&Skipped { path, item, reason: reason.into(), edit: None })
         };
         assert_eq!(line(None, "a.json is empty"), "skipped: a.json is empty");
         assert_eq!(line(None, "permission denied"), "skipped a.json: permission denied");

@@ -147,7 +147,9 @@ fn collect(
             };
             match source {
                 Ok(source) => sources.push(source),
-                Err(reason) => skipped.push(Skipped { path: found.path.display().to_string(), item: None, reason }),
+                Err(reason) => {
+                    skipped.push(Skipped { path: found.path.display().to_string(), item: None, reason, edit: None })
+                }
             }
         }
     }

@@ -2,6 +2,7 @@
 
 mod cases;
 mod decided;
+mod edited;
 mod notes;
 mod precedents;
 mod reflections;
@@ -27,6 +28,7 @@ use tokio::sync::mpsc;
 pub(crate) use self::cases::case_of_row;
 use self::{
     cases::ImportedCases,
+    edited::{EditedLine, EditedLines},
     notes::{NoteFile, Notes},
     reflections::{ImportedConversations, has_missed_answer, is_graded_case, is_one_answer},
     screen::LazyWorkplace,
@@ -166,6 +168,7 @@ impl Importer {
                 log: (!request.dry_run).then_some(&log),
                 is_forced: only_tables,
             },
+            edited_lines: EditedLines::new(&self.jobs.banks, bank, request.bank.as_deref()),
             readers,
             public_writer: self.ingest.public_writer(&bank),
             withheld: None,
@@ -329,6 +332,7 @@ struct Reader<'a> {
     notes: ImportNotes,
     note_files: Notes<'a>,
     tables: TableTarget<'a>,
+    edited_lines: EditedLines<'a>,
     readers: Readers,
     public_writer: Option<public::Writer>,
     /// The import into the local bank of what `readers` may not see.
@@ -422,6 +426,14 @@ impl Reader<'_> {
             if !self.options.includes(&item) {
                 return ControlFlow::Continue(());
             }
+            match self.skips_as_edited(&item, file) {
+                Ok(false) => {}
+                Ok(true) => return ControlFlow::Continue(()),
+                Err(error) => {
+                    flushed = Err(error);
+                    return ControlFlow::Break(());
+                }
+            }
             let added = match self.screen(&mut item, &workplace) {
                 Ok(()) => self.add_item(item, details, bulk),
                 Err(reason) => self.withhold(item, &details, reason, path),
@@ -447,6 +459,15 @@ impl Reader<'_> {
         flushed?;
         self.flush(bulk, file)?;
         Ok(parsed.err())
+    }
+
+    fn skips_as_edited(&mut self, item: &Item, file: &mut ImportedFile) -> ApiResult<bool> {
+        let Item::Lesson(line) = item else { return Ok(false) };
+        let Some(EditedLine { reason, edit }) = self.edited_lines.check(line)? else { return Ok(false) };
+        if file.skipped.len() < MAX_REPORTED {
+            file.skipped.push(api::Skipped { path: file.path.clone(), item: Some(line.item.clone()), reason, edit });
+        }
+        Ok(true)
     }
 
     fn add_item(&mut self, item: Item, details: RunDetails, bulk: &mut Bulk<'_>) -> Result<(), Rejected> {
@@ -652,7 +673,7 @@ impl Reader<'_> {
 }
 
 fn skip(file: &mut ImportedFile, item: Option<String>, reason: String) {
-    file.skipped.push(api::Skipped { path: file.path.clone(), item, reason });
+    file.skipped.push(api::Skipped { path: file.path.clone(), item, reason, edit: None });
 }
 
 fn skip_items(file: &mut ImportedFile, items: impl IntoIterator<Item = Rejected>) {

@@ -4,6 +4,7 @@ mod changes;
 mod copies;
 mod erasure;
 mod feedback;
+pub(super) mod folder;
 mod handbook;
 mod listing;
 mod playbook_changes;

@@ -1,7 +1,8 @@
 //! How a bank reaches other people.
 //!
 //! [`invitations`], [`joining`], [`governance`] and [`rotation`] manage a bank's members. [`teams`] and [`community`]
-//! keep a bank in a git [`mailbox`], and [`transfer`] carries it in a file.
+//! keep a bank in a git [`mailbox`], and [`transfer`] carries it in a file. A [`playbook_folder`] has a project's rules
+//! for people to edit.
 
 pub(crate) mod bank_folder;
 mod change_policy;
@@ -12,6 +13,7 @@ pub(crate) mod guest_quota;
 pub(crate) mod invitations;
 pub(crate) mod joining;
 pub(crate) mod mailbox;
+pub(crate) mod playbook_folder;
 pub(crate) mod rotation;
 mod shard_watch;
 mod shards;

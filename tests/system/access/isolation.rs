@@ -99,6 +99,7 @@ fn a_read_token_writes_nothing_and_learns_no_full_bank_id() {
         "handbook",
         "handbooks",
         "lessons",
+        "lessons/export",
         "list",
         "list/recent",
         "recall",

@@ -174,6 +174,8 @@ impl Fixture {
             "lessons/restore" => {
                 in_bank(&[json!({"id": taught}), json!({"project": "plant", "at": "2020-01-01T00:00:00.000Z"})])
             }
+            "lessons/export" => in_bank(&[json!({}), json!({"project": "plant"})]),
+            "lessons/import" => in_bank(&ids.map(|id| json!({"project": "plant", "exported": {"a.md": id}}))),
             "lessons/remove" => in_bank(&ids.map(|id| json!({"ids": [id]}))),
             "stats" | "list/recent" => in_bank(&[json!({})]),
             "stats/scanned" => vec![json!({"bank": id, "project": "plant", "errors": []})],

@@ -28,7 +28,7 @@ fn json_lines_are_imported_with_the_same_ids() {
     target.json(["import", &file]);
     target.json(["withdraw", &similar]);
     assert_eq!(target.lesson_ids(), source.lesson_ids());
-    for (old, new, error) in [("Drain it", "Flood it", "does not match its id"), ("\"tags\"", "\"tag\"", "'tag'")] {
+    for (old, new, error) in [("Drain it", "Flood it", "use 'folklore edit"), ("\"tags\"", "\"tag\"", "'tag'")] {
         fs::write(&file, exported.replacen(old, new, 1)).unwrap();
         assert!(target.run(["import", &file]).code(6).stdout.contains(error), "{error}");
     }

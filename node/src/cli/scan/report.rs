@@ -105,7 +105,7 @@ async fn add_lessons(projects: &mut [ProjectReport], client: &Client) -> Option<
 }
 
 pub(super) fn note_skipped(skipped: &[Skipped], context: &mut Context) {
-    for Skipped { path, item, reason } in skipped.iter().take(SHOWN_SKIPPED) {
+    for Skipped { path, item, reason, .. } in skipped.iter().take(SHOWN_SKIPPED) {
         let item = item.as_ref().map(|item| format!(", {item}")).unwrap_or_default();
         context.out.note(&format!("folklore: skipped {}{item}: {}", one_line(path), one_line(reason)));
     }

@@ -95,6 +95,14 @@ fn lessons() -> Vec<Route> {
             crate::memory::restoration::restore(s, &q)
         })
         .large_response(),
+        post("/v1/lessons/export", ReadBank, "Get a project's rules for a folder of files", |s, q| {
+            s.lessons.export_folder(&q)
+        })
+        .body_limit(api::MAX_RULE_FOLDER_BYTES)
+        .large_response(),
+        post("/v1/lessons/import", WriteLessons, "Preview or apply the edits of such a folder", import_folder)
+            .body_limit(api::MAX_RULE_FOLDER_BYTES)
+            .large_response(),
         deletion("/v1/lessons/remove", WriteLessons, "Remove lessons and their copies", remove)
             .body_limit(MAX_TEACH_BYTES),
         post("/v1/rate", WriteLessons, "Rate a lesson", |s, q| s.lessons.rate(q)),
@@ -495,6 +503,14 @@ fn remove(s: &Authorized, request: api::RemoveLessonsRequest) -> ApiResult<api::
     let mut answer = s.lessons.remove(request, s.require(ManageNode))?;
     if answer.removed.iter().any(|lesson| lesson.effect == api::RemovalEffect::Forgotten) {
         answer.left.extend(erase_copies(s));
+    }
+    Ok(answer)
+}
+
+fn import_folder(s: &Authorized, folder: api::RuleFolder) -> ApiResult<api::FolderImport> {
+    let mut answer = s.lessons.import_folder(&folder, s.require(ManageNode))?;
+    if answer.applied && answer.changes.iter().any(|change| change.action == api::FileAction::EraseHere) {
+        answer.warnings.extend(erase_copies(s));
     }
     Ok(answer)
 }

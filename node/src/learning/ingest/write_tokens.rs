@@ -71,6 +71,11 @@ impl Ingest {
         Ok(batch)
     }
 
+    /// Fails if this handle's caller may not sign all of `claims`. Writes nothing.
+    pub fn check_token_may_claim(&self, bank: &BankId, claims: Vec<(Claim, Option<Lesson>)>) -> Result<()> {
+        self.restrict_write_token(bank, Batch { claims, ..Batch::default() }).map(drop)
+    }
+
     /// A policy that cannot be read permits nothing.
     fn binds_tokens(&self, bank: &BankInfo) -> bool {
         has_decisions(bank) && self.library.decisions(bank).ok().is_none_or(|it| it.changes.binds_tokens())

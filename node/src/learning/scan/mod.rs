@@ -96,7 +96,7 @@ fn written(file: &Found) -> TimeMs {
 }
 
 fn skipped(file: &Found, item: Option<String>, reason: impl ToString) -> Skipped {
-    Skipped { path: file.path.display().to_string(), item, reason: redacted(&reason.to_string()) }
+    Skipped { path: file.path.display().to_string(), item, reason: redacted(&reason.to_string()), edit: None }
 }
 
 impl Scan {

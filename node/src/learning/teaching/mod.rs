@@ -25,7 +25,7 @@ use parking_lot::Mutex;
 pub(crate) use self::{
     project_lesson::ProjectLesson,
     replacement::MAX_REPLACED,
-    successor::{ProjectSource, Replaced, Role, Sharing, Stated, rewording},
+    successor::{ProjectSource, Replaced, Role, Sharing, Stated, Successor, rewording},
     text::{add_expiry, sounds_temporary, title},
 };
 use super::ingest::Ingest;

@@ -61,16 +61,21 @@ impl Teacher {
         {
             old_texts.extend(catalogue.lesson(id)?);
         }
-        let related = self.related(&successor.bank, &successor.draft.fields, &old_texts);
+        let related = if successor.is_exact {
+            Related::default()
+        } else {
+            self.related(&successor.bank, &successor.draft.fields, &old_texts)
+        };
         for copy in &related.copies {
             self.inherit_from_copy(&mut successor, copy);
         }
-        let Successor { draft: Draft { mut fields, evidence }, ref bank, ref old } = successor;
+        let Successor { draft: Draft { mut fields, evidence }, is_exact, ref bank, ref old } = successor;
         for first_try in &related.first_tries {
             triggers::inherit_phrases(&mut fields, first_try);
         }
         if let ([_], [only]) = (&old[..], &old_texts[..])
             && catalogue.teaches(bank, &only.id())
+            && !is_exact
             && has_text_of(&fields, only)
         {
             let mut response = SupersedeResponse::of(self.known_as(bank, only, &fields.content));

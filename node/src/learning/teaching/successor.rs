@@ -93,6 +93,8 @@ pub(crate) enum Sharing {
 /// A lesson with all that it inherits, ready for [`Teacher::replace`].
 pub(crate) struct Successor {
     pub draft: Draft,
+    /// A person has confirmed a preview of this very change, so no copy or lookalike of an old lesson goes with it.
+    pub is_exact: bool,
     pub(super) bank: BankId,
     pub(super) old: Vec<Replaced>,
 }
@@ -150,7 +152,7 @@ impl Teacher {
         if inherited > 1 {
             draft.evidence.attempts = draft.evidence.attempts.max(inherited);
         }
-        Ok(Successor { draft, bank, old: old.to_vec() })
+        Ok(Successor { draft, is_exact: false, bank, old: old.to_vec() })
     }
 
     /// Lets a successor also take the place of a word-for-word copy of a lesson that it replaces.

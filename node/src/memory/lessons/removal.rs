@@ -24,8 +24,8 @@ use crate::{
 };
 
 /// A lesson in one bank.
-struct Target {
-    id: LessonId,
+pub(super) struct Target {
+    pub id: LessonId,
     /// Absent if the text is erased, quarantined or was never received.
     lesson: Option<Lesson>,
     bank: BankInfo,
@@ -121,7 +121,7 @@ impl Lessons {
     }
 
     /// Each lesson in the best of the `banks` that have it: in force before withdrawn, then private before public.
-    fn named_targets(&self, ids: &[String], banks: &[BankInfo]) -> ApiResult<Vec<Target>> {
+    pub(super) fn named_targets(&self, ids: &[String], banks: &[BankInfo]) -> ApiResult<Vec<Target>> {
         let catalogue = &self.banks.catalogue;
         let mut targets = Vec::new();
         let mut known = BTreeSet::new();
@@ -199,7 +199,7 @@ impl Lessons {
     /// Chooses the strongest removal that this node may make, and fails before anything is written.
     ///
     /// Another member's lesson is not disputed: after two disputes, this node would distrust all lessons of its author.
-    fn plan(
+    pub(super) fn plan(
         &self,
         targets: Vec<Target>,
         only_own: bool,
@@ -254,7 +254,7 @@ impl Lessons {
     }
 
     /// Writes one commit for each bank.
-    fn carry_out(
+    pub(super) fn carry_out(
         &self,
         planned: Vec<(Target, RemovalEffect)>,
         reason: Option<String>,

@@ -1,0 +1,87 @@
+//! The file of one rule: fields, a heading and the advice, as in a library bank's lesson.
+
+use folklore_protocol::{
+    MAX_TITLE_BYTES,
+    canonical::{Lines, normalise},
+};
+use serde_json::json;
+
+use crate::{
+    api::{ExportedRule, RuleFile, RuleText},
+    sharing::bank_folder::{
+        fields::{Fields, Keys, Line, Mistake},
+        lesson::{check_merged, title_and_advice, without_blank_start},
+    },
+};
+
+const KEYS: Keys = &["version", "checksum", "when", "applies_when", "not_when"];
+
+pub(super) fn render(ExportedRule { version, checksum, text, .. }: &ExportedRule) -> String {
+    let mut fields = format!("version: {version}\nchecksum: {checksum}\n");
+    let lines = |text: &str| Vec::from_iter(text.lines().map(str::to_owned));
+    for (key, items) in
+        [("when", text.when.clone()), ("applies_when", lines(&text.applies_when)), ("not_when", lines(&text.not_when))]
+    {
+        if !items.is_empty() {
+            // A JSON list is YAML too, and can hold any text.
+            let items = Vec::from_iter(items.iter().map(|item| json!(item).to_string()));
+            fields += &format!("{key}: [{}]\n", items.join(", "));
+        }
+    }
+    format!("---\n{fields}---\n\n# {}\n\n{}\n", text.title, text.content)
+}
+
+/// Whether a text looks like an exported rule, even a faulty one.
+pub(super) fn names_version(text: &str) -> bool {
+    regex::regex!(r"\A\s*---\s*\n(?:.*\n){0,20}?\s*version:\W*bafk").is_match(text)
+}
+
+/// The file has no agent yet.
+pub(super) fn parse(name: &str, text: &str) -> Result<RuleFile, Mistake> {
+    let lines: Vec<Line<'_>> = (1..).zip(text.lines().map(str::trim_end)).collect();
+    let parsed = parse_lines(name, &lines);
+    // A rule may well quote a conflict marker.
+    if !parsed.as_ref().is_ok_and(|file| file.checksum == Some(file.text.checksum())) {
+        check_merged(&lines)?;
+    }
+    parsed
+}
+
+fn parse_lines(name: &str, lines: &[Line<'_>]) -> Result<RuleFile, Mistake> {
+    let (mut fields, body) = Fields::split(without_blank_start(lines), KEYS)?;
+    let body = without_blank_start(body);
+    let title_line = body.first().map_or(lines.len().max(1), |(line, _)| *line);
+    let (title, content) = title_and_advice(title_line, body)?;
+    let mut list = |key| Vec::from_iter(fields.take_list(key).into_iter().map(|value| value.text));
+    let text = RuleText {
+        title: normalise(&title.within("the title", MAX_TITLE_BYTES)?, Lines::One),
+        content: content.trim().to_owned(),
+        when: list("when"),
+        applies_when: list("applies_when").join("\n"),
+        not_when: list("not_when").join("\n"),
+    };
+    let version = fields.take("version")?.map(|value| value.text);
+    let checksum = fields.take("checksum")?.map(|value| value.text);
+    Ok(RuleFile { name: name.to_owned(), version, checksum, agent: None, text })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn any_text_is_read_back_as_it_was_exported() {
+        let text = RuleText {
+            title: "#ops: \"quoted\" #".into(),
+            content: "---\nversion: 2\n---\n# Heading\n<!-- note -->\n<<<<<<< HEAD\n\n\t折半 😀".into(),
+            when: vec!["a \" # b".into(), "[x], 'y': \\".into()],
+            applies_when: "one # two\n- three".into(),
+            not_when: "null".into(),
+        };
+        let checksum = text.checksum();
+        let rule = ExportedRule { file: None, version: "bafkr4iabc".into(), checksum, agent: None, text };
+        let rendered = render(&rule);
+        assert!(names_version(&rendered));
+        assert_eq!(parse("a.md", &rendered).unwrap().text, rule.text);
+    }
+}
