@@ -15,19 +15,32 @@ export type Step = [action: string, observation: string];
 export class Daemon {
   url = "";
   private token = "";
+  private addresses?: string[];
   private child?: ChildProcess;
   private gateway?: ChildProcess;
 
   constructor(readonly home: string) {}
 
-  /** A restart keeps the HTTP port. */
+  /**
+   * A restart keeps both ports, so both are reserved. Without `--listen`, the daemon would name its previous port for
+   * peers, and could take it from another test that has reserved it meanwhile.
+   */
   async start(): Promise<this> {
-    const http = this.url ? new URL(this.url).host : `127.0.0.1:${await reservedPort()}`;
-    const child = spawn(PROGRAM, ["up", "--json", "--data", this.home, "--http", http], { env: OFFLINE });
+    this.addresses ??= [
+      `--http=127.0.0.1:${await reservedPort()}`,
+      `--listen=/ip4/127.0.0.1/tcp/${await reservedPort()}`,
+    ];
+    const child = spawn(PROGRAM, ["up", "--json", "--data", this.home, ...this.addresses], { env: OFFLINE });
     this.child = child;
     let log = "";
     child.stderr.on("data", (chunk) => (log += String(chunk)));
-    await Promise.race([once(child.stdout, "data"), once(child, "exit").then(() => Promise.reject(new Error(log)))]);
+    const closed = once(child, "close");
+    const [printed] = (await Promise.race([once(child.stdout, "data"), closed.then(() => [""])])) as [unknown];
+    // With `--json`, an error is printed where the ready line would be.
+    if (!String(printed).includes('"pid"')) {
+      await closed;
+      throw new Error(`the daemon did not start: ${String(printed)}\n${log}`);
+    }
     const notice = JSON.parse(readFileSync(join(this.home, "daemon.json"), "utf8")) as { http: string; token: string };
     this.url = `http://${notice.http}`;
     this.token = notice.token;
