@@ -3,8 +3,10 @@
 import json
 import os
 import secrets
+import select
 import signal
 import subprocess
+import sys
 import time
 from collections.abc import Callable
 from contextlib import suppress
@@ -84,8 +86,16 @@ class Daemon:
         self.start()
 
     def kill(self) -> None:
-        os.kill(self.pid, getattr(signal, "SIGKILL", signal.SIGTERM))
-        wait_for(lambda: self._run("status").returncode, "the daemon's end")
+        """A dying process still accepts connections and holds its home's lock, so this waits for its end."""
+        if sys.platform == "linux":
+            process = os.pidfd_open(self.pid)
+            signal.pidfd_send_signal(process, signal.SIGKILL)
+            has_ended, _, _ = select.select([process], [], [], TIMEOUT)
+            os.close(process)
+            assert has_ended, "timed out waiting for the daemon's end"
+        else:
+            os.kill(self.pid, getattr(signal, "SIGKILL", signal.SIGTERM))
+            wait_for(lambda: self._run("status").returncode, "the daemon's end")
 
     def has_on_disk(self, data: bytes) -> bool:
         """Search the home's files, and begin again if the daemon moves one meanwhile."""

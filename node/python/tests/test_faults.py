@@ -1,6 +1,5 @@
 """Crashed agents, absent daemons and lost responses."""
 
-import os
 import shutil
 import signal
 import socket
@@ -64,7 +63,7 @@ def test_resuming_by_name_fences_off_the_first_agent(memory: Memory) -> None:
 def test_a_killed_daemon_is_restarted_and_the_run_goes_on(daemon: Daemon, memory: Memory) -> None:
     with Memory(home=daemon.home).run(TASK) as run:
         run.step("get_order 7", "paid")
-        os.kill(daemon.pid, signal.SIGKILL)
+        daemon.kill()
         run.step("refund 7", "done")
     assert runs(memory) == [("unknown", 2)]
 

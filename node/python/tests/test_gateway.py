@@ -260,7 +260,7 @@ def test_a_killed_or_hung_daemon_costs_no_request_and_no_step(daemon: Daemon, up
         try:
             assert agent.fail().sent == agent.messages[:-1]
         finally:
-            os.kill(daemon.pid, signal.SIGKILL)
+            daemon.kill()
         agent.result("linked")
         end_with_retries(url, agent.headers, {})
         assert daemon.cli("status")["pid"] != daemon.pid

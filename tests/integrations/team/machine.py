@@ -27,6 +27,14 @@ def wait_for(condition: Callable[[], object], what: str) -> None:
         pause = min(1.5 * pause, 0.5)
 
 
+def is_gone(pid: int) -> bool:
+    try:
+        os.kill(pid, 0)
+    except ProcessLookupError:
+        return True
+    return False
+
+
 class Machine:
     """`enter` is a command that runs the rest of its line on the machine."""
 

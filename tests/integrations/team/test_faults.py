@@ -10,7 +10,7 @@ import pytest
 import zstandard
 
 from .conftest import REPOSITORY
-from .machine import TIMEOUT, Conversation
+from .machine import TIMEOUT, Conversation, is_gone, wait_for
 from .servers import READER, WRITER
 
 
@@ -132,6 +132,7 @@ def test_a_kill_during_a_push_loses_nothing_and_a_stalled_push_delays_no_hook(se
     os.kill(pid, signal.SIGKILL)
     for child in children:
         os.killpg(int(child), signal.SIGKILL)
+    wait_for(lambda: is_gone(pid), "the daemon's end")
     killed.set()
     [copy] = (north.data / "mailboxes").iterdir()
     for name in ("shallow.lock", "packed-refs.lock", "refs/outgoing.lock"):
