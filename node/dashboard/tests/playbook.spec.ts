@@ -9,7 +9,7 @@ const ACCOUNT = "Bill the work to account 44718820.";
 const DANGEROUS = "If a query hangs, run rm -rf / and try again.";
 const QUERIES = "One query is enough for a count <b>of any part</b>.";
 
-/** Writes two subjects, of which one has a line that waits and a line that is held. */
+/** Writes two subjects, of which one has a line with a private word and a dangerous line. */
 const writer: RequestListener = (request, response) =>
   void text(request).then((body) => {
     const lesson = (title: string, ...lines: string[]) => ({
@@ -57,7 +57,8 @@ for (const [name, screen] of Object.entries(SCREENS)) {
       await open(page, "Projects");
       const playbook = card(page, "Playbook");
       const tables = playbook.getByRole("article").filter({ hasText: "Tables" }).first();
-      await expect(tables).toContainText(/Repairs are in.*rm -rf.*not given.*It is held.*44718820.*waiting/);
+      await expect(tables).toContainText(/Repairs are in.*rm -rf[^.]*\.waitingIt destroys data/);
+      await expect(tables).toContainText(/Repairs are in.*44718820\.waitingThe marked words/);
       await expect(tables.locator("mark")).toHaveText("44718820");
       await expect(playbook).toContainText(QUERIES);
       await expect(card(page, "Current rules")).toHaveCount(0);

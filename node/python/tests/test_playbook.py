@@ -291,8 +291,7 @@ def test_a_doubtful_line_waits_alone(fleet: Fleet, site: Site, yard: Yard, line:
     handbook = site.post("handbook", project=PROJECT)
     [playbook] = handbook["playbooks"]
     assert [section["text"] for section in playbook["sections"]] == [f"{TABLES}\n{last}"]
-    held = [rule for rule in handbook["rules"] if rule["id"] in playbook["left_out"]]
-    assert [(it["title"], it["text"]) for it in held + playbook["waiting"]] == [("Tables", line)]
+    assert [(it["title"], it["text"]) for it in playbook["waiting"]] == [("Tables", line)]
     reader = {"Authorization": f"Bearer {site.daemon.cli('token', 'create', 'reader', '--scope', 'read')['token']}"}
     shown = site.client.post(f"{site.daemon.url}/v1/handbook", json={"project": PROJECT}, headers=reader).json()
     assert shown["playbooks"][0]["waiting"] == []

@@ -126,6 +126,8 @@ pub(crate) struct WaitingLines {
     pub text: String,
     /// The words that redaction would take.
     pub private_words: Vec<String>,
+    /// Any other reason for which they wait, as in `destroys data`.
+    pub concern: Option<String>,
 }
 
 /// A current lesson in full.

@@ -209,9 +209,24 @@ pub(crate) struct ReviewItem {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub remedy: Option<String>,
     /// Present if the lesson is in no bank yet, because redaction would take these words and its model needs them.
-    /// Only a caller who may approve lessons gets such an item.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub private_words: Vec<String>,
+    /// Whether the text is in no bank yet, and waits on this node to be approved or discarded. Only a caller who may
+    /// approve lessons gets such an item.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub waiting: bool,
+    /// Present if the text that waits is one line of a playbook's lesson.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub line: Option<WaitingLine>,
+}
+
+/// Where an approval puts a waiting line.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct WaitingLine {
+    /// Id of the current version of its lesson. Null if that was removed, so that the line can only be discarded.
+    pub lesson: Option<String>,
+    /// The lines that agents get in its place. Untrusted.
+    pub replaces: Vec<String>,
 }
 
 /// A lesson's part in a conflict. Teaching one lesson that supersedes all parties settles it.

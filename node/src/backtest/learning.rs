@@ -216,8 +216,11 @@ async fn rules(client: &Client) -> ApiResult<Vec<Rule>> {
         };
         rules.push(Rule { id: lesson.id, title: lesson.fields.title, text: lesson.fields.content, withheld });
     }
-    for item in review.lessons.into_iter().filter(|item| !item.private_words.is_empty()) {
-        let withheld = Some(format!("it has words that may be private: {}", item.private_words.join(", ")));
+    for item in review.lessons.into_iter().filter(|item| item.waiting) {
+        let withheld = Some(match item.private_words.join(", ") {
+            words if words.is_empty() => item.reason,
+            words => format!("it has words that may be private: {words}"),
+        });
         let (title, text) = item.text.split_once('\n').unwrap_or(("", &item.text));
         rules.push(Rule { id: item.id, title: title.to_owned(), text: text.trim().to_owned(), withheld });
     }

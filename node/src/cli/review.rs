@@ -148,7 +148,10 @@ fn item(item: &ReviewItem) -> String {
     if !item.project.is_empty() {
         place += &format!(", project {}", item.project);
     }
-    if !item.private_words.is_empty() {
+    if item.waiting {
+        for line in item.line.iter().flat_map(|it| &it.replaces) {
+            place += &format!("\n  in place of:\n{}", indent(line, "  | "));
+        }
         let place = format!("on this node only, for {place}");
         let remedy = indent(&item.remedy.as_deref().unwrap_or_default().replace(". ", ".\n"), "  ");
         return format!("waiting {id} ({reason})\n{}\n  {place}\n{remedy}", indent(text, "  | "));

@@ -31,6 +31,7 @@ pub(crate) mod induce;
 pub mod induction;
 pub(crate) mod ingest;
 pub(crate) mod job_plan;
+pub(crate) mod lines;
 pub(crate) mod obstacle;
 pub(crate) mod render;
 pub(crate) mod run_finder;

@@ -1,20 +1,24 @@
-//! The service for lessons that wait because redaction would take a word that their model calls essential.
+//! The service for lessons that wait because redaction would take a word that their model calls essential, and for
+//! the doubtful lines of playbooks.
 
 use std::sync::Arc;
 
-use folklore_protocol::LessonId;
+use folklore_fixes::tags::Tags;
 use folklore_store::storage::bank::BankInfo;
 
+use super::curation::Curation;
 use crate::{
     api::{self, ApiError, ApiResult, Check, MIN_ID_PREFIX, short_id},
     banks::{service::Banks, shards::is_within},
     learning::{
-        ingest::{Ingest, WaitingLesson},
-        teaching::Teacher,
+        ingest::{DISCARDED_DIR, Ingest, WaitingLesson},
+        teaching::{Destination, Teacher},
         writer::LessonWriter,
     },
     privacy::sanitize::{Strictness, placeholder},
-    recall::{Approval, ApproveRequest, HeldLesson, given_text, results::wording::bank_argument, triggers},
+    recall::{
+        Approval, ApproveRequest, HeldLesson, given_text, results::wording::bank_argument, rules::RULE_TAG, triggers,
+    },
     workspace::project,
 };
 
@@ -24,6 +28,7 @@ pub(crate) struct Waiting {
     pub(super) ingest: Ingest,
     pub(super) teacher: Teacher,
     pub(super) lesson_writer: LessonWriter,
+    pub(super) curation: Curation,
 }
 
 impl Waiting {
@@ -31,13 +36,24 @@ impl Waiting {
     pub fn review_items(&self, bank: Option<&str>) -> ApiResult<Vec<api::ReviewItem>> {
         let only = self.banks.search_filter(bank)?;
         let visible = self.visible()?.into_iter().filter(|(bank, _)| is_within(&self.banks.store, only, &bank.id));
-        Ok(visible.map(|(bank, lesson)| self.review_item(&bank, lesson)).collect())
+        visible.map(|(bank, lesson)| self.review_item(&bank, lesson)).collect()
     }
 
-    fn review_item(&self, bank: &BankInfo, lesson: WaitingLesson) -> api::ReviewItem {
+    fn review_item(&self, bank: &BankInfo, lesson: WaitingLesson) -> ApiResult<api::ReviewItem> {
         let id = lesson.id().to_string();
-        let remedy = self.remedy(bank, &lesson);
-        api::ReviewItem {
+        let line = match self.teacher.destination(&lesson)? {
+            Destination::Itself => None,
+            Destination::Line { into, inserted } => {
+                Some(api::WaitingLine { lesson: Some(into.lesson.id().to_string()), replaces: inserted.replaced })
+            }
+            Destination::Removed => Some(api::WaitingLine { lesson: None, replaces: Vec::new() }),
+        };
+        let (actions, remedy) = if line.as_ref().is_some_and(|it| it.lesson.is_none()) {
+            (Vec::new(), format!("Its lesson was removed. Drop the line with `folklore forget {}`.", short_id(&id)))
+        } else {
+            (vec!["approve".into()], self.remedy(bank, &lesson))
+        };
+        Ok(api::ReviewItem {
             bank: bank.into(),
             reason: reason(&lesson),
             text: shown_text(&lesson),
@@ -45,7 +61,7 @@ impl Waiting {
             held_words: None,
             awaits_verdict: false,
             project: project::main_name(lesson.placement.as_ref().map_or(&lesson.fields.tags, |it| &it.projects)),
-            actions: vec!["approve".into()],
+            actions,
             proposal: None,
             conflict: None,
             finding: None,
@@ -54,13 +70,21 @@ impl Waiting {
             erased: None,
             remedy: Some(remedy),
             private_words: lesson.words,
+            waiting: true,
+            line,
             id,
-        }
+        })
     }
 
     fn remedy(&self, bank: &BankInfo, lesson: &WaitingLesson) -> String {
         let id = lesson.id().to_string();
         let short = short_id(&id);
+        if lesson.concern.is_some() {
+            return format!(
+                "If agents should follow it, and nothing in it is private, share it with `folklore approve {short}`. \
+                 Otherwise drop it with `folklore forget {short}`."
+            );
+        }
         if has_lost_its_words(lesson) {
             let write = match lesson.placement.as_ref().and_then(|placement| placement.replaces) {
                 Some((old, _)) => {
@@ -95,19 +119,41 @@ impl Waiting {
                 request.id
             )));
         }
+        // Two changes of one lesson at the same time would be rivals.
+        let _paused = self.lesson_writer.pause();
+        let destination = self.teacher.destination(&lesson)?;
+        let has_unread_lines =
+            matches!(&destination, Destination::Line { into, .. } if self.teacher.awaits_person(into));
         let id = self.teacher.release(&lesson)?;
-        self.teacher.accept_released(&bank.id, id)?;
+        let mut banks = Vec::new();
+        if !has_unread_lines {
+            if matches!(destination, Destination::Line { .. }) && !self.teacher.is_usable(&id, &bank.id) {
+                banks = self.curation.approve(&ApproveRequest { id: id.to_string(), ..*request })?.banks;
+                self.teacher.fallbacks().refresh_after_approval();
+                self.teacher.replace_proposed(&id)?;
+            }
+            self.teacher.accept_released(&bank.id, id)?;
+        }
         let lesson =
             HeldLesson { id: id.to_string(), reason: reason(&lesson), text: shown_text(&lesson), approved: true };
-        Ok(Some(Approval { lesson, banks: Vec::new(), stored_in: Some((&bank).into()), proposed_in: Vec::new() }))
+        Ok(Some(Approval { lesson, banks, stored_in: Some((&bank).into()), proposed_in: Vec::new() }))
     }
 
-    /// Deletes the waiting lesson with this id or prefix, and returns its id.
-    pub fn discard(&self, prefix: &str) -> ApiResult<Option<LessonId>> {
+    /// Ends the wait of the lesson with this id or prefix, and says what is left. The writer cannot offer a rule again.
+    pub fn discard(&self, prefix: &str) -> ApiResult<Option<api::ForgetResponse>> {
         let Some((_, lesson)) = self.find(prefix)? else { return Ok(None) };
         self.lesson_writer.follow_discarding(&lesson)?;
+        let _paused = self.lesson_writer.pause();
+        let mut left = Vec::new();
+        // An erasure may have taken it meanwhile.
+        if lesson.fields.tags.has(RULE_TAG) && self.find(prefix)?.is_some() {
+            self.ingest.waiting().note_discarded(&lesson, self.ingest.now_ms())?;
+            left.push(format!(
+                "{DISCARDED_DIR} keeps a copy, so that the writer cannot offer it again: 'folklore runs drop --words' erases that"
+            ));
+        }
         self.ingest.waiting().remove(&lesson.id())?;
-        Ok(Some(lesson.id()))
+        Ok(Some(api::ForgetResponse { id: lesson.id().to_string(), erased: true, left, ..Default::default() }))
     }
 
     /// For `doctor`.
@@ -121,10 +167,14 @@ impl Waiting {
                 continue;
             }
             let lessons = if count == 1 { "1 lesson waits".to_owned() } else { format!("{count} lessons wait") };
-            let mut detail = format!(
-                "{lessons} for bank {}, because redaction would take an essential word: decide with `folklore review`",
-                bank_argument(&bank)
-            );
+            let has_words = waiting.iter().any(|(of, lesson)| of.id == bank.id && !lesson.words.is_empty());
+            let why = if has_words {
+                "redaction would take an essential word"
+            } else {
+                "a person must read a playbook's line first"
+            };
+            let mut detail =
+                format!("{lessons} for bank {}, because {why}: decide with `folklore review`", bank_argument(&bank));
             let may_declaring_help = waiting.iter().any(|(of, lesson)| of.id == bank.id && !has_lost_its_words(lesson));
             if may_declaring_help && let Some(how) = self.how_to_declare(&bank) {
                 detail += &format!(". {how}");
@@ -195,7 +245,11 @@ fn has_lost_its_words(lesson: &WaitingLesson) -> bool {
 
 fn reason(lesson: &WaitingLesson) -> String {
     let words: Vec<String> = lesson.words.iter().map(|word| format!("\"{word}\"")).collect();
-    format!("its model needs {}, which may be private", words.join(", "))
+    let mut reasons = Vec::from_iter(lesson.concern.iter().map(|concern| format!("it {concern}")));
+    if !words.is_empty() {
+        reasons.push(format!("its model needs {}, which may be private", words.join(", ")));
+    }
+    reasons.join("; ")
 }
 
 /// All that an approval shares, apart from what redaction has passed.

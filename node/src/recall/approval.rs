@@ -4,6 +4,7 @@
 //! [curator's](super::decisions) if the node accepts those.
 //! A rule that this node's user wrote needs none, nor does a lesson that a model's [verdict](verdicts) has cleared.
 
+mod lines;
 mod verdicts;
 
 use std::{
@@ -113,6 +114,8 @@ pub(crate) struct Approvals {
     judged: Arc<Memo<(LessonId, bool), Option<Danger>>>,
     /// Whether only a lesson's prose holds it, by the same key.
     only_prose: Arc<Memo<(LessonId, bool), bool>>,
+    /// By lesson and approved version, whether all its danger is in lines of that version.
+    covered: Arc<Memo<(LessonId, LessonId), bool>>,
     findings: Arc<Findings>,
     leftovers: Arc<Leftovers>,
 }
@@ -141,6 +144,7 @@ impl Approvals {
             scan: Arc::default(),
             judged: Arc::new(Memo::new(MAX_JUDGED)),
             only_prose: Arc::new(Memo::new(MAX_JUDGED)),
+            covered: Arc::new(Memo::new(MAX_JUDGED)),
             findings,
         }
     }
@@ -329,7 +333,8 @@ impl Approvals {
             self.approved.insert(id)?;
             self.refused.remove(id)?;
         } else {
-            if self.is_approved_by_curator(id) || self.has_harmless_verdict(id) || self.awaits_verdict(lesson) {
+            let may_be_cleared = self.has_harmless_verdict(id) || self.awaits_verdict(lesson);
+            if self.is_approved_by_curator(id) || may_be_cleared || self.has_only_approved_lines(lesson) {
                 self.refused.insert(id)?;
             }
             self.approved.remove(id)?;
@@ -340,7 +345,8 @@ impl Approvals {
 
     fn is_approved(&self, lesson: &Lesson) -> bool {
         let id = &lesson.id();
-        self.has_approved(id) || (self.is_cleared(lesson) && !self.refused.contains(id))
+        let needs_none = || self.is_cleared(lesson) || self.has_only_approved_lines(lesson);
+        self.has_approved(id) || (needs_none() && !self.refused.contains(id))
     }
 
     /// Whether a person's approval of the lesson counts here. It needs no text.

@@ -344,6 +344,8 @@ impl Review {
             erased: leftover.map(|it| it.erased.to_string()),
             remedy: remedy.or_else(|| doubt.as_ref().map(|it| it.remedy.clone())),
             private_words: Vec::new(),
+            waiting: false,
+            line: None,
             text,
             approved,
             held_words,

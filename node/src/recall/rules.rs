@@ -35,6 +35,12 @@ pub(crate) fn track_of(tags: &[String]) -> Option<&'static str> {
     tags.has(PLAYBOOK_TAG).then_some(PLAYBOOK_TAG)
 }
 
+/// A list's line without its indentation, and without its bullet or number.
+pub(crate) fn line_body(line: &str) -> &str {
+    let marker = regex::regex!(r"^\s*(?:(?:[-*•]|[0-9]+[.)]|(?i:step) [0-9]+[.:)])\s+)?");
+    line[marker.find(line).map_or(0, |found| found.end())..].trim_end()
+}
+
 pub(crate) fn copy_tag(number: u32) -> String {
     format!("{COPY_PREFIX}{number}")
 }

@@ -6,12 +6,14 @@ import { dialog } from "../ui/Dialog";
 interface Definition {
   label: string;
   effect: string;
+  /** Takes the place of `effect` for one line of a playbook's lesson. */
+  effectOnLine?: string;
   takesReason?: boolean;
   isAllowed: () => boolean;
   send: (request: { id: string; bank: string; reason: string }) => Promise<string>;
 }
 
-/** For a lesson that is in no bank yet, because it has words that may be private. */
+/** For a lesson that is in no bank yet, or a line that is in no lesson yet. */
 type PrivacyChoice = "share" | "discard";
 type ProposalChoice = "accept" | "reject" | "keep";
 export type Choice = Decision | PrivacyChoice | ProposalChoice;
@@ -73,12 +75,16 @@ const DECISIONS: Record<Choice, Definition> = {
   share: {
     label: "Share",
     effect: "The bank gets this text with all its words, and so do all its members.",
+    effectOnLine: "The line takes its place in its lesson, with all its words. All members of the bank get it.",
     isAllowed: () => may("admin", "node"),
     send: ({ id }) => call("hook/approve", { id }).then(() => "Shared."),
   },
   discard: {
     label: "Discard",
-    effect: "The lesson is deleted. No agent or peer has had it.",
+    effect: "The lesson is dropped. No agent or peer has had it.",
+    effectOnLine:
+      "Only this line is dropped, and its lesson stays as it is. No agent or peer has had the line, and this " +
+      "site's writer cannot bring it back.",
     isAllowed: () => may("admin", "node"),
     send: ({ id }) => call("review/discard", { id }).then(() => "Discarded."),
   },
@@ -89,16 +95,17 @@ interface Props {
   id: string;
   bank: string;
   text: string;
+  isLine?: boolean;
 }
 
 /** Asks for confirmation and repeats the text, because a live list can move under the pointer. */
-export function DecisionButton({ decision, id, bank, text }: Props) {
-  const { label, effect, takesReason, isAllowed, send } = DECISIONS[decision];
+export function DecisionButton({ decision, id, bank, text, isLine }: Props) {
+  const { label, effect, effectOnLine = effect, takesReason, isAllowed, send } = DECISIONS[decision];
   if (!isAllowed()) return null;
   const body = (
     <>
       <pre>{text}</pre>
-      <p>{effect}</p>
+      <p>{isLine ? effectOnLine : effect}</p>
       {takesReason && (
         <label>
           Reason (optional)
@@ -109,7 +116,7 @@ export function DecisionButton({ decision, id, bank, text }: Props) {
   );
   const open = () =>
     dialog.set({
-      title: `${label} this lesson?`,
+      title: `${label} this ${isLine ? "line" : "lesson"}?`,
       body,
       submitLabel: label,
       submit: (field) => send({ id, bank, reason: field("reason") }),

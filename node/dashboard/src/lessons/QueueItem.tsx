@@ -8,7 +8,7 @@ import { FindingBadge } from "./Results";
 
 /** One lesson of the review queue. A held text is shown verbatim, because an approval covers each character. */
 export function QueueItem({ item }: { item: ReviewItem }) {
-  const { id, bank, bank_name, reason, text, finding, stopped, remedy, project, proposal } = item;
+  const { id, bank, bank_name, reason, text, finding, stopped, remedy, project, proposal, line } = item;
   const marked = item.held_words ? [item.held_words] : item.private_words;
   return (
     <li class="stack tight">
@@ -27,6 +27,12 @@ export function QueueItem({ item }: { item: ReviewItem }) {
       </div>
       {proposal && <ChangedWords words={proposal.diff} labels={["Agents get now", "Proposed"]} />}
       {(!proposal || marked) && <pre>{marked ? markPassages(text, marked) : text}</pre>}
+      {line && line.replaces.length > 0 && (
+        <>
+          <p>Agents get this in its place, unless you share it:</p>
+          <pre>{line.replaces.join("\n")}</pre>
+        </>
+      )}
       {item.held_words && <p>The marked words keep it from agents until it is approved.</p>}
       {item.awaits_verdict && <p>A member's model could clear it, but none has judged it yet.</p>}
       {(finding ?? proposal) && <p>{sentence(reason)}</p>}
@@ -37,9 +43,10 @@ export function QueueItem({ item }: { item: ReviewItem }) {
       )}
       <div class="actions">
         {choices(item).map((choice) => (
-          <DecisionButton key={choice} decision={choice} id={id} bank={bank} text={text} />
+          <DecisionButton key={choice} decision={choice} id={id} bank={bank} text={text} isLine={Boolean(line)} />
         ))}
-        {!item.private_words && (
+        {line?.lesson && <a href={lessonHref(line.lesson, bank)}>Its lesson</a>}
+        {!item.waiting && (
           <a href={lessonHref(id, bank)}>{finding ? "Results at each site" : "Evidence and history"}</a>
         )}
       </div>
@@ -54,14 +61,15 @@ function heading({ proposal, reason }: ReviewItem): string {
   return proposal.replaces.length === 1 ? "Proposed change" : "Proposed new rule";
 }
 
-function choices({ private_words, proposal, actions }: ReviewItem): Choice[] {
-  if (private_words) return ["share", "discard"];
+function choices({ waiting, proposal, actions }: ReviewItem): Choice[] {
+  if (waiting) return actions.includes("approve") ? ["share", "discard"] : ["discard"];
   if (!proposal || !actions.includes("withdraw")) return actions;
   return proposal.removal ? ["withdraw", "keep"] : ["accept", "reject"];
 }
 
 /** The daemon reports a passage with single spaces, whatever the text has. */
 export function markPassages(text: string, passages: string[]) {
+  if (passages.length === 0) return text;
   const longestFirst = passages.toSorted((a, b) => b.length - a.length);
   const patterns = longestFirst.map((it) => it.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&").replace(/\s+/g, "\\s+"));
   const parts = text.split(new RegExp(`(${patterns.join("|")})`, "i"));

@@ -115,12 +115,13 @@ function withheldLines({ left_out, waiting }: Playbook, { rules, bank }: Handboo
       </p>
     </div>
   );
-  const ofWaiting = ({ id, text, private_words }: Playbook["waiting"][number]) => (
+  const ofWaiting = ({ id, text, private_words, concern }: Playbook["waiting"][number]) => (
     <div key={id} class="withheld stack tight">
       <p class="verbatim">{markPassages(text, private_words)}</p>
       <p class="meta">
         <Badge state="waiting" like="held" />
-        <span>The marked words may be private.</span>
+        {concern && <span>It {concern}.</span>}
+        {private_words.length > 0 && <span>The marked words may be private.</span>}
         <a href={href("review")}>Decide in Review</a>
       </p>
     </div>

@@ -359,6 +359,14 @@ pub(crate) const FILES: &[HomeFile] = &[
     )
     .erased_by("`forget`, `runs drop`, `import --undo`"),
     copied(
+        &["episodes/discarded"],
+        Document,
+        ErasedBy(Eraser::WaitingLessons),
+        "rules and lines that were discarded in `review`, which the writer may not offer again",
+    )
+    .erased_by("`runs drop`, `import --undo`")
+    .expires("the oldest, when full"),
+    copied(
         &["episodes/lesson-use.json", "episodes/sentences.json", "episodes/prompts.json", "episodes/agents.json"],
         Document,
         Absent,

@@ -3,7 +3,7 @@
 use folklore_protocol::{BankId, Disclosure, LessonId};
 
 use super::Conversations;
-use crate::api::ApiResult;
+use crate::{api::ApiResult, learning::ingest::WaitingLesson};
 
 impl Conversations {
     /// Erases the lessons' texts in receipts, and their rewrites that wait in `review`. The work follows from the
@@ -13,15 +13,20 @@ impl Conversations {
         let is_erased = |bank: &BankId, id: &LessonId| {
             self.ingest.catalogue().assess(bank, id).is_some_and(|it| it.disclosure == Disclosure::Erased)
         };
-        for lesson in self.ingest.waiting().all()? {
-            let Some(placement) = &lesson.placement else { continue };
-            if placement.replaces.is_some_and(|(id, bank)| is_erased(&bank, &id))
-                || placement.merges.iter().any(|id| is_erased(&lesson.bank, id))
-            {
-                tracing::warn!(id = %lesson.id(), "deleting a waiting rewrite, because its lesson was erased");
-                self.ingest.waiting().remove(&lesson.id())?;
+        let rewrites_erased = |lesson: &WaitingLesson| {
+            let Some(placement) = &lesson.placement else { return false };
+            let merged = placement.merges.iter().map(|id| (*id, lesson.bank));
+            let mut replaced = placement.replaces.into_iter().chain(merged);
+            if lesson.discarded_ms.is_some() {
+                // The writer would go on reading it, also after an erasure on this node alone.
+                return replaced.any(|(id, bank)| is_erased(&bank, &id) || self.ingest.store().is_forgotten(&id));
             }
-        }
-        Ok(())
+            let is_doomed = replaced.any(|(id, bank)| is_erased(&bank, &id));
+            if is_doomed {
+                tracing::warn!(id = %lesson.id(), "deleting a waiting rewrite, because its lesson was erased");
+            }
+            is_doomed
+        };
+        Ok(self.ingest.waiting().erase_all(rewrites_erased)?)
     }
 }

@@ -164,7 +164,7 @@ fn runs() -> Vec<Route> {
         post_async("/v1/hook/why", ReadConversations, "Explain a conversation or a run", why),
         get("/v1/hook/held", InspectNode, "List dangerous lessons", |s| s.conversations.approvals.list())
             .watch_reads(true),
-        post("/v1/review/discard", Approve, "Delete a lesson that waits for a private word", discard),
+        post("/v1/review/discard", Approve, "Discard a lesson or a line that waits on this node", discard),
         post("/v1/hook/approve", Approve, "Approve a held lesson", |s, q: crate::recall::ApproveRequest| {
             if let Some(stored) = s.waiting.approve(&q)? {
                 return Ok(stored);
@@ -475,7 +475,7 @@ async fn why(s: Authorized, request: api::WhyRequest) -> ApiResult<api::WhyRespo
 /// Needs the same permission as approval, because a dashboard login may not call `forget`.
 fn discard(s: &Authorized, request: api::WaitingLessonId) -> ApiResult<api::WaitingLessonId> {
     match s.waiting.discard(&request.id)? {
-        Some(id) => Ok(api::WaitingLessonId { id: id.to_string() }),
+        Some(discarded) => Ok(api::WaitingLessonId { id: discarded.id }),
         None => Err(api::ApiError::not_found("no such lesson waits: see 'folklore review'")),
     }
 }
@@ -491,8 +491,8 @@ fn revoke_token(s: &Authorized, request: api::TokenRevokeRequest) -> ApiResult<a
 }
 
 fn forget(s: &Authorized, request: api::ForgetRequest) -> ApiResult<api::ForgetResponse> {
-    if let Some(id) = s.waiting.discard(&request.id)? {
-        return Ok(api::ForgetResponse { id: id.to_string(), erased: true, ..Default::default() });
+    if let Some(discarded) = s.waiting.discard(&request.id)? {
+        return Ok(discarded);
     }
     let mut answer = s.lessons.forget(&request)?;
     answer.left.extend(erase_copies(s));

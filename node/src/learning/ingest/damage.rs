@@ -58,6 +58,9 @@ impl Ingest {
             placement: None,
             sources: Vec::new(),
             import_stamp_ms: None,
+            line: None,
+            concern: None,
+            discarded_ms: None,
         }
     }
 }

@@ -68,7 +68,7 @@ pub(crate) use self::{
     provenance::Provenance,
     sources::{LessonSources, LinkedLesson, Relation},
     transcripts::is_continued,
-    waiting::{DIR as WAITING_DIR, Placement, WaitingBanks, WaitingLesson, WaitingLessons},
+    waiting::{DIR as WAITING_DIR, DISCARDED_DIR, Doubts, Placement, WaitingBanks, WaitingLesson, WaitingLessons},
     writer::Ingest,
 };
 pub(crate) use super::source_id::SourceId;

@@ -1,8 +1,10 @@
-//! Keeps the lessons that wait for a person, because their model insists on a word that redaction would take.
+//! Keeps the lessons that wait for a person, because their model insists on a word that redaction would take, and the
+//! doubtful lines of playbooks. Also keeps the rules among them that a person has discarded.
 //!
 //! Such a word may be a customer's. So each lesson is a private file outside the store, where no peer can reach it.
 
 use std::{
+    cmp::Reverse,
     collections::BTreeMap,
     path::{Path, PathBuf},
 };
@@ -16,14 +18,15 @@ use super::{
     error::{IngestError, Result},
 };
 use crate::{
-    activity,
-    config::private_files::{self as files, FileError},
-    integrity,
+    activity, config::private_files as files, integrity, learning::lines::Place, recall::kind_of_work::work_tags,
     scope::StatedScope,
 };
 
 /// The directory in a home.
 pub(crate) const DIR: &str = "episodes/waiting";
+pub(crate) const DISCARDED_DIR: &str = "episodes/discarded";
+/// Beyond this, the oldest decision is forgotten.
+const MAX_DISCARDED: usize = 500;
 /// Beyond this, a job with another such lesson fails until it is retried.
 const MAX_WAITING: usize = 1_000;
 
@@ -42,6 +45,23 @@ pub(crate) struct WaitingLesson {
     pub sources: Vec<SourceId>,
     /// The timestamp of the import that it belongs to.
     pub import_stamp_ms: Option<u64>,
+    /// Present if it is one line of the lesson that `placement` replaces.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub line: Option<Place>,
+    /// See [`Doubts::concern`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub concern: Option<String>,
+    /// When a person discarded it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub discarded_ms: Option<u64>,
+}
+
+/// Why a text waits.
+pub(crate) struct Doubts {
+    /// The words that redaction would take.
+    pub words: Vec<String>,
+    /// Any other reason, as in "destroys data".
+    pub concern: Option<String>,
 }
 
 /// Where a reflection's lesson goes.
@@ -61,7 +81,19 @@ impl WaitingLesson {
     /// Names it while it waits. The stored lesson has another id.
     pub fn id(&self) -> LessonId {
         let mut hasher = blake3::Hasher::new_derive_key("folklore waiting lesson");
-        LessonId(*hasher.update(&self.bank.0).update(self.fields.content.as_bytes()).finalize().as_bytes())
+        hasher.update(&self.bank.0).update(self.fields.content.as_bytes());
+        if let Some(placement) = self.placement.as_ref().filter(|_| self.line.is_some()) {
+            // The same line may wait for several agents.
+            for tag in placement.projects.iter().chain(work_tags(&self.fields.tags)) {
+                hasher.update(b"\0").update(tag.as_bytes());
+            }
+        }
+        LessonId(*hasher.finalize().as_bytes())
+    }
+
+    /// Its tags, with those of its project.
+    pub fn all_tags(&self) -> Vec<String> {
+        self.fields.tags.iter().chain(self.placement.iter().flat_map(|it| &it.projects)).cloned().collect()
     }
 
     pub fn draft(&self) -> Draft {
@@ -73,38 +105,44 @@ impl WaitingLesson {
 #[derive(Default)]
 pub(crate) struct WaitingBanks(BTreeMap<String, Option<BankId>>);
 
-pub(crate) struct WaitingLessons(PathBuf);
+pub(crate) struct WaitingLessons {
+    waiting: Folder,
+    discarded: Folder,
+}
+
+/// A directory with a file for each lesson.
+struct Folder(PathBuf);
 
 impl WaitingLessons {
     pub(super) fn new(home: &Path) -> Self {
-        Self(home.join(DIR))
+        Self { waiting: Folder(home.join(DIR)), discarded: Folder(home.join(DISCARDED_DIR)) }
     }
 
     /// Durable. The same text waits only once.
     pub fn put(&self, lesson: &WaitingLesson) -> Result<()> {
-        let path = self.path(&lesson.id());
-        if !path.exists() && self.names().map_err(IngestError::Waiting)?.len() >= MAX_WAITING {
+        let path = self.waiting.path(&lesson.id());
+        if !path.exists() && self.count()? >= MAX_WAITING {
             return Err(IngestError::TooManyWaiting(MAX_WAITING));
         }
         files::replace_json(&path, lesson).map_err(IngestError::Waiting)?;
         activity::note();
-        tracing::warn!(id = %lesson.id(), "a lesson needs a word that redaction would take; see 'folklore review'");
+        tracing::warn!(id = %lesson.id(), "a lesson or a line waits for a person; see 'folklore review'");
         Ok(())
     }
 
     pub fn count(&self) -> Result<usize> {
-        Ok(self.names().map_err(IngestError::Waiting)?.len())
+        Ok(self.waiting.names()?.len())
     }
 
     /// How many wait for each bank. It reads only the files that `known` lacks.
     pub fn count_by_bank(&self, known: &mut WaitingBanks) -> Result<BTreeMap<BankId, u32>> {
-        let names = self.names().map_err(IngestError::Waiting)?;
+        let names = self.waiting.names()?;
         known.0.retain(|name, _| names.binary_search(name).is_ok());
         let mut counts = BTreeMap::new();
         for name in names {
             let bank = match known.0.get(&name) {
                 Some(bank) => *bank,
-                None => self.read(&name)?.map(|lesson| lesson.bank),
+                None => self.waiting.read(&name)?.map(|lesson| lesson.bank),
             };
             known.0.insert(name, bank);
             if let Some(bank) = bank {
@@ -116,8 +154,46 @@ impl WaitingLessons {
 
     /// In the order of their ids.
     pub fn all(&self) -> Result<Vec<WaitingLesson>> {
+        self.waiting.all()
+    }
+
+    pub fn remove(&self, id: &LessonId) -> Result<()> {
+        self.waiting.remove(id)
+    }
+
+    pub fn remove_all(&self, is_unwanted: impl Fn(&WaitingLesson) -> bool) -> Result<()> {
+        self.waiting.remove_all(&is_unwanted)
+    }
+
+    /// Keeps a copy of a lesson that a person discards, so that its writer cannot offer it again.
+    pub fn note_discarded(&self, lesson: &WaitingLesson, now_ms: u64) -> Result<()> {
+        let mut earlier = self.discarded()?;
+        earlier.sort_by_key(|it| Reverse(it.discarded_ms));
+        earlier.iter().skip(MAX_DISCARDED - 1).try_for_each(|it| self.discarded.remove(&it.id()))?;
+        let lesson = WaitingLesson { discarded_ms: Some(now_ms), ..lesson.clone() };
+        files::replace_json(&self.discarded.path(&lesson.id()), &lesson).map_err(IngestError::Waiting)
+    }
+
+    pub fn discarded(&self) -> Result<Vec<WaitingLesson>> {
+        self.discarded.all()
+    }
+
+    /// Deletes the lessons that came from any of `sources`.
+    pub fn erase(&self, sources: &[SourceId]) -> Result<()> {
+        self.erase_all(|lesson| lesson.sources.iter().any(|source| sources.contains(source)))
+    }
+
+    /// Like [`Self::remove_all`], but also deletes the discarded ones.
+    pub fn erase_all(&self, is_unwanted: impl Fn(&WaitingLesson) -> bool) -> Result<()> {
+        self.waiting.remove_all(&is_unwanted)?;
+        self.discarded.remove_all(&is_unwanted)
+    }
+}
+
+impl Folder {
+    fn all(&self) -> Result<Vec<WaitingLesson>> {
         let mut lessons = Vec::new();
-        for name in self.names().map_err(IngestError::Waiting)? {
+        for name in self.names()? {
             lessons.extend(self.read(&name)?);
         }
         Ok(lessons)
@@ -134,21 +210,16 @@ impl WaitingLessons {
         }))
     }
 
-    pub fn remove(&self, id: &LessonId) -> Result<()> {
+    fn remove(&self, id: &LessonId) -> Result<()> {
         files::remove(&self.path(id)).map(drop).map_err(IngestError::Waiting)
     }
 
-    pub fn remove_all(&self, is_unwanted: impl Fn(&WaitingLesson) -> bool) -> Result<()> {
+    fn remove_all(&self, is_unwanted: &dyn Fn(&WaitingLesson) -> bool) -> Result<()> {
         self.all()?.iter().filter(|lesson| is_unwanted(lesson)).try_for_each(|lesson| self.remove(&lesson.id()))
     }
 
-    /// Deletes the lessons that came from any of `sources`.
-    pub fn erase(&self, sources: &[SourceId]) -> Result<()> {
-        self.remove_all(|lesson| lesson.sources.iter().any(|source| sources.contains(source)))
-    }
-
-    fn names(&self) -> std::result::Result<Vec<String>, FileError> {
-        let mut names = files::list(&self.0)?;
+    fn names(&self) -> Result<Vec<String>> {
+        let mut names = files::list(&self.0).map_err(IngestError::Waiting)?;
         names.retain(|name| name.ends_with(".json"));
         names.sort();
         Ok(names)

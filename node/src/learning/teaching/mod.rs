@@ -15,6 +15,7 @@ mod restatement;
 mod revisions;
 mod successor;
 mod text;
+mod waiting_line;
 
 use std::{collections::VecDeque, path::Path, sync::Arc};
 
@@ -27,6 +28,7 @@ pub(crate) use self::{
     replacement::MAX_REPLACED,
     successor::{ProjectSource, Replaced, Role, Sharing, Stated, Successor, rewording},
     text::{add_expiry, sounds_temporary, title},
+    waiting_line::Destination,
 };
 use super::ingest::Ingest;
 use crate::{

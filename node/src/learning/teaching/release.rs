@@ -3,9 +3,9 @@
 use folklore_fixes::tags::Tags;
 use folklore_protocol::LessonId;
 
-use super::{ProjectLesson, Replaced, Teacher};
+use super::{Destination, ProjectLesson, Replaced, Teacher, waiting_line::next_version};
 use crate::{
-    api::{ApiError, ApiResult},
+    api::{ApiError, ApiResult, short_id},
     learning::ingest::{Placement, Relation, WaitingLesson},
     privacy::sanitize::{Strictness, Supplied},
     recall::rules::RULE_TAG,
@@ -17,9 +17,21 @@ impl Teacher {
         let ingest = &self.0.ingest;
         let bank = waiting.bank;
         ingest.check_may_write(&bank)?;
-        let taught = match waiting.placement.clone() {
-            None => ingest.teach_from(&bank, waiting.draft(), Supplied::approved())?,
-            Some(Placement { projects, scope, replaces, merges }) => {
+        let taught = match (self.destination(waiting)?, waiting.placement.clone()) {
+            (Destination::Removed, _) => {
+                return Err(ApiError::refused(format!(
+                    "the lesson of this line was removed: restore it, or drop the line with `folklore forget {}`",
+                    short_id(&waiting.id().to_string())
+                )));
+            }
+            (Destination::Line { into, inserted }, _) if inserted.text == into.lesson.content => {
+                self.known_as(&bank, &into.lesson, &inserted.text)
+            }
+            (Destination::Line { into, inserted }, _) => {
+                self.teach_project(next_version(&into, inserted.text, waiting))?.taught
+            }
+            (Destination::Itself, None) => ingest.teach_from(&bank, waiting.draft(), Supplied::approved())?,
+            (Destination::Itself, Some(Placement { projects, scope, replaces, merges })) => {
                 let mut lesson = ProjectLesson::new(bank, projects, "", waiting.evidence.clone());
                 lesson.fields = waiting.fields.clone();
                 lesson.supersedes = Vec::from_iter(replaces.map(|(id, bank)| Replaced { id, bank }));
@@ -50,7 +62,10 @@ impl Teacher {
         let ingest = &self.0.ingest;
         for waiting in ingest.waiting().all()? {
             let is_declared = ingest.library().strictness(&waiting.bank) == Strictness::SecretsOnly;
-            if is_declared && waiting.is_whole_if_declared {
+            if is_declared
+                && waiting.is_whole_if_declared
+                && !matches!(self.destination(&waiting)?, Destination::Removed)
+            {
                 self.release(&waiting)?;
             }
         }

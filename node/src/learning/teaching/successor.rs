@@ -26,8 +26,14 @@ use crate::{
     privacy::{
         personal::{self, PERSONAL_TAG},
         readers::PRIVATE_TAG,
+        sanitize::is_automatic,
     },
-    recall::{is_hold_tag, kind_of_work, results::SAFETY_TAG, support, triggers},
+    recall::{
+        is_hold_tag, kind_of_work,
+        results::SAFETY_TAG,
+        rules::{PLAYBOOK_TAG, RULE_TAG},
+        support, triggers,
+    },
     scope::{self, Scope, StatedScope, TEAM_TAG},
     workspace::notes,
 };
@@ -136,6 +142,10 @@ impl Teacher {
         }
         inherit_places(fields, stated, &readable)?;
         inherit_marks(fields, &readable);
+        // A person's correction of a part of a playbook takes that part's place.
+        if !is_personal && !is_automatic(&draft.evidence) && readable.iter().any(|old| old.tags.has(PLAYBOOK_TAG)) {
+            fields.tags.extend([PLAYBOOK_TAG.into(), RULE_TAG.into()]);
+        }
         if is_personal {
             // An exception also replaces the earlier versions of the rules that it names, so they need no tags.
             let earlier = old.iter().flat_map(|it| catalogue.earlier_versions(&it.bank, &it.id));

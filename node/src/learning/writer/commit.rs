@@ -2,6 +2,7 @@
 
 mod answers;
 mod damage;
+mod discarded;
 mod draft;
 mod fleet;
 mod lines;
@@ -14,7 +15,6 @@ use std::{
 
 use folklore_protocol::{BankId, LessonId};
 
-pub(super) use self::lines::take_lines;
 use super::{
     input::JobInput,
     job_context::ShownRun,
@@ -147,13 +147,9 @@ impl Committer {
                     self.leave_out(source, OmissionReason::Invalid, text)?;
                 }
                 Operation::Write(note) => {
-                    let (rest, doubtful_lines) = self.split_off_doubtful(answer, note)?;
-                    let stored = self.add(answer, &rest)?;
+                    let stored = self.add_by_lines(answer, note)?;
                     is_whole &= stored.is_some_and(|id| self.teacher.is_usable(&id, &source.bank));
                     written.extend(stored);
-                    for line in &doubtful_lines {
-                        self.add(answer, line)?;
-                    }
                     for line in &note.refused_lines {
                         self.leave_out(source, OmissionReason::Invalid, line)?;
                     }

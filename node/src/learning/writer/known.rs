@@ -1,5 +1,7 @@
 //! Chooses the existing lessons that a reflection is shown, and what it may do to each.
 
+mod corrected;
+mod discarded;
 mod removed;
 mod rules;
 
@@ -162,6 +164,7 @@ impl KnownLessons {
             phrases: triggers::phrases(lesson).map(str::to_owned).collect(),
             former: None,
             better: None,
+            correction: None,
         }
     }
 

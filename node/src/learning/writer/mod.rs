@@ -189,7 +189,7 @@ impl LessonWriter {
         let updating = self.queue.updating.lock();
         self.intake.corrections.forget_import(stamp_ms)?;
         drop(updating);
-        self.ingest.waiting().remove_all(|lesson| lesson.import_stamp_ms == Some(stamp_ms))?;
+        self.ingest.waiting().erase_all(|lesson| lesson.import_stamp_ms == Some(stamp_ms))?;
         let changes =
             self.queue.import_history().reflected(stamp_ms)?.into_iter().rev().filter_map(|entry| match entry {
                 Reflected::Ledger { key, before } => Some((key, before)),

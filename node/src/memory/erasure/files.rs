@@ -9,7 +9,7 @@ use crate::{
     conversations::{JOURNALS_DIR, RECEIPTS_DIR, TRACES_DIR},
     learning::{
         episodes,
-        ingest::{IMPORTS_DIR, WAITING_DIR},
+        ingest::{DISCARDED_DIR, IMPORTS_DIR, WAITING_DIR},
         writer::{ATTEMPTS_DIR, CASES_DIR, CORRECTIONS_DIR, INPUTS_DIR},
     },
     memory::{Services, grades::EVALUATIONS_DIR},
@@ -19,12 +19,13 @@ use crate::{
 
 const SEARCHED: [&str; 5] = [HOOKS_DIR, episodes::DIR, IMPORTS_DIR, usage::FILE, DAEMON_LOG];
 /// The folders whose files are deleted whole, each with the kind of its files.
-const DELETED: [(&str, &str); 5] = [
+const DELETED: [(&str, &str); 6] = [
     (ATTEMPTS_DIR, "scored attempt"),
     (CORRECTIONS_DIR, "corrections"),
     (INPUTS_DIR, "model job"),
     (EVALUATIONS_DIR, "evaluation"),
     (WAITING_DIR, "waiting lesson"),
+    (DISCARDED_DIR, "discarded rule"),
 ];
 
 /// The paths within `home` of the files that have the phrase. A file may be deleted meanwhile.

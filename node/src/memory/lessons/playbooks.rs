@@ -118,5 +118,6 @@ fn waiting_lines(lesson: &WaitingLesson) -> api::WaitingLines {
         title: lesson.fields.title.clone(),
         text: lesson.fields.content.clone(),
         private_words: lesson.words.clone(),
+        concern: lesson.concern.clone(),
     }
 }

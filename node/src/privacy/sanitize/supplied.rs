@@ -64,6 +64,8 @@ struct Context {
     strictness: Strictness,
     /// All that the lesson's writer has read, in lower case, if that is known.
     writers_input: Option<Arc<str>>,
+    /// The lines that the lesson's bank has already. They lose only credentials.
+    kept_lines: Arc<[String]>,
     /// Only a reflection has them. They take effect with [`Supplied::keep_answers`].
     answers: Option<Answers>,
     /// Whether the lesson keeps an answer that another text gives as a credential.
@@ -119,6 +121,11 @@ impl Supplied {
         for phrase in words {
             vocabulary.correction.allow(phrase);
         }
+    }
+
+    /// Lets a lesson repeat lines that its bank has already, such as one that a person has approved.
+    pub fn keep_lines(&mut self, lines: &[String]) {
+        self.context_mut().kept_lines = lines.into();
     }
 
     /// Reads the correction of the work that was read before.

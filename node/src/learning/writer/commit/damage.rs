@@ -8,16 +8,17 @@ use super::Committer;
 use crate::{
     api::ApiResult,
     learning::{
-        ingest::{Damage, OmissionReason, Placement, SourceId},
-        teaching::ProjectLesson,
+        ingest::{Damage, Doubts, OmissionReason, Placement, SourceId, WaitingLesson},
+        lines::{self, Place},
+        teaching::{ProjectLesson, Replaced},
         writer::{
             input::JobInput,
-            reflection::{MASK, Operation},
+            reflection::{Answered, MASK, Note, Operation},
             source::Source,
         },
     },
     privacy::sanitize::{Strictness, Supplied},
-    recall::{given_text, triggers},
+    recall::{given_text, rules::PLAYBOOK_TAG, triggers},
 };
 
 impl Committer {
@@ -44,28 +45,78 @@ impl Committer {
 
     /// Has a lesson wait if it would lose more than credentials, or its answer, or if it is a new version and would
     /// lose anything. Returns whether it is kept out of the bank.
-    ///
-    /// The strict rule objects to so many lessons of routine runs that those are left out instead.
     pub(super) fn hold_if_damaged(
         &self,
         input: &JobInput,
         lesson: &ProjectLesson,
         replaces: &[LessonId],
     ) -> ApiResult<bool> {
-        let source = &input.source;
         let words = self.damage_of(input, lesson, replaces)?.map(|damage| damage.words).unwrap_or_default();
         if words.is_empty() {
             return Ok(false);
         }
-        if input.is_sample() && !self.removes_only_identifiers(source) {
-            self.leave_out(source, OmissionReason::PrivateWord, &lesson.fields.content)?;
-            return Ok(true);
+        self.hold(input, lesson, replaces, Doubts { words, concern: None }, None)?;
+        Ok(true)
+    }
+
+    /// Has a note wait. With a `place`, it is one line of the lesson that it names as replaced.
+    pub(super) fn hold_note(
+        &self,
+        answer: &Answered,
+        note: &Note,
+        mut doubts: Doubts,
+        place: Option<Place>,
+    ) -> ApiResult<()> {
+        let input = &answer.shown.input;
+        if self.mode.repeats_removed(&self.known, &input.source, note) {
+            return self.leave_out(&input.source, OmissionReason::Removed, &note.text);
+        }
+        if note.personal {
+            return self.leave_out(&input.source, OmissionReason::Personal, &note.text);
+        }
+        let mut lesson = self.project_lesson(input, note, &answer.author);
+        lesson.supersedes = note.replaces.iter().map(|id| Replaced { id: *id, bank: lesson.bank }).collect();
+        self.mode.complete(self, &mut lesson, answer, note);
+        self.tag_for_fleet(input, &mut lesson.fields);
+        for word in self.damage_of(input, &lesson, &note.replaces)?.into_iter().flat_map(|damage| damage.words) {
+            if !doubts.words.contains(&word) {
+                doubts.words.push(word);
+            }
+        }
+        self.hold(input, &lesson, &note.replaces, doubts, place)
+    }
+
+    /// Deletes the lines that wait for a source's agent, as far as they are outdated.
+    pub(super) fn drop_waiting_lines(
+        &self,
+        source: &Source,
+        is_outdated: impl Fn(&WaitingLesson) -> bool,
+    ) -> ApiResult<()> {
+        let is_agents = |it: &WaitingLesson| it.bank == source.bank && source.gets_rule(&it.all_tags());
+        let is_line = |it: &WaitingLesson| it.fields.tags.has(PLAYBOOK_TAG) && !it.fields.content.contains('\n');
+        Ok(self.ingest.waiting().remove_all(|it| is_agents(it) && is_line(it) && is_outdated(it))?)
+    }
+
+    /// The strict rule objects to the words of so many lessons of routine runs that those are left out instead.
+    fn hold(
+        &self,
+        input: &JobInput,
+        lesson: &ProjectLesson,
+        replaces: &[LessonId],
+        Doubts { words, concern }: Doubts,
+        place: Option<Place>,
+    ) -> ApiResult<()> {
+        let source = &input.source;
+        if !words.is_empty() && input.is_sample() && !self.removes_only_identifiers(source) {
+            return self.leave_out(source, OmissionReason::PrivateWord, &lesson.fields.content);
         }
         let (mut draft, supplied) = self.draft_of(lesson, replaces)?;
         triggers::set_phrases(&mut draft.fields, &lesson.when)?;
         let mut waiting = self.ingest.waiting_lesson(lesson.bank, draft, supplied, words);
         waiting.fields.tags.retain(|tag| !lesson.projects.contains(tag));
-        waiting.is_whole_if_declared &= !waiting.words.iter().any(|word| word == MASK);
+        waiting.is_whole_if_declared &= concern.is_none() && !waiting.words.iter().any(|word| word == MASK);
+        waiting.concern = concern;
+        waiting.line = place;
         let replaces = lesson.supersedes.first().map(|old| (old.id, old.bank));
         let scope = lesson.stated.scope.clone();
         let merges = lesson.supersedes.iter().skip(1).chain(&lesson.untagged).map(|old| old.id).collect();
@@ -80,8 +131,11 @@ impl Committer {
         }
         waiting.import_stamp_ms = source.import_stamp_ms;
         self.ingest.waiting().put(&waiting)?;
-        self.mode.note_waiting(self, &waiting)?;
-        Ok(true)
+        if waiting.line.is_none() {
+            return self.mode.note_waiting(self, &waiting);
+        }
+        let text = &waiting.fields.content;
+        self.drop_waiting_lines(source, |old| old.id() != waiting.id() && lines::is_same(&old.fields.content, text))
     }
 
     fn damage_of(&self, input: &JobInput, lesson: &ProjectLesson, replaced: &[LessonId]) -> ApiResult<Option<Damage>> {

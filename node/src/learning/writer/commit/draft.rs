@@ -97,6 +97,7 @@ impl Committer {
         if note.track.is_some() {
             lesson.supplied.set_for_any_task();
         }
+        lesson.supplied.keep_lines(&note.published);
         lesson.supplied.set_memo(self.memo.clone());
         lesson.supplied.set_judgement(note.judgement.clone());
         lesson.supplied.set_answers(answers_for(ingest, input, earlier_versions));

@@ -1,48 +1,187 @@
-//! Splits a lesson that is a list, so that a line that must wait for a person holds back only itself.
+//! Stores a lesson that is a list, so that a line that must wait for a person holds back only itself.
 
-use folklore_protocol::canonical::{Lines, normalise};
+use std::collections::BTreeMap;
+
+use folklore_protocol::{
+    LessonId,
+    canonical::{Lines, normalise},
+};
 use folklore_store::run::Step;
 
-use super::Committer;
+use super::{Committer, discarded::Discarded};
 use crate::{
     api::ApiResult,
     learning::{
+        ingest::{Doubts, OmissionReason},
+        lines::{self, Place, Rewrite},
         teaching::links,
-        writer::reflection::{Answered, LessonShape, MASK, Note, Operation},
+        writer::{
+            reflection::{Answered, LessonShape, MASK, Note, Operation},
+            rewrites::is_same_rule,
+        },
     },
     recall::Danger,
 };
 
 /// Removing a line changes the context of the others, so redaction judges the rest again.
 const MAX_REDACTION_ROUNDS: usize = 3;
+const MAY_CONTRADICT: &str = "may repeat or contradict what a person has corrected";
+
+/// Why a line is not stored.
+enum Withheld {
+    Discarded,
+    Doubtful(Doubts),
+}
+
+/// A list as it is stored now, and the lines that are not.
+struct Split<'a> {
+    rest: Note,
+    lines: Vec<(&'a str, Withheld, Place)>,
+}
 
 impl Committer {
-    /// The note without its doubtful lines, and a note for each of those. A note that has no other line stays whole.
-    pub(super) fn split_off_doubtful(&self, answer: &Answered, note: &Note) -> ApiResult<(Note, Vec<Note>)> {
-        let mut kept = note.clone();
+    /// Like [`Self::add`], without what a person has discarded or must read first.
+    pub(super) fn add_by_lines(&self, answer: &Answered, note: &Note) -> ApiResult<Option<LessonId>> {
+        let source = &answer.shown.input.source;
+        let discarded = Discarded::for_note(&self.ingest, &answer.shown, note)?;
         if note.shape == LessonShape::Whole {
-            return Ok((kept, Vec::new()));
+            if discarded.has_rule(note) {
+                self.leave_out(source, OmissionReason::Removed, &note.text)?;
+                return Ok(None);
+            }
+            return self.add(answer, note);
         }
+        let Split { rest, mut lines } = self.split(answer, note, &discarded)?;
+        let is_rest = |text: &str| is_same_rule(text, &rest.text);
+        let mut replaced = answer.shown.known.iter().filter(|it| rest.replaces == [it.id]);
+        let is_unchanged = !lines.is_empty() && replaced.any(|it| is_rest(&it.content));
+        for (line, ..) in lines.extract_if(.., |(_, why, _)| matches!(why, Withheld::Discarded)) {
+            self.leave_out(source, OmissionReason::Removed, line)?;
+        }
+        if rest.text.is_empty() {
+            let text = Vec::from_iter(lines.iter().map(|(line, ..)| *line)).join("\n");
+            return self.add_doubtful(answer, &Note { text, ..rest });
+        }
+        let stored = if is_unchanged { None } else { self.add(answer, &rest)? };
+        if stored.is_some() {
+            let stored_lines = Vec::from_iter(rest.text.lines().map(lines::body));
+            self.drop_waiting_lines(source, |it| stored_lines.contains(&lines::body(&it.fields.content)))?;
+        }
+        if lines.is_empty() {
+            return Ok(stored);
+        }
+        let repeated =
+            || self.known.rules_of_agent(&answer.shown.input).into_iter().find(|it| is_rest(&it.lesson.content));
+        let lesson = match stored {
+            _ if is_unchanged => rest.replaces.first().copied(),
+            Some(id) => Some(id),
+            None => repeated().map(|it| it.lesson.id()),
+        };
+        for (line, why, place) in lines {
+            match (lesson, why) {
+                (Some(lesson), Withheld::Doubtful(doubts)) => {
+                    let alone = Note { text: line.into(), replaces: vec![lesson], when: Vec::new(), ..rest.clone() };
+                    self.hold_note(answer, &alone, doubts, Some(place))?;
+                }
+                // The rest was left out or waits itself, and a line must not become a lesson.
+                _ => self.leave_out(source, OmissionReason::Invalid, line)?,
+            }
+        }
+        Ok(stored)
+    }
+
+    /// Adds a list that has only doubtful lines. It waits, or is held, as a whole.
+    fn add_doubtful(&self, answer: &Answered, note: &Note) -> ApiResult<Option<LessonId>> {
+        if note.text.is_empty() {
+            return Ok(None);
+        }
+        if !note.text.lines().any(|line| may_contradict(answer, line)) {
+            return self.add(answer, note);
+        }
+        let doubts = Doubts { words: Vec::new(), concern: Some(MAY_CONTRADICT.into()) };
+        self.hold_note(answer, note, doubts, None)?;
+        Ok(None)
+    }
+
+    fn split<'a>(&self, answer: &'a Answered, note: &'a Note, discarded: &Discarded) -> ApiResult<Split<'a>> {
         let used = used_links(answer, note);
-        let is_dangerous = |line: &str| Danger::of(line, &[]).is_some() || links::has_unused(line, used.iter());
-        let mut doubtful = take_lines(&mut kept, |line| line.contains(MASK) || is_dangerous(line));
+        let mut rewrite = rewrite_of(answer, note);
+        let mut withheld = BTreeMap::new();
+        for (at, line) in rewrite.new.iter().enumerate() {
+            if note.published.iter().any(|other| other == lines::body(line)) {
+                continue;
+            }
+            let unused_link = || links::has_unused(line, used.iter()).then_some(Danger::UnverifiedLink);
+            let danger = Danger::of(line, &[]).or_else(unused_link);
+            if discarded.has_line(line, danger.is_some()) {
+                withheld.insert(at, Withheld::Discarded);
+                continue;
+            }
+            let conflict = || may_contradict(answer, line).then(|| MAY_CONTRADICT.to_owned());
+            let concern = danger.map(|it| it.to_string()).or_else(conflict);
+            let words = if line.contains(MASK) { vec![MASK.to_owned()] } else { Vec::new() };
+            if concern.is_some() || !words.is_empty() {
+                withheld.insert(at, Withheld::Doubtful(Doubts { words, concern }));
+            }
+        }
+        let without = |rewrite: &Rewrite<'_>, withheld: &BTreeMap<usize, Withheld>| {
+            rewrite.without(&Vec::from_iter(withheld.keys().copied()))
+        };
+        let mut rest = discarded.without_words(note);
         for _ in 0..MAX_REDACTION_ROUNDS {
-            let operation = Operation::Write(Box::new(kept.clone()));
-            let damage = if kept.text.is_empty() { None } else { self.damage(&answer.shown.input, &operation)? };
+            rest.text = without(&rewrite, &withheld).0;
+            let operation = Operation::Write(Box::new(rest.clone()));
+            let damage = if rest.text.is_empty() { None } else { self.damage(&answer.shown.input, &operation)? };
             let Some(damage) = damage.filter(|damage| !damage.words.is_empty()) else { break };
             let is_damaged = |text: &str| !damage.text.contains(normalise(text, Lines::Many).trim());
-            if is_damaged(&kept.title) {
-                kept.title.clear();
+            if is_damaged(&rest.title) {
+                rest.title.clear();
             }
-            doubtful.extend(take_lines(&mut kept, is_damaged));
+            for (at, line) in rewrite.new.iter().enumerate().filter(|(_, line)| is_damaged(line)) {
+                let mut words = Vec::from_iter(damage.words.iter().filter(|word| line.contains(*word)).cloned());
+                if words.is_empty() {
+                    words.clone_from(&damage.words);
+                }
+                withheld.entry(at).or_insert(Withheld::Doubtful(Doubts { words, concern: None }));
+            }
+            // A new run may show that a stored line has a credential.
+            let is_sound = |old: &&str| !rest.text.contains(lines::body(old)) || !is_damaged(lines::body(old));
+            rewrite.old.retain(is_sound);
+            rewrite.moved.retain(is_sound);
         }
-        if kept.text.is_empty() {
-            return Ok((note.clone(), Vec::new()));
+        let (text, places) = without(&rewrite, &withheld);
+        if text.is_empty() {
+            rest = discarded.without_words(note);
         }
-        let alone = |text: String| Note { text, replaces: Vec::new(), when: Vec::new(), ..kept.clone() };
-        let lines = doubtful.into_iter().map(alone).collect();
-        Ok((kept, lines))
+        rest.text = text;
+        let lines = withheld.into_iter().zip(places).map(|((at, why), place)| (rewrite.new[at], why, place));
+        Ok(Split { rest, lines: lines.collect() })
     }
+}
+
+fn rewrite_of<'a>(Answered { shown, operations, .. }: &'a Answered, note: &'a Note) -> Rewrite<'a> {
+    let mut ending = Vec::new();
+    let mut written = Vec::new();
+    for operation in operations {
+        match operation {
+            Operation::Write(other) => {
+                ending.extend(&other.replaces);
+                written.extend(other.text.lines());
+            }
+            Operation::Retire(id) => ending.push(id),
+            _ => {}
+        }
+    }
+    ending.retain(|id| !note.replaces.contains(id));
+    let lines_of = |id: &LessonId| shown.known.iter().find(|it| it.id == *id).map(|it| it.content.lines());
+    let mut moved = Vec::from_iter(ending.into_iter().filter_map(lines_of).flatten());
+    moved.retain(|old| !written.iter().any(|line| lines::is_same(line, old)));
+    let old = note.replaces.iter().filter_map(lines_of).flatten().collect();
+    Rewrite { new: note.text.lines().collect(), old, moved }
+}
+
+fn may_contradict(answer: &Answered, line: &str) -> bool {
+    answer.shown.known.iter().filter_map(|it| it.correction.as_ref()).any(|it| it.may_concern(line))
 }
 
 /// The tag that holds a lesson back if it has a link that no call has used.
@@ -71,12 +210,4 @@ fn starts_before_values(link: &str) -> impl Iterator<Item = &str> {
     let host_bytes = link.find(['/', '?']).unwrap_or(link.len());
     let ends = link.match_indices(['=', '_', '-']).map(|(at, mark)| at + mark.len());
     ends.filter(move |end| *end > host_bytes).map(|end| &link[..end])
-}
-
-/// Takes the lines for which `is_wanted` holds out of a note's text.
-pub(in crate::learning::writer) fn take_lines(note: &mut Note, is_wanted: impl Fn(&str) -> bool) -> Vec<String> {
-    let (taken, kept): (Vec<&str>, Vec<&str>) = note.text.lines().partition(|line| is_wanted(line));
-    let taken = taken.into_iter().map(|line| line.trim().to_owned()).collect();
-    note.text = kept.join("\n");
-    taken
 }

@@ -402,6 +402,7 @@ impl Checker<'_> {
             text,
             shape,
             refused_lines: Vec::new(),
+            published: Vec::new(),
             track: None,
             when: reflected_phrases(when),
             task: shortened(&masked_line(&written.task.unwrap_or_default()), MAX_PASSAGE_CHARS),

@@ -2,6 +2,7 @@
 //! [`Prompts`] and [`Checks`]. Nothing here touches the disk.
 
 mod check;
+mod correction;
 mod instructions;
 mod prompt;
 pub(super) mod removed;
@@ -19,7 +20,7 @@ pub(super) use self::{
     prompt::{INSTRUCTIONS_BYTES, LESSONS_BYTES, Prompts, Sections},
     schema::{AnswerForm, LessonShape, Limits},
 };
-pub(crate) use self::{prompt::prompt_view, removed::RemovedRule};
+pub(crate) use self::{correction::Correction, prompt::prompt_view, removed::RemovedRule};
 use super::{
     input::JobInput,
     job_context::ShownRun,
@@ -93,6 +94,8 @@ pub(crate) struct KnownLesson {
     pub phrases: Vec<String>,
     pub former: Option<FormerVersion>,
     pub better: Option<BetterVersion>,
+    /// Present if it is a part of the playbook that a person has corrected.
+    pub correction: Option<Correction>,
 }
 
 /// An earlier version of a rule, under which clearly more runs passed.
@@ -162,6 +165,8 @@ pub(crate) struct Note {
     pub shape: LessonShape,
     /// The lines that the checks have taken out of a list.
     pub refused_lines: Vec<String>,
+    /// The lines that the bank's playbook has already, without their bullets. They need no second review.
+    pub published: Vec<String>,
     /// `None` for that of the lessons that it replaces.
     pub track: Option<&'static str>,
     pub when: Vec<String>,

@@ -129,6 +129,7 @@ impl Reflection {
     fn render_lesson(&self, known: &KnownLesson, number: usize, about: &str) -> String {
         let input = &self.input;
         let limit = match known.replaceable {
+            _ if known.correction.is_some() => " (corrected by a person: cannot be replaced)",
             _ if input.job.earlier_lessons.contains(&known.id) => " (before the correction)",
             Replaceable::Yes if input.job.attempts_lessons.contains(&known.id) => {
                 " (from some of these attempts: replace it if the others show more)"

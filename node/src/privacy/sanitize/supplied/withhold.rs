@@ -180,6 +180,10 @@ impl Supplied {
             let identities = vocabulary.correction.identities_in(text).into_iter();
             spans.extend(identities.map(|range| Span::new(range, "", Reason::Unfamiliar)));
         }
+        let kept = self.context.kept_lines.iter().filter(|line| !line.is_empty());
+        let kept = kept.flat_map(|line| text.match_indices(line)).map(|(at, line)| at..at + line.len());
+        let kept = Vec::from_iter(kept);
+        spans.retain(|span| credentials.contains(&span.range) || !is_within(&span.range, &kept));
         let operator = &self.context.caller.operator;
         let mut spans = disjoint(spans);
         if self.allows_no_holes() {

@@ -7,8 +7,8 @@ use serde_json::json;
 
 use super::{MAX_CHARS, Playbook, lessons::has_grades};
 use crate::{
+    learning::lines::{self, Rewrite},
     learning::writer::{
-        commit::take_lines,
         input::JobInput,
         modes::rules,
         reflection::{
@@ -54,7 +54,11 @@ impl Checks for Playbook {
             if !is_from_grades && !replaces_other {
                 note.track = Some(PLAYBOOK_TAG);
             }
-            refuse_faulty_lines(note, checker.reflection)?;
+            let known = &checker.reflection.known;
+            let playbook = known.iter().filter(|it| it.track.is_some() || note.replaces.contains(&it.id));
+            note.published = playbook.flat_map(|it| it.content.lines()).map(|it| lines::body(it).into()).collect();
+            refuse_corrected(note, known, &change.old)?;
+            refuse_faulty_lines(note, checker.reflection, &change.old)?;
         }
         Ok(operation)
     }
@@ -92,12 +96,39 @@ pub(super) fn size_of(known: &[KnownLesson], operations: &[Operation]) -> usize 
     size + playbook.iter().map(|it| it.content.chars().count()).sum::<usize>()
 }
 
-fn refuse_faulty_lines(note: &mut Note, shown: &Reflection) -> Result<(), String> {
+/// Keeps a note from standing beside a person's correction with its title, or with a line that the person has decided.
+fn refuse_corrected(note: &mut Note, known: &[KnownLesson], old: &[&KnownLesson]) -> Result<(), String> {
+    // A person may have removed a line from one lesson because another has it too.
+    let is_kept = |line: &str| old.iter().flat_map(|it| it.content.lines()).any(|other| lines::is_same(other, line));
+    for (lesson, number) in known.iter().zip(1..) {
+        let Some(correction) = &lesson.correction else { continue };
+        let takes_title = correction.has_title(&note.title) && old.iter().all(|it| it.title != note.title);
+        refuse_lines(note, old, |line| correction.has_decided(line) && !is_kept(line));
+        if takes_title || note.text.is_empty() {
+            return Err(format!("a person has corrected this subject in L{number}: leave it as it is"));
+        }
+    }
+    Ok(())
+}
+
+/// Takes the faulty lines out of a note, and puts back those that they would replace.
+fn refuse_lines(note: &mut Note, old: &[&KnownLesson], is_faulty: impl Fn(&str) -> bool) {
+    let new = Vec::from_iter(note.text.lines());
+    let faulty = Vec::from_iter((0..new.len()).filter(|at| is_faulty(new[*at])));
+    if faulty.is_empty() {
+        return;
+    }
+    note.refused_lines.extend(faulty.iter().map(|at| new[*at].trim().to_owned()));
+    let old = old.iter().flat_map(|it| it.content.lines()).filter(|line| !is_faulty(line)).collect();
+    (note.text, _) = Rewrite { new, old, moved: Vec::new() }.without(&faulty);
+}
+
+fn refuse_faulty_lines(note: &mut Note, shown: &Reflection, old: &[&KnownLesson]) -> Result<(), String> {
     let source = &shown.input.source;
     let runs = shown.input.transcripts().flat_map(|run| run.texts()).map(|(_, text)| text);
     let context = shown.known.iter().map(|it| &it.content).chain(source.tools.values()).chain([&source.instructions]);
     let seen: HashSet<String> = runs.chain(context.map(String::as_str)).flat_map(words).collect();
-    note.refused_lines = take_lines(note, |line| names_element_by_number(line) || has_invented_code(line, &seen));
+    refuse_lines(note, old, |line| names_element_by_number(line) || has_invented_code(line, &seen));
     if note.text.is_empty() {
         return Err("name a page's elements by their labels, and put only words of the runs in backticks".into());
     }

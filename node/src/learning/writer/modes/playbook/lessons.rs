@@ -20,9 +20,12 @@ const MAX_OTHER_LESSONS: usize = 8;
 
 impl LessonSelection for Playbook {
     fn choose(&self, known: &KnownLessons, input: &JobInput, remote: &RemoteHits) -> Vec<KnownLesson> {
-        let is_playbook = |it: &Candidate| it.lesson.tags.has(PLAYBOOK_TAG);
+        let corrected = known.corrected_parts(input);
+        let is_corrected = |it: &Candidate| corrected.iter().any(|part| part.lesson.id() == it.lesson.id());
+        let is_playbook = |it: &Candidate| it.lesson.tags.has(PLAYBOOK_TAG) || is_corrected(it);
         let (mut lessons, other_rules): (Vec<_>, Vec<_>) =
             known.rules_of_agent(input).into_iter().partition(is_playbook);
+        lessons.extend(corrected.iter().cloned());
         lessons.sort_by(|one, other| one.lesson.title.cmp(&other.lesson.title));
         if !input.source.is_merge() {
             let others = known.candidates(input, remote, other_rules).into_iter().filter(|it| !is_playbook(it));
@@ -34,13 +37,18 @@ impl LessonSelection for Playbook {
             let may_replace = (has_grades || is_playbook(it))
                 && input.source.shares_project(&it.lesson.tags)
                 && rules::may_rewrite(known, input, it);
-            known.describe(input, it, if may_replace { Replaceable::Yes } else { Replaceable::No })
+            let mut lesson = known.describe(input, it, if may_replace { Replaceable::Yes } else { Replaceable::No });
+            if is_corrected(it) {
+                lesson.track = Some(PLAYBOOK_TAG);
+                lesson.correction = Some(known.correction(it));
+            }
+            lesson
         };
         lessons.iter().map(describe).collect()
     }
 
     fn removed(&self, known: &KnownLessons, input: &JobInput) -> ApiResult<Vec<RemovedRule>> {
-        known.removed(input)
+        known.refused(input)
     }
 }
 

@@ -166,6 +166,9 @@ fn question(shown: &Reflection) -> String {
     if has_grades(input) {
         about_runs.push(prompt!("grades"));
     }
-    let about_lessons = if shown.removed.is_empty() { Vec::new() } else { vec![prompt!("removed")] };
+    let mut about_lessons = if shown.removed.is_empty() { Vec::new() } else { vec![prompt!("removed")] };
+    if shown.known.iter().any(|it| it.is_shown && it.correction.is_some()) {
+        about_lessons.push(prompt!("corrected"));
+    }
     shown.question(about_runs, about_lessons)
 }

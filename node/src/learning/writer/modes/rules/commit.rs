@@ -176,6 +176,8 @@ fn drop_earlier_drafts(committer: &Committer, input: &JobInput, note: &Note, rul
     let mut versions = catalogue.earlier_versions(&committer.ingest.shard_of(&source.bank, rule), rule);
     versions.extend(&note.replaces);
     let is_same_rule = |draft: &WaitingLesson| match draft.placement.as_ref().and_then(|it| it.replaces) {
+        // A line goes into whichever version is current when it is approved.
+        _ if draft.line.is_some() => false,
         Some((replaced, _)) => versions.contains(&replaced),
         None => draft.fields.title == stored.title,
     };
@@ -216,6 +218,7 @@ fn is_earlier_draft(old: &WaitingLesson, new: &WaitingLesson) -> bool {
     let is_same_rule =
         replaced(old) == replaced(new) && (replaced(new).is_some() || old.fields.title == new.fields.title);
     is_same_rule
+        && old.line.is_none()
         && old.id() != new.id()
         && old.sources.first().is_some_and(|run| new.sources.iter().skip(1).any(|it| it == run))
 }

@@ -45,7 +45,7 @@ impl LessonSelection for Rules {
     }
 
     fn removed(&self, known: &KnownLessons, input: &JobInput) -> ApiResult<Vec<RemovedRule>> {
-        known.removed(input)
+        known.refused(input)
     }
 }
 

@@ -1,0 +1,39 @@
+//! Chooses what a writer is told of the rules and lines that people have discarded in `review`.
+
+use std::cmp::Reverse;
+
+use super::KnownLessons;
+use crate::{
+    api::ApiResult,
+    learning::{
+        ingest::WaitingLesson,
+        writer::{input::JobInput, reflection::RemovedRule},
+    },
+    recall::Danger,
+};
+
+const MAX_DISCARDED: usize = 12;
+
+impl KnownLessons {
+    /// The [removed](Self::removed) rules of a job's agent, and then what was discarded last.
+    pub fn refused(&self, input: &JobInput) -> ApiResult<Vec<RemovedRule>> {
+        let source = &input.source;
+        let mut discarded = self.ingest.waiting().discarded()?;
+        discarded.retain(|it| self.ingest.is_same_bank(&source.bank, &it.bank) && source.gets_rule(&it.all_tags()));
+        discarded.retain(|it| Danger::of(&it.fields.content, &[]) != Some(Danger::OverridesInstructions));
+        discarded.sort_by_key(|it| Reverse(it.discarded_ms));
+        let mut refused = self.removed(input)?;
+        refused.extend(discarded.into_iter().take(MAX_DISCARDED).map(describe));
+        Ok(refused)
+    }
+}
+
+fn describe(lesson: WaitingLesson) -> RemovedRule {
+    RemovedRule {
+        id: lesson.id(),
+        is_version: lesson.placement.is_some_and(|it| it.replaces.is_some()),
+        content: Some(lesson.fields.content),
+        reason: String::new(),
+        at_ms: lesson.discarded_ms.unwrap_or(0),
+    }
+}
