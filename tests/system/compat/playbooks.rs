@@ -121,6 +121,8 @@ fn a_waiting_line_can_be_approved_and_an_undone_version_restored() {
         let given = briefing(&owner, &CLERK);
         assert!(given.contains(WAITING_LINE) && given.contains("twice, to be sure"), "{given}");
         assert!(!given.contains("Repairs are in one table"), "{given}");
+        let mut from_its_lesson = given.lines().skip_while(|line| !line.contains("One query is enough"));
+        assert!(from_its_lesson.nth(1).is_some_and(|line| line.contains(WAITING_LINE)), "{given}");
     }
 }
 

@@ -253,7 +253,7 @@ impl Teacher {
             )));
         }
         // A lesson that waits for a person must not displace another.
-        if Lesson::new(fields.clone()).is_ok_and(|lesson| self.0.approvals.holds_for_danger(&lesson).is_some()) {
+        if self.0.approvals.would_hold(fields, old.iter().map(|it| it.id)) {
             // A personal lesson's tag has no effect in another bank, and recall ignores it until the approval.
             let is_personal = fields.tags.has(PERSONAL_TAG);
             fields.tags.extend(

@@ -1,5 +1,7 @@
 //! Finds the lesson that a waiting line belongs in by now, and stores its next version with that line.
 
+use std::cmp::Reverse;
+
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{Evidence, Lesson};
 
@@ -63,7 +65,8 @@ impl Teacher {
         Ok(Destination::Line { into: Box::new(into), inserted })
     }
 
-    /// Release 0.1.7 noted no place. A line's lesson has the same title, and comes from the same runs.
+    /// Release 0.1.7 noted no place. A line's lesson has the same title, and comes from the same runs. So do
+    /// its other doubtful lines, which that release stored after it, each by itself.
     fn lesson_written_with(&self, waiting: &WaitingLesson) -> ApiResult<Option<Lesson>> {
         let fields = &waiting.fields;
         let is_rewrite = waiting.placement.as_ref().is_some_and(|it| it.replaces.is_some());
@@ -71,16 +74,18 @@ impl Teacher {
             return Ok(None);
         }
         let ingest = &self.0.ingest;
-        for linked in waiting.sources.iter().flat_map(|run| ingest.sources().lessons_of(run).into_iter().rev()) {
+        let mut found = Vec::new();
+        for linked in waiting.sources.iter().flat_map(|run| ingest.sources().lessons_of(run)) {
             if let Some(lesson) = ingest.catalogue().lesson(&linked.lesson)?
                 && linked.bank == waiting.bank
                 && lesson.title == fields.title
                 && lesson.tags.has(PLAYBOOK_TAG)
+                && self.0.approvals.inherent_danger(&lesson).is_none()
             {
-                return Ok(Some(lesson));
+                found.push(lesson);
             }
         }
-        Ok(None)
+        Ok(found.into_iter().min_by_key(|it| Reverse(it.content.lines().count())))
     }
 
     /// Whether a lesson waits for a person itself, so that the approval of one line must not release it.

@@ -1,7 +1,7 @@
 //! Lets a playbook's approved line stay approved while the writer changes the lines around it.
 
 use folklore_fixes::tags::{PROPOSES_PREFIX, SUPERSEDES_PREFIX, Tags};
-use folklore_protocol::{Lesson, LessonDraft, LessonId};
+use folklore_protocol::{History, Lesson, LessonDraft, LessonId};
 use folklore_store::example::agent::may_be_same;
 
 use super::{Approvals, danger_by_rules};
@@ -11,6 +11,14 @@ use crate::recall::{
 };
 
 impl Approvals {
+    /// Whether a draft would be held for its danger, as the successor of the `replaced` lessons.
+    pub(crate) fn would_hold(&self, draft: &LessonDraft, replaced: impl Iterator<Item = LessonId>) -> bool {
+        let mut successor = draft.clone();
+        successor.tags.extend(replaced.map(|id| History::tag(&id)));
+        Lesson::new(draft.clone()).is_ok_and(|it| self.holds_for_danger(&it).is_some())
+            && !Lesson::new(successor).is_ok_and(|it| self.has_only_approved_lines(&it))
+    }
+
     /// Whether the rules hold a part of a playbook only for lines that a person has approved in an earlier version.
     pub(super) fn has_only_approved_lines(&self, lesson: &Lesson) -> bool {
         if !lesson.tags.has(PLAYBOOK_TAG)
@@ -23,8 +31,8 @@ impl Approvals {
         })
     }
 
-    /// The earlier versions in the same playbook whose approval counts here. A version that was written as a held one
-    /// may have only a tag to name its predecessor.
+    /// The earlier versions in the same playbook whose approval counts here. A draft or a held version has only a tag to
+    /// name its predecessor.
     fn approved_versions(&self, lesson: &Lesson) -> Vec<Lesson> {
         let catalogue = &self.library.catalogue;
         let prefixes = lesson
@@ -32,10 +40,11 @@ impl Approvals {
             .iter()
             .filter_map(|tag| tag.strip_prefix(PROPOSES_PREFIX).or(tag.strip_prefix(SUPERSEDES_PREFIX)));
         let named = Vec::from_iter(prefixes.filter_map(|prefix| catalogue.find(prefix).ok()));
+        let is_stored = catalogue.standing(&lesson.id(), None).is_some();
         let mut found = Vec::new();
         for bank in self.library.store.banks() {
             let is_in_bank = |id: &LessonId| catalogue.standing(id, Some(&bank.id)).is_some();
-            if !is_in_bank(&lesson.id()) {
+            if is_stored && !is_in_bank(&lesson.id()) {
                 continue;
             }
             let decisions = self.library.decisions(&bank).ok().filter(|_| self.accepts_curators);
