@@ -170,7 +170,7 @@ test("the writer sees a person's correction, and cannot add its subject again", 
   await button(page, "Write a correction").click();
   await submit(page, "Save", { Advice: CENTS });
   await expect.poll(() => shop.given()).toContain(CENTS);
-  await shop.write([DOLLARS], { title: "Amounts" });
+  await shop.write(["The tools give each amount in dollars."], { title: "Amounts" });
   expect(await shop.given()).toEqual(["Amounts", CENTS]);
   expect(shop.prompt).toContain(`(corrected by a person: cannot be replaced):\n> ${CENTS}`);
 });
