@@ -81,6 +81,7 @@ impl Fold {
         self.add_teachers(first_new, teachings, authority);
         let changed = Vec::from_iter(revision.changes.iter().map(|change| self.graph.intern(change.version())));
         changed.iter().for_each(|index| self.end(*index, authority));
+        self.is_disturbed |= changed.iter().any(|index| self.graph.versions[*index].status.is_void());
         self.decide(revision, rights, authority);
         let new = first_new..self.graph.versions.len();
         new.clone().for_each(|index| self.see_if_approved(index, authority));
@@ -92,8 +93,9 @@ impl Fold {
     /// Like [`Self::extend`], for a new approval.
     pub fn approve(&mut self, id: &LessonId, authority: &Authority<'_>) -> bool {
         let Some(index) = self.graph.index(id) else { return true };
-        // A person's proposal begins to overrule writers.
-        self.is_disturbed = self.graph.versions[index].authors.iter().any(|author| author.origin > Origin::Writer);
+        // A person's proposal begins to overrule writers, and its removal to end the rule.
+        let version = &self.graph.versions[index];
+        self.is_disturbed = !version.requests.is_empty() || version.authors.iter().any(|it| it.origin > Origin::Writer);
         self.see_if_approved(index, authority);
         !self.is_disturbed
     }
@@ -157,7 +159,13 @@ impl Fold {
             Vec::from_iter(requests.clone().filter(counts))
         };
         let waits = |request: &Request| request.demand == Demand::End(Ending::Retired) && request.rights.needs_approval;
+        let is_proposal = version.authors.iter().any(|author| author.needs_approval)
+            && authority.approval.approvals_of(&version.id).is_none();
         let endings = granted(&|request| !waits(request)).into_iter().filter_map(|request| match request.demand {
+            // Otherwise a member could end any rule without approval, by proposing a version and removing that.
+            Demand::End(Ending::Removed) if is_proposal && request.rights.needs_approval => {
+                Some((Ending::Rejected, request.revision))
+            }
             Demand::End(ending) => Some((ending, request.revision)),
             _ => None,
         });
@@ -237,7 +245,7 @@ impl Fold {
             }
         }
         let partition = self.partition(revision, rights);
-        if !seen.is_empty() || partition.is_some() {
+        if rights.may_replace && (!seen.is_empty() || partition.is_some()) {
             seen.extend(revision.seen.iter().filter_map(|id| self.graph.index(id)));
         }
         self.see(seen);
@@ -292,7 +300,7 @@ impl Fold {
             if !version.is_seen {
                 version.is_seen = true;
                 self.is_disturbed |= version.status.is_overruled;
-                pending.extend(version.parents());
+                pending.extend(version.replaced_parents());
             }
         }
     }
@@ -305,7 +313,7 @@ impl Fold {
             }
             let mut dependants = version.children.iter().chain(&version.followers);
             self.is_disturbed |= dependants.any(|it| !self.graph.versions[*it].is_seen);
-            pending.extend(version.parents());
+            pending.extend(version.replaced_parents());
             self.graph.versions[index].status.is_closed = true;
             self.touched.push(index);
         }

@@ -31,6 +31,7 @@ pub(super) struct Author {
     pub parents: Vec<Index>,
     pub follows: Vec<Index>,
     pub may_replace: bool,
+    pub needs_approval: bool,
     /// Of its latest teaching, which takes back the member's earlier requests.
     pub rank: (usize, u64),
 }
@@ -77,7 +78,7 @@ impl Version {
         self.authors.iter().flat_map(|author| &author.parents).copied()
     }
 
-    /// The parents that it takes the place of.
+    /// The parents that it takes the place of. A decision passes only to these, because any member can name others.
     pub fn replaced_parents(&self) -> impl Iterator<Item = Index> {
         self.authors.iter().filter(|author| author.may_replace).flat_map(|author| &author.parents).copied()
     }
@@ -102,6 +103,7 @@ impl Version {
                 parents,
                 follows,
                 may_replace: false,
+                needs_approval: false,
                 rank: (0, 0),
             });
             self.authors.len() - 1
@@ -185,11 +187,12 @@ impl Graph {
         author.parents.extend(parents);
         author.follows.extend(follows);
         author.may_replace |= rights.may_replace;
+        author.needs_approval |= rights.needs_approval;
     }
 
-    /// `starts`, and all versions that they come from.
+    /// `starts`, and all versions that they have taken the place of.
     pub fn ancestry(&self, starts: impl IntoIterator<Item = Index>) -> BTreeSet<Index> {
-        self.reach(starts, |version| version.parents().collect())
+        self.reach(starts, |version| version.replaced_parents().collect())
     }
 
     /// `starts`, and all versions that `next` leads to from them.
