@@ -145,20 +145,22 @@ impl Fold {
 
     fn end(&mut self, index: Index, authority: &Authority<'_>) {
         let version = &self.graph.versions[index];
+        let waits = |request: &Request| request.demand == Demand::End(Ending::Retired) && request.rights.needs_approval;
         let granted = |is_wanted: &dyn Fn(&Request) -> bool| {
-            let requests = version.open_requests().filter(|request| is_wanted(request));
             // A person may end on one machine what they have written on another.
             let is_own = |author: &Author, request: &Request| {
                 let member = &request.rights.member;
                 *member == author.member || authority.roster.share_name(member, &author.member)
             };
-            let is_unanimous = version.authors.iter().all(|author| requests.clone().any(|it| is_own(author, it)));
+            // An author who has given the version up in another way does not keep it in use.
+            let consents = version.open_requests().filter(|it| is_wanted(it) || !waits(it));
+            let consents = consents.filter(|it| it.demand != Demand::Undo);
+            let is_unanimous = version.authors.iter().all(|author| consents.clone().any(|it| is_own(author, it)));
             let counts = |request: &&Request| {
                 request.rights.is_curator || (is_unanimous && version.authors.iter().any(|it| is_own(it, request)))
             };
-            Vec::from_iter(requests.clone().filter(counts))
+            Vec::from_iter(version.open_requests().filter(|request| is_wanted(request)).filter(counts))
         };
-        let waits = |request: &Request| request.demand == Demand::End(Ending::Retired) && request.rights.needs_approval;
         let is_proposal = version.authors.iter().any(|author| author.needs_approval)
             && authority.approval.approvals_of(&version.id).is_none();
         let endings = granted(&|request| !waits(request)).into_iter().filter_map(|request| match request.demand {

@@ -42,6 +42,8 @@ pub(super) enum Demand {
     End(Ending),
     Lose(Loss),
     Erase,
+    /// It concerns a whole stretch of history, so the fold reads it from its revision.
+    Undo,
 }
 
 #[derive(Debug, Clone)]
@@ -163,8 +165,7 @@ impl Graph {
             (Change::Write { rule, .. } | Change::Restore { rule, .. }, Maker::Writer) => {
                 return self.write(change, *rule, Origin::Writer, rights);
             }
-            // It concerns a whole stretch of history, which is known only once all edges are.
-            (Change::Undo { .. }, _) => return,
+            (Change::Undo { .. }, _) => Demand::Undo,
             (Change::Remove { .. }, Maker::Writer) => Demand::End(Ending::Retired),
             (Change::Remove { .. }, Maker::Person) => Demand::End(Ending::Removed),
             (Change::Reject { .. }, _) => Demand::End(Ending::Rejected),

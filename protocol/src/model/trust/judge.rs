@@ -9,6 +9,7 @@ use super::{
     withdrawals::{Withdrawals, may_replace},
 };
 use crate::model::{
+    identity::AuthorId,
     lesson::LessonId,
     roster::{Roster, Voice},
     rulebook::{Ending, Status},
@@ -144,12 +145,19 @@ impl Poll {
 pub(crate) fn assess(id: &LessonId, claims: &LessonClaims, roster: &Roster, viewer: &Viewer) -> Assessment {
     let Some(rulebook) = viewer.rulebook else { return assess_claims(claims, roster, viewer, Status::default()) };
     let status = rulebook.status(id).unwrap_or_default();
+    // Any member can mention a lesson in a revision, and a teacher who signs none withdraws only by a claim.
+    let is_rule = || claims.is_taught_by(&rulebook.writers(id), roster);
+    let has_failed_to_end = |author: &AuthorId| {
+        let role = roster.role(author);
+        rulebook.has_requested_end(id, &role.current_key)
+            && (status.is_retirement_proposed || (status.is_current() && (role.curator || is_rule())))
+    };
     // A revision's author repeats it in claims for the nodes that have no rulebook. Those follow the revision's fate.
     let claims = claims.without(|author, reason| match reason {
-        Reason::Replaced(successor) => rulebook.status(&successor).is_some_and(|it| it.is_dead_end()),
-        Reason::Other => {
-            status.is_retirement_proposed && rulebook.has_requested_end(id, &roster.role(author).current_key)
+        Reason::Replaced(successor) => {
+            rulebook.status(&successor).is_some_and(|it| it.is_dead_end() || has_failed_to_end(author))
         }
+        Reason::Other => has_failed_to_end(author),
         Reason::Erasure | Reason::Ended => false,
     });
     let mut assessment = assess_claims(&claims, roster, viewer, status);
@@ -157,9 +165,8 @@ pub(crate) fn assess(id: &LessonId, claims: &LessonClaims, roster: &Roster, view
     if status.is_erased {
         assessment.disclosure = Disclosure::Erased;
     } else if status.may_return() && assessment.basis == Basis::Replaced {
-        // Every site needs the text if the later versions turn out void. Any member can mention a lesson in a revision.
-        let is_rule = claims.is_taught_by(&rulebook.writers(id), roster);
-        if is_rule && !claims.has_plain_withdrawal() {
+        // Every site needs the text if the later versions turn out void.
+        if is_rule() && !claims.has_plain_withdrawal() {
             assessment.disclosure = Disclosure::Shared;
         }
     }
