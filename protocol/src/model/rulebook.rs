@@ -22,6 +22,7 @@ use std::{
 
 use self::{
     fold::{Fold, Teachings},
+    graph::{Graph, Version},
     revision::{Parts, RevisionKey, Signed},
     rights::Authority,
 };
@@ -42,7 +43,7 @@ use super::{
 enum Arrival {
     Revision(RevisionKey),
     Teaching(LessonId, Record),
-    Decision(Record),
+    Approval(LessonId, Record),
 }
 
 /// The revisions of one bank, and their fold.
@@ -55,8 +56,10 @@ pub struct Rulebook {
     teachings: Teachings,
     decisions: BTreeMap<RecordId, Record>,
     arrivals: Vec<Arrival>,
-    /// The roster of the last update. `None` if the fold cannot be extended.
+    /// The roster of the last update.
     roster: Option<Arc<Roster>>,
+    /// Whether a record has changed which revisions count, so that the next update must fold everything again.
+    is_outdated: bool,
     approval: ApprovalPolicy,
     fold: Fold,
 }
@@ -72,6 +75,7 @@ impl Rulebook {
             decisions: BTreeMap::new(),
             arrivals: Vec::new(),
             roster: None,
+            is_outdated: false,
             approval: ApprovalPolicy::default(),
             fold: Fold::default(),
         }
@@ -87,8 +91,13 @@ impl Rulebook {
             self.add_teaching(id, record);
         } else if let Some(key) = self.parts.add(record) {
             return self.add_revision(key);
-        } else if Decision::of(record).is_some() && self.decisions.insert(record.id(), record.clone()).is_none() {
-            self.arrivals.push(Arrival::Decision(record.clone()));
+        } else if let Some(decision) = Decision::of(record)
+            && self.decisions.insert(record.id(), record.clone()).is_none()
+        {
+            match decision {
+                Decision::Accept(id) => self.arrivals.push(Arrival::Approval(id, record.clone())),
+                Decision::Switch(..) | Decision::Undo(_) => self.is_outdated = true,
+            }
         }
         Vec::new()
     }
@@ -103,9 +112,7 @@ impl Rulebook {
     }
 
     fn add_revision(&mut self, key: RevisionKey) -> Vec<LessonId> {
-        if self.revisions.remove(&key).is_some() {
-            self.roster = None;
-        }
+        self.is_outdated |= self.revisions.remove(&key).is_some();
         let Some(signed) = self.parts.assemble(&key) else { return Vec::new() };
         let mut mentioned = Vec::new();
         for id in signed.revision.versions() {
@@ -121,54 +128,56 @@ impl Rulebook {
 
     /// Folds what has been added, under the bank's present roster. Returns the versions that may have changed.
     ///
-    /// A rewrite, an edit, a removal or an approval that overrules nothing is folded in by itself. Anything else takes
-    /// time linear in the number of revisions.
+    /// A rewrite, an edit, a removal or an approval that overrules nothing is folded in by itself, and any other
+    /// revision with the history of its rules. A new roster, an approval switch or an undo folds everything again.
     pub fn update(&mut self, roster: &Arc<Roster>) -> BTreeSet<LessonId> {
         let arrivals = std::mem::take(&mut self.arrivals);
         if self.teachings.is_empty() {
             return BTreeSet::new();
         }
-        let is_same_roster = self.roster.as_ref().is_some_and(|known| Arc::ptr_eq(known, roster));
-        if is_same_roster && arrivals.is_empty() {
+        let is_extensible = !self.is_outdated && self.roster.as_ref().is_some_and(|known| Arc::ptr_eq(known, roster));
+        if is_extensible && arrivals.is_empty() {
             return BTreeSet::new();
         }
         let curators = Curators::new(roster);
-        let is_extended = is_same_roster && arrivals.iter().all(|arrival| self.extend(arrival, roster, &curators));
-        let touched = std::mem::take(&mut self.fold.touched);
-        let mut changed = self.fold.graph.ids(touched);
-        if !is_extended {
-            changed.extend(self.fold_again(roster, &curators));
+        if !is_extensible {
+            return self.fold_again(roster, &curators);
         }
-        changed
-    }
-
-    /// Returns false if the whole fold must be made again.
-    fn extend(&mut self, arrival: &Arrival, roster: &Roster, curators: &Curators<'_>) -> bool {
-        if let Arrival::Decision(record) = arrival {
-            self.approval.add(curators, record);
+        for arrival in &arrivals {
+            if let Arrival::Approval(_, record) = arrival {
+                self.approval.add(&curators, record);
+            }
         }
-        let authority = Authority { roster, curators, approval: &self.approval, is_public: self.is_public };
-        match arrival {
-            Arrival::Revision(key) => self.fold.extend(*key, &self.revisions[key], &self.teachings, &authority),
-            Arrival::Teaching(id, record) => self.fold.teach(id, record, &authority),
-            Arrival::Decision(record) => match Decision::of(record) {
-                Some(Decision::Accept(id)) => self.fold.approve(&id, &authority),
-                _ => false,
-            },
+        let authority = Authority { roster, curators: &curators, approval: &self.approval, is_public: self.is_public };
+        for arrival in arrivals {
+            match arrival {
+                Arrival::Revision(key) => {
+                    self.fold.add_revision(key, &self.revisions[&key], &self.teachings, &authority)
+                }
+                Arrival::Teaching(id, record) => self.fold.add_teaching(&id, &record, &authority),
+                Arrival::Approval(id, _) => self.fold.add_approval(&id, &authority),
+            }
         }
+        self.fold.settle(&authority)
     }
 
     /// Returns the versions that have changed.
-    fn fold_again(&mut self, roster: &Arc<Roster>, curators: &Curators<'_>) -> Vec<LessonId> {
+    fn fold_again(&mut self, roster: &Arc<Roster>, curators: &Curators<'_>) -> BTreeSet<LessonId> {
         self.approval = ApprovalPolicy::default();
         self.decisions.values().for_each(|record| self.approval.add(curators, record));
         let authority = Authority { roster, curators, approval: &self.approval, is_public: self.is_public };
         let before = std::mem::replace(&mut self.fold, Fold::of(&self.revisions, &self.teachings, &authority));
         self.roster = Some(Arc::clone(roster));
-        let state = |fold: &Fold, id| {
-            let version = fold.graph.get(id)?;
-            Some((version.status, version.authors.len(), version.replaced_parents().count(), version.is_written()))
+        self.is_outdated = false;
+        // All that the assessment of a lesson reads.
+        let state = |graph: &Graph, version: &Version| {
+            let requesters = BTreeSet::from_iter(version.requests.iter().map(|request| request.rights.member));
+            (version.status, version.writers(), graph.ids(version.replaced_parents()), requesters)
         };
-        self.teachings.keys().filter(|id| state(&before, id) != state(&self.fold, id)).copied().collect()
+        let has_changed = |id: &&LessonId| match (before.graph.get(id), self.fold.graph.get(id)) {
+            (Some(old), Some(new)) => state(&before.graph, old) != state(&self.fold.graph, new),
+            (old, new) => old.is_some() || new.is_some(),
+        };
+        self.teachings.keys().filter(has_changed).copied().collect()
     }
 }

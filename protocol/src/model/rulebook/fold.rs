@@ -6,12 +6,17 @@
 //! 4. **Overrule**: a writer's version on a closed one is concurrent with that decision, unless it is marked as seen.
 //! 5. **Replace**: every version that is no dead end replaces its ancestors.
 //!
-//! Each pass only adds to a set until nothing changes, so neither the order of revisions nor a cycle matters.
+//! Each pass only adds to a set until nothing changes, so neither the order of revisions nor a cycle matters. A
+//! version depends only on its *family*, the versions that edges connect it with, so a change folds only that again.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+    sync::Arc,
+};
 
 use super::{
-    graph::{Author, Demand, Graph, Index, Origin, Request},
+    graph::{Author, Demand, Graph, Index, Origin, Request, Version, Walk},
     revision::{Change, Loss, Maker, Revision, RevisionKey, Signed},
     rights::{Authority, Rights},
     status::Ending,
@@ -27,88 +32,121 @@ pub(super) type Teachings = BTreeMap<LessonId, BTreeMap<RecordId, Record>>;
 #[derive(Debug, Clone, Default)]
 pub(super) struct Fold {
     pub graph: Graph,
-    /// The versions that an extension has changed.
-    pub touched: Vec<Index>,
-    /// Whether an extension has marked a version in a way that may change what is overruled.
+    /// The revisions of people.
+    decisions: Vec<Arc<(Revision, Rights)>>,
+    /// The versions whose families must go through the passes again.
+    unsettled: Vec<Index>,
+    /// The versions that may have changed since the last [`Self::settle`].
+    touched: Vec<Index>,
+    /// Whether a shortcut has marked a version in a way that may change what is void.
     is_disturbed: bool,
 }
 
 /// The two sides of a rollback.
 pub(super) struct Partition {
-    pub kept: BTreeSet<Index>,
-    pub undone: BTreeSet<Index>,
+    pub kept: Vec<Index>,
+    pub undone: Vec<Index>,
 }
 
 impl Fold {
     pub fn of(revisions: &BTreeMap<RevisionKey, Signed>, teachings: &Teachings, authority: &Authority<'_>) -> Self {
         let mut fold = Self::default();
-        let counted = revisions.iter().filter_map(|(key, it)| Some((*key, &it.revision, authority.rights(it)?)));
-        let counted = Vec::from_iter(counted);
-        for (key, revision, rights) in &counted {
-            fold.add(*key, revision, *rights);
+        for (key, signed) in revisions {
+            if let Some(rights) = authority.rights(signed) {
+                fold.insert(*key, &signed.revision, rights, teachings, authority);
+            }
         }
-        let all = 0..fold.graph.versions.len();
-        fold.add_teachers(0, teachings, authority);
-        all.clone().for_each(|index| fold.end(index, authority));
-        fold.spread(Self::lose);
-        for (_, revision, rights) in &counted {
-            fold.decide(revision, *rights, authority);
-        }
-        all.clone().for_each(|index| fold.see_if_approved(index, authority));
-        fold.spread(Self::overrule);
-        all.for_each(|index| fold.replace_ancestors(index));
+        fold.run_passes(&Vec::from_iter(0..fold.graph.versions.len()), authority);
         fold.touched.clear();
         fold
     }
 
-    /// Adds a revision that makes no version void, at a cost that does not grow with the history. Returns false if it
-    /// is not such a one, and the fold must then be made again.
-    pub fn extend(
+    /// A revision that makes no version void takes a shortcut, whose cost does not grow with its rule's history.
+    pub fn add_revision(
         &mut self,
         key: RevisionKey,
         signed: &Signed,
         teachings: &Teachings,
         authority: &Authority<'_>,
-    ) -> bool {
-        let Some(rights) = authority.rights(signed) else { return true };
+    ) {
+        let Some(rights) = authority.rights(signed) else { return };
         let revision = &signed.revision;
-        if !revision.changes.iter().all(|change| self.is_plain(change)) {
-            return false;
-        }
-        let first_new = self.graph.versions.len();
-        self.is_disturbed = false;
-        self.add(key, revision, rights);
-        self.add_teachers(first_new, teachings, authority);
+        self.is_disturbed = !revision.changes.iter().all(|change| self.is_plain(change));
+        let new = self.insert(key, revision, rights, teachings, authority);
         let changed = Vec::from_iter(revision.changes.iter().map(|change| self.graph.intern(change.version())));
-        changed.iter().for_each(|index| self.end(*index, authority));
-        self.is_disturbed |= changed.iter().any(|index| self.graph.versions[*index].status.is_void());
-        self.decide(revision, rights, authority);
-        let new = first_new..self.graph.versions.len();
-        new.clone().for_each(|index| self.see_if_approved(index, authority));
-        changed.iter().for_each(|index| self.replace_ancestors(*index));
+        if !self.is_disturbed {
+            changed.iter().for_each(|index| self.end(*index, authority));
+            self.is_disturbed |= changed.iter().any(|index| self.graph.versions[*index].status.is_void());
+            self.decide(revision, rights, authority);
+            new.clone().for_each(|index| self.see_if_approved(index, authority));
+            changed.iter().for_each(|index| self.replace_ancestors(*index));
+        }
+        if self.is_disturbed {
+            self.unsettled.extend(revision.versions().filter_map(|id| self.graph.index(&id)));
+        }
         self.touched.extend(new.chain(changed));
-        !self.is_disturbed
     }
 
-    /// Like [`Self::extend`], for a new approval.
-    pub fn approve(&mut self, id: &LessonId, authority: &Authority<'_>) -> bool {
-        let Some(index) = self.graph.index(id) else { return true };
-        // A person's proposal begins to overrule writers, and its removal to end the rule.
-        let version = &self.graph.versions[index];
-        self.is_disturbed = !version.requests.is_empty() || version.authors.iter().any(|it| it.origin > Origin::Writer);
-        self.see_if_approved(index, authority);
-        !self.is_disturbed
-    }
-
-    /// Like [`Self::extend`], for a new teaching.
-    pub fn teach(&mut self, id: &LessonId, record: &Record, authority: &Authority<'_>) -> bool {
-        let Some((index, (member, rank))) = self.graph.index(id).zip(authority.member(record)) else { return true };
+    pub fn add_teaching(&mut self, id: &LessonId, record: &Record, authority: &Authority<'_>) {
+        let Some((index, (member, rank))) = self.graph.index(id).zip(authority.member(record)) else { return };
         let version = &mut self.graph.versions[index];
-        let is_ended = !version.requests.is_empty() || version.is_undone;
-        let Some(author) = version.authors.iter_mut().find(|author| author.member == member) else { return false };
-        let is_later = rank > author.rank;
+        let is_new_author = version.authors.iter().all(|author| author.member != member);
+        if is_new_author || !version.requests.is_empty() || version.is_undone {
+            self.unsettled.push(index);
+        }
+        let author = version.author_mut(member);
         author.rank = author.rank.max(rank);
-        !(is_ended && is_later)
+    }
+
+    /// `authority` has the approval already.
+    pub fn add_approval(&mut self, id: &LessonId, authority: &Authority<'_>) {
+        let Some(index) = self.graph.index(id) else { return };
+        // A person's proposal begins to overrule writers, and its removal to end the rule.
+        self.is_disturbed = !self.graph.versions[index].decisions.is_empty();
+        self.see_if_approved(index, authority);
+        if self.is_disturbed {
+            self.unsettled.push(index);
+        }
+    }
+
+    /// Completes what has been added. Returns the versions that may have changed.
+    pub fn settle(&mut self, authority: &Authority<'_>) -> BTreeSet<LessonId> {
+        let mut touched = std::mem::take(&mut self.touched);
+        if !self.unsettled.is_empty() {
+            let unsettled = std::mem::take(&mut self.unsettled);
+            let family = self.family(unsettled);
+            let before = Vec::from_iter(family.iter().map(|index| self.graph.versions[*index].reset()));
+            self.run_passes(&family, authority);
+            self.touched.clear();
+            let changed =
+                family.into_iter().zip(before).filter(|(it, status)| self.graph.versions[*it].status != *status);
+            touched.extend(changed.map(|(index, _)| index));
+        }
+        self.graph.ids(touched)
+    }
+
+    /// `starts`, and all versions whose status may depend on theirs.
+    fn family(&self, starts: Vec<Index>) -> Vec<Index> {
+        self.graph.reach(starts, |version| {
+            let sources = version.authors.iter().flat_map(|author| author.parents.iter().chain(&author.follows));
+            let seen = version.decisions.iter().flat_map(|decision| &self.decisions[*decision].0.seen);
+            let relatives = sources.chain(&version.children).chain(&version.followers).copied();
+            relatives.chain(seen.filter_map(|id| self.graph.index(id)))
+        })
+    }
+
+    /// `family` has no results yet. Where a decision also names other versions, it repeats what it has done to those.
+    fn run_passes(&mut self, family: &[Index], authority: &Authority<'_>) {
+        family.iter().for_each(|index| self.end(*index, authority));
+        self.spread(family, Self::lose);
+        let decisions = family.iter().flat_map(|index| &self.graph.versions[*index].decisions).copied();
+        for decision in BTreeSet::from_iter(decisions) {
+            let (revision, rights) = &*Arc::clone(&self.decisions[decision]);
+            self.decide(revision, *rights, authority);
+        }
+        family.iter().for_each(|index| self.see_if_approved(*index, authority));
+        self.spread(family, Self::overrule);
+        family.iter().for_each(|index| self.replace_ancestors(*index));
     }
 
     /// Whether a change writes an unknown version or is the first to end one, and touches nothing void or closed.
@@ -125,11 +163,26 @@ impl Fold {
         }
     }
 
-    fn add(&mut self, key: RevisionKey, revision: &Revision, rights: Rights) {
+    /// Adds a revision to the graph, and decides nothing. Returns the versions that are new there.
+    fn insert(
+        &mut self,
+        key: RevisionKey,
+        revision: &Revision,
+        rights: Rights,
+        teachings: &Teachings,
+        authority: &Authority<'_>,
+    ) -> Range<Index> {
+        let first_new = self.graph.versions.len();
         revision.changes.iter().for_each(|change| self.graph.add(change, revision.maker, rights, key));
-        for id in &revision.seen {
-            self.graph.intern(*id);
+        if revision.maker == Maker::Person {
+            for id in revision.changes.iter().map(Change::version).chain(revision.seen.iter().copied()) {
+                let index = self.graph.intern(id);
+                self.graph.versions[index].decisions.push(self.decisions.len());
+            }
+            self.decisions.push(Arc::new((revision.clone(), rights)));
         }
+        self.add_teachers(first_new, teachings, authority);
+        first_new..self.graph.versions.len()
     }
 
     /// Without this, a member could claim to have written another's lesson, and then take it back.
@@ -145,6 +198,9 @@ impl Fold {
 
     fn end(&mut self, index: Index, authority: &Authority<'_>) {
         let version = &self.graph.versions[index];
+        if version.requests.is_empty() {
+            return;
+        }
         let waits = |request: &Request| request.demand == Demand::End(Ending::Retired) && request.rights.needs_approval;
         let granted = |is_wanted: &dyn Fn(&Request) -> bool| {
             // A person may end on one machine what they have written on another.
@@ -182,9 +238,9 @@ impl Fold {
         version.status.is_retirement_proposed = is_retirement_proposed;
     }
 
-    /// Applies `update` to every version, and again to the children and followers of each that it has changed.
-    fn spread(&mut self, update: fn(&mut Self, Index) -> bool) {
-        let mut pending = Vec::from_iter(0..self.graph.versions.len());
+    /// Applies `update` to a family, and again to the children and followers of each version that it has changed.
+    fn spread(&mut self, family: &[Index], update: fn(&mut Self, Index) -> bool) {
+        let mut pending = family.to_vec();
         while let Some(index) = pending.pop() {
             if update(self, index) {
                 let version = &self.graph.versions[index];
@@ -272,9 +328,10 @@ impl Fold {
         if !is_rollback || revision.maker != Maker::Person || !rights.may_replace || rights.needs_approval {
             return None;
         }
-        let ancestry = |ids: &[LessonId]| self.graph.ancestry(ids.iter().filter_map(|id| self.graph.index(id)));
-        let kept = ancestry(&originals);
-        let mut undone = &ancestry(&ended) - &kept;
+        let indexes = |ids: Vec<LessonId>| ids.into_iter().filter_map(|id| self.graph.index(&id));
+        let mut walk = Walk::new(&self.graph);
+        let kept = walk.visit(indexes(originals), Version::replaced_parents);
+        let mut undone = walk.visit(indexes(ended), Version::replaced_parents);
         undone.retain(|index| !self.graph.versions[*index].is_taught_since(&rights));
         Some(Partition { kept, undone })
     }

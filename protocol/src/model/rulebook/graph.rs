@@ -62,6 +62,8 @@ pub(super) struct Version {
     pub children: Vec<Index>,
     pub followers: Vec<Index>,
     pub requests: Vec<Request>,
+    /// The people's revisions that change it or have seen it, by their position in the fold.
+    pub decisions: Vec<usize>,
     pub status: Status,
     /// A person has decided with this version before them, so it is not concurrent with people's decisions.
     pub is_seen: bool,
@@ -74,6 +76,18 @@ pub(super) struct Version {
 impl Version {
     pub fn is_written(&self) -> bool {
         self.rule.is_some()
+    }
+
+    pub fn writers(&self) -> BTreeSet<AuthorId> {
+        self.authors.iter().filter(|author| author.origin != Origin::Taught).map(|author| author.member).collect()
+    }
+
+    /// Forgets what the fold has worked out. Returns the status that it had.
+    pub fn reset(&mut self) -> Status {
+        self.is_seen = false;
+        self.is_undone = false;
+        self.ended_by = None;
+        std::mem::take(&mut self.status)
     }
 
     pub fn parents(&self) -> impl Iterator<Item = Index> {
@@ -147,6 +161,7 @@ impl Graph {
                 children: Vec::new(),
                 followers: Vec::new(),
                 requests: Vec::new(),
+                decisions: Vec::new(),
                 status: Status::default(),
                 is_seen: false,
                 is_undone: false,
@@ -191,22 +206,39 @@ impl Graph {
         author.needs_approval |= rights.needs_approval;
     }
 
-    /// `starts`, and all versions that they have taken the place of.
-    pub fn ancestry(&self, starts: impl IntoIterator<Item = Index>) -> BTreeSet<Index> {
-        self.reach(starts, |version| version.replaced_parents().collect())
+    /// `starts`, and all versions that `next` leads to from them.
+    pub fn reach<'a, Next: IntoIterator<Item = Index>>(
+        &'a self,
+        starts: impl IntoIterator<Item = Index>,
+        next: impl Fn(&'a Version) -> Next,
+    ) -> Vec<Index> {
+        Walk::new(self).visit(starts, next)
+    }
+}
+
+/// A traversal that visits each version at most once.
+pub(super) struct Walk<'a> {
+    graph: &'a Graph,
+    is_visited: Vec<bool>,
+}
+
+impl<'a> Walk<'a> {
+    pub fn new(graph: &'a Graph) -> Self {
+        Self { graph, is_visited: vec![false; graph.versions.len()] }
     }
 
-    /// `starts`, and all versions that `next` leads to from them.
-    pub fn reach(
-        &self,
+    /// Like [`Graph::reach`], but stops at the versions that an earlier call has returned.
+    pub fn visit<Next: IntoIterator<Item = Index>>(
+        &mut self,
         starts: impl IntoIterator<Item = Index>,
-        next: impl Fn(&Version) -> Vec<Index>,
-    ) -> BTreeSet<Index> {
-        let mut found = BTreeSet::new();
+        next: impl Fn(&'a Version) -> Next,
+    ) -> Vec<Index> {
+        let mut found = Vec::new();
         let mut pending = Vec::from_iter(starts);
         while let Some(index) = pending.pop() {
-            if found.insert(index) {
-                pending.extend(next(&self.versions[index]));
+            if !std::mem::replace(&mut self.is_visited[index], true) {
+                found.push(index);
+                next(&self.graph.versions[index]).into_iter().for_each(|index| pending.push(index));
             }
         }
         found

@@ -67,8 +67,7 @@ impl Rulebook {
 
     /// The current keys of the members whose revisions have written a version.
     pub fn writers(&self, id: &LessonId) -> BTreeSet<AuthorId> {
-        let authors = self.fold.graph.get(id).into_iter().flat_map(|version| &version.authors);
-        authors.filter(|author| author.origin != Origin::Taught).map(|author| author.member).collect()
+        self.fold.graph.get(id).map(Version::writers).unwrap_or_default()
     }
 
     /// Whether a person has written a version's text.
@@ -104,14 +103,14 @@ impl Rulebook {
             graph.versions[*child].authors.iter().all(|author| matches!(author.origin, Origin::Writer | Origin::Copy))
         };
         let starts = ids.iter().filter_map(|id| graph.index(id));
-        let derived = graph.reach(starts, |version| version.children.iter().copied().filter(is_derived).collect());
+        let derived = graph.reach(starts, |version| version.children.iter().copied().filter(is_derived));
         ids | &graph.ids(derived)
     }
 
     /// The versions in force that were learned again from the runs of `ids`, or from those of their descendants.
     pub fn followers(&self, ids: &BTreeSet<LessonId>) -> BTreeSet<LessonId> {
         let graph = &self.fold.graph;
-        let family = graph.reach(ids.iter().filter_map(|id| graph.index(id)), |version| version.children.clone());
+        let family = graph.reach(ids.iter().filter_map(|id| graph.index(id)), |it| it.children.iter().copied());
         let followers = family.into_iter().flat_map(|index| &graph.versions[index].followers).copied();
         graph.ids(followers.filter(|index| !graph.versions[*index].status.is_void()))
     }
@@ -144,15 +143,16 @@ impl Rulebook {
         let graph = &self.fold.graph;
         let is_overruled = |index: &Index| graph.versions[*index].status.is_overruled;
         let overruled_children = |it: &Version| Vec::from_iter(it.children.iter().copied().filter(is_overruled));
-        let branches = (&kept | &undone).into_iter().flat_map(|index| overruled_children(&graph.versions[index]));
-        let undone = &graph.reach(branches, overruled_children) | &undone;
-        let kept = &(&graph.ancestry(undone.iter().copied()) - &undone) | &kept;
+        let branches = kept.iter().chain(&undone).flat_map(|index| overruled_children(&graph.versions[*index]));
+        let undone = [graph.reach(branches, overruled_children), undone.clone()].concat();
+        let ancestry = graph.ids(graph.reach(undone.iter().copied(), Version::replaced_parents));
+        let undone = graph.ids(undone);
         let originals = revision.changes.iter().filter(|it| matches!(it, Change::Restore { .. }));
         Rollback {
             record: record.clone(),
             originals: originals.flat_map(Change::parents).copied().collect(),
-            kept: graph.ids(kept),
-            undone: graph.ids(undone),
+            kept: &(&ancestry - &undone) | &graph.ids(kept),
+            undone,
         }
     }
 }
