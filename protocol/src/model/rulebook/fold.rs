@@ -234,7 +234,8 @@ impl Fold {
         let version = &mut self.graph.versions[index];
         version.ended_by = ended_by;
         version.status.ending = ending;
-        version.status.is_erased = is_erased;
+        // A copy may have been erased with its original.
+        version.status.is_erased |= is_erased;
         version.status.is_retirement_proposed = is_retirement_proposed;
     }
 
