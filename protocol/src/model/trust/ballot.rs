@@ -174,10 +174,11 @@ impl LessonClaims {
         Cow::Owned(Self(self.0.iter().filter(stays).cloned().collect()))
     }
 
-    /// Whether all who have taught the lesson are among `members`.
+    /// Whether the lesson has teachings that count, and all are by `members`.
     pub(super) fn is_taught_by(&self, members: &BTreeSet<AuthorId>, roster: &Roster) -> bool {
-        let mut teachings = self.0.iter().filter(|entry| entry.kind == VoteKind::Taught);
-        teachings.all(|entry| members.contains(&roster.role(&entry.author).current_key))
+        let mut teachings = self.teachings(roster);
+        teachings.retain(|(entry, role)| entry.kind == VoteKind::Taught && entry.seq <= role.counts_through);
+        !teachings.is_empty() && teachings.iter().all(|(_, role)| members.contains(&role.current_key))
     }
 
     /// Whether any member has withdrawn the lesson without naming a successor.

@@ -9,7 +9,6 @@ use super::{
     withdrawals::{Withdrawals, may_replace},
 };
 use crate::model::{
-    identity::AuthorId,
     lesson::LessonId,
     roster::{Roster, Voice},
     rulebook::{Ending, Status},
@@ -147,18 +146,16 @@ pub(crate) fn assess(id: &LessonId, claims: &LessonClaims, roster: &Roster, view
     let status = rulebook.status(id).unwrap_or_default();
     // Any member can mention a lesson in a revision, and a teacher who signs none withdraws only by a claim.
     let is_rule = || claims.is_taught_by(&rulebook.writers(id), roster);
-    let has_failed_to_end = |author: &AuthorId| {
-        let role = roster.role(author);
-        rulebook.has_requested_end(id, &role.current_key)
-            && (status.is_retirement_proposed || (status.is_current() && (role.curator || is_rule())))
-    };
     // A revision's author repeats it in claims for the nodes that have no rulebook. Those follow the revision's fate.
-    let claims = claims.without(|author, reason| match reason {
-        Reason::Replaced(successor) => {
-            rulebook.status(&successor).is_some_and(|it| it.is_dead_end() || has_failed_to_end(author))
+    let claims = claims.without(|author, reason| {
+        let role = roster.role(author);
+        let has_asked_in_vain = status.is_current() && rulebook.has_requested_end(id, &role.current_key);
+        match reason {
+            Reason::Replaced(new) => rulebook.status(&new).is_some_and(|it| it.is_dead_end() || has_asked_in_vain),
+            Reason::Other if status.is_retirement_proposed => rulebook.has_requested_end(id, &role.current_key),
+            Reason::Other => has_asked_in_vain && (role.curator || is_rule()),
+            Reason::Erasure | Reason::Ended => false,
         }
-        Reason::Other => has_failed_to_end(author),
-        Reason::Erasure | Reason::Ended => false,
     });
     let mut assessment = assess_claims(&claims, roster, viewer, status);
     assessment.parents = rulebook.replaced_by(id).into_iter().collect();
