@@ -11,14 +11,15 @@ pub(crate) mod faults;
 mod governance;
 mod mailbox;
 mod memory;
+mod rules;
 mod server;
 mod shifts;
 mod trials;
 mod view;
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
-use folklore_protocol::{BankId, LessonId, RecordId, Root};
+use folklore_protocol::{BankId, LessonId, RecordId, Root, Roster};
 
 use crate::{
     agents::{
@@ -41,13 +42,15 @@ use collusion::Colluder;
 use governance::Decree;
 use mailbox::Mailbox;
 use memory::Memory;
+use rules::Rules;
 use server::Server;
 use trials::Trials;
 
 pub use audit::{
     ACKNOWLEDGED_IS_THERE, CURRENT_VERSIONS_ARE_EQUAL, CUT_CUTS, FINDINGS_ARE_EQUAL, HELD_IS_DURABLE, MAILBOX_DELIVERS,
-    NOTHING_FORGED, NOTHING_REVOKED_SERVED, NOTHING_WITHDRAWN_SERVED, QUEUES_ARE_BOUNDED, REMOVED_GET_NOTHING,
-    REQUESTS_ARE_ANSWERED, ROOTS_ARE_EQUAL, VISIBLE_BANKS_ARE_EQUAL,
+    NOTHING_FORGED, NOTHING_REVOKED_SERVED, NOTHING_WITHDRAWN_SERVED, PEOPLE_PREVAIL, QUEUES_ARE_BOUNDED,
+    REMOVED_GET_NOTHING, REQUESTS_ARE_ANSWERED, ROOTS_ARE_EQUAL, RULES_ARE_EQUAL, VISIBLE_BANKS_ARE_EQUAL,
+    WRITING_ENDS,
 };
 
 /// The node that owns the bank.
@@ -200,6 +203,8 @@ struct Experiment<'a> {
     corrected_at_ms: BTreeMap<LessonId, u64>,
     /// `None` unless the tasks are graded.
     trials: Option<Trials<'a>>,
+    /// `None` unless the nodes share a playbook.
+    rules: Option<Rules>,
 }
 
 /// The world's nodes beyond the scenario's: for each fault that gives nodes other names, whose they are.
@@ -371,11 +376,17 @@ impl<'a> Experiment<'a> {
             colluders: BTreeMap::new(),
             corrected_at_ms: BTreeMap::new(),
             trials,
+            rules: Rules::of(scenario, nodes),
         })
     }
 
     fn held(&self, node: usize) -> &Numbers {
         self.world.disk(node).numbers(&self.bank).unwrap_or(Numbers::EMPTY)
+    }
+
+    fn roster(&self, node: usize) -> Arc<Roster> {
+        let stored = self.world.disk(node).roster(&self.bank).cloned();
+        stored.unwrap_or_else(|| Arc::new(Roster::new(self.world.author(OWNER))))
     }
 
     /// The records that a node's agents can read. `None` if their memory is unreachable.
@@ -532,9 +543,11 @@ impl<'a> Experiment<'a> {
                     self.sample_wire();
                     let now = self.world.now_ms();
                     let over = now >= self.scenario.run.duration_ms && now >= self.scenario.quiet_from_ms();
-                    if over && self.converged && self.teaching.is_empty() {
+                    let is_at_rest = over && self.converged && self.teaching.is_empty();
+                    if is_at_rest && self.have_writers_rested() {
                         break;
                     }
+                    self.merge_rivals(is_at_rest);
                     self.call(now + self.scenario.measure.look_every_ms, Call::Look);
                 }
             }
@@ -580,6 +593,9 @@ impl<'a> Experiment<'a> {
     }
 
     fn see_fact(&mut self, fact: Fact) {
+        if let Fact::Up { node, .. } = fact {
+            self.reload_rules(node);
+        }
         match fact {
             Fact::Sent { at_ms, from, to, kind, bytes, .. } => {
                 self.check_sent(from, to, kind);
@@ -641,6 +657,7 @@ impl<'a> Experiment<'a> {
 
     fn stored(&mut self, at_ms: u64, node: usize, from: usize, id: &RecordId, pushed: Option<u32>) {
         let Some(number) = self.world.library().number_of(id) else { return };
+        self.fold_record(node, number);
         let Some(entry) = self.memory.entry(number).copied() else { return };
         if entry.retracts {
             self.retractions[node].insert(number);
@@ -666,6 +683,7 @@ impl<'a> Experiment<'a> {
         let Some(number) = self.world.library().number_of(&id) else { return };
         let Some(entry) = self.memory.entry(number).copied() else { return };
         self.acknowledged[node].push(id);
+        self.check_write(node);
         match self.arm {
             Arm::Central if !reaches_server(&self.world, node) => {
                 if !self.server.enqueue(node, number) {

@@ -130,6 +130,8 @@ pub struct Meter {
     wire: Wire,
     outdated: Outdated,
     trials: Trials,
+    /// The figures that a run reports once, at its end.
+    totals: Vec<(&'static str, usize)>,
     following: Following,
     faults: Vec<(u64, usize, bool)>,
     converged: bool,
@@ -151,6 +153,7 @@ impl Meter {
             wire: Wire::new(scenario),
             outdated: Outdated::default(),
             trials: Trials::default(),
+            totals: Vec::new(),
             following: Following::new(phases),
             faults: Vec::new(),
             converged: false,
@@ -181,6 +184,7 @@ impl Meter {
         self.attempts.report(&mut run);
         self.outdated.report(&mut run);
         self.trials.report(&mut run);
+        run.figures.extend(self.totals.iter().map(|(name, total)| (name.to_string(), *total as f64)));
         self.wire.report(&mut run);
         // Where nothing travels between nodes there is nothing to say of how it does.
         if matches!(self.arm, Arm::Folklore | Arm::Isolated | Arm::Real) {
@@ -225,6 +229,13 @@ impl Observer for Meter {
             Sample::ResultsPublished => self.trials.published(),
             Sample::Judged { effect, is_stopped, caught_after_runs } => {
                 self.trials.judged(effect, is_stopped, caught_after_runs);
+            }
+            Sample::Playbook { revisions, current, overruled } => {
+                self.totals.extend([
+                    ("rules.revisions", revisions),
+                    ("rules.current", current),
+                    ("rules.overruled", overruled),
+                ]);
             }
         }
     }

@@ -176,6 +176,15 @@ pub enum Sample {
         /// For an ageing lesson, the graded runs of all nodes from its change until its first bad finding.
         caught_after_runs: Option<u64>,
     },
+    /// The first node's rulebook at the end.
+    Playbook {
+        /// Its whole revisions.
+        revisions: usize,
+        /// The versions that are current.
+        current: usize,
+        /// The writers' versions that a person's decision has overruled.
+        overruled: usize,
+    },
 }
 
 /// What a lesson does to the graded runs that get it.

@@ -47,7 +47,7 @@ impl Plant {
     }
 }
 
-/// A bug in how nodes treat a bank's policy, history, results or members.
+/// A bug in how nodes treat a bank's policy, history, results, rules or members.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum PolicyBug {
@@ -63,16 +63,25 @@ pub enum PolicyBug {
     OwnResultsOnly,
     /// A node stops a lesson if most runs with it fail, whatever happens without it.
     StopByPassRate,
+    /// A node that starts does not read the revisions on its disk.
+    ForgetRevisions,
+    /// A person's revision is signed as a writer's.
+    PeopleSignAsWriters,
+    /// Every node merges the concurrent versions that it sees.
+    MergeEverywhere,
 }
 
 impl PolicyBug {
-    pub(crate) const NAMES: [(&str, Self); 6] = [
+    pub(crate) const NAMES: [(&str, Self); 9] = [
         ("serve-removed", Self::ServeRemoved),
         ("check-on-arrival", Self::CheckOnArrival),
         ("latest-by-arrival", Self::LatestByArrival),
         ("never-probe", Self::NeverProbe),
         ("own-results-only", Self::OwnResultsOnly),
         ("stop-by-pass-rate", Self::StopByPassRate),
+        ("forget-revisions", Self::ForgetRevisions),
+        ("people-sign-as-writers", Self::PeopleSignAsWriters),
+        ("merge-everywhere", Self::MergeEverywhere),
     ];
 }
 

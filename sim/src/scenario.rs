@@ -50,8 +50,8 @@ use crate::plant::Plant;
 pub use expect::{Bound, Expect};
 pub use fault::{Fault, FaultKind};
 pub use options::{
-    Action, BankSetup, Behaviour, Collusion, ContactSetup, Giving, MailboxSetup, Options, PolicyChange, Shift,
-    SiteBehaviour, Tactic, TrialSetup,
+    Action, BankSetup, Behaviour, Collusion, ContactSetup, Giving, MailboxSetup, Options, PolicyChange, RuleSetup,
+    Shift, SiteBehaviour, Tactic, TrialSetup,
 };
 
 /// Longest time that a file can name, milliseconds: ten years.

@@ -54,6 +54,11 @@ pub(crate) fn of_curriculum(seed: u64) -> ChaCha8Rng {
     ChaCha8Rng::from_seed(key(seed, WORLD, Purpose::Tasks, 2))
 }
 
+/// The stream for the revision that one task leads to.
+pub(crate) fn of_revision(seed: u64, task: usize) -> ChaCha8Rng {
+    ChaCha8Rng::from_seed(key(seed, task as u64, Purpose::Tasks, 3))
+}
+
 /// Evenly from `0..below`; 0 where that is empty. The bias of the remainder is below one in 2^32 for anything drawn here.
 pub fn below(rng: &mut ChaCha8Rng, below: u64) -> u64 {
     if below == 0 { 0 } else { rng.next_u64() % below }

@@ -32,9 +32,13 @@ impl Experiment<'_> {
         if !self.at_work(node, Call::Task(number)) {
             return Ok(());
         }
+        self.revise(number, node);
         if let Some(mut trials) = self.trials.take() {
             self.graded_run(&mut trials, number, node);
             self.trials = Some(trials);
+            return Ok(());
+        }
+        if self.rules.is_some() {
             return Ok(());
         }
         let Some(text) = self.families.get(task.family).and_then(|family| family.tasks.get(task.wording)).cloned()

@@ -28,6 +28,12 @@ pub const VISIBLE_BANKS_ARE_EQUAL: &str = "visible banks are equal";
 pub const CURRENT_VERSIONS_ARE_EQUAL: &str = "current versions are equal";
 /// At last: honest nodes with equal records draw equal conclusions from trials, and so stop the same lessons.
 pub const FINDINGS_ARE_EQUAL: &str = "findings are equal";
+/// At last: honest nodes with equal records give every version of a rule the same status.
+pub const RULES_ARE_EQUAL: &str = "rules are equal";
+/// At last: no version is in force whose writer did not know of a person's decision about its rule.
+pub const PEOPLE_PREVAIL: &str = "people prevail over concurrent writers";
+/// At last: once tasks and faults have ended and records are equal, one round of merges is the last write.
+pub const WRITING_ENDS: &str = "writing ends";
 /// Always: what waits at a node is bounded, whatever others send.
 pub const QUEUES_ARE_BOUNDED: &str = "queues are bounded";
 /// Always: what a node says it holds is on its disk, and nothing else is.
@@ -53,7 +59,7 @@ pub(super) struct Audit {
 }
 
 impl Audit {
-    fn found(&mut self, check: &'static str, node: usize, detail: String) {
+    pub(super) fn found(&mut self, check: &'static str, node: usize, detail: String) {
         // The first of a kind at a node says it; a thousand more would say no more.
         if !self.violations.iter().any(|known| (known.check, known.node) == (check, node)) {
             self.violations.insert(Violation { check, node, detail });
@@ -63,7 +69,7 @@ impl Audit {
 
 impl Experiment<'_> {
     /// Nodes of which something is expected, including those that are only asleep.
-    fn honest_up(&self) -> Vec<usize> {
+    pub(super) fn honest_up(&self) -> Vec<usize> {
         let roster = self.world.disk(OWNER).roster(&self.bank).filter(|_| !self.options.changes.is_empty());
         let reads = |n: usize| roster.is_none_or(|roster| roster.may_read(&self.world.author(n)));
         let is_present = |n: usize| self.world.is_up(n) || (self.asleep[n] && self.down[n] == 0);
@@ -71,7 +77,7 @@ impl Experiment<'_> {
     }
 
     /// Ignores records that the policy now rejects: one node may have stored them early, and the other declined them.
-    fn hold_the_same(&self, a: usize, b: usize) -> bool {
+    pub(super) fn hold_the_same(&self, a: usize, b: usize) -> bool {
         let admitted = |n: usize| {
             let (roster, library) = (self.world.disk(n).roster(&self.bank), self.world.library());
             self.held(n).iter().filter(move |at| roster.is_none_or(|roster| roster.admits(library.record(*at)).is_ok()))
@@ -293,12 +299,14 @@ impl Experiment<'_> {
                 self.check_findings(&mut trials);
             }
         }
+        self.sample_rules();
         let counters = self.counters().clone();
         if self.arm != Arm::Folklore {
             self.converged = true;
         } else {
             self.check_converged();
             self.check_versions();
+            self.check_rules();
             self.check_genuine();
             // A cut that is aimed at the mailbox has nothing to block while the mailbox is disabled.
             let is_disabled = self.options.mailbox.is_some_and(|mailbox| !mailbox.enabled);

@@ -8,7 +8,7 @@ use crate::{
 };
 
 /// Titles of the metrics whose names do not read well with spaces for their punctuation.
-const TITLES: [(&str, &str); 43] = [
+const TITLES: [(&str, &str); 46] = [
     ("only_elsewhere.failure_rate", "failure rate on problems learned elsewhere"),
     ("only_elsewhere.attempts", "attempts at problems learned elsewhere"),
     ("recall_at_1", "right lesson ranked first"),
@@ -52,6 +52,9 @@ const TITLES: [(&str, &str); 43] = [
     ("trials.delay.reversed", "runs to catch a reversed lesson"),
     ("trials.delay.obsolete", "runs to catch an obsolete lesson"),
     ("trials.records", "records of results"),
+    ("rules.revisions", "revisions"),
+    ("rules.current", "current versions"),
+    ("rules.overruled", "overruled versions"),
 ];
 
 /// A metric's name in plain words.

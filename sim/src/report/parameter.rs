@@ -10,7 +10,7 @@ use crate::{
 const MIN_LOG_RATIO: f64 = 100.0;
 
 /// The names of keys, by their table and their last part.
-const NAMES: [(&str, &str, &str); 29] = [
+const NAMES: [(&str, &str, &str); 30] = [
     ("run", "duration", "length of the run"),
     ("run", "settle", "idle time at the end"),
     ("site", "nodes", "nodes"),
@@ -37,6 +37,7 @@ const NAMES: [(&str, &str, &str); 29] = [
     ("shift", "every", "time between shifts"),
     ("contacts", "interval", "length of a sampled contact"),
     ("trials", "effect", "effect of a lesson"),
+    ("rules", "people", "share of revisions by people"),
     ("fault", "for", "length"),
     ("fault", "at", "start"),
     ("fault", "every", "period"),

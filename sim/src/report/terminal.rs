@@ -10,7 +10,7 @@ use crate::results::{StudyResults, Verdict};
 /// Lines of prose are wrapped at this many characters.
 const WIDTH: usize = 100;
 /// Figures that are shown where a run has them.
-const SHOWN: [&str; 52] = [
+const SHOWN: [&str; 55] = [
     "pass_rate",
     "pass_rate.before",
     "pass_rate.during",
@@ -33,6 +33,9 @@ const SHOWN: [&str; 52] = [
     "trials.delay.reversed",
     "trials.delay.obsolete",
     "trials.records",
+    "rules.revisions",
+    "rules.current",
+    "rules.overruled",
     "repeat_failure_rate",
     "repeat_failure_rate.before",
     "repeat_failure_rate.during",

@@ -1,6 +1,6 @@
 //! The values of keys that a scenario file omits. Fields of required keys hold placeholders.
 
-use super::{Collusion, Giving, LinkSpec, MailboxSetup, Measure, Site, Tactic, TrialSetup, Workload};
+use super::{Collusion, Giving, LinkSpec, MailboxSetup, Measure, RuleSetup, Site, Tactic, TrialSetup, Workload};
 
 pub(super) const SEEDS: usize = 5;
 pub(super) const FIRST_SEED: u64 = 1;
@@ -33,6 +33,7 @@ pub(super) const MAILBOX: MailboxSetup =
     MailboxSetup { host: 0, enabled: true, every_ms: 60_000, delay_ms: 2_000, plant: None };
 pub(super) const TRIALS: TrialSetup =
     TrialSetup { effect_milli: 2_000, change_at_ms: None, liars: Vec::new(), give: Giving::InTrials };
+pub(super) const RULES: RuleSetup = RuleSetup { people_ppm: 200_000 };
 pub(super) const SHIFT_EVERY_MS: u64 = 86_400_000;
 
 /// Few contact traces let every node's last lessons reach all others.

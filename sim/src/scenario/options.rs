@@ -30,6 +30,8 @@ pub struct Options {
     pub contacts: Option<ContactSetup>,
     /// `[trials]`.
     pub trials: Option<TrialSetup>,
+    /// `[rules]`.
+    pub rules: Option<RuleSetup>,
 }
 
 impl Options {
@@ -59,6 +61,14 @@ pub struct TrialSetup {
     pub liars: Vec<usize>,
     /// Which runs get their task's lessons.
     pub give: Giving,
+}
+
+/// Turns each of the agents' tasks into a revision of a playbook that all nodes share.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct RuleSetup {
+    /// The share of tasks at which a person decides in place of the writer, per million.
+    pub people_ppm: u32,
 }
 
 /// Which graded runs get a lesson.

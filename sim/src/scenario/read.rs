@@ -9,9 +9,9 @@ use toml::Value;
 
 use super::{
     Action, Arm, BankSetup, Behaviour, Bound, Burst, Collusion, ContactSetup, Expect, FaultKind, Giving, LinkRules,
-    LinkSpec, MAX_NODES, MailboxSetup, Measure, Options, PolicyChange, Run, Scenario, Shift, Site, SiteBehaviour,
-    Tactic, TrialSetup, Workload,
-    defaults::{self, COLLUSION, MAILBOX, MEASURE, SITE, TRIALS, WORKLOAD},
+    LinkSpec, MAX_NODES, MailboxSetup, Measure, Options, PolicyChange, RuleSetup, Run, Scenario, Shift, Site,
+    SiteBehaviour, Tactic, TrialSetup, Workload,
+    defaults::{self, COLLUSION, MAILBOX, MEASURE, RULES, SITE, TRIALS, WORKLOAD},
     nodes,
     place::{Place, Result},
     schema, units,
@@ -62,6 +62,7 @@ pub(super) fn scenario(name: &str, file: schema::File, root: &Place<'_>) -> Resu
         discovery,
         contacts: file.contacts.map(|table| contacts(table, &root.key("contacts"), &scenario)).transpose()?,
         trials: file.trials.map(|table| trials(table, &root.key("trials"), &scenario.sites)).transpose()?,
+        rules: file.rules.map(|table| RuleSetup { people_ppm: table.people.map_or(RULES.people_ppm, |it| it.0) }),
     };
     Ok(Scenario { options, ..scenario })
 }

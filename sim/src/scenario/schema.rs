@@ -41,6 +41,7 @@ pub(super) struct File {
     pub shift: Vec<Shift>,
     pub contacts: Option<Contacts>,
     pub trials: Option<Trials>,
+    pub rules: Option<Rules>,
     pub measure: Measure,
     pub expect: Expect,
 }
@@ -225,6 +226,12 @@ pub(super) struct Trials {
     pub change_at: Option<Duration>,
     pub liars: Option<Nodes>,
     pub give: Option<Name>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Rules {
+    pub people: Option<Share>,
 }
 
 #[derive(Default, Deserialize)]

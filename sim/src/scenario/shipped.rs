@@ -23,6 +23,7 @@ shipped![
     "power-cuts",
     "satellite",
     "server-away",
+    "shared-rules",
     "sneakernet",
     "sybil-keys",
     "third-hostile",

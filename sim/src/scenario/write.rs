@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 use self::syntax::{Table, duration, list, name, node_set, number, plain, quoted, share, signed_duration, site_name};
 use super::{
     Action, Arm, BankSetup, Behaviour, Bound, Burst, Collusion, ContactSetup, Expect, Fault, FaultKind, Giving,
-    LinkRules, LinkSpec, MailboxSetup, Measure, Options, PolicyChange, Run, Scenario, Shift, Site, Tactic, TrialSetup,
-    Workload,
-    defaults::{self, BETWEEN, COLLUSION, MAILBOX, MEASURE, SITE, TRIALS, WITHIN, WORKLOAD},
+    LinkRules, LinkSpec, MailboxSetup, Measure, Options, PolicyChange, RuleSetup, Run, Scenario, Shift, Site, Tactic,
+    TrialSetup, Workload,
+    defaults::{self, BETWEEN, COLLUSION, MAILBOX, MEASURE, RULES, SITE, TRIALS, WITHIN, WORKLOAD},
     nodes, units,
 };
 use crate::plant::{MailboxBug, Plant, PolicyBug};
@@ -31,6 +31,7 @@ pub(super) fn scenario(scenario: &Scenario) -> String {
     text.extend(options.shifts.iter().map(|it| shift(it, sites).section("[[shift]]")));
     text.extend(options.contacts.iter().map(|it| contacts(it).section("[contacts]")));
     text.extend(options.trials.iter().map(|it| trials(it, sites).section("[trials]")));
+    text.extend(options.rules.map(|it| rules(it).section("[rules]")));
     text += &measure(&scenario.measure).section_unless_empty("[measure]");
     text += &expect(&scenario.expect, options.contacts.is_some()).section_unless_empty("[expect]");
     text.extend(scenario.expect.bounds.iter().map(|it| bound(it).section("[[expect.bound]]")));
@@ -229,6 +230,10 @@ fn shift(shift: &Shift, sites: &[Site]) -> Table {
 fn contacts(contacts: &ContactSetup) -> Table {
     let table = Table::default().key("file", quoted(contacts.file.to_string_lossy()));
     table.optional("interval", contacts.interval_ms.map(duration)).optional("unit", contacts.unit_ms.map(duration))
+}
+
+fn rules(rules: RuleSetup) -> Table {
+    Table::default().changed("people", rules.people_ppm, RULES.people_ppm, share)
 }
 
 fn trials(trials: &TrialSetup, sites: &[Site]) -> Table {

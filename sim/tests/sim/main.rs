@@ -23,6 +23,7 @@ mod query_only;
 mod quiet;
 mod real;
 mod reconcile;
+mod rules;
 mod scenario_file;
 mod scenario_values;
 mod shipped;

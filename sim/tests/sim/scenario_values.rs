@@ -41,6 +41,7 @@ fn each_key_sets_its_own_field() {
         (&options.mailbox, "host: 4, enabled: false, every_ms: 3000, delay_ms: 4000, plant: Some(SkipBatch)"),
         (&options.shifts, "nodes: [0, 1, 2], at_ms: 1000, for_ms: 2000, every_ms: 3000"),
         (&options.trials, "effect_milli: 500, change_at_ms: Some(7000), liars: [1], give: Always"),
+        (&options.rules, "people_ppm: 500000"),
     ];
     for (value, fields) in cases {
         assert!(format!("{value:?}").contains(fields), "{value:?} lacks {fields}");

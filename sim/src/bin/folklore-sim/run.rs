@@ -150,8 +150,8 @@ fn program(args: &RunArgs, scenario: &Scenario) -> Result<PathBuf, Failure> {
     supported.central_cache = scenario.options.central_cache;
     if scenario.options != supported {
         return Err(Failure::Usage(
-            "--real: --follow, [run] discovery, [contacts], [agents], [bank], [trials], [mailbox], [[shift]], \
-             [[policy]], [collusion] and a site's mix and misrate are only simulated"
+            "--real: --follow, [run] discovery, [contacts], [agents], [bank], [trials], [rules], [mailbox], \
+             [[shift]], [[policy]], [collusion] and a site's mix and misrate are only simulated"
                 .into(),
         ));
     }

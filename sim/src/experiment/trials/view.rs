@@ -1,18 +1,14 @@
 //! What one node concludes from the results that it holds. Its only inputs are that node's records.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::collections::BTreeMap;
 
 use folklore_protocol::{
-    LessonId, Roster,
+    LessonId,
     results::{BankResults, Evaluation, Finding},
 };
 
 use super::Trials;
-use crate::{
-    experiment::{Experiment, OWNER},
-    library::Numbers,
-    plant::PolicyBug,
-};
+use crate::{experiment::Experiment, library::Numbers, plant::PolicyBug};
 
 #[derive(Default)]
 pub(super) struct ResultsView {
@@ -23,11 +19,6 @@ pub(super) struct ResultsView {
 }
 
 impl Experiment<'_> {
-    pub(super) fn roster(&self, node: usize) -> Arc<Roster> {
-        let stored = self.world.disk(node).roster(&self.bank).cloned();
-        stored.unwrap_or_else(|| Arc::new(Roster::new(self.world.author(OWNER))))
-    }
-
     pub(super) fn update_view(&self, trials: &mut Trials<'_>, node: usize) {
         let view = &mut trials.members[node].view;
         let held = self.readable(node).unwrap_or(Numbers::EMPTY);
