@@ -38,6 +38,7 @@ class Daemon:
 
     # Divides a debug build's pauses between background tasks.
     speedup = 1
+    program = PROGRAM
 
     def __init__(self, home: Path) -> None:
         self.home = home
@@ -104,7 +105,7 @@ class Daemon:
                 return any(data in path.read_bytes() for path in self.home.rglob("*") if path.is_file())
 
     def _run(self, *args: str, stdin: str = "", as_json: bool = True) -> subprocess.CompletedProcess[str]:
-        command = [str(PROGRAM), "--data", str(self.home), *(["--json"] if as_json else []), *args]
+        command = [str(self.program), "--data", str(self.home), *(["--json"] if as_json else []), *args]
         env = {name: value for name, value in os.environ.items() if not name.startswith("FOLKLORE_")}
         # However busy the machine is, a debug build then replies to a step only after the step's commits.
         env["FOLKLORE_TEST_WAIT_FACTOR"] = "25"

@@ -8,9 +8,9 @@ from claims import Fleet, Site
 from daemons import Daemon, wait_for
 from gateways import Upstream
 from operators import is_level
-from test_held_versions import FIRST, SECOND, catch_up, given, review, write
-from test_lost_rules import CUSTOMERS_RUN, erase, finish, lost, rule_for_each_part, rules_of
-from test_proposals import all_give, switch, two_sites, waiting
+from test_held_versions import FIRST, SECOND, catch_up, review, write
+from test_lost_rules import CUSTOMERS_RUN, erase, finish, rule_for_each_part, rules_of
+from test_proposals import all_give, switch, two_sites
 
 
 @pytest.fixture
@@ -32,17 +32,21 @@ def coauthors(fleet: Fleet) -> tuple[Site, Site]:
     return owner, member
 
 
-def test_a_rule_that_another_site_also_wrote_returns_to_the_site_that_erased_it(fleet: Fleet) -> None:
+def test_a_rule_that_another_site_also_wrote_stays_at_the_site_that_erased_its_run(fleet: Fleet) -> None:
     owner, member = coauthors(fleet)
     fleet.heal()
     catch_up(fleet)
+    ids = owner.ids()
     fleet.split([owner], [member])
-    assert erase(member)["rules"] == 1
-    wait_for(lambda: lost(member) == {owner.node: 1}, "the report of the absent coauthor")
+    erase(member)
+    assert member.ids() == ids
     fleet.heal()
     finish(fleet)
     fleet.agree_on(FIRST)
     await_empty_reviews(fleet)
+
+    owner.daemon.cli("runs", "drop", "kettle", "--lessons")
+    wait_for(lambda: is_level(fleet.sites) and not any(ids[0] in site.ids() for site in fleet.sites), "the erasure")
 
 
 def test_a_coauthors_rewrite_is_no_leftover_and_its_base_returns_after_a_further_erasure(fleet: Fleet) -> None:
@@ -62,7 +66,7 @@ def test_a_coauthors_rewrite_is_no_leftover_and_its_base_returns_after_a_further
     fleet.agree_on(FIRST)
 
 
-def test_other_sites_keep_an_approved_rule_while_a_coauthors_copy_waits(fleet: Fleet) -> None:
+def test_an_approved_rule_needs_no_further_approval_after_a_coauthors_erasure(fleet: Fleet) -> None:
     owner, author, eraser = fleet.add_site(), fleet.add_site(), fleet.add_site()
     catch_up(fleet)
     fleet.split([owner, author], [eraser])
@@ -73,16 +77,11 @@ def test_other_sites_keep_an_approved_rule_while_a_coauthors_copy_waits(fleet: F
     switch(owner, "on")
     all_give(fleet, FIRST)
     erase(eraser)
-    [copy] = wait_for(lambda: waiting(owner), "the copy")
-    catch_up(fleet)
-    assert [given(site) for site in fleet.sites] == [FIRST, FIRST, {}]
-    assert lost(eraser) == {"proposed": 1}
-    owner.daemon.cli("approve", copy)
     all_give(fleet, FIRST)
     await_empty_reviews(fleet)
 
 
-def test_a_rule_that_was_erased_for_its_words_does_not_return_as_a_copy(fleet: Fleet) -> None:
+def test_a_rule_that_was_erased_for_its_words_does_not_return(fleet: Fleet) -> None:
     owner, member = fleet.add_site(), fleet.add_site()
     catch_up(fleet)
     fleet.split([owner], [member])
@@ -94,7 +93,7 @@ def test_a_rule_that_was_erased_for_its_words_does_not_return_as_a_copy(fleet: F
     fleet.heal()
     catch_up(fleet)
     assert member.daemon.cli("runs", "drop", "--words", "toaster", "--lessons")["rules"] == 2
-    wait_for(lambda: rules_of(member) == [("kettle", "repair")], "the copy of the rule without the word")
+    wait_for(lambda: rules_of(member) == [("kettle", "repair")], "the rule without the word")
     finish(fleet)
     catch_up(fleet)
     assert not member.daemon.has_on_disk(b"toaster")

@@ -55,16 +55,29 @@ def all_give(fleet: Fleet, *parts: str) -> None:
 
 
 def repeat_a_lost_rule(fleet: Fleet) -> tuple[Site, Site]:
-    """The member's writer adds its part again while the author of the last sound version is away."""
+    """Every version goes with one of the member's runs, and its writer begins the rule again while the owner is away."""
     owner, member = fleet.add_site(), fleet.add_site()
+    member.learn("rake")
     share(fleet, member, "kettle")
     share(fleet, owner, "toaster")
     fleet.split([owner], [member])
-    learn(member, "mixer")
-    erase(member, "mixer")
+    erase(member, "rake")
     learn(member, "lamp")
     version_with(member, "kettle")
     return owner, member
+
+
+def test_the_version_before_a_lost_one_returns_while_its_author_is_away(fleet: Fleet) -> None:
+    owner, member = fleet.add_site(), fleet.add_site()
+    share(fleet, owner, "kettle")
+    first = version_with(member, "kettle")
+    fleet.split([owner], [member])
+    learn(member, "mixer")
+    erase(member, "mixer")
+    assert member.ids() == [first]
+    fleet.heal()
+    all_give(fleet, "kettle")
+    assert owner.ids() == [first]
 
 
 def test_a_removal_ends_the_repetition_of_a_lost_rule(fleet: Fleet) -> None:
@@ -74,7 +87,7 @@ def test_a_removal_ends_the_repetition_of_a_lost_rule(fleet: Fleet) -> None:
     all_give(fleet, "lamp")
 
 
-def test_removing_the_repetition_keeps_its_part_out_of_the_version_that_is_put_back(fleet: Fleet) -> None:
+def test_removing_the_repetition_keeps_its_part_out_of_what_another_site_learns_again(fleet: Fleet) -> None:
     _, member = repeat_a_lost_rule(fleet)
     member.daemon.cli("remove", version_with(member, "kettle"))
     fleet.heal()
@@ -136,11 +149,12 @@ def test_each_site_relearns_its_addition_to_a_removed_rule(fleet: Fleet) -> None
 def merge_with_a_relearned_part(fleet: Fleet) -> tuple[Site, Site, str]:
     """Also returns the owner's version from before the merge."""
     owner, member = fleet.add_site(), fleet.add_site()
-    share(fleet, owner, "kettle")
+    catch_up(fleet)
+    fleet.split([owner], [member])
+    learn(owner, "kettle")
     first = version_with(owner, "kettle")
     member.learn("rake")
-    share(fleet, member, "toaster")
-    fleet.split([owner], [member])
+    learn(member, "toaster")
     erase(member, "rake")
     version_with(member, "toaster")
     fleet.heal()
@@ -158,8 +172,8 @@ def test_a_rollback_keeps_the_relearned_part_of_a_merge(fleet: Fleet) -> None:
     all_give(fleet, "kettle", "toaster", "lamp")
 
 
-# The rollback's records teach a copy of the owner's part, then one of the member's, and then retire three versions.
-@pytest.mark.parametrize("early", [[0], [2, 3, 4], [0, 2, 3, 4]])
+# The rollback's records are its revision, the teachings of two copies, and three claims that retire versions.
+@pytest.mark.parametrize("early", [[0], [1], [3, 4, 5], [1, 3, 4, 5]])
 def test_a_rollback_that_arrives_in_pieces_keeps_the_other_part_of_a_merge(fleet: Fleet, early: list[int]) -> None:
     owner, member, first = merge_with_a_relearned_part(fleet)
     catch_up(fleet)
@@ -291,7 +305,7 @@ def test_overruling_a_merge_keeps_a_rewrite_of_its_other_part(fleet: Fleet, is_r
     fleet.write = lambda _: []
     owner.daemon.cli("edit", first, "--restore", "--yes")
 
-    # Without the rewrite, the merger puts the other part back as a copy.
+    # Without the rewrite, the other part itself returns at the merger.
     if is_rewrite_known:
         tell(merger, adder)
     tell(merger, owner)
@@ -305,7 +319,7 @@ def test_overruling_a_merge_keeps_a_rewrite_of_its_other_part(fleet: Fleet, is_r
     assert all(rewrite in site.ids() for site in fleet.sites)
 
 
-def test_a_merge_with_the_text_of_an_overruled_one_gives_back_its_parts(fleet: Fleet) -> None:
+def test_a_merge_after_a_rollback_stays_although_it_has_the_text_of_an_overruled_one(fleet: Fleet) -> None:
     def merge_without_mixer(prompt: str) -> list[Json]:
         first, *others = lessons_in(prompt)
         text = f"{heading('kitchen')}\n- kettle: repair\n- toaster: repair"
@@ -322,12 +336,12 @@ def test_a_merge_with_the_text_of_an_overruled_one_gives_back_its_parts(fleet: F
     fleet.write = merge_without_mixer
     learn(owner, "whisk")
     learn(member, "ladle")
-    merges = {version_with(site, "kettle", "toaster") for site in fleet.sites}
-    assert len(merges) == 2
+    overruled, informed = (version_with(site, "kettle", "toaster") for site in fleet.sites)
+    assert overruled != informed
     fleet.write = lambda _: []
 
     fleet.heal()
-    wait_for(lambda: not any(merges.intersection(site.ids()) for site in fleet.sites), "the end of both merges")
+    wait_for(lambda: all(site.ids() == [informed] for site in fleet.sites), "the member's merge alone")
     all_give(fleet, "kettle", "toaster")
     assert not owner.post("review")["lessons"]
 
@@ -362,7 +376,7 @@ def test_a_later_and_deeper_rollback_sets_its_own_period_aside(fleet: Fleet) -> 
     assert "lamp" not in failures_in(owner.prompts[-1])
 
 
-def test_a_rollback_brings_back_the_other_part_of_a_quarantined_merge(fleet: Fleet) -> None:
+def test_a_rollback_brings_back_the_other_part_of_a_merge_with_an_undone_text(fleet: Fleet) -> None:
     owner, member = fleet.add_site(), fleet.add_site()
     share(fleet, owner, "kettle")
     first = version_with(owner, "kettle")
@@ -536,7 +550,7 @@ def test_a_withdrawal_between_an_erasure_request_and_its_loss_notice_ends_the_re
     all_give(fleet, "lamp")
 
 
-def test_keeping_a_put_back_copy_apart_from_another_rule_is_no_rollback(fleet: Fleet) -> None:
+def test_keeping_a_returned_copy_apart_from_another_rule_is_no_rollback(fleet: Fleet) -> None:
     owner, member = fleet.add_site(), fleet.add_site()
     catch_up(fleet)
     fleet.split([owner], [member])

@@ -227,7 +227,7 @@ def test_a_rule_that_is_erased_for_its_words_returns_without_them(fleet: Fleet) 
     assert CUSTOMERS_RUN not in "".join(site.prompts[calls:])
 
 
-def test_putting_back_a_restored_version_is_no_further_rollback(fleet: Fleet) -> None:
+def test_the_return_of_a_restored_version_is_no_further_rollback(fleet: Fleet) -> None:
     site = fleet.add_site()
     site.learn("kettle", "repair")
     [good] = site.ids()

@@ -10,6 +10,7 @@ import httpx
 import pytest
 
 from boatyard import CLERK, DOCKER, PROJECT, TABLES, Agent, Yard, lesson, writes, yard_at
+from bundles import items_of, revisions_in
 from claims import Fleet, Site
 from daemons import PROGRAM, TIMEOUT, Daemon, wait_for
 from gateways import Json, Upstream
@@ -113,13 +114,16 @@ def test_an_import_shows_its_changes_and_replaces_adds_and_removes(yard: Yard, f
     assert folder.load("--dry-run") == changes
     assert given(yard) == [TABLES, COUNTS]
 
+    revisions = len(revisions_in(items_of(yard.site.daemon)))
     assert folder.load() == changes
+    assert len(revisions_in(items_of(yard.site.daemon))) == revisions + 1
     assert given(yard) == [JOBS, BERTHS]
     assert given(yard, DOCKER) == [CRANE]
     newest = yard.site.post("show/history", id=old)["changes"][0]
     assert (newest["id"], newest["writer"], newest["replaces"]) == (folder.version("tables.md"), "person", [old])
 
     assert folder.load() == checkout.load() == []
+    assert len(revisions_in(items_of(yard.site.daemon))) == revisions + 1
     imported = folder.contents()
     assert folder.export()["unimported"] == checkout.export()["unimported"] == []
     assert folder.contents() == checkout.contents() == imported

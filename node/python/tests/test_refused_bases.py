@@ -1,4 +1,4 @@
-"""Copies and proposals whose earlier version a person has removed, rejected or undone at another site."""
+"""Returned versions and proposals whose earlier version a person has removed, rejected or undone at another site."""
 
 from collections.abc import Callable
 
@@ -11,7 +11,7 @@ from operators import is_level
 from test_coauthors import await_empty_reviews
 from test_held_versions import FIRST, SECOND, catch_up, given, review, write
 from test_lost_rules import CUSTOMERS_RUN, erase, finish
-from test_proposals import all_give, switch, two_sites, waiting
+from test_proposals import all_give, refusal, switch, two_sites, waiting
 from test_removals import proposed
 
 THIRD = SECOND | {"mixer": "reject"}
@@ -22,10 +22,10 @@ def fleet(new_daemon: Callable[[], Daemon], upstream: Upstream) -> Fleet:
     return Fleet(new_daemon, upstream)
 
 
-@pytest.mark.parametrize("removed", ["the version that is put back", "the erased version"])
-def test_a_copy_that_was_put_back_leaves_nothing_to_review_after_a_removal(fleet: Fleet, removed: str) -> None:
+@pytest.mark.parametrize("removed", ["the version that returns", "the erased version"])
+def test_a_returned_version_leaves_nothing_to_review_after_a_removal(fleet: Fleet, removed: str) -> None:
     owner, member, _ = two_sites(fleet)
-    if removed == "the version that is put back":
+    if removed == "the version that returns":
         fleet.split([owner], [member])
     write(member, CUSTOMERS_RUN, "refund")
     if removed == "the erased version":
@@ -57,19 +57,23 @@ def proposal_on_rejected_one(fleet: Fleet) -> tuple[Site, Site, Site, str]:
     return owner, curator, member, proposal
 
 
-def test_review_warns_of_a_rejected_base_and_an_approval_holds_for_later_versions(fleet: Fleet) -> None:
+def test_a_proposal_on_a_rejected_one_ends_while_its_author_is_away(fleet: Fleet) -> None:
     owner, curator, member, proposal = proposal_on_rejected_one(fleet)
     fleet.split([owner, curator], [member])
     wait_for(lambda: is_level([owner, curator]), "equal records")
-    [item] = review(curator)
-    assert "it builds on a proposal that a person has rejected" in item["reason"]
+    assert review(curator) == []
+    assert "withdrawn" in refusal(curator, "hook/approve", id=proposal)
+    assert given(curator) == FIRST
+
+
+def test_an_approval_that_is_concurrent_with_a_rejection_holds_for_later_versions(fleet: Fleet) -> None:
+    owner, curator, member, proposal = proposal_on_rejected_one(fleet)
     curator.daemon.cli("approve", proposal)
     fleet.heal()
     all_give(fleet, THIRD)
 
     later = write(member, "oven", "credit")
     wait_for(lambda: later in waiting(owner), "the next proposal")
-    assert not any("rejected" in item["reason"] for item in review(owner))
     switch(owner, "off")
     fleet.agree_on(THIRD | {"oven": "credit"})
 
@@ -84,7 +88,7 @@ def test_an_approved_proposal_returns_if_its_site_has_ended_it_meanwhile(fleet: 
     all_give(fleet, THIRD)
 
 
-def test_review_warns_of_a_proposal_that_builds_on_a_removed_rule(fleet: Fleet) -> None:
+def test_a_proposal_on_a_removed_rule_gives_way_to_one_without_it(fleet: Fleet) -> None:
     owner, member, first = two_sites(fleet)
     switch(owner, "on")
     catch_up(fleet)
@@ -92,12 +96,12 @@ def test_review_warns_of_a_proposal_that_builds_on_a_removed_rule(fleet: Fleet) 
     write(member, "toaster", "refund")
     owner.daemon.cli("remove", first)
     fleet.heal()
-    [item] = wait_for(lambda: review(owner), "the proposal")
-    assert "it builds on a rule that a person has removed" in item["reason"]
+    wait_for(lambda: proposed(owner) == {"toaster": "refund"}, "a proposal without the removed rule")
+    all_give(fleet, {})
 
 
-def test_a_proposal_on_an_undone_version_is_marked_in_review_and_reaches_no_writer(fleet: Fleet) -> None:
-    """Only its author or the site that went back would end it, and both are away."""
+def test_a_proposal_on_an_undone_version_reaches_neither_review_nor_a_writer(fleet: Fleet) -> None:
+    """Its author and the site that went back are both away."""
     owner, member, first = two_sites(fleet)
     reader, courier = fleet.add_site(), fleet.add_site()
     write(member, "toaster", "refund")
@@ -110,8 +114,7 @@ def test_a_proposal_on_an_undone_version_is_marked_in_review_and_reaches_no_writ
     wait_for(lambda: given(courier) == FIRST and waiting(reader), "the rollback and the proposal")
     fleet.split([owner], [member], [reader, courier])
     wait_for(lambda: is_level([reader, courier]), "equal records")
-    [item] = review(reader)
-    assert "it builds on a version that a person has undone" in item["reason"]
+    assert review(reader) == []
     reader.learn("oven", "credit")
     assert answers_in(reader.prompts[-1]) == FIRST
 

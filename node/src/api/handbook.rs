@@ -302,6 +302,8 @@ pub(crate) struct RuleHistoryRequest {
 /// Response of `show/history`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct RuleHistory {
+    /// The rule's stable id, which is that of its first version. A merge continues the first rule that it names.
+    pub rule: String,
     /// Empty if the rule has no project.
     pub project: String,
     /// Newest first. A version comes before those that it replaces, whatever the sites' clocks say.

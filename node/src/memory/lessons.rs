@@ -55,6 +55,7 @@ const RECENT_CLAIMS: usize = 64;
 
 type NewStanding = InBank<api::StandingResponse>;
 
+#[derive(Clone)]
 pub(crate) struct Lessons {
     pub(super) ingest: Ingest,
     pub(super) banks: Arc<Banks>,

@@ -99,7 +99,7 @@ impl<'a> Relearning<'a> {
         let lost = &self.void.lost;
         let rewrites_lost =
             |it: &Placement| it.replaces.iter().map(|(id, _)| id).chain(&it.merges).any(|id| lost.contains(id));
-        self.ingest.waiting().remove_all(|lesson| lesson.placement.as_ref().is_some_and(rewrites_lost))?;
+        self.ingest.waiting().erase_all(|lesson| lesson.placement.as_ref().is_some_and(rewrites_lost))?;
         self.queue()?;
         let me = self.ingest.author();
         let progress =

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{
     BankId, Claim, History, LessonId, Record,
-    rulebook::{Change, Ending, Loss, Maker, Revision},
+    rulebook::{Change, Loss, Maker, Revision},
 };
 
 use crate::{
@@ -135,12 +135,7 @@ impl Conversion<'_> {
         if let Some(loss) = [Loss::Erased, Loss::Undone].into_iter().find(|loss| reason_for(*loss) == *reason) {
             Some(Change::Lose { version, loss })
         } else if reason == WENT_BACK {
-            let status = self.ingest.catalogue().rule_status(&self.bank, &version);
-            let needs_curator =
-                library.needs_approval(&self.bank) || self.ingest.catalogue().policy(&self.bank).endorsed_only;
-            let would_count = library.curates(&self.bank) || !needs_curator;
-            (would_count && status.is_none_or(|it| it.ending < Some(Ending::Undone)))
-                .then_some(Change::Undo { version })
+            Some(Change::Undo { version })
         } else if reason == OVERRULED || (is_removal(claim) && library.is_proposed(&self.bank, &version)) {
             Some(Change::Reject { version })
         } else {

@@ -6,7 +6,10 @@
 use folklore_protocol::{BankId, History, Lesson, LessonId, Record, Voice};
 use folklore_store::sameness::Profile;
 
-use super::{Candidate, Library, Selector, rules::were_compared};
+use super::{
+    Candidate, Library, Selector,
+    rules::{are_both_restored, were_compared},
+};
 use crate::{
     api::{TimeMs, short_id},
     banks::views::to_author,
@@ -84,9 +87,12 @@ impl Selector<'_> {
     }
 }
 
-/// A curator who endorses both lessons has decided that they agree, and so has a writer that keeps both rules.
+/// A curator who endorses both lessons has decided that they agree, and so has a writer that keeps both rules,
+/// or a person who has split their merge.
 pub(super) fn are_reconciled(one: &Candidate, other: &Candidate) -> bool {
-    (one.standing.endorsed_by_curator && other.standing.endorsed_by_curator) || were_compared(one, other)
+    (one.standing.endorsed_by_curator && other.standing.endorsed_by_curator)
+        || were_compared(one, other)
+        || are_both_restored(one, other)
 }
 
 /// Whether two lessons read like opposites, and neither their scopes nor an author has settled which holds where.

@@ -108,6 +108,11 @@ pub(crate) fn were_compared(one: &Candidate, other: &Candidate) -> bool {
     one.is_rule() && other.is_rule() && (is_one_writers || has_seen(one, other) || has_seen(other, one))
 }
 
+/// Whether a person has gone back to both rules, as when splitting a merge, and so wants them apart.
+pub(crate) fn are_both_restored(one: &Candidate, other: &Candidate) -> bool {
+    [one, other].iter().all(|rule| rule.standing.evidence.iter().any(|it| it.induced_by == RESTORED))
+}
+
 impl Candidate {
     /// A person's edit of a rule keeps the tag.
     fn is_rule(&self) -> bool {

@@ -16,8 +16,8 @@ use crate::api::{ApiError, ApiResult};
 /// The lost versions that one new version names, the latest last.
 const MAX_FOLLOWED: usize = 8;
 
-/// The revisions that are being put together, by their shard, their maker and their reason.
-pub(super) type OpenRevisions = Arc<Mutex<BTreeMap<(BankId, Maker, Option<LessonId>), Revision>>>;
+/// The revisions that are being put together, by their shard and their maker.
+pub(super) type OpenRevisions = Arc<Mutex<BTreeMap<(BankId, Maker), Revision>>>;
 
 impl Ingest {
     /// Commits a revision and its claims atomically. Within [`Self::in_one_revision`], the claims go ahead.
@@ -31,22 +31,22 @@ impl Ingest {
         }
         let Revision { maker, changes, seen, reason } = revision;
         let mut open = open.lock();
-        let whole = open.entry((*shard, maker, reason));
-        let whole = whole.or_insert_with(|| Revision { reason, ..Revision::new(maker, Vec::new()) });
+        let whole = open.entry((*shard, maker)).or_insert_with(|| Revision::new(maker, Vec::new()));
+        whole.reason = whole.reason.or(reason);
         changes.into_iter().for_each(|change| add_change(whole, change));
         whole.seen.extend(seen);
         Ok(())
     }
 
     /// Signs all changes that `work` makes through the given handle as one revision, also if it fails midway. If the
-    /// daemon dies before that, its next start [converts](crate::migrations) their claims.
+    /// daemon dies before that, its next start converts their claims.
     pub fn in_one_revision<T>(&self, work: impl FnOnce(&Self) -> ApiResult<T>) -> ApiResult<T> {
         if self.open_revisions.is_some() {
             return work(self);
         }
         let open = OpenRevisions::default();
         let result = work(&self.with_open_revisions(open.clone()));
-        for ((shard, ..), mut revision) in std::mem::take(&mut *open.lock()) {
+        for ((shard, _), mut revision) in std::mem::take(&mut *open.lock()) {
             revision.seen.sort_unstable();
             revision.seen.dedup();
             for change in &mut revision.changes {

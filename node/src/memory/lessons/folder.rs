@@ -43,7 +43,10 @@ impl Lessons {
             return Err(ApiError::new(ErrorCode::Conflict, message));
         }
         response.undo_at = Some(TimeMs(self.ingest.now_ms().saturating_sub(1)));
-        let applied = self.apply_folder(&rules.bank, plan)?;
+        let applied = self.teacher.in_one_revision(|teacher| {
+            let lessons = Self { ingest: teacher.ingest().clone(), teacher: teacher.clone(), ..self.clone() };
+            lessons.apply_folder(&rules.bank, plan)
+        })?;
         response.applied = true;
         response.warnings = applied.left;
         self.teacher.fallbacks().refresh();

@@ -1,6 +1,6 @@
 //! Makes the writer of rules respect the commands that leave no plain withdrawal.
 
-use folklore_protocol::{BankId, LessonId};
+use folklore_protocol::{BankId, Disclosure, LessonId};
 use folklore_store::storage::bank::BankInfo;
 
 use super::Lessons;
@@ -30,8 +30,9 @@ impl Lessons {
     pub(super) fn has_pending_change(&self, bank: &BankId, id: &LessonId) -> bool {
         let catalogue = &self.banks.catalogue;
         let Some(status) = catalogue.rule_status(bank, id).filter(|it| it.ending.is_none()) else { return false };
-        if status.loss.is_some() {
-            return status.is_dead_end();
+        // The request to erase it may arrive before the revision of its loss.
+        if status.loss.is_some() || catalogue.assess(bank, id).is_some_and(|it| it.disclosure == Disclosure::Erased) {
+            return !status.is_replaced;
         }
         let later = catalogue.later_versions(bank, id);
         let is_unapproved = later.iter().chain([id]).all(|it| self.ingest.library().is_proposed(bank, it));

@@ -50,7 +50,9 @@ impl Planner<'_> {
         let mut then = Vec::new();
         let mut now = Vec::new();
         for id in self.with_relatives(versions) {
-            if self.status(&id).is_dead_end() || (outdated.contains(&id) && !self.is_current(&id)) {
+            let status = self.status(&id);
+            // A lost version is reported as one that cannot be restored.
+            if (status.is_dead_end() && status.loss.is_none()) || (outdated.contains(&id) && !self.is_current(&id)) {
                 continue;
             }
             let records = self.catalogue().claims(&self.bank, &id)?;

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use super::{
     Rulebook,
     fold::Partition,
-    graph::{Index, Origin, Version},
-    revision::{Change, RuleId, Signed},
+    graph::{Demand, Index, Origin, Version},
+    revision::{Change, Loss, RuleId, Signed},
     rights::Authority,
     status::Status,
 };
@@ -124,6 +124,13 @@ impl Rulebook {
     /// Whether a member has signed any request to end a version, in force or not.
     pub fn has_requested_end(&self, id: &LessonId, member: &AuthorId) -> bool {
         self.fold.graph.get(id).is_some_and(|it| it.requests.iter().any(|request| request.rights.member == *member))
+    }
+
+    /// Whether a member has taken back a version for one of its runs, and has not asked for its erasure as such.
+    pub fn has_only_lost(&self, id: &LessonId, member: &AuthorId) -> bool {
+        let requests = self.fold.graph.get(id).into_iter().flat_map(|version| &version.requests);
+        let own = Vec::from_iter(requests.filter(|it| it.rights.member == *member).map(|it| it.demand));
+        own.contains(&Demand::Lose(Loss::Erased)) && !own.contains(&Demand::Erase)
     }
 
     /// The rollbacks that count.

@@ -154,7 +154,8 @@ pub(crate) fn assess(id: &LessonId, claims: &LessonClaims, roster: &Roster, view
             Reason::Replaced(new) => rulebook.status(&new).is_some_and(|it| it.is_dead_end() || has_asked_in_vain),
             Reason::Other if status.is_retirement_proposed => rulebook.has_requested_end(id, &role.current_key),
             Reason::Other => has_asked_in_vain && (role.curator || is_rule()),
-            Reason::Erasure | Reason::Ended => false,
+            Reason::Erasure => status.loss.is_none() && rulebook.has_only_lost(id, &role.current_key),
+            Reason::Ended => false,
         }
     });
     let mut assessment = assess_claims(&claims, roster, viewer, status);

@@ -22,7 +22,7 @@ use crate::{
         Candidate, Recipients,
         results::may_be_persons_word,
         retraction::is_removal,
-        rules::{RESTORED, RULE_TAG, were_compared},
+        rules::{RULE_TAG, are_both_restored, were_compared},
     },
 };
 
@@ -139,8 +139,7 @@ impl KnownLessons {
     /// Whether two rules are rivals, or else no writer has seen both. A merge that a person has split stays so, and
     /// a disputed rule is compared only with its rivals.
     pub fn is_open_pair(&self, one: &Candidate, other: &Candidate) -> bool {
-        let is_restored = |rule: &Candidate| rule.standing.evidence.iter().any(|it| it.induced_by == RESTORED);
-        if is_restored(one) && is_restored(other) {
+        if are_both_restored(one, other) {
             return false;
         }
         !(were_compared(one, other) || self.is_disputed(one) || self.is_disputed(other))
