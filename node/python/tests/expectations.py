@@ -15,7 +15,7 @@ class Expectations:
         self.erased: set[str] = set()
         # The parts that needed no approval, or got one.
         self.released: set[str] = set()
-        # The departments whose merged rule a person may have split by going back.
+        # The departments whose merged rule a person has split by going back.
         self.split: set[str] = set()
         # For each department, the sites that have heard of the latest decision about its rule.
         self.informed = {department: set(sites) for department in PARTS}
@@ -49,10 +49,10 @@ class Expectations:
             # A site that has not heard proposes the rule again with its addition, and a curator may approve that.
             self.contested[department] |= parts - elsewhere
 
-    def rolled_back(self, site: Site, kept: set[str], ended: set[str], may_split: bool) -> None:
+    def rolled_back(self, site: Site, kept: set[str], ended: set[str], is_split: bool) -> None:
         """A rollback also overrules the rewrites that its site has not seen, but no rule that began apart."""
         department = self.decided(site, ended)
-        if may_split:
+        if is_split:
             self.split.add(department)
         self.required -= set(PARTS[department]) - kept
         self.ban(ended - kept)

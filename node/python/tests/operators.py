@@ -133,9 +133,7 @@ class Operators:
             is_step_back = kept < ended and kept <= self.expected.required
             if is_step_back and attempt(site, "lessons/restore", id=version, confirm=preview["plan"]):
                 self.log(site, f"goes back from {sorted(ended)} to {self.describe(version)}")
-                # The rollback also splits a merge that is made beyond a cut.
-                may_split = len(change["restored"]) > 1 or len(self.groups) > 1
-                self.expected.rolled_back(site, kept, ended, may_split)
+                self.expected.rolled_back(site, kept, ended, is_split=len(change["restored"]) > 1)
                 return True
         return False
 
@@ -189,11 +187,6 @@ class Operators:
         """A curator heeds the warning about a rejected or undone base. That proposal's own site must withdraw it."""
         proposals = [item for item in site.post("review")["lessons"] if item.get("proposal")]
         return self.read(site, [item["id"] for item in proposals if not REFUSED_BASE.search(item["reason"])])
-
-    def is_conflict_of_split_rule(self, site: Site, item: Json) -> bool:
-        """The parts of a split merge are about one subject, so `review` may ask whether they disagree."""
-        departments = {DEPARTMENT_OF[part] for part in self.parts_at(site, [item["id"]])}
-        return "reads like the opposite" in item["reason"] and not departments.isdisjoint(self.expected.split)
 
     def given_versions(self, site: Site) -> set[str]:
         return self.current_versions(site) - self.proposals(site)

@@ -34,9 +34,7 @@ def faults_in_advice(ops: Operators, sites: list[Site]) -> list[str]:
 def leftovers(ops: Operators) -> list[str]:
     found = []
     for number, site in enumerate(ops.sites):
-        for item in site.post("review")["lessons"]:
-            if not ops.is_conflict_of_split_rule(site, item):
-                found.append(f"site {number} lists for review: {item['reason']}")
+        found += [f"site {number} lists for review: {item['reason']}" for item in site.post("review")["lessons"]]
         for part in sorted(ops.expected.erased):
             if site.daemon.has_on_disk(f"- {part}: ".encode()):
                 found.append(f"site {number} stores the erased {part}")
