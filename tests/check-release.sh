@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks that this checkout works beside the last release: check-release.sh [sync|upgrade]. Both run by default.
+# Checks that this checkout works beside the last release: check-release.sh [sync|upgrade|rules]. All run by default.
 # See docs/guides/upgrade.md.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -7,7 +7,7 @@ export HF_HUB_OFFLINE=1
 
 readonly release=04cef0c
 part=${1:-all}
-[[ $part =~ ^(sync|upgrade|all)$ ]] || { echo "usage: $0 [sync|upgrade]" >&2; exit 2; }
+[[ $part =~ ^(sync|upgrade|rules|all)$ ]] || { echo "usage: $0 [sync|upgrade|rules]" >&2; exit 2; }
 target=${CARGO_TARGET_DIR:-target}
 
 # Builds the release's program, unless an earlier run has. It has a target directory of its own, because cargo would
@@ -241,5 +241,13 @@ check_upgrade() {
     echo "ok: three nodes upgraded from $release with no ban; each has all $(cat "$scratch"/*.taught | wc -l) lessons"
 }
 
-[[ $part == upgrade ]] || check_sync
-[[ $part == sync ]] || check_upgrade
+check_rules() {
+    prepare
+    tests/run --setup
+    FOLKLORE_RELEASED_PROGRAM=$(realpath "$FOLKLORE_RELEASED_PROGRAM") FOLKLORE_PROGRAM=$(realpath "$FOLKLORE_PROGRAM") \
+        "$target/venv/bin/pytest" -q node/python/tests/release_rules.py
+}
+
+for name in sync upgrade rules; do
+    [[ $part != all && $part != "$name" ]] || "check_$name"
+done

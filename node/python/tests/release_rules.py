@@ -1,0 +1,130 @@
+"""A fleet's rules while its sites upgrade one at a time. `tests/check-release.sh` runs it, with the release's program."""
+
+import json
+import os
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from bundles import items_of, revisions_in
+from claims import HEADING, Fleet, Site
+from daemons import PROGRAM, Daemon, wait_for
+from gateways import Upstream
+from test_held_versions import FIRST, SECOND, THIRD, catch_up, given, write
+from test_lost_rules import finish, rule_for_each_part
+from test_proposals import all_give
+
+RELEASED = Path(os.environ["FOLKLORE_RELEASED_PROGRAM"]).resolve()
+
+
+@pytest.fixture
+def fleet(new_daemon: Callable[[], Daemon], upstream: Upstream) -> Fleet:
+    """Two sites on the release."""
+
+    def released_daemon() -> Daemon:
+        daemon = new_daemon()
+        daemon.program = RELEASED
+        return daemon
+
+    fleet = Fleet(released_daemon, upstream)
+    fleet.add_site()
+    fleet.add_site()
+    catch_up(fleet)
+    return fleet
+
+
+def upgrade(site: Site, is_cut_off: bool = False) -> None:
+    ids = site.ids()
+    site.daemon.stop()
+    site.daemon.program = PROGRAM
+    if is_cut_off:
+        site.daemon.start_cut_off()
+        assert site.ids() == ids
+    else:
+        site.daemon.start()
+
+
+def rejoin(site: Site) -> None:
+    site.daemon.stop()
+    site.daemon.start()
+
+
+def warnings(site: Site) -> list[str]:
+    checks = json.loads(site.daemon._run("doctor").stdout)["checks"]
+    return [check["detail"] for check in checks if check["name"] == "rules in fleet"]
+
+
+def test_doctor_names_a_site_until_it_upgrades_and_rewrites_travel_both_ways(fleet: Fleet) -> None:
+    new, old = fleet.sites
+    write(old, "kettle", "repair")
+    all_give(fleet, FIRST)
+    upgrade(new)
+    wait_for(lambda: [old.node in warning for warning in warnings(new)] == [True], "the warning")
+    write(new, "toaster", "refund")
+    all_give(fleet, SECOND)
+    write(old, "mixer", "reject")
+    all_give(fleet, THIRD)
+    assert len(revisions_in(items_of(new.daemon))) == 1
+    upgrade(old)
+    wait_for(lambda: not warnings(new), "the end of the warning")
+    fleet.agree_on(THIRD)
+    assert len(revisions_in(items_of(new.daemon))) == 2
+
+
+@pytest.mark.parametrize("upgraded", [0, 1])
+def test_removals_rollbacks_and_erasures_reach_the_release(fleet: Fleet, upgraded: int) -> None:
+    new, old = fleet.sites[upgraded], fleet.sites[1 - upgraded]
+    fleet.write = rule_for_each_part
+    removed = write(new, "kettle", "repair")
+    upgrade(new)
+    first = write(new, "toaster", "refund")
+    new.learn("toaster", "reject", name="again")
+    write(new, "mixer", "reject")
+    catch_up(fleet)
+    assert old.ids() == new.ids()
+    new.daemon.cli("remove", removed, "--reason", "Kettles are no longer sold.")
+    new.daemon.cli("edit", first, "--restore", "--yes")
+    new.daemon.cli("runs", "drop", "mixer", "--lessons")
+    fleet.agree_on({"toaster": "refund"})
+    wait_for(lambda: not old.daemon.has_on_disk(b"mixer: reject"), "the erasure")
+    assert old.post("review")["lessons"] == []
+    upgrade(old)
+    fleet.agree_on({"toaster": "refund"})
+
+
+def test_sites_that_convert_apart_agree_and_a_persons_edit_wins(fleet: Fleet) -> None:
+    owner, member = fleet.sites
+    first = write(owner, "kettle", "repair")
+    all_give(fleet, FIRST)
+    write(member, "toaster", "refund")
+    all_give(fleet, SECOND)
+    owner.daemon.cli("edit", first, "--restore", "--yes")
+    all_give(fleet, FIRST)
+    fleet.split([owner], [member])
+    write(member, "mixer", "reject")
+    owner.post("lessons/edit", id=owner.ids()[0], content=f"{HEADING}\n- kettle: reject")
+    fleet.write = lambda _: []
+    for site in fleet.sites:
+        upgrade(site, is_cut_off=True)
+    for site in fleet.sites:
+        rejoin(site)
+    fleet.heal()
+    fleet.agree_on({"kettle": "reject"})
+    assert owner.post("show/history", id=first)["total"] == 5
+
+
+def test_an_erasure_at_the_release_takes_a_later_revision_along_once_it_is_converted(fleet: Fleet) -> None:
+    new, old = fleet.sites
+    write(old, "kettle", "repair")
+    all_give(fleet, FIRST)
+    upgrade(new)
+    write(new, "toaster", "refund")
+    all_give(fleet, SECOND)
+    old.daemon.cli("runs", "drop", "kettle", "--lessons")
+    wait_for(lambda: "kettle" not in given(new), "the hold")
+    upgrade(old)
+    catch_up(fleet)
+    finish(fleet)
+    fleet.agree_on({"toaster": "refund"})
+    wait_for(lambda: not new.daemon.has_on_disk(b"kettle: repair"), "the erasure")
