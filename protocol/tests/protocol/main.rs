@@ -12,6 +12,7 @@ mod presence;
 mod results;
 mod roster;
 mod routing;
+mod rulebook;
 mod runs;
 mod surveys;
 mod threads;
