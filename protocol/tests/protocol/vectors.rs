@@ -9,11 +9,12 @@ use std::{fs, path::PathBuf};
 
 use data_encoding::HEXLOWER;
 use folklore_protocol::{
-    Access, AuthorId, BankId, BankSalt, Claim, Effect, Event, Evidence, IdTree, Keypair, LEAF_IDS, Lesson, LessonDraft,
-    LessonError, LessonId, LessonKind, MAX_BODY_BYTES, MAX_CONDITION_BYTES, MAX_CONTENT_BYTES, MAX_DOMAIN_BYTES,
-    MAX_INJECTED, MAX_NAME_BYTES, MAX_POLICY_KEYS, MAX_PRINCIPAL_NAME_BYTES, MAX_PRINCIPALS, MAX_REASON_BYTES,
-    MAX_RECORD_BYTES, MAX_TAG_BYTES, MAX_TAGS, MAX_TASK_BYTES, MAX_TITLE_BYTES, Node, Outcome, Policy, Prefix,
-    Principal, Record, RecordError, RecordFields, RecordId, Root, ShortId, Subtree, Time, UnverifiedRecord, Verdict,
+    Access, AuthorId, BankId, BankSalt, Claim, Effect, Event, Evidence, Extension, IdTree, Keypair, LEAF_IDS, Lesson,
+    LessonDraft, LessonError, LessonId, LessonKind, MAX_BODY_BYTES, MAX_CONDITION_BYTES, MAX_CONTENT_BYTES,
+    MAX_DOMAIN_BYTES, MAX_INJECTED, MAX_NAME_BYTES, MAX_POLICY_KEYS, MAX_PRINCIPAL_NAME_BYTES, MAX_PRINCIPALS,
+    MAX_REASON_BYTES, MAX_RECORD_BYTES, MAX_TAG_BYTES, MAX_TAGS, MAX_TASK_BYTES, MAX_TITLE_BYTES, Node, Outcome,
+    Policy, Prefix, Principal, Record, RecordError, RecordFields, RecordId, Root, ShortId, Subtree, Time,
+    UnverifiedRecord, Verdict,
     attempts::{
         Attempt, MAX_ASKED_NAMES, MAX_GIVEN_RUN_BYTES, MAX_TOLD_ATTEMPTS, MAX_TOLD_TASK_BYTES, MAX_TOLD_TASKS,
         TaskName, ToldTask,
@@ -26,6 +27,7 @@ use folklore_protocol::{
         MAX_PROBES, MAX_QUERY_BYTES, MAX_SHORT_IDS, Member, Message, PROTOCOL_VERSION, Probe, ProbeAnswer, RefusalCode,
         SketchAnswer, SketchHead,
     },
+    rulebook::{Change, Loss, Maker, Revision, RuleId},
     run_log::{
         MAX_MARK_BYTES, MAX_PIECES, MAX_RUN_GIVEN, MAX_RUN_LINE_BYTES, MAX_RUN_MARKS, MAX_RUN_STEP_BYTES,
         MAX_RUN_STEPS, MAX_RUN_TAGS, MAX_RUN_TASK_BYTES, RunAbout, RunHead, RunKey, RunMark, StepPiece,
@@ -396,6 +398,60 @@ fn claims_have_these_bytes() {
         let versioned = [&[FORMAT_VERSION], &bytes[..]].concat();
         assert_eq!(canonical::encode(&claim), versioned);
         assert_eq!(canonical::decode::<Claim, MAX_RECORD_BYTES>(&versioned), Ok(claim));
+    }
+}
+
+fn revisions() -> Vec<(&'static str, Revision)> {
+    let id = |n| LessonId(digest(n));
+    let rule = RuleId(id(1));
+    let write = |version, parents, follows| Change::Write { rule, version: id(version), parents, follows };
+    let writer = |changes| Revision::new(Maker::Writer, changes);
+    let person = |changes| Revision::new(Maker::Person, changes);
+    let removal = person(vec![Change::Remove { version: id(2) }]);
+    let rollback = vec![Change::Restore { rule, version: id(3), original: id(1) }, Change::Undo { version: id(2) }];
+    let losses = [(1, Loss::Undone), (2, Loss::Erased)].map(|(n, loss)| Change::Lose { version: id(n), loss });
+    vec![
+        ("a new rule", writer(vec![write(1, vec![], vec![])])),
+        ("a merge", writer(vec![write(3, vec![id(1), id(2)], vec![])])),
+        ("a rule that was learned again", writer(vec![write(2, vec![], vec![id(1)])])),
+        ("a removal with a reason, beside a branch", Revision { seen: vec![id(3)], reason: Some(id(4)), ..removal }),
+        ("a rollback", person(rollback)),
+        (
+            "a rejection and an erasure",
+            person(vec![Change::Reject { version: id(2) }, Change::Erase { version: id(2) }]),
+        ),
+        ("both losses", person(losses.into())),
+        ("two parts", person((2..8).map(|n| write(n, vec![id(n - 1)], vec![])).collect())),
+    ]
+}
+
+/// Every list of numbers in a revision is a lesson id.
+fn with_lesson_ids(value: Value) -> Value {
+    match value {
+        Value::Array(items) if items.first().is_some_and(Value::is_number) => {
+            serde_json::from_value::<LessonId>(items.into()).unwrap().to_string().into()
+        }
+        Value::Array(items) => items.into_iter().map(with_lesson_ids).collect(),
+        Value::Object(fields) => fields.into_iter().map(|(key, value)| (key, with_lesson_ids(value))).collect(),
+        other => other,
+    }
+}
+
+#[test]
+fn revisions_have_these_bytes_and_parts() {
+    let case = |name: &str, revision: &Revision| {
+        let parts = Vec::from_iter(revision.to_claims().unwrap().iter().map(|claim| Extension::of(claim).unwrap()));
+        assert!(parts.iter().all(|part| part.kind == 8 && !part.critical));
+        json!({
+            "name": name,
+            "revision": with_lesson_ids(serde_json::to_value(revision).unwrap()),
+            "bytes": hex(&canonical::encode(revision)),
+            "payloads": Value::from_iter(parts.iter().map(|part| hex(&part.payload))),
+        })
+    };
+    for found in committed("revisions.json", &revisions().iter().map(|(name, it)| case(name, it)).collect()) {
+        let revision = canonical::decode::<Revision, MAX_MESSAGE_BYTES>(&unhex(&found["bytes"])).unwrap();
+        assert_eq!(case(text(&found, "name"), &revision), found);
     }
 }
 
