@@ -116,7 +116,10 @@ fn make_rule(committer: &Committer, lesson: &mut ProjectLesson, answer: &Answere
     } else if note.reversals > 0 {
         tags.push(reversals_tag(note.reversals));
     }
-    match Ledger::new(committer.ingest.store()).get(&ledger::last_loss()) {
+    // The ledger knows of a loss only once this site has queued its relearning.
+    let erased_ms = committer.known.lineage.read_all(library).map(|versions| versions.last_loss_ms());
+    let erased_ms = erased_ms.inspect_err(|error| tracing::warn!(%error, "cannot read the erasures")).unwrap_or(0);
+    match Ledger::new(committer.ingest.store()).get(&ledger::last_loss()).max(erased_ms) {
         0 => {}
         at_ms if answer.shown.input.source.relearning().is_some() => tags.push(recovered_tag(at_ms)),
         at_ms => tags.push(relearned_tag(at_ms)),
