@@ -1,30 +1,28 @@
 """A fleet's rules while its sites upgrade one at a time. `tests/check-release.sh` runs it, with the release's program."""
 
 import json
-import os
+import socket
 from collections.abc import Callable
-from pathlib import Path
 
 import pytest
 
 from bundles import items_of, revisions_in
 from claims import HEADING, Fleet, Site
-from daemons import PROGRAM, Daemon, wait_for
+from daemons import PROGRAM, RELEASED_PROGRAM, Daemon, wait_for
 from gateways import Upstream
 from test_held_versions import FIRST, SECOND, THIRD, catch_up, given, write
 from test_lost_rules import finish, rule_for_each_part
 from test_proposals import all_give
 
-RELEASED = Path(os.environ["FOLKLORE_RELEASED_PROGRAM"]).resolve()
-
 
 @pytest.fixture
 def fleet(new_daemon: Callable[[], Daemon], upstream: Upstream) -> Fleet:
     """Two sites on the release."""
+    assert RELEASED_PROGRAM != PROGRAM, "set FOLKLORE_RELEASED_PROGRAM"
 
     def released_daemon() -> Daemon:
         daemon = new_daemon()
-        daemon.program = RELEASED
+        daemon.program = RELEASED_PROGRAM
         return daemon
 
     fleet = Fleet(released_daemon, upstream)
@@ -60,7 +58,8 @@ def test_doctor_names_a_site_until_it_upgrades_and_rewrites_travel_both_ways(fle
     write(old, "kettle", "repair")
     all_give(fleet, FIRST)
     upgrade(new)
-    wait_for(lambda: [old.node in warning for warning in warnings(new)] == [True], "the warning")
+    wait_for(lambda: warnings(new), "the warning")
+    assert f"upgrade {socket.gethostname()}" in warnings(new)[0]
     write(new, "toaster", "refund")
     all_give(fleet, SECOND)
     write(old, "mixer", "reject")

@@ -156,3 +156,6 @@ def test_a_query_only_member_gets_a_version_that_has_returned(fleet: Fleet) -> N
     owner.daemon.cli("runs", "drop", "toaster", "--lessons")
     wait_for(lambda: recalled() == [FIRST], "the first version again")
     wait_for(lambda: not daemon.has_on_disk(b"toaster: refund"), "the erasure of the cached version")
+    member.restart()
+    wait_for(lambda: recalled() == [FIRST], "the first version after a restart")
+    assert not member.post("review").get("lost_rules")

@@ -137,7 +137,7 @@ impl Lessons {
         // A lesson retracted by relabelling could be learned again; an explicit withdrawal prevents that.
         let retracted = self.ingest.was_retracted(&bank.id, &id);
         let is_curator = roster.role(&self.banks.me).curator;
-        // A rule may have been built on, or have lost one of its runs, while the curator was reading it.
+        // A rule may have been built on or overruled, or have lost a run, while the curator was reading it.
         if is_curator && self.has_pending_change(&bank.id, &id) {
             return self.withdraw_with_reason(id, &bank, request.reason);
         }

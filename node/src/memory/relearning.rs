@@ -115,7 +115,9 @@ impl<'a> Relearning<'a> {
     pub fn pending(&self) -> ApiResult<BTreeMap<AuthorId, u32>> {
         let published = self.published()?;
         let mut counts = BTreeMap::from_iter(published.iter().map(|(site, progress)| (*site, progress.pending)));
-        for (site, lost) in &self.void.lost_by {
+        // A query-only member learns of losses, but not of the other sites' progress.
+        let has_all_records = self.ingest.catalogue().query_only(&self.bank.id).is_none();
+        for (site, lost) in self.void.lost_by.iter().filter(|_| has_all_records) {
             let unseen = lost.saturating_sub(published.get(site).map_or(0, |progress| progress.seen));
             let rules = self.void.rules.iter().filter(|rule| rule.is_lost && rule.writers.contains(site)).count();
             let count = counts.entry(*site).or_default();

@@ -87,7 +87,7 @@ impl Library {
     pub fn branches_beside(&self, bank: &BankId, changes: &[Change]) -> Vec<LessonId> {
         let catalogue = &self.catalogue;
         let mut closed = BTreeSet::new();
-        let mut lost = BTreeSet::new();
+        let mut void = BTreeSet::new();
         for change in changes {
             let version = change.version();
             let starts = match change {
@@ -100,15 +100,15 @@ impl Library {
                     closed.extend(catalogue.earlier_versions(bank, start));
                 }
             }
-            if catalogue.rule_status(bank, &version).is_some_and(|it| it.loss.is_some()) {
-                lost.insert(version);
+            if catalogue.rule_status(bank, &version).is_some_and(|it| it.is_void()) {
+                void.insert(version);
             }
         }
         let roots = closed.iter().filter(|id| catalogue.predecessors(bank, id).is_empty());
         let mut branches = BTreeSet::from_iter(roots.flat_map(|root| catalogue.later_versions(bank, root)));
         branches.retain(|id| !closed.contains(id) && !catalogue.predecessors(bank, id).is_disjoint(&closed));
-        // A person who removes a lost rule means what has become of it too.
-        branches.extend(catalogue.rulebook(bank, |it| &it.followers(&closed) - &it.followers(&lost)));
+        // A person who removes a lost or overruled version means what has become of it too.
+        branches.extend(catalogue.rulebook(bank, |it| &it.followers(&closed) - &it.followers(&void)));
         branches.retain(|id| changes.iter().all(|change| change.version() != *id) && !closed.contains(id));
         Vec::from_iter(branches)
     }

@@ -6,7 +6,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_fixes::tags::{ALL_PROJECTS, RECOVERY, TRIGGERS};
-use folklore_protocol::{BankId, LessonId, RankedLesson, Record, RecordId, Search, SearchHits, results::BankResults};
+use folklore_protocol::{
+    BankId, LessonId, RankedLesson, Record, RecordId, Search, SearchHits, results::BankResults, rulebook::Revision,
+};
 use folklore_store::{
     catalogue::{Catalogue, QueryOptions},
     phrases::Haystack,
@@ -47,7 +49,8 @@ pub(super) fn keep_context<'a>(
     records: impl Iterator<Item = &'a Record>,
 ) -> bool {
     let has_results = |record: &Record| !BankResults::default().add(record).is_empty();
-    let is_decision = |record: &Record| is_pin_or_undo(record.claim()) || is_about_examples(record.claim());
+    let is_decision =
+        |it: &Record| is_pin_or_undo(it.claim()) || is_about_examples(it.claim()) || Revision::is_in(it.claim());
     let kept = records.filter(|it| it.claim().successor().is_some() || is_decision(it) || has_results(it));
     catalogue.store_context(bank, kept.collect())
 }
@@ -197,6 +200,7 @@ impl Adviser for Holder {
         let mut pins = library.pin_records(bank);
         let mut context = Context::default();
         context.extend(library.example_switch_records(bank));
+        context.extend(ids.iter().flat_map(|id| library.proof_of_void(bank, id)));
         context.extend(std::mem::take(&mut found.context));
         context.extend(ids.iter().filter_map(|id| pins.remove(id)).flatten());
         for id in &ids {
@@ -236,21 +240,29 @@ impl Library {
         }
         // A version is the number of claims plus a digest of the context.
         let is_past_rule = self.catalogue.rule_status(bank, id).is_some() && !self.catalogue.teaches(bank, id);
-        let digest = digest(pins.iter().map(Record::id).chain(self.result_records(bank, id)));
+        let proof = self.proof_of_void(bank, id);
+        let digest = digest(pins.iter().chain(&proof).map(Record::id).chain(self.result_records(bank, id)));
         let digest = digest.wrapping_add(is_past_rule.into());
         let (_, claims, mut records) =
             self.catalogue.changed_claims(bank, &[(*id, known_version.wrapping_sub(digest))]).pop()?;
         // A member keeps the claims about a cached lesson for good, but a rule's version may become current again.
+        let mut context = Context::default();
+        context.extend(proof);
         if is_past_rule {
+            records.extend(context.records);
             return Some((*id, SearchHits::UNCACHEABLE, records));
         }
-        let mut context = Context::default();
         context.extend(pins);
         if !self.add_results(&mut context, bank, id) && self.is_stopped(bank, id, Recipients::OtherNodes) {
             return Some((*id, SearchHits::UNCACHEABLE, records));
         }
         records.extend(context.records);
         Some((*id, claims.wrapping_add(digest), records))
+    }
+
+    /// Without these, a member would keep its own overruled version, and hide one whose successor no longer counts.
+    fn proof_of_void(&self, bank: &BankId, id: &LessonId) -> Vec<Record> {
+        self.catalogue.rulebook(bank, |rulebook| rulebook.proof_of_void(id))
     }
 
     fn example_switch_records(&self, bank: &BankId) -> Vec<Record> {

@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use super::{Ingest, retraction::reason_for};
 use crate::api::{ApiError, ApiResult};
 
-/// The lost versions that one new version names, the latest last.
+/// The void versions that one new version names, the latest last.
 const MAX_FOLLOWED: usize = 8;
 
 /// The revisions that are being put together, by their shard and their maker.
@@ -51,7 +51,7 @@ impl Ingest {
             revision.seen.dedup();
             for change in &mut revision.changes {
                 if let (Change::Write { version, follows, .. }, Maker::Writer) = (change, revision.maker) {
-                    *follows = self.lost_versions_behind(&shard, version);
+                    *follows = self.void_versions_behind(&shard, version);
                 }
             }
             self.revise(&shard, revision, Vec::new())?;
@@ -108,17 +108,17 @@ impl Ingest {
         Ok(())
     }
 
-    /// The lost versions that the runs behind a new one have supported, unless a person has decided about them.
-    fn lost_versions_behind(&self, bank: &BankId, version: &LessonId) -> Vec<LessonId> {
+    /// The void versions that the runs behind a new one have supported, unless a person has decided about them.
+    fn void_versions_behind(&self, bank: &BankId, version: &LessonId) -> Vec<LessonId> {
         let runs = self.sources().supporters(bank, version).into_iter().flat_map(|(_, ids)| ids);
-        let mut lost = Vec::new();
+        let mut void = Vec::new();
         for id in runs.flat_map(|run| self.sources().supported_by(&run)) {
             let status = self.catalogue.rule_status(bank, &id);
-            if status.is_some_and(|it| it.loss.is_some() && !it.refuses_writers()) && !lost.contains(&id) {
-                lost.push(id);
+            if status.is_some_and(|it| it.is_void() && !it.refuses_followers()) && !void.contains(&id) {
+                void.push(id);
             }
         }
-        lost.split_off(lost.len().saturating_sub(MAX_FOLLOWED))
+        void.split_off(void.len().saturating_sub(MAX_FOLLOWED))
     }
 }
 

@@ -31,7 +31,7 @@ impl Lessons {
         let catalogue = &self.banks.catalogue;
         let Some(status) = catalogue.rule_status(bank, id).filter(|it| it.ending.is_none()) else { return false };
         // The request to erase it may arrive before the revision of its loss.
-        if status.loss.is_some() || catalogue.assess(bank, id).is_some_and(|it| it.disclosure == Disclosure::Erased) {
+        if status.is_void() || catalogue.assess(bank, id).is_some_and(|it| it.disclosure == Disclosure::Erased) {
             return !status.is_replaced;
         }
         let later = catalogue.later_versions(bank, id);

@@ -128,9 +128,8 @@ impl Fold {
     /// `starts`, and all versions whose status may depend on theirs.
     fn family(&self, starts: Vec<Index>) -> Vec<Index> {
         self.graph.reach(starts, |version| {
-            let sources = version.authors.iter().flat_map(|author| author.parents.iter().chain(&author.follows));
             let seen = version.decisions.iter().flat_map(|decision| &self.decisions[*decision].0.seen);
-            let relatives = sources.chain(&version.children).chain(&version.followers).copied();
+            let relatives = version.sources().chain(version.children.iter().chain(&version.followers).copied());
             relatives.chain(seen.filter_map(|id| self.graph.index(id)))
         })
     }
@@ -382,9 +381,10 @@ impl Fold {
     fn overrule(&mut self, index: Index) -> bool {
         let versions = &self.graph.versions;
         let version = &versions[index];
-        let is_refused = |index: &Index| versions[*index].status.refuses_writers();
         let is_concurrent = |author: &Author| {
-            author.origin == Origin::Writer && author.parents.iter().chain(&author.follows).any(is_refused)
+            author.origin == Origin::Writer
+                && (author.parents.iter().any(|it| versions[*it].status.refuses_writers())
+                    || author.follows.iter().any(|it| versions[*it].status.refuses_followers()))
         };
         let is_new = !version.status.is_overruled
             && !version.is_seen

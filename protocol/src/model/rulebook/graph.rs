@@ -94,6 +94,11 @@ impl Version {
         self.authors.iter().flat_map(|author| &author.parents).copied()
     }
 
+    /// Its parents, and the versions that it follows.
+    pub fn sources(&self) -> impl Iterator<Item = Index> {
+        self.authors.iter().flat_map(|author| author.parents.iter().chain(&author.follows)).copied()
+    }
+
     /// The parents that it takes the place of. A decision passes only to these, because any member can name others.
     pub fn replaced_parents(&self) -> impl Iterator<Item = Index> {
         self.authors.iter().filter(|author| author.may_replace).flat_map(|author| &author.parents).copied()

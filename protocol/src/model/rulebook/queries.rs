@@ -1,6 +1,6 @@
 //! Reads a rulebook as of its last update.
 
-use std::collections::BTreeSet;
+use std::{cmp::Reverse, collections::BTreeSet};
 
 use super::{
     Rulebook,
@@ -113,6 +113,25 @@ impl Rulebook {
         let family = graph.reach(ids.iter().filter_map(|id| graph.index(id)), |it| it.children.iter().copied());
         let followers = family.into_iter().flat_map(|index| &graph.versions[index].followers).copied();
         graph.ids(followers.filter(|index| !graph.versions[*index].status.is_void()))
+    }
+
+    /// The records that show a node without the bank's history why a version, or one of its children, is void. The
+    /// newest come first. There are none if no such version is void.
+    pub fn proof_of_void(&self, id: &LessonId) -> Vec<Record> {
+        let graph = &self.fold.graph;
+        let Some(index) = graph.index(id) else { return Vec::new() };
+        let is_void = |index: &Index| graph.versions[*index].status.is_void();
+        let void = Vec::from_iter(graph.versions[index].children.iter().copied().chain([index]).filter(is_void));
+        if void.is_empty() {
+            return Vec::new();
+        }
+        // A version is void because of its sources, or because of a decision about one of their descendants.
+        let causes = graph.reach(void, |it| it.sources().filter(|_| it.status.is_void()));
+        let concerned = graph.ids(graph.reach(causes, |it| it.children.iter().copied()));
+        let is_concerned = |it: &Signed| it.revision.changes.iter().any(|change| concerned.contains(&change.version()));
+        let mut revisions = Vec::from_iter(self.revisions.iter().filter(|(_, signed)| is_concerned(signed)));
+        revisions.sort_by_key(|(_, signed)| Reverse(signed.record.fields().at_ms));
+        revisions.into_iter().flat_map(|(key, _)| self.parts.records(key)).cloned().collect()
     }
 
     /// The revision that has removed, rejected or retired a version.

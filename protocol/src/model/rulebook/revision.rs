@@ -45,7 +45,7 @@ pub enum Loss {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "the variants describe their fields")]
 pub enum Change {
-    /// Adds a rule, rewrites its one parent, or merges several. `follows` has the lost versions whose runs it was learned
+    /// Adds a rule, rewrites its one parent, or merges several. `follows` has the void versions whose runs it was learned
     /// from again: it has none of their text, but a person's decision about them holds for it too.
     Write { rule: RuleId, version: LessonId, parents: Vec<LessonId>, follows: Vec<LessonId> },
     /// Goes back to `original`. `version` has its text, so that a later rewrite shows whether its writer knew of this.
@@ -179,6 +179,10 @@ impl Parts {
         }
         parts.insert(index, record.clone());
         (parts.len() == usize::from(count)).then_some(key)
+    }
+
+    pub fn records(&self, key: &RevisionKey) -> impl Iterator<Item = &Record> {
+        self.0.get(key).into_iter().flat_map(BTreeMap::values)
     }
 
     /// `None` if the parts do not make a well-formed revision.

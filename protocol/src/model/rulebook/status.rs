@@ -61,6 +61,12 @@ impl Status {
         self.is_closed || self.is_overruled || self.ending >= Some(Ending::Undone)
     }
 
+    /// Whether a writer's version that was learned again from its runs is overruled, unless a person has seen that.
+    /// Being overruled is not enough, because that is why the runs are read again.
+    pub fn refuses_followers(&self) -> bool {
+        Self { is_overruled: self.is_overruled && self.loss.is_some(), ..*self }.refuses_writers()
+    }
+
     /// Whether it is replaced only by writers' versions, and so becomes current again if those are void.
     pub fn may_return(&self) -> bool {
         *self == Self { is_replaced: true, ..Self::default() }

@@ -89,6 +89,19 @@ fn a_decision_about_a_lost_version_holds_for_the_one_that_follows_it() {
 }
 
 #[test]
+fn what_is_learned_again_of_an_overruled_version_stays_until_a_person_removes_that() {
+    let mut bank = team();
+    bank.person(OWNER, [write(2, &[1])]);
+    bank.writer(NORTH, [write(3, &[1])]);
+    let relearned =
+        Change::Write { rule: RuleId(lesson(1)), version: lesson(4), parents: lessons(&[2]), follows: lessons(&[3]) };
+    bank.writer(NORTH, [relearned]);
+    assert_eq!(bank.current(), [4]);
+    bank.person(OWNER, [remove(3)]);
+    assert_eq!(bank.current(), [2]);
+}
+
+#[test]
 fn an_erasure_takes_copies_but_no_rewrites() {
     let mut bank = team();
     bank.writer(NORTH, [write(2, &[1])]);

@@ -342,7 +342,8 @@ fn concurrent_with_people(revisions: &[Revision], book: &Rulebook) -> BTreeSet<L
             parents.entry(version).or_default().extend(change.parents());
             match (revision.maker, change) {
                 (Maker::Writer, Change::Write { parents, follows, .. }) => {
-                    for source in parents.iter().chain(follows) {
+                    let refused = follows.iter().filter(|id| book.status(id).unwrap().refuses_followers());
+                    for source in parents.iter().chain(refused) {
                         built_on.entry(*source).or_default().insert(version);
                     }
                 }
