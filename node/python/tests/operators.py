@@ -1,7 +1,6 @@
 """Five sites at which grades arrive and operators act at random, while links are cut and healed."""
 
 import random
-import re
 from collections.abc import Callable, Iterable
 from functools import partial
 
@@ -14,7 +13,6 @@ from gateways import Json
 SPEEDUP = 25
 # The parts that extra learning leaves for the planned actions.
 RESERVED_PARTS = 12
-REFUSED_BASE = re.compile("a person has (rejected|undone)")
 
 # Returns whether it has found something to act on.
 Action = Callable[[], bool]
@@ -146,7 +144,7 @@ class Operators:
         return True
 
     def approve(self) -> bool:
-        for site, version in self.choices(self.curators, self.approvable_proposals):
+        for site, version in self.choices(self.curators, self.proposals):
             if attempt(site, "hook/approve", id=version):
                 self.log(site, f"approves {self.describe(version)}")
                 self.expected.approved(site, self.versions[version])
@@ -182,11 +180,6 @@ class Operators:
 
     def proposals(self, site: Site) -> set[str]:
         return self.read(site, [item["id"] for item in site.post("review")["lessons"] if item.get("proposal")])
-
-    def approvable_proposals(self, site: Site) -> set[str]:
-        """A curator heeds the warning about a rejected or undone base. That proposal's own site must withdraw it."""
-        proposals = [item for item in site.post("review")["lessons"] if item.get("proposal")]
-        return self.read(site, [item["id"] for item in proposals if not REFUSED_BASE.search(item["reason"])])
 
     def given_versions(self, site: Site) -> set[str]:
         return self.current_versions(site) - self.proposals(site)

@@ -13,9 +13,6 @@ use parking_lot::Mutex;
 use super::{Ingest, retraction::reason_for};
 use crate::api::{ApiError, ApiResult};
 
-/// The void versions that one new version names, the latest last.
-const MAX_FOLLOWED: usize = 8;
-
 /// The revisions that are being put together, by their shard and their maker.
 pub(super) type OpenRevisions = Arc<Mutex<BTreeMap<(BankId, Maker), Revision>>>;
 
@@ -49,14 +46,21 @@ impl Ingest {
         for ((shard, _), mut revision) in std::mem::take(&mut *open.lock()) {
             revision.seen.sort_unstable();
             revision.seen.dedup();
-            for change in &mut revision.changes {
-                if let (Change::Write { version, follows, .. }, Maker::Writer) = (change, revision.maker) {
-                    *follows = self.void_versions_behind(&shard, version);
-                }
-            }
             self.revise(&shard, revision, Vec::new())?;
         }
         result
+    }
+
+    /// Within [`Self::in_one_revision`], says what each new version follows. `followed` gets its shard and its id.
+    pub fn set_followed(&self, followed: impl Fn(&BankId, &LessonId) -> Vec<LessonId>) {
+        let Some(open) = &self.open_revisions else { return };
+        for ((shard, _), revision) in open.lock().iter_mut() {
+            for change in &mut revision.changes {
+                if let Change::Write { version, follows, .. } = change {
+                    *follows = followed(shard, version);
+                }
+            }
+        }
     }
 
     /// Commits the conversion of this node's earlier claims, with their time if that is given.
@@ -106,19 +110,6 @@ impl Ingest {
             self.revise(&bank, Revision::new(Maker::Person, changes), claims)?;
         }
         Ok(())
-    }
-
-    /// The void versions that the runs behind a new one have supported, unless a person has decided about them.
-    fn void_versions_behind(&self, bank: &BankId, version: &LessonId) -> Vec<LessonId> {
-        let runs = self.sources().supporters(bank, version).into_iter().flat_map(|(_, ids)| ids);
-        let mut void = Vec::new();
-        for id in runs.flat_map(|run| self.sources().supported_by(&run)) {
-            let status = self.catalogue.rule_status(bank, &id);
-            if status.is_some_and(|it| it.is_void() && !it.refuses_followers()) && !void.contains(&id) {
-                void.push(id);
-            }
-        }
-        void.split_off(void.len().saturating_sub(MAX_FOLLOWED))
     }
 }
 

@@ -16,6 +16,7 @@ use std::{
 use folklore_protocol::{BankId, LessonId};
 
 use super::{
+    followed::Followed,
     input::JobInput,
     job_context::ShownRun,
     known::KnownLessons,
@@ -114,9 +115,12 @@ pub(super) struct Committer {
 
 impl Committer {
     /// Returns the lessons that were written. All changes of rules make one revision.
-    pub(super) fn apply(&self, answer: &Answered) -> ApiResult<Vec<LessonId>> {
+    pub(super) fn apply(&self, answer: &Answered, followed: &Followed) -> ApiResult<Vec<LessonId>> {
         self.teacher.in_one_revision(|teacher| {
-            Self { ingest: teacher.ingest().clone(), teacher: teacher.clone(), ..self.clone() }.apply_each(answer)
+            let ingest = teacher.ingest();
+            let written = Self { ingest: ingest.clone(), teacher: teacher.clone(), ..self.clone() }.apply_each(answer);
+            ingest.set_followed(|shard, version| followed.by(ingest, shard, version));
+            written
         })
     }
 

@@ -15,6 +15,7 @@ use futures::future::BoxFuture;
 use super::{
     LessonWriter, asking,
     commit::Committer,
+    followed::Followed,
     grade::CaseGrade,
     input::JobInput,
     modes::{self, Mode},
@@ -75,7 +76,8 @@ impl LoadedJob for ReflectionJob {
         let _committing = lesson_writer.committing();
         let answer = self.answer.as_ref();
         let answered = answer.zip(self.question.as_ref().map(|(_, committer)| committer));
-        if let Some((answer, committer)) = answered
+        let answered = answered.map(|(it, committer)| (it, committer, Followed::of(committer, &it.shown.input)));
+        if let Some((answer, committer, _)) = &answered
             && lesson_writer.is_outdated(answer, committer)?
         {
             return Ok(Completion::Requeue);
@@ -84,8 +86,10 @@ impl LoadedJob for ReflectionJob {
         let rest = rest.or_else(|| lesson_writer.rest_of_relearning(id, subject, answer?));
         let mut is_applied = false;
         let completion = lesson_writer.finish_job(id, subject, self.work.bank, rest, || {
-            let written =
-                answered.map_or(Ok(Vec::new()), |(answer, committer)| lesson_writer.apply(answer, committer))?;
+            let written = match &answered {
+                Some((answer, committer, followed)) => lesson_writer.apply(answer, committer, followed)?,
+                None => Vec::new(),
+            };
             if let Subject::Episode(id) = subject
                 && let Some(episode) = lesson_writer.open_episode(id)?
             {
@@ -212,9 +216,9 @@ impl LessonWriter {
     }
 
     /// Returns the lessons that were written.
-    fn apply(&self, answer: &Answered, committer: &Committer) -> ApiResult<Vec<LessonId>> {
+    fn apply(&self, answer: &Answered, committer: &Committer, followed: &Followed) -> ApiResult<Vec<LessonId>> {
         let input = &answer.shown.input;
-        let written = committer.apply(answer)?;
+        let written = committer.apply(answer, followed)?;
         if !written.is_empty() && input.is_sample() {
             input.source.sampled_kinds.iter().for_each(|kinds| self.intake.sample.note_lesson(kinds));
         }

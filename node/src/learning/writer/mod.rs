@@ -22,6 +22,7 @@ mod asking;
 mod case;
 mod commit;
 mod evidence;
+mod followed;
 mod grade;
 mod held_out;
 mod imported_cases;

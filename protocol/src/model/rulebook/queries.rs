@@ -107,6 +107,16 @@ impl Rulebook {
         ids | &graph.ids(derived)
     }
 
+    /// What a version follows if its runs have supported `ids`: the void ones, and what those were built on, as far as
+    /// no person has decided about them yet. The nearest come first.
+    pub fn to_follow(&self, ids: impl IntoIterator<Item = LessonId>) -> Vec<LessonId> {
+        let graph = &self.fold.graph;
+        let void = ids.into_iter().filter_map(|id| graph.index(&id)).filter(|it| graph.versions[*it].status.is_void());
+        let bases = graph.reach(void, |it| it.parents().filter(|_| it.status.is_void()));
+        let versions = bases.into_iter().map(|index| &graph.versions[index]);
+        versions.filter(|it| !it.status.refuses_followers()).map(|it| it.id).collect()
+    }
+
     /// The versions in force that were learned again from the runs of `ids`, or from those of their descendants.
     pub fn followers(&self, ids: &BTreeSet<LessonId>) -> BTreeSet<LessonId> {
         let graph = &self.fold.graph;

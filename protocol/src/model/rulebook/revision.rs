@@ -46,7 +46,7 @@ pub enum Loss {
 #[allow(missing_docs, reason = "the variants describe their fields")]
 pub enum Change {
     /// Adds a rule, rewrites its one parent, or merges several. `follows` has the void versions whose runs it was learned
-    /// from again: it has none of their text, but a person's decision about them holds for it too.
+    /// from again, and their bases. A person's decision about them holds for it too, but their loss does not.
     Write { rule: RuleId, version: LessonId, parents: Vec<LessonId>, follows: Vec<LessonId> },
     /// Goes back to `original`. `version` has its text, so that a later rewrite shows whether its writer knew of this.
     Restore { rule: RuleId, version: LessonId, original: LessonId },

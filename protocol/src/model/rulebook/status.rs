@@ -58,13 +58,13 @@ impl Status {
 
     /// Whether a writer's version that builds on it is overruled, unless a person has seen that.
     pub fn refuses_writers(&self) -> bool {
-        self.is_closed || self.is_overruled || self.ending >= Some(Ending::Undone)
+        self.is_overruled || self.refuses_followers()
     }
 
     /// Whether a writer's version that was learned again from its runs is overruled, unless a person has seen that.
     /// Being overruled is not enough, because that is why the runs are read again.
     pub fn refuses_followers(&self) -> bool {
-        Self { is_overruled: self.is_overruled && self.loss.is_some(), ..*self }.refuses_writers()
+        self.is_closed || self.ending >= Some(Ending::Undone)
     }
 
     /// Whether it is replaced only by writers' versions, and so becomes current again if those are void.

@@ -97,6 +97,9 @@ fn what_is_learned_again_of_an_overruled_version_stays_until_a_person_removes_th
         Change::Write { rule: RuleId(lesson(1)), version: lesson(4), parents: lessons(&[2]), follows: lessons(&[3]) };
     bank.writer(NORTH, [relearned]);
     assert_eq!(bank.current(), [4]);
+    bank.writer(NORTH, [lose(3, Loss::Undone)]);
+    assert_eq!(bank.current(), [4], "a later loss changes nothing");
+    assert_eq!(bank.site(false).rulebook.to_follow(lessons(&[1, 2, 3])), [lesson(3)]);
     bank.person(OWNER, [remove(3)]);
     assert_eq!(bank.current(), [2]);
 }

@@ -1,0 +1,51 @@
+//! Works out which void versions a writer's new ones follow, so that a person's concurrent decision holds for both.
+
+use std::collections::BTreeMap;
+
+use folklore_protocol::{BankId, LessonId};
+
+use super::{JobInput, commit::Committer};
+use crate::{
+    banks::shards::Shards,
+    learning::ingest::{Ingest, SourceId},
+};
+
+/// The versions that one new version follows.
+const MAX_FOLLOWED: usize = 32;
+
+/// The undecided versions behind each run of a job, by their shard.
+pub(super) struct Followed {
+    bank: BankId,
+    by_run: BTreeMap<(BankId, SourceId), Vec<LessonId>>,
+}
+
+impl Followed {
+    /// Call it before checking that the job's grades still count. A decision that arrives in between would otherwise
+    /// pass for one that the writer has heeded.
+    pub fn of(committer: &Committer, input: &JobInput) -> Self {
+        let ingest = &committer.ingest;
+        let bank = input.source.bank;
+        let shards = Shards::of(ingest.store(), &bank);
+        let mut by_run = BTreeMap::new();
+        for run in committer.ids_of_runs(input).into_iter().flat_map(|(_, ids)| ids) {
+            let supported = ingest.sources().supported_by(&run);
+            for shard in shards.ids() {
+                let versions = ingest.catalogue().rulebook(shard, |it| it.to_follow(supported.iter().copied()));
+                by_run.insert((*shard, run), versions);
+            }
+        }
+        Self { bank, by_run }
+    }
+
+    /// `version` must be linked to its runs already.
+    pub fn by(&self, ingest: &Ingest, shard: &BankId, version: &LessonId) -> Vec<LessonId> {
+        let runs = ingest.sources().supporters(&self.bank, version).into_iter().flat_map(|(_, ids)| ids);
+        let mut followed = Vec::new();
+        for id in runs.filter_map(|run| self.by_run.get(&(*shard, run))).flatten() {
+            if id != version && !followed.contains(id) && followed.len() < MAX_FOLLOWED {
+                followed.push(*id);
+            }
+        }
+        followed
+    }
+}
