@@ -4,6 +4,7 @@
 //! 2. **Lose**: a loss passes to what writers have built on the version, and an erasure to its copies.
 //! 3. **Close**: a person's decision closes the versions before it, and marks those that the person had seen.
 //! 4. **Overrule**: a writer's version on a closed one is concurrent with that decision, unless it is marked as seen.
+//!    An undone version on one that is not closed is abandoned.
 //! 5. **Replace**: every version that is no dead end replaces its ancestors.
 //!
 //! Each pass only adds to a set until nothing changes, so neither the order of revisions nor a cycle matters. A
@@ -145,6 +146,7 @@ impl Fold {
         }
         family.iter().for_each(|index| self.see_if_approved(*index, authority));
         self.spread(family, Self::overrule);
+        self.spread(family, Self::abandon);
         family.iter().for_each(|index| self.replace_ancestors(*index));
     }
 
@@ -371,7 +373,8 @@ impl Fold {
                 continue;
             }
             let mut dependants = version.children.iter().chain(&version.followers);
-            self.is_disturbed |= dependants.any(|it| !self.graph.versions[*it].is_seen);
+            let may_change = |it: &Version| !it.is_seen || it.status.is_abandoned;
+            self.is_disturbed |= dependants.any(|it| may_change(&self.graph.versions[*it]));
             pending.extend(version.replaced_parents());
             self.graph.versions[index].status.is_closed = true;
             self.touched.push(index);
@@ -392,6 +395,18 @@ impl Fold {
             && !version.authors.is_empty()
             && version.authors.iter().all(is_concurrent);
         self.graph.versions[index].status.is_overruled |= is_new;
+        is_new
+    }
+
+    /// A rollback closes the versions that it keeps, unless its copy is void.
+    fn abandon(&mut self, index: Index) -> bool {
+        let versions = &self.graph.versions;
+        let version = &versions[index];
+        let is_open = |it: &Version| it.status.is_abandoned || !(it.status.is_closed || it.is_undone);
+        let is_new = version.is_undone
+            && !version.status.is_abandoned
+            && version.replaced_parents().any(|parent| is_open(&versions[parent]));
+        self.graph.versions[index].status.is_abandoned |= is_new;
         is_new
     }
 

@@ -27,6 +27,8 @@ pub struct Status {
     pub loss: Option<Loss>,
     /// A writer has made it without knowing of a person's decision about the same rule.
     pub is_overruled: bool,
+    /// A rollback has undone it and then lost the restored version, so an earlier one may be in use again.
+    pub is_abandoned: bool,
     /// A person has decided about it or about a later version, so writers may no longer build on it.
     pub is_closed: bool,
     /// Its text must be erased.
@@ -46,14 +48,14 @@ impl Status {
         self.loss.is_some() || self.is_overruled || self.ending == Some(Ending::Rejected)
     }
 
-    /// Whether it is void and nothing stands on it, so that it keeps none of its parents out of use.
+    /// Whether it is void or abandoned and nothing stands on it, so that it keeps none of its parents out of use.
     pub fn is_dead_end(&self) -> bool {
         let has_ended_rule = match self.ending {
             Some(Ending::Removed) => true,
             Some(Ending::Retired) => !self.is_overruled,
             Some(Ending::Undone | Ending::Rejected) | None => false,
         };
-        self.is_void() && !self.is_replaced && !has_ended_rule
+        (self.is_void() || self.is_abandoned) && !self.is_replaced && !has_ended_rule
     }
 
     /// Whether a writer's version that builds on it is overruled, unless a person has seen that.

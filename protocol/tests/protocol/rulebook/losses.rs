@@ -105,6 +105,18 @@ fn what_is_learned_again_of_an_overruled_version_stays_until_a_person_removes_th
 }
 
 #[test]
+fn an_undone_branch_does_not_hide_the_version_before_a_lost_copy() {
+    let mut bank = team();
+    bank.writer(SOUTH, [write(2, &[1])]);
+    bank.writer(NORTH, [write(3, &[1])]);
+    bank.writer(NORTH, [write(4, &[2, 3])]);
+    bank.person(OWNER, [restore(5, 2), undo(4)]);
+    assert_eq!(bank.current(), [5]);
+    bank.writer(SOUTH, [lose(2, Loss::Erased)]);
+    assert_eq!(bank.current(), [1]);
+}
+
+#[test]
 fn an_erasure_takes_copies_but_no_rewrites() {
     let mut bank = team();
     bank.writer(NORTH, [write(2, &[1])]);
