@@ -429,25 +429,3 @@ fn random<const N: usize>() -> Result<[u8; N], DaemonError> {
     getrandom::fill(&mut bytes).map_err(|error| system(format!("no randomness: {error}")))?;
     Ok(bytes)
 }
-
-#[cfg(test)]
-pub(crate) mod tests {
-    use std::path::Path;
-
-    use super::*;
-    use crate::memory::Services;
-
-    async fn open_new_node(dir: &Path) -> Node {
-        let (home, _) = Home::create(dir, "home").unwrap();
-        let plan = Plan::new(&home, UpOptions::default()).unwrap();
-        Node::open(&home, home.lock().unwrap(), plan, ([127, 0, 0, 1], 1).into()).await.unwrap()
-    }
-
-    /// Runs a blocking test on a new node that has no background tasks.
-    pub(crate) async fn with_services(test: impl FnOnce(&Services)) {
-        let dir = tempfile::tempdir().unwrap();
-        let node = open_new_node(dir.path()).await;
-        tokio::task::block_in_place(|| test(node.memory.services()));
-        node.close().await;
-    }
-}
