@@ -1,4 +1,4 @@
-"""A fleet's rules while its sites upgrade one at a time. `tests/check-release.sh` runs it, with the release's program."""
+"""A fleet's rules while its sites upgrade. `tests/check-release.sh` runs it, with the release's program."""
 
 import json
 import socket

@@ -55,7 +55,7 @@ def all_give(fleet: Fleet, *parts: str) -> None:
 
 
 def repeat_a_lost_rule(fleet: Fleet) -> tuple[Site, Site]:
-    """Every version goes with one of the member's runs, and its writer begins the rule again while the owner is away."""
+    """Every version goes with one of the member's runs, and its writer begins the rule again during a cut."""
     owner, member = fleet.add_site(), fleet.add_site()
     member.learn("rake")
     share(fleet, member, "kettle")
