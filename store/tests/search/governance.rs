@@ -3,6 +3,7 @@
 use folklore_protocol::{
     Access, Admission, AuthorId, Basis, Claim, Evidence, Incoming, Invitation, Keypair, Lesson, LessonDraft, LessonId,
     LessonKind, PUBLIC_SALT, Policy, Record, SearchHits, State, Statement, UnverifiedRecord, Verdict,
+    rulebook::{Change, Loss, Maker, Revision},
 };
 use folklore_store::{
     catalogue::{Catalogue, ExampleQuery, QueryOptions, RemoteHits},
@@ -329,7 +330,7 @@ proptest! {
 }
 
 #[test]
-fn a_relearned_text_leaves_quarantine_when_the_reason_arrives_after_the_erasure() {
+fn a_relearned_text_leaves_quarantine_when_the_loss_arrives_after_the_erasure() {
     let home = Home::new();
     let [erased, relearned] = EDITS.map(|content| lesson(content).id());
     let basis = || home.catalogue.assess(&bank().id, &relearned).unwrap().basis;
@@ -339,7 +340,7 @@ fn a_relearned_text_leaves_quarantine_when_the_reason_arrives_after_the_erasure(
     home.catalogue.forget(&[erased]).unwrap();
     assert_eq!(basis(), Basis::ResemblesWithdrawn);
 
-    let reason = "One of its runs was erased. The rule is learned again from the other runs.".into();
-    home.receive(vec![say(OWNER, 1, Claim::Withdrawn { lesson_id: erased, reason })]);
+    let loss = Revision::new(Maker::Person, vec![Change::Lose { version: erased, loss: Loss::Erased }]);
+    home.receive(vec![say(OWNER, 1, loss.to_claims().unwrap().remove(0))]);
     assert_ne!(basis(), Basis::ResemblesWithdrawn);
 }

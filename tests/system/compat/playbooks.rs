@@ -139,10 +139,11 @@ fn the_writer_reads_the_queued_runs_and_the_one_that_was_open_beside_the_kept_on
 
             let prompts = model.prompts().concat();
             for passage in
-                ["See to the davit.", "See to the engine.", "See to the fender.", "bilge.", CLERK.system_prompt]
+                ["See to the davit.", "See to the engine.", "See to the fender.", "anchor.", CLERK.system_prompt]
             {
                 assert!(prompts.contains(passage), "{passage} is not in {prompts}");
             }
+            assert!(!prompts.contains("bilge"), "the runs behind the undone version are read: {prompts}");
         }
     }
 }

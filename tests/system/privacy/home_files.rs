@@ -19,6 +19,7 @@ pub(super) const THREAD: &str = "order-7";
 /// The one lesson of the bank `plant`, which the home only queries.
 pub(super) const CACHED_LESSON: &str = "Warm the boiler before opening the valve.";
 const PRIVATE_CORRECTION: &str = "Send a patient with neuropathy to the second group.";
+const DISCARDED_CORRECTION: &str = "Patients with sciatica go to the first ward.";
 
 /// A stopped home, and the servers that its daemon talks to.
 pub(super) struct UsedHome {
@@ -37,7 +38,7 @@ pub(super) fn well_used() -> UsedHome {
     let models = format!("[embedder]\n{}{induction}[precedents]\nenabled = true\n", service(&embedder));
     let mut machine = Machine::new(&format!("{models}[hooks]\ncontrol_share = 0.000001\nevaluations = true\n"));
     let shop = machine.shop.clone();
-    leave_a_lesson_in_review(&machine);
+    discard_a_lesson_and_leave_one_in_review(&machine);
     writer.away(true);
     machine.start_team(&[]);
     machine.ok(&["team", "join", "--dismiss"]);
@@ -77,21 +78,33 @@ pub(super) fn well_used() -> UsedHome {
     UsedHome { machine, embedder, _writer: writer, _peer: peer }
 }
 
-fn copy_the_correction(_request: &Value) -> String {
-    let text = PRIVATE_CORRECTION;
-    let add = json!({"action": "add", "kind": "strategy", "quote": text, "text": text, "when": ["second group"]});
+fn copy_the_correction(request: &Value) -> String {
+    let is_second = request.to_string().contains("Brandvold");
+    let (text, when) =
+        if is_second { (PRIVATE_CORRECTION, "second group") } else { (DISCARDED_CORRECTION, "first ward") };
+    let add = json!({"action": "add", "kind": "strategy", "quote": text, "text": text, "when": [when]});
     json!({"operations": [add], "lessons": []}).to_string()
 }
 
-/// The model insists on a customer's word, which redaction would take.
-fn leave_a_lesson_in_review(machine: &Machine) {
-    let node = &machine.node;
+fn discard_a_lesson_and_leave_one_in_review(machine: &Machine) {
+    let task = "Mr Okonkwo has had sciatica since his move. Does he go to the first ward?";
+    let id = put_in_review(machine, "visitor", task, DISCARDED_CORRECTION);
+    machine.ok(&["forget", &id]);
     let task = "Mrs Brandvold has had neuropathy since her fall. Does she go to the second group?";
-    post(node, "begin", json!({"name": "patient", "task": task}));
-    post(node, "step", json!({"run": "patient@1", "n": 1, "action": "respond: No.", "observation": "Are you sure?"}));
-    post(node, "end", json!({"run": "patient@1", "outcome": "failure", "correction": PRIVATE_CORRECTION}));
-    until("a lesson in review", PATIENCE, || (node.http().post("review", &json!({})).1["total"] == 1).then_some(()));
+    put_in_review(machine, "patient", task, PRIVATE_CORRECTION);
+}
+
+/// The model insists on a customer's word, which redaction would take. Returns the id in `review`.
+fn put_in_review(machine: &Machine, name: &str, task: &str, correction: &str) -> String {
+    let (node, run) = (&machine.node, format!("{name}@1"));
+    post(node, "begin", json!({"name": name, "task": task}));
+    post(node, "step", json!({"run": run, "n": 1, "action": "respond: No.", "observation": "Are you sure?"}));
+    post(node, "end", json!({"run": run, "outcome": "failure", "correction": correction}));
+    let id = until("a lesson in review", PATIENCE, || {
+        node.http().post("review", &json!({})).1["lessons"].get(0).map(|item| text(&item["id"]))
+    });
     machine.settle();
+    id
 }
 
 fn import_past_cases(machine: &Machine) {

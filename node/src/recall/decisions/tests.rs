@@ -136,7 +136,8 @@ fn taking_a_curator_off_the_list_ends_its_pins_and_releases_nothing() {
     bank.decide(SECOND, pin(1, 0));
     assert_eq!(bank.pinned(), [1]);
     bank.list_curators(&[]);
-    assert_eq!(bank.decisions(), Decisions::default());
+    // The undo stays in force, and the approval policy keeps its id.
+    assert_eq!(Decisions { changes: ChangeControl::default(), ..bank.decisions() }, Decisions::default());
 }
 
 #[test]
