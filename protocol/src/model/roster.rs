@@ -129,6 +129,12 @@ impl Roster {
         self.roles.get(key).copied().unwrap_or_else(|| self.rules.member_role(*key, &[]))
     }
 
+    /// Whether a member's corrections replace the lessons of others without a curator's endorsement.
+    pub(crate) fn may_replace(&self, role: &Role, is_public: bool) -> bool {
+        let is_trusted = !is_public || role.voice != Voice::Unvouched;
+        role.curator || (is_trusted && !self.policy().endorsed_only)
+    }
+
     /// The keys that control records name, ascending. Most guests are not among them.
     pub fn roles(&self) -> impl Iterator<Item = (&AuthorId, &Role)> {
         self.roles.iter()

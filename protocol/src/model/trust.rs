@@ -17,5 +17,4 @@ pub use self::{
 pub(super) use self::{
     ballot::LessonClaims,
     judge::{assess, score},
-    withdrawals::may_replace,
 };

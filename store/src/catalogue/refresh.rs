@@ -1,8 +1,8 @@
 //! Keeps each lesson's view current.
 //!
 //! A view depends on the lesson's claims and on five things that span lessons: the roster, the rulebook, the history of
-//! corrections, the voices that this node distrusts, and the lessons that curators withdrew. A change to one of these refreshes only
-//! the lessons it affects.
+//! corrections, the voices that this node distrusts, and the lessons that curators withdrew. A change to one of these
+//! refreshes only the lessons it affects.
 
 use std::collections::BTreeSet;
 

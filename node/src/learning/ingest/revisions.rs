@@ -2,19 +2,15 @@
 //!
 //! The claims beside a revision repeat it for the nodes that have no rulebook: query-only members, and release 0.1.7.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::collections::BTreeMap;
 
 use folklore_protocol::{
     BankId, Claim, Lesson, LessonId,
     rulebook::{Change, Loss, Maker, Revision},
 };
-use parking_lot::Mutex;
 
-use super::{Ingest, retraction::reason_for};
+use super::{Ingest, retraction::reason_for, writer::OpenRevisions};
 use crate::api::{ApiError, ApiResult};
-
-/// The revisions that are being put together, by their shard and their maker.
-pub(super) type OpenRevisions = Arc<Mutex<BTreeMap<(BankId, Maker), Revision>>>;
 
 impl Ingest {
     /// Commits a revision and its claims atomically. Within [`Self::in_one_revision`], the claims go ahead.

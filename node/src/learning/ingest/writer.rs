@@ -2,7 +2,10 @@
 
 use std::{collections::BTreeMap, path::Path, sync::Arc};
 
-use folklore_protocol::{Admission, AuthorId, BankId, Claim, Denial, Incoming, Keypair, LessonDraft, LessonId};
+use folklore_protocol::{
+    Admission, AuthorId, BankId, Claim, Denial, Incoming, Keypair, LessonDraft, LessonId,
+    rulebook::{Maker, Revision},
+};
 use folklore_store::{
     catalogue::{Analysis, Catalogue},
     replica::Replica,
@@ -20,7 +23,6 @@ use super::{
     origins::Origins,
     pool_state::Pools,
     provenance_index::ProvenanceIndex,
-    revisions::OpenRevisions,
     signer,
     streaks::Streaks,
     value_log::ValueLog,
@@ -35,6 +37,9 @@ use crate::{
     recall::Library,
     stats::{metrics::Metrics, usage::Usage},
 };
+
+/// The revisions that are being put together, by their shard and their maker.
+pub(super) type OpenRevisions = Arc<Mutex<BTreeMap<(BankId, Maker), Revision>>>;
 
 /// The handles that a local write needs, and the only holder of the signing key. Cheap to clone.
 #[derive(Clone)]

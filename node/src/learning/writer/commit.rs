@@ -124,6 +124,10 @@ impl Committer {
         })
     }
 
+    pub(super) fn followed(&self, input: &JobInput) -> Followed {
+        Followed::of(&self.ingest, input.source.bank, self.ids_of_runs(input).into_iter().flat_map(|(_, ids)| ids))
+    }
+
     fn apply_each(&self, answer: &Answered) -> ApiResult<Vec<LessonId>> {
         let input = &answer.shown.input;
         let source = &input.source;

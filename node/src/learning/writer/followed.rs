@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use folklore_protocol::{BankId, LessonId};
 
-use super::{JobInput, commit::Committer};
 use crate::{
     banks::shards::Shards,
     learning::ingest::{Ingest, SourceId},
@@ -22,12 +21,10 @@ pub(super) struct Followed {
 impl Followed {
     /// Call it before checking that the job's grades still count. A decision that arrives in between would otherwise
     /// pass for one that the writer has heeded.
-    pub fn of(committer: &Committer, input: &JobInput) -> Self {
-        let ingest = &committer.ingest;
-        let bank = input.source.bank;
+    pub fn of(ingest: &Ingest, bank: BankId, runs: impl Iterator<Item = SourceId>) -> Self {
         let shards = Shards::of(ingest.store(), &bank);
         let mut by_run = BTreeMap::new();
-        for run in committer.ids_of_runs(input).into_iter().flat_map(|(_, ids)| ids) {
+        for run in runs {
             let supported = ingest.sources().supported_by(&run);
             for shard in shards.ids() {
                 let versions = ingest.catalogue().rulebook(shard, |it| it.to_follow(supported.iter().copied()));

@@ -76,7 +76,7 @@ impl LoadedJob for ReflectionJob {
         let _committing = lesson_writer.committing();
         let answer = self.answer.as_ref();
         let answered = answer.zip(self.question.as_ref().map(|(_, committer)| committer));
-        let answered = answered.map(|(it, committer)| (it, committer, Followed::of(committer, &it.shown.input)));
+        let answered = answered.map(|(it, committer)| (it, committer, committer.followed(&it.shown.input)));
         if let Some((answer, committer, _)) = &answered
             && lesson_writer.is_outdated(answer, committer)?
         {

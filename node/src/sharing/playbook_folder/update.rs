@@ -143,7 +143,8 @@ impl PlaybookFolder {
 fn file_stem(title: &str) -> String {
     let title = title.to_lowercase();
     let words = Vec::from_iter(title.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty())).join("-");
-    let stem = words[..words.floor_char_boundary(MAX_NAME_BYTES)].trim_end_matches('-');
+    let end = (0..=MAX_NAME_BYTES).rfind(|at| words.is_char_boundary(*at)).unwrap_or(0);
+    let stem = words[..end].trim_end_matches('-');
     // An import passes over a README, coding agents obey the next four, and Windows takes the rest for devices.
     let reserved = regex::regex!(r"^(readme|agents|claude|gemini|skill|con|prn|aux|nul|com\d|lpt\d)$");
     if stem.is_empty() || reserved.is_match(stem) {

@@ -6,7 +6,6 @@ use crate::model::{
     identity::AuthorId,
     record::Record,
     roster::{Curators, Roster},
-    trust::may_replace,
 };
 
 /// The parts of a bank's state that decide whose changes count.
@@ -39,7 +38,7 @@ impl Authority<'_> {
             member,
             rank,
             is_curator,
-            may_replace: is_curator || may_replace(&role, self.roster, self.is_public),
+            may_replace: is_curator || self.roster.may_replace(&role, self.is_public),
             needs_approval: self.approval.covers(record) && !(is_curator && revision.maker == Maker::Person),
         })
     }

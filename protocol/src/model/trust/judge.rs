@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{
     assessment::{Assessment, Basis, Disclosure, Discount, Standing, State, Testimony, Viewer, VoteKind},
     ballot::{Ballot, LessonClaims, Reason},
-    withdrawals::{Withdrawals, may_replace},
+    withdrawals::Withdrawals,
 };
 use crate::model::{
     lesson::LessonId,
@@ -207,7 +207,7 @@ fn assess_claims(claims: &LessonClaims, roster: &Roster, viewer: &Viewer, status
     let disclosure =
         if is_retracted { claims.disclosure(roster, &viewer.me, withdrawals.is_overruled) } else { Disclosure::Shared };
     let has_entitled_author =
-        standing.authors.iter().any(|author| may_replace(&roster.role(author), roster, viewer.is_public));
+        standing.authors.iter().any(|author| roster.may_replace(&roster.role(author), viewer.is_public));
     // A correction that still awaits review would leave agents with neither text, even if a curator wrote it.
     let is_accepted = poll.curators.endorses || (has_entitled_author && !roster.policy().endorsed_only);
     Assessment {

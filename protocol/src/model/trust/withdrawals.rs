@@ -9,7 +9,7 @@ use super::{
 use crate::model::{
     identity::AuthorId,
     lesson::LessonId,
-    roster::{Role, Roster, Voice},
+    roster::{Role, Roster},
 };
 
 #[derive(Default)]
@@ -44,7 +44,7 @@ impl Withdrawals {
         let mut all = Self::default();
         for (entry, role) in in_force.into_values().flatten() {
             let is_by_curator = role.curates_at(entry.seq);
-            let is_entitled = is_by_curator || may_replace(&role, roster, viewer.is_public);
+            let is_entitled = is_by_curator || roster.may_replace(&role, viewer.is_public);
             all.is_overruled |= is_by_curator;
             match entry.reason {
                 Reason::Replaced(successor) => {
@@ -58,10 +58,4 @@ impl Withdrawals {
         }
         all
     }
-}
-
-/// Whether a member's corrections replace the lessons of others without a curator's endorsement.
-pub(crate) fn may_replace(role: &Role, roster: &Roster, is_public: bool) -> bool {
-    let is_trusted = !is_public || role.voice != Voice::Unvouched;
-    role.curator || (is_trusted && !roster.policy().endorsed_only)
 }

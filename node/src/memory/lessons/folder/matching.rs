@@ -139,7 +139,7 @@ impl<'a> Rules<'a> {
         Ok(MatchedFolder { files, deleted: deleted.collect() })
     }
 
-    /// A file that was written anew has lost its fields. It is still the file of the version that had its name, unless
+    /// A file that was rewritten from scratch has lost its fields. It is still the file of the version that had its name, unless
     /// that rule is gone, or is another agent's.
     fn may_continue(&self, file: &RuleFile, id: &LessonId) -> ApiResult<bool> {
         let is_moved = self.lesson(id)?.is_some_and(|old| is_misplaced(&old, file));

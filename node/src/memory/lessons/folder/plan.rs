@@ -321,7 +321,7 @@ fn outdated_edit(successors: &[LessonId]) -> ApiError {
              and make that id its version. Or delete it, and export again"
         ),
         None => {
-            "it was edited, but its rule was removed since the export. Delete it, or only its version to add it anew"
+            "it was edited, but its rule was removed since the export. Delete it, or only its version to add it again"
                 .to_owned()
         }
     };
