@@ -1,4 +1,4 @@
-//! Finds the lessons that a person has removed, disputed or rejected, so that a writer can be told of them.
+//! Finds the lessons that a person has removed, disputed or rejected, which go into the writer's prompt.
 //!
 //! An erasure request is no removal, because it also follows the erasure of a run, whose rules are learned again.
 

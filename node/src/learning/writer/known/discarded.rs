@@ -1,4 +1,4 @@
-//! Chooses what a writer is told of the rules and lines that people have discarded in `review`.
+//! Selects the rules and lines discarded in `review` that go into a writer's prompt.
 
 use std::cmp::Reverse;
 
