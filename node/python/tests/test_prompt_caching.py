@@ -190,6 +190,40 @@ def test_a_client_with_a_mark_to_spare_gets_one_after_the_rules(yard: Yard) -> N
     assert (VARNISH in rules["text"], own, task["text"].startswith("Hello!"), clients) == (True, point, True, point)
 
 
+def test_a_model_that_caches_anyway_gets_a_mark_until_its_server_refuses_one(yard: Yard) -> None:
+    def mark_in(body: Json) -> Json:
+        sent = json.loads(forwarded(yard, "v1/responses", body))
+        content = sent["input"] if isinstance(sent["input"], str) else sent["input"][-1]["content"]
+        return None if isinstance(content, str) else content[0].get("prompt_cache_breakpoint")
+
+    explicit = {"mode": "explicit"}
+    long = explicit | {"ttl": "12h"}
+    task = [{"role": "user", "content": "Hello!"}]
+    marked = [{"role": "user", "content": [text("Hello!", "input_text", prompt_cache_breakpoint=long)]}]
+    newer = responses(task) | {"model": "gpt-5.6-sol"}
+    for body, expected in [
+        (newer, explicit),
+        (responses("Hello!") | {"model": "gpt-5.6-sol"}, None),
+        (newer | {"model": "openai/gpt-6"}, explicit),
+        (newer | {"model": "deployment", "prompt_cache_options": {"ttl": "30m"}}, explicit),
+        (newer | {"model": "gpt-5.5"}, None),
+        (newer | {"model": "gpt-35-turbo"}, None),
+        (newer | {"prompt_cache_options": explicit}, None),
+        (responses(marked), long),
+    ]:
+        assert mark_in(body) == expected, body
+
+    def refuse_marks(handler: gateways.Handler, request: gateways.Received) -> None:
+        handler.reply(b"{}", 400 if b"prompt_cache_breakpoint" in request.body else 200)
+
+    yard.model.respond = refuse_marks
+    yard.model.received.clear()
+    for name in ("first", "second"):
+        yard.site.client.post(f"{yard.url}/v1/responses", json=newer, headers={"Folklore-Run": name}).raise_for_status()
+    assert [b"prompt_cache_breakpoint" in it.body for it in yard.model.received] == [True, False, False]
+    assert all(VARNISH.encode() in it.body for it in yard.model.received)
+
+
 class Thinker:
     """Moves its mark to the latest message, as Anthropic's clients do, and sends the earlier ones as strings."""
 

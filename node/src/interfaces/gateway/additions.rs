@@ -14,7 +14,7 @@ const REPEATED_TEXTS: usize = 3;
 pub(super) fn place(call: &Call<'_>, at: usize, text: &mut Context) {
     let Some(leading) = &mut text.leading else { return };
     if call.start_of_prompt(at).is_some() {
-        leading.is_own_part = !ClientMarks::of(call.request).is_empty();
+        leading.is_own_part = ClientMarks::of(call.request).allows_marks();
     } else {
         text.leading = None;
     }

@@ -2,6 +2,7 @@
 //!
 //! Anthropic and Bedrock cache only up to a mark, and OpenAI only whole prompts without one. Writing a cache costs
 //! extra, and other servers may refuse the field, so the gateway sets only a kind of mark that the client sets too.
+//! The exception is OpenAI's newer models, which write the whole prompt anyway. A mark then costs nothing.
 
 use serde_json::value::RawValue;
 
@@ -16,6 +17,8 @@ const MAX_MARKS: usize = 4;
 /// The fields through which a request leads to marks. A schema or a call's arguments may only look like one.
 const HOLDERS: [&str; 8] = ["system", "tools", "toolConfig", "function", "tool_calls", "content", "output", "source"];
 const MAX_DEPTH: u8 = 5;
+/// From this version on, GPT writes each prompt to its cache, and takes marks.
+const FIRST_GPT_WITH_MARKS: (u32, u32) = (5, 6);
 
 /// The marks in a request.
 pub(super) struct ClientMarks {
@@ -23,11 +26,13 @@ pub(super) struct ClientMarks {
     marks: Vec<(usize, CacheMark)>,
     /// How many the request may have. It is 0 if the gateway cannot see all of them.
     limit: usize,
+    /// Whether the provider writes the prompt to its cache without any mark.
+    is_cached_anyway: bool,
 }
 
 impl ClientMarks {
     pub fn of(request: &ModelRequest<'_>) -> Self {
-        let mut found = Self { marks: Vec::new(), limit: MAX_MARKS };
+        let mut found = Self { marks: Vec::new(), limit: MAX_MARKS, is_cached_anyway: is_cached_anyway(request) };
         for &kind in MarkKind::of(request.api).iter().filter(|kind| kind.may_be_in(request.body())) {
             for (name, value) in request.other_fields() {
                 if name == kind.field() {
@@ -50,17 +55,22 @@ impl ClientMarks {
         found
     }
 
-    pub fn is_empty(&self) -> bool {
-        self.marks.is_empty()
+    /// Whether the request is one that can take a mark, now or when the client has one to spare.
+    pub fn allows_marks(&self) -> bool {
+        !self.marks.is_empty() || self.is_cached_anyway
     }
 
-    /// The mark for a part at the start of the message `at`, if the client sets marks and has one to spare.
+    /// The mark for a part at the start of the message `at`, if the request allows marks and has one to spare.
     ///
-    /// It lasts an hour only if a later one does, because the longer marks must come first.
+    /// It is long only if a later one is, because Anthropic wants the longer marks first.
     pub fn spare(&self, at: usize) -> Option<CacheMark> {
-        let (_, CacheMark { kind, .. }) = *self.marks.first()?;
-        let lasts_an_hour = self.marks.iter().any(|(message, mark)| *message >= at && mark.lasts_an_hour);
-        (self.marks.len() < self.limit).then_some(CacheMark { kind, lasts_an_hour })
+        let kind = match self.marks.first() {
+            Some((_, mark)) => mark.kind,
+            None if self.is_cached_anyway => MarkKind::Breakpoint,
+            None => return None,
+        };
+        let is_long = self.marks.iter().any(|(message, mark)| *message >= at && mark.is_long);
+        (self.marks.len() < self.limit).then_some(CacheMark { kind, is_long, is_untried: self.marks.is_empty() })
     }
 
     fn search(&mut self, kind: MarkKind, at: usize, value: &RawValue, depth: u8) {
@@ -76,16 +86,35 @@ impl ClientMarks {
 
     fn add(&mut self, kind: MarkKind, at: usize, mark: &RawValue) {
         if let Some(mark) = fields(mark) {
-            let lasts_an_hour = mark.get("ttl").is_some_and(|ttl| ttl.get() == "\"1h\"");
-            self.marks.push((at, CacheMark { kind, lasts_an_hour }));
+            let is_long = mark.get("ttl").is_some_and(|ttl| ttl.get() == kind.long_lifetime());
+            self.marks.push((at, CacheMark { kind, is_long, is_untried: false }));
         }
     }
 }
 
+fn cache_options<'a>(request: &ModelRequest<'a>) -> Option<&'a RawValue> {
+    let found = request.other_fields().iter().find(|(name, _)| name == "prompt_cache_options");
+    found.map(|(_, options)| *options).filter(|options| options.get() != "null")
+}
+
 /// Whether a request to OpenAI asks for no marks but its own.
 fn is_explicit(request: &ModelRequest<'_>) -> bool {
-    let options = request.other_fields().iter().find(|(name, _)| name == "prompt_cache_options");
-    options.and_then(|(_, options)| field(options, "mode")).is_some_and(|mode| mode.get() == "\"explicit\"")
+    cache_options(request).and_then(|options| field(options, "mode")).is_some_and(|mode| mode.get() == "\"explicit\"")
+}
+
+/// A deployment's name may hide its model, but only those models take `prompt_cache_options`.
+fn is_cached_anyway(request: &ModelRequest<'_>) -> bool {
+    let is_new_gpt = gpt_version(&request.model).is_some_and(|version| version >= FIRST_GPT_WITH_MARKS);
+    MarkKind::of(request.api).contains(&MarkKind::Breakpoint)
+        && (is_new_gpt || cache_options(request).is_some())
+        && !is_explicit(request)
+}
+
+/// The version in a name such as `gpt-5.6-sol` or `openai/gpt-6`. Azure's `gpt-35-turbo` has none.
+fn gpt_version(model: &str) -> Option<(u32, u32)> {
+    let version = model.rsplit('/').next()?.strip_prefix("gpt-")?.split('-').next()?;
+    let (major, minor) = version.split_once('.').unwrap_or((version, "0"));
+    (major.len() == 1).then_some((major.parse().ok()?, minor.parse().ok()?))
 }
 
 #[cfg(test)]
@@ -98,7 +127,7 @@ mod tests {
     fn spare(api: Api, body: &Value) -> Option<(MarkKind, bool)> {
         let body = body.to_string();
         let request = ModelRequest::parse(api, "", body.as_bytes()).unwrap();
-        ClientMarks::of(&request).spare(1).map(|mark| (mark.kind, mark.lasts_an_hour))
+        ClientMarks::of(&request).spare(1).map(|mark| (mark.kind, mark.is_long))
     }
 
     fn user(content: Value) -> Value {
@@ -112,7 +141,7 @@ mod tests {
         let result = json!({"type": "tool_result", "content": [short]});
         let plain = user(json!("Set cache_control."));
         let lookalike = json!({"input_schema": {"cache_control": {}}, "cache_control": null});
-        for (body, lasts_an_hour) in [
+        for (body, is_long) in [
             (json!({"messages": plain}), None),
             (json!({"messages": plain, "tools": [lookalike]}), None),
             (json!({"messages": user(json!([{"type": "tool_use", "input": short}]))}), None),
@@ -124,7 +153,7 @@ mod tests {
             (json!({"messages": user(json!([short, short, short])), "cache_control": {"type": "ephemeral"}}), None),
             (json!({"messages": user(json!([short])), "thread": {}}), None),
         ] {
-            assert_eq!(spare(Api::Messages, &body), lasts_an_hour.map(|it| (MarkKind::CacheControl, it)), "{body}");
+            assert_eq!(spare(Api::Messages, &body), is_long.map(|it| (MarkKind::CacheControl, it)), "{body}");
         }
     }
 

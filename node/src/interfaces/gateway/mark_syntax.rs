@@ -33,6 +33,14 @@ impl MarkKind {
         }
     }
 
+    /// The JSON of the `ttl` that keeps a cache for longer than the default.
+    pub fn long_lifetime(self) -> &'static str {
+        match self {
+            Self::CacheControl | Self::CachePoint => r#""1h""#,
+            Self::Breakpoint => r#""12h""#,
+        }
+    }
+
     pub fn may_be_in(self, json: &[u8]) -> bool {
         memmem::find(json, self.field().as_bytes()).is_some()
     }
@@ -41,18 +49,21 @@ impl MarkKind {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct CacheMark {
     pub kind: MarkKind,
-    pub lasts_an_hour: bool,
+    pub is_long: bool,
+    /// Whether the client sets no marks, so that the server may not know them.
+    pub is_untried: bool,
 }
 
 impl CacheMark {
     /// The JSON that ends a text part and marks it.
     pub fn closing(self) -> &'static str {
-        match (self.kind, self.lasts_an_hour) {
+        match (self.kind, self.is_long) {
             (MarkKind::CacheControl, false) => r#","cache_control":{"type":"ephemeral"}}"#,
             (MarkKind::CacheControl, true) => r#","cache_control":{"type":"ephemeral","ttl":"1h"}}"#,
             (MarkKind::CachePoint, false) => r#"},{"cachePoint":{"type":"default"}}"#,
             (MarkKind::CachePoint, true) => r#"},{"cachePoint":{"type":"default","ttl":"1h"}}"#,
-            (MarkKind::Breakpoint, _) => r#","prompt_cache_breakpoint":{"mode":"explicit"}}"#,
+            (MarkKind::Breakpoint, false) => r#","prompt_cache_breakpoint":{"mode":"explicit"}}"#,
+            (MarkKind::Breakpoint, true) => r#","prompt_cache_breakpoint":{"mode":"explicit","ttl":"12h"}}"#,
         }
     }
 }

@@ -84,6 +84,7 @@ mod thinking;
 mod tools;
 mod tracker;
 mod traffic;
+mod untried_marks;
 mod upstream;
 
 pub(crate) use self::{

@@ -35,6 +35,7 @@ use super::{
     splice, thinking,
     tracker::{RECEIPT_WAIT, Tracker},
     traffic::{Traffic, Unread},
+    untried_marks::UntriedMarks,
     upstream::Upstream,
 };
 use crate::{
@@ -57,6 +58,7 @@ struct Gateway {
     daemon: Arc<DaemonWatch>,
     tracker: Arc<Tracker>,
     traffic: Traffic,
+    untried_marks: UntriedMarks,
     metrics: Metrics,
     /// Cancelled when the gateway begins to drain.
     stop: CancellationToken,
@@ -71,11 +73,13 @@ struct Outgoing {
     may_be_refused: bool,
     /// The body again and its latest signature, if it may have to be sent without its thinking.
     doubtful_thinking: Option<(Vec<Bytes>, Mark)>,
+    /// See [`UntriedMarks::fallback`].
+    unmarked: Option<Vec<Bytes>>,
 }
 
 impl From<Body> for Outgoing {
     fn from(body: Body) -> Self {
-        Self { body, response_to: None, may_be_refused: false, doubtful_thinking: None }
+        Self { body, response_to: None, may_be_refused: false, doubtful_thinking: None, unmarked: None }
     }
 }
 
@@ -101,6 +105,7 @@ pub(crate) async fn serve(
     let tracker = Arc::new(Tracker::new(recorder.clone(), receipts.clone()));
     let gateway = Arc::new(Gateway {
         upstream,
+        untried_marks: UntriedMarks::default(),
         access,
         metrics_access,
         daemon: daemon.clone(),
@@ -235,11 +240,14 @@ impl Gateway {
     }
 
     async fn forward(&self, url: Url, mut head: Parts, outgoing: Outgoing) -> Result<Response, GatewayError> {
-        let Outgoing { body, mut response_to, may_be_refused, doubtful_thinking } = outgoing;
+        let Outgoing { body, mut response_to, may_be_refused, doubtful_thinking, unmarked } = outgoing;
         if response_to.is_some() || doubtful_thinking.is_some() {
             response::accept_readable_encodings(&mut head.headers);
         }
         let mut response = self.upstream.send(url.clone(), head.clone(), body).await?;
+        if let Some(unmarked) = unmarked.filter(|_| UntriedMarks::may_be_cause_of(&response)) {
+            response = self.untried_marks.retry(&self.upstream, url.clone(), head.clone(), &unmarked).await?;
+        }
         let is_refused = response.status() == StatusCode::BAD_REQUEST;
         // Clients give up at a 400, and try again after a 503.
         if is_refused && may_be_refused {
@@ -373,7 +381,7 @@ impl Gateway {
             known.put(api, labels, &decoded, request.messages);
             Ok::<(Bytes, _), Unfollowed>((decoded.clone(), treatment))
         };
-        let (decoded, treatment) = match followed.await {
+        let (decoded, mut treatment) = match followed.await {
             Ok(followed) => followed,
             Err(Unfollowed { reason, may_be_refused }) => {
                 if !only_counts {
@@ -391,6 +399,8 @@ impl Gateway {
             self.traffic.count(treatment.is_task);
         }
         let is_unchanged = treatment.additions.is_empty() && treatment.refused_thinking.is_none();
+        let has_doubts = treatment.refused_thinking.is_some() || treatment.doubtful_thinking.is_some();
+        let unmarked = self.untried_marks.fallback(&decoded, &mut treatment.additions, has_doubts);
         let mut edited = splice::pieces(&decoded, treatment.additions);
         if let Some(signature) = treatment.refused_thinking
             && let Some(shorter) = thinking::remove_through(&edited.concat(), signature)
@@ -407,7 +417,7 @@ impl Gateway {
         headers.insert(header::CONTENT_LENGTH, pieces.iter().map(Bytes::len).sum::<usize>().into());
         let response_to = treatment.exchange.map(|exchange| ResponseTo::Call(api, Box::new(exchange)));
         let may_be_refused = treatment.may_be_refused;
-        Ok(Outgoing { response_to, may_be_refused, doubtful_thinking, body: body::of_pieces(pieces) })
+        Ok(Outgoing { response_to, may_be_refused, doubtful_thinking, unmarked, body: body::of_pieces(pieces) })
     }
 
     /// The `start` of a request that is too long to hold in memory, with the texts that its conversation was given.

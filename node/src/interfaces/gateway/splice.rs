@@ -133,6 +133,16 @@ impl Spot {
         Self { offset: start, kind: SpotKind::BeforeString { opening: opening_of_text(api), mark, end } }
     }
 
+    /// Removes a mark that the server may not know. Returns whether it had one.
+    pub fn remove_untried_mark(&mut self) -> bool {
+        match &mut self.kind {
+            SpotKind::BeforeElement { mark, .. } | SpotKind::BeforeString { mark, .. } => {
+                mark.take_if(|mark| mark.is_untried).is_some()
+            }
+            _ => false,
+        }
+    }
+
     pub fn is_new_element(self) -> bool {
         matches!(self.kind, SpotKind::NewElement { .. })
     }
