@@ -30,6 +30,8 @@ impl Assembler for History {
         chat.is_verbatim = true;
         chat.marks_unanswered = true;
         chat.usage.note_time(&message["timestamp"]);
+        // A response that was rejected, or that broke off, is billed too.
+        list(&message["failed_attempts"]).iter().for_each(|attempt| chat.note_usage(attempt));
         chat.note_usage(&message);
         let unmatched = chat.unmatched_results();
         content.iter().for_each(|part| read_part(part, chat));
@@ -60,6 +62,8 @@ fn read_part(part: &Value, chat: &mut Chat) {
     match string(part, &["part_kind"]) {
         "user-prompt" => chat.user(&prompt(content)),
         "text" => chat.say(&text_of(content)),
+        "speech" if part["speaker"] == "user" => chat.user(transcript(part)),
+        "speech" => chat.say(transcript(part)),
         "thinking" => chat.think(&text_of(content)),
         "tool-call" | "builtin-tool-call" => chat.call(id, tool, &part["args"]),
         "tool-return" | "builtin-tool-return" => match string(part, &["outcome"]) {
@@ -73,6 +77,10 @@ fn read_part(part: &Value, chat: &mut Chat) {
         "retry-prompt" | "retry-feedback" => chat.observe(&text_of(content)),
         _ => {}
     }
+}
+
+fn transcript(speech: &Value) -> &str {
+    speech["transcript"].as_str().unwrap_or("[audio]")
 }
 
 /// A prompt is a text, or a list of texts and attachments.

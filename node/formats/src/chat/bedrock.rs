@@ -19,8 +19,8 @@ impl Chat {
             "guardContent" => self.words(string(&body["text"], &["text"]), role),
             // Neither the user nor the model wrote these.
             "cachePoint" | "injected" => {}
-            _ => match placeholder(kind) {
-                Some(text) => self.words(text, role),
+            _ => match text_for(kind, body) {
+                Some(text) => self.words(&text, role),
                 None => return false,
             },
         }
@@ -40,19 +40,24 @@ fn kind_and_body(block: &Value) -> Option<(&str, &Value)> {
     }
 }
 
-/// The text that stands for an attachment.
-fn placeholder(kind: &str) -> Option<&'static str> {
+/// The words of a summary or a search result, or the text that stands for an attachment.
+fn text_for(kind: &str, body: &Value) -> Option<String> {
     match kind {
-        "image" => Some("[image]"),
-        "audio" => Some("[audio]"),
-        "document" | "video" => Some("[file]"),
+        "summary" => body["text"].as_str().map(str::to_owned),
+        "searchResult" => {
+            let lines = ["title", "source", "content"].map(|field| text_of(&body[field]));
+            Some(lines.into_iter().filter(|line| !line.is_empty()).collect::<Vec<_>>().join("\n"))
+        }
+        "image" => Some("[image]".into()),
+        "audio" => Some("[audio]".into()),
+        "document" | "video" => Some("[file]".into()),
         _ => None,
     }
 }
 
 /// A lone JSON block stays JSON, because it may have an exit code.
 fn output(content: &Value) -> Value {
-    let value_of = |block: &Value| match kind_and_body(block).and_then(|(kind, _)| placeholder(kind)) {
+    let value_of = |block: &Value| match kind_and_body(block).and_then(|(kind, body)| text_for(kind, body)) {
         Some(text) => Value::from(text),
         None => block.get("json").unwrap_or(block).clone(),
     };
