@@ -295,8 +295,8 @@ impl Chat {
     }
 
     /// Notes the usage of the model's call that wrote the latest steps.
-    pub(super) fn note_finished_call(&mut self, id: Option<u64>, report: &Value) {
-        self.usage.add_finished(id, report, self.steps.len());
+    pub(super) fn note_finished_call(&mut self, id: Option<u64>, model: &str, report: &Value) {
+        self.usage.add_finished(id, model, report, self.steps.len());
     }
 
     /// Like [`Self::finish`], and hands over the usage.

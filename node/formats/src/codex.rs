@@ -124,7 +124,7 @@ impl Assembler for Rollout {
         if text("type") == "token_count" {
             // The event is repeated when only the rate limits change.
             let id = payload["info"].get("total_token_usage").map(|total| call_id(&total.to_string()));
-            session.chat.note_finished_call(id, &payload["info"]["last_token_usage"]);
+            session.chat.note_finished_call(id, &session.agent, &payload["info"]["last_token_usage"]);
             return Ok(());
         }
         if kind == "turn_context" {

@@ -14,7 +14,7 @@ use super::{
     prelude::*,
     session::{SIDECHAIN, Session, Sessions},
     steps::user_text,
-    usage::TokenUsage,
+    usage::UsageByModel,
 };
 
 pub(super) const FORMAT: Format = Format {
@@ -182,7 +182,7 @@ pub(super) fn read(line: &Value, session: &mut Session) {
         Some(Content::Reply(message)) if message["delta"] == true => chat.continue_saying(string(message, &CONTENTS)),
         Some(Content::Reply(message)) => {
             // Qwen Code has the usage on the envelope.
-            if !std::ptr::eq(line, message) && TokenUsage::of_response(message).is_none() {
+            if !std::ptr::eq(line, message) && UsageByModel::of_response(message).is_none() {
                 chat.note_usage(line);
             }
             chat.message_from(Role::Assistant, message);
@@ -203,7 +203,7 @@ pub(super) fn read(line: &Value, session: &mut Session) {
 /// Reads the events that hold only usage: opencode's after each call, and Gemini CLI's at the end.
 fn read_usage(line: &Value, chat: &mut Chat) {
     match kind(line, "type").as_str() {
-        "stepfinish" => chat.note_finished_call(None, &line["part"]["tokens"]),
+        "stepfinish" => chat.note_finished_call(None, "", &line["part"]["tokens"]),
         "result" => chat.usage.add_total(field(line, &["stats", "usage"]), None),
         _ => {}
     }

@@ -9,7 +9,7 @@ use super::{
     json::repair_surrogates,
     prelude::*,
     timestamp::epoch_ms,
-    usage::{ModelCall, TokenUsage},
+    usage::{ModelCall, UsageByModel},
     verdict::from_reward,
 };
 use serde_json::{Map, value::RawValue};
@@ -144,7 +144,7 @@ fn read(mut sample: Sample, eval: &Eval, usage: &mut RunUsage) -> Parsed<Run> {
 fn model_calls<'a>(events: impl Iterator<Item = &'a Event>) -> BTreeMap<&'a str, ModelCall> {
     let call = |event: &'a Event| {
         let message = event.output["choices"][0]["message"]["id"].as_str()?;
-        let tokens = TokenUsage::of_response(&event.output)?;
+        let tokens = UsageByModel::of_response(&event.output)?;
         let began_ms = epoch_ms(&event.timestamp);
         let duration_ms = epoch_ms(&event.completed).zip(began_ms).and_then(|(end, start)| end.checked_sub(start));
         Some((message, ModelCall { began_ms, duration_ms, tokens, ..ModelCall::default() }))

@@ -19,7 +19,7 @@ use super::{
     },
     steps::Status,
     timestamp::epoch_ms,
-    usage::{CallSpan, CallSpans, TokenUsage, call_id},
+    usage::{CallSpan, CallSpans, UsageByModel, call_id},
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -177,8 +177,9 @@ fn usage_of(observations: &[Observation]) -> RunUsage {
         if one.kind == "TOOL" {
             tools.insert(id);
         } else if one.kind == "GENERATION"
-            && let Some(tokens) = [&one.usage_details, &one.usage].into_iter().find_map(TokenUsage::of_report)
+            && let Some(tokens) = [&one.usage_details, &one.usage].into_iter().find_map(UsageByModel::of_report)
         {
+            let tokens = tokens.or_model(one.model.as_deref().unwrap_or_default());
             let name = call_id(one.name.as_deref().unwrap_or_default());
             let start = nanoseconds(one.start_ms());
             let end = nanoseconds(epoch_ms(&one.end));

@@ -15,7 +15,7 @@ use super::{
         platforms::{langsmith_feedback, langsmith_stats},
     },
     traces::{Traces, decoded_bytes},
-    usage::TokenUsage,
+    usage::UsageByModel,
 };
 use serde_json::json;
 
@@ -136,14 +136,14 @@ fn observation(span: &Value) -> Option<Observation> {
     let error = span["error"].as_str().filter(|error| !error.is_empty());
     // The span's own counts are the same as its message's, but lack the cache in older exports.
     let own_counts = json!({"prompt_tokens": span["prompt_tokens"], "completion_tokens": span["completion_tokens"]});
-    let reports = [body(output), &outputs].into_iter().flat_map(TokenUsage::reports_in);
+    let reports = [body(output), &outputs].into_iter().flat_map(UsageByModel::reports_in);
     let mut reports = reports.chain([&outputs["llm_output"]["token_usage"], &own_counts]);
     Some(Observation {
         id: span["id"].clone(),
         parent: span["parent_run_id"].clone(),
         start_time: span["start_time"].clone(),
         end: span["end_time"].clone(),
-        usage: reports.find(|report| TokenUsage::of_report(report).is_some()).cloned().unwrap_or_default(),
+        usage: reports.find(|report| UsageByModel::of_report(report).is_some()).cloned().unwrap_or_default(),
         kind: kind.into(),
         name: span["name"].as_str().map(str::to_owned),
         input,

@@ -10,7 +10,7 @@ use super::{
     scores::{Meaning, Score},
     session::Sessions,
     timestamp::epoch_ms,
-    usage::TokenUsage,
+    usage::UsageByModel,
     value::brief,
 };
 use serde_json::json;
@@ -86,7 +86,7 @@ fn read_row(mut row: Value, mut chat: Chat, file: &str, parts: &mut Parts) -> Pa
     };
     let levels = [&row, &row["info"], &row["metadata"]];
     if usage.is_empty()
-        && let Some(report) = levels.into_iter().flat_map(TokenUsage::reports_in).next()
+        && let Some(report) = levels.into_iter().flat_map(UsageByModel::reports_in).next()
     {
         usage.add_total(report, report["requests"].as_u64());
     }

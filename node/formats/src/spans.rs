@@ -22,8 +22,6 @@ pub(super) use turn::Key;
 
 use super::{details::DetailedRun, prelude::*, timestamp::epoch_ms};
 
-const MODELS: [&str; 3] = ["gen_ai.response.model", "gen_ai.request.model", "llm.model_name"];
-
 /// Builds the run of one trace.
 pub(super) fn run_of(mut spans: Vec<Span>) -> Parsed<DetailedRun> {
     // The sort is stable: spans of one moment stay as the file has them.
@@ -40,7 +38,8 @@ pub(super) fn run_of(mut spans: Vec<Span>) -> Parsed<DetailedRun> {
     if run.steps.is_empty() {
         return Err(ItemError::EmptySpans(spans.len()));
     }
-    let agent = spans.iter().map(|span| span.text(&MODELS)).find(|model| !model.is_empty()).unwrap_or_default();
+    let agent =
+        spans.iter().map(|span| span.text(&model_call::MODELS)).find(|model| !model.is_empty()).unwrap_or_default();
     let error = spans.iter().rfind(|span| span.is_root).and_then(|root| root.error.as_deref());
     let reason = error.map(|error| if error.is_empty() { "no message" } else { error });
     let outcome = unlabelled(reason.map(|reason| format!("the trace ended with an error: {reason}")));

@@ -23,6 +23,7 @@ mod response;
 
 use std::{sync::Arc, time::Duration};
 
+use folklore_formats::usage::UsageByModel;
 use folklore_store::{
     redact::{Classes, redact},
     run,
@@ -129,9 +130,16 @@ pub struct Reply<'a> {
 pub struct Asked {
     /// The words that the model answered with, or why there are none.
     pub answer: Result<String, CallError>,
-    /// Tokens of the prompt and the answer as the service counts them, its thinking and what was cut off too; none where it does
-    /// not say.
-    pub tokens: Option<u64>,
+    /// The tokens that the model has served, also for an unusable answer. They are estimated if the service reports
+    /// none. `None` if no answer has arrived.
+    pub usage: Option<UsageByModel>,
+}
+
+impl Asked {
+    /// The tokens of the prompt and the answer, if the service has counted them.
+    pub fn reported_tokens(&self) -> Option<u64> {
+        self.usage.as_ref().filter(|usage| !usage.sum.estimated).map(UsageByModel::total)
+    }
 }
 
 /// A chat model that is a service.
@@ -276,10 +284,13 @@ impl ChatModel {
             let error = match self.recipient().post_while::<Value>(&path, &Ordered(&body), patience, again).await {
                 Ok(response) => {
                     self.manner.accept(dialect);
-                    return match self.continued(response, (&path, body), patience).await {
+                    let mut usage = self.used(&response, estimate);
+                    let answer = match self.continued(response, (&path, body), patience, &mut usage).await {
                         Ok(response) => self.read(&response, &path, dialect, estimate).await,
-                        Err(error) => Asked { answer: Err(error), tokens: None },
+                        Err(error) => Err(error),
                     };
+                    let usage = (usage.total() > 0).then(|| usage.or_model(&self.config.model));
+                    return Asked { answer, usage };
                 }
                 Err(error) => error,
             };
@@ -298,7 +309,7 @@ impl ChatModel {
             let is_too_long = self.context_window().is_some_and(|window| estimate >= window);
             match relaxed {
                 Some(relaxed) if !is_too_long && again(&error) => dialect = relaxed,
-                _ => return Asked { answer: Err(error), tokens: None },
+                _ => return Asked { answer: Err(error), usage: None },
             }
             tracing::debug!(%error, "retrying with different request parameters");
         }

@@ -11,6 +11,8 @@ mod process;
 
 use std::{fs, io, path::PathBuf, time::Duration};
 
+use folklore_formats::usage::UsageByModel;
+
 use self::environment::{Exceptions, Variables};
 use super::chat::{Prompt, Reply, outgoing};
 use crate::chat::ChatProvider;
@@ -133,7 +135,7 @@ pub struct Completion {
     /// The answer.
     pub text: String,
     /// The tokens used, if the client reports them.
-    pub tokens: Option<u64>,
+    pub usage: Option<UsageByModel>,
 }
 
 /// A model that is reached by running a [`Client`].
@@ -202,14 +204,14 @@ impl ClientModel {
             io::ErrorKind::FileTooLarge => ClientError::BadOutput(client, "more than 8 MiB"),
             _ => failed(error),
         })?;
-        let Completion { text, tokens } =
+        let Completion { text, usage } =
             output::read(client, &finished).map_err(|error| match (error, self.withheld_notice()) {
                 (ClientError::Failed { client, message }, Some(notice)) => {
                     ClientError::Failed { client, message: format!("{message}; {notice}") }
                 }
                 (error, _) => error,
             })?;
-        Ok(Completion { text: text.replace(FULLWIDTH_AT, "@").replace("\\uff20", "@"), tokens })
+        Ok(Completion { text: text.replace(FULLWIDTH_AT, "@").replace("\\uff20", "@"), usage })
     }
 
     fn temporary_folder(&self) -> io::Result<tempfile::TempDir> {

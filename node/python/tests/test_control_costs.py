@@ -109,6 +109,7 @@ def test_without_a_control_group_each_agent_has_a_trend_with_its_playbooks_versi
     shares = [2 * agent["writer_tokens_per_run"] for agent in agents.values()]
     assert sum(shares) == pytest.approx(stats["totals"]["writer_tokens"])
     assert min(shares) > 0
+    assert [agent["writer_tokens"] for agent in agents.values()] == pytest.approx(shares)
 
 
 def test_an_agent_for_which_memory_only_adds_tokens_is_told_that_it_costs_more(site: Site) -> None:
@@ -136,6 +137,9 @@ def test_an_agent_for_which_memory_only_adds_tokens_is_told_that_it_costs_more(s
     cost = docker["cost"]
     assert (cost["turns"]["difference"]["estimate"], cost["estimated"]) == (0, 0)
     assert cost["tokens"]["difference"]["low"] > 0
+    docker_stats = agents[DOCKER_NAME]
+    served = docker_stats["totals"]["runs"] - docker["without_lessons"]["conversations"]
+    assert docker_stats["writer_tokens"] == pytest.approx(served * docker_stats["writer_tokens_per_run"])
     assert cost["cached_input_tokens"]["with_lessons"] > 0
     assert cost["writer_tokens"] == pytest.approx(agents[DOCKER_NAME]["writer_tokens_per_run"]) != 0
     net = cost["net_tokens"]["difference"]["estimate"]
@@ -159,6 +163,40 @@ def test_an_agent_for_which_memory_only_adds_tokens_is_told_that_it_costs_more(s
     plotted = set(re.findall(r"folklore_(?:agent|control|gateway)_\w+", GRAFANA.read_text()))
     assert plotted
     assert plotted <= {name.partition("{")[0] for name in series}
+    check_weights(site, cost)
+
+
+def check_weights(site: Site, cost: Json) -> None:
+    """The docker's verdict is about tokens at the usual ratios, and about money once every model has a price."""
+    tokens, cached, output = (cost[it]["without_lessons"] for it in ("tokens", "cached_input_tokens", "output_tokens"))
+    plain = tokens - cached - output
+    assert cost["weighted_tokens"]["without_lessons"] == pytest.approx(plain + cached / 10 + 5 * output)
+    assert cost["net_dollars"] is None
+    assert "cached input counts 0.1 times" in site.daemon.text("stats")
+
+    def stats_with(prices: str) -> Json:
+        site.daemon.stop()
+        with (site.daemon.home / "folklore.toml").open("a") as settings:
+            settings.write(prices)
+        site.daemon.start()
+        return site.post("stats")
+
+    stats = stats_with("\n[prices.agent]\ninput = 2\noutput = 8\ncache_read = 1\n")
+    (writer,) = [it for it in stats["models"] if it["role"] == "writer"]
+    assert (stats["money"]["saved"], stats["money"]["unpriced"]) == (None, [writer["model"]])
+
+    stats = stats_with(f'\n[prices."{writer["model"]}"]\ninput = 0\noutput = 0\n')
+    each = agents_of(site)[DOCKER_NAME]["control"]["cost"]["net_dollars"]
+    assert each["without_lessons"] == pytest.approx((2 * plain + cached + 8 * output) / 1e6)
+    each, saved = stats["control"]["cost"]["net_dollars"], stats["money"]["saved"]
+    assert saved["conversations"] == stats["control"]["with_lessons"]["conversations"]
+    assert saved["dollars"]["estimate"] == pytest.approx(-each["difference"]["estimate"] * saved["conversations"])
+    assert saved["dollars"]["low"] < saved["dollars"]["estimate"] < saved["dollars"]["high"]
+    exported = site.client.get(f"{site.daemon.url}/metrics", headers=site.daemon.headers).text
+    (gauge,) = re.findall(r'folklore_saved_dollars{kind="estimate"} (.*)', exported)
+    assert float(gauge) == pytest.approx(saved["dollars"]["estimate"])
+    text = site.daemon.text("stats")
+    assert re.search(r"\$\S+ +(saved|lost) in \d+ conversations with lessons", text), text
 
 
 @pytest.mark.parametrize("share", ["20", "-0.1", "nan", "20%"])

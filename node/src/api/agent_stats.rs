@@ -16,8 +16,11 @@ pub(crate) struct AgentStats {
     pub work: Option<String>,
     /// The sum of `trend`.
     pub totals: CostTotals,
-    /// The tokens of this node's own model for each run that could get lessons: its calls about this agent, and an
-    /// equal part of those about no agent.
+    /// The tokens of this node's own model in the period: its calls about this agent, and a part of those about
+    /// no agent.
+    #[serde(default)]
+    pub writer_tokens: f64,
+    /// Those tokens for each run that could get lessons, which leaves out the control group.
     pub writer_tokens_per_run: f64,
     /// The time between two points of `trend`, from a second to a day. 0 if there are none.
     pub step_seconds: u64,
@@ -44,7 +47,7 @@ pub(crate) struct CostTotals {
 
 impl CostTotals {
     pub fn add_run(&mut self, cost: &RunCost) {
-        self.add(&Self { runs: 1, turns: cost.turns.into(), duration_ms: cost.duration_ms, tokens: cost.tokens });
+        self.add(&Self { runs: 1, turns: cost.turns.into(), duration_ms: cost.duration_ms, tokens: cost.tokens.sum });
     }
 
     pub fn add(&mut self, other: &Self) {
@@ -72,7 +75,7 @@ pub(crate) struct CostPoint {
 /// What a conversation costs with memory and without. Conversations of earlier releases are left out.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct CostComparison {
-    /// What `net_tokens` says.
+    /// What `net_dollars` says, or without that, `weighted_tokens`.
     pub verdict: TokenVerdict,
     /// The calls of the agent's model.
     pub turns: Measure,
@@ -82,17 +85,27 @@ pub(crate) struct CostComparison {
     pub tokens: Measure,
     /// The part of `tokens` that was read from the provider's cache.
     pub cached_input_tokens: Measure,
+    /// The part of `tokens` that was written to that cache.
+    #[serde(default)]
+    pub cache_write_tokens: Measure,
     /// The part of `tokens` that the model wrote.
     pub output_tokens: Measure,
     /// The tokens of this node's own model, for each conversation with lessons.
     pub writer_tokens: f64,
     /// `tokens`, with `writer_tokens` added to the conversations with lessons.
     pub net_tokens: Measure,
+    /// `net_tokens` at the usual ratios of providers' prices: cached input counts a tenth, a cache write 1.25 times or,
+    /// for an hour or longer, twice, and output five times.
+    #[serde(default)]
+    pub weighted_tokens: Measure,
+    /// `net_tokens` in US dollars. Null unless each of their models has `prices` in the settings.
+    #[serde(default)]
+    pub net_dollars: Option<Measure>,
     /// The conversations with estimated tokens.
     pub estimated: u64,
 }
 
-/// Whether memory saves more tokens than it costs. It is `unknown` until each group has 30 conversations with a cost.
+/// Whether memory saves more than it costs. It is `unknown` until each group has 30 conversations with a cost.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum TokenVerdict {

@@ -1,26 +1,26 @@
 //! Types for what a run has cost: its turns, its time and its tokens.
 
-pub(crate) use folklore_formats::usage::TokenUsage;
+pub(crate) use folklore_formats::usage::{TokenUsage, UsageByModel};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::TimeMs;
 
 /// What a run has cost so far, with its subagents.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct RunCost {
     /// The calls of its model. If none was reported, they are inferred from its prompts and steps.
     pub turns: u32,
     /// From the start of its first turn to the end of its last.
     pub duration_ms: u64,
     #[serde(flatten)]
-    pub tokens: TokenUsage,
+    pub tokens: UsageByModel,
     /// The steps that failed.
     pub errors: u32,
 }
 
 /// One call of a run's model.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct ModelTurn {
     /// The number of steps before it.
     #[serde(default)]
@@ -30,7 +30,7 @@ pub(crate) struct ModelTurn {
     /// How long the model took. Null if that is not known.
     pub duration_ms: Option<u64>,
     #[serde(flatten)]
-    pub tokens: TokenUsage,
+    pub tokens: UsageByModel,
 }
 
 impl ModelTurn {

@@ -58,6 +58,9 @@ pub(crate) struct ModelLoad {
     /// How many runs the model's context keeps from the writer, with the remedy. Absent unless that is most of them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub small_context: Option<String>,
+    /// Why the model cannot be used, or why its latest call has failed. Absent once a call has succeeded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub writer_failure: Option<String>,
 }
 
 impl ModelLoad {

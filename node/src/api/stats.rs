@@ -5,7 +5,7 @@ use std::ops::AddAssign;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{AgentStats, CostComparison, LessonRanking, TimeMs};
+use super::{AgentStats, CostComparison, LessonRanking, ModelSpending, Money, TimeMs};
 
 pub(crate) const DEFAULT_STATS_DAYS: u64 = 30;
 /// The longest period that can be reported, and therefore how long counts are kept.
@@ -47,6 +47,12 @@ pub(crate) struct Stats {
     /// The 16 agents with the most ended runs in the period, in that order.
     #[serde(default)]
     pub agents: Vec<AgentStats>,
+    /// The tokens of each model in the period: the agents' models, and then the writer's.
+    #[serde(default)]
+    pub models: Vec<ModelSpending>,
+    /// Null unless the settings have `prices`.
+    #[serde(default)]
+    pub money: Option<Money>,
     /// Which lessons earn their tokens.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ranking: Option<LessonRanking>,
@@ -91,12 +97,18 @@ pub(crate) struct UsageCounts {
     /// each later request of its conversation.
     #[serde(default)]
     pub added_tokens: u64,
-    /// Calls of this node's own model: its jobs, screening and `tidy`.
+    /// Answered calls of this node's own model: its jobs, screening and `tidy`.
     #[serde(default)]
     pub writer_calls: u64,
     /// The tokens of their prompts and answers, as the model's server reports them, or else estimated.
     #[serde(default)]
     pub writer_tokens: u64,
+    /// Its other calls that a timeout, a broken connection or a stop of the daemon has cut off. They may be billed.
+    #[serde(default)]
+    pub cut_off_calls: u64,
+    /// The estimated tokens of their prompts, which are not in `writer_tokens`.
+    #[serde(default)]
+    pub cut_off_tokens: u64,
 }
 
 impl UsageCounts {
@@ -118,6 +130,8 @@ impl UsageCounts {
             added_tokens: self.added_tokens.saturating_add(other.added_tokens),
             writer_calls: self.writer_calls.saturating_add(other.writer_calls),
             writer_tokens: self.writer_tokens.saturating_add(other.writer_tokens),
+            cut_off_calls: self.cut_off_calls.saturating_add(other.cut_off_calls),
+            cut_off_tokens: self.cut_off_tokens.saturating_add(other.cut_off_tokens),
         }
     }
 }
@@ -300,7 +314,7 @@ pub(crate) struct ControlComparison {
     pub cost: Option<CostComparison>,
 }
 
-/// What all measures together say about lessons. It is never `helps` while the net tokens have risen.
+/// What all measures together say about lessons. It is never `helps` while the net cost has risen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum ControlVerdict {
@@ -323,7 +337,7 @@ pub(crate) struct GroupSize {
 }
 
 /// One quantity per conversation, in both groups.
-#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct Measure {
     /// The mean with lessons. Null until both groups have a value.
     pub with_lessons: Option<f64>,

@@ -13,7 +13,8 @@ use super::{StepRequest, TimeMs, supersede::take_field};
 pub(crate) struct MeteredStepRequest {
     #[serde(flatten)]
     pub step: StepRequest,
-    /// The usage of the model's call before step `n`, as its provider reports it. If the request has nothing else, as
+    /// The usage of the model's call before step `n`, as its provider reports it, and with the model's name as
+    /// `model`. If the request has nothing else, as
     /// for a run's last call, no step is recorded. The counts stay on this node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub usage: Option<Map<String, Value>>,

@@ -149,6 +149,7 @@ async fn call(model: &ChatModel, prompt: &Prompt) -> Result<Completion, Failure>
     if asked.answer.as_ref().is_err_and(|error| error.cause() == Some(Cause::CutOff)) {
         asked = model.ask_while(prompt, &[], patience, &again).await;
     }
+    let tokens = asked.reported_tokens();
     let text = match asked.answer {
         Ok(text) => Ok(text),
         // The user's agent would fail such a task too. Leaving it out would favour the arm in which it happens.
@@ -160,7 +161,7 @@ async fn call(model: &ChatModel, prompt: &Prompt) -> Result<Completion, Failure>
             _ => return Err(Failure::of_call(&error, model.retry_delay())),
         }),
     };
-    Ok(Completion { text, tokens: asked.tokens })
+    Ok(Completion { text, tokens })
 }
 
 impl Memory {

@@ -3,6 +3,7 @@
 mod agents;
 mod control;
 mod overview;
+mod spending;
 
 use clap::Args;
 
@@ -62,9 +63,10 @@ fn text(stats: &Stats, advice: &Advice) -> String {
     if has_trend && stats.control.is_none() {
         sections.push(format!("{TREND_CAVEAT}\n{control_hint}"));
     }
-    if has_grades || stats.totals.added_tokens > 0 || stats.totals.writer_calls > 0 {
+    if has_grades || stats.totals.added_tokens > 0 || stats.totals.writer_calls > 0 || stats.totals.cut_off_calls > 0 {
         sections.push(overview::cost_text(&stats.totals, &period));
     }
+    sections.extend(spending::sections(stats, &period));
     if stats.examples > 0 || stats.totals.examples_given > 0 {
         let given = stats.totals.examples_given;
         sections.push(format!("examples: {} stored (all sites), {given} given (this site, {period})", stats.examples));
@@ -100,8 +102,15 @@ fn daily_text(stats: &Stats, advice: &Advice) -> String {
 
 /// Whether the daily table has anything to show. It leaves out examples and the cost.
 fn has_lesson_activity(counts: UsageCounts) -> bool {
-    UsageCounts { examples_given: 0, added_tokens: 0, writer_calls: 0, writer_tokens: 0, ..counts }
-        != UsageCounts::default()
+    UsageCounts {
+        examples_given: 0,
+        added_tokens: 0,
+        writer_calls: 0,
+        writer_tokens: 0,
+        cut_off_calls: 0,
+        cut_off_tokens: 0,
+        ..counts
+    } != UsageCounts::default()
 }
 
 fn usage_text(stats: &Stats, advice: &Advice) -> String {

@@ -7,7 +7,7 @@ use folklore_net::Address;
 use serde_json::{Value, json};
 
 use Kind::{
-    Addresses, Bool, Choice, Committer, Count, List, Loopback, Number, Path, Seconds, Secret, Socket, Text, Url,
+    Addresses, Bool, Choice, Committer, Count, List, Loopback, Number, Path, Price, Seconds, Secret, Socket, Text, Url,
 };
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -16,6 +16,7 @@ pub(super) enum Kind {
     Count,
     Seconds,
     Number,
+    Price,
     Text,
     Committer,
     Secret,
@@ -86,7 +87,7 @@ impl Kind {
                 "false" | "0" | "no" | "off" => Some(false.into()),
                 _ => None,
             },
-            Count | Seconds | Number => serde_json::from_str(text).ok(),
+            Count | Seconds | Number | Price => serde_json::from_str(text).ok(),
             List | Addresses => match serde_json::from_str(text) {
                 Ok(items) => Some(Value::Array(items)),
                 Err(_) => Some(text.split(',').flat_map(str::split_whitespace).collect()),
@@ -111,6 +112,7 @@ impl Kind {
             Seconds => (value.as_u64().is_some_and(|seconds| seconds > 0), "a whole number of seconds, 1 or more"),
             Committer => (text.is_some_and(is_committer), "a name and an address, such as \"Bot <bot@example.com>\""),
             Number => (value.is_number(), "a number"),
+            Price => (value.as_f64().is_some_and(|it| (0.0..=1e6).contains(&it)), "a number from 0 to 1000000"),
             Secret => (text.is_some(), "a string"),
             Text => (text.is_some_and(|text| !is_credential(text)), "a string that is no ticket or token"),
             Path => (text.is_some_and(|text| !text.is_empty() && !is_credential(text)), "the path of a file"),

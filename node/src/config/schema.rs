@@ -7,7 +7,8 @@ use super::{
     induction::Tuning,
     settings::{
         BankSettings, EmbedderKeys, GatewaySettings, HookSettings, LogSettings, MailboxSettings, McpSettings,
-        NetworkSettings, NodeSettings, PrecedentSettings, RecallSettings, ServeSettings, ThreadSettings, TokenSettings,
+        NetworkSettings, NodeSettings, PrecedentSettings, PriceSettings, RecallSettings, ServeSettings, ThreadSettings,
+        TokenSettings,
     },
 };
 
@@ -24,6 +25,7 @@ pub(super) static TABLES: LazyLock<Vec<Table>> = LazyLock::new(|| {
         Table::of::<RecallSettings>("recall"),
         Table::of::<PrecedentSettings>("precedents"),
         Table::of::<Tuning>("induction"),
+        Table::of::<PriceSettings>("prices.*"),
         Table::of::<HookSettings>("hooks"),
         Table::of::<GatewaySettings>("gateway"),
         Table::of::<McpSettings>("mcp"),

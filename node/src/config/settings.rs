@@ -1,6 +1,7 @@
 //! The `network` section, and the options with which a daemon runs.
 
 mod embedder;
+mod prices;
 mod sections;
 
 use std::{
@@ -14,6 +15,7 @@ use serde::Deserialize;
 
 pub(crate) use self::{
     embedder::{EMBEDDERS, EmbedderKeys},
+    prices::{Price, PriceSettings, Prices},
     sections::{
         BankSettings, DEFAULT_BANK_NAME, GatewaySettings, HookSettings, LOG_FORMATS, LogFormat, LogSettings,
         MailboxSettings, McpSettings, NodeSettings, PrecedentSettings, RecallSettings, ServeSettings, ThreadSettings,

@@ -14,7 +14,8 @@ use super::{
     layer::Layer,
     settings::{
         BankSettings, GatewaySettings, HookSettings, LogSettings, MailboxSettings, McpSettings, NetworkSettings,
-        NodeSettings, PrecedentSettings, RecallSettings, ServeSettings, ThreadSettings, TokenSettings, UpOptions,
+        NodeSettings, PrecedentSettings, Prices, RecallSettings, ServeSettings, ThreadSettings, TokenSettings,
+        UpOptions,
     },
     sources::{ShownSetting, Sources},
     toml_file,
@@ -32,6 +33,7 @@ pub(crate) struct Config {
     pub mcp: McpSettings,
     pub node: NodeSettings,
     pub precedents: PrecedentSettings,
+    pub prices: Prices,
     pub recall: RecallSettings,
     pub threads: ThreadSettings,
     pub tokens: BTreeMap<String, TokenSettings>,
@@ -101,6 +103,7 @@ impl Config {
             serve: sources.checked("serve", |serve: ServeSettings| Ok::<_, Infallible>(serve.relative_to(home)))?,
             embedder: sources.checked("embedder", |fields| EmbedderSettings::from_fields(fields, model_base))?,
             induction: sources.checked("induction", InductionSettings::from_fields)?,
+            prices: sources.checked("prices", Prices::checked)?,
             hooks: sources.checked("hooks", HookSettings::checked)?,
             sources,
         })

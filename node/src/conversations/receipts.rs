@@ -77,7 +77,7 @@ pub(crate) struct Receipt {
 }
 
 /// A call of the model.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "HookTurn")]
 pub(crate) struct ReportedTurn {
     /// A later report with the same id replaces the call's tokens.

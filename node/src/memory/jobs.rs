@@ -86,6 +86,7 @@ impl Jobs {
             screening_paused: induction.screening_pause(),
             verdicts_paused: induction.verdict_pause(),
             small_context: induction.small_context(),
+            writer_failure: induction.failure(),
         }
     }
 

@@ -7,7 +7,10 @@ use folklore_store::example::agent::may_be_same;
 use serde::{Deserialize, Serialize};
 
 use super::{counts_file::short_hash, days::Day, run_ledger::encoding};
-use crate::privacy::sanitize::redacted;
+use crate::{
+    api::{TokenUsage, UsageByModel},
+    privacy::sanitize::redacted,
+};
 
 /// The agents that are told apart in a report, and whose tools are remembered.
 const MAX_AGENTS: usize = 256;
@@ -79,6 +82,15 @@ pub(super) struct WriterRow {
     pub bank: BankId,
     pub agent: AgentKey,
     pub tokens: u64,
+    /// The part of `tokens` whose kinds and models are known.
+    #[serde(default)]
+    pub usage: UsageByModel,
+}
+
+/// Adds the writer's tokens of an earlier release, which kept only a `total`, as input of an unknown model.
+pub(super) fn with_total(mut usage: UsageByModel, total: u64) -> UsageByModel {
+    usage.sum += TokenUsage::reported(total.saturating_sub(usage.total()), 0, 0);
+    usage
 }
 
 impl AgentLedger {
@@ -112,7 +124,10 @@ impl AgentLedger {
     pub fn add_writer(&mut self, row: WriterRow) {
         let mut same_day = self.writer.iter_mut().rev().take_while(|known| known.day == row.day);
         match same_day.find(|known| known.bank == row.bank && known.agent.is_same(&row.agent)) {
-            Some(known) => known.tokens = known.tokens.saturating_add(row.tokens),
+            Some(known) => {
+                known.tokens = known.tokens.saturating_add(row.tokens);
+                known.usage += &row.usage;
+            }
             None => self.writer.push_back(row),
         }
         if self.writer.len() > MAX_WRITER_ROWS {

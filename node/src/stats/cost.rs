@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, VecDeque};
 use folklore_formats::usage::{ModelCall, RunUsage};
 use serde::{Deserialize, Serialize};
 
-use crate::api::{ModelTurn, RunCost, TimeMs, TokenUsage};
+use crate::api::{ModelTurn, RunCost, TimeMs, TokenUsage, UsageByModel};
 
 /// The turns that are kept one by one. Earlier ones remain in the totals.
 const MAX_TURNS: usize = 256;
@@ -49,15 +49,19 @@ impl Measured {
             return None;
         }
         let count = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
+        let counts = |tokens: &TokenUsage| {
+            (tokens.input_tokens, tokens.cached_input_tokens, tokens.output_tokens, tokens.estimated)
+        };
         let mut meter = CostMeter::default();
         for (id, call) in (0..).zip(&usage.calls) {
             meter.add_turn(id, reported_turn(call, TimeMs(0)));
         }
         let mut cost = meter.cost().unwrap_or(RunCost { turns: count(steps), ..RunCost::default() });
         let mut turns = meter.turns();
-        if let Some(total) = usage.total.filter(|total| total.tokens != cost.tokens) {
+        if let Some(total) = usage.total.as_ref().filter(|total| counts(&total.tokens.sum) != counts(&cost.tokens.sum))
+        {
             cost.turns = total.calls.unwrap_or(cost.turns);
-            cost.tokens = total.tokens;
+            cost.tokens = total.tokens.clone();
             // They would not add up to the total.
             turns.clear();
         }
@@ -70,7 +74,7 @@ impl Measured {
 /// A call without a time of its own gets `otherwise`.
 pub(crate) fn reported_turn(call: &ModelCall, otherwise: TimeMs) -> ModelTurn {
     let began = call.began_ms.map_or(otherwise, TimeMs);
-    ModelTurn { after_step: call.after_step, began, duration_ms: call.duration_ms, tokens: call.tokens }
+    ModelTurn { after_step: call.after_step, began, duration_ms: call.duration_ms, tokens: call.tokens.clone() }
 }
 
 /// What a list can filter and sort an open run by. An ended one has the same in its row of the index.
@@ -113,8 +117,8 @@ impl CostMeter {
         }
         match self.turns.recent.iter_mut().rfind(|(known, _)| *known == id) {
             Some((_, known)) => {
-                known.tokens = turn.tokens;
                 known.duration_ms = turn.duration_ms.map(|_| turn.ended_ms().saturating_sub(known.began.0));
+                known.tokens = turn.tokens;
             }
             None => self.turns.push(id, turn),
         }
@@ -128,7 +132,7 @@ impl CostMeter {
         }
         let TurnLog { earlier, recent } = &self.turns;
         if let Some((_, known)) = recent.iter().find(|(known, _)| *known == id) {
-            return known.tokens.estimated && !turn.tokens.estimated;
+            return known.tokens.sum.estimated && !turn.tokens.sum.estimated;
         }
         let covers = |other: &ModelTurn| (turn.began.0..turn.ended_ms()).contains(&other.began.0);
         let is_covered = is_total && recent.iter().any(|(_, other)| covers(other));
@@ -142,7 +146,7 @@ impl CostMeter {
         if !self.is_reported
             && let Some((_, writer)) = self.turns.recent.back_mut()
         {
-            writer.tokens += TokenUsage::estimate(0, bytes as u64);
+            writer.tokens.sum += TokenUsage::estimate(0, bytes as u64);
         }
     }
 
@@ -154,13 +158,13 @@ impl CostMeter {
         // The first call of a reply has already added the turn that reads their results.
         let later_turns = usize::from(step.is_parallel);
         if let Some((_, writer)) = self.turns.recent.iter_mut().nth_back(later_turns) {
-            writer.tokens += TokenUsage::estimate(0, step.written_bytes as u64);
+            writer.tokens.sum += TokenUsage::estimate(0, step.written_bytes as u64);
         }
         let bytes = step.written_bytes + step.read_bytes;
         if step.is_parallel {
             return self.add_text(step.subagent, bytes);
         }
-        let tokens = TokenUsage::estimate(self.grow_context(step.subagent, bytes), 0);
+        let tokens = TokenUsage::estimate(self.grow_context(step.subagent, bytes), 0).into();
         self.turns.push(0, ModelTurn { after_step: step.n, began: step.at, duration_ms: None, tokens });
     }
 
@@ -171,7 +175,7 @@ impl CostMeter {
         }
         self.grow_context(subagent, bytes);
         if let Some((_, reader)) = self.turns.recent.back_mut() {
-            reader.tokens += TokenUsage::estimate(bytes as u64, 0);
+            reader.tokens.sum += TokenUsage::estimate(bytes as u64, 0);
         }
     }
 
@@ -192,7 +196,7 @@ impl CostMeter {
 
     /// `None` if nothing was measured, as for a run of an earlier release.
     pub fn cost(&self) -> Option<RunCost> {
-        let mut totals = self.turns.earlier;
+        let mut totals = self.turns.earlier.clone();
         self.turns.recent.iter().for_each(|(_, turn)| totals.add(turn));
         (totals.turns > 0).then(|| RunCost {
             turns: totals.turns,
@@ -204,7 +208,7 @@ impl CostMeter {
 
     /// The latest turns, oldest first.
     pub fn turns(&self) -> Vec<ModelTurn> {
-        let mut turns: Vec<_> = self.turns.recent.iter().map(|(_, turn)| *turn).collect();
+        let mut turns: Vec<_> = self.turns.recent.iter().map(|(_, turn)| turn.clone()).collect();
         // Traces may come in any order.
         turns.sort_by_key(|turn| turn.began);
         turns
@@ -249,11 +253,11 @@ impl TurnLog {
     }
 }
 
-#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 struct Totals {
     turns: u32,
-    tokens: TokenUsage,
+    tokens: UsageByModel,
     began_ms: u64,
     ended_ms: u64,
 }
@@ -263,6 +267,6 @@ impl Totals {
         self.began_ms = if self.turns == 0 { turn.began.0 } else { self.began_ms.min(turn.began.0) };
         self.ended_ms = self.ended_ms.max(turn.ended_ms());
         self.turns = self.turns.saturating_add(1);
-        self.tokens += turn.tokens;
+        self.tokens += &turn.tokens;
     }
 }

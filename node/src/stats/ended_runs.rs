@@ -22,6 +22,7 @@ use super::{
     given_counts::GivenCount,
     line_log::LineLog,
     run_ledger::{RunKey, encoding},
+    token_counters::TokenCounters,
 };
 use crate::{
     api::{ApiResult, GradeCounts, MAX_STATS_DAYS, RunCost, TimeMs, is_same_score},
@@ -125,6 +126,8 @@ pub(crate) struct EndedRuns {
     table: Mutex<Table>,
     /// Taken before `table`.
     is_backfilled: Mutex<bool>,
+    /// The tokens of the runs that have ended since the start.
+    pub spent: TokenCounters,
 }
 
 impl EndedRuns {
@@ -148,7 +151,7 @@ impl EndedRuns {
         if let Some(known) = table.row(key) {
             run.digest = run.digest.or(known.digest);
             if run.cost.is_none() {
-                run.cost = known.cost;
+                run.cost.clone_from(&known.cost);
                 run.error_causes.clone_from(&known.error_causes);
             }
             run.given_examples.clone_from(&known.given_examples);
@@ -162,6 +165,10 @@ impl EndedRuns {
         } else if run.at_ms <= table.folded_through_ms {
             // It is in the totals already.
             return;
+        }
+        if let Some(cost) = run.cost.as_ref().filter(|_| run.kind != EndedKind::Replaced) {
+            let counted = table.row(key).and_then(|known| known.cost.as_ref());
+            self.spent.replace(counted.map(|cost| &cost.tokens), &cost.tokens);
         }
         table.put(key, run);
     }

@@ -3,6 +3,7 @@
 //! [`metrics`] is served to Prometheus.
 
 pub(crate) mod agents;
+mod billing;
 pub(crate) mod cost;
 pub(crate) mod counts_file;
 mod days;
@@ -12,5 +13,6 @@ pub(crate) mod given_counts;
 pub(crate) mod line_log;
 pub mod metrics;
 pub(crate) mod run_ledger;
+mod token_counters;
 pub(crate) mod turn_files;
 pub(crate) mod usage;

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{cost::Measured, run_ledger::RunKey};
 use crate::{
-    api::{TimeMs, TokenUsage},
+    api::{TimeMs, UsageByModel},
     config::private_files::{self as files, FileError, HOOKS_DIR},
     integrity,
 };
@@ -47,7 +47,7 @@ pub(crate) struct ReportedCall {
     pub received: TimeMs,
     pub began: Option<TimeMs>,
     pub duration_ms: Option<u64>,
-    pub tokens: TokenUsage,
+    pub tokens: UsageByModel,
 }
 
 #[derive(Serialize, Deserialize)]

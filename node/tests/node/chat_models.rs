@@ -108,11 +108,11 @@ async fn what_a_service_counts_is_told_and_a_model_that_was_cut_off_gets_more_ro
         let fake = Fake::new([Act::Costs(7_001), Act::AtLimit]).await;
         let model = model(&fake, provider);
         let asked = model.ask_while(&prompt(), &[], patience(1), &|_| true).await;
-        assert_eq!((asked.answer.is_ok(), asked.tokens), (true, Some(7_001)), "{provider:?}");
+        assert_eq!((asked.answer.is_ok(), asked.reported_tokens()), (true, Some(7_001)), "{provider:?}");
         let cut = model.ask_while(&prompt(), &[], patience(1), &|_| true).await;
-        assert_eq!((cut.answer.is_ok(), cut.tokens), (false, Some(LIMIT_COSTS)), "{provider:?}");
+        assert_eq!((cut.answer.is_ok(), cut.reported_tokens()), (false, Some(LIMIT_COSTS)), "{provider:?}");
         let last = model.ask_while(&prompt(), &[], patience(1), &|_| true).await;
-        assert_eq!((last.answer.is_ok(), last.tokens), (true, None), "{provider:?}");
+        assert_eq!((last.answer.is_ok(), last.reported_tokens()), (true, None), "{provider:?}");
         let sent: Vec<String> = fake.requests().iter().map(|(_, _, body)| body.to_string()).collect();
         assert!(sent[1].contains(":8192") && sent[2].contains(":32768"), "{provider:?}: {}", sent[2]);
     }

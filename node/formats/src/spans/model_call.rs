@@ -7,8 +7,10 @@ use super::{
     span::Span,
     turn::{Key, Turn, key},
 };
-use crate::usage::{CallSpan, TokenUsage};
+use crate::usage::{CallSpan, TokenUsage, UsageByModel};
 
+/// The attributes that name a span's model.
+pub(super) const MODELS: [&str; 3] = ["gen_ai.response.model", "gen_ai.request.model", "llm.model_name"];
 /// The operations and the kinds of span that are one call of a model.
 const CALLS: [&str; 6] = ["chat", "text_completion", "generate_content", "call_llm", "LLM", "completion"];
 /// Parts of the operations and the kinds whose tokens are no model's turn.
@@ -44,7 +46,7 @@ pub(super) fn of(span: &Span, turns: &[(u64, Turn)]) -> Option<(Key, CallSpan)> 
         response: (!response.is_empty()).then(|| key(&[&response])),
         start: span.start,
         end: span.end,
-        tokens,
+        tokens: UsageByModel::from(tokens).or_model(&span.text(&MODELS)).or_model(&span.text(&["ai.model.id"])),
         is_total: !kinds.is_empty() && !is_named_call,
     };
     Some((own_key, call))

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::{ModelCall, TokenUsage};
+use super::{ModelCall, UsageByModel};
 
 /// Bounds the size of a stored trace.
 const MAX_SPANS: usize = 16_384;
@@ -15,7 +15,7 @@ const MAX_SPANS: usize = 16_384;
 const MAX_DEPTH: usize = 256;
 
 /// A span that may be a call of a model. Its texts are hashed.
-#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct CallSpan {
     /// Unique among all traces.
     pub id: u64,
@@ -25,27 +25,27 @@ pub(crate) struct CallSpan {
     pub start: u64,
     pub end: u64,
     /// Estimated if the span reports none.
-    pub tokens: TokenUsage,
+    pub tokens: UsageByModel,
     /// See [`ModelCall::is_total`].
     pub is_total: bool,
 }
 
 impl CallSpan {
-    pub fn to_call(self, after_step: usize) -> ModelCall {
+    pub fn to_call(&self, after_step: usize) -> ModelCall {
         let has_times = self.start > 0;
         ModelCall {
             id: Some(self.id),
             after_step: after_step.try_into().unwrap_or(u32::MAX),
             began_ms: has_times.then_some(self.start / 1_000_000),
             duration_ms: (has_times && self.end >= self.start).then(|| self.end / 1_000_000 - self.start / 1_000_000),
-            tokens: self.tokens,
+            tokens: self.tokens.clone(),
             is_total: self.is_total,
         }
     }
 
     /// Whether `inner`, which began no earlier, is another instrumentation's report of this call.
     fn is_repeated_by(&self, inner: &Self) -> bool {
-        let counts = |span: &Self| (span.tokens.input_tokens, span.tokens.output_tokens);
+        let counts = |span: &Self| (span.tokens.sum.input_tokens, span.tokens.sum.output_tokens);
         let has_other_response = self.response.zip(inner.response).is_some_and(|(own, other)| own != other);
         inner.end <= self.end && self.name != inner.name && counts(self) == counts(inner) && !has_other_response
     }
@@ -59,8 +59,8 @@ impl CallSpans {
     /// A span may come again, and its log records have its key.
     pub fn add(&mut self, key: u64, span: CallSpan) {
         if let Some(known) = self.0.get_mut(&key) {
-            let rank = |span: &CallSpan| (!span.tokens.estimated, span.tokens.total());
-            let tokens = if rank(&span) > rank(known) { span.tokens } else { known.tokens };
+            let rank = |span: &CallSpan| (!span.tokens.sum.estimated, span.tokens.total());
+            let tokens = if rank(&span) > rank(known) { &span.tokens } else { &known.tokens }.clone();
             if span.end.saturating_sub(span.start) > known.end.saturating_sub(known.start) {
                 *known = span;
             }
@@ -93,7 +93,7 @@ impl CallSpans {
             inner_spans.into_iter().filter_map(|(key, inner)| Some((spans.remove(&key)?, inner))).collect();
         outer_spans.sort_by_key(|(_, inner)| inner.len());
         for (outer, inner) in outer_spans {
-            if !outer.tokens.estimated {
+            if !outer.tokens.sum.estimated {
                 pass_down(outer.tokens, &inner, &mut spans);
             }
         }
@@ -116,14 +116,16 @@ impl CallSpans {
 }
 
 /// If none of the `inner` calls has a report, the last one takes the counts of the span around them.
-fn pass_down(mut tokens: TokenUsage, inner: &[u64], spans: &mut BTreeMap<u64, CallSpan>) {
-    let mut calls: Vec<_> = inner.iter().filter_map(|key| Some((*key, *spans.get(key)?))).collect();
-    if calls.iter().any(|(_, call)| !call.tokens.estimated) {
+fn pass_down(mut tokens: UsageByModel, inner: &[u64], spans: &mut BTreeMap<u64, CallSpan>) {
+    let mut calls: Vec<_> = inner.iter().filter_map(|key| Some((*key, spans.get(key)?.clone()))).collect();
+    if calls.iter().any(|(_, call)| !call.tokens.sum.estimated) {
         return;
     }
     calls.sort_by_key(|(_, call)| call.start);
     for (key, call) in calls.into_iter().rev() {
-        spans.insert(key, CallSpan { tokens: std::mem::take(&mut tokens), ..call });
+        let model = call.tokens.parts().find_map(|(model, _)| model).unwrap_or_default();
+        let tokens = std::mem::take(&mut tokens).or_model(model);
+        spans.insert(key, CallSpan { tokens, ..call });
     }
 }
 
@@ -134,7 +136,7 @@ fn without_repeats(mut spans: Vec<CallSpan>) -> Vec<CallSpan> {
         let mut overlapping = spans[at + 1..].iter().take_while(|later| later.start < span.end).take(MAX_DEPTH);
         // A total also covers calls whose link to it is missing.
         if !overlapping.any(|later| span.is_repeated_by(later) || (span.is_total && !later.is_total)) {
-            distinct.push(*span);
+            distinct.push(span.clone());
         }
     }
     distinct

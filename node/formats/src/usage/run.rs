@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::TokenUsage;
+use super::{UsageByModel, by_model::model_of};
 use crate::{timestamp::epoch_ms, value::string};
 
 /// Further calls are only added up.
@@ -22,7 +22,7 @@ pub fn call_id(text: &str) -> u64 {
 }
 
 /// One call of a model.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ModelCall {
     /// The same in every report of the call.
@@ -34,19 +34,19 @@ pub struct ModelCall {
     /// How long the model took.
     pub duration_ms: Option<u64>,
     /// The tokens that it used.
-    pub tokens: TokenUsage,
+    pub tokens: UsageByModel,
     /// Whether it is an agent's span, which adds up the calls that were made meanwhile.
     pub is_total: bool,
 }
 
 /// What a file says about all calls of a run together.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct UsageTotal {
     /// The number of calls, if it is known.
     pub calls: Option<u32>,
     /// The tokens of all calls.
-    pub tokens: TokenUsage,
+    pub tokens: UsageByModel,
 }
 
 /// What a file says about a run's calls of its model.
@@ -102,14 +102,15 @@ impl RunUsage {
             let id = response["id"].as_str().unwrap_or_else(|| string(message, &["id"]));
             let after_step = steps.try_into().unwrap_or(u32::MAX);
             // Some servers give every response the same id, but the calls of a run differ in their input.
-            let id = (!id.is_empty()).then(|| call_id(&format!("{id} {}", tokens.input_tokens)));
+            let id = (!id.is_empty()).then(|| call_id(&format!("{id} {}", tokens.sum.input_tokens)));
+            let tokens = tokens.or_model(model_of(message)).or_model(model_of(&message["response_metadata"]));
             return self.add(ModelCall { id, after_step, began_ms: self.latest_ms(), tokens, ..ModelCall::default() });
         }
     }
 
     /// Adds a call whose report follows its steps. `steps` includes those.
-    pub(crate) fn add_finished(&mut self, id: Option<u64>, report: &Value, steps: usize) {
-        let Some(tokens) = TokenUsage::of_report(report) else { return };
+    pub(crate) fn add_finished(&mut self, id: Option<u64>, model: &str, report: &Value, steps: usize) {
+        let Some(tokens) = UsageByModel::of_report(report).map(|usage| usage.or_model(model)) else { return };
         let after_step = std::mem::replace(&mut self.reported_steps, steps).try_into().unwrap_or(u32::MAX);
         self.add(ModelCall { id, after_step, began_ms: self.latest_ms(), tokens, ..ModelCall::default() });
     }
@@ -130,21 +131,22 @@ impl RunUsage {
         } else if self.calls.len() < MAX_CALLS {
             self.calls.push(call);
         } else if let Some(last) = self.calls.last_mut() {
-            last.tokens += call.tokens;
+            last.tokens += &call.tokens;
         }
     }
 
     /// Adds a report on several calls together.
     pub(crate) fn add_total(&mut self, report: &Value, calls: Option<u64>) {
-        let Some(tokens) = TokenUsage::of_report(report) else { return };
+        let Some(tokens) = UsageByModel::of_report(report) else { return };
         let total = self.total.get_or_insert_default();
-        total.tokens += tokens;
+        total.tokens += &tokens;
         if let Some(calls) = calls {
             total.calls = Some(total.calls.unwrap_or(0).saturating_add(calls.try_into().unwrap_or(u32::MAX)));
         }
     }
 }
 
-fn usage_of(response: &Value) -> Option<TokenUsage> {
-    TokenUsage::of_response(response).or_else(|| REPORTS.iter().find_map(|name| TokenUsage::of_report(&response[name])))
+fn usage_of(response: &Value) -> Option<UsageByModel> {
+    let elsewhere = || REPORTS.iter().find_map(|name| UsageByModel::of_report(&response[name]));
+    Some(UsageByModel::of_response(response).or_else(elsewhere)?.or_model(model_of(response)))
 }

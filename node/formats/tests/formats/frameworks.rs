@@ -67,8 +67,9 @@ fn saved_runs_keep_their_token_counts() {
             .unwrap();
         let usage = found.unwrap();
         let mut tokens = TokenUsage::default();
-        usage.calls.iter().for_each(|call| tokens += call.tokens);
-        let counted = usage.total.map_or((Some(usage.calls.len() as u32), tokens), |total| (total.calls, total.tokens));
+        usage.calls.iter().for_each(|call| tokens += call.tokens.sum);
+        let counted =
+            usage.total.map_or((Some(usage.calls.len() as u32), tokens), |total| (total.calls, total.tokens.sum));
         let expected =
             if has_usage { (Some(4), TokenUsage::reported(400, 0, 36)) } else { (Some(0), TokenUsage::default()) };
         assert_eq!(counted, expected, "{file}");

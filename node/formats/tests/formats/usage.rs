@@ -30,9 +30,9 @@ fn usage_of(lines: &[Value]) -> RunUsage {
 /// The number of calls, and their input, cached input and output.
 fn sums(usage: &RunUsage) -> [u64; 4] {
     let mut tokens = TokenUsage::default();
-    usage.calls.iter().for_each(|call| tokens += call.tokens);
-    let tokens = usage.total.map_or(tokens, |total| total.tokens);
-    let calls = usage.total.and_then(|total| total.calls).map_or(usage.calls.len() as u64, u64::from);
+    usage.calls.iter().for_each(|call| tokens += call.tokens.sum);
+    let tokens = usage.total.as_ref().map_or(tokens, |total| total.tokens.sum);
+    let calls = usage.total.as_ref().and_then(|total| total.calls).map_or(usage.calls.len() as u64, u64::from);
     [calls, tokens.input_tokens, tokens.cached_input_tokens, tokens.output_tokens]
 }
 
@@ -163,5 +163,5 @@ fn spans_that_repeat_a_call_count_once_and_parallel_calls_each() {
     for (what, spans, calls, input) in traces {
         assert_eq!(sums(&traced(&spans))[..2], [calls, input], "{what}");
     }
-    assert!(traced(&[silent("01", "", [2, 3])]).calls[0].tokens.estimated);
+    assert!(traced(&[silent("01", "", [2, 3])]).calls[0].tokens.sum.estimated);
 }

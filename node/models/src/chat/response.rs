@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use folklore_formats::usage::{TokenUsage, UsageByModel, reasoning_bytes};
 use folklore_protocol::canonical::{Lines, normalise, shorten};
 use serde_json::{Value, json};
 
-use super::{Asked, ChatModel, ChatProvider, dialect::Dialect, request::Ordered};
+use super::{ChatModel, ChatProvider, dialect::Dialect, estimate_tokens, request::Ordered};
 use crate::{
     call::{CallError, Patience, excerpt},
     diagnosis::{CUT_OFF, EMPTY, FILTERED, GREEDY_LOOP, LOOPING, OVERFLOW, SUSPENDED},
@@ -29,13 +30,39 @@ const FILTER_REASONS: [&str; 10] = [
 /// Further requests for one answer. An answer that is still unfinished then counts as cut off.
 const MAX_CONTINUATIONS: usize = 3;
 
+/// The first answer in a response.
+struct Choice<'a> {
+    /// What the API calls its answers.
+    list: &'static str,
+    choice: &'a Value,
+    text: String,
+    stop: &'a str,
+}
+
+impl<'a> Choice<'a> {
+    fn of(provider: ChatProvider, response: &'a Value) -> Self {
+        let (list, choice, parts, stop_field) = match provider {
+            ChatProvider::OpenAi => ("choices", &response["choices"][0], "/message/content", "finish_reason"),
+            ChatProvider::Gemini => ("candidates", &response["candidates"][0], "/content/parts", "finishReason"),
+            ChatProvider::Anthropic => ("answer", response, "/content", "stop_reason"),
+        };
+        Self {
+            list,
+            choice,
+            text: content(choice.pointer(parts)),
+            stop: choice[stop_field].as_str().unwrap_or_default(),
+        }
+    }
+}
+
 impl ChatModel {
-    /// Fetches the rest of an answer that Gemini paused, and returns one response with all its text and usage.
+    /// Fetches the rest of an answer that Gemini paused, and returns one response with all its text. Adds to `usage`.
     pub(super) async fn continued(
         &self,
         mut response: Value,
         (path, mut body): (&str, Value),
         patience: Patience,
+        usage: &mut UsageByModel,
     ) -> Result<Value, CallError> {
         for _ in 0..MAX_CONTINUATIONS {
             let paused = &response["candidates"][0];
@@ -46,37 +73,37 @@ impl ChatModel {
             let next: Value = self.recipient().post(path, &Ordered(&body), Patience { tries: 1, ..patience }).await?;
             let rest = &next["candidates"][0];
             let text = [paused, rest].map(|candidate| content(candidate.pointer("/content/parts"))).concat();
-            let tokens: u64 = [&response, &next].into_iter().filter_map(|part| self.used(part)).sum();
+            *usage += &self.used(&next, usage.sum.input_tokens);
             let candidate = json!({
                 "content": {"parts": [{"text": text}]},
                 "finishReason": rest["finishReason"],
                 "continuationToken": rest["continuationToken"],
             });
-            response = json!({"candidates": [candidate], "usageMetadata": {"totalTokenCount": tokens}});
+            response = json!({"candidates": [candidate]});
         }
         Ok(response)
     }
 
-    /// The answer and its cost. `estimate` is the estimated size of the prompt in tokens.
-    pub(super) async fn read(&self, response: &Value, path: &str, dialect: Dialect, estimate: u64) -> Asked {
+    /// The answer. `estimate` is the estimated size of the prompt in tokens.
+    pub(super) async fn read(
+        &self,
+        response: &Value,
+        path: &str,
+        dialect: Dialect,
+        estimate: u64,
+    ) -> Result<String, CallError> {
         let url = self.service.endpoint.join(path);
-        let answer = if self.was_truncated(response, estimate).await {
+        if self.was_truncated(response, estimate).await {
             Err(CallError::Refused { url, status: 200, words: OVERFLOW.into() })
         } else {
             self.text(response, &url, dialect)
-        };
-        Asked { answer, tokens: self.used(response) }
+        }
     }
 
     fn text(&self, response: &Value, url: &str, dialect: Dialect) -> Result<String, CallError> {
         let invalid = |reason: String| Err(CallError::BadAnswer { url: url.into(), reason });
         let refused = |words: &str| Err(CallError::Refused { url: url.into(), status: 200, words: words.into() });
-        let (list, choice, parts, stop_field) = match self.config.provider {
-            ChatProvider::OpenAi => ("choices", &response["choices"][0], "/message/content", "finish_reason"),
-            ChatProvider::Gemini => ("candidates", &response["candidates"][0], "/content/parts", "finishReason"),
-            ChatProvider::Anthropic => ("answer", response, "/content", "stop_reason"),
-        };
-        let (text, stop) = (content(choice.pointer(parts)), choice[stop_field].as_str().unwrap_or_default());
+        let Choice { list, choice, text, stop } = Choice::of(self.config.provider, response);
         let refusals = [&response["promptFeedback"]["blockReason"], &choice["message"]["refusal"]];
         if FILTER_REASONS.contains(&stop) || refusals.into_iter().filter_map(Value::as_str).any(|why| !why.is_empty()) {
             return refused(FILTERED);
@@ -138,29 +165,17 @@ impl ChatModel {
         loaded["models"].as_array()?.iter().find(is_ours)?["context_length"].as_u64().filter(|tokens| *tokens > 0)
     }
 
-    /// Tokens that an answer says were used. Some services leave thinking out of one of the sums.
-    fn used(&self, answer: &Value) -> Option<u64> {
-        let sum = |names: &[&str]| {
-            let numbers = names.iter().filter_map(|name| answer.pointer(name)?.as_u64());
-            numbers.fold(0, u64::saturating_add)
-        };
-        let used = match self.config.provider {
-            ChatProvider::OpenAi => {
-                sum(&["/usage/total_tokens"]).max(sum(&["/usage/prompt_tokens", "/usage/completion_tokens"]))
+    /// The tokens that a response reports. Otherwise they are estimated, if the model has written anything.
+    pub(super) fn used(&self, response: &Value, prompt_tokens: u64) -> UsageByModel {
+        let total = || UsageByModel::reports_in(response).find_map(TokenUsage::of_total).map(UsageByModel::from);
+        let reported = UsageByModel::of_response(response).or_else(total);
+        reported.filter(|usage| usage.total() <= MAX_USED_TOKENS).unwrap_or_else(|| {
+            let answer = estimate_tokens(&Choice::of(self.config.provider, response).text);
+            match answer + TokenUsage::estimate(0, reasoning_bytes(response) as u64).output_tokens {
+                0 => UsageByModel::default(),
+                written => TokenUsage::estimated(prompt_tokens, written).into(),
             }
-            ChatProvider::Gemini => sum(&["/usageMetadata/totalTokenCount"]).max(sum(&[
-                "/usageMetadata/promptTokenCount",
-                "/usageMetadata/candidatesTokenCount",
-                "/usageMetadata/thoughtsTokenCount",
-            ])),
-            ChatProvider::Anthropic => sum(&[
-                "/usage/input_tokens",
-                "/usage/cache_creation_input_tokens",
-                "/usage/cache_read_input_tokens",
-                "/usage/output_tokens",
-            ]),
-        };
-        (1..=MAX_USED_TOKENS).contains(&used).then_some(used)
+        })
     }
 }
 

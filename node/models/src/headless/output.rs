@@ -2,13 +2,11 @@
 
 use std::process::Output;
 
+use folklore_formats::usage::UsageByModel;
 use serde_json::{Deserializer, Value};
 
 use super::{Client, ClientError, Completion};
 use crate::call::excerpt;
-
-const TOKEN_FIELDS: [&str; 4] =
-    ["input_tokens", "output_tokens", "cache_creation_input_tokens", "cache_read_input_tokens"];
 
 pub(super) fn read(client: Client, output: &Output) -> Result<Completion, ClientError> {
     let [stdout, stderr] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
@@ -30,7 +28,7 @@ pub(super) fn read(client: Client, output: &Output) -> Result<Completion, Client
     // A wrapper script may print the bare answer.
     let is_bare = !events.iter().any(|event| event.get("type").or(event.get("session_id")).is_some());
     match answer.or(is_bare.then_some(&*stdout)).filter(|text| !text.trim().is_empty()) {
-        Some(text) => Ok(Completion { text: text.to_owned(), tokens: events.iter().rev().find_map(tokens) }),
+        Some(text) => Ok(Completion { text: text.to_owned(), usage: events.iter().rev().find_map(usage) }),
         None => Err(ClientError::BadOutput(client, "no answer")),
     }
 }
@@ -48,8 +46,9 @@ fn error(event: &Value) -> Option<String> {
     event["error"]["message"].as_str().or_else(flagged).map(str::to_owned)
 }
 
-fn tokens(event: &Value) -> Option<u64> {
-    let by_model = event["stats"]["models"].as_object().into_iter().flatten().map(|(_, it)| &it["tokens"]["total"]);
-    let counts = TOKEN_FIELDS.iter().map(|name| &event["usage"][name]).chain(by_model).filter_map(Value::as_u64);
-    Some(counts.fold(0, u64::saturating_add)).filter(|total| *total > 0)
+/// Claude Code and Gemini CLI list each model that they have called. Codex has only a sum.
+fn usage(event: &Value) -> Option<UsageByModel> {
+    UsageByModel::of_models(&event["modelUsage"], |model| model)
+        .or_else(|| UsageByModel::of_models(&event["stats"]["models"], |model| &model["tokens"]))
+        .or_else(|| UsageByModel::of_response(event))
 }

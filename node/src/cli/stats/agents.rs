@@ -17,7 +17,11 @@ pub(super) fn sections(agents: &[AgentStats], period: &str) -> Vec<String> {
     }
     let mut rows = vec![header("agent", "writer's tokens")];
     for agent in &agents {
-        rows.push(row(agent.name.clone(), &agent.totals, format!("{:.0}", agent.writer_tokens_per_run)));
+        rows.push(row(
+            agent.name.clone(),
+            &agent.totals,
+            format!("{:.0}", agent.writer_tokens / agent.totals.runs as f64),
+        ));
     }
     let has_estimates = agents.iter().any(|agent| agent.totals.tokens.estimated);
     let text = with_lines(table(rows), has_estimates.then(|| "~ includes estimates".to_owned()));

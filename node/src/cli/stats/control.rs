@@ -1,7 +1,7 @@
 //! The control group's comparisons in `folklore stats`.
 
 use crate::{
-    api::{AgentStats, ControlComparison, CostComparison, Measure},
+    api::{AgentStats, ControlComparison, CostComparison, Measure, dollar_text, signed_dollar_text},
     cli::words::{indent, table, with_lines},
 };
 
@@ -49,14 +49,19 @@ fn figures(comparison: &ControlComparison) -> String {
     table(rows)
 }
 
-fn cost_rows(cost: &CostComparison) -> [Vec<String>; 7] {
-    let net = if cost.estimated > 0 { "net tokens each (estimate)" } else { "net tokens each" };
+fn cost_rows(cost: &CostComparison) -> Vec<Vec<String>> {
+    let remark = if cost.estimated > 0 { " (estimate)" } else { "" };
     let writer = cost.writer_tokens;
-    [
-        measure_row(net, &cost.net_tokens, 1.0, 0),
+    vec![
+        match &cost.net_dollars {
+            Some(dollars) => row_in(&format!("net cost each{remark}"), dollars, dollar_text, signed_dollar_text),
+            None => measure_row(&format!("weighted tokens each{remark}"), &cost.weighted_tokens, 1.0, 0),
+        },
+        measure_row(&format!("net tokens each{remark}"), &cost.net_tokens, 1.0, 0),
         vec!["  the writer's".into(), format!("{writer:.0}"), "0".into(), format!("{writer:+.0}")],
         measure_row("  the agent's", &cost.tokens, 1.0, 0),
         measure_row("    cached input", &cost.cached_input_tokens, 1.0, 0),
+        measure_row("    cache writes", &cost.cache_write_tokens, 1.0, 0),
         measure_row("    output", &cost.output_tokens, 1.0, 0),
         measure_row("turns each", &cost.turns, 1.0, 1),
         measure_row("seconds each", &cost.seconds, 1.0, 1),
@@ -64,8 +69,17 @@ fn cost_rows(cost: &CostComparison) -> [Vec<String>; 7] {
 }
 
 fn measure_row(label: &str, measure: &Measure, scale: f64, digits: usize) -> Vec<String> {
-    let mean = |mean: Option<f64>| mean.map_or("-".into(), |mean| format!("{:.digits$}", mean * scale));
-    let signed = |value: f64| format!("{:+.digits$}", value * scale);
+    row_in(label, measure, |mean| format!("{:.digits$}", mean * scale), |value| format!("{:+.digits$}", value * scale))
+}
+
+/// `plain` writes a mean, and `signed` a difference.
+fn row_in(
+    label: &str,
+    measure: &Measure,
+    plain: impl Fn(f64) -> String,
+    signed: impl Fn(f64) -> String,
+) -> Vec<String> {
+    let mean = |mean: Option<f64>| mean.map_or("-".into(), &plain);
     let [difference, interval] = match measure.difference {
         Some(it) => [signed(it.estimate), format!("{} to {}", signed(it.low), signed(it.high))],
         None => ["-".into(), "too little data".into()],

@@ -2,7 +2,7 @@
 
 use crate::{
     api::{GradeCounts, GradeStats, ProjectGrades, TimeMs, TrendPoint, UsageCounts},
-    cli::words::{count, indent, table},
+    cli::words::{count, indent, table, with_lines},
 };
 
 /// A longer trend has several steps in each row.
@@ -76,7 +76,7 @@ fn rate(counts: GradeCounts) -> String {
 }
 
 pub(super) fn cost_text(totals: &UsageCounts, period: &str) -> String {
-    let UsageCounts { added_tokens, writer_calls, writer_tokens, .. } = *totals;
+    let UsageCounts { added_tokens, writer_calls, writer_tokens, cut_off_calls, cut_off_tokens, .. } = *totals;
     let rows = [
         vec![added_tokens.to_string(), "added to agents' requests, counted in every request (estimate)".into()],
         vec![
@@ -85,5 +85,10 @@ pub(super) fn cost_text(totals: &UsageCounts, period: &str) -> String {
         ],
     ];
     let total = count(added_tokens.saturating_add(writer_tokens), "token");
-    format!("{total} spent (this site, {period}):\n{}", indent(&table(rows), "  "))
+    let cut_off = format!(
+        "Not counted, but perhaps billed: {} cut off before the answer, with about {cut_off_tokens} tokens of prompts.",
+        count(cut_off_calls, "call")
+    );
+    let text = with_lines(table(rows), (cut_off_calls > 0).then_some(cut_off));
+    format!("{total} spent (this site, {period}):\n{}", indent(&text, "  "))
 }

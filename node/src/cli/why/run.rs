@@ -36,13 +36,16 @@ pub(super) fn head(run: &RunReport, project: Option<&str>) -> String {
 
 /// As in "Cost: 2 turns in 1.4 s; 80,711 tokens read (39,936 from the cache) and 717 written; 1 error".
 pub(super) fn cost(cost: &RunCost) -> String {
-    let tokens = &cost.tokens;
+    let tokens = &cost.tokens.sum;
     let turns = count(cost.turns.into(), "turn");
     let seconds = cost.duration_ms as f64 / 1e3;
     let time = if cost.duration_ms == 0 { String::new() } else { format!(" in {seconds:.1} s") };
     let mut text = format!("Cost: {turns}{time}; {} tokens read", grouped(tokens.input_tokens));
-    if tokens.cached_input_tokens > 0 {
-        text += &format!(" ({} from the cache)", grouped(tokens.cached_input_tokens));
+    match [tokens.cached_input_tokens, tokens.cache_write_tokens].map(|count| (count > 0).then(|| grouped(count))) {
+        [Some(read), Some(written)] => text += &format!(" ({read} from the cache, {written} into it)"),
+        [Some(read), None] => text += &format!(" ({read} from the cache)"),
+        [None, Some(written)] => text += &format!(" ({written} into the cache)"),
+        [None, None] => {}
     }
     text += &format!(" and {} written", grouped(tokens.output_tokens));
     if tokens.estimated {

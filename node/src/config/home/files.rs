@@ -202,7 +202,7 @@ pub(crate) const FILES: &[HomeFile] = &[
         &["stats.json"],
         Document,
         ErasedBy(Eraser::ErrorLines),
-        "usage counts, agents' first tools, when lessons arrived, and the lines and commands of frequent errors",
+        "usage by model, agents' first tools, when lessons arrived, and the lines and commands of frequent errors",
     )
     .erased_by("`runs drop`, `import --undo`")
     .expires("after 90 days, or when full"),

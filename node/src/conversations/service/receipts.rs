@@ -162,7 +162,7 @@ impl Receipts {
                 return Ok(false);
             }
             let entries =
-                turns.iter().take(MAX_CALLS).map(|&ReportedTurn { id, turn }| JournalEntry::Turn { id, turn });
+                turns.iter().take(MAX_CALLS).cloned().map(|ReportedTurn { id, turn }| JournalEntry::Turn { id, turn });
             journal.append_without_reopening(entries.collect())?;
             if journal.is_ended() {
                 self.counters.index_ended(&id, journal.session());

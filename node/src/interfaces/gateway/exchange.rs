@@ -27,7 +27,7 @@ use super::{
     tracker::{RECEIPT_WAIT, Tracker},
 };
 use crate::{
-    api::TokenUsage,
+    api::UsageByModel,
     conversations::receipts::{AddedText, MAX_CALL_BYTES, MAX_CALLS, ModelReply, Receipt, ReportedTurn},
 };
 
@@ -249,8 +249,9 @@ impl Exchange {
     }
 
     /// Notes the provider's counts. If they follow the reply, they need a receipt of their own.
-    pub fn set_usage(&mut self, usage: TokenUsage) -> Option<Saving> {
-        let turn = self.meter.set_usage(usage)?;
+    pub fn set_usage(&mut self, usage: Option<&UsageByModel>, reasoning_bytes: usize) -> Option<Saving> {
+        self.meter.set_reasoning_bytes(reasoning_bytes);
+        let turn = self.meter.set_usage(usage?)?;
         self.save_turn(turn)
     }
 
@@ -404,7 +405,7 @@ pub(super) async fn polled(
     id: String,
     whole: Reply,
     output: Output,
-    usage: Option<TokenUsage>,
+    usage: Option<UsageByModel>,
 ) {
     let reply = output.for_client(&whole);
     for conversation in tracker.table.lock().open.values_mut().filter(|it| labels.is_caller_of(&it.labels)) {

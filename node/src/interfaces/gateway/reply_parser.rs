@@ -2,18 +2,19 @@
 
 use std::{collections::BTreeMap, io};
 
-use folklore_formats::turns::Reply;
+use folklore_formats::{
+    turns::Reply,
+    usage::{UsageReader, reasoning_bytes},
+};
 use serde_json::{Value, json};
 
 use super::{
     api::Api,
     bedrock, gemini,
     hosted::{self, Output},
-    interactions,
-    metering::UsageReader,
-    thinking,
+    interactions, thinking,
 };
-use crate::api::TokenUsage;
+use crate::api::UsageByModel;
 
 /// A longer response, or a stream with a longer event, is not read.
 const MAX_BUFFERED_BYTES: usize = 16 * 1024 * 1024;
@@ -60,6 +61,7 @@ pub(super) struct ReplyParser {
     total_bytes: usize,
     deltas: Deltas,
     usage: UsageReader,
+    reasoning_bytes: usize,
     findings: Vec<Finding>,
     /// Whether the response has had its reply, or an error in its place.
     is_finished: bool,
@@ -95,6 +97,7 @@ impl ReplyParser {
             total_bytes: 0,
             deltas: Deltas::default(),
             usage: UsageReader::default(),
+            reasoning_bytes: 0,
             findings: Vec::new(),
             is_finished: false,
         }
@@ -149,8 +152,13 @@ impl ReplyParser {
     }
 
     /// The tokens that the response has reported so far. A stream may report them after its reply.
-    pub fn usage(&self) -> Option<TokenUsage> {
+    pub fn usage(&self) -> Option<&UsageByModel> {
         self.usage.usage()
+    }
+
+    /// The size of the reasoning that the response has shown so far.
+    pub fn reasoning_bytes(&self) -> usize {
+        self.reasoning_bytes
     }
 
     fn answered(&mut self, reply: Reply, id: Option<&str>) {
@@ -179,6 +187,9 @@ impl ReplyParser {
         if response["error"].is_object() {
             return;
         }
+        // A stream's last event may repeat its reasoning, or be the only one to have it.
+        let of_items = self.deltas.items.iter().map(reasoning_bytes).sum();
+        self.reasoning_bytes = self.reasoning_bytes.max(reasoning_bytes(response)).max(of_items);
         let items: &[Value] = match self.api {
             Api::Chat => &[thinking::with_routed_block(response["choices"][0]["message"].clone())],
             Api::Ollama => std::slice::from_ref(&response["message"]),
@@ -279,6 +290,7 @@ impl ReplyParser {
 
     fn event(&mut self, mut event: Value) {
         self.usage.read(&event);
+        self.reasoning_bytes += reasoning_bytes(&event);
         if event["error"].is_object() {
             self.is_finished = true;
             return;

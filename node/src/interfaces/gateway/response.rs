@@ -122,7 +122,7 @@ impl Observer {
     /// The usage comes first, so that one receipt has both it and the reply if they arrive together.
     fn note_all(&mut self, findings: Vec<Finding>) {
         if let ResponseTo::Call(_, exchange) = &mut self.response_to
-            && let Some(saving) = self.parser.usage().and_then(|usage| exchange.set_usage(usage))
+            && let Some(saving) = exchange.set_usage(self.parser.usage(), self.parser.reasoning_bytes())
         {
             self.pending.lock().push(saving.map(drop).boxed());
         }
@@ -148,7 +148,7 @@ impl Observer {
             }
             ResponseTo::Poll(_, labels) => {
                 if let Finding::Reply { reply, id: Some(id), output } = finding {
-                    let usage = self.parser.usage();
+                    let usage = self.parser.usage().cloned();
                     let noted = exchange::polled(self.tracker.clone(), labels.clone(), id, reply, output, usage);
                     self.pending.lock().push(tokio::spawn(noted).map(drop).boxed());
                 }

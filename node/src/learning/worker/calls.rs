@@ -5,16 +5,20 @@ use std::time::Duration;
 use folklore_models::{
     Cause,
     call::{CallError, Patience},
-    chat::{Asked, ChatModel, MAX_ANSWER_TOKENS, Prompt, Reply, Schemas, estimate_tokens},
+    chat::{ChatModel, MAX_ANSWER_TOKENS, Prompt, Reply, Schemas, estimate_tokens},
     headless::{ClientError, ClientModel},
 };
 use folklore_store::storage::jobs::JobId;
 
 use super::{Induction, budget::Budget, model::Model, work::Work};
 use crate::{
+    api::{TokenUsage, UsageByModel},
     config::induction::{DEFAULT_TIMEOUT_S, SELF_HOSTED_TIMEOUT_S},
     learning::render::PromptBudget,
-    stats::agents::AgentKey,
+    stats::{
+        agents::AgentKey,
+        usage::{Billed, WriterCall},
+    },
 };
 
 /// The statuses with which a proxy stops waiting for the model. 524 is Cloudflare's.
@@ -63,6 +67,21 @@ impl ModelError {
             Self::Client(error) => !matches!(error, ClientError::BadOutput(..)),
             _ => false,
         }
+    }
+}
+
+/// How the last try of a call has ended.
+struct Attempt {
+    answer: Result<String, ModelError>,
+    /// For the statistics, which have only what a model has served.
+    billed: Billed,
+    /// The tokens for the budget, which also covers what a model may have served.
+    charged: u64,
+}
+
+impl Attempt {
+    fn served(answer: Result<String, ModelError>, usage: UsageByModel) -> Self {
+        Self { answer, charged: usage.total(), billed: Billed::Served(usage) }
     }
 }
 
@@ -159,24 +178,26 @@ impl ModelCalls<'_> {
             return Err(ModelError::OverBudget);
         }
         self.induction.state().used.calls += 1;
-        let (answer, used) = match self.model {
-            Model::Api(model) => self.call_api(model, prompt, schemas, replies, tokens).await,
+        let call = WriterCall::begin(&self.induction.usage, self.work.bank, self.agent.clone(), tokens).await;
+        let Attempt { answer, billed, charged } = match self.model {
+            Model::Api(model) => self.call_api(model, prompt, schemas, replies, tokens, &call).await,
             Model::Client(client) => self.call_client(client, prompt, replies, tokens).await,
         };
+        call.end(&billed).await;
         let mut state = self.induction.state();
-        state.budget.settle(self.work.import, limit, used);
+        state.budget.settle(self.work.import, limit, charged);
         if answer.as_ref().is_err_and(ModelError::reached_no_model) {
             state.budget.reached_nobody(self.work.import);
         }
-        state.used.tokens += used;
+        state.used.tokens += charged;
+        state.call_error = answer.as_ref().err().map(ToString::to_string);
         drop(state);
-        self.induction.usage.called_writer(self.work.bank, self.agent.as_ref(), used);
         // Other jobs may be waiting for the tokens that were reserved.
         self.induction.wake.notify_one();
         answer
     }
 
-    /// The answer, and the tokens of the last try. Earlier tries are charged here.
+    /// Tries before the last are charged here.
     async fn call_api(
         &self,
         model: &ChatModel,
@@ -184,14 +205,15 @@ impl ModelCalls<'_> {
         schemas: &Schemas,
         replies: &[Reply<'_>],
         tokens: u64,
-    ) -> (Result<String, ModelError>, u64) {
+        call: &WriterCall,
+    ) -> Attempt {
         let patience = Patience { timeout: self.timeout(), ..Patience::BACKGROUND };
         let again = |error: &CallError| {
             // The scheduler limits how often a job may time out.
             if error.timed_out() || is_proxy_timeout(error) {
                 return false;
             }
-            let used = failed_call_cost(error, tokens);
+            let used = failed_call_charge(error, tokens);
             // A try that never reached the service is not charged to the import.
             let import = if error.reached_nobody() { None } else { self.work.import };
             let mut state = self.induction.state();
@@ -200,12 +222,17 @@ impl ModelCalls<'_> {
             if may_retry {
                 state.used.calls += 1;
                 state.used.tokens += used;
-                self.induction.usage.called_writer(self.work.bank, self.agent.as_ref(), used);
+            }
+            drop(state);
+            if may_retry && matches!(billed_for(error), Billed::CutOff) {
+                call.lost_try();
             }
             may_retry
         };
         let asked = model.ask_for(Some(schemas), prompt, replies, patience, &again).await;
-        let used = cost(&asked, tokens);
+        let failure = asked.answer.as_ref().err();
+        let billed = failure.map_or(Billed::Nothing, billed_for);
+        let charged = failure.map_or(0, |error| failed_call_charge(error, tokens));
         let answer = asked.answer.map_err(|error| match &error {
             CallError::Busy { url, status, .. } if is_proxy_timeout(&error) => {
                 ModelError::ProxyTimedOut { url: url.clone(), status: *status }
@@ -213,25 +240,24 @@ impl ModelCalls<'_> {
             _ if error.timed_out() => ModelError::TimedOut(patience.timeout.as_secs()),
             _ => ModelError::Call(error),
         });
-        (answer, used)
+        match asked.usage {
+            Some(usage) => Attempt::served(answer, usage),
+            None => Attempt { answer, billed, charged },
+        }
     }
 
-    async fn call_client(
-        &self,
-        client: &ClientModel,
-        prompt: &Prompt,
-        replies: &[Reply<'_>],
-        tokens: u64,
-    ) -> (Result<String, ModelError>, u64) {
+    async fn call_client(&self, client: &ClientModel, prompt: &Prompt, replies: &[Reply<'_>], tokens: u64) -> Attempt {
         let timeout = self.timeout();
+        let cut_off = |error| Attempt { answer: Err(error), billed: Billed::CutOff, charged: reservation(tokens) };
         match client.ask(prompt, replies, timeout).await {
             Ok(answer) => {
-                let used = answer.tokens.unwrap_or_else(|| tokens + estimate_tokens(&answer.text));
-                (Ok(answer.text), used)
+                let usage = answer.usage.unwrap_or(TokenUsage::estimated(tokens, estimate_tokens(&answer.text)).into());
+                let target = &self.work.target;
+                Attempt::served(Ok(answer.text), usage.or_model(&target.model).or_model(&target.name()))
             }
-            Err(ClientError::TimedOut(_)) => (Err(ModelError::TimedOut(timeout.as_secs())), reservation(tokens)),
-            Err(error @ ClientError::BadOutput(..)) => (Err(ModelError::Client(error)), reservation(tokens)),
-            Err(error) => (Err(ModelError::Client(error)), 0),
+            Err(ClientError::TimedOut(_)) => cut_off(ModelError::TimedOut(timeout.as_secs())),
+            Err(error @ ClientError::BadOutput(..)) => cut_off(ModelError::Client(error)),
+            Err(error) => Attempt { answer: Err(ModelError::Client(error)), billed: Billed::Nothing, charged: 0 },
         }
     }
 
@@ -261,24 +287,23 @@ fn reservation(tokens: u64) -> u64 {
     tokens + u64::from(MAX_ANSWER_TOKENS)
 }
 
-/// The tokens that the service reports, else an estimate from the prompt's `tokens` and the answer.
-fn cost(asked: &Asked, tokens: u64) -> u64 {
-    let estimated = match &asked.answer {
-        Ok(text) => tokens + estimate_tokens(text),
-        Err(error) => failed_call_cost(error, tokens),
-    };
-    asked.tokens.unwrap_or(estimated)
+/// What a call of a chat API has cost, if it has no usage.
+fn billed_for(error: &CallError) -> Billed {
+    match error {
+        _ if error.reached_nobody() => Billed::Nothing,
+        _ if is_proxy_timeout(error) => Billed::CutOff,
+        CallError::Refused { .. } | CallError::Busy { .. } => Billed::Nothing,
+        CallError::Unreachable { .. } | CallError::BadAnswer { .. } => Billed::CutOff,
+    }
 }
 
-/// Estimates the tokens billed for a failed call.
-fn failed_call_cost(error: &CallError, tokens: u64) -> u64 {
-    match error {
-        CallError::Refused { .. } => 0,
-        error if error.reached_nobody() => 0,
-        // The service may finish and bill an answer that the worker has abandoned.
-        error if error.timed_out() => reservation(tokens),
-        CallError::Unreachable { .. } | CallError::Busy { .. } => tokens,
-        // The answer's length is unknown; assume the maximum.
-        CallError::BadAnswer { .. } => reservation(tokens),
+/// The tokens that the budget is charged for a failed call without usage. It assumes the worst.
+fn failed_call_charge(error: &CallError, tokens: u64) -> u64 {
+    match (billed_for(error), error) {
+        (Billed::Nothing, _) => 0,
+        // The service may finish and bill an answer that the worker has abandoned, or cannot read.
+        (_, CallError::BadAnswer { .. }) => reservation(tokens),
+        _ if error.timed_out() => reservation(tokens),
+        _ => tokens,
     }
 }

@@ -107,6 +107,8 @@ struct State {
     /// The tokens for the next prompt of each job whose call has timed out.
     rooms_after_timeout: BTreeMap<JobId, u64>,
     commit_errors: BTreeMap<JobId, String>,
+    /// Why the latest call has failed, if it has.
+    call_error: Option<String>,
     budget: Budget,
     compared: Compared,
     screening_pause: Option<String>,
@@ -161,6 +163,7 @@ impl Induction {
             bad_answers: BTreeMap::new(),
             rooms_after_timeout: BTreeMap::new(),
             commit_errors: BTreeMap::new(),
+            call_error: None,
             budget: Budget::new(limit, store.setting(budget::SETTING).as_deref(), TimeMs::now().0),
             compared: Compared::from_bytes(store.setting(compared::SETTING).as_deref()),
             screening_pause: None,
@@ -279,6 +282,15 @@ impl Induction {
         self.state().small_context = None;
         self.wake.notify_one();
         self.retry_commits.notify_waiters();
+    }
+
+    /// Why the latest call has failed, or why a service cannot be called at all.
+    pub(crate) fn failure(&self) -> Option<String> {
+        let state = self.state();
+        let now = Instant::now();
+        let mut backoffs = state.backoffs.iter();
+        let resting = backoffs.find(|(key, backoff)| matches!(key, BackoffKey::Service(_)) && backoff.until > now);
+        resting.map(|(_, backoff)| backoff.error.clone()).or_else(|| state.call_error.clone())
     }
 
     /// The current status.

@@ -61,7 +61,7 @@ impl History {
         add_cost(&mut detail, self.finder.ingest.usage().turns.finished(&key));
         if let Some(row) = row {
             detail.run.touched = TimeMs(row.at_ms);
-            detail.cost = detail.cost.or(row.cost);
+            detail.cost = detail.cost.take().or_else(|| row.cost.clone());
             detail.given_examples = self.shown_examples(&row.given_examples)?;
             detail.given_precedents = self.restored_precedents(&row, may_read_cases)?;
             // Lessons may name the conversation that it was made from.
@@ -81,7 +81,7 @@ impl History {
             let mut detail = page(summary, &stored.run, offset);
             add_cost(&mut detail, self.runs.measured(&info)?);
             if let Some(row) = self.finder.ingest.usage().ended.find(|row| row.id == detail.run.id) {
-                detail.cost = detail.cost.or(row.cost);
+                detail.cost = detail.cost.take().or_else(|| row.cost.clone());
                 detail.given_examples = self.shown_examples(&row.given_examples)?;
             }
             self.add_stored(&mut detail, &stored)?;

@@ -157,7 +157,7 @@ impl History {
         let key = info.ended.map(|ended| ended.digest).filter(|key| self.banks.store.run_outcome(key).is_some());
         let id = info.id.to_string();
         let row = self.finder.ingest.usage().ended.find(|row| row.id == id);
-        let cost = self.runs.measured(&info)?.map(|it| it.cost).or_else(|| row.as_ref()?.cost);
+        let cost = self.runs.measured(&info)?.map(|it| it.cost).or_else(|| row.as_ref()?.cost.clone());
         let examples = match row {
             Some(row) => row.given_examples.to_vec(),
             None => self.runs.given_examples(&info),
@@ -198,7 +198,7 @@ impl History {
     fn report_stored(&self, conversations: &Conversations, key: RunDigest) -> ApiResult<RunReport> {
         let (summary, run) = self.archived(key)?;
         let usage = self.finder.ingest.usage();
-        let indexed = || usage.ended.find(|row| row.digest == Some(key))?.cost;
+        let indexed = || usage.ended.find(|row| row.digest == Some(key))?.cost.clone();
         let cost = usage.turns.finished(&key).map(|it| it.cost).or_else(indexed);
         let given = run.injected.iter().filter_map(|id| id.parse().ok());
         let given = self.in_banks(conversations, given, &summary.bank);

@@ -59,7 +59,7 @@ impl Runs {
             given_examples,
             given_precedents: GivenCount::of_all(precedents),
             work: work_tags(&info.tags).next().cloned(),
-            cost: measured.as_ref().map(|measured| measured.cost),
+            cost: measured.as_ref().map(|measured| measured.cost.clone()),
             error_causes: measured.map(|measured| measured.error_causes).unwrap_or_default(),
         };
         self.ingest.usage().ended.note(&TrialRun::of(info).key, run);

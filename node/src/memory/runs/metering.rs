@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::Runs;
 use crate::{
-    api::{self, ApiError, ApiResult, ModelTurn, TimeMs, TokenUsage},
+    api::{self, ApiError, ApiResult, ModelTurn, TimeMs, UsageByModel},
     recall::results::TrialRun,
     stats::{
         cost::{CostMeter, Measured, MeteredStep},
@@ -31,13 +31,13 @@ impl Runs {
                 None => self.step(step),
             };
         };
-        let tokens = TokenUsage::of_report(&usage).or_else(|| TokenUsage::of_response(&usage));
+        let tokens = UsageByModel::of_report(&usage).or_else(|| UsageByModel::of_response(&usage));
         let tokens = tokens.ok_or_else(|| ApiError::bad_request(UNREADABLE_USAGE))?;
         let lease = self.banks.lease(&step.run)?;
         let after_step = step.n.saturating_sub(1);
         let response = if has_only_usage { self.without_step(&step)? } else { self.step(step)? };
         let api::CallDetails { id, began, duration_ms } = call.unwrap_or_default();
-        let id = call_id(&id.unwrap_or_else(|| serde_json::json!([after_step, tokens, began]).to_string()));
+        let id = call_id(&id.unwrap_or_else(|| serde_json::json!([after_step, tokens.sum, began]).to_string()));
         let call = ReportedCall { id, after_step, received: TimeMs(self.ingest.now_ms()), began, duration_ms, tokens };
         let info = self.banks.store.run_info(&lease.name)?;
         self.ingest.usage().turns.add_report(&TrialRun::of(&info).key, &Report::Call(call));
@@ -111,7 +111,7 @@ impl Runs {
 
 fn reported(info: &RunInfo, steps: &[Recorded], calls: &[ReportedCall]) -> CostMeter {
     let mut meter = CostMeter::default();
-    for &ReportedCall { id, after_step, began, duration_ms, tokens, .. } in calls {
+    for ReportedCall { id, after_step, began, duration_ms, tokens, .. } in calls.iter().cloned() {
         let step_before = (after_step as usize).checked_sub(1).and_then(|at| steps.get(at));
         let began = began.unwrap_or(TimeMs(step_before.map_or(info.began_ms, |step| step.at_ms)));
         meter.add_turn(id, ModelTurn { after_step, began, duration_ms, tokens });

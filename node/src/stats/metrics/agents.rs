@@ -9,7 +9,7 @@ use prometheus_client::{
 use serde_json::json;
 
 use crate::{
-    api::{AgentStats, ControlComparison},
+    api::{AgentStats, ControlComparison, Measure},
     stats::usage::AgentReport,
 };
 
@@ -57,7 +57,8 @@ fn costs(agents: &[AgentStats]) -> [Gauges; 4] {
     let mut runs = Gauges::new("folklore_agent_runs", "An agent's ended runs with a known cost, over 30 days");
     let mut turns = Gauges::new("folklore_agent_run_turns", "The mean turns of those runs");
     let mut seconds = Gauges::new("folklore_agent_run_seconds", "The mean duration of those runs");
-    let mut tokens = Gauges::new("folklore_agent_run_tokens", "Their mean tokens; input includes cached_input");
+    let mut tokens =
+        Gauges::new("folklore_agent_run_tokens", "Their mean tokens; input includes cached_input and cache_write");
     for AgentStats { name, totals, writer_tokens_per_run, .. } in agents.iter().filter(|it| it.totals.runs > 0) {
         runs.add(name, &[], totals.runs as f64);
         turns.add(name, &[], totals.per_run(totals.turns));
@@ -65,6 +66,7 @@ fn costs(agents: &[AgentStats]) -> [Gauges; 4] {
         for (kind, mean) in [
             ("input", totals.per_run(totals.tokens.input_tokens)),
             ("cached_input", totals.per_run(totals.tokens.cached_input_tokens)),
+            ("cache_write", totals.per_run(totals.tokens.cache_write_tokens)),
             ("output", totals.per_run(totals.tokens.output_tokens)),
             ("writer", *writer_tokens_per_run),
         ] {
@@ -91,6 +93,8 @@ fn comparisons<'a>(comparisons: impl Iterator<Item = (&'a str, &'a ControlCompar
         verdicts.add(agent, &labels, 1.0);
         for (name, measure) in [
             ("net_tokens", &cost.net_tokens),
+            ("weighted_tokens", &cost.weighted_tokens),
+            ("net_dollars", cost.net_dollars.as_ref().unwrap_or(&Measure::default())),
             ("tokens", &cost.tokens),
             ("cached_input_tokens", &cost.cached_input_tokens),
             ("turns", &cost.turns),

@@ -8,6 +8,7 @@ mod agents;
 mod health;
 pub(crate) mod induction;
 mod overview;
+mod spending;
 mod text_format;
 
 use std::{
@@ -366,7 +367,7 @@ impl Collector for Collected {
         ConstGauge::new(i64::try_from(resting).unwrap_or(i64::MAX)).encode(gauge)?;
         for (name, help, count) in [
             ("folklore_induction_calls", "Model calls since startup", used.calls),
-            ("folklore_induction_tokens", "Estimated model tokens since startup", used.tokens),
+            ("folklore_induction_tokens", "Model tokens charged to the hourly limit since startup", used.tokens),
         ] {
             let counter = encoder.encode_descriptor(name, help, None, MetricType::Counter)?;
             ConstCounter::new(count).encode(counter)?;
@@ -470,7 +471,9 @@ mod tests {
             text.lines().filter_map(|l| l.strip_prefix("# TYPE folklore_")).filter_map(|l| l.split(' ').next());
         let of_state = ["peers", "routes", "records", "records_wanted", "limit_hits", "frame_bytes"];
         // These need a whole node, and are tested with one.
-        let of_node = |family: &str| ["induction_", "agent_", "control_"].iter().any(|start| family.starts_with(start));
+        let of_node = |family: &str| {
+            ["induction_", "agent_", "control_", "model_", "saved_"].iter().any(|start| family.starts_with(start))
+        };
         for family in families.filter(|f| !of_state.contains(f) && !of_node(f)) {
             assert!(acts.iter().any(|(series, _)| series.starts_with(&format!("folklore_{family}"))), "{family}");
         }

@@ -24,6 +24,7 @@ impl Collector for Overview {
         self.encode_grades(&mut encoder)?;
         let report = self.0.agent_report(None, DEFAULT_STATS_DAYS);
         Self::encode_gain(&report, &mut encoder)?;
+        super::spending::encode(&self.0, report.money.as_ref(), &mut encoder)?;
         super::agents::encode(&report, &mut encoder)
     }
 }

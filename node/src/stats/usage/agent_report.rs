@@ -7,11 +7,14 @@ use folklore_protocol::BankId;
 use super::{
     Usage,
     control::{Experiment, Row, Sample},
+    spending,
 };
 use crate::{
-    api::{AgentStats, ControlComparison, CostPoint, CostTotals, TimeMs},
+    api::{AgentStats, ControlComparison, CostPoint, CostTotals, ModelRole, ModelSpending, Money, TimeMs},
+    config::settings::Prices,
     stats::{
-        agents::{AgentKey, ByAgent},
+        agents::{AgentKey, ByAgent, with_total},
+        billing::Charge,
         days::{DAY_MS, Day, day_of, first_ms, step_for_runs},
         ended_runs::{EndedKind, EndedRun},
     },
@@ -25,6 +28,8 @@ pub(crate) struct AgentReport {
     pub control: Option<ControlComparison>,
     /// They lack their playbooks' changes, which the catalogue knows.
     pub agents: Vec<AgentStats>,
+    pub models: Vec<ModelSpending>,
+    pub money: Option<Money>,
 }
 
 #[derive(Default)]
@@ -32,7 +37,7 @@ struct Activity<'a> {
     /// Oldest first.
     runs: Vec<&'a EndedRun>,
     rows: Vec<&'a Row>,
-    writer_tokens: u64,
+    writer: Charge,
 }
 
 impl Activity<'_> {
@@ -64,24 +69,26 @@ impl Usage {
         // The writer's tokens are divided by runs, so they count only for the days whose runs are all still known.
         let dropped_ms = self.ended.folded_through_ms().max(experiment.as_ref().map_or(0, |it| it.dropped_before_ms));
         let first_day = day_of(TimeMs(since_ms)).max(dropped_ms.div_ceil(DAY_MS)).min(day_of(now));
+        let prices = &self.prices();
         let ledger = self.ledger.lock();
         for row in ledger.agents.writer.iter().filter(|row| row.day >= first_day && has_bank(&row.bank)) {
             if let Some((_, activity)) = by_agent.agents.iter_mut().find(|(key, _)| key.is_same(&row.agent)) {
-                activity.writer_tokens = activity.writer_tokens.saturating_add(row.tokens);
+                activity.writer = activity.writer + Charge::of(&with_total(row.usage.clone(), row.tokens), prices);
             }
         }
-        let counts = ledger.days.range(first_day..).flat_map(|(_, banks)| banks);
-        let writer_tokens = counts.filter(|(bank, _)| has_bank_name(bank)).map(|(_, it)| it.writer_tokens as f64).sum();
+        let divided = ledger.writer_usage(first_day, has_bank_name);
+        let writer_usage = ledger.writer_usage(day_of(TimeMs(since_ms)), has_bank_name);
         let names: Vec<String> = by_agent.agents.iter().map(|(key, _)| ledger.agents.name_of(key)).collect();
         drop(ledger);
 
-        let (shared, own) = writer_tokens_per_run(writer_tokens, &by_agent, &unknown, first_day);
-        let mut all_samples = samples(&unknown, shared);
+        let writer = divided.iter().fold(Charge::default(), |sum, usage| sum + Charge::of(usage, prices));
+        let (shared, own) = writer_charge_per_run(writer, &by_agent, &unknown, first_day);
+        let mut all_samples = samples(&unknown, shared, prices);
         let mut agents = Vec::new();
         for (((key, activity), name), own) in by_agent.agents.iter().zip(names).zip(own) {
-            let samples = samples(activity, shared + own);
+            let samples = samples(activity, shared + own, prices);
             all_samples.extend(&samples);
-            let stats = agent_stats(key, name, activity, shared + own, now);
+            let stats = agent_stats(key, name, activity, (shared + own).tokens, now);
             if stats.totals.runs > 0 || !samples.is_empty() {
                 agents.push((stats, samples));
             }
@@ -91,7 +98,11 @@ impl Usage {
         let (mut agents, samples_by_agent): (Vec<_>, Vec<_>) = agents.into_iter().unzip();
         make_names_unique(&mut agents);
         let control = experiment.as_ref().map(|it| compare(it, &all_samples, &samples_by_agent, &mut agents));
-        AgentReport { control, agents }
+        let agent_usage = runs.iter().filter_map(|run| Some(&run.cost.as_ref()?.tokens));
+        let mut models = spending::models(ModelRole::Agent, agent_usage, prices);
+        models.extend(spending::models(ModelRole::Writer, writer_usage, prices));
+        let money = spending::money(&models, control.as_ref(), prices);
+        AgentReport { control, agents, models, money }
     }
 }
 
@@ -101,7 +112,7 @@ fn sort_by_agent<'a>(runs: &'a [Arc<EndedRun>], rows: &'a [Row]) -> (ByAgent<Act
     let mut unknown = Activity::default();
     for run in runs.iter().rev() {
         // A run of an earlier release names no agent.
-        let key = run.cost.map(|_| AgentKey { project: run.project.clone(), work: run.work.clone() });
+        let key = run.cost.as_ref().map(|_| AgentKey { project: run.project.clone(), work: run.work.clone() });
         key.and_then(|key| by_agent.entry(key)).unwrap_or(&mut unknown).runs.push(run);
     }
     for row in rows {
@@ -111,27 +122,28 @@ fn sort_by_agent<'a>(runs: &'a [Arc<EndedRun>], rows: &'a [Row]) -> (ByAgent<Act
 }
 
 /// The part of `total` that each run bears whatever its agent, and what a run of each agent bears besides.
-fn writer_tokens_per_run(
-    total: f64,
+fn writer_charge_per_run(
+    total: Charge,
     by_agent: &ByAgent<Activity<'_>>,
     unknown: &Activity<'_>,
     first_day: Day,
-) -> (f64, Vec<f64>) {
-    let mut shared_tokens = total;
+) -> (Charge, Vec<Charge>) {
+    let mut shared = total;
     let mut all_runs = unknown.served_runs(first_day);
     let mut own = Vec::new();
     for (_, activity) in &by_agent.agents {
         let runs = activity.served_runs(first_day);
-        let tokens = if runs > 0 { activity.writer_tokens as f64 } else { 0.0 };
-        shared_tokens -= tokens;
+        if runs > 0 {
+            shared = shared - activity.writer;
+        }
         all_runs += runs;
-        own.push(tokens / runs.max(1) as f64);
+        own.push(activity.writer.share(runs));
     }
-    (if all_runs > 0 { shared_tokens.max(0.0) / all_runs as f64 } else { 0.0 }, own)
+    (shared.share(all_runs), own)
 }
 
-fn samples<'a>(activity: &Activity<'a>, writer_tokens: f64) -> Vec<Sample<'a>> {
-    activity.rows.iter().map(|row| Sample::of(row, writer_tokens)).collect()
+fn samples<'a>(activity: &Activity<'a>, writer: Charge, prices: &Prices) -> Vec<Sample<'a>> {
+    activity.rows.iter().map(|row| Sample::of(row, writer, prices)).collect()
 }
 
 fn agent_stats(key: &AgentKey, name: String, activity: &Activity<'_>, writer_tokens: f64, now: TimeMs) -> AgentStats {
@@ -140,6 +152,7 @@ fn agent_stats(key: &AgentKey, name: String, activity: &Activity<'_>, writer_tok
         project: key.project.clone(),
         work: key.work.clone(),
         totals: CostTotals::default(),
+        writer_tokens: writer_tokens * activity.served_runs(0) as f64,
         writer_tokens_per_run: writer_tokens,
         step_seconds: 0,
         trend: Vec::new(),

@@ -7,11 +7,12 @@ use serde::{Deserialize, Serialize};
 
 use super::{arrivals::Arrivals, given::GivenCounts};
 use crate::{
-    api::{DailyUsage, MAX_STATS_DAYS, TimeMs, UsageCounts},
+    api::{DailyUsage, MAX_STATS_DAYS, TimeMs, UsageByModel, UsageCounts},
     stats::{
-        agents::AgentLedger,
+        agents::{AgentKey, AgentLedger, WriterRow, with_total},
         days::{DAY_MS, Day, day_of, period},
         errors::{ErrorOccurrences, Occurrence, Place},
+        run_ledger::encoding,
     },
 };
 
@@ -29,6 +30,20 @@ pub(in crate::stats) struct Ledger {
     pub(super) arrivals: Arrivals,
     #[serde(default)]
     pub(super) agents: AgentLedger,
+    /// The writer's tokens by day and bank id. Earlier releases kept only their total, in `days`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    writer_models: BTreeMap<Day, BTreeMap<String, UsageByModel>>,
+    /// The writer's calls that wait for their answer.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) open_writer_calls: BTreeMap<u64, OpenCall>,
+}
+
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub(super) struct OpenCall {
+    pub day: Day,
+    #[serde(with = "encoding::bank")]
+    pub bank: BankId,
+    pub prompt_tokens: u64,
 }
 
 impl Ledger {
@@ -38,6 +53,56 @@ impl Ledger {
         if self.days.values().map(BTreeMap::len).sum::<usize>() > MAX_ROWS {
             self.days.pop_first();
         }
+    }
+
+    /// Returns the call's id.
+    pub(super) fn open_writer_call(&mut self, call: OpenCall) -> u64 {
+        let id = self.open_writer_calls.last_key_value().map_or(0, |(id, _)| id.wrapping_add(1));
+        self.open_writer_calls.insert(id, call);
+        id
+    }
+
+    /// Counts an answered call of the writer. `agent` is the one whose runs it has read.
+    pub(super) fn add_writer(&mut self, now: TimeMs, bank: BankId, agent: Option<&AgentKey>, usage: &UsageByModel) {
+        let day = day_of(now);
+        let tokens = usage.total();
+        self.add(now, bank, UsageCounts { writer_calls: 1, writer_tokens: tokens, ..UsageCounts::default() });
+        *self.writer_models.entry(day).or_default().entry(bank.to_string()).or_default() += usage;
+        if let Some(agent) = agent {
+            self.agents.add_writer(WriterRow { day, bank, agent: agent.clone(), tokens, usage: usage.clone() });
+        }
+    }
+
+    /// Counts an open call as cut off, and leaves it open.
+    pub(super) fn count_cut_off(&mut self, id: u64) {
+        let Some(&OpenCall { day, bank, prompt_tokens }) = self.open_writer_calls.get(&id) else { return };
+        let counts = UsageCounts { cut_off_calls: 1, cut_off_tokens: prompt_tokens, ..UsageCounts::default() };
+        self.add(TimeMs(day.saturating_mul(DAY_MS)), bank, counts);
+    }
+
+    /// Closes a call whose answer will never arrive.
+    pub(super) fn cut_off(&mut self, id: u64) {
+        self.count_cut_off(id);
+        self.open_writer_calls.remove(&id);
+    }
+
+    /// Closes the calls that an earlier process has left open.
+    pub(super) fn cut_off_open_calls(&mut self) {
+        while let Some(&id) = self.open_writer_calls.keys().next() {
+            self.cut_off(id);
+        }
+    }
+
+    /// The writer's tokens in some banks from `first_day` on, for each day and bank.
+    pub(super) fn writer_usage(&self, first_day: Day, has_bank: impl Fn(&String) -> bool) -> Vec<UsageByModel> {
+        let mut rows = Vec::new();
+        for (day, banks) in self.days.range(first_day..) {
+            for (bank, counts) in banks.iter().filter(|(bank, _)| has_bank(bank)) {
+                let known = self.writer_models.get(day).and_then(|banks| banks.get(bank));
+                rows.push(with_total(known.cloned().unwrap_or_default(), counts.writer_tokens));
+            }
+        }
+        rows
     }
 
     /// Counts the errors of one failed step or query. The day's total counts the step once.
@@ -51,6 +116,7 @@ impl Ledger {
     pub fn expire(&mut self, now: TimeMs) -> bool {
         let first = *period(now, MAX_STATS_DAYS).start();
         self.days.retain(|day, _| *day >= first);
+        self.writer_models.retain(|day, _| self.days.contains_key(day));
         self.agents.writer.retain(|row| row.day >= first);
         self.errors.expire(first)
     }

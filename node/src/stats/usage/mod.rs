@@ -1,6 +1,6 @@
 //! The counters behind `folklore stats` and the dashboard. See `docs/guides/dashboard.md`.
 //!
-//! Events update a bounded `Ledger` in memory, which is saved in the background. Counting therefore never waits for
+//! Events update a bounded `Ledger` in memory, which is saved in the background. No request therefore waits for
 //! the disk, and reporting never scans a bank.
 
 mod agent_report;
@@ -11,6 +11,8 @@ mod fix_cache;
 mod given;
 pub(super) mod ledger;
 mod report;
+mod spending;
+mod writer_calls;
 
 use std::{
     borrow::Borrow,
@@ -33,25 +35,28 @@ use tokio_util::sync::CancellationToken;
 pub(crate) use self::{
     agent_report::AgentReport,
     control::{ControlGroup, ConversationCounts, Row},
+    writer_calls::{Billed, WriterCall},
 };
 use self::{context_sizes::ContextSizes, fix_cache::FixCache, ledger::Ledger};
 use super::{
-    agents::{AgentKey, WriterRow},
     counts_file::read_counts,
-    days::day_of,
     ended_runs::EndedRuns,
     errors::{Occurrence, Place, Source, failed_tool},
+    token_counters::TokenCounters,
     turn_files::TurnFiles,
 };
 use crate::{
     activity::{self, Pacer},
     api::{ApiError, ApiResult, LessonView, MAX_TOP_ERRORS, ScannedError, TimeMs, UsageCounts},
-    config::home::{Home, HomeError},
+    config::{
+        home::{Home, HomeError},
+        settings::Prices,
+    },
     privacy::sanitize::{OperatorText, redacted},
 };
 
 pub(crate) const FILE: &str = "stats.json";
-/// A crash loses the counts of at most this period.
+/// A crash loses the counts of at most this period, but none of the writer's.
 const SAVE_INTERVAL: Duration = Duration::from_secs(5);
 const RETRY_INTERVAL: Duration = Duration::from_secs(60);
 /// An idle daemon drops the counts of old days this often.
@@ -79,8 +84,11 @@ pub(crate) struct Usage {
     pub turns: TurnFiles,
     pub contexts: ContextSizes,
     added_tokens_since_start: AtomicU64,
-    /// Set by [`Self::load`].
+    /// The writer's tokens since the start.
+    pub writer_spent: TokenCounters,
+    /// Set by [`Self::load`], like `home`.
     control: OnceLock<ControlGroup>,
+    home: OnceLock<Home>,
 }
 
 impl fmt::Debug for Usage {
@@ -97,11 +105,17 @@ impl Usage {
             None => self.unsaved.store(true, Ordering::SeqCst),
         }
         self.ledger.lock().errors.upgrade();
+        self.ledger.lock().cut_off_open_calls();
         self.ended.load(home.dir());
         self.turns.open(home.dir());
         // The daemon has refused damaged settings before this.
         let share = home.config().hooks.control_share;
         self.control.get_or_init(|| ControlGroup::open(home.dir(), share));
+        self.home.get_or_init(|| home.clone());
+    }
+
+    pub fn prices(&self) -> Prices {
+        self.home.get().map(|home| home.config().prices.clone()).unwrap_or_default()
     }
 
     pub fn control(&self) -> Option<&ControlGroup> {
@@ -126,6 +140,13 @@ impl Usage {
     pub async fn flush(self: Arc<Self>, home: Home) -> bool {
         let save = move || self.save(&home).inspect_err(|error| tracing::warn!(%error, "cannot save usage statistics"));
         matches!(tokio::task::spawn_blocking(save).await, Ok(Ok(())))
+    }
+
+    /// After a failure, [`Self::maintain`] tries again.
+    async fn save_now(self: &Arc<Self>) {
+        if let Some(home) = self.home.get() {
+            self.clone().flush(home.clone()).await;
+        }
     }
 
     fn save(&self, home: &Home) -> Result<(), HomeError> {
@@ -207,20 +228,6 @@ impl Usage {
 
     pub fn added_tokens_since_start(&self) -> u64 {
         self.added_tokens_since_start.load(Ordering::Relaxed)
-    }
-
-    /// Counts a call of this node's own model, unless it has cost nothing. `agent` is the one whose runs it has read.
-    pub fn called_writer(&self, bank: BankId, agent: Option<&AgentKey>, tokens: u64) {
-        if tokens == 0 {
-            return;
-        }
-        let now = TimeMs::now();
-        self.update(|ledger| {
-            ledger.add(now, bank, UsageCounts { writer_calls: 1, writer_tokens: tokens, ..UsageCounts::default() });
-            if let Some(agent) = agent {
-                ledger.agents.add_writer(WriterRow { day: day_of(now), bank, agent: agent.clone(), tokens });
-            }
-        });
     }
 
     /// Remembers the tools of the agent with this work tag, by which reports name it.

@@ -24,7 +24,7 @@ impl Usage {
         if !(1..=MAX_STATS_DAYS).contains(&days) {
             return Err(ApiError::bad_request(format!("days is 1 to {MAX_STATS_DAYS}")));
         }
-        let AgentReport { control, agents } = self.agent_report(Some(banks), days);
+        let AgentReport { control, agents, models, money } = self.agent_report(Some(banks), days);
         let grades = self.ended.pass_rates(banks, TimeMs::now(), days);
         let banks: Vec<_> = banks.iter().map(ToString::to_string).collect();
         let period = period(TimeMs::now(), days);
@@ -33,6 +33,6 @@ impl Usage {
         let errors = ledger.errors.ranking(&Scope { period, banks: &banks, sources, projects: &[] });
         let top_errors = errors.into_iter().take(MAX_TOP_ERRORS).map(|counted| counted.error).collect();
         let totals = days.iter().fold(UsageCounts::default(), |sum, day| sum.plus(day.counts));
-        Ok(Stats { totals, days, grades, examples: 0, top_errors, control, agents, ranking: None })
+        Ok(Stats { totals, days, grades, examples: 0, top_errors, control, agents, models, money, ranking: None })
     }
 }

@@ -260,7 +260,7 @@ async fn a_paused_answer_is_continued_a_bounded_number_of_times() {
             ChatConfig { provider: ChatProvider::Gemini, url: server.url.clone(), model: "m".into(), key: None };
         let prompt = Prompt { system: "rules".into(), user: "run".into() };
         let asked = ChatModel::new(config).unwrap().ask_while(&prompt, &[], patience(1), &|_| true).await;
-        assert_eq!((asked.tokens, server.requests().len() as u64), (Some(10 * requests), requests));
+        assert_eq!((asked.reported_tokens(), server.requests().len() as u64), (Some(10 * requests), requests));
         match expected {
             Ok(text) => assert_eq!(asked.answer.unwrap(), text),
             Err(reason) => assert!(asked.answer.unwrap_err().to_string().contains(reason)),

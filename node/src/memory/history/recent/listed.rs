@@ -79,8 +79,8 @@ impl Listed {
 
     pub fn cost(&self) -> Option<RunCost> {
         match self {
-            Self::Open { figures, .. } => figures.cost,
-            Self::Conversation(row) | Self::Stored(row, ..) => row.cost,
+            Self::Open { figures, .. } => figures.cost.clone(),
+            Self::Conversation(row) | Self::Stored(row, ..) => row.cost.clone(),
         }
     }
 

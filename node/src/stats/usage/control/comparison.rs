@@ -13,8 +13,12 @@ use super::{
     estimate::{Estimate, Family, Stratum, z_for},
     verdict::{self, Findings},
 };
-use crate::api::{
-    ControlComparison, ControlVerdict, CostComparison, CostTotals, Difference, GroupSize, Measure, TokenVerdict,
+use crate::{
+    api::{
+        ControlComparison, ControlVerdict, CostComparison, CostTotals, Difference, GroupSize, Measure, TokenVerdict,
+    },
+    config::settings::Prices,
+    stats::billing::Charge,
 };
 
 /// The change that the data should be able to reveal before "no difference" is reported.
@@ -29,15 +33,18 @@ pub(in crate::stats::usage) struct Sample<'a> {
     counts: &'a ConversationCounts,
     ended: bool,
     cost: Option<CostTotals>,
-    /// What it bears of the writer's tokens, unless it is in the control group.
-    writer_tokens: f64,
+    /// For the tokens in `cost`.
+    charge: Charge,
+    /// What it bears of the writer's calls, unless it is in the control group.
+    writer: Charge,
 }
 
 impl<'a> Sample<'a> {
-    pub fn of(row: &'a Row, writer_tokens: f64) -> Self {
+    pub fn of(row: &'a Row, writer: Charge, prices: &Prices) -> Self {
         let mut cost = CostTotals::default();
         row.costs.values().for_each(|part| cost.add_run(part));
-        Self { counts: &row.counts, ended: row.ended, cost: (cost.runs > 0).then_some(cost), writer_tokens }
+        let charge = row.costs.values().fold(Charge::default(), |sum, part| sum + Charge::of(&part.tokens, prices));
+        Self { counts: &row.counts, ended: row.ended, cost: (cost.runs > 0).then_some(cost), charge, writer }
     }
 }
 
@@ -55,24 +62,13 @@ impl Experiment {
         let agent_risk = overall_risk / tested.max(1) as f64;
 
         let mut overall = compare(all, self.share, self.older, overall_risk);
-        let mut comparisons = Vec::new();
-        let mut costly = Vec::new();
-        for (name, samples) in agents {
-            let comparison = (!samples.is_empty()).then(|| compare(samples, self.share, 0, agent_risk));
-            if comparison.as_ref().is_some_and(costs_more) {
-                costly.push((*name).to_owned());
-            }
-            comparisons.push(comparison);
-        }
-        if !costly.is_empty() && !costs_more(&overall) {
-            overall.summary += &format!(" Memory costs more tokens than it saves for {}.", verdict::listed(&costly));
-        }
+        let of_agent =
+            |samples: &[Sample<'_>]| (!samples.is_empty()).then(|| compare(samples, self.share, 0, agent_risk));
+        let comparisons: Vec<_> = agents.iter().map(|(_, samples)| of_agent(samples)).collect();
+        let named = agents.iter().zip(&comparisons).filter_map(|((name, _), it)| Some((*name, it.as_ref()?)));
+        overall.summary = verdict::with_agents(&overall, &named.collect::<Vec<_>>());
         (overall, comparisons)
     }
-}
-
-fn costs_more(comparison: &ControlComparison) -> bool {
-    comparison.cost.as_ref().is_some_and(|cost| cost.verdict == TokenVerdict::CostsMore)
 }
 
 /// `share` is the current setting, `older` counts the conversations before the period, and `risk` is the accepted
@@ -82,7 +78,7 @@ fn compare(samples: &[Sample<'_>], share: f64, older: usize, risk: f64) -> Contr
     let series = AllSeries::of(&ended);
     let z = z_for(risk / series.tested().max(1) as f64);
     let cost = series.cost(&ended, z);
-    let conclusion = verdict::conclude(&series.findings(&cost, z), &cost, share);
+    let conclusion = verdict::conclude(&series.findings(&cost, z), &cost, series.net_cost.surcharge, share);
     let (subject, planned) = series.planned(ended.len());
     let more = match planned.estimate(z) {
         Some(estimate) if series.steps.is_reliable() => estimate.more_needed(RELEVANT_CHANGE, share),
@@ -140,6 +136,13 @@ impl Series {
         Self::of(ended, Family::Gamma, |it| it.cost.map(value))
     }
 
+    /// An amount of the agent's model, with the writer's added to the conversations with lessons.
+    fn net(ended: &[&Sample<'_>], amount: fn(Charge) -> f64) -> Self {
+        let served = || ended.iter().filter(|it| !it.counts.withheld && it.cost.is_some());
+        let surcharge = served().fold(0.0, |sum, it| sum + amount(it.writer)) / served().count().max(1) as f64;
+        Self { surcharge, ..Self::of(ended, Family::Gamma, |it| it.cost.map(|_| amount(it.charge))) }
+    }
+
     /// The number of values with lessons, and without.
     fn sizes(&self) -> (u64, u64) {
         let with = self.strata.iter().map(|it| it.treated.len() as u64).sum();
@@ -182,7 +185,9 @@ impl Series {
 
 /// The measures that a verdict is based on.
 struct AllSeries {
-    net_tokens: Series,
+    /// In dollars if `is_priced`, and otherwise in weighted tokens.
+    net_cost: Series,
+    is_priced: bool,
     turns: Series,
     seconds: Series,
     repeated_errors: Series,
@@ -194,10 +199,13 @@ struct AllSeries {
 
 impl AllSeries {
     fn of(ended: &[&Sample<'_>]) -> Self {
-        let served = || ended.iter().filter(|it| !it.counts.withheld && it.cost.is_some());
-        let surcharge = served().fold(0.0, |sum, it| sum + it.writer_tokens) / served().count().max(1) as f64;
+        let charges = ended.iter().fold(Charge::default(), |sum, it| sum + it.charge + it.writer);
+        // Models that cost nothing leave only their tokens to compare.
+        let is_priced = charges.is_priced() && charges.dollars > 0.0;
+        let amount: fn(Charge) -> f64 = if is_priced { |it| it.dollars } else { |it| it.weighted_tokens };
         Self {
-            net_tokens: Series { surcharge, ..Series::of_cost(ended, |it| it.tokens.total() as f64) },
+            net_cost: Series::net(ended, amount),
+            is_priced,
             turns: Series::of_cost(ended, |it| it.turns as f64),
             seconds: Series::of_cost(ended, |it| it.duration_ms as f64 / 1000.0),
             repeated_errors: Series::of(ended, Family::Poisson, |it| Some(it.counts.repeated_errors.into())),
@@ -209,26 +217,30 @@ impl AllSeries {
 
     /// The number of measures that could show a difference.
     fn tested(&self) -> usize {
-        let all = [&self.net_tokens, &self.turns, &self.seconds, &self.repeated_errors, &self.steps, &self.success];
+        let all = [&self.net_cost, &self.turns, &self.seconds, &self.repeated_errors, &self.steps, &self.success];
         all.into_iter().filter(|series| series.is_reliable()).count()
     }
 
     fn cost(&self, ended: &[&Sample<'_>], z: f64) -> CostComparison {
-        let verdict = match self.net_tokens.clear_change(z) {
+        let verdict = match self.net_cost.clear_change(z) {
             Some(change) if change > 0.0 => TokenVerdict::CostsMore,
             Some(_) => TokenVerdict::Saves,
-            None if self.net_tokens.is_reliable() => TokenVerdict::Unclear,
+            None if self.net_cost.is_reliable() => TokenVerdict::Unclear,
             None => TokenVerdict::Unknown,
         };
+        let net_tokens = Series::net(ended, |it| it.tokens);
         CostComparison {
             verdict,
             turns: self.turns.measure(),
             seconds: self.seconds.measure(),
             tokens: Series::of_cost(ended, |it| it.tokens.total() as f64).measure(),
             cached_input_tokens: Series::of_cost(ended, |it| it.tokens.cached_input_tokens as f64).measure(),
+            cache_write_tokens: Series::of_cost(ended, |it| it.tokens.cache_write_tokens as f64).measure(),
             output_tokens: Series::of_cost(ended, |it| it.tokens.output_tokens as f64).measure(),
-            writer_tokens: self.net_tokens.surcharge,
-            net_tokens: self.net_tokens.measure(),
+            writer_tokens: net_tokens.surcharge,
+            net_tokens: net_tokens.measure(),
+            weighted_tokens: Series::net(ended, |it| it.weighted_tokens).measure(),
+            net_dollars: self.is_priced.then(|| self.net_cost.measure()),
             estimated: ended.iter().filter(|it| it.cost.is_some_and(|cost| cost.tokens.estimated)).count() as u64,
         }
     }
@@ -257,8 +269,8 @@ impl AllSeries {
         let (graded_with, graded_without) = self.success.sizes();
         if 2 * (graded_with + graded_without) > conversations as u64 && self.failures.has_events() {
             ("failed runs", &self.failures)
-        } else if self.net_tokens.is_reliable() {
-            ("tokens", &self.net_tokens)
+        } else if self.net_cost.is_reliable() {
+            ("tokens", &self.net_cost)
         } else if self.repeated_errors.has_events() {
             ("repeated errors", &self.repeated_errors)
         } else {

@@ -1,7 +1,12 @@
 //! Words the result of a comparison for `stats` and the dashboard.
 
+use std::collections::BTreeMap;
+
 use super::{MAX_ROWS, MIN_GROUP};
-use crate::api::{ControlComparison, ControlVerdict, CostComparison, Measure, TokenVerdict};
+use crate::{
+    api::{ControlComparison, ControlVerdict, CostComparison, Measure, TokenVerdict, dollar_text},
+    config::settings::Price,
+};
 
 /// The differences that chance does not explain, in words.
 #[derive(Default)]
@@ -31,14 +36,19 @@ impl Findings {
     }
 }
 
+/// The measure that the verdict on tokens is about.
+fn net_cost(cost: &CostComparison) -> &Measure {
+    cost.net_dollars.as_ref().unwrap_or(&cost.weighted_tokens)
+}
+
 fn net_change(cost: &CostComparison) -> f64 {
-    cost.net_tokens.difference.map_or(0.0, |it| it.estimate)
+    net_cost(cost).difference.map_or(0.0, |it| it.estimate)
 }
 
 fn token_change(cost: &CostComparison) -> String {
     let change = net_change(cost);
     let mut remarks = Vec::new();
-    if let Some(without) = cost.net_tokens.without_lessons.filter(|tokens| *tokens > 0.0) {
+    if let Some(without) = net_cost(cost).without_lessons.filter(|amount| *amount > 0.0) {
         remarks.push(format!("{:+.1}%", 100.0 * change / without));
     }
     if cost.writer_tokens > 0.0 {
@@ -48,18 +58,31 @@ fn token_change(cost: &CostComparison) -> String {
         remarks.push("estimated".into());
     }
     let remarks = if remarks.is_empty() { String::new() } else { format!(" ({})", remarks.join(", ")) };
-    format!("{:.0} {} tokens{remarks}", change.abs(), if change < 0.0 { "fewer" } else { "more" })
+    if cost.net_dollars.is_some() {
+        format!("a bill {} {}{remarks}", dollar_text(change), if change < 0.0 { "lower" } else { "higher" })
+    } else {
+        let is_plain = cost.net_tokens.difference.is_some_and(|it| (it.estimate - change).abs() < 0.5);
+        let unit = if is_plain { "tokens" } else { "weighted tokens" };
+        format!("{:.0} {} {unit}{remarks}", change.abs(), if change < 0.0 { "fewer" } else { "more" })
+    }
 }
 
-pub(super) fn listed(items: &[String]) -> String {
+fn listed(items: &[String]) -> String {
     match items {
         [first @ .., last] if !first.is_empty() => format!("{} and {last}", first.join(", ")),
         _ => items.concat(),
     }
 }
 
-/// The verdict on a clear difference. Memory is said to help only if the net tokens have not risen, even by chance.
-pub(super) fn conclude(findings: &Findings, cost: &CostComparison, share: f64) -> Option<(ControlVerdict, String)> {
+/// The verdict on a clear difference. Memory is said to help only if the net cost has not risen, even by chance.
+///
+/// `writer_cost` is the writer's part of that cost.
+pub(super) fn conclude(
+    findings: &Findings,
+    cost: &CostComparison,
+    writer_cost: f64,
+    share: f64,
+) -> Option<(ControlVerdict, String)> {
     use ControlVerdict::{Helps, Hurts, Mixed};
     let better = listed(&findings.better);
     let worse = listed(&findings.worse);
@@ -70,7 +93,7 @@ pub(super) fn conclude(findings: &Findings, cost: &CostComparison, share: f64) -
     let verdict = match (better.is_empty(), worse.is_empty(), cost.verdict) {
         (true, true, _) => return None,
         (true, false, TokenVerdict::CostsMore) => {
-            let is_writer_most = 2.0 * cost.writer_tokens > net_change(cost);
+            let is_writer_most = 2.0 * writer_cost > net_change(cost);
             let advice = if is_writer_most {
                 "The writer's tokens are most of that, and `induction.tokens_an_hour` limits them."
             } else {
@@ -121,6 +144,58 @@ pub(super) fn undecided(comparison: &ControlComparison, subject: &str) -> (Contr
     }
 }
 
+/// The summary of all agents together, with the findings about single agents that it would hide.
+pub(super) fn with_agents(overall: &ControlComparison, agents: &[(&str, &ControlComparison)]) -> String {
+    let is_undecided = matches!(overall.verdict, ControlVerdict::NoDifference | ControlVerdict::TooLittleData);
+    let mut names_by_claim = BTreeMap::<_, Vec<String>>::new();
+    for (name, comparison) in agents {
+        if let Some(claim) = claim(comparison).filter(|own| Some(*own) != claim(overall)) {
+            names_by_claim.entry(claim).or_default().push((*name).to_owned());
+        }
+    }
+    let mut sentences: Vec<_> =
+        names_by_claim.iter().map(|(claim, names)| format!("{} for {}.", claim.words(), listed(names))).collect();
+    if is_undecided && !sentences.is_empty() {
+        sentences.push("All agents together show no clear difference, so read each agent's own comparison.".into());
+    } else {
+        sentences.insert(0, overall.summary.clone());
+    }
+    sentences.join(" ")
+}
+
+/// The main finding of a comparison.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Claim {
+    Saves,
+    Helps,
+    Mixed,
+    Hurts,
+    CostsMore,
+}
+
+impl Claim {
+    fn words(self) -> &'static str {
+        match self {
+            Self::Saves => "Memory saves tokens",
+            Self::Helps => "Lessons appear to help",
+            Self::Mixed => "Lessons have mixed effects",
+            Self::Hurts => "Lessons appear to hurt",
+            Self::CostsMore => "Memory costs more tokens than it saves",
+        }
+    }
+}
+
+fn claim(comparison: &ControlComparison) -> Option<Claim> {
+    match (comparison.verdict, comparison.cost.as_ref().map(|cost| cost.verdict)) {
+        (_, Some(TokenVerdict::CostsMore)) => Some(Claim::CostsMore),
+        (ControlVerdict::Helps, Some(TokenVerdict::Saves)) => Some(Claim::Saves),
+        (ControlVerdict::Helps, _) => Some(Claim::Helps),
+        (ControlVerdict::Mixed, _) => Some(Claim::Mixed),
+        (ControlVerdict::Hurts, _) => Some(Claim::Hurts),
+        (ControlVerdict::NoDifference | ControlVerdict::TooLittleData, _) => None,
+    }
+}
+
 /// `older` counts the conversations before the period.
 pub(super) fn notes(comparison: &ControlComparison, older: usize) -> Vec<String> {
     let ControlComparison { with_lessons: with, without_lessons: without, steps, success, .. } = comparison;
@@ -164,7 +239,6 @@ pub(super) fn notes(comparison: &ControlComparison, older: usize) -> Vec<String>
 
 fn cost_notes(cost: &CostComparison, conversations: u64) -> Vec<String> {
     let unmeasured = conversations.saturating_sub(compared(&cost.tokens));
-    let cached = &cost.cached_input_tokens;
     let mut notes = Vec::new();
     if unmeasured > 0 {
         notes.push(format!("Conversations whose turns, time and tokens are not known: {unmeasured}."));
@@ -172,8 +246,15 @@ fn cost_notes(cost: &CostComparison, conversations: u64) -> Vec<String> {
     if cost.estimated > 0 {
         notes.push(format!("Conversations whose tokens are estimates, at four bytes each: {}.", cost.estimated));
     }
-    if cached.with_lessons > Some(0.0) || cached.without_lessons > Some(0.0) {
-        notes.push("Cached input counts in full, although most providers charge less for it.".into());
+    if cost.net_dollars.is_some() {
+        notes.push("The verdict weighs each model's tokens by its `prices` in the settings.".into());
+    } else if cost.tokens.with_lessons.is_some() {
+        let Price { cache_read, cache_write, cache_write_long, output, .. } = Price::USUAL_RATIOS;
+        notes.push(format!(
+            "The verdict weighs tokens as providers usually bill them: cached input counts {cache_read} times, a cache \
+             write {cache_write} times ({cache_write_long} for an hour or longer), and output {output} times. With \
+             `prices` for every model in the settings, it compares money."
+        ));
     }
     notes
 }

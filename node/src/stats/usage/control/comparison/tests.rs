@@ -6,7 +6,8 @@ fn compare(rows: &[Row], share: f64, older: usize) -> ControlComparison {
 }
 
 fn samples(rows: &[Row], writer_tokens: f64) -> Vec<Sample<'_>> {
-    rows.iter().map(|row| Sample::of(row, writer_tokens)).collect()
+    let writer = Charge::of(&TokenUsage::reported(writer_tokens as u64, 0, 0).into(), &Prices::default());
+    rows.iter().map(|row| Sample::of(row, writer, &Prices::default())).collect()
 }
 
 /// `count` ended conversations, whose repeated errors and steps cycle through `values`.
@@ -66,7 +67,7 @@ fn harder_work_under_a_larger_share_is_no_effect() {
 }
 
 fn set_cost(row: &mut Row, turns: u32, duration_ms: u64, tokens: u64) {
-    let cost = RunCost { turns, duration_ms, tokens: TokenUsage::reported(tokens, 0, 0), errors: 0 };
+    let cost = RunCost { turns, duration_ms, tokens: TokenUsage::reported(tokens, 0, 0).into(), errors: 0 };
     row.costs = BTreeMap::from([(String::new(), cost)]);
 }
 
@@ -127,6 +128,17 @@ fn an_agent_that_pays_for_memory_is_named_although_the_others_gain() {
     let verdicts: Vec<_> = agents.iter().map(|it| it.as_ref().map(|it| it.verdict)).collect();
     assert_eq!(verdicts, [Some(ControlVerdict::Helps), Some(ControlVerdict::Hurts), None]);
     assert!(overall.summary.ends_with("Memory costs more tokens than it saves for router."), "{}", overall.summary);
+}
+
+#[test]
+fn an_agent_that_saves_is_named_first_if_all_together_show_nothing() {
+    let saving = costing(10, 7_000);
+    let mut large = costing(10, 10_000);
+    large.iter_mut().step_by(4).for_each(|row| set_cost(row, 10, 1_000, 900_000));
+    let (saving, large) = (samples(&saving, 0.0), samples(&large, 0.0));
+    let all = [&saving[..], &large].concat();
+    let (overall, _) = experiment(0.5).compare(&all, &[("clerk", &saving), ("analyst", &large)]);
+    assert!(overall.summary.starts_with("Memory saves tokens for clerk. All agents together"), "{}", overall.summary);
 }
 
 /// A conversation whose tokens grow with the square of its log-normal turns. One in fifty loops ten times as long, and

@@ -1,0 +1,70 @@
+//! Types for what each model was used for in a period, and for the money.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{Difference, TokenUsage};
+
+/// The tokens of one model in one role.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct ModelSpending {
+    /// Its name, or `unknown` for the tokens that name no model.
+    pub model: String,
+    /// Who has called it.
+    pub role: ModelRole,
+    #[serde(flatten)]
+    pub tokens: TokenUsage,
+    /// At today's `prices` in the settings. Null if it has none there.
+    pub dollars: Option<f64>,
+}
+
+/// `agent` stands for the runs that have ended on this node, and `writer` for this node's own calls.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum ModelRole {
+    Agent,
+    Writer,
+}
+
+impl ModelRole {
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Agent => "agent",
+            Self::Writer => "writer",
+        }
+    }
+}
+
+/// US dollars in the period, at today's `prices` in the settings.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct Money {
+    /// Spent by the models of ended runs, with Folklore's text in their requests.
+    pub agents: f64,
+    /// Spent by this node's own model.
+    pub writer: f64,
+    /// Null until each group of the control comparison has 30 conversations, and all their models have a price.
+    pub saved: Option<Saving>,
+    /// The models that have no price, and are in neither sum.
+    pub unpriced: Vec<String>,
+}
+
+/// What the conversations with lessons have cost less than they would have in the control group.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct Saving {
+    /// After their share of the writer's cost. It is negative for a loss.
+    pub dollars: Difference,
+    /// Their number.
+    pub conversations: u64,
+}
+
+/// An amount without its sign, in cents, or with two significant digits if that is finer: `$12.30`, `$0.0042`.
+pub(crate) fn dollar_text(amount: f64) -> String {
+    let amount = amount.abs();
+    let digits = if amount >= 1e-7 { (1.0 - amount.log10().floor()).max(2.0) as usize } else { 2 };
+    format!("${amount:.digits$}")
+}
+
+/// Like [`dollar_text`], with a sign.
+pub(crate) fn signed_dollar_text(amount: f64) -> String {
+    format!("{}{}", if amount < 0.0 { '-' } else { '+' }, dollar_text(amount))
+}
