@@ -48,10 +48,12 @@ class Recorder:
         fix = self._guard.call(self.run.step, action, observation, returncode=returncode, think=think, recall=recall)
         return Context() if fix is None else fix
 
-    def add_usage(self, usage: object, *, seconds: float | None = None, began: float | None = None) -> None:
+    def add_usage(
+        self, usage: object, *, model: str | None = None, seconds: float | None = None, began: float | None = None
+    ) -> None:
         """See `Run.add_usage`."""
         if self.run:
-            self._guard.call(self.run.add_usage, usage, seconds=seconds, began=began)
+            self._guard.call(self.run.add_usage, usage, model=model, seconds=seconds, began=began)
 
     def user_turn(self, text: str, *, after: str = "") -> None:
         """See `Run.user_turn`."""

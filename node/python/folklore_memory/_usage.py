@@ -7,11 +7,14 @@ from datetime import datetime, timezone
 
 from ._types import Json
 
-# A response, its usage, and the details in that.
-MAX_DEPTH = 3
+# A response, its usage, an iteration in that, and its details.
+MAX_DEPTH = 4
+# The only lists and texts that are sent. The texts say whose the counts are, and of which kind.
+LISTS = ("iterations", "cacheDetails")
+LABELS = ("model", "model_name", "modelVersion", "model_version", "type", "ttl")
 
 
-def usage_fields(usage: object, seconds: float | None, began: float | None) -> Json:
+def usage_fields(usage: object, model: str | None, seconds: float | None, began: float | None) -> Json:
     call: Json = {"id": uuid.uuid4().hex}
     if seconds is not None:
         call["duration_ms"] = max(round(seconds * 1000), 0)
@@ -19,11 +22,12 @@ def usage_fields(usage: object, seconds: float | None, began: float | None) -> J
     if began is not None:
         moment = datetime.fromtimestamp(began, timezone.utc)
         call["began"] = moment.isoformat(timespec="milliseconds").replace("+00:00", "Z")
-    return {"usage": _counts(usage, MAX_DEPTH), "call": call}
+    named = {"model": model} if model else {}
+    return {"usage": named | _counts(usage, MAX_DEPTH), "call": call}
 
 
 def _counts(value: object, depth: int) -> Json:
-    """The whole numbers in a mapping, a Pydantic model or any other object. No text is sent."""
+    """The whole numbers in a mapping, a Pydantic model or any other object, with their labels."""
     fields: Mapping[object, object]
     if isinstance(value, Mapping):
         fields = value
@@ -36,6 +40,9 @@ def _counts(value: object, depth: int) -> Json:
             continue
         if isinstance(field, int):
             counts[name] = field
+        elif depth > 1 and name in LISTS and isinstance(field, list):
+            counts[name] = [_counts(item, depth - 1) for item in field]
         elif depth > 1 and (inner := _counts(field, depth - 1)):
             counts[name] = inner
-    return counts
+    labels = {name: fields[name] for name in LABELS if isinstance(fields.get(name), str)}
+    return counts | labels if counts else {}

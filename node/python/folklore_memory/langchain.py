@@ -294,7 +294,9 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
         think = ""
         for message in messages:
             if isinstance(message, AIMessage):
-                recorder.add_usage(message.usage_metadata, **message.response_metadata.get(TIMING_KEY, {}))
+                metadata = message.response_metadata
+                model = metadata.get("model_name") or metadata.get("model")
+                recorder.add_usage(message.usage_metadata, model=model, **metadata.get(TIMING_KEY, {}))
                 actions = {call["id"]: tool_action(call["name"], call["args"]) for call in message.tool_calls}
                 think = message.text
                 if think and not actions:

@@ -79,7 +79,9 @@ class FolkloreAgent(DefaultAgent):
         # A message of the Responses API is the response itself.
         response = message.get("extra", {}).get("response", message)
         if self.recorder and isinstance(response, dict):
-            self.recorder.add_usage(response.get("usage"), seconds=time.monotonic() - began)
+            self.recorder.add_usage(
+                response.get("usage"), model=response.get("model"), seconds=time.monotonic() - began
+            )
         return message
 
     def execute_actions(self, message: Json) -> list[Json]:

@@ -14,6 +14,7 @@ from langchain_openai import ChatOpenAI
 
 from daemons import Daemon
 from folklore_memory import AsyncMemory, BadRequestError, Memory
+from folklore_memory._usage import usage_fields
 from folklore_memory.langchain import FolkloreMiddleware
 from models import chat_reply, serve
 from scenarios import BUILD, ERROR, TASK, teach_refunds, warnings
@@ -55,6 +56,21 @@ def test_the_providers_own_objects_are_summed_and_outlast_a_restart(daemon: Daem
     assert [(turn["after_step"], turn["duration_ms"]) for turn in page["turns"]] == [(0, 2000), (0, None), (1, None)]
     row = json.loads((daemon.home / "hooks/ended.jsonl").read_text().splitlines()[-1])["run"][1]
     assert (row["cost"], len(row["error_causes"])) == (page["cost"], 1)
+
+
+def test_the_library_sends_models_and_iterations_but_no_text(daemon: Daemon, memory: Memory) -> None:
+    iterations = [
+        {"type": "message", "input_tokens": 10, "output_tokens": 2},
+        {"type": "advisor_message", "model": "large", "input_tokens": 500, "output_tokens": 50},
+    ]
+    usage = {"input_tokens": 10, "output_tokens": 2, "iterations": iterations}
+    response = {"model": "small", "content": [{"type": "text", "text": "Private."}], "usage": usage}
+    assert "Private" not in json.dumps(usage_fields(response, None, None, None))
+    with memory.run(TASK) as run:
+        run.add_usage(response)
+        run.add_usage(USAGE, model="small")
+    models = cost_of(daemon, run.name)["models"]
+    assert [(it["model"], it["input_tokens"]) for it in models] == [("large", 500), ("small", 110)]
 
 
 def test_the_async_client_counts_usage(daemon: Daemon) -> None:

@@ -30,6 +30,7 @@ export interface EndOptions {
 export interface ModelStep {
   text: string;
   usage?: unknown;
+  response?: { modelId?: string };
   content: readonly { type: string; toolName?: string; input?: unknown; output?: unknown; error?: unknown }[];
 }
 
@@ -110,10 +111,10 @@ export class Run {
   }
 
   /** Records a step of the Vercel AI SDK: pass `onStepEnd: (step) => run.record(step)`. It looks up no lessons. */
-  async record({ text, content, usage }: ModelStep): Promise<void> {
+  async record({ text, content, usage, response }: ModelStep): Promise<void> {
     // The SDK has a usage object even if the provider reports none.
     if (Object.keys(counts(usage)).length > 0) {
-      this.addUsage(usage);
+      this.addUsage(usage, { model: response?.modelId });
     }
     const steps: Step[] = [];
     for (const part of content) {

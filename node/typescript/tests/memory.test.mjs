@@ -180,10 +180,11 @@ test("a provider's usage is counted as it is, and an unreadable one only warns",
   run.addUsage({ input_tokens: 10, cache_read_input_tokens: 90, output_tokens: 7 }, { durationMs: 1500 });
   run.addUsage({ words: 12 });
   await run.step("count_pallets {}", "12");
-  run.addUsage({ prompt_tokens: 120, completion_tokens: 3 });
+  run.addUsage({ prompt_tokens: 120, completion_tokens: 3 }, { model: "small" });
   assert.equal((await run.end("success")).steps, 1);
   const { cost } = (await daemon.cli("why", run.name)).run;
   assert.deepEqual([cost.turns, cost.input_tokens, cost.cached_input_tokens, cost.output_tokens], [2, 220, 90, 10]);
+  assert.deepEqual([cost.models.length, cost.models[0].model, cost.models[0].input_tokens], [1, "small", 120]);
   assert.ok(cost.duration_ms >= 1500);
   assert.match(warnings(), /'usage' has no token counts/);
 });
