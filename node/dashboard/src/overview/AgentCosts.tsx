@@ -78,7 +78,7 @@ export function AgentCosts({ agents, control }: Props) {
   );
 }
 
-function Averages({ agent: { totals, writer_tokens_per_run } }: { agent: AgentStats }) {
+function Averages({ agent: { totals, writer_tokens = 0 } }: { agent: AgentStats }) {
   const mean = (sum: number, digits: number) => (totals.runs ? fixed(sum / totals.runs, digits) : "–");
   return (
     <>
@@ -90,7 +90,7 @@ function Averages({ agent: { totals, writer_tokens_per_run } }: { agent: AgentSt
         {mean(tokensOf(totals), 0)}
       </td>
       <td class="wide-only">{mean(totals.cached_input_tokens ?? 0, 0)}</td>
-      <td class="wide-only">{fixed(writer_tokens_per_run, 0)}</td>
+      <td class="wide-only">{mean(writer_tokens, 0)}</td>
     </>
   );
 }

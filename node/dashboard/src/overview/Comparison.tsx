@@ -1,6 +1,7 @@
 import type { ControlComparison, CostComparison, Measure } from "../api/types";
 import { fixed, number, plural } from "../format";
 import { Prose } from "../ui/Prose";
+import { dollars } from "./dollars";
 
 const TONES = { helps: "good", hurts: "bad", mixed: "warn", "no-difference": "info", "too-little-data": "info" };
 
@@ -34,7 +35,7 @@ export function Comparison({ comparison, label }: { comparison: ControlCompariso
             {cost && cost.tokens.with_lessons !== null && <CostRows cost={cost} />}
             <MeasureRow label="Repeated errors each" measure={comparison.repeated_errors} digits={2} />
             <MeasureRow label="Steps each" measure={comparison.steps} digits={1} />
-            <MeasureRow label={successLabel(comparison.success)} measure={comparison.success} digits={0} scale={100} />
+            <MeasureRow label={successLabel(comparison.success)} measure={comparison.success} scale={100} />
           </tbody>
         </table>
       </div>
@@ -50,10 +51,15 @@ export function Comparison({ comparison, label }: { comparison: ControlCompariso
 }
 
 function CostRows({ cost }: { cost: CostComparison }) {
-  const net = cost.estimated > 0 ? "Net tokens each (estimate)" : "Net tokens each";
+  const remark = cost.estimated > 0 ? " (estimate)" : "";
   return (
     <>
-      <MeasureRow label={net} measure={cost.net_tokens} digits={0} level="total" />
+      {cost.net_dollars ? (
+        <MeasureRow label={`Net cost each${remark}`} measure={cost.net_dollars} format={dollars} level="total" />
+      ) : (
+        <MeasureRow label={`Weighted tokens each${remark}`} measure={cost.weighted_tokens} level="total" />
+      )}
+      <MeasureRow label={`Net tokens each${remark}`} measure={cost.net_tokens} />
       <tr class="part">
         <td>The writer's</td>
         <td>{fixed(cost.writer_tokens, 0)}</td>
@@ -61,9 +67,10 @@ function CostRows({ cost }: { cost: CostComparison }) {
         <td>+{fixed(cost.writer_tokens, 0)}</td>
         <td />
       </tr>
-      <MeasureRow label="The agent's" measure={cost.tokens} digits={0} level="part" />
-      <MeasureRow label="Cached input" measure={cost.cached_input_tokens} digits={0} level="subpart" />
-      <MeasureRow label="Output" measure={cost.output_tokens} digits={0} level="subpart" />
+      <MeasureRow label="The agent's" measure={cost.tokens} level="part" />
+      <MeasureRow label="Cached input" measure={cost.cached_input_tokens} level="subpart" />
+      <MeasureRow label="Cache writes" measure={cost.cache_write_tokens} level="subpart" />
+      <MeasureRow label="Output" measure={cost.output_tokens} level="subpart" />
       <MeasureRow label="Turns each" measure={cost.turns} digits={1} />
       <MeasureRow label="Seconds each" measure={cost.seconds} digits={1} />
     </>
@@ -76,16 +83,26 @@ function successLabel({ compared_with, compared_without }: Measure): string {
 
 interface RowProps {
   label: string;
-  measure: Measure;
-  digits: number;
+  measure: Measure | undefined;
+  digits?: number;
   scale?: number;
+  /** Writes an amount, in place of `digits`. */
+  format?: (value: number) => string;
   /** Its place in the breakdown of the tokens. */
   level?: "total" | "part" | "subpart";
 }
 
-function MeasureRow({ label, measure, digits, scale = 1, level }: RowProps) {
+function MeasureRow({
+  label,
+  measure,
+  digits = 0,
+  scale = 1,
+  format = (value) => fixed(value, digits),
+  level,
+}: RowProps) {
+  if (!measure) return null;
   const { with_lessons, without_lessons, difference } = measure;
-  const mean = (value: number | null) => (value === null ? "–" : fixed(value * scale, digits));
+  const mean = (value: number | null) => (value === null ? "–" : format(value * scale));
   const signed = (value: number) => `${value < 0 ? "−" : "+"}${mean(Math.abs(value))}`;
   return (
     <tr class={level}>

@@ -2,7 +2,8 @@ import type { Counts } from "../api/types";
 import { compact, number, plural } from "../format";
 import { Card } from "../ui/Card";
 
-export function Cost({ totals: { added_tokens, writer_tokens, writer_calls } }: { totals: Counts }) {
+export function Cost({ totals }: { totals: Counts }) {
+  const { added_tokens, writer_tokens, writer_calls, cut_off_calls, cut_off_tokens } = totals;
   return (
     <Card title="Cost" aside={<span class="meta">This site</span>}>
       <p class="headline">
@@ -20,6 +21,12 @@ export function Cost({ totals: { added_tokens, writer_tokens, writer_calls } }: 
           <dd class="meta">{plural(writer_calls, "call")}, screening included</dd>
         </div>
       </dl>
+      {!!cut_off_calls && (
+        <p class="meta">
+          Not counted, but perhaps billed: {plural(cut_off_calls, "call")} cut off before the answer, with about{" "}
+          {number(cut_off_tokens ?? 0)} tokens of prompts.
+        </p>
+      )}
     </Card>
   );
 }

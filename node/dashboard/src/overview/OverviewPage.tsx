@@ -15,7 +15,9 @@ import { DailyTable } from "./DailyTable";
 import { PassRate } from "./PassRate";
 import { Ranking } from "./Ranking";
 import { RepeatedErrors } from "./RepeatedErrors";
+import { Spending } from "./Spending";
 import { Totals } from "./Totals";
+import { WriterFailure } from "./WriterFailure";
 
 export function OverviewPage() {
   const [period, setPeriod] = useState(30);
@@ -32,12 +34,14 @@ export function OverviewPage() {
   );
   return (
     <Page title="Is it helping?" lead="The figures are this site's, unless they say otherwise." actions={periods}>
+      <WriterFailure reason={health.data?.load?.writer_failure} />
       <ModelNotices {...health.data?.load} />
       <Loaded query={stats}>
-        {({ totals, days, grades, examples, top_errors, control, agents = [], ranking }) => (
+        {({ totals, days, grades, examples, top_errors, control, agents = [], models = [], money, ranking }) => (
           <>
             {control && <ControlGroup comparison={control} />}
             <AgentCosts agents={agents} control={control} />
+            <Spending models={models} money={money} hasControlGroup={!!control} />
             <div class="columns uneven level">
               <PassRate grades={grades} />
               <div class="stack">

@@ -13,6 +13,7 @@ export function CostCard({ cost }: { cost: RunCost }) {
     "Input tokens": tokenCount(input_tokens, cost),
     // An estimate says nothing about a cache.
     "Cached input": cached_input_tokens > 0 ? `${number(cached_input_tokens)} (${share}%)` : !cost.estimated && "0",
+    "Cache writes": !!cost.cache_write_tokens && number(cost.cache_write_tokens),
     "Output tokens": tokenCount(cost.output_tokens, cost),
   };
   return (
@@ -28,6 +29,7 @@ export function CostCard({ cost }: { cost: RunCost }) {
             ),
         )}
       </dl>
+      {cost.models && <p class="meta">By {cost.models.map(({ model }) => model).join(", ")}</p>}
       {cost.estimated && <EstimateNote />}
     </Card>
   );
