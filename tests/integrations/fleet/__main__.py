@@ -119,11 +119,11 @@ def check_replication(how: str, writer: Agent, reader: Agent) -> None:
 
 def check_dashboard(prometheus: Prometheus) -> None:
     text = (DEPLOY / "monitoring/dashboard.json").read_text()
-    panels = json.loads(text.replace("$instance", ".*").replace("$__rate_interval", "1m"))["panels"]
+    panels = json.loads(re.sub(r"\$__rate_interval|\$__range", "1m", text.replace("$instance", ".*")))["panels"]
     queries = [target["expr"] for panel in panels for target in panel["targets"]]
-    # This fleet has no gateway and no control group. Prometheus must accept their queries, and
-    # node/python/tests/test_control_costs.py finds their series at a site that has both.
-    for query in [it for it in queries if re.search("folklore_(agent|control|gateway)_", it)]:
+    # This fleet has no gateway, control group or prices. Prometheus must accept their queries, and
+    # node/python/tests/test_control_costs.py finds their series at a site that has them.
+    for query in [it for it in queries if re.search("folklore_(agent|control|gateway|model|saved)_", it)]:
         prometheus.query(query)
         queries.remove(query)
     wait_until(
