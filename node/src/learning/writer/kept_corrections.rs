@@ -159,8 +159,22 @@ impl KeptCorrections {
 
     /// The kept corrections of a finished run, oldest first.
     pub fn of_run(&self, bank: BankId, run: &Run) -> Result<Vec<String>, FileError> {
-        let suffix = name_suffix(&CapturedRun::of_any_run(bank, run, 0));
+        self.of_case(&CapturedRun::of_any_run(bank, run, 0))
+    }
+
+    /// The kept corrections of a run under any of its names, oldest first.
+    pub(super) fn of_case(&self, run: &CapturedRun) -> Result<Vec<String>, FileError> {
+        let suffix = name_suffix(run);
         self.texts(|name| name.ends_with(&suffix))
+    }
+
+    /// Deletes what [`Self::of_case`] returns.
+    pub(super) fn remove(&self, run: &CapturedRun) -> Result<(), FileError> {
+        let suffix = name_suffix(run);
+        for name in files::list(&self.0)?.iter().filter(|name| name.ends_with(&suffix)) {
+            files::remove(&self.0.join(name))?;
+        }
+        Ok(())
     }
 }
 

@@ -32,7 +32,7 @@ impl Queue {
         Ok(true)
     }
 
-    pub(super) fn remove_overflow(&self, conversation: &CapturedRun) -> ApiResult<()> {
+    pub(in crate::learning::writer) fn remove_overflow(&self, conversation: &CapturedRun) -> ApiResult<()> {
         files::remove(&self.overflow_path(conversation))?;
         Ok(())
     }
