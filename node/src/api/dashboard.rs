@@ -69,6 +69,8 @@ pub(crate) struct RecentRunsRequest {
     pub error: Option<String>,
     /// Only the runs of the fleet's agent with this tag, as in `playbooks` of `handbook`.
     pub agent: Option<String>,
+    /// Only the runs in the control group, or with false only the others.
+    pub control: Option<bool>,
     /// Only the runs with at least this many turns.
     pub min_turns: u32,
     /// Only the runs with at least this many tokens, input and output together.
@@ -143,9 +145,16 @@ pub(crate) struct RunDetail {
     pub total: usize,
     /// Ids of the lessons that the agent was given.
     pub given: Vec<String>,
+    /// Ids of the lessons that it would have got, but for a trial or because they are stopped.
+    #[serde(default)]
+    pub withheld: Vec<String>,
     /// Ids of the lessons that this node wrote from the run, including those that were withdrawn or replaced since.
     #[serde(default)]
     pub lessons: Vec<String>,
+    /// Ids of the rules that were written with the run in the prompt, and do not rest on it: the writer named other
+    /// runs, or a later grade took back this one's support.
+    #[serde(default)]
+    pub read_for: Vec<String>,
     /// Empty if the run has no project.
     #[serde(default)]
     pub project: String,

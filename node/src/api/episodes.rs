@@ -103,6 +103,10 @@ pub(crate) struct SourcesRequest {
 pub(crate) struct LessonSources {
     /// Up to 25 runs and conversations, latest first. The times of an imported run are zero.
     pub runs: Vec<RunSummary>,
+    /// The ids of those that a rule does not rest on. Its writer has read them beside others, or a later grade took
+    /// back their support.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub only_read: Vec<String>,
     /// The episodes that the lesson answered.
     pub episodes: Vec<EpisodeView>,
 }

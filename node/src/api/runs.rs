@@ -327,6 +327,9 @@ pub struct RunSummary {
     /// Id of the owning node, if this is a replica. Resuming a replica creates a branch.
     #[serde(default)]
     pub copy_of: Option<String>,
+    /// Whether it is in the control group, which is given no lessons. Absent if it is not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub control: bool,
 }
 
 /// The branch that has replaced a run.

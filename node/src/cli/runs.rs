@@ -52,7 +52,7 @@ fn replaced(successor: &Successor) -> String {
 }
 
 fn row(ListedRun { run, replaced_by, .. }: &ListedRun) -> Vec<String> {
-    let state = match (&run.outcome, replaced_by, &run.copy_of, &run.branch) {
+    let mut state = match (&run.outcome, replaced_by, &run.copy_of, &run.branch) {
         (Some(outcome), Some(successor), ..) => format!("{outcome}, {}", replaced(successor)),
         (Some(outcome), None, ..) => outcome.to_string(),
         (None, Some(successor), Some(node), _) => format!("at {}, {}", short_node(node), replaced(successor)),
@@ -61,6 +61,9 @@ fn row(ListedRun { run, replaced_by, .. }: &ListedRun) -> Vec<String> {
         (None, None, None, Some(branch)) => format!("under way, branch of {}", short_node(&branch.from)),
         (None, None, None, None) => "under way".to_owned(),
     };
+    if run.control {
+        state += ", control group";
+    }
     let uncertain = if run.uncertain > 0 { format!("{} uncertain", run.uncertain) } else { String::new() };
     let steps = format!("{} steps", run.steps);
     // Copies and hook runs have no lease.

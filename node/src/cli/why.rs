@@ -26,6 +26,7 @@ use crate::{
     workspace::project::{OPT_OUT_FILE, Project},
 };
 
+const IN_CONTROL_GROUP: &str = "It was given no lesson, because it is in the control group.";
 const NOTHING_GIVEN: &str = "It was given no lesson.";
 const HIDDEN_EXCEPTION: &str = "Without a message, all errors of a tool look alike. The OpenAI Agents SDK hides \
     exceptions: return the message from the tool, or set failure_error_function.";
@@ -186,7 +187,11 @@ fn names(lessons: &[LessonInBank], whole: &Report) -> Vec<String> {
 }
 
 fn recorded_run(run: &RunReport, whole: &Report) -> Vec<String> {
-    let given = if run.given.is_empty() { NOTHING_GIVEN.to_owned() } else { names(&run.given, whole).join("\n") };
+    let given = match run.given.as_slice() {
+        [] if run.summary.control => IN_CONTROL_GROUP.to_owned(),
+        [] => NOTHING_GIVEN.to_owned(),
+        given => names(given, whole).join("\n"),
+    };
     let mut parts = vec![run::head(run, None), section("Given", &given)];
     parts.extend(examples(run));
     if !run.withheld.is_empty() {
@@ -346,7 +351,7 @@ fn given(report: &ConversationReport) -> String {
         vec![when + subagent.as_ref().map_or("", |_| " (subagent)"), state.to_owned(), name(lesson) + &cause]
     };
     let lessons = match report.given.as_slice() {
-        [] if report.control => "It was given no lesson, because it is in the control group.".to_owned(),
+        [] if report.control => IN_CONTROL_GROUP.to_owned(),
         [] if !report.withheld.is_empty() => NOTHING_GIVEN.to_owned(),
         [] => {
             format!("{NOTHING_GIVEN} 'folklore recall --explain TEXT' shows how near each comes to a task or an error.")

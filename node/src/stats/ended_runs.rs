@@ -81,6 +81,9 @@ pub(crate) struct EndedRun {
     /// See [`CostMeter::error_causes`](super::cost::CostMeter::error_causes).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub error_causes: Vec<String>,
+    /// Whether it was in the control group.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_control: bool,
 }
 
 impl EndedRun {

@@ -49,6 +49,7 @@ impl Counters {
             work: session.work.first().cloned(),
             cost: session.meter.cost(),
             error_causes: session.meter.error_causes().to_vec(),
+            is_control: session.is_control(),
         };
         self.ingest.usage().ended.note(&self.routing.run_key(session), run);
     }

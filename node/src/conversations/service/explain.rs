@@ -111,7 +111,9 @@ impl Explainer {
             .collect();
         let errors = occurrences.into_iter().map(|it| self.error(session, it, &episodes, &requests));
         let withheld = self.ingest.library().ledger.withheld(&self.routing.run_key(session));
-        let linked = self.ingest.sources().lessons_of(&SourceId::conversation(&run.id)).into_iter();
+        let source = SourceId::conversation(&run.id);
+        let read_for = self.ingest.sources().read_for(&source)?;
+        let linked = self.ingest.sources().lessons_of(&source).into_iter().filter(|it| !read_for.contains(&it.lesson));
         let learned = linked.filter(|it| it.relation == Relation::Wrote).map(|it| (it.bank, it.lesson)).collect();
         Ok(ConversationReport {
             id: run.id.clone(),

@@ -40,7 +40,8 @@ pub(crate) struct ShownConversation {
     pub answer: Option<String>,
     pub given_examples: Vec<LessonId>,
     pub given_precedents: Vec<Precedent>,
-    pub is_control: bool,
+    /// The lessons that it would have got, but for a trial or because they are stopped.
+    pub withheld: Vec<LessonId>,
     pub meter: CostMeter,
 }
 
@@ -151,7 +152,9 @@ impl Listing {
                 journal.is_ended(),
                 only,
             );
-            Ok(run.map(|run| (run, shown(session))))
+            let withheld = self.ingest.library().ledger.withheld(&self.routing.run_key(session));
+            let withheld = withheld.into_iter().map(|(_, lesson)| lesson).collect();
+            Ok(run.map(|run| (run, shown(session, withheld))))
         })
     }
 
@@ -219,7 +222,7 @@ impl Listing {
     }
 }
 
-fn shown(session: &Session) -> ShownConversation {
+fn shown(session: &Session, withheld: Vec<LessonId>) -> ShownConversation {
     let mut run = session.recent_run();
     let mut said = session.transcript(&[]).steps.into_iter().map(|step| step.think);
     for step in &mut run.steps {
@@ -235,7 +238,7 @@ fn shown(session: &Session) -> ShownConversation {
         answer: session.answer.clone().or(said.next()),
         given_examples: session.given_examples(),
         given_precedents: session.given_precedents(),
-        is_control: session.is_control(),
+        withheld,
         meter: session.meter.clone(),
     }
 }
@@ -267,5 +270,6 @@ fn summary(session: &Session, library: &Library) -> RunSummary {
         branch: None,
         id: origin.run_id(),
         copy_of: None,
+        control: session.is_control(),
     }
 }

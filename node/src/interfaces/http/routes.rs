@@ -615,7 +615,7 @@ fn show(s: &Authorized, request: api::ShowRequest) -> ApiResult<api::ShowRespons
     if s.require(ReadConversations).is_err() {
         return s.lessons.show(request, None);
     }
-    s.lessons.show(request, Some(&|id| Ok(s.history.sources(&s.conversations, id)?.runs)))
+    s.lessons.show(request, Some(&|id| s.history.teaching_runs(&s.conversations, id)))
 }
 
 fn rule_history(s: &Authorized, request: api::RuleHistoryRequest) -> ApiResult<api::RuleHistory> {

@@ -57,6 +57,7 @@ impl Ingest {
             is_whole_if_declared,
             placement: None,
             sources: Vec::new(),
+            only_read: Vec::new(),
             import_stamp_ms: None,
             line: None,
             concern: None,

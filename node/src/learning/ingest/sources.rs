@@ -33,6 +33,8 @@ pub(crate) struct LinkedLesson {
     pub bank: BankId,
     pub lesson: LessonId,
     pub relation: Relation,
+    /// The source was corrected or relabelled since, or was only read beside those that support the lesson.
+    pub is_taken_back: bool,
 }
 
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
@@ -115,6 +117,30 @@ impl LessonSources<'_> {
         links.filter(|link| link.relation == Relation::Wrote).map(|link| link.ids).collect()
     }
 
+    /// Those of a rule's [`Self::writers`] that it does not rest on. Any other lesson has only one writer.
+    pub fn only_read(&self, bank: &BankId, lesson: &LessonId) -> Result<Vec<Vec<SourceId>>> {
+        if !self.is_rule(lesson)? {
+            return Ok(Vec::new());
+        }
+        let links = self.links(bank, lesson).into_iter();
+        Ok(links.filter(|link| link.relation == Relation::Wrote && link.is_taken_back).map(|link| link.ids).collect())
+    }
+
+    /// The rules for which a source was [only read](Self::only_read).
+    pub fn read_for(&self, source: &SourceId) -> Result<Vec<LessonId>> {
+        let mut rules = Vec::new();
+        for linked in self.lessons_of(source) {
+            if linked.relation == Relation::Wrote && linked.is_taken_back && self.is_rule(&linked.lesson)? {
+                rules.push(linked.lesson);
+            }
+        }
+        Ok(rules)
+    }
+
+    fn is_rule(&self, lesson: &LessonId) -> Result<bool> {
+        Ok(self.0.catalogue().lesson(lesson)?.is_some_and(|it| it.tags.has(RULE_TAG)))
+    }
+
     /// The sources that wrote or confirmed a lesson and still support it, each with its ids.
     pub fn supporters(&self, bank: &BankId, lesson: &LessonId) -> Vec<(Relation, Vec<SourceId>)> {
         let links = self.links(bank, lesson).into_iter();
@@ -126,7 +152,7 @@ impl LessonSources<'_> {
         let listed: Vec<(BankId, LessonId)> = self.read(&source_setting(source));
         let linked = |(bank, lesson)| {
             let link = self.links(&bank, &lesson).into_iter().find(|link| link.ids.contains(source))?;
-            Some(LinkedLesson { bank, lesson, relation: link.relation })
+            Some(LinkedLesson { bank, lesson, relation: link.relation, is_taken_back: link.is_taken_back })
         };
         listed.into_iter().filter_map(linked).collect()
     }

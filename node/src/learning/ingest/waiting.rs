@@ -43,6 +43,9 @@ pub(crate) struct WaitingLesson {
     pub placement: Option<Placement>,
     /// The runs or the conversation that it came from, and with which it is erased.
     pub sources: Vec<SourceId>,
+    /// Those of `sources` that its writer has read, and that it does not rest on.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub only_read: Vec<SourceId>,
     /// The timestamp of the import that it belongs to.
     pub import_stamp_ms: Option<u64>,
     /// Present if it is one line of the lesson that `placement` replaces.
@@ -78,6 +81,11 @@ pub(crate) struct Placement {
 }
 
 impl WaitingLesson {
+    /// The sources that it rests on.
+    pub fn supporters(&self) -> impl Iterator<Item = &SourceId> {
+        self.sources.iter().filter(|id| !self.only_read.contains(id))
+    }
+
     /// Names it while it waits. The stored lesson has another id.
     pub fn id(&self) -> LessonId {
         let mut hasher = blake3::Hasher::new_derive_key("folklore waiting lesson");

@@ -47,8 +47,8 @@ impl Teacher {
             ingest.sources().link_rule(
                 &bank,
                 &id,
-                &Vec::from_iter(waiting.sources.iter().map(|run| vec![*run])),
-                &[],
+                &Vec::from_iter(waiting.supporters().map(|run| vec![*run])),
+                &Vec::from_iter(waiting.only_read.iter().map(|run| vec![*run])),
             )?;
         } else if taught.new && waiting.placement.is_some() {
             ingest.sources().link(&bank, &id, &waiting.sources, Relation::Wrote)?;

@@ -263,7 +263,7 @@ impl Committer {
         // A personal lesson leaves the old one in its bank, so an undo has nothing to restore.
         let replaced = if old_bank == source.bank { &note.replaces[..] } else { &[] };
         lesson.fields.task = self.source_task(input, note, &lesson, replaced)?;
-        if self.hold_if_damaged(input, &lesson, replaced)? {
+        if self.hold_if_damaged(input, note, &lesson, replaced)? {
             return Ok(None);
         }
         let similar = self.teacher.closest(&source.bank, &source.projects, &note.text, MAX_COMPARED);

@@ -8,13 +8,14 @@ use folklore_store::{
     storage::runs::log::RunInfo,
 };
 
-use super::{History, comparison::compare, recent::unless_erased};
+use super::{History, comparison::compare, recent::unless_erased, sources::RunLessons};
 use crate::{
     api::{self, ApiError, ApiResult, RunDetail, RunSummary, TimeMs},
     banks::{archive, remote_runs::BankRun},
     conversations::{Conversations, ShownConversation},
     memory::runs::{current_outcome, to_detail, to_run, to_summary},
     privacy::sanitize::redacted,
+    recall::results::TrialRun,
     stats::{cost::Measured, ended_runs::EndedKind},
     workspace::project,
 };
@@ -33,7 +34,9 @@ impl History {
         }
         if let Some(info) = self.banks.view.runs(store).into_iter().find(|run| run.id.to_string() == request.id) {
             let given_precedents = self.precedents_of_recorded(&info, may_read_conversations.is_ok())?;
-            return Ok(RunDetail { given_precedents, ..self.show_recorded(info, request.offset)? });
+            let withheld = self.finder.ingest.library().ledger.withheld(&TrialRun::of(&info).key);
+            let withheld = withheld.iter().map(|(_, lesson)| lesson.to_string()).collect();
+            return Ok(RunDetail { given_precedents, withheld, ..self.show_recorded(info, request.offset)? });
         }
         let missing = || ApiError::not_found("no run has this id: it may have expired or been erased");
         let (summary, shown) = conversations.listing.get(&request.id, self.banks.view.bank)?.ok_or_else(missing)?;
@@ -61,11 +64,13 @@ impl History {
         add_cost(&mut detail, self.finder.ingest.usage().turns.finished(&key));
         if let Some(row) = row {
             detail.run.touched = TimeMs(row.at_ms);
+            detail.run.control = row.is_control;
             detail.cost = detail.cost.take().or_else(|| row.cost.clone());
             detail.given_examples = self.shown_examples(&row.given_examples)?;
             detail.given_precedents = self.restored_precedents(&row, may_read_cases)?;
             // Lessons may name the conversation that it was made from.
-            detail.lessons = self.lessons_of(&RunSummary { id: row.id.clone(), ..detail.run.clone() }, None)?;
+            let conversation = RunSummary { id: row.id.clone(), ..detail.run.clone() };
+            add_lessons(&mut detail, self.lessons_of(&conversation, None)?);
         }
         self.add_stored(&mut detail, &self.finder.load(key)?)?;
         Ok(detail)
@@ -88,7 +93,8 @@ impl History {
             return Ok(detail);
         }
         let mut detail = page(summary, &to_run(store.checkpoint_of(&info.id)?), offset);
-        detail.lessons = self.lessons_of(&detail.run, None)?;
+        let lessons = self.lessons_of(&detail.run, None)?;
+        add_lessons(&mut detail, lessons);
         detail.given_examples = self.shown_examples(&self.runs.given_examples(&info))?;
         add_cost(&mut detail, self.runs.measured(&info)?);
         detail.gradable = info.copy_of.is_none() && !info.is_state();
@@ -98,12 +104,14 @@ impl History {
     fn show_conversation(&self, summary: RunSummary, shown: ShownConversation, offset: usize) -> ApiResult<RunDetail> {
         let row = self.finder.ingest.usage().ended.find(|row| row.id == summary.id && row.at_ms >= summary.began.0);
         let mut detail = page(summary, &shown.run, offset);
+        detail.withheld = shown.withheld.iter().map(ToString::to_string).collect();
         detail.cost = shown.meter.cost();
         detail.turns = shown.meter.turns();
         detail.answer = shown.answer.as_deref().map(shown_text);
         detail.given_examples = self.shown_examples(&shown.given_examples)?;
         detail.given_precedents = self.given_precedents(&shown.given_precedents, true)?;
-        detail.lessons = self.lessons_of(&detail.run, None)?;
+        let lessons = self.lessons_of(&detail.run, None)?;
+        add_lessons(&mut detail, lessons);
         detail.grade.corrections = self.lesson_writer.intake.corrections.of_conversation(&detail.run.id)?;
         let Some(row) = row else { return Ok(detail) };
         if detail.run.outcome.is_some() {
@@ -133,9 +141,8 @@ impl History {
         }
         detail.examples = self.shown_examples(&made.examples)?;
         detail.grade.corrections.extend(self.lesson_writer.intake.corrections.of_run(bank.id, run)?);
-        detail.lessons.extend(self.lessons_of(&detail.run, Some((*digest, run)))?);
-        detail.lessons.sort_unstable();
-        detail.lessons.dedup();
+        let lessons = self.lessons_of(&detail.run, Some((*digest, run)))?;
+        add_lessons(detail, lessons);
         detail.lessons.retain(|id| detail.examples.iter().all(|example| example.id != *id));
         Ok(())
     }
@@ -151,6 +158,16 @@ impl History {
         }
         Ok(shown)
     }
+}
+
+/// A conversation and its stored run each have lessons.
+fn add_lessons(detail: &mut RunDetail, RunLessons { taught, read_for }: RunLessons) {
+    for (listed, new) in [(&mut detail.lessons, taught), (&mut detail.read_for, read_for)] {
+        listed.extend(new.iter().map(ToString::to_string));
+        listed.sort_unstable();
+        listed.dedup();
+    }
+    detail.read_for.retain(|id| !detail.lessons.contains(id));
 }
 
 fn add_cost(detail: &mut RunDetail, measured: Option<Measured>) {
@@ -169,7 +186,9 @@ fn page(summary: RunSummary, run: &Run, offset: usize) -> RunDetail {
         steps: steps.map(|(position, step)| to_detail(first + position, step)).collect(),
         total: run.steps.len(),
         given: run.injected.clone(),
+        withheld: Vec::new(),
         lessons: Vec::new(),
+        read_for: Vec::new(),
         project: project::main_name(&run.tags),
         answer: answer_of(run),
         grade: api::GradeDetail::default(),

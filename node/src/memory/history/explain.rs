@@ -130,10 +130,10 @@ impl History {
         let given_precedents = self.given_precedents(&shown.given_precedents, true)?;
         let mut no_precedents = None;
         if given_precedents.is_empty() && origin.unattended {
-            no_precedents = self.why_no_precedents(bank_id, &run.tags, shown.is_control);
+            no_precedents = self.why_no_precedents(bank_id, &run.tags, summary.control);
         }
         let stored = self.jobs.stored_runs_of_conversation(&bank_id, run);
-        let mut lessons = self.lesson_ids(&summary, None)?;
+        let mut lessons = self.lessons_of(&summary, None)?.taught;
         lessons.extend(self.fixes_seen_in(&origin));
         let name = gateway_run_name(&summary).map_or_else(|| id.chars().take(ID_PREFIX_CHARS).collect(), String::from);
         let teach = origin.unattended.then(|| self.teach_command(bank.as_ref(), &origin.project));
@@ -196,10 +196,11 @@ impl History {
 
     /// A run that is known only by its digest, such as an imported one.
     fn report_stored(&self, conversations: &Conversations, key: RunDigest) -> ApiResult<RunReport> {
-        let (summary, run) = self.archived(key)?;
+        let (mut summary, run) = self.archived(key)?;
         let usage = self.finder.ingest.usage();
-        let indexed = || usage.ended.find(|row| row.digest == Some(key))?.cost.clone();
-        let cost = usage.turns.finished(&key).map(|it| it.cost).or_else(indexed);
+        let row = usage.ended.find(|row| row.digest == Some(key));
+        summary.control = row.as_ref().is_some_and(|row| row.is_control);
+        let cost = usage.turns.finished(&key).map(|it| it.cost).or_else(|| row?.cost.clone());
         let given = run.injected.iter().filter_map(|id| id.parse().ok());
         let given = self.in_banks(conversations, given, &summary.bank);
         let names = [imported_conversation(&run, &digest_hex(&run.digest()))];
@@ -219,7 +220,7 @@ impl History {
         let mut sources: Vec<SourceId> = names.iter().map(|name| SourceId::conversation(name)).collect();
         for (key, run) in stored {
             sources.push(SourceId::Run(*key));
-            lessons.extend(self.lesson_ids(&summary, Some((*key, run)))?);
+            lessons.extend(self.lessons_of(&summary, Some((*key, run)))?.taught);
         }
         let lesson_writer = names.iter().flat_map(|name| self.lesson_writer.queue.jobs_of(name));
         let lesson_writer: Vec<String> = lesson_writer.map(|id| id.to_string()).collect();
@@ -227,7 +228,7 @@ impl History {
         let api::JobsResponse { mut jobs, error, .. } = self.jobs.list();
         jobs.retain(|job| lesson_writer.contains(&job.id) || job.runs.iter().any(|run| digests.contains(run)));
         let waiting = self.finder.ingest.waiting().all()?;
-        let waiting = waiting.iter().filter(|lesson| lesson.sources.iter().any(|source| sources.contains(source)));
+        let waiting = waiting.iter().filter(|lesson| lesson.supporters().any(|source| sources.contains(source)));
         let left_out = summary.bank.parse().map(|bank| self.finder.ingest.left_out().reasons(&bank, &sources));
         let left_out = left_out.unwrap_or_default();
         let examples = stored.iter().flat_map(|(key, _)| self.finder.ingest.run_examples(key).examples);

@@ -176,7 +176,7 @@ impl History {
                 };
                 Ok(Some(match info.as_deref() {
                     Some(info) => RunSummary { task: stored.task, outcome: stored.outcome, ..to_summary(info.clone()) },
-                    None => RunSummary { touched: TimeMs(row.at_ms), ..stored },
+                    None => RunSummary { touched: TimeMs(row.at_ms), control: row.is_control, ..stored },
                 }))
             }
         }

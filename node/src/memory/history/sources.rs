@@ -29,6 +29,13 @@ use crate::{
     privacy::sanitize::{brief, redacted},
 };
 
+/// The lessons that came of a run.
+pub(super) struct RunLessons {
+    pub taught: BTreeSet<LessonId>,
+    /// The rules that the writer wrote with the run in its prompt, and that do not rest on it.
+    pub read_for: BTreeSet<LessonId>,
+}
+
 impl History {
     pub fn sources(&self, conversations: &Conversations, id: &LessonId) -> ApiResult<api::LessonSources> {
         let mut episodes = self.episodes.all()?;
@@ -46,7 +53,22 @@ impl History {
         runs.dedup_by(|a, b| a.id == b.id);
         runs.truncate(api::RUN_PAGE);
         let episodes = episodes.iter().take(api::RUN_PAGE).map(|it| to_view(&self.teacher, it, &live)).collect();
-        Ok(api::LessonSources { runs, episodes })
+        let mut only_read = Vec::new();
+        for bank in self.banks.all() {
+            only_read.extend(self.finder.ingest.sources().only_read(&bank.id, id)?);
+        }
+        let only_read = self.origins(only_read, &live)?.into_iter().map(|run| run.id);
+        let only_read = only_read.filter(|id| runs.iter().any(|run| run.id == *id)).collect();
+        Ok(api::LessonSources { runs, only_read, episodes })
+    }
+
+    /// The runs that a lesson rests on. If this node has none of those, the others that its writer has read.
+    pub fn teaching_runs(&self, conversations: &Conversations, id: &LessonId) -> ApiResult<Vec<RunSummary>> {
+        let api::LessonSources { mut runs, only_read, .. } = self.sources(conversations, id)?;
+        if runs.iter().any(|run| !only_read.contains(&run.id)) {
+            runs.retain(|run| !only_read.contains(&run.id));
+        }
+        Ok(runs)
     }
 
     /// The rules cite a conversation as it was at that moment, which is not stored, but they count its session.
@@ -116,15 +138,18 @@ impl History {
         Ok(Some(RunSummary { task: summary.task, ..to_summary(info.clone()) }))
     }
 
-    /// The ids of the lessons that were written from a run or conversation. `finished` has a run's storage key.
+    /// Tells those of [`Self::lesson_ids`] that a run has taught from those for which it was only read.
     pub(super) fn lessons_of(
         &self,
         summary: &RunSummary,
         finished: Option<(RunDigest, &Run)>,
-    ) -> ApiResult<Vec<String>> {
-        Ok(self.lesson_ids(summary, finished)?.iter().map(ToString::to_string).collect())
+    ) -> ApiResult<RunLessons> {
+        let read_for = self.finder.ingest.sources().read_for(&source_of(summary, finished))?;
+        let (read_for, taught) = self.lesson_ids(summary, finished)?.into_iter().partition(|id| read_for.contains(id));
+        Ok(RunLessons { taught, read_for })
     }
 
+    /// The lessons that may have words of a run or conversation. `finished` has a run's storage key.
     pub(super) fn lesson_ids(
         &self,
         summary: &RunSummary,
@@ -132,9 +157,8 @@ impl History {
     ) -> ApiResult<BTreeSet<LessonId>> {
         let ingest = &self.finder.ingest;
         let banks = self.banks.all();
-        let source = finished.map_or_else(|| SourceId::conversation(&summary.id), |(key, _)| SourceId::Run(key));
         let mut lessons = BTreeSet::new();
-        for linked in ingest.sources().lessons_of(&source) {
+        for linked in ingest.sources().lessons_of(&source_of(summary, finished)) {
             if linked.relation == Relation::Wrote && banks.iter().any(|bank| bank.id == linked.bank) {
                 lessons.insert(linked.lesson);
             }
@@ -183,7 +207,12 @@ impl History {
             branch: None,
             id: digest_hex(&key),
             copy_of: None,
+            control: false,
         };
         Ok((summary, found.run))
     }
+}
+
+fn source_of(summary: &RunSummary, finished: Option<(RunDigest, &Run)>) -> SourceId {
+    finished.map_or_else(|| SourceId::conversation(&summary.id), |(key, _)| SourceId::Run(key))
 }

@@ -140,6 +140,7 @@ pub(crate) fn to_summary(run: RunInfo) -> api::RunSummary {
         outcome: run.ended.map(|ended| ended.outcome),
         id: run.id.to_string(),
         copy_of: run.copy_of.map(|node| node.to_string()),
+        control: false,
         name: run.name,
         task_key: run.task_key,
         agent: run.agent,

@@ -61,6 +61,7 @@ impl Runs {
             work: work_tags(&info.tags).next().cloned(),
             cost: measured.as_ref().map(|measured| measured.cost.clone()),
             error_causes: measured.map(|measured| measured.error_causes).unwrap_or_default(),
+            is_control: false,
         };
         self.ingest.usage().ended.note(&TrialRun::of(info).key, run);
         Ok(())

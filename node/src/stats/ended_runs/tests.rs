@@ -24,6 +24,7 @@ fn run(age_ms: u64, outcome: Outcome) -> EndedRun {
         work: None,
         cost: None,
         error_causes: Vec::new(),
+        is_control: false,
     }
 }
 

@@ -18,7 +18,11 @@ use crate::{
         },
     },
     privacy::sanitize::{Strictness, Supplied},
-    recall::{given_text, rules::PLAYBOOK_TAG, triggers},
+    recall::{
+        given_text,
+        rules::{PLAYBOOK_TAG, RULE_TAG},
+        triggers,
+    },
 };
 
 impl Committer {
@@ -48,6 +52,7 @@ impl Committer {
     pub(super) fn hold_if_damaged(
         &self,
         input: &JobInput,
+        note: &Note,
         lesson: &ProjectLesson,
         replaces: &[LessonId],
     ) -> ApiResult<bool> {
@@ -55,7 +60,7 @@ impl Committer {
         if words.is_empty() {
             return Ok(false);
         }
-        self.hold(input, lesson, replaces, Doubts { words, concern: None }, None)?;
+        self.hold(input, note, lesson, replaces, Doubts { words, concern: None }, None)?;
         Ok(true)
     }
 
@@ -83,7 +88,7 @@ impl Committer {
                 doubts.words.push(word);
             }
         }
-        self.hold(input, &lesson, &note.replaces, doubts, place)
+        self.hold(input, note, &lesson, &note.replaces, doubts, place)
     }
 
     /// Deletes the lines that wait for a source's agent, as far as they are outdated.
@@ -101,6 +106,7 @@ impl Committer {
     fn hold(
         &self,
         input: &JobInput,
+        note: &Note,
         lesson: &ProjectLesson,
         replaces: &[LessonId],
         Doubts { words, concern }: Doubts,
@@ -122,7 +128,18 @@ impl Committer {
         let merges = lesson.supersedes.iter().skip(1).chain(&lesson.untagged).map(|old| old.id).collect();
         waiting.placement = Some(Placement { projects: lesson.projects.clone(), scope, replaces, merges });
         waiting.sources = input.ids();
-        let read = self.ids_of_runs(input).into_iter().flat_map(|(_, ids)| ids);
+        let runs = self.ids_of_runs(input);
+        if waiting.fields.tags.has(RULE_TAG) {
+            for (run, ids) in runs.iter().filter(|(run, _)| !note.rests_on(source, run)) {
+                waiting.only_read.extend(ids);
+                // The name of its own run is among the sources too.
+                let name = SourceId::conversation(&run.conversation);
+                if run.id == source.id() && !ids.contains(&name) {
+                    waiting.only_read.push(name);
+                }
+            }
+        }
+        let read = runs.into_iter().flat_map(|(_, ids)| ids);
         // A recorded run is also erased under its name.
         for id in read.chain([SourceId::conversation(&source.conversation)]) {
             if !waiting.sources.contains(&id) {

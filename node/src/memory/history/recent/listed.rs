@@ -84,6 +84,13 @@ impl Listed {
         }
     }
 
+    fn is_control(&self) -> bool {
+        match self {
+            Self::Open { summary, .. } => summary.control,
+            Self::Conversation(row) | Self::Stored(row, ..) => row.is_control,
+        }
+    }
+
     fn has_error(&self, cause: &String) -> bool {
         match self {
             Self::Open { figures, .. } => figures.error_causes.contains(cause),
@@ -112,6 +119,7 @@ impl Listed {
         let cost = self.cost().unwrap_or_default();
         request.outcome.is_none_or(|outcome| outcome == self.outcome())
             && request.project.as_deref().is_none_or(|project| project == self.project())
+            && request.control.is_none_or(|control| control == self.is_control())
             && cost.turns >= request.min_turns
             && cost.tokens.total() >= request.min_tokens
             && cost.errors >= request.min_errors
