@@ -1,8 +1,9 @@
 //! A correction: what would have been right in a run, according to a grader or a reviewer.
 
 use folklore_formats::outcomes::MAX_CORRECTION_BYTES;
+use folklore_protocol::LessonId;
 
-use super::{ApiError, ApiResult, NoExample};
+use super::{ApiError, ApiResult, NoExample, short_id};
 
 /// The reply to a correction that no model will read.
 pub(crate) const NO_AUTHOR: &str = "the correction was not kept, because no model reads ended runs: configure \
@@ -34,10 +35,23 @@ pub(crate) const RUN_MAY_BE_SPLIT: &str = "the grade is stored, but another site
 pub(crate) const NODE_REFUSED: &str = "the grade is stored, but no other site will learn from it, because the fleet \
     does not accept this node: see 'folklore doctor'";
 
-/// Whether a warning is about a grade's run or node, and not about the grade itself.
+const LESSONS_STAY: &str =
+    "the grade is stored, but lessons from this run stay in use, because they have other support";
+
+/// The warning about the `lessons` that may still say what a removed correction said. `None` if there are none.
+pub(crate) fn staying_lessons(lessons: &[LessonId]) -> Option<String> {
+    if lessons.is_empty() {
+        return None;
+    }
+    let ids = Vec::from_iter(lessons.iter().map(|id| short_id(&id.to_string()).to_owned()));
+    Some(format!("{LESSONS_STAY}: check that they do not repeat the old correction ({})", ids.join(", ")))
+}
+
+/// Whether a warning is about a grade's run, lessons or node, and not about the grade itself.
 pub(crate) fn is_about_run(reason: &str) -> bool {
     [RUN_LACKS_STEPS, CALL_TOO_LONG, CALL_NOT_DECODED, RUN_LACKS_ANSWER, RUN_MAY_BE_SPLIT, NODE_REFUSED]
         .contains(&reason)
+        || reason.starts_with(LESSONS_STAY)
 }
 
 /// Whether a reason for "no lesson" warns the sender of a grade.

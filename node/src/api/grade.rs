@@ -55,6 +55,10 @@ pub(crate) struct Grade {
     #[serde(default, deserialize_with = "read_expected", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub expected: Option<String>,
+    /// Removes the run's earlier corrections and its right answer, so that only this grade's count, if it has any.
+    /// Lessons that rest on this run alone are withdrawn at once, and the model gets the run again.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub replace_corrections: Option<bool>,
 }
 
 #[derive(JsonSchema)]
@@ -76,6 +80,7 @@ impl From<Outcome> for Grade {
             judged_by: None,
             correction: None,
             expected: None,
+            replace_corrections: None,
         }
     }
 }
@@ -88,7 +93,11 @@ fn with_expected(correction: &str, expected: &str) -> String {
 impl Grade {
     /// Whether it only ends its run.
     pub(crate) fn is_plain_end(&self) -> bool {
-        self.known_outcome().is_none() && !self.teaches()
+        self.known_outcome().is_none() && !self.teaches() && !self.replaces_corrections()
+    }
+
+    pub fn replaces_corrections(&self) -> bool {
+        self.replace_corrections == Some(true)
     }
 
     /// Whether it says that something went wrong, or what would have been right.
@@ -99,8 +108,17 @@ impl Grade {
     }
 
     /// The names of the fields, for a route that ignores all others.
-    pub const FIELDS: [&str; 8] =
-        ["outcome", "score", "pass_mark", "reward_milli", "reason", "judged_by", "correction", "expected"];
+    pub const FIELDS: [&str; 9] = [
+        "outcome",
+        "score",
+        "pass_mark",
+        "reward_milli",
+        "reason",
+        "judged_by",
+        "correction",
+        "expected",
+        "replace_corrections",
+    ];
 
     /// An error names its field.
     pub fn from_fields(fields: Map<String, Value>) -> serde_json::Result<Self> {

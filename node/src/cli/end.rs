@@ -40,6 +40,9 @@ pub(super) struct EndArgs {
     /// The right answer, as the agent should have given it. Rules, precedents and examples are made from it
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
     expected: Option<String>,
+    /// Remove the run's earlier corrections and its right answer, and withdraw the lessons that rest on it alone
+    #[arg(long)]
+    replace_corrections: bool,
     /// Name of the judge
     #[arg(long, value_name = "NAME")]
     judged_by: Option<String>,
@@ -51,10 +54,23 @@ fn outcomes() -> impl TypedValueParser<Value = Outcome> {
 }
 
 pub(super) async fn run(args: EndArgs, context: &mut Context) -> ApiResult<u8> {
-    let EndArgs { run, outcome, score, pass_mark, reward_milli, reason, correction, expected, judged_by } = args;
+    let EndArgs {
+        run,
+        outcome,
+        score,
+        pass_mark,
+        reward_milli,
+        reason,
+        correction,
+        expected,
+        replace_corrections,
+        judged_by,
+    } = args;
     let outcome = outcome.unwrap_or(Outcome::Unknown);
-    let grade = Grade { outcome, score, pass_mark, reward_milli, reason, judged_by, correction, expected }.checked()?;
-    context.post("end", &GradeRequest::new(run, grade), shown).await
+    let replace_corrections = replace_corrections.then_some(true);
+    let grade =
+        Grade { outcome, score, pass_mark, reward_milli, reason, judged_by, correction, expected, replace_corrections };
+    context.post("end", &GradeRequest::new(run, grade.checked()?), shown).await
 }
 
 fn shown(Graded { ended: InBank { response: ended, bank }, site }: &Graded) -> String {

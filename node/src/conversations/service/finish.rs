@@ -40,6 +40,8 @@ pub(crate) struct Finished {
     pub plan: JobPlan,
     /// Whether it had an outcome before this end.
     pub had_outcome: bool,
+    /// If the grade has replaced its corrections, the lessons from it that stay in use.
+    pub staying_lessons: Vec<LessonId>,
 }
 
 /// What a recorded run needs to continue a conversation.
@@ -70,6 +72,7 @@ impl Conversations {
         event.urgent = false;
         let conversation = event.origin.run_id();
         self.recorder.replay(Some(&event))?;
+        let staying_lessons = self.learner.withdraw_corrections(&conversation, grade)?;
         let had_outcome = self.learner.facts(&conversation, None)?.is_graded();
         let facts = RunFacts { is_corrected: grade.corrects(), ..self.learner.facts(&conversation, Some(&event))? };
         let plan = plan_jobs(&facts, models);
@@ -102,7 +105,7 @@ impl Conversations {
             let name = given_name(&session.origin).unwrap_or(&conversation).to_owned();
             let origin = precedents::Origin::Conversation { name };
             let live = LiveRun { origin, key: conversation.clone(), follows_exception: facts.follows_exception };
-            Ok(Finished { bank, key, live, run, dialogue, corrected, facts, plan, had_outcome })
+            Ok(Finished { bank, key, live, run, dialogue, corrected, facts, plan, had_outcome, staying_lessons })
         });
         finished?.transpose()
     }

@@ -250,6 +250,16 @@ impl Learner {
         Ok(found)
     }
 
+    /// Takes back the corrections that `grade` replaces, if any. Returns the conversation's lessons that stay in use.
+    pub(super) fn withdraw_corrections(&self, id: &str, grade: &Grade) -> ApiResult<Vec<LessonId>> {
+        if grade.replaces_corrections()
+            && let Some(case) = self.journals.read(id, |session| self.to_reflect_on(id, session, None))?
+        {
+            return Ok(self.lesson_writer.withdraw_corrections(&case?, grade)?.unwrap_or_default());
+        }
+        Ok(Vec::new())
+    }
+
     fn to_reflect_on(&self, id: &str, session: &Session, end: Option<&Event>) -> ApiResult<CapturedRun> {
         let reported = end.and_then(|event| event.outcome).or(session.outcome);
         // The prompts may be about any of its projects.

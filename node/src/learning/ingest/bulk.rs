@@ -406,6 +406,7 @@ impl<'a> Bulk<'a> {
                 outcome,
                 expected: expected.as_deref(),
                 is_corrected,
+                replaces_corrections: false,
                 live: None,
             };
             let problem = self.ingest.grade_examples(&self.bank, &graded, self.pipeline.log)?;

@@ -57,6 +57,8 @@ pub(crate) struct GradedRun<'a> {
     pub expected: Option<&'a str>,
     /// Whether the grade has a correction in words. An earlier one stays until the outcome changes to a pass.
     pub is_corrected: bool,
+    /// The run loses its earlier corrections and its expected answer, whatever its outcome.
+    pub replaces_corrections: bool,
     /// `None` for an imported run, whose import keeps its case for precedents.
     pub live: Option<LiveRun>,
 }
@@ -72,8 +74,14 @@ impl<'a> GradedRun<'a> {
             outcome,
             expected,
             is_corrected: grade.correction.is_some(),
+            replaces_corrections: grade.replaces_corrections(),
             live: Some(live),
         }
+    }
+
+    /// Whether an earlier correction in words still holds.
+    fn keeps_correction(&self) -> bool {
+        self.outcome != Outcome::Success && !self.replaces_corrections
     }
 }
 
@@ -126,13 +134,13 @@ impl Ingest {
     ) -> Result<Option<NoExample>> {
         let is_on = self.library.has_examples(bank);
         let before = ledger::of_versions(&self.store, graded.earlier, &graded.digest);
-        let is_same_outcome = before.outcome == Some(graded.outcome);
-        let is_regraded = before.outcome.is_some() && !is_same_outcome;
-        let keeps_correction = is_same_outcome || graded.outcome != Outcome::Success;
+        let keeps_grade = before.outcome == Some(graded.outcome) && !graded.replaces_corrections;
+        let is_regraded = before.outcome.is_some() && !keeps_grade;
+        let keeps_correction = keeps_grade || graded.keeps_correction();
         let is_corrected = graded.is_corrected
             || (keeps_correction && self.run_examples(&graded.digest).counts_as(Source::Correction));
         let is_usable = is_on && (is_corrected || matches!(graded.outcome, Outcome::Success | Outcome::Failure));
-        let kept = if is_same_outcome { before.expected } else { None };
+        let kept = if keeps_grade { before.expected } else { None };
         let expected = graded.expected.or(kept.as_deref());
         let is_precedent = self.grade_precedents(bank, graded, expected)?;
         if graded.expected.is_none() && !is_regraded && !is_usable {

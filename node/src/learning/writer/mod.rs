@@ -49,6 +49,7 @@ mod sample;
 mod source;
 mod support;
 mod terms;
+mod withdrawal;
 
 use std::{
     collections::BTreeSet,

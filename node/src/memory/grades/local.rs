@@ -163,7 +163,7 @@ impl Grades {
             }
         }
         let outcome = grade.known_outcome().unwrap_or(before.outcome);
-        let has_expected = grade.expected.is_some();
+        let may_change_answer = grade.expected.is_some() || grade.replaces_corrections();
         let has_new_score = grade.score.is_some() && {
             let id = before.origin.run_id();
             let row = self.memory.ingest().usage().ended.find(|row| row.id == id);
@@ -186,7 +186,7 @@ impl Grades {
             digest: ended.run.unwrap_or_default(),
             steps: before.steps,
             state: String::new(),
-            known: before.has_ended && outcome == before.outcome && queued == 0 && !has_expected && !has_new_score,
+            known: before.has_ended && outcome == before.outcome && queued == 0 && !may_change_answer && !has_new_score,
             lessons: Vec::new(),
             replaced: Vec::new(),
             queued,

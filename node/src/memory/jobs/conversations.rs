@@ -9,7 +9,7 @@ use super::{
     end_report::{EndReport, complete},
 };
 use crate::{
-    api::{ApiError, ApiResult, Grade, ModelRequest},
+    api::{ApiError, ApiResult, Grade, ModelRequest, staying_lessons},
     banks::archive,
     conversations::{Conversations, DropCause, Ended, Ending, Finished, GRADE_WITHOUT_RUN, Judge, Losses},
     learning::{
@@ -62,7 +62,7 @@ impl Jobs {
             ended.queued = Some(taken.jobs);
             ended.warning = taken.warning;
         }
-        ended.warning = ended.warning.or(example_warning);
+        ended.warning = ended.warning.or_else(|| staying_lessons(&finished.staying_lessons)).or(example_warning);
         Ok(ended)
     }
 
@@ -119,7 +119,10 @@ impl Jobs {
         self.ingest.library().ledger.link(key, digest)?;
         ended.link(key, digest);
         let mut warning = None;
-        if report.has_grade() || (grade.correction.is_some() && self.keeps_answers(bank)) {
+        if report.has_grade()
+            || grade.replaces_corrections()
+            || (grade.correction.is_some() && self.keeps_answers(bank))
+        {
             let earlier = if finished.had_outcome { self.ends_with_examples(bank, run, previous) } else { Vec::new() };
             let graded = GradedRun::new(digest, dialogue, run.outcome.status.into(), grade, finished.live.clone());
             let examples = self.ingest.grade_examples(bank, &GradedRun { earlier: &earlier, ..graded }, None)?;

@@ -35,7 +35,8 @@ impl EndReport {
     pub fn has_run_stored(&self, facts: &RunFacts, is_correction_queued: bool, keeps_answers: bool) -> bool {
         let needs_verdict = self.models.is_requested && facts.has_steps && !is_correction_queued;
         let corrects_answers = self.grade.correction.is_some() && keeps_answers;
-        facts.is_graded() || self.grade.expected.is_some() || corrects_answers || needs_verdict
+        let changes_answer = self.grade.expected.is_some() || self.grade.replaces_corrections();
+        facts.is_graded() || changes_answer || corrects_answers || needs_verdict
     }
 
     /// Why no model reads the correction, for the case that it is not queued.

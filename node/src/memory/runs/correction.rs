@@ -27,7 +27,7 @@ impl Runs {
     pub fn grade(&self, run: String, grade: api::Grade) -> ApiResult<api::InBank<api::EndResponse>> {
         let has_model = self.lesson_writer.correction_plan().is_some();
         let expected = &grade.expected;
-        let is_graded = grade.known_outcome().is_some() || expected.is_some() || grade.correction.is_some();
+        let is_graded = !grade.is_plain_end();
         // Only a model can read the expected answer as a correction.
         let for_writer = if has_model { &grade } else { &api::Grade { expected: None, ..grade.clone() } };
         let mut ended = self.store_grade(run, for_writer)?;
@@ -43,7 +43,8 @@ impl Runs {
             && let Some(row) = self.banks.store.run(&digest)?
         {
             let run = archive::decode(&row)?;
-            response.known &= expected.is_none() || *expected == self.ingest.run_examples(&digest).expected;
+            let keeps_expected = expected.is_none() && !grade.replaces_corrections();
+            response.known &= keeps_expected || *expected == self.ingest.run_examples(&digest).expected;
             let live = LiveRun {
                 origin: Origin::Recorded { name: response.name.clone() },
                 key: response.name.clone(),
@@ -62,19 +63,47 @@ impl Runs {
         let is_new = self.ingest.usage().ended.set_score(&digest, score)?;
         if is_new && response.known {
             let (bank, run) = self.visible_run(&digest)?;
-            let plan = self.plan(&bank.id, RunFacts { is_regraded: true, is_late: true, ..self.facts(&bank.id, &run) });
-            if plan.keeps_evidence {
-                let grade = api::Grade { score: Some(score), ..Outcome::Unknown.into() };
-                response.queued += self.queue_late_reflection(&plan, &bank.id, &response.name, &run, &grade)?;
-            }
+            self.read_again(&bank.id, &run, Some(score), response)?;
             response.known = false;
         }
         Ok(())
     }
 
+    /// Gives the writer a run whose outcome has stayed.
+    fn read_again(
+        &self,
+        bank: &BankId,
+        run: &Run,
+        score: Option<f64>,
+        response: &mut api::EndResponse,
+    ) -> ApiResult<()> {
+        let plan = self.plan(bank, RunFacts { is_regraded: true, is_late: true, ..self.facts(bank, run) });
+        if plan.keeps_evidence {
+            let grade = api::Grade { score, ..Outcome::Unknown.into() };
+            response.queued += self.queue_late_reflection(&plan, bank, &response.name, run, &grade)?;
+        }
+        Ok(())
+    }
+
+    /// Returns whether the run had corrections that `grade` replaces.
+    fn withdraw_corrections(
+        &self,
+        bank: BankId,
+        run: &Run,
+        grade: &api::Grade,
+        response: &mut api::EndResponse,
+    ) -> ApiResult<bool> {
+        let case = CapturedRun::of_recorded(bank, run, recorded_name(run), &self.ingest);
+        let Some(staying) = self.lesson_writer.withdraw_corrections(&case, grade)? else { return Ok(false) };
+        let warning = api::staying_lessons(&staying);
+        response.no_lesson.extend(warning.map(|reason| api::NoLesson { run: run.source.clone(), reason }));
+        response.known = false;
+        Ok(true)
+    }
+
     fn store_grade(&self, run: String, grade: &api::Grade) -> ApiResult<api::InBank<api::EndResponse>> {
         let request = grade.to_end_request(run);
-        if !grade.corrects() && self.is_agents_own_end(&request)? {
+        if !grade.corrects() && !grade.replaces_corrections() && self.is_agents_own_end(&request)? {
             return self.end_with(&request, grade).map(|(ended, _)| ended);
         }
         let mut plan = None;
@@ -89,6 +118,8 @@ impl Runs {
         let (bank, mut run) = self.visible_run(&digest)?;
         self.ingest.check_may_write(&bank.id)?;
         let mut response = ended_now.unwrap_or_else(|| self.unchanged(&digest, &run));
+        let is_withdrawn =
+            grade.replaces_corrections() && self.withdraw_corrections(bank.id, &run, grade, &mut response)?;
         if request.outcome != Outcome::Unknown && request.outcome != response.outcome {
             run.outcome = to_outcome(&request);
             run.tidy_to(MAX_STEP_BYTES);
@@ -97,6 +128,9 @@ impl Runs {
         }
         if grade.corrects() {
             self.queue_correction(bank.id, &run, grade, plan, &mut response)?;
+        } else if is_withdrawn && plan.is_none() {
+            let score = grade.score.or_else(|| self.ingest.usage().ended.score_of(&digest));
+            self.read_again(&bank.id, &run, score, &mut response)?;
         }
         Ok(api::InBank { response, bank: Some((&bank).into()) })
     }

@@ -137,7 +137,7 @@ impl Ingest {
         let mut decisions = Vec::new();
         if is_kept && precedents.serves(&agent) {
             let was_corrected = |case: Case| case.decisions.iter().filter_map(|it| it.wrong).any(|it| it.is_corrected);
-            let keeps_correction = graded.outcome != Outcome::Success
+            let keeps_correction = graded.keeps_correction()
                 && precedents.read_own(&id).map_err(IngestError::Case)?.is_some_and(was_corrected);
             let verdict = Verdict {
                 run: graded.run,
