@@ -183,14 +183,26 @@ pub struct JobView {
     /// The kind of induction: `lessons`, `contrast`, `procedures`, `judge` or `reflection`; `episode` if an earlier
     /// release queued it.
     pub ask: String,
-    /// Ids of the input runs.
+    /// Ids of the input runs. A reflection has `subject` instead.
     pub runs: Vec<String>,
+    /// What a reflection is about. Only `jobs` has it, for the first 100 jobs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub subject: Option<JobSubject>,
     /// The model service to call.
     pub service: String,
     /// When it was queued.
     pub queued: TimeMs,
     /// Why the job failed or is held.
     pub reason: Option<String>,
+}
+
+/// What a reflection was queued for. The model may read further runs with it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct JobSubject {
+    /// In words, as in "a corrected run".
+    pub description: String,
+    /// The id of that run, for `why` and `runs/show`. Null if it is about several runs, or about lessons.
+    pub run: Option<String>,
 }
 
 /// Response of `jobs`.

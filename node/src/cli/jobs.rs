@@ -6,7 +6,7 @@ use super::{
     Context,
     words::{count, table},
 };
-use crate::api::{ApiResult, JobRequest, JobResponse, JobState, JobView, JobsResponse};
+use crate::api::{ApiResult, JobRequest, JobResponse, JobState, JobSubject, JobView, JobsResponse};
 
 #[derive(Debug, Args)]
 pub(super) struct JobsArgs {
@@ -76,16 +76,11 @@ fn text(response: &JobsResponse) -> String {
             JobState::Failed => "failed",
             JobState::Held => "held",
         };
-        let runs = match &job.runs[..] {
-            [] => String::new(),
-            [run] => run.get(..16).unwrap_or(run).to_owned(),
-            runs => count(runs.len() as u64, "run"),
-        };
         vec![
             job.id.clone(),
             state.to_owned(),
             job.ask.clone(),
-            runs,
+            subject(job),
             job.queued.to_string(),
             job.reason.clone().unwrap_or_else(|| job.service.clone()),
         ]
@@ -94,4 +89,15 @@ fn text(response: &JobsResponse) -> String {
         parts.push(table(response.jobs.iter().map(row)));
     }
     parts.join("\n")
+}
+
+fn subject(job: &JobView) -> String {
+    let short = |run: &str| run.get(..16).unwrap_or(run).to_owned();
+    match (&job.subject, &job.runs[..]) {
+        (Some(JobSubject { description, run: Some(run) }), _) => format!("{description} ({})", short(run)),
+        (Some(JobSubject { description, run: None }), _) => description.clone(),
+        (None, []) => String::new(),
+        (None, [run]) => short(run),
+        (None, runs) => count(runs.len() as u64, "run"),
+    }
 }

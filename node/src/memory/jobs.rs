@@ -4,7 +4,7 @@ mod conversations;
 mod end_report;
 mod revisions;
 
-use std::sync::Arc;
+use std::{collections::HashMap, sync::Arc};
 
 use folklore_store::{
     run::digest_hex,
@@ -23,6 +23,9 @@ use crate::{
     },
     privacy::sanitize::brief,
 };
+
+/// Describing a job reads its input, which may be a whole run.
+const MAX_DESCRIBED_JOBS: usize = 100;
 
 pub(crate) struct Jobs {
     pub(super) ingest: Ingest,
@@ -62,10 +65,17 @@ impl Jobs {
         }
     }
 
-    /// [`Self::list`] with the model's load. That covers all banks, so the caller of one bank does not get it.
+    /// [`Self::list`] with the jobs' subjects and the model's load. The load covers all banks, so the caller of one
+    /// bank does not get it.
     pub fn report(&self) -> api::JobsResponse {
         let load = if self.banks.view.bank.is_none() { self.model_load() } else { api::ModelLoad::default() };
-        api::JobsResponse { waiting_lessons: self.waiting_lessons(), load, ..self.list() }
+        let mut report = api::JobsResponse { waiting_lessons: self.waiting_lessons(), load, ..self.list() };
+        let queued = self.induction.jobs.list().into_iter();
+        let queued: HashMap<String, Job> = queued.map(|(job, _)| (job.id().to_string(), job)).collect();
+        for view in report.jobs.iter_mut().take(MAX_DESCRIBED_JOBS) {
+            view.subject = queued.get(&view.id).and_then(|job| self.lesson_writer.subject_of(job));
+        }
+        report
     }
 
     fn waiting_lessons(&self) -> Option<u64> {
@@ -212,6 +222,7 @@ fn to_job(induction: &Induction, job: &Job, running: bool, held: &[u64]) -> api:
         state,
         ask,
         runs,
+        subject: None,
         service,
         queued: api::TimeMs(job.queued_ms),
         reason: job.has_failed().then(|| job.failure.clone()),

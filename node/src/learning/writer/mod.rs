@@ -31,6 +31,7 @@ mod intake;
 mod interest;
 mod job;
 mod job_context;
+mod job_subject;
 mod kept_corrections;
 mod kept_run;
 mod known;
