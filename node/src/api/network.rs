@@ -339,6 +339,9 @@ pub(crate) struct Status {
     /// Null while no model re-ranks hits, and for a token that is limited to one bank.
     #[serde(default)]
     pub reranking: Option<RerankingInfo>,
+    /// Whether this node is a fleet's site: its gateway is set up, or its default bank is a fleet's.
+    #[serde(default)]
+    pub fleet: bool,
 }
 
 /// Request body of `bank create`.

@@ -85,6 +85,7 @@ impl Admin {
             banks: status.banks,
             embedder: status.embedder,
             redaction: status.redaction,
+            fleet: status.fleet,
             jobs: api::JobCounts { waiting, failed },
             data: String::new(),
             listening: Vec::new(),
@@ -100,6 +101,13 @@ impl Admin {
             threads: api::ThreadCounts::default(),
             reranking: None,
         })
+    }
+
+    /// Whether advice for a fleet fits, and not that for coding agents. The settings alone do not tell, because
+    /// `fleet init` names the gateway's bank after the daemon has read them.
+    fn is_fleet_site(&self) -> bool {
+        self.banks.home.config().gateway.is_set_up()
+            || self.banks.resolve(None).is_ok_and(|bank| self.mailboxes.is_fleet(&bank.id))
     }
 
     fn node_status(&self, snapshot: &Snapshot) -> api::Status {
@@ -127,6 +135,7 @@ impl Admin {
             lessons_in_conflict: 0,
             threads: api::ThreadCounts::default(),
             reranking: None,
+            fleet: self.is_fleet_site(),
         }
     }
 

@@ -6,12 +6,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_net::{DisconnectReason, Route};
-use folklore_protocol::{AuthorId, BankId, Time};
+use folklore_protocol::{
+    AuthorId, BankId, Time,
+    config::{PING_INTERVAL_MS, PING_TIMEOUT_MS},
+};
 
 /// Sessions belong to one streak if each ends within this time of the previous one.
 const STREAK_GAP_MS: u64 = 10_000;
 /// A restart or a simultaneous dial replaces one or two sessions.
 const SUSPICIOUS_STREAK: u32 = 5;
+/// How long a peer has been silent when its session times out.
+const SILENCE_MS: u64 = PING_INTERVAL_MS + PING_TIMEOUT_MS;
+/// The timeouts that are remembered. The oldest give way.
+const MAX_TIMEOUTS: usize = 1_024;
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Observations {
@@ -19,6 +26,8 @@ pub(crate) struct Observations {
     /// Peers with a direct session. Relays end circuits as a matter of course.
     direct: BTreeSet<AuthorId>,
     streaks: BTreeMap<AuthorId, Streak>,
+    /// When the latest session with a peer timed out, if it ended so.
+    timeouts: BTreeMap<AuthorId, Time>,
 }
 
 #[derive(Debug, Clone)]
@@ -34,12 +43,16 @@ impl Observations {
     }
 
     pub(super) fn connected(&mut self, peer: AuthorId, route: Route) {
+        self.timeouts.remove(&peer);
         if !matches!(route, Route::Relayed { .. }) {
             self.direct.insert(peer);
         }
     }
 
     pub(super) fn disconnected(&mut self, peer: AuthorId, reason: &DisconnectReason, now: Time) {
+        if matches!(reason, DisconnectReason::Silent) {
+            self.note_timeout(peer, now);
+        }
         self.streaks.retain(|_, streak| now - streak.latest <= STREAK_GAP_MS);
         if self.direct.remove(&peer) {
             let streak = self.streaks.entry(peer).or_insert(Streak { latest: now, replaced: 0, closed_by_peer: 0 });
@@ -49,6 +62,24 @@ impl Observations {
                 DisconnectReason::ConnectionClosed | DisconnectReason::StreamEnded(_) => streak.closed_by_peer += 1,
                 _ => {}
             }
+        }
+    }
+
+    fn note_timeout(&mut self, peer: AuthorId, now: Time) {
+        if self.timeouts.len() >= MAX_TIMEOUTS
+            && let Some((&oldest, _)) = self.timeouts.iter().min_by_key(|(_, at)| **at)
+        {
+            self.timeouts.remove(&oldest);
+        }
+        self.timeouts.insert(peer, now);
+    }
+
+    /// When a peer was last heard, if the last path to it was given up at `lost`. A dead link is noticed only after a
+    /// silence, and the peer's other neighbours may take that long again.
+    pub(crate) fn last_heard(&self, peer: &AuthorId, lost: Time) -> Time {
+        match self.timeouts.get(peer) {
+            Some(timeout) if lost.0.abs_diff(timeout.0) <= SILENCE_MS => Time(timeout.0.saturating_sub(SILENCE_MS)),
+            _ => lost,
         }
     }
 
@@ -76,6 +107,19 @@ impl Observations {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_silence_before_a_timeout_is_no_contact() {
+        let peer = AuthorId([2; 32]);
+        let mut seen = Observations::default();
+        seen.disconnected(peer, &DisconnectReason::Silent, Time(100_000));
+        assert_eq!(seen.last_heard(&peer, Time(101_000)), Time(80_000));
+        // Other members reached it long after that.
+        assert_eq!(seen.last_heard(&peer, Time(500_000)), Time(500_000));
+        seen.connected(peer, Route::Direct);
+        seen.disconnected(peer, &DisconnectReason::ConnectionClosed, Time(102_000));
+        assert_eq!(seen.last_heard(&peer, Time(102_000)), Time(102_000));
+    }
 
     #[test]
     fn only_a_current_streak_of_short_sessions_suggests_a_clone() {

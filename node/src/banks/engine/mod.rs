@@ -65,7 +65,7 @@ use finished_runs::RunTransfers;
 pub use finished_runs::{MAX_READ_TASKS, MIN_KEY_PART_BYTES, TaskNames};
 use handle::Command;
 pub use handle::{EngineHandle, Stopped, published};
-use health::Observations;
+pub(crate) use health::Observations;
 pub(crate) use members::REVISIONS;
 use neighbours::Neighbours;
 pub(crate) use presence::Identity;

@@ -2,8 +2,6 @@
 
 use folklore_net::{Address, Scope};
 
-use crate::config::Config;
-
 /// The two ways to sync that need no connection between members' machines.
 pub(crate) const REMEDY: &str = "To sync through a repository's git remote instead, run 'folklore team init' in a \
     checkout. Or keep one member always on at a public address: 'folklore service install --listen 0.0.0.0:4001'";
@@ -12,8 +10,8 @@ const FLEET_REMEDY: &str = "One site of the fleet must be in reach of the others
     HOST:PORT' there";
 
 /// A fleet's agents have no checkout through whose remote they could sync.
-pub(super) fn remedy(config: &Config) -> &'static str {
-    if config.gateway.is_set_up() { FLEET_REMEDY } else { REMEDY }
+pub(super) fn remedy(is_fleet_site: bool) -> &'static str {
+    if is_fleet_site { FLEET_REMEDY } else { REMEDY }
 }
 
 /// Where `addresses` work, unless one works from anywhere. `None` also if there is none.

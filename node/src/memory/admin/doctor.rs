@@ -49,7 +49,7 @@ impl Admin {
             checks.push(Check::new("reachable", true, relays));
         } else {
             let advice = match self.mailboxes.all().is_empty() {
-                true => remedy(&self.banks.home.config()),
+                true => remedy(self.is_fleet_site()),
                 false => "Banks that sync through git need none",
             };
             checks.extend([self.check_listening(), check_reachable(&info, advice)]);

@@ -7,7 +7,7 @@ use folklore_protocol::{AuthorId, Availability, Contact, MemberPresence, Profile
 use crate::{
     api::{MemberHealth, MemberState, TimeMs},
     banks::{
-        engine::{BankPresence, Snapshot},
+        engine::{BankPresence, Observations, Snapshot},
         members::Members,
         views::to_author,
     },
@@ -27,6 +27,7 @@ pub(super) struct Fleet<'a> {
     pub presence: &'a BankPresence,
     pub mailbox: Option<&'a Report>,
     pub snapshot: &'a Snapshot,
+    pub observed: &'a Observations,
     pub me: AuthorId,
     pub now: Time,
 }
@@ -71,7 +72,10 @@ impl Fleet<'_> {
             Some(Contact::Lost) if is_overdue && always_on == Some(true) => MemberState::Missing,
             _ => MemberState::Away,
         };
-        let seen = presence.map(|it| it.last_contact).or(peer.and_then(|peer| peer.last_sync));
+        let last_heard = |it: &MemberPresence| {
+            if state.is_reachable() { it.last_contact } else { self.observed.last_heard(id, it.last_contact) }
+        };
+        let seen = presence.map(last_heard).or(peer.and_then(|peer| peer.last_sync));
         let seen = seen.map(|time| TimeMs(time.0));
         let last_contact = match state {
             MemberState::Connected => Some(TimeMs(self.now.0)),

@@ -45,7 +45,7 @@ impl Admin {
     fn replication_health_at(&self, snapshot: &Snapshot) -> ApiResult<NetworkHealth> {
         let observed = wait(self.peers.engine.observations())?;
         let (now, tickets) = (self.peers.engine.clock.now(), self.banks.home.tickets()?);
-        let remedy = advice::remedy(&self.banks.home.config());
+        let remedy = advice::remedy(self.is_fleet_site());
         let mut banks = Vec::new();
         let mut duplicates = BTreeSet::new();
         for bank in self.banks.all().into_iter().filter(|bank| !is_local(bank)) {
@@ -58,8 +58,15 @@ impl Admin {
                 duplicates.insert(self.banks.me);
             }
             let mailbox = self.mailboxes.of_bank(&members.bank.id).map(|link| link.report());
-            let fleet =
-                Fleet { members: &members, presence, mailbox: mailbox.as_ref(), snapshot, me: self.banks.me, now };
+            let fleet = Fleet {
+                members: &members,
+                presence,
+                mailbox: mailbox.as_ref(),
+                snapshot,
+                observed: &observed,
+                me: self.banks.me,
+                now,
+            };
             let expected = expected_peers(&fleet, is_dialled);
             let peers = self.peer_health(&fleet, &expected, opened);
             // A node that joined a bank relies on its members. They in turn come to its founder and to its servers.
