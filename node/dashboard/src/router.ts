@@ -1,4 +1,4 @@
-import { Store } from "./store";
+import { Store, useStore } from "./store";
 
 /** The view is named in the URL's fragment, as `#/view/id?parameters`. */
 function parse() {
@@ -22,6 +22,15 @@ export function href(path: string, params: Record<string, string | number | null
     if (value) query.set(name, String(value));
   }
   return `#/${path}${query.size ? "?" : ""}${query.toString()}`;
+}
+
+/** A choice within the current view. It is kept in the URL, so that Back and a reload bring it back. */
+export function useParam(name: string): [string, (value: string | number) => void] {
+  const change = (value: string | number) => {
+    const { view, id, params } = route.get();
+    replaceRoute(href(id ? `${view}/${id}` : view, { ...Object.fromEntries(params), [name]: value }));
+  };
+  return [useStore(route).params.get(name) ?? "", change];
 }
 
 export function lessonHref(id: string, bank?: string | null): string {

@@ -79,5 +79,7 @@ test("the control group is explained, asks for more data, and then shows the int
   await expect(control).toContainText("Memory costs more tokens");
   await expectAccessible(ui);
   expect(await control.getByRole("group").evaluate((it) => it.scrollWidth - it.clientWidth)).toBe(0);
-  await ui.screenshot({ path: testInfo.outputPath("phone.png") });
+  for (const cell of await cells("Steps").all()) await expect(cell).toBeVisible();
+  await expect(cells("Steps")).toHaveCount(5);
+  await ui.screenshot({ path: testInfo.outputPath("phone.png"), fullPage: true });
 });

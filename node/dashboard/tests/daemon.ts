@@ -60,6 +60,11 @@ export class Daemon {
     if (this.child?.kill(signal)) await once(this.child, "exit");
   }
 
+  /** Keeps its connections open and answers on none, like a machine behind a cut link. */
+  freeze(): void {
+    this.child?.kill("SIGSTOP");
+  }
+
   cli(...args: string[]): string {
     return run([...args, "--data", this.home], {});
   }

@@ -45,6 +45,20 @@ test("the page outlasts a lost connection and a stopped daemon", async ({ ui, da
   await expect(heading(ui)).toHaveText("Sign in to Folklore");
 });
 
+test("a tab whose daemon has left its address stops trying, and says how to go on", async ({ ui, daemon }) => {
+  await ui.clock.install();
+  await daemon.stop();
+  await expect(ui.getByRole("alert")).toContainText("may change the daemon's port");
+  await expect(async () => {
+    await ui.clock.fastForward("01:00");
+    await expect(heading(ui)).toHaveText("No daemon answers here", { timeout: 1000 });
+  }).toPass();
+  await expect(ui.getByRole("main")).toContainText("run folklore ui for a new link");
+  await daemon.start();
+  await button(ui, "Try again").click();
+  await expect(heading(ui)).toHaveText("Sign in to Folklore");
+});
+
 test("a session has the rights of the token that asked for it", async ({ page, daemon }) => {
   daemon.cli("bank", "create", "team");
   await daemon.teach("Rotate the payroll keys", "Do it every quarter.");

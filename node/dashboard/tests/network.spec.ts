@@ -29,6 +29,31 @@ test("each bank shows its members by name, and one that is offline is no fault",
   await expect(row).toContainText("in sync");
 });
 
+test("a lost site is the fault that `doctor` reports, and its silence is no contact", async ({
+  ui,
+  daemon,
+  startDaemon,
+}, testInfo) => {
+  const depot = await startDaemon();
+  await depot.configure("[node]\nalways_on = true");
+  daemon.invite(depot, "depot");
+  await open(ui, "Network");
+  const home = card(ui, "Bank home");
+  const row = home.getByRole("row", { name: "depot" });
+  await expect(row).toContainText(/\d+\.\d+\.\d+in sync/);
+  depot.freeze();
+  const frozen = Date.now();
+  await expect(home.locator(".notice.bad")).toContainText("new lessons stay on this node", { timeout: 90_000 });
+  await expect(row).toContainText("missing");
+  await expect(home).not.toContainText(/waiting|just now/);
+  const lastContact = Date.parse((await row.getByRole("time").getAttribute("datetime")) ?? "");
+  // The timeout takes 20 s, and a busy daemon may notice it late.
+  expect(lastContact - frozen).toBeLessThan(8000);
+  await ui.screenshot({ path: testInfo.outputPath("lost.png") });
+  await open(ui, "Overview");
+  await expect(ui.getByRole("main")).toContainText("Bank home does not sync with all of its members.");
+});
+
 test("a team that syncs through git shows its members and its project's briefing", async ({
   ui,
   daemon,

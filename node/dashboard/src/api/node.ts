@@ -6,6 +6,8 @@ interface NodeInfo {
   /** This node's id. */
   node: string;
   version?: string;
+  /** Whether it is a fleet's site, to which advice about coding agents does not apply. */
+  fleet?: boolean;
   banks: Bank[];
   /** The bank that the user selected, if not all. */
   bank?: string;

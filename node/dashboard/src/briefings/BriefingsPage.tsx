@@ -1,6 +1,7 @@
 import { useLayoutEffect } from "preact/hooks";
 import { may } from "../api/session";
 import { href } from "../router";
+import { HowToConnect } from "../shell/HowToConnect";
 import { Card } from "../ui/Card";
 import { Empty } from "../ui/Empty";
 import { Loaded } from "../ui/Loaded";
@@ -69,7 +70,7 @@ function NoProjects() {
   return (
     <Card title="Briefing">
       <Empty title="No projects yet">
-        A project appears once an agent that you connected with <code>folklore install</code> has worked in it.
+        A project appears once an agent has worked in it. <HowToConnect />
       </Empty>
     </Card>
   );

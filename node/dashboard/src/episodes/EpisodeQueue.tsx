@@ -1,4 +1,3 @@
-import { useState } from "preact/hooks";
 import { call } from "../api/client";
 import { bankName, useNode } from "../api/node";
 import type { Episode } from "../api/types";
@@ -10,11 +9,11 @@ import { Card } from "../ui/Card";
 import { dialog } from "../ui/Dialog";
 import { Empty } from "../ui/Empty";
 import { Loaded } from "../ui/Loaded";
-import { Pager } from "../ui/Pager";
+import { Pager, useOffset } from "../ui/Pager";
 import { EpisodeSteps } from "./EpisodeSteps";
 
 export function EpisodeQueue() {
-  const [offset, setOffset] = useState(0);
+  const [offset, setOffset] = useOffset("episodes_offset");
   const query = useQuery("episodes", { bank: useNode().bank, offset });
   const count = query.data && <span class="meta">{plural(query.data.total, "episode")}</span>;
   return (

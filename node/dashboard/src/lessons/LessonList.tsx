@@ -7,6 +7,7 @@ import { useQuery } from "../api/useQuery";
 import { PinButton } from "../briefings/PinButton";
 import { number, plural } from "../format";
 import { href } from "../router";
+import { HowToConnect } from "../shell/HowToConnect";
 import { ActionButton } from "../ui/ActionButton";
 import { Card } from "../ui/Card";
 import { Empty } from "../ui/Empty";
@@ -77,14 +78,20 @@ export function LessonList({ filters }: { filters: Filters }) {
 }
 
 function NoLessons({ filtered }: { filtered: boolean }) {
+  const { fleet } = useNode();
   return filtered ? (
     <Empty title="No lesson matches">
       <a href={href("lessons")}>Clear the filters</a>
     </Empty>
   ) : (
     <Empty title="No lessons yet">
-      Connect an agent with <code>folklore install</code>, learn from past conversations with <code>folklore scan</code>
-      , or join a team with <code>folklore team join</code> or <code>folklore bank join</code>.
+      <HowToConnect />
+      {!fleet && (
+        <>
+          {" "}
+          To get a team's lessons, run <code>folklore team join</code> or <code>folklore bank join</code>.
+        </>
+      )}
     </Empty>
   );
 }

@@ -1,4 +1,3 @@
-import { useState } from "preact/hooks";
 import { useNode } from "../api/node";
 import { may } from "../api/session";
 import { useQuery } from "../api/useQuery";
@@ -8,7 +7,7 @@ import { Card } from "../ui/Card";
 import { Empty } from "../ui/Empty";
 import { Loaded } from "../ui/Loaded";
 import { Page } from "../ui/Page";
-import { PAGE, Pager } from "../ui/Pager";
+import { PAGE, Pager, useOffset } from "../ui/Pager";
 import { ConflictItem } from "./ConflictItem";
 import { conflictsIn } from "./conflicts";
 import { QueueItem } from "./QueueItem";
@@ -16,7 +15,7 @@ import { SiteBacklogs } from "./SiteBacklogs";
 import { TidyQueue } from "./TidyQueue";
 
 export function ReviewPage() {
-  const [offset, setOffset] = useState(0);
+  const [offset, setOffset] = useOffset("offset");
   const queue = useQuery("review", { bank: useNode().bank, offset, limit: PAGE, allow_partial: true });
   return (
     <Page

@@ -26,10 +26,9 @@ export function BankCard({ bank, health, mailbox, hasTeam = false }: Props) {
   const splitSince = health?.state === "refused" ? null : health?.split_since;
   const isSplit = health?.state === "behind" && Boolean(splitSince);
   const isLarge = peers.length > MAX_DRAWN;
-  const isAlone = health?.state === "cut-off" || (health?.state === "alone" && members.length > 0);
-  // Without a mailbox, this only means that every peer is offline, as laptops are at night.
-  const isWaiting = isAlone && !mailbox && !splitSince;
-  const problem = isWaiting || isSplit ? null : health?.problem;
+  // The daemon expects none of the members to be online, as with laptops at night.
+  const isWaiting = health?.state === "alone" && members.length > 0;
+  const problem = isSplit ? null : health?.problem;
   const summary = (
     <p class="meta">
       <span>{bank.public ? "public" : "private"}</span>
@@ -45,17 +44,12 @@ export function BankCard({ bank, health, mailbox, hasTeam = false }: Props) {
           <>
             {splitSince && <SplitNotice since={splitSince} members={members} />}
             {isWaiting && (
-              <div class="notice">
+              <p class="notice">
                 No other member is connected now. Agents keep their lessons, and new ones sync when a member is back.
-                {health.problem && (
-                  <details>
-                    <summary>If they are online</summary>
-                    {sentence(health.problem.replace(/^cut off: /, ""))}
-                  </details>
-                )}
-              </div>
+              </p>
             )}
-            {[problem ?? list.refusal, ...list.warnings].map(
+            {problem && <p class="notice bad">{sentence(problem)}</p>}
+            {[!problem && list.refusal, ...list.warnings].map(
               (text) =>
                 text && (
                   <p key={text} class="notice warn">

@@ -61,9 +61,8 @@ function LastContact({ peer, presence }: { peer?: Peer; presence?: Presence }) {
   if (peer?.in_sync && peer.lag_seconds !== null) return <>{duration(peer.lag_seconds)} ago</>;
   const time = presence?.last_contact;
   if (!time) return <>–</>;
-  // "Just now" would make a lost member look more recent than a connected one.
-  const isLost = presence.state === "cut-off" || presence.state === "missing";
-  return isLost ? <time dateTime={time}>{new Date(time).toLocaleString()}</time> : <Ago time={time} />;
+  // "Just now" would make an absent member look more recent than a connected one.
+  return <Ago time={time} inSeconds={!["connected", "reachable"].includes(presence.state)} />;
 }
 
 interface RowProps {

@@ -1,6 +1,6 @@
-import { useState } from "preact/hooks";
 import type { AgentStats, ControlComparison, CostTotals } from "../api/types";
 import { fixed, number } from "../format";
+import { useParam } from "../router";
 import { Card } from "../ui/Card";
 import { Comparison } from "./Comparison";
 import { CostChart } from "./CostChart";
@@ -22,7 +22,7 @@ interface Props {
 }
 
 export function AgentCosts({ agents, control }: Props) {
-  const [selected, setSelected] = useState("");
+  const [selected, setSelected] = useParam("agent");
   const shown = agents.find(({ name }) => name === selected) ?? agents[0];
   if (!shown) return null;
   return (

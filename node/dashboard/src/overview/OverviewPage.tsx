@@ -1,10 +1,10 @@
-import { useState } from "preact/hooks";
 import { useNode } from "../api/node";
 import { may } from "../api/session";
 import { useQuery } from "../api/useQuery";
+import { NetworkNotices } from "../network/NetworkNotices";
+import { useParam } from "../router";
 import { ModelNotices } from "../runs/ModelNotices";
 import { Card } from "../ui/Card";
-import { Empty } from "../ui/Empty";
 import { Loaded } from "../ui/Loaded";
 import { Page } from "../ui/Page";
 import { ActivityChart } from "./ActivityChart";
@@ -12,6 +12,7 @@ import { AgentCosts } from "./AgentCosts";
 import { ControlGroup, ControlGroupOff, Gain } from "./ControlGroup";
 import { Cost } from "./Cost";
 import { DailyTable } from "./DailyTable";
+import { FirstStep, isIdle } from "./FirstStep";
 import { PassRate } from "./PassRate";
 import { Ranking } from "./Ranking";
 import { RepeatedErrors } from "./RepeatedErrors";
@@ -19,13 +20,17 @@ import { Spending } from "./Spending";
 import { Totals } from "./Totals";
 import { WriterFailure } from "./WriterFailure";
 
+const PERIODS = [7, 30, 90];
+const DEFAULT_PERIOD = 30;
+
 export function OverviewPage() {
-  const [period, setPeriod] = useState(30);
+  const [chosen, setPeriod] = useParam("days");
+  const period = PERIODS.find((days) => days === Number(chosen)) ?? DEFAULT_PERIOD;
   const stats = useQuery("stats", { bank: useNode().bank, days: period });
   const health = useQuery("health", null, { enabled: may("read", "node") });
   const periods = (
     <div class="actions" role="group" aria-label="Period">
-      {[7, 30, 90].map((days) => (
+      {PERIODS.map((days) => (
         <button key={days} aria-pressed={days === period} onClick={() => setPeriod(days)}>
           {days} days
         </button>
@@ -36,6 +41,8 @@ export function OverviewPage() {
     <Page title="Is it helping?" lead="The figures are this site's, unless they say otherwise." actions={periods}>
       <WriterFailure reason={health.data?.load?.writer_failure} />
       <ModelNotices {...health.data?.load} />
+      <NetworkNotices banks={health.data?.banks ?? []} />
+      {stats.data && isIdle(stats.data) && <FirstStep />}
       <Loaded query={stats}>
         {({ totals, days, grades, examples, top_errors, control, agents = [], models = [], money, ranking }) => (
           <>
@@ -58,15 +65,7 @@ export function OverviewPage() {
                   <DailyTable days={days} />
                 </>
               ) : (
-                <Empty title="No activity in this period">
-                  Connect an agent with <code>folklore install claude-code</code> (or codex, gemini, cursor).
-                  {top_errors.length === 0 && (
-                    <>
-                      {" "}
-                      To learn from past conversations, run <code>folklore scan</code>.
-                    </>
-                  )}
-                </Empty>
+                <p class="meta">No activity in this period.</p>
               )}
             </Card>
             {may("write") && <RepeatedErrors errors={top_errors} />}

@@ -2,7 +2,7 @@ import { useState } from "preact/hooks";
 import type { GradeStats, ProjectGrades } from "../api/types";
 import { number, passRate, plural } from "../format";
 import { NO_PROJECT } from "../lessons/filters";
-import { href, projectHref } from "../router";
+import { href, projectHref, useParam } from "../router";
 import { Card } from "../ui/Card";
 import { Empty } from "../ui/Empty";
 import { axisBottom, TrendChart, TrendLine } from "./TrendChart";
@@ -12,7 +12,7 @@ const OTHER_PROJECTS = "(others)";
 const FIRST_PROJECTS = 6;
 
 export function PassRate({ grades }: { grades: GradeStats }) {
-  const [selected, setSelected] = useState("");
+  const [selected, setSelected] = useParam("project");
   const shown = grades.projects.find(({ project }) => (project || NO_PROJECT) === selected) ?? grades;
   return (
     <Card title="Pass rate" aside={<span class="meta">This site</span>}>

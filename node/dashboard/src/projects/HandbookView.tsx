@@ -1,4 +1,4 @@
-import { useRef, useState } from "preact/hooks";
+import { useRef } from "preact/hooks";
 import type { Handbook } from "../api/types";
 import { useQuery } from "../api/useQuery";
 import { number, passRate, plural } from "../format";
@@ -9,11 +9,11 @@ import { TrendChart } from "../overview/TrendChart";
 import { href } from "../router";
 import { Card } from "../ui/Card";
 import { Loaded } from "../ui/Loaded";
-import { Pager } from "../ui/Pager";
+import { Pager, useOffset } from "../ui/Pager";
 import { Rules } from "./Rules";
 
 export function HandbookView({ project, bank }: { project: string; bank?: string }) {
-  const [offset, setOffset] = useState(0);
+  const [offset, setOffset] = useOffset("offset");
   const changes = useRef<HTMLDivElement>(null);
   const query = useQuery("handbook", { project, bank, offset });
   // Several rules push the list of changes off the screen.

@@ -5,6 +5,7 @@ import { useQuery } from "../api/useQuery";
 import { plural } from "../format";
 import { NO_PROJECT } from "../lessons/filters";
 import { projectHref } from "../router";
+import { HowToConnect } from "../shell/HowToConnect";
 import { Card } from "../ui/Card";
 import { Empty } from "../ui/Empty";
 import { Loaded } from "../ui/Loaded";
@@ -25,7 +26,7 @@ export function ProjectPage({ params }: { params: URLSearchParams }) {
   if (!chosen) {
     return (
       <Page title="Projects">
-        <Loaded query={query}>{({ fleet }) => projects.length === 0 && <NoProjects fleet={fleet} />}</Loaded>
+        <Loaded query={query}>{() => projects.length === 0 && <NoProjects />}</Loaded>
       </Page>
     );
   }
@@ -65,12 +66,11 @@ function ProjectSelect({ projects, current }: { projects: ProjectSummary[]; curr
   );
 }
 
-function NoProjects({ fleet }: { fleet: boolean }) {
+function NoProjects() {
   return (
     <Card title="Rules">
       <Empty title="No projects yet">
-        A project appears with its first lesson or graded run. Connect your agents with{" "}
-        <code>folklore {fleet ? "gateway" : "install"}</code>.
+        A project appears with its first lesson or graded run. <HowToConnect />
       </Empty>
     </Card>
   );

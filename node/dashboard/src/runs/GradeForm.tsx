@@ -1,9 +1,9 @@
 import { useRef, useState } from "preact/hooks";
 import { call } from "../api/client";
 import type { Outcome, Run } from "../api/types";
-import { sentence } from "../format";
 import { useAction } from "../ui/useAction";
 import { useShortcuts } from "../ui/useShortcuts";
+import { correctionWarnings } from "./corrections";
 
 const BLANK = { correction: "", expected: "" };
 type Draft = typeof BLANK;
@@ -23,10 +23,9 @@ export function GradeForm({ run }: { run: Run }) {
   const grade = (outcome: Outcome) =>
     action.run(async () => {
       const reply = await call("end", { run: run.id, outcome, correction, expected, judged_by: "dashboard" });
-      // The other reasons say why the rules drew no lesson from the steps.
-      const warnings = reply.no_lesson.filter(({ reason }) => hasText && /correction|right answer/.test(reason));
-      setProblem(warnings.map(({ reason }) => sentence(reason)).join(" "));
-      if (warnings.length === 0) {
+      const warnings = hasText ? correctionWarnings(reply) : "";
+      setProblem(warnings);
+      if (!warnings) {
         drafts.delete(run.id);
         setDraft(BLANK);
         form.current?.focus({ preventScroll: true });

@@ -1,9 +1,9 @@
-import { useState } from "preact/hooks";
 import { call } from "../api/client";
 import { may } from "../api/session";
 import type { Job } from "../api/types";
 import { useQuery } from "../api/useQuery";
 import { number, plural, sentence } from "../format";
+import { href } from "../router";
 import { ActionButton } from "../ui/ActionButton";
 import { Ago } from "../ui/Ago";
 import { Badge } from "../ui/Badge";
@@ -11,11 +11,11 @@ import { Card } from "../ui/Card";
 import { dialog } from "../ui/Dialog";
 import { Empty } from "../ui/Empty";
 import { Loaded } from "../ui/Loaded";
-import { PAGE, Pager } from "../ui/Pager";
+import { PAGE, Pager, useOffset } from "../ui/Pager";
 import { ModelNotices } from "./ModelNotices";
 
 export function JobQueue() {
-  const [offset, setOffset] = useState(0);
+  const [offset, setOffset] = useOffset("jobs_offset");
   const query = useQuery("jobs", null);
   const counts = query.data && (
     <span class="meta">
@@ -47,7 +47,7 @@ export function JobQueue() {
   );
 }
 
-function JobItem({ job: { id, state, ask, runs, service, queued, reason } }: { job: Job }) {
+function JobItem({ job: { id, state, ask, runs, subject, service, queued, reason } }: { job: Job }) {
   const drop = () =>
     dialog.set({
       title: "Drop this job?",
@@ -64,7 +64,10 @@ function JobItem({ job: { id, state, ask, runs, service, queued, reason } }: { j
       <p class="meta">
         <Badge state={state} />
         <span>
-          {ask}, {plural(runs.length, "run")}
+          {ask}
+          {runs.length > 0 && `, ${plural(runs.length, "run")}`}
+          {subject && " on "}
+          {subject?.run ? <a href={href(`runs/${subject.run}`)}>{subject.description}</a> : subject?.description}
         </span>
         <Ago time={queued} />
       </p>

@@ -27,6 +27,7 @@ export function RunFacts({ run, project, score, isBrief }: Props) {
   return (
     <>
       <OutcomeBadge run={run} />
+      {run.control && <Badge state="control-group" />}
       {score !== undefined && <span>score {Number(score.toPrecision(6))}</span>}
       <span>{gatewayName(run) ?? run.agent}</span>
       {project && <a href={projectHref(project, run.bank)}>project {project}</a>}

@@ -1,7 +1,6 @@
 import { useLayoutEffect, useState } from "preact/hooks";
 import { NO_PROJECT } from "../lessons/filters";
-import { href } from "../router";
-import { ORDERS, type RunFilters } from "./filters";
+import { changedList, ORDERS, type RunFilters } from "./filters";
 
 const OUTCOMES = {
   "": "Any",
@@ -13,11 +12,18 @@ const OUTCOMES = {
 
 const MINIMUMS = { turns: "Min. turns", tokens: "Min. tokens", errors: "Min. errors" };
 
-export function RunFilterBar({ filters, projects }: { filters: RunFilters; projects: string[] }) {
+interface Props {
+  filters: RunFilters;
+  projects: string[];
+  /** Whether any listed run is in the control group. */
+  hasControl: boolean;
+}
+
+export function RunFilterBar({ filters, projects, hasControl }: Props) {
   const { outcome = "", project = "" } = filters;
   const [text, setText] = useState("");
   useLayoutEffect(() => setText(filters.text ?? ""), [filters.text]);
-  const apply = (change: RunFilters) => location.assign(href("runs", { ...filters, text: text.trim(), ...change }));
+  const apply = (change: RunFilters) => location.assign(changedList(filters, { text: text.trim(), ...change }));
   const names = [...new Set([...projects, project])].filter((name) => name && name !== NO_PROJECT).sort();
   return (
     <div class="card filters run-filters" role="group" aria-label="Filters">
@@ -72,6 +78,20 @@ export function RunFilterBar({ filters, projects }: { filters: RunFilters; proje
           ))}
         </select>
       </label>
+      {(hasControl || filters.group) && (
+        <p class="notice info heading">
+          <span>Runs in the control group get no lessons, so that the Overview can compare the others with them.</span>
+          <select
+            aria-label="Group"
+            value={filters.group ?? ""}
+            onChange={(event) => apply({ group: event.currentTarget.value })}
+          >
+            <option value="">Both groups</option>
+            <option value="lessons">With lessons</option>
+            <option value="control">Control group</option>
+          </select>
+        </p>
+      )}
       {filters.error && (
         <p class="notice info heading">
           <span>

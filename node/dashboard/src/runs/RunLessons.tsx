@@ -17,10 +17,29 @@ interface Props {
 }
 
 export function RunLessons({ title, ids, examples, children }: Props) {
-  const [offset, setOffset] = useState(0);
   return (
     <Card title={title}>
       {ids.length + examples.length === 0 && <p class="meta">{children}</p>}
+      <LessonRows ids={ids} examples={examples} />
+    </Card>
+  );
+}
+
+/** Lessons that most runs have none of. The children say what they have to do with the run. */
+export function OtherLessons({ title, ids, children }: Omit<Props, "examples">) {
+  if (ids.length === 0) return null;
+  return (
+    <Card title={title}>
+      <p class="meta">{children}</p>
+      <LessonRows ids={ids} examples={[]} />
+    </Card>
+  );
+}
+
+function LessonRows({ ids, examples }: Pick<Props, "ids" | "examples">) {
+  const [offset, setOffset] = useState(0);
+  return (
+    <>
       <ul class="rows">
         {ids.slice(offset, offset + PAGE).map((id) => (
           <li key={id}>
@@ -37,7 +56,7 @@ export function RunLessons({ title, ids, examples, children }: Props) {
         ))}
       </ul>
       <Pager offset={offset} total={ids.length} onChange={setOffset} />
-    </Card>
+    </>
   );
 }
 

@@ -1,5 +1,4 @@
 import type { ComponentChildren } from "preact";
-import { useState } from "preact/hooks";
 import { useNode } from "../api/node";
 import type { Run, RunCost } from "../api/types";
 import { useQuery } from "../api/useQuery";
@@ -8,19 +7,17 @@ import { href } from "../router";
 import { Card } from "../ui/Card";
 import { Empty } from "../ui/Empty";
 import { Loaded } from "../ui/Loaded";
-import { Pager } from "../ui/Pager";
+import { Pager, useOffset } from "../ui/Pager";
 import { EstimateNote, tokenCount, totalTokens } from "./cost";
 import { isFiltered, type RunFilters, toQuery } from "./filters";
 import { RunFacts } from "./RunFacts";
 import { RunTable } from "./RunTable";
 
-/** One page of the runs that pass `filters`. Other filters start at the first page. */
+/** One page of the runs that pass `filters`. */
 export function useRunList(filters: RunFilters) {
-  const key = JSON.stringify(filters);
-  const [page, setPage] = useState({ key, offset: 0 });
-  const offset = page.key === key ? page.offset : 0;
+  const [offset, setOffset] = useOffset(filters.active ? "active_offset" : "offset");
   const query = useQuery("runs/recent", { ...toQuery(filters), bank: useNode().bank, offset });
-  return { filters, query, offset, setOffset: (offset: number) => setPage({ key, offset }) };
+  return { filters, query, offset, setOffset };
 }
 
 interface Props {

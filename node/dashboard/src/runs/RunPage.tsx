@@ -8,12 +8,13 @@ import { Loaded } from "../ui/Loaded";
 import { LongText } from "../ui/LongText";
 import { Page } from "../ui/Page";
 import { Answer } from "./Answer";
+import { CorrectionActions } from "./CorrectionActions";
 import { correctionText } from "./corrections";
 import { CostCard } from "./CostCard";
 import type { RunFilters } from "./filters";
 import { GradeForm } from "./GradeForm";
 import { gatewayName, OutcomeBadge, RunFacts } from "./RunFacts";
-import { RunLessons } from "./RunLessons";
+import { OtherLessons, RunLessons } from "./RunLessons";
 import { RunNavigation } from "./RunNavigation";
 import { RunPrecedents } from "./RunPrecedents";
 import { Steps } from "./Steps";
@@ -41,8 +42,11 @@ export function RunPage({ id, filters }: { id: string; filters: RunFilters }) {
               {detail.cost && <CostCard cost={detail.cost} />}
               <Steps detail={detail} offset={offset} onPage={setOffset} />
               <RunLessons title="What it was given" ids={detail.given} examples={detail.given_examples}>
-                {detail.given_precedents.length > 0 ? "No lesson." : "Nothing."}
+                {nothingGiven(detail)}
               </RunLessons>
+              <OtherLessons title="What was withheld" ids={detail.withheld}>
+                It would have got these, but for a trial or because they are stopped.
+              </OtherLessons>
               <RunPrecedents precedents={detail.given_precedents} />
             </div>
             <div class="stack">
@@ -50,6 +54,10 @@ export function RunPage({ id, filters }: { id: string; filters: RunFilters }) {
               <RunLessons title="What it taught" ids={detail.lessons} examples={detail.examples}>
                 Nothing so far. Its lessons go to bank {bankName(banks, detail.run.bank)}, or wait in the view Review.
               </RunLessons>
+              <OtherLessons title="Read alongside" ids={detail.read_for}>
+                The model had this run before it when it wrote these rules. They rest on other runs, or a later grade
+                took back this one's support.
+              </OtherLessons>
             </div>
           </div>
         )}
@@ -64,7 +72,13 @@ function titleOf({ run: { task, name } }: RunDetail): string {
   return name.startsWith("hook:") ? "Conversation" : "Run";
 }
 
-function Grade({ detail: { run, grade, gradable, comparison } }: { detail: RunDetail }) {
+function nothingGiven({ run, given_precedents }: RunDetail): string {
+  if (run.control) return "No lesson, because it is in the control group.";
+  return given_precedents.length > 0 ? "No lesson." : "Nothing.";
+}
+
+function Grade({ detail }: { detail: RunDetail }) {
+  const { run, grade, gradable, comparison } = detail;
   const corrections = correctionText(grade);
   const facts = {
     Score: grade.score?.toString(),
@@ -76,6 +90,7 @@ function Grade({ detail: { run, grade, gradable, comparison } }: { detail: RunDe
   return (
     <Card title="Grade" aside={<OutcomeBadge run={run} />}>
       {Object.values(facts).some(Boolean) && <Facts facts={facts} />}
+      {gradable && <CorrectionActions detail={detail} />}
       {gradable ? <GradeForm run={run} /> : <p class="meta">A copy or a saved state cannot be graded.</p>}
     </Card>
   );

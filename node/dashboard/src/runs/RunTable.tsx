@@ -2,7 +2,7 @@ import type { Routes, RunCost, RunOrder } from "../api/types";
 import { number } from "../format";
 import { href } from "../router";
 import { elapsed, tokenCount, totalTokens } from "./cost";
-import type { RunFilters } from "./filters";
+import { changedList, type RunFilters } from "./filters";
 import { RunFacts } from "./RunFacts";
 
 interface Column {
@@ -20,7 +20,7 @@ const COLUMNS: Column[] = [
 
 export function RunTable({ page, filters }: { page: Routes["runs/recent"][1]; filters: RunFilters }) {
   const sortBy = (order: RunOrder) =>
-    location.assign(href("runs", { ...filters, order: order === filters.order ? null : order }));
+    location.assign(changedList(filters, { order: order === filters.order ? "" : order }));
   return (
     <table class="results run-table">
       <thead>

@@ -1,3 +1,4 @@
+import { HowToConnect } from "../shell/HowToConnect";
 import { Empty } from "../ui/Empty";
 import { Page } from "../ui/Page";
 import type { RunFilters } from "./filters";
@@ -9,10 +10,11 @@ export function RunsPage({ filters }: { filters: RunFilters }) {
   const active = useRunList({ ...filters, active: "1" });
   const finished = useRunList(filters);
   const projects = [active, finished].flatMap(({ query }) => query.data?.projects ?? []);
+  const hasControl = [active, finished].some(({ query }) => query.data?.runs.some((run) => run.control));
   const wantsGraded = !!filters.outcome && filters.outcome !== "unknown";
   return (
     <Page title="What are agents doing?" lead="This site's runs. Open one to pass, fail or correct it.">
-      <RunFilterBar filters={filters} projects={projects} />
+      <RunFilterBar filters={filters} projects={projects} hasControl={hasControl} />
       <div class="columns uneven">
         <RunList title="Finished runs" list={finished}>
           <Empty title="No finished runs">
@@ -23,8 +25,7 @@ export function RunsPage({ filters }: { filters: RunFilters }) {
           {!wantsGraded && (
             <RunList title="Active runs" list={active}>
               <Empty title="No agent is working now">
-                Connect one with <code>folklore gateway</code> or <code>folklore install</code>, or record a run with{" "}
-                <code>folklore begin</code>.
+                <HowToConnect /> A script can record a run with <code>folklore begin</code>.
               </Empty>
             </RunList>
           )}

@@ -1,14 +1,22 @@
 import type { RunOrder, RunQuery } from "../api/types";
 import { NO_PROJECT } from "../lessons/filters";
+import { href } from "../router";
 
 /** The parameters that leave runs out. */
-const FILTERS = ["outcome", "project", "text", "error", "agent", "turns", "tokens", "errors"] as const;
+const FILTERS = ["outcome", "project", "text", "error", "agent", "group", "turns", "tokens", "errors"] as const;
 
 /**
  * The list's parameters as they stand in the URL. A run's page keeps them, to lead to the next run of that list.
  * `line` only names the error, whose tag means nothing to a reader.
  */
-export type RunFilters = Partial<Record<(typeof FILTERS)[number] | "order" | "line" | "active", string>>;
+export type RunFilters = Partial<
+  Record<(typeof FILTERS)[number] | "order" | "line" | "active" | "offset" | "active_offset", string>
+>;
+
+/** The list with other filters or another order, from its first page. */
+export function changedList(filters: RunFilters, change: RunFilters): string {
+  return href("runs", { ...filters, offset: null, active_offset: null, ...change });
+}
 
 export const ORDERS: Record<RunOrder, string> = {
   latest: "Latest",
@@ -20,7 +28,7 @@ export const ORDERS: Record<RunOrder, string> = {
 
 /** The daemon validates the values, which come from the URL. */
 export function toQuery(filters: RunFilters): RunQuery {
-  const { outcome, project, text, active, error, agent, order } = filters;
+  const { outcome, project, text, active, error, agent, group, order } = filters;
   return {
     finished: !active,
     outcome: outcome as RunQuery["outcome"],
@@ -28,6 +36,7 @@ export function toQuery(filters: RunFilters): RunQuery {
     text,
     error,
     agent,
+    control: group ? group === "control" : undefined,
     order: order as RunQuery["order"],
     min_turns: Number(filters.turns ?? 0),
     min_tokens: Number(filters.tokens ?? 0),

@@ -1,6 +1,6 @@
 const TONES = {
   good: ["trusted", "success", "helped", "endorsed", "in-sync", "reachable", "helps", "current"],
-  info: ["active", "running", "syncing", "taught", "query-only", "pinned", "merged", "restored"],
+  info: ["active", "running", "syncing", "taught", "query-only", "pinned", "merged", "restored", "control-group"],
   warn: ["disputed", "partial", "held", "behind", "quarantined", "missing", "declined", "contested", "worse"],
   bad: ["withdrawn", "failure", "failed", "hurt", "cut-off", "refused", "split", "hurts", "removed"],
 };

@@ -1,8 +1,15 @@
 import { useEffect } from "preact/hooks";
 import { number } from "../format";
+import { useParam } from "../router";
 
 /** The page size of the daemon's run routes, used for all lists. */
 export const PAGE = 25;
+
+/** The start of a list's page. Each list of a view has its own parameter `name`. */
+export function useOffset(name: string): [number, (offset: number) => void] {
+  const [text, setOffset] = useParam(name);
+  return [/^\d{1,9}$/.test(text) ? Number(text) : 0, setOffset];
+}
 
 interface Props {
   offset: number;
