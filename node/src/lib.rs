@@ -18,7 +18,9 @@
 //! | `banks` | this node's banks, and their replication |
 //!
 //! All of them build on `stats`, `config`, [`embedding`], `scope`, `privacy`, `workspace`, `packages`, [`api`],
-//! `integrity`, `activity` and `timing`.
+//! `activity` and `timing`.
+
+use folklore_store::integrity;
 
 mod activity;
 mod advisor;
@@ -31,7 +33,6 @@ mod conversations;
 pub mod daemon;
 mod demo;
 pub mod embedding;
-mod integrity;
 mod interfaces;
 pub mod learning;
 mod memory;

@@ -7,6 +7,8 @@
 //! | redaction | [`redact`] | |
 //! | run model | [`run`] | redaction |
 //! | extraction | [`learn`] | run model, comparison of lessons |
+//! | a home's plain files | [`integrity`], [`private_files`] | |
+//! | run log | [`run_log`] | plain files |
 //! | storage | [`storage`] | run model, redaction |
 //! | search | [`search`] | |
 //! | comparison of lessons | [`sameness`], [`phrases`] | search |
@@ -18,16 +20,19 @@
 pub mod catalogue;
 pub mod example;
 pub mod files;
+pub mod integrity;
 pub mod learn;
 mod mapped;
 pub mod memo;
 pub mod nearest;
 mod parallel;
 pub mod phrases;
+pub mod private_files;
 mod raw;
 pub mod redact;
 pub mod replica;
 pub mod run;
+pub mod run_log;
 pub mod sameness;
 pub mod search;
 pub mod storage;

@@ -13,23 +13,15 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    learning::job_plan::JobPlan,
-    privacy::{
-        run_policy::{CODING, RunKind},
-        sanitize::{OperatorText, altered, redact_name, redact_prompt, redact_step, strip_injected},
-    },
-    scope::Os,
-    workspace::{project, touched},
+    learning::run_log::{origin::Origin, session::MAX_PACKAGES},
+    privacy::sanitize::{OperatorText, altered, redact_name, redact_prompt, redact_step, strip_injected},
+    workspace::touched,
 };
 
 /// The longest text that a client sends.
 const MAX_SENT_BYTES: usize = 1024 * 1024;
 /// The aliases and missing files that are kept of an event.
 const MAX_NAMES: usize = 32;
-/// The confirmed packages that are kept of an event or a conversation.
-pub(super) const MAX_PACKAGES: usize = 256;
-/// The length of each of the two keys in the id of a visit.
-const KEY_CHARS: usize = 8;
 /// The messages of the assistant that are kept of an event.
 const MAX_SAID: usize = 16;
 /// The longest request: two texts, each byte escaped in JSON, and the names, words and instructions.
@@ -131,9 +123,6 @@ pub(crate) struct Event {
     /// When the client stops waiting for the reply. It travels in [`Event::WAIT_HEADER`].
     #[serde(skip)]
     pub(crate) deadline: Option<Instant>,
-    /// For an end whose jobs the daemon has planned, those that are left to queue once the extractor has learned.
-    #[serde(skip)]
-    pub(crate) plan: Option<JobPlan>,
 }
 
 /// A checkout that a call works in from a folder above it.
@@ -148,56 +137,6 @@ pub(crate) struct CheckoutBelow {
     /// The call's files and working directories, from the checkout's root.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub files: Vec<String>,
-}
-
-/// The conversation that an event belongs to.
-#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-#[schemars(rename = "HookOrigin")]
-pub(crate) struct Origin {
-    pub agent: String,
-    pub session: String,
-    /// Names a branch of the session. It is a conversation of its own, but shares the session's control group, and a
-    /// lesson counts the whole session once.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub branch: Option<String>,
-    pub project: String,
-    /// Other names of the project, such as a fork's. Lessons under these apply too.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub aliases: Vec<String>,
-    /// The name or id of the bank that the user chose.
-    pub bank: Option<String>,
-    /// Whether no other bank is read or written. Always true with a token for one bank.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub confined: bool,
-    /// The agent cannot teach, and no user reads notices. The rules learn as soon as an error is overcome.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub unattended: bool,
-    /// Present if the conversation began in another project than this one. Such events form a conversation of their own.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub visit: Option<Visit>,
-    /// The system on which the agent's commands run. Without it, the agent gets the lessons for every system.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub os: Option<Os>,
-}
-
-/// How a conversation came to work in another project.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-#[schemars(rename = "HookVisit")]
-pub(crate) struct Visit {
-    /// The name of the project in which it began, and then that project's aliases.
-    pub from: Vec<String>,
-    /// The client has changed its working directory. Otherwise a step may have parts of both projects, and its lessons
-    /// go to no team.
-    pub moved: bool,
-}
-
-impl Visit {
-    /// The tags of the project in which the conversation began.
-    pub fn first_project(&self) -> Vec<String> {
-        self.from.split_first().map(|(name, aliases)| project::tags(name, aliases)).unwrap_or_default()
-    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -285,7 +224,6 @@ impl Event {
             checkouts: Vec::new(),
             dropped: None,
             deadline: None,
-            plan: None,
         }
     }
 
@@ -454,57 +392,4 @@ impl Event {
             .chain(&mut self.subagent);
         (names, &mut self.kind)
     }
-}
-
-impl Origin {
-    pub fn kind(&self) -> RunKind {
-        RunKind::new(&self.agent, self.unattended, CODING)
-    }
-
-    /// Includes the bank, so that steps recorded for one bank never teach another.
-    pub fn run_id(&self) -> String {
-        let id = digest(&[&self.agent, &self.session, self.bank.as_deref().unwrap_or_default()]);
-        // A confined caller must not continue a conversation that can reach other banks.
-        let id = if self.confined { digest(&[&id, "confined"]) } else { id };
-        let id = match &self.branch {
-            Some(branch) => digest(&[&id, "branch", branch]),
-            None => id,
-        };
-        let Some(visit) = &self.visit else { return id };
-        // The start of the id lets a listing of the journals find the visits from a project, or of a session.
-        let rest = digest(&[&id, &self.projects().join(" "), if visit.moved { "moved" } else { "" }]);
-        format!("{}{}{}", project_key(&visit.first_project()), self.session_key(), &rest[2 * KEY_CHARS..])
-    }
-
-    /// The second part of the ids of this session's visits.
-    pub(super) fn session_key(&self) -> String {
-        digest(&[&self.agent, &self.session])[..KEY_CHARS].to_owned()
-    }
-
-    /// Whether its steps were made from one project in another.
-    pub(super) fn is_mixed(&self) -> bool {
-        self.visit.as_ref().is_some_and(|visit| !visit.moved)
-    }
-
-    /// The project's tags, the main one first. Mixed steps have the tags of both their projects.
-    pub fn projects(&self) -> Vec<String> {
-        let mut tags = project::tags(&self.project, &self.aliases);
-        if self.is_mixed()
-            && let Some(visit) = &self.visit
-        {
-            let first: Vec<_> = visit.first_project().into_iter().filter(|tag| !tags.contains(tag)).collect();
-            tags.splice(1..1, first);
-        }
-        tags
-    }
-}
-
-/// The first part of the ids of the visits from a project with these tags.
-pub(super) fn project_key(tags: &[String]) -> String {
-    digest(&[tags.first().map_or("", String::as_str)])[..KEY_CHARS].to_owned()
-}
-
-/// 128 bits of the hash of `parts`, in hex.
-pub(crate) fn digest(parts: &[&str]) -> String {
-    blake3::hash(parts.join("\0").as_bytes()).to_hex()[..32].to_owned()
 }

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use super::journal::JournalFile;
+use folklore_store::run_log::FileInfo;
+
 use crate::config::settings::HookSettings;
 
 /// Every file counts at least one disk block, so the size limit also bounds the number of runs.
@@ -20,7 +21,7 @@ impl HookSettings {
     }
 
     /// The ids of the runs that are due. Open runs have the first claim on space, then recent ones.
-    pub(super) fn expired(&self, mut files: Vec<JournalFile>) -> Vec<(String, Expiry)> {
+    pub(super) fn expired(&self, mut files: Vec<FileInfo>) -> Vec<(String, Expiry)> {
         files.sort_by_key(|file| (file.ended, file.idle));
         let mut total = 0;
         let mut expired = Vec::new();
@@ -45,8 +46,8 @@ mod tests {
         HookSettings { idle_seconds: 10, keep_seconds: 100, max_bytes: 2 * MIN_FILE_BYTES, ..HookSettings::default() }
     }
 
-    fn file(id: &str, ended: bool, idle_seconds: u64) -> JournalFile {
-        JournalFile { id: id.into(), ended, bytes: 1, idle: Duration::from_secs(idle_seconds) }
+    fn file(id: &str, ended: bool, idle_seconds: u64) -> FileInfo {
+        FileInfo { id: id.into(), ended, bytes: 1, idle: Duration::from_secs(idle_seconds) }
     }
 
     #[test]

@@ -1,10 +1,13 @@
 //! The conversation service: records events, learns from them and builds the replies. All calls block.
 
+mod conclusion;
 mod counting;
 mod delayed_syncs;
+mod end_report;
 mod erased_copies;
 mod explain;
 pub(super) mod finish;
+mod finished_runs;
 mod follow_up;
 pub(super) mod grading;
 mod inject;
@@ -44,11 +47,9 @@ use super::{
     event::{Event, Kind, Reply},
     files::HOOKS_DIR,
     gateways::Gateways,
-    journal::{Journal, Journals},
     losses::{DropCause, Losses},
     outages::{HealthSource, Outages},
     receipts::ReceiptLog,
-    session::JournalEntry,
     spool::{Spool, Spooled},
     traces::WaitingTraces,
 };
@@ -62,6 +63,7 @@ use crate::{
     learning::{
         episodes::{Episodes, trial::ToolCall},
         ingest::Ingest,
+        run_log::{Journal, Journals, session::JournalEntry},
         teaching::Teacher,
         writer::LessonWriter,
     },
@@ -70,7 +72,6 @@ use crate::{
     sharing::mailbox::Mailboxes,
 };
 
-pub(crate) const JOURNALS_DIR: &str = "hooks/runs";
 pub(crate) const RECEIPTS_DIR: &str = "hooks/receipts";
 pub(crate) const TRACES_DIR: &str = "hooks/traces";
 
@@ -126,7 +127,7 @@ impl Conversations {
         let LearningServices { ingest, episodes, teacher, lesson_writer } = learning;
         let settings = Arc::new(home.config().hooks.clone());
         let dir = home.dir();
-        let journals = Arc::new(Journals::new(dir.join(JOURNALS_DIR)));
+        let journals = lesson_writer.run_log().clone();
         let aliases = Arc::new(RunAliases::new(dir.join(HOOKS_DIR).join("aliases.jsonl")));
         let (sender, receiver) = tokio::sync::mpsc::channel(follow_up::MAX_BACKLOG);
         let routing = part!(Routing: ingest, mailboxes;

@@ -9,11 +9,11 @@ use std::{
 use serde::{Deserialize, Serialize};
 
 use super::{
-    event::{Event, Origin},
+    event::Event,
     files::{self, FileError, HOOKS_DIR},
     losses::{DropCause, Losses},
 };
-use crate::{api::ApiResult, integrity};
+use crate::{api::ApiResult, integrity, learning::run_log::origin::Origin};
 
 /// Bounds the disk use while no daemon can run: about 130 MB if every event has the largest size.
 const MAX_EVENTS: usize = 4_000;

@@ -14,10 +14,18 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    event::{Event, Kind, Origin, digest},
+    event::{Event, Kind},
     files::{self, FileError},
 };
-use crate::{banks::grade_questions::NameHash, integrity, timing};
+use crate::{
+    banks::grade_questions::NameHash,
+    integrity,
+    learning::run_log::{
+        origin::{Origin, digest},
+        session::MAX_TRACE_TURNS,
+    },
+    timing,
+};
 
 /// A trace is complete this long after its latest batch, if its root has come. An SDK sends a batch every 5 s, and
 /// retries it for 10 s.
@@ -25,7 +33,6 @@ const SETTLE_TIME: Duration = Duration::from_secs(15);
 /// The same for a trace whose root is missing, because it is still open or is exported elsewhere.
 const SETTLE_TIME_WITHOUT_ROOT: Duration = Duration::from_secs(300);
 const MAX_TRACE_BYTES: usize = 16 * 1024 * 1024;
-pub(super) const MAX_TRACE_TURNS: usize = 8192;
 /// Every file counts at least one disk block, so the size limit also bounds the number of traces.
 const MIN_FILE_BYTES: u64 = 4096;
 /// The memory for complete traces that only a grade would make worth recording.

@@ -74,7 +74,7 @@ pub async fn run(
     ready: oneshot::Sender<UpReady>,
 ) -> ApiResult<()> {
     let home = home.configured()?;
-    crate::migrations::at_start(&home, &lock);
+    crate::migrations::at_start(&home, &lock)?;
     let provision = Provision::read(&home)?;
     let remote = RemoteListener::bind(&home.config().serve).await?;
     crate::sharing::rotation::finish(&home, &lock)?;

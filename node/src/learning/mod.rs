@@ -26,6 +26,7 @@
 //!    correction and invents no command.
 //! 5. [`ingest`] signs and stores the lesson. Peers get it, and [`crate::recall`] can select it.
 
+pub(crate) mod ending;
 pub(crate) mod episodes;
 pub(crate) mod induce;
 pub mod induction;
@@ -35,6 +36,7 @@ pub(crate) mod lines;
 pub(crate) mod obstacle;
 pub(crate) mod render;
 pub(crate) mod run_finder;
+pub(crate) mod run_log;
 pub(crate) mod scan;
 pub(crate) mod screening;
 mod source_id;

@@ -22,6 +22,7 @@ use crate::{
     banks::archive,
     conversations::Conversations,
     learning::ingest::SourceId,
+    learning::run_log,
     precedents::pooled,
     privacy::sanitize::{brief, redacted},
     recall::revisions::is_reason,
@@ -175,7 +176,8 @@ fn describe(services: &Services, found: &Found) -> ApiResult<Vec<TextHolder>> {
             });
         }
     }
-    for path in found.files.iter().filter(|path| files::conversation_id(path).is_none()) {
+    let is_selected = |path| run_log::id_at(path).is_some_and(|id| found.runs.conversations.contains_key(id));
+    for path in found.files.iter().filter(|path| !is_selected(path)) {
         holders.push(holder(files::kind(path), path.display().to_string(), ""));
     }
     Ok(holders)

@@ -1,7 +1,6 @@
 //! The job service: lists, retries and drops model jobs.
 
 mod conversations;
-mod end_report;
 mod revisions;
 
 use std::{collections::HashMap, sync::Arc};

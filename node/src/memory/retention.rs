@@ -176,6 +176,10 @@ impl Retention {
             self.ingest.library().precedents.erase(&Vec::from_iter(cases))?;
         }
         if !digests.is_empty() {
+            // Retention must work on a full disk, where a job cannot get its steps. That job then fails, and says why.
+            if let Err(error) = self.lesson_writer.expire_finished(&digests) {
+                tracing::warn!(%error, "cannot keep the steps of expired runs for their jobs");
+            }
             self.ingest.expire_example_grades(&digests)?;
             report.left = archive::erase(store, &digests)?;
         }

@@ -6,8 +6,8 @@
 mod choice;
 mod continuation;
 mod convert;
-mod correction;
 mod counting;
+mod ending;
 mod failover;
 mod lookup;
 mod metering;
@@ -15,25 +15,25 @@ mod states;
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use folklore_protocol::{AuthorId, BankId, Lesson, LessonId, Outcome, RunDigest};
+use folklore_protocol::{AuthorId, BankId, Lesson, LessonId, Outcome};
 use folklore_store::{
     catalogue::QueryOptions,
-    run::{self, Run, Step, digest_hex},
+    run::{self, Run, Step},
     storage::runs::{
-        log::{Checkpoint, Ending, Lease, MAX_OPEN_RUNS, NewRun, RunError, RunId, RunInfo},
+        log::{Checkpoint, Lease, MAX_OPEN_RUNS, NewRun, RunError, RunId, RunInfo},
         state::STATE_PREFIX,
     },
 };
 
 use self::{
     choice::{choose, unshared_run},
-    convert::{finished, repeated_end, step_view, to_branch, to_step, without_state},
+    convert::{step_view, to_branch, to_step, without_state},
     failover::Wanted,
     lookup::{copies_named, only_one, redacted_classes},
 };
 pub(super) use self::{
     convert::{to_detail, to_run, to_summary},
-    correction::current_outcome,
+    ending::current_outcome,
     failover::Failover,
     lookup::open_runs_of_task,
     states::{StateLogs, States},
@@ -41,13 +41,9 @@ pub(super) use self::{
 use super::recall::Recall;
 use crate::{
     api::{self, ApiError, ApiResult, TimeMs},
-    banks::{archive::run_in_bank, service::Banks, views::to_view},
+    banks::{service::Banks, views::to_view},
     config::home::refuse_secret,
-    learning::{
-        ingest::{Ingest, Report},
-        job_plan::{JobPlan, RunFacts, plan_jobs},
-        writer::{CapturedRun, LessonWriter},
-    },
+    learning::{ingest::Ingest, writer::LessonWriter},
     privacy::sanitize::{OperatorText, Redactions, altered, brief, placeholder, redacted},
     recall::{deliveries::Deliveries, results::TrialRun},
     stats::{errors::Source, run_ledger::RunKey},
@@ -258,180 +254,6 @@ impl Runs {
         })
     }
 
-    pub fn end(&self, request: api::EndRequest) -> ApiResult<api::InBank<api::EndResponse>> {
-        self.end_with(&request, &request.outcome.into()).map(|(ended, _)| ended)
-    }
-
-    /// Also returns the run's plan. If `grade` corrects the run, its one job is left to [`Self::queue_correction`].
-    fn end_with(
-        &self,
-        request: &api::EndRequest,
-        grade: &api::Grade,
-    ) -> ApiResult<(api::InBank<api::EndResponse>, JobPlan)> {
-        let label = self.banks.of_run(&request.run).ok().as_ref().map(Into::into);
-        let lease = self.banks.lease(&request.run)?;
-        let checkpoint = self.banks.store.checkpoint(&lease.name)?;
-        let (bank, task_key) = (checkpoint.info.bank, checkpoint.info.task_key.clone());
-        let (mut response, plan) = match checkpoint.info.ended {
-            Some(_) => (
-                repeated_end(&checkpoint.info, &lease, request.outcome)?,
-                self.plan_again(&checkpoint.info, request, grade),
-            ),
-            None => self.end_open_run(checkpoint, lease.clone(), request, grade)?,
-        };
-        // Also on a repeated request: the node may have stopped between these commits.
-        if let Ok(ended) = self.banks.store.run_info(&lease.name) {
-            self.index_ended(&ended, self.given_examples(&ended), &self.given_precedents(&ended))?;
-            self.failover.publish_end(&ended)?;
-        }
-        if plan.contrasts && self.ingest.check_may_write(&bank).is_ok() {
-            add_report(&mut response, self.ingest.contrast_task(&bank, &task_key)?);
-        }
-        Ok((api::InBank { response, bank: label }, plan))
-    }
-
-    /// The plan for a repeated end, whose steps are no longer in the run's log.
-    fn plan_again(&self, info: &RunInfo, request: &api::EndRequest, grade: &api::Grade) -> JobPlan {
-        let library = self.ingest.library();
-        let facts = RunFacts {
-            outcome: Some(request.outcome),
-            is_corrected: grade.corrects(),
-            follows_exception: library
-                .follows_exception(&info.given, &library.ledger.unrelated(&TrialRun::of(info).key)),
-            ..RunFacts::default()
-        };
-        self.plan(&info.bank, facts)
-    }
-
-    fn end_open_run(
-        &self,
-        checkpoint: Checkpoint,
-        lease: Lease,
-        request: &api::EndRequest,
-        grade: &api::Grade,
-    ) -> ApiResult<(api::EndResponse, JobPlan)> {
-        let (bank, state) = (checkpoint.info.bank, checkpoint.info.state);
-        let info = self.deliveries.leased_run(&lease)?;
-        let measured = self.measure(&checkpoint);
-        let (run, redactions) = finished(checkpoint, request);
-        let ending = Ending { lease, state, outcome: request.outcome, digest: run_in_bank(&bank, &run.digest()) };
-        if let Some(measured) = &measured {
-            self.ingest.usage().turns.set_finished(&ending.digest, measured);
-        }
-        // The branch that has replaced this one counts for the run.
-        if self.failover.successor(&info)?.is_none() {
-            let given = self.ingest.with_banks(&bank, &info.given);
-            self.ingest.count_run(&TrialRun::of(&info).key, &given, request.outcome, Some(ending.digest))?;
-        }
-        let plan = self.plan(&bank, RunFacts { is_corrected: grade.corrects(), ..self.facts(&bank, &run) });
-        let mut report = self.ingest.end_run(&bank, &run, &ending, &plan)?;
-        // The run has ended, so a full queue is reported and is no error.
-        let lesson_writer = self.queue_planned_reflection(&plan, &info, &run, grade).unwrap_or_else(|error| {
-            report.no_lesson.push(api::NoLesson { run: run.source.clone(), reason: error.message });
-            0
-        });
-        self.deliveries.announce(&ending.lease.name)?;
-        self.deliveries.forget(&ending.lease.name);
-        let response = api::EndResponse {
-            name: ending.lease.name,
-            outcome: request.outcome,
-            digest: digest_hex(&ending.digest),
-            steps: u32::try_from(run.steps.len()).unwrap_or(u32::MAX),
-            state: state.to_string(),
-            known: false,
-            lessons: report.lesson_ids(),
-            replaced: report.replaced,
-            queued: report.jobs.len() as u64 + lesson_writer,
-            no_lesson: report.no_lesson,
-            redacted: redactions.report(),
-        };
-        Ok((response, plan))
-    }
-
-    /// Stores the new grade of an ended run, with its jobs, and returns their plan. `response` has the grade before.
-    fn regrade(
-        &self,
-        bank: &BankId,
-        digest: RunDigest,
-        run: &Run,
-        grade: &api::Grade,
-        response: &mut api::EndResponse,
-    ) -> ApiResult<JobPlan> {
-        let is_corrected = grade.corrects();
-        let is_regraded = response.outcome != Outcome::Unknown;
-        let plan = self.plan(bank, RunFacts { is_corrected, is_regraded, is_late: true, ..self.facts(bank, run) });
-        add_report(response, self.ingest.relabel(bank, digest, run, &plan)?);
-        if plan.contrasts {
-            add_report(response, self.ingest.contrast_task(bank, &run.task_key)?);
-        }
-        response.queued += self.queue_late_reflection(&plan, bank, &response.name, run, grade)?;
-        response.outcome = run.outcome.status.into();
-        response.known = false;
-        Ok(plan)
-    }
-
-    /// Queues the reflection on a run that had ended before its grade came.
-    fn queue_late_reflection(
-        &self,
-        plan: &JobPlan,
-        bank: &BankId,
-        name: &str,
-        run: &Run,
-        grade: &api::Grade,
-    ) -> ApiResult<u64> {
-        let digest = run_in_bank(bank, &run.digest());
-        let info = self.banks.store.run_info(name).ok();
-        let given: Vec<LessonId> = run.injected.iter().filter_map(|id| id.parse().ok()).collect();
-        if let Some(mut info) = info.filter(|info| info.ended.is_some_and(|ended| ended.digest == digest)) {
-            info.given = given;
-            return self.queue_planned_reflection(plan, &info, run, grade);
-        }
-        if !plan.replaces_routine() || grade.corrects() {
-            return Ok(0);
-        }
-        // The store no longer has the run's id, so the guess cannot know what a trial withheld from the run.
-        let trial = TrialRun { key: RunKey::new(&digest_hex(&digest), bank, &run.agent, ""), given: &given };
-        let case = self.uncorrected_case(*bank, run, name, grade);
-        Ok(self.lesson_writer.intake.take(plan, case, Some(&trial))?.jobs)
-    }
-
-    /// The facts of a run that has been counted.
-    fn facts(&self, bank: &BankId, run: &Run) -> RunFacts {
-        let library = self.ingest.library();
-        let given = Vec::from_iter(run.injected.iter().filter_map(|id| id.parse().ok()));
-        let unrelated = library.ledger.unrelated_of_ended(&run_in_bank(bank, &run.digest()));
-        RunFacts { follows_exception: library.follows_exception(&given, &unrelated), ..RunFacts::of(run) }
-    }
-
-    fn plan(&self, bank: &BankId, facts: RunFacts) -> JobPlan {
-        let is_under_trials = self.ingest.library().runs_trials(bank);
-        plan_jobs(&RunFacts { is_under_trials, ..facts }, &self.lesson_writer.models())
-    }
-
-    /// A correction is left to [`Self::queue_correction`].
-    fn queue_planned_reflection(
-        &self,
-        plan: &JobPlan,
-        info: &RunInfo,
-        run: &Run,
-        grade: &api::Grade,
-    ) -> ApiResult<u64> {
-        if plan.reflection.is_none() || grade.corrects() || self.ingest.check_may_write(&info.bank).is_err() {
-            return Ok(0);
-        }
-        let mut case = self.uncorrected_case(info.bank, run, &info.name, grade);
-        case.input.source.began_ms = info.began_ms;
-        Ok(self.lesson_writer.intake.take(plan, case, Some(&TrialRun::of(info)))?.jobs)
-    }
-
-    fn uncorrected_case(&self, bank: BankId, run: &Run, name: &str, grade: &api::Grade) -> CapturedRun {
-        let mut case = CapturedRun::of_recorded(bank, run, Some(name), &self.ingest);
-        // The stored run has the reason already, and has it shortened.
-        let grade = api::Grade { reason: None, ..grade.clone() };
-        case.attach_grade(&grade, Vec::new(), self.ingest.library().strictness(&bank));
-        case
-    }
-
     pub fn resume(&self, request: &api::ResumeRequest) -> ApiResult<api::ResumeResponse> {
         if request.k > api::MAX_K {
             return Err(ApiError::bad_request(format!("k is 0 to {}", api::MAX_K)));
@@ -512,15 +334,7 @@ impl Runs {
         for info in open.into_iter().rev().filter(|run| self.banks.view.shows(&self.banks.store, &run.bank)) {
             if self.failover.successor(&info)?.is_some() {
                 let lease = Lease { name: info.name, number: info.lease };
-                let run = lease.to_string();
-                let request = api::EndRequest {
-                    run,
-                    outcome: Outcome::Unknown,
-                    reward_milli: None,
-                    reason: None,
-                    judged_by: None,
-                };
-                return self.end(request).map(drop);
+                return self.grade(lease.to_string(), Outcome::Unknown.into()).map(drop);
             }
         }
         Ok(())
@@ -554,13 +368,6 @@ impl Runs {
             steps: run.steps,
         })
     }
-}
-
-fn add_report(response: &mut api::EndResponse, report: Report) {
-    response.lessons.extend(report.lesson_ids());
-    response.replaced.extend(report.replaced);
-    response.no_lesson.extend(report.no_lesson);
-    response.queued += report.jobs.len() as u64;
 }
 
 /// The key that the run of this `begin` will have in trials.

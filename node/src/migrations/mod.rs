@@ -12,12 +12,12 @@ use std::path::Path;
 use clap::ArgMatches;
 
 use crate::{
-    api::ApiResult,
+    api::{ApiError, ApiResult},
     config::{
         home::{Home, HomeLock},
         toml_file,
     },
-    learning::ingest::Ingest,
+    learning::{ingest::Ingest, writer::move_into_run_log},
 };
 
 /// Called by each command that reads the settings, because it would misread them otherwise. `flags` are those of `up`.
@@ -26,10 +26,13 @@ pub(crate) fn before_reading_settings(dir: &Path, flags: &ArgMatches) -> ApiResu
 }
 
 /// Called by the daemon before it opens its store. Every migration that can wait until then belongs here.
-pub(crate) fn at_start(home: &Home, _lock: &HomeLock) {
+pub(crate) fn at_start(home: &Home, _lock: &HomeLock) -> ApiResult<()> {
     if let Err(error) = retired_settings::remove(home) {
         tracing::warn!(%error, "the ignored settings stay in folklore.toml until you remove them");
     }
+    // Without those runs the writer's jobs would fail, and an erasure would miss their files.
+    move_into_run_log(home.dir())
+        .map_err(|error| ApiError::failed(format!("cannot move the writer's runs into the run log: {}", error.message)))
 }
 
 /// Called by the daemon once its banks are open, and before it takes requests.

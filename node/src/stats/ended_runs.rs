@@ -176,15 +176,7 @@ impl EndedRuns {
         table.put(key, run);
     }
 
-    /// Notes under which key the finished run of a conversation is stored.
-    pub fn link(&self, key: &RunKey, digest: RunDigest) {
-        let key = row_key(key);
-        let mut table = self.table.lock();
-        let Some(run) = table.row(key).cloned() else { return };
-        table.put(key, EndedRun { digest: Some(digest), ..run });
-    }
-
-    /// The digest that the run was last [linked](Self::link) to.
+    /// The storage key of the run's latest end.
     pub fn digest_of(&self, key: &RunKey) -> Option<RunDigest> {
         self.table.lock().row(row_key(key))?.digest
     }
@@ -199,13 +191,19 @@ impl EndedRuns {
         }
     }
 
-    /// Durably gives the run that is stored under `digest` a score. Returns whether its row had another, or none.
-    pub fn set_score(&self, digest: &RunDigest, score: f64) -> Result<bool, FileError> {
+    /// Whether the run that is stored under `digest` has a row with another score, or with none.
+    pub fn lacks_score(&self, digest: &RunDigest, score: f64) -> bool {
+        let table = self.table.lock();
+        let row = table.key_by_digest.get(digest).and_then(|key| table.row(*key));
+        row.is_some_and(|run| !is_same_score(run.score, Some(score)))
+    }
+
+    /// Durably gives the run that is stored under `digest` a score.
+    pub fn set_score(&self, digest: &RunDigest, score: f64) -> Result<(), FileError> {
         let mut table = self.table.lock();
-        let Some(key) = table.key_by_digest.get(digest).copied() else { return Ok(false) };
-        let Some(run) = table.row(key).cloned() else { return Ok(false) };
-        let is_new = !is_same_score(run.score, Some(score));
-        table.write(key, EndedRun { score: Some(score), ..run }, true).map(|()| is_new)
+        let Some(key) = table.key_by_digest.get(digest).copied() else { return Ok(()) };
+        let Some(run) = table.row(key).cloned() else { return Ok(()) };
+        table.write(key, EndedRun { score: Some(score), ..run }, true)
     }
 
     pub fn score_of(&self, digest: &RunDigest) -> Option<f64> {

@@ -30,8 +30,8 @@ const EXEMPT: &[(&str, &str)] = &[
     ("*.tmp", "it exists only during a write"),
     ("replaced-*", "the node never reads it"),
 ];
-/// The first path of the row whose files a start moves into `folklore.toml`. The tests of the settings damage them.
-const MIGRATED: &str = "network.json";
+/// The first paths of the rows whose files a start moves elsewhere. The tests of those migrations damage them.
+const MIGRATED: [&str; 2] = ["network.json", "episodes/attempts"];
 const REPAIRABLE: [&str; 4] = ["document", "log", "appended-log", "journal"];
 
 #[derive(Debug, Clone, Copy)]
@@ -92,7 +92,8 @@ fn assert_each_is_present_or_exempt(rows: &[Row]) {
         assert!(is_unchecked, "{path} is exempt because {reason}, but the table has no such unchecked row");
     }
     for row in rows.iter().filter(|row| row.names.is_empty()) {
-        let is_exempt = row.patterns[0] == MIGRATED || EXEMPT.iter().any(|(path, _)| row.patterns[0] == *path);
+        let is_exempt =
+            MIGRATED.contains(&row.patterns[0].as_str()) || EXEMPT.iter().any(|(path, _)| row.patterns[0] == *path);
         assert!(is_exempt, "have `well_used` write {:?}, or give a reason in `EXEMPT`", row.patterns);
     }
 }

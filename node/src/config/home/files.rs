@@ -224,9 +224,15 @@ pub(crate) const FILES: &[HomeFile] = &[
     copied(&["threads"], Threads, Separate, "the threads of checkpointers, which are not redacted")
         .erased_by("a checkpointer's `delete_thread` and `prune`")
         .expires("by `threads.keep_seconds`"),
-    copied(&["hooks/runs"], Journal, ErasedBy(Eraser::Conversations), "conversations")
-        .erased_by("`runs drop`")
-        .expires("by the `hooks` settings"),
+    copied(
+        &["hooks/runs"],
+        Journal,
+        ErasedBy(Eraser::Conversations),
+        "the run log: conversations, and for any run its corrections, its tools' definitions and the fixed text of its \
+         system prompt",
+    )
+    .erased_by("`runs drop`, `import --undo`")
+    .expires("conversations by the `hooks` settings; the rest with its run, when full, or after 30 days"),
     copied(
         &["hooks/receipts"],
         Log,
@@ -313,26 +319,17 @@ pub(crate) const FILES: &[HomeFile] = &[
         &["episodes/digests"],
         Document,
         ErasedBy(Eraser::LessonWriter),
-        "conversations and corrections that wait for a reflection",
+        "the inputs of the writer's jobs: grades, and steps only where their run is not stored",
     )
     .erased_by("`runs drop`, `import --undo`")
     .expires("with their job"),
     copied(
-        &["episodes/corrections"],
+        &["episodes/attempts", "episodes/corrections"],
         Document,
         ErasedBy(Eraser::LessonWriter),
-        "corrections, to be joined with later ones of the same run",
+        "cases and corrections of earlier releases, until they are moved into the run log",
     )
-    .erased_by("`runs drop`, `import --undo`")
-    .expires("with their conversation, or after 30 days"),
-    copied(
-        &["episodes/attempts"],
-        Document,
-        ErasedBy(Eraser::LessonWriter),
-        "runs that the model reads together, with their tools' definitions and the fixed text of their system prompts",
-    )
-    .erased_by("`runs drop`, `import --undo`")
-    .expires("with their run, when full, or after 30 days (7 with `induction.window = 1`)"),
+    .expires("at the next start"),
     copied(
         &["episodes/cases"],
         Log,

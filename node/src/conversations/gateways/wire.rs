@@ -5,10 +5,7 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    banks::grade_questions::NameHash,
-    conversations::{names::run_name, receipts::Scope},
-};
+use crate::{banks::grade_questions::NameHash, conversations::receipts::Scope, learning::run_log::names::run_name};
 
 pub(crate) const ROUTE: &str = "hook/gateways";
 /// The longest time for which the daemon keeps a report open.

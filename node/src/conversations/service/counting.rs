@@ -10,13 +10,12 @@ use folklore_protocol::Outcome;
 use super::Routing;
 use crate::{
     api::ApiResult,
-    conversations::{
-        event::{Event, Kind, Origin, Reply},
-        journal::Journals,
-        retention::Expiry,
-        session::Session,
+    conversations::event::{Event, Kind, Reply},
+    learning::{
+        episodes::trial::ToolCall,
+        ingest::Ingest,
+        run_log::{Journals, origin::Origin, session::Session},
     },
-    learning::{episodes::trial::ToolCall, ingest::Ingest},
     privacy::run_policy::RunKind,
     stats::{
         agents::AgentKey,
@@ -35,7 +34,11 @@ pub(crate) struct Counters {
 
 impl Counters {
     pub(super) fn index_ended(&self, id: &str, session: &Session) {
-        let run = EndedRun {
+        self.ingest.usage().ended.note(&self.routing.run_key(session), self.row_of(id, session));
+    }
+
+    pub(super) fn row_of(&self, id: &str, session: &Session) -> EndedRun {
+        EndedRun {
             kind: EndedKind::Conversation,
             id: id.to_owned(),
             at_ms: session.touched_ms,
@@ -50,8 +53,7 @@ impl Counters {
             cost: session.meter.cost(),
             error_causes: session.meter.error_causes().to_vec(),
             is_control: session.is_control(),
-        };
-        self.ingest.usage().ended.note(&self.routing.run_key(session), run);
+        }
     }
 
     /// Indexes the ended conversations whose ids are not `known`.
@@ -113,19 +115,5 @@ impl Counters {
     pub(super) fn save_final_counts(&self, id: &str) -> ApiResult<()> {
         let save = self.journals.with(id, |journal| Ok(self.save_counts(journal.session(), true)))?;
         save.map_or(Ok(()), |save| save())
-    }
-
-    /// Counts a conversation for the lessons that it got or was denied, unless it has been counted at its end.
-    pub(super) fn count_results(&self, id: &str, expiry: Expiry) -> ApiResult<()> {
-        let found = self.journals.with(id, |journal| {
-            if !journal.exists() || (expiry == Expiry::Delete && journal.is_ended()) {
-                return Ok(None);
-            }
-            let session = journal.session();
-            self.index_ended(id, session);
-            Ok(Some((self.routing.run_key(session), session.given(), session.outcome.unwrap_or(Outcome::Unknown))))
-        })?;
-        let Some((run, given, outcome)) = found else { return Ok(()) };
-        Ok(self.ingest.count_run(&run, &given, outcome, None)?)
     }
 }

@@ -4,7 +4,6 @@
 //! and counts of that moment was recorded as a decision.
 
 use std::{
-    cmp::Reverse,
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
@@ -20,13 +19,15 @@ use crate::{
         OutOfScopeLesson, Reason, RequestReport, RunSummary, SetAsideLesson, SetAsideReason, TimeMs, WhyRequest,
     },
     banks::shards::is_within,
-    conversations::{
-        journal::Journals,
-        session::{Context, Offer, PROMPT_ACTION, Session},
-    },
     learning::{
         episodes::{Episode, Episodes, State, Watch, trial::Trial},
         ingest::{Ingest, Relation, SourceId},
+        run_log::{
+            Journals,
+            names::listed_name,
+            origin::Origin,
+            session::{Context, Offer, PROMPT_ACTION, Session},
+        },
         teaching::Teacher,
     },
     recall::{Audience, Place, Selector, redacted},
@@ -70,28 +71,28 @@ impl Explainer {
                 .flat_map(|tag| self.routing.project_history().synonyms(tag))
                 .collect::<Vec<_>>()
         });
-        let is_named = |run: &RunSummary| named == Some(run.id.as_str());
-        let starts_with = |run: &RunSummary, start: &str| {
-            !start.is_empty() && [&run.id, &run.task_key].iter().any(|id| id.starts_with(start))
+        let is_in_project = |origin: &Origin| {
+            projects.as_ref().is_none_or(|tags| origin.projects().iter().any(|own| tags.contains(own)))
         };
-        let mut runs = self.listing.runs(true, only)?;
-        if let Some(name) = &request.conversation {
+        let has_name = |id: &str, origin: &Origin, name: &str| {
             // A visit to another project has the listed name of its conversation.
-            runs.retain(|run| is_named(run) || run.name == *name || starts_with(run, name));
-        }
+            let is_start = !name.is_empty() && (id.starts_with(name) || origin.session.starts_with(name));
+            is_start || listed_name(origin) == name
+        };
         // `order-1` is also the start of `order-12`.
-        runs.sort_by_key(|run| Reverse((is_named(run), run.touched)));
-        for run in &runs {
-            let conversation = self.journals.with(&run.id, |journal| {
-                let own = journal.session().projects();
-                let is_wanted = projects.as_ref().is_none_or(|tags| tags.iter().any(|tag| own.contains(tag)));
-                (journal.exists() && is_wanted).then(|| self.explain(run, journal.session(), only)).transpose()
-            })?;
-            if conversation.is_some() {
-                return Ok(conversation);
+        let mut run = match named {
+            Some(id) if self.journals.head(id)?.is_some_and(|head| is_in_project(&head.origin)) => {
+                self.listing.summary_of(id, only)?
             }
+            _ => None,
+        };
+        if run.is_none() {
+            run = self.listing.latest(only, |id, origin| {
+                request.conversation.as_ref().is_none_or(|name| has_name(id, origin, name)) && is_in_project(origin)
+            })?;
         }
-        Ok(None)
+        let Some(run) = run else { return Ok(None) };
+        self.journals.read(&run.id, |session| self.explain(&run, session, only))?.transpose()
     }
 
     fn explain(&self, run: &RunSummary, session: &Session, only: Option<BankId>) -> ApiResult<ConversationReport> {

@@ -17,10 +17,10 @@ use tokio_util::sync::CancellationToken;
 use super::{Learner, blocking, delayed_syncs::DelayedSyncs, learner::Learning, logged};
 use crate::{
     api::ApiResult,
-    conversations::{files, journal::Journals},
+    conversations::files,
     learning::{
         episodes::{Deferred, Episodes},
-        job_plan::JobPlan,
+        run_log::Journals,
         teaching::Teacher,
     },
     timing,
@@ -38,8 +38,6 @@ pub(super) struct FollowUp {
     pub conversation: Option<String>,
     pub writes: Deferred,
     pub learning: Option<Learning>,
-    /// See [`Event::plan`](crate::conversations::Event::plan).
-    pub plan: Option<JobPlan>,
     /// The event's file in the spool, which stays until the journal is synced.
     pub spooled: Option<PathBuf>,
     /// Dropped once the writes are done.
@@ -172,14 +170,17 @@ impl Backlog {
     /// Learns and announces once the journal is synced, and then removes the event from the spool.
     fn conclude<T>(
         &self,
-        FollowUp { conversation, learning, plan, spooled, .. }: FollowUp,
+        FollowUp { conversation, learning, spooled, .. }: FollowUp,
         synced: ApiResult<()>,
         announce: impl FnOnce(Vec<LessonId>) -> ApiResult<T>,
     ) -> ApiResult<T> {
+        if let Some(id) = &conversation {
+            logged("compact a run", self.learner.compact(id));
+        }
         let result = synced.and_then(|()| match conversation.zip(learning) {
             None => announce(Vec::new()),
             Some((id, learning)) => {
-                self.journals.learning(&id, || announce(logged("learn", self.learner.teach(&id, learning, plan))))
+                self.journals.learning(&id, || announce(logged("learn", self.learner.teach(&id, learning))))
             }
         });
         let Some(path) = spooled else { return result };

@@ -6,12 +6,11 @@ use super::{Conversations, logged};
 use crate::{
     api::{ApiError, ApiResult},
     banks::grade_questions::{NameHash, RunQuery},
-    conversations::{
-        event::Origin,
-        gateways::RunTag,
+    conversations::{gateways::RunTag, traces::WaitingTrace},
+    learning::run_log::{
         names::{given_name, listed_name},
+        origin::Origin,
         session::JournalEntry,
-        traces::WaitingTrace,
         verdicts::Verdicts,
     },
     privacy::run_policy::RunKind,

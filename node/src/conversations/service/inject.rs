@@ -11,13 +11,14 @@ use crate::{
     advisor::{Advice, Advisor, Briefing, CHARS_PER_TOKEN, Call, Occasion, own_calls},
     api::{TimeMs, short_id},
     config::settings::HookSettings,
-    conversations::{
-        event::{CheckoutBelow, Event, Kind, Origin, Reply},
-        session::{JournalEntry, Offer, Session},
-    },
+    conversations::event::{CheckoutBelow, Event, Kind, Reply},
     learning::{
         episodes::trial::{ToolCall, Trial},
         ingest::Ingest,
+        run_log::{
+            origin::Origin,
+            session::{JournalEntry, Offer, Session},
+        },
         teaching::Teacher,
     },
     packages::package_of,

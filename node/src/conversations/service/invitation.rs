@@ -1,10 +1,8 @@
 //! Invites the agent to record what it finds out, and to say which lessons mattered. Code can tell neither.
 
 use crate::{
-    conversations::{
-        event::{Event, Kind},
-        session::{JournalEntry, Offer, Session},
-    },
+    conversations::event::{Event, Kind},
+    learning::run_log::session::{JournalEntry, Offer, Session},
     recall::Library,
 };
 
@@ -69,7 +67,7 @@ pub(super) fn due(session: &Session, event: &Event, entries: &[JournalEntry]) ->
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::conversations::event::Origin;
+    use crate::learning::run_log::origin::Origin;
 
     fn event(kind: Kind) -> Event {
         Event::new("event".into(), Origin::default(), kind)

@@ -1,4 +1,4 @@
-//! Learns from conversations by the rules, ends and deletes them, and hands them to reflection.
+//! Learns from conversations by the rules, and hands the open ones to reflection.
 //!
 //! A reflection comes at the end, in parts if the conversation is long, and early after an unanswered episode.
 
@@ -7,25 +7,29 @@ use std::{sync::Arc, time::Duration};
 use folklore_protocol::{LessonId, Outcome};
 use folklore_store::run::Run;
 
-use super::{Counters, Routing, logged};
+use super::{
+    Counters, Routing,
+    conclusion::{is_read, lesson_ids},
+    logged,
+};
 use crate::{
     advisor::own_calls,
-    api::{ApiResult, Grade},
-    conversations::{
-        event::{Event, Origin},
-        journal::Journals,
-        retention::Expiry,
-        session::{JournalEntry, Session},
-    },
+    api::ApiResult,
+    conversations::retention::Expiry,
     learning::{
         episodes::Episodes,
         ingest::{Ingest, unattended},
-        job_plan::{JobPlan, ReflectionKind, RunFacts, plan_jobs},
+        job_plan::{JobPlan, RunFacts, plan_jobs},
+        run_log::{
+            Journals,
+            case::StepsLocation,
+            origin::Origin,
+            session::{JournalEntry, Session},
+        },
         teaching::Teacher,
         writer::{CapturedRun, JobInput, LessonWriter, Source},
     },
     privacy::run_policy::RunPolicy,
-    recall::results::TrialRun,
     sharing::mailbox::Mailboxes,
 };
 
@@ -61,8 +65,8 @@ pub(crate) struct Learner {
 }
 
 impl Learner {
-    /// `plan` has the jobs of an end that was planned before it was recorded.
-    pub(super) fn teach(&self, id: &str, learning: Learning, plan: Option<JobPlan>) -> ApiResult<Vec<LessonId>> {
+    /// The caller holds the conversation's lock for learning.
+    pub(super) fn teach(&self, id: &str, learning: Learning) -> ApiResult<Vec<LessonId>> {
         match learning {
             // An earlier follow-up has done it.
             Learning::Window if !self.journals.with(id, |journal| Ok(journal.session().is_window_due()))? => {
@@ -72,10 +76,10 @@ impl Learner {
             Learning::Window | Learning::Fix { .. } | Learning::Turn => self.learn(id),
             Learning::Part => {
                 let learned = self.learn(id);
-                logged("queue a reflection", self.reflect_at(id, false));
+                logged("queue a reflection", self.reflect_on_part(id));
                 learned
             }
-            Learning::End => self.conclude(id, Expiry::End, plan).map(|()| Vec::new()),
+            Learning::End => self.expire(id, Expiry::End).map(|()| Vec::new()),
         }
     }
 
@@ -141,68 +145,50 @@ impl Learner {
         self.teacher.announce_later(&self.learn(id)?)
     }
 
-    pub(super) fn expire(&self, id: &str, expiry: Expiry) -> ApiResult<()> {
-        self.conclude(id, expiry, None)
-    }
-
-    fn conclude(&self, id: &str, expiry: Expiry, plan: Option<JobPlan>) -> ApiResult<()> {
-        let learned = self.learn_and_announce(id);
-        // After an error the conversation stays open, and the idle timeout tries again.
-        let learned = learned.and(self.counters.count_results(id, expiry));
-        let learned = learned.and(match plan {
-            Some(plan) => self.queue_planned_reflection(&plan, id, None, None),
-            // A conversation that expires has had its guess, or ended while its bank had no trials.
-            None => self.reflect_at(id, expiry == Expiry::End),
-        });
-        match expiry {
-            Expiry::End => {
-                learned.and(self.counters.save_final_counts(id))?;
-                // A step that came during the extraction keeps it open.
-                self.journals.with(id, |journal| Ok(journal.set_ended(journal.session().unlearned == 0)?))
-            }
-            // The conversation is deleted even if learning failed, because the disk may be full.
-            Expiry::Delete => self.delete(id).and(learned),
+    /// Replaces a long conversation's entries by a snapshot, if that is due.
+    pub(super) fn compact(&self, id: &str) -> ApiResult<()> {
+        if !self.journals.is_compaction_due(id) {
+            return Ok(());
         }
+        self.journals.learning(id, || self.lesson_writer.compact_conversation(id))
     }
 
-    /// Deletes a conversation without learning from it.
-    pub(crate) fn delete_run(&self, id: &str) -> ApiResult<()> {
-        self.journals.learning(id, || self.lesson_writer.erase_conversation(id).and_then(|()| self.delete(id)))
+    /// Queues the steps of an open conversation that no reflection has covered.
+    fn reflect_on_part(&self, id: &str) -> ApiResult<()> {
+        let plan = self.plan_unreported(id, false)?;
+        let case = self.journals.with(id, |journal| {
+            let is_read = journal.exists() && is_read(journal, &plan, false);
+            if is_read { self.to_reflect_on(id, journal.session(), &[]).map(Some) } else { Ok(None) }
+        })?;
+        let Some(case) = case else { return Ok(()) };
+        self.routing.creation_of(case.input.source.bank).map_or(Ok(()), |create| create())?;
+        self.lesson_writer.intake.take(&plan, case, None).map(drop)
     }
 
-    fn delete(&self, id: &str) -> ApiResult<()> {
-        self.episodes.erase_conversation(id)?;
-        self.lesson_writer.intake.corrections.erase(id)?;
-        logged("expire a graded run", self.lesson_writer.expire_conversation(id));
-        logged("count a conversation", self.counters.save_final_counts(id));
-        self.journals.with(id, |journal| Ok(journal.delete()?))?;
-        Ok(self.journals.sync_deletions()?)
-    }
-
-    /// Queues the steps that no reflection has covered. A conversation that `is_ending` may get a guess instead.
-    pub(super) fn reflect_at(&self, id: &str, is_ending: bool) -> ApiResult<()> {
-        let mut facts = self.facts(id, None)?;
+    /// Only a conversation that `is_ending` may get a guess. One that expires later has had it, or has ended while its
+    /// bank had no trials.
+    pub(super) fn plan_unreported(&self, id: &str, is_ending: bool) -> ApiResult<JobPlan> {
+        let mut facts = self.facts(id)?;
         facts.is_under_trials &= is_ending;
-        self.queue_planned_reflection(&plan_jobs(&facts, &self.lesson_writer.models()), id, None, None)
+        Ok(plan_jobs(&facts, &self.lesson_writer.models()))
     }
 
-    /// What a conversation's jobs depend on. `end` is its last event, which is not recorded yet.
-    pub(super) fn facts(&self, id: &str, end: Option<&Event>) -> ApiResult<RunFacts> {
+    /// What a conversation's jobs depend on.
+    pub(super) fn facts(&self, id: &str) -> ApiResult<RunFacts> {
         self.journals.with(id, |journal| {
             let session = journal.session();
-            let outcome = end.and_then(|event| event.outcome).filter(|it| *it != Outcome::Unknown).or(session.outcome);
-            let is_counted = journal.exists() && outcome.is_some() && !session.is_control();
+            let is_counted = journal.exists() && session.outcome.is_some() && !session.is_control();
             let library = self.ingest.library();
             let key = self.routing.run_key(session);
-            let given = Vec::from_iter(session.given().into_iter().map(|(_, lesson)| lesson));
             Ok(RunFacts {
-                outcome,
+                outcome: session.outcome,
                 is_conversation: true,
                 is_under_trials: is_counted
                     && library.runs_trials(&self.routing.bank_of(&session.origin))
                     && !self.journals.has_left_its_project(&session.origin)?,
                 is_unanswered: library.ledger.is_unanswered(&key),
-                follows_exception: library.follows_exception(&given, &library.ledger.unrelated(&key)),
+                follows_exception: library
+                    .follows_exception(&lesson_ids(&session.given()), &library.ledger.unrelated(&key)),
                 has_project: true,
                 has_steps: session.steps > 0,
                 ..RunFacts::default()
@@ -210,58 +196,8 @@ impl Learner {
         })
     }
 
-    /// Queues the guess or the reflection of a plan.
-    pub(super) fn queue_planned_reflection(
-        &self,
-        plan: &JobPlan,
-        id: &str,
-        end: Option<&Event>,
-        grade: Option<&Grade>,
-    ) -> ApiResult<()> {
-        let is_about_grade = match plan.reflection {
-            Some((ReflectionKind::Selective, _)) => end.is_some(),
-            _ => plan.replaces_routine(),
-        };
-        let found = self.journals.with(id, |journal| {
-            // A conversation that ended while reflection was off gets no model call when it expires.
-            if plan.reflection.is_none() || !journal.exists() || (journal.is_ended() && !is_about_grade) {
-                return Ok(None);
-            }
-            let session = journal.session();
-            Ok(Some((self.to_reflect_on(id, session, end)?, self.routing.run_key(session), session.given())))
-        })?;
-        let Some((mut case, key, given)) = found else { return Ok(()) };
-        let bank = case.input.source.bank;
-        if let Some(grade) = grade {
-            case.attach_grade(grade, Vec::new(), self.ingest.library().strictness(&bank));
-        }
-        self.routing.creation_of(bank).map_or(Ok(()), |create| create())?;
-        let given: Vec<LessonId> = given.into_iter().map(|(_, lesson)| lesson).collect();
-        self.lesson_writer.intake.take(plan, case, Some(&TrialRun { key, given: &given })).map(drop)
-    }
-
-    /// The whole conversation, even if it has ended. It gets no ordinary reflection after this call.
-    pub(super) fn take_for_correction(&self, id: &str, end: &Event) -> ApiResult<Option<CapturedRun>> {
-        let found = self.journals.read(id, |session| self.to_reflect_on(id, session, Some(end)))?.transpose()?;
-        if let Some(case) = &found {
-            self.routing.creation_of(case.input.source.bank).map_or(Ok(()), |create| create())?;
-            self.lesson_writer.intake.skip(case)?;
-        }
-        Ok(found)
-    }
-
-    /// Takes back the corrections that `grade` replaces, if any. Returns the conversation's lessons that stay in use.
-    pub(super) fn withdraw_corrections(&self, id: &str, grade: &Grade) -> ApiResult<Vec<LessonId>> {
-        if grade.replaces_corrections()
-            && let Some(case) = self.journals.read(id, |session| self.to_reflect_on(id, session, None))?
-        {
-            return Ok(self.lesson_writer.withdraw_corrections(&case?, grade)?.unwrap_or_default());
-        }
-        Ok(Vec::new())
-    }
-
-    fn to_reflect_on(&self, id: &str, session: &Session, end: Option<&Event>) -> ApiResult<CapturedRun> {
-        let reported = end.and_then(|event| event.outcome).or(session.outcome);
+    /// The case refers to the conversation's entries so far. Only the lock for learning keeps those from being replaced.
+    pub(super) fn to_reflect_on(&self, id: &str, session: &Session, last_words: &[String]) -> ApiResult<CapturedRun> {
         // The prompts may be about any of its projects.
         let is_private = self.journals.has_left_its_project(&session.origin)?;
         let bank = if is_private { self.routing.local_bank() } else { self.routing.target_bank(&session.origin)? };
@@ -277,15 +213,12 @@ impl Learner {
             work: session.work.clone(),
             ..Source::new(id.to_owned(), session.origin.agent.clone(), bank, policy, session.began_ms)
         };
-        let transcript = session.transcript(end.map_or(&[], |event| &event.said));
-        // A session that is resumed after its journal was deleted counts its steps from the start.
+        let grade = session.outcome.unwrap_or(Outcome::Unknown).into();
+        let mut input = JobInput::new(source, grade, session.transcript(last_words));
+        input.location = Some(StepsLocation::Log(session.position(last_words)));
+        // A session that is resumed after its file was deleted counts its steps from the start.
         let identity = format!("{id} {}", session.began_ms);
-        Ok(CapturedRun {
-            identity,
-            task_key: None,
-            steps: session.steps as usize,
-            input: JobInput::new(source, reported.unwrap_or(Outcome::Unknown).into(), transcript),
-        })
+        Ok(CapturedRun { identity, task_key: None, steps: session.steps as usize, input })
     }
 
     /// Queues the conversations that left an episode unanswered, ended their turn, and have been idle for `wait`.
@@ -302,7 +235,8 @@ impl Learner {
             let is_due = idle.contains(&id) && !self.lesson_writer.queue.was_hastened(&episode.id);
             if is_due && self.journals.with(id, |journal| Ok(journal.is_examined()))? {
                 let queued = self
-                    .reflect_at(id, false)
+                    .journals
+                    .learning(id, || self.reflect_on_part(id))
                     .and_then(|()| self.lesson_writer.queue.note_hastened(episode.bank, &episode.id));
                 logged("queue a reflection", queued);
             }

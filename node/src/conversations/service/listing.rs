@@ -3,30 +3,34 @@
 use std::{collections::HashMap, sync::Arc};
 
 use folklore_protocol::{BankId, LessonId, Outcome};
-use folklore_store::run::{Run, one_line};
+use folklore_store::{
+    run::{Run, one_line},
+    run_log::FileInfo,
+};
 use parking_lot::Mutex;
 
 use super::{Recorder, Routing, logged};
 use crate::{
     api::{ApiResult, RunSummary, TimeMs},
     banks::{engine::local_bank, shards::is_within},
-    conversations::{
-        event::Origin,
-        journal::{JournalFile, Journals},
-        names::{listed_name, run_name},
-        session::Session,
+    learning::{
+        ingest::Ingest,
+        run_log::{
+            Journal, Journals, is_conversation,
+            names::{listed_name, run_name},
+            origin::Origin,
+            session::Session,
+        },
     },
-    learning::ingest::Ingest,
     precedents::Precedent,
     privacy::run_policy::RunKind,
-    recall::Audience,
-    recall::Library,
+    recall::{Audience, Library},
     stats::cost::{CostMeter, RunFigures},
     workspace::project,
 };
 
-/// The search for the gateway's latest conversation reads only this many journals.
-const RECENT_JOURNALS: usize = 32;
+/// A late grade makes a conversation's file younger than its last step, so the latest is sought among this many.
+const RECENT_RUNS: usize = 16;
 /// The length of a conversation's id, in hex.
 const ID_DIGITS: usize = 32;
 
@@ -90,13 +94,39 @@ impl Listing {
         Ok(self.list(only, |_, has_ended| all || !has_ended)?.into_iter().map(|(_, run)| run).collect())
     }
 
-    /// The gateway's latest conversation, unless many others have been active since.
+    /// The gateway's latest conversation.
     pub(crate) fn latest_of_gateway(&self, only: Option<BankId>) -> ApiResult<Option<RunSummary>> {
-        let mut files = self.journals.files()?;
-        files.sort_by_key(|file| file.idle);
-        files.truncate(RECENT_JOURNALS);
-        let recent = self.list(only, |id, _| files.iter().any(|file| file.id == id))?.into_iter().map(|(_, run)| run);
-        Ok(recent.filter(|run| RunKind::of_agent(&run.agent) == RunKind::Gateway).max_by_key(|run| run.touched))
+        self.latest(only, |_, origin| origin.kind() == RunKind::Gateway)
+    }
+
+    /// The conversation whose agent has worked last, among those whose id and origin are wanted. It reads only a few.
+    pub(crate) fn latest(
+        &self,
+        only: Option<BankId>,
+        is_wanted: impl Fn(&str, &Origin) -> bool,
+    ) -> ApiResult<Option<RunSummary>> {
+        logged("replay queued events", self.recorder.replay(None));
+        let mut recent = Vec::new();
+        for (id, _) in self.journals.latest_first(is_conversation)? {
+            if self.journals.head(&id)?.is_some_and(|head| is_wanted(&id, &head.origin)) {
+                recent.extend(self.summary_of(&id, only)?);
+            }
+            if recent.len() == RECENT_RUNS {
+                break;
+            }
+        }
+        Ok(recent.into_iter().rev().max_by_key(|run| run.touched))
+    }
+
+    /// `None` if the conversation is not stored, or not in the bank `only`.
+    pub(crate) fn summary_of(&self, id: &str, only: Option<BankId>) -> ApiResult<Option<RunSummary>> {
+        self.journals.with(id, |journal| Ok(self.summary_in(journal, only)))
+    }
+
+    fn summary_in(&self, journal: &Journal, only: Option<BankId>) -> Option<RunSummary> {
+        let session = journal.session();
+        let run = journal.exists().then(|| summary(session, self.ingest.library()))?;
+        self.current_summary(&session.origin, &run, journal.is_ended(), only)
     }
 
     /// All stored conversations, with where they took place.
@@ -112,7 +142,7 @@ impl Listing {
 
     /// The unparsed journal of a conversation that [`Self::states`] lists as ended.
     pub(crate) fn ended_journal(&self, id: &str) -> ApiResult<String> {
-        Ok(self.journals.read_ended(id)?)
+        Ok(self.journals.text(id)?)
     }
 
     /// Runs `work` with the audience of a new conversation, which has the missing files and loaded notes of `previous`.
@@ -142,19 +172,10 @@ impl Listing {
         }
         logged("replay queued events", self.recorder.replay(None));
         self.journals.with(id, |journal| {
-            if !journal.exists() {
-                return Ok(None);
-            }
             let session = journal.session();
-            let run = self.current_summary(
-                &session.origin,
-                &summary(session, self.ingest.library()),
-                journal.is_ended(),
-                only,
-            );
             let withheld = self.ingest.library().ledger.withheld(&self.routing.run_key(session));
             let withheld = withheld.into_iter().map(|(_, lesson)| lesson).collect();
-            Ok(run.map(|run| (run, shown(session, withheld))))
+            Ok(self.summary_in(journal, only).map(|run| (run, shown(session, withheld))))
         })
     }
 
@@ -217,7 +238,7 @@ impl Listing {
         })
     }
 
-    pub(crate) fn ended_runs(&self) -> ApiResult<Vec<JournalFile>> {
+    pub(crate) fn ended_runs(&self) -> ApiResult<Vec<FileInfo>> {
         Ok(self.journals.files()?.into_iter().filter(|file| file.ended).collect())
     }
 }

@@ -12,12 +12,18 @@ use super::{Routing, is_awaited, logged, notice, read_lesson};
 use crate::{
     api::{ApiResult, short_id},
     conversations::{
-        event::{Event, Kind, Origin},
-        journal::Journal,
+        event::{Event, Kind},
         outages::Outages,
-        session::{JournalEntry, Session},
     },
-    learning::{ingest::Ingest, teaching::Teacher},
+    learning::{
+        ingest::Ingest,
+        run_log::{
+            Journal,
+            origin::Origin,
+            session::{JournalEntry, Session},
+        },
+        teaching::Teacher,
+    },
     privacy::personal,
     sharing::mailbox::Mailboxes,
 };

@@ -11,15 +11,21 @@ use super::{Counters, Recorder, Routing, logged, read_lesson, record::append};
 use crate::{
     api::{ApiError, ApiResult},
     conversations::{
-        event::{Event, Kind, Origin, Reply},
-        journal::Journals,
+        event::{Event, Kind, Reply},
         receipts::{
             MAX_CALL_BYTES, MAX_CALLS, MAX_KEYS, ModelReply, Quotation, Receipt, ReceiptLog, ReceiptSearch,
             ReportedTurn,
         },
-        session::{JournalEntry, parts::Overtaken},
     },
-    learning::{ingest::Ingest, writer::LessonWriter},
+    learning::{
+        ingest::Ingest,
+        run_log::{
+            Journals,
+            origin::Origin,
+            session::{JournalEntry, parts::Overtaken},
+        },
+        writer::LessonWriter,
+    },
     privacy::{run_policy::RunKind, sanitize::GATEWAY_AGENT},
 };
 

@@ -16,15 +16,18 @@ use crate::{
     api::{ApiResult, Reason},
     config::settings::HookSettings,
     conversations::{
-        event::{Event, Kind, Origin},
-        journal::{Journal, Journals},
+        event::{Event, Kind},
         losses::Losses,
-        session::{JournalEntry, Offer, PROMPT_ACTION, Session},
         spool::{Spool, Spooled},
     },
     learning::{
         episodes::{Deferred, Episodes, MAX_REQUESTS, StepContext, Watch, trial::ToolCall},
         ingest::Ingest,
+        run_log::{
+            Journal, Journals,
+            origin::Origin,
+            session::{JournalEntry, Offer, PROMPT_ACTION, Session},
+        },
         teaching::Teacher,
         writer::LessonWriter,
     },
@@ -81,10 +84,7 @@ impl Recorder {
         }
         match &event.kind {
             Kind::TurnEnd => follow_up.learning = Some(Learning::Turn),
-            Kind::SessionEnd => {
-                follow_up.learning = Some(Learning::End);
-                follow_up.plan.clone_from(&event.plan);
-            }
+            Kind::SessionEnd => follow_up.learning = Some(Learning::End),
             _ if journal.session().has_recorded(&event.id) => {}
             Kind::SessionStart | Kind::SubagentStart { .. } => {}
             Kind::Compacted => append(journal, event, vec![JournalEntry::Compacted])?,
@@ -243,7 +243,7 @@ impl Recorder {
             let control = self.ingest.usage().control();
             let node = self.ingest.author().to_string();
             let counts = control.and_then(|group| group.assign(&node, &origin.agent, &origin.session));
-            journal.create(Session::new(origin.clone(), self.ingest.now_ms(), counts))?;
+            journal.create(Session::new(origin.clone(), self.ingest.now_ms(), counts).into())?;
             if let Some(save) = self.counters.save_counts(journal.session(), false) {
                 writes.push(|_| save());
             }

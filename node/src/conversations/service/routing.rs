@@ -8,11 +8,11 @@ use folklore_store::storage::bank::BankInfo;
 use crate::{
     api::{ApiError, ApiResult, OtherBanks},
     banks::engine::local_bank,
-    conversations::{
-        event::{Event, Kind, Origin},
-        session::Session,
+    conversations::event::{Event, Kind},
+    learning::{
+        ingest::Ingest,
+        run_log::{origin::Origin, session::Session},
     },
-    learning::ingest::Ingest,
     privacy::sanitize::altered,
     recall::Audience,
     sharing::mailbox::{Link, Mailboxes},

@@ -25,13 +25,19 @@ use crate::{
     banks::grade_questions::NameHash,
     conversations::{
         aliases::{Alias, RunAliases},
-        event::{Event, Kind, Origin, digest},
+        event::{Event, Kind},
         files,
-        journal::Journals,
-        session::{JournalEntry, Session},
         traces::{StoreError, WaitingTrace, WaitingTraces},
     },
-    learning::{episodes::Episodes, ingest::Ingest},
+    learning::{
+        episodes::Episodes,
+        ingest::Ingest,
+        run_log::{
+            Journals,
+            origin::{Origin, digest},
+            session::{JournalEntry, Session},
+        },
+    },
     stats::cost::reported_turn,
     timing,
 };
@@ -156,7 +162,7 @@ impl Telemetry {
         let events = self.journals.with(&conversation, |journal| {
             if !journal.exists() {
                 // No lesson can reach this agent, so it belongs to neither side of the control group.
-                journal.create(Session::new(origin.clone(), self.ingest.now_ms(), None))?;
+                journal.create(Session::new(origin.clone(), self.ingest.now_ms(), None).into())?;
             }
             Ok(new_events(&origin, journal.session(), run, has_conversation_key))
         })?;
@@ -367,7 +373,7 @@ impl<'a> EventList<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::conversations::traces::MAX_TRACE_TURNS;
+    use crate::learning::run_log::session::MAX_TRACE_TURNS;
 
     const FAILURE: (&str, &str) = ("deploy", "Error: not approved");
     const APPROVAL: (&str, &str) = ("request_approval", "approved");

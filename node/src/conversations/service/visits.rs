@@ -9,8 +9,8 @@ use folklore_store::run::Run;
 use super::Listing;
 use crate::{
     api::ApiResult,
-    conversations::{
-        event::{Origin, project_key},
+    learning::run_log::{
+        origin::{Origin, project_key},
         session::PROMPT_ACTION,
     },
     privacy::sanitize::words::{is_function_word, is_listed, pieces},

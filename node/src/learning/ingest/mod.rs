@@ -313,9 +313,9 @@ impl Ingest {
         Ok([new, strengthened].concat())
     }
 
-    /// Closes a run's log and commits the sanitized run with its lessons. Neither a changed policy nor a full job
+    /// Erases a run's checkpoint, and commits the sanitized run with its lessons. Neither a changed policy nor a full job
     /// queue prevents the run from ending.
-    pub fn end_run(&self, bank: &BankId, run: &Run, ending: &Ending, plan: &JobPlan) -> Result<Report> {
+    pub fn close_checkpoint(&self, bank: &BankId, run: &Run, ending: &Ending, plan: &JobPlan) -> Result<Report> {
         let mut pipeline = self.pipeline(*bank);
         let row = archive::row(bank, ending.digest, run);
         if let Err(error) = self.check_may_write(bank) {

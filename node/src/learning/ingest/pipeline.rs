@@ -85,6 +85,14 @@ impl Report {
         self.lessons.iter().map(|lesson| lesson.id().to_string()).collect()
     }
 
+    /// Adds what a further pipeline has done about the same run.
+    pub fn extend(&mut self, other: Self) {
+        self.lessons.extend(other.lessons);
+        self.replaced.extend(other.replaced);
+        self.no_lesson.extend(other.no_lesson);
+        self.jobs.extend(other.jobs);
+    }
+
     fn add_written(&mut self, lessons: Vec<(Lesson, Evidence)>, outcomes: Vec<ClaimOutcome>) {
         for ((lesson, _), outcome) in lessons.into_iter().zip(outcomes) {
             if matches!(outcome, ClaimOutcome::Written(_)) {

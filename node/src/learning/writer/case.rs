@@ -5,15 +5,19 @@ use folklore_protocol::{BankId, Outcome, RunDigest};
 use folklore_store::run::{Run, clean, digest_hex};
 use serde::{Deserialize, Serialize};
 
-use super::{
-    grade::{CaseGrade, Correction, CorrectionText},
-    input::JobInput,
-    source::{Inquiry, Source},
-};
+use super::{input::JobInput, short_hash};
 use crate::{
     api::Grade,
     banks::archive::run_in_bank,
-    learning::{ingest::Ingest, render::Transcript},
+    learning::{
+        ingest::Ingest,
+        render::Transcript,
+        run_log::{
+            case::StepsLocation,
+            grade::{CaseGrade, Correction, CorrectionText},
+            source::{Inquiry, Source},
+        },
+    },
     privacy::{
         run_policy::{BankUse, RunPolicy},
         sanitize::{GATEWAY_AGENT, Strictness, find_markers, mask_message, mask_step, placeholder, redacted},
@@ -75,7 +79,12 @@ impl CapturedRun {
         let task_key =
             Some(run.task_key.clone()).filter(|key| !key.is_empty() && *key != Run::key_from_task(&run.task));
         let grade = Outcome::from(run.outcome.status).into();
-        Self { identity, task_key, steps: run.steps.len(), input: JobInput::new(source, grade, transcript_of(run)) }
+        let mut input = JobInput::new(source, grade, transcript_of(run));
+        // A later import erases the stored run of a session that has grown.
+        if session_id(run).is_none() {
+            input.location = Some(StepsLocation::Bank);
+        }
+        Self { identity, task_key, steps: run.steps.len(), input }
     }
 
     /// A table's row, which is stored only as a case. `row` has its task, and the agent's answer if there is one.
@@ -146,18 +155,34 @@ impl CapturedRun {
         }
     }
 
-    /// Replaces the private values that only their context gives away, as hooks do.
+    /// See [`mask`].
     pub fn mask(&mut self, strictness: Strictness) {
-        let transcript = &mut self.input.transcript;
-        mask_message(&mut transcript.task, strictness);
-        for step in &mut transcript.steps {
-            mask_message(&mut step.think, strictness);
-            if !step.is_call() {
-                mask_message(&mut step.action, strictness);
-                mask_message(&mut step.observation, strictness);
-            } else {
-                mask_step(&mut step.action, &mut step.observation);
-            }
+        mask(&mut self.input.transcript, strictness);
+    }
+
+    /// A hash that the attempts at one task share.
+    pub(super) fn task_hash(&self) -> String {
+        let JobInput { source, transcript, .. } = &self.input;
+        // A first prompt may be just a greeting, which many tasks share.
+        let task = self.task_key.clone().unwrap_or_else(|| transcript.opening_prompts().join("\0"));
+        // Runs without any prompt have nothing in common.
+        let task = if task.is_empty() { &self.identity } else { &task };
+        // Attempts may hand over to different agents later.
+        let work = source.work.first().map_or("", String::as_str);
+        short_hash(&format!("{} {work} {}\0{}\0{task}", source.bank, source.agent, source.projects.join(" ")))
+    }
+}
+
+/// Replaces the private values that only their context gives away, as hooks do.
+pub(super) fn mask(transcript: &mut Transcript, strictness: Strictness) {
+    mask_message(&mut transcript.task, strictness);
+    for step in &mut transcript.steps {
+        mask_message(&mut step.think, strictness);
+        if !step.is_call() {
+            mask_message(&mut step.action, strictness);
+            mask_message(&mut step.observation, strictness);
+        } else {
+            mask_step(&mut step.action, &mut step.observation);
         }
     }
 }

@@ -23,7 +23,6 @@ use super::{
     ledger::{self, Ledger},
     queue::Queue,
     reflection::{Answered, Note, Operation},
-    source::Source,
     support,
 };
 use crate::{
@@ -31,6 +30,7 @@ use crate::{
     banks::archive::run_in_bank,
     learning::{
         ingest::{Ingest, OmissionReason, RETIRED, Reflected, Relation, SourceId, WaitingLesson},
+        run_log::source::Source,
         teaching::{ProjectLesson, Replaced, Teacher},
     },
     privacy::{personal, sanitize::RunMemo},

@@ -1,8 +1,7 @@
 //! The runs that a site keeps for its writer to compare.
 //!
-//! They are in private files outside the store, where no peer can reach: a live run in its own, and imported ones many
-//! to a file. They are copies, because a stored run lacks the correction and the system prompt, and a journal drops
-//! its old steps. The ledger has the state of those that are not read yet, so a restart loses none.
+//! A live run's case is an entry of the run log, and imported ones are many to a file. The ledger has the state of those
+//! that are not read yet, so a restart loses none.
 //!
 //! With `induction.window = 1`, only scored attempts are kept.
 
@@ -20,7 +19,7 @@ mod window;
 use std::{
     cmp::Reverse,
     collections::{BTreeMap, BTreeSet},
-    path::{Path, PathBuf},
+    path::Path,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -28,29 +27,30 @@ use std::{
 use folklore_protocol::Outcome;
 
 use self::{agent::Agent, imported::Imported};
-pub(crate) use self::{case_log::DIR as CASES_DIR, imported::MAX_IMPORTED_CASES, tools::RunTools};
 pub(super) use self::{
-    entry::{EvidenceEntry, State},
+    case_log::CaseLine,
+    entry::{EvidenceEntry, State, summary_of},
     imported::{CaseFile, ImportedEntry, NewCase, agent_key},
     removed::RefusedChange,
     system_prompts::{FixedText, SystemPrompts},
     tools::OfferedTools,
     window::{MAX_COMPARED, MAX_READ_BYTES, by_relevance, read_window, take_attempts},
 };
+pub(crate) use self::{case_log::DIR as CASES_DIR, imported::MAX_IMPORTED_CASES, tools::RunTools};
 use super::{
     case::CapturedRun,
+    case_store::{CaseStore, log_id},
     input::JobInput,
     job_context::MAX_ATTEMPTS,
-    kept_run::{self, DIR, Reference},
     ledger::{self, Ledger},
-    queue::Queue,
-    source::Source,
+    queue::{Queue, Reference},
 };
 use crate::{
     api::ApiResult,
     config::private_files as files,
     learning::{
         ingest::{Ingest, SourceId},
+        run_log::{case::KeptCase, is_conversation, source::Source},
         worker::Induction,
     },
 };
@@ -77,7 +77,7 @@ pub(super) enum Urgency {
 pub(super) type Hold<'a> = &'a dyn Fn(&EvidenceEntry, &[EvidenceEntry]) -> Option<u64>;
 
 pub(super) struct Evidence {
-    dir: PathBuf,
+    cases: Arc<CaseStore>,
     pub ingest: Ingest,
     queue: Arc<Queue>,
     /// The value of `induction.window`.
@@ -90,10 +90,10 @@ pub(super) struct Evidence {
 }
 
 impl Evidence {
-    pub fn open(home: &Path, ingest: Ingest, queue: Arc<Queue>, window: usize) -> Self {
+    pub fn open(home: &Path, cases: CaseStore, queue: Arc<Queue>, window: usize) -> Self {
         let mut evidence = Self {
-            dir: home.join(DIR),
-            ingest,
+            ingest: cases.ingest.clone(),
+            cases: Arc::new(cases),
             queue,
             window,
             agents: Vec::new(),
@@ -101,12 +101,11 @@ impl Evidence {
             revoked: Vec::new(),
             last_graded_ms: 0,
         };
-        let names =
-            files::list(&evidence.dir).inspect_err(|error| tracing::warn!(%error, "cannot list the graded runs"));
+        let ids = evidence.cases.log.latest_first(|_| true);
         let mut runs = Vec::new();
-        for name in names.unwrap_or_default() {
-            match evidence.load(&name) {
-                Ok(run) => runs.extend(run),
+        for (id, _) in ids.inspect_err(|error| tracing::warn!(%error, "cannot list the runs")).unwrap_or_default() {
+            match evidence.load(id) {
+                Ok(cases) => runs.extend(cases),
                 Err(error) => tracing::warn!(%error, "leaving out a graded run"),
             }
         }
@@ -130,14 +129,27 @@ impl Evidence {
         self.expire(|it| replaced.contains(&(it.id, it.graded_ms)))
     }
 
-    fn load(&self, name: &str) -> ApiResult<Option<(Source, EvidenceEntry)>> {
-        let path = self.dir.join(name);
-        let Some(run) = kept_run::read(&path)? else { return Ok(None) };
-        let mut entry = EvidenceEntry::of_file(&path, &run);
-        let state = Ledger::new(self.ingest.store()).get(&entry.key());
+    fn load(&self, log: String) -> ApiResult<Vec<(Source, EvidenceEntry)>> {
+        // A user's conversation is never kept, and may be long.
+        if is_conversation(&log) && self.cases.log.head(&log)?.is_some_and(|head| !head.origin.unattended) {
+            return Ok(Vec::new());
+        }
         let max_hold_ms = if self.window > 1 { MAX_HOLD_MS } else { retries::MAX_HOLD_MS };
-        entry.state = State::decode(state, self.ingest.now_ms() + max_hold_ms);
-        Ok(Some((run.input.source, entry)))
+        let with_state = |case: KeptCase| {
+            let source = case.stored.source.clone();
+            let mut entry = EvidenceEntry::of_kept(&self.cases, log.clone(), case);
+            let state = Ledger::new(self.ingest.store()).get(&entry.key());
+            entry.state = State::decode(state, self.ingest.now_ms() + max_hold_ms);
+            (source, entry)
+        };
+        Ok(self.cases.log.cases(&log)?.into_iter().map(with_state).collect())
+    }
+
+    /// `None` unless the evidence has this grade of the run.
+    pub fn reference_to(&self, run: &CapturedRun) -> Option<Reference> {
+        let JobInput { source, grade, .. } = &run.input;
+        let id = source.id();
+        self.live_entries().find(|it| it.graded_ms == grade.graded_ms && it.id == id)?.reference()
     }
 
     pub fn settings(&self) -> &Induction {
@@ -156,7 +168,7 @@ impl Evidence {
     /// The other runs of the same task, if it has scores.
     pub fn attempts_beside(&self, run: &CapturedRun) -> Vec<&EvidenceEntry> {
         let input = &run.input;
-        let task = kept_run::task_of(run);
+        let task = run.task_hash();
         let on_track = self.agents.iter().filter(|it| it.source.track == input.source.track).flat_map(|it| &it.runs);
         let others = on_track.filter(|it| it.task == task && it.id != input.source.id() && !it.is_corrected);
         others.filter(|it| it.rank.score.or(input.grade.score).is_some()).collect()
@@ -190,21 +202,22 @@ impl Evidence {
         let now_ms = self.ingest.now_ms();
         let source = &mut run.input.source;
         let id = source.id();
-        self.queue.copy_into_jobs(&self.references(|it| it.id == id))?;
+        self.queue.hand_over(&self.references(|it| it.id == id))?;
         self.last_graded_ms = self.next_graded_ms();
         run.input.grade.graded_ms = self.last_graded_ms;
         if let Some(prompt) = prompt {
             source.instructions = self.agent_mut(source).note_prompt(&source.conversation, &prompt)?;
         }
-        let mut entry = EvidenceEntry::create(&self.dir, run)?;
+        source.replaces_induction = true;
+        let mut entry = self.write(run)?;
         let earlier = self.take(|it| it.id == entry.id);
         for old in &earlier {
             // An answer that has read a run without a grade is not wrong for lacking the grade.
             if old.is_graded() {
                 self.revoked.push((old.id, Instant::now()));
             }
-            if old.path != entry.path {
-                files::remove(&old.path)?;
+            if let Some(log) = old.log_id() {
+                self.cases.log.erase_case(log, id, usize::from(entry.log_id() == Some(log)))?;
             }
         }
         let imported = self.imported.remove(|it| it.id == entry.id)?;
@@ -226,6 +239,21 @@ impl Evidence {
             ledger.set(&key, state.encode());
         }
         Ok(state)
+    }
+
+    fn write(&self, run: &CapturedRun) -> ApiResult<EvidenceEntry> {
+        let summary = summary_of(run);
+        let case = KeptCase {
+            name: format!("{}-{}", summary.task, run.input.source.id()),
+            identity: run.identity.clone(),
+            task_key: run.task_key.clone(),
+            step_count: run.steps,
+            summary,
+            stored: self.cases.stored_form(&run.input),
+        };
+        let log = log_id(run);
+        self.cases.log.add_case(&log, case.clone())?;
+        Ok(EvidenceEntry::of_kept(&self.cases, log, case))
     }
 
     /// Durably keeps imported cases in place of their earlier versions.
@@ -251,11 +279,11 @@ impl Evidence {
     }
 
     /// Has `queue` durably queue each held run that `is_due`, and those that will share its call. `queue` also gets
-    /// the run's key in the ledger.
+    /// the run's key in the ledger, and its reference.
     pub fn release(
         &mut self,
         is_due: impl Fn(&EvidenceEntry) -> bool,
-        queue: impl Fn(CapturedRun, ledger::Key) -> ApiResult<()>,
+        queue: impl Fn(CapturedRun, ledger::Key, Reference) -> ApiResult<()>,
     ) -> ApiResult<()> {
         /// When a release that has failed is tried again.
         const RETRY_MS: u64 = 60_000;
@@ -268,8 +296,8 @@ impl Evidence {
                 Vec::from_iter(agent.runs.iter_mut().filter(|it| it.state.held_until().is_some() && shares_call(it)));
             held.iter_mut().for_each(|it| it.state = State::Held { until_ms: now_ms + RETRY_MS });
             for kept in held.into_iter().rev() {
-                if let Some(run) = kept.read()? {
-                    queue(run, kept.key())?;
+                if let Some((run, reference)) = kept.read()?.zip(kept.reference()) {
+                    queue(run, kept.key(), reference)?;
                 }
                 kept.state = State::Queued;
             }
@@ -294,19 +322,12 @@ impl Evidence {
         self.revoked.iter().any(|(id, at)| *at >= loaded_at && input.job.others.iter().any(|run| run.id == *id))
     }
 
-    /// Deletes these runs, also if their files are damaged, and discards the answers that they are being read for.
+    /// Deletes the cases of these runs, and discards the answers that they are being read for.
     pub fn erase(&mut self, ids: &[SourceId]) -> ApiResult<()> {
-        let endings = BTreeSet::from_iter(ids.iter().map(|id| format!("{id}.json")));
-        let is_erased = |name: &str| name.split_once('-').is_some_and(|(_, ending)| endings.contains(ending));
         self.revoke(ids.iter().copied());
         let ids = BTreeSet::from_iter(ids);
         self.queue.drop_jobs_referring_to(&self.references(|it| ids.contains(&it.id)))?;
-        self.take(|it| ids.contains(&it.id));
-        self.imported.remove(|it| ids.contains(&it.id))?;
-        for name in files::list(&self.dir)?.iter().filter(|name| is_erased(name)) {
-            files::remove(&self.dir.join(name))?;
-        }
-        Ok(())
+        self.remove(|it| ids.contains(&it.id))
     }
 
     /// Erases the lines of a file of imported cases for which `has_words` holds, and returns the ids of their cases.
@@ -320,12 +341,16 @@ impl Evidence {
 
     /// Deletes runs that have expired. An answer that rests on one still counts.
     pub fn expire(&mut self, is_expired: impl Fn(&EvidenceEntry) -> bool) -> ApiResult<()> {
-        self.queue.copy_into_jobs(&self.references(&is_expired))?;
-        for run in self.live_entries().filter(|it| is_expired(it)) {
-            files::remove(&run.path)?;
+        self.queue.hand_over(&self.references(&is_expired))?;
+        self.remove(is_expired)
+    }
+
+    fn remove(&mut self, is_unwanted: impl Fn(&EvidenceEntry) -> bool) -> ApiResult<()> {
+        for Reference { log, source, .. } in self.references(&is_unwanted).into_iter().map(|(_, it)| it) {
+            self.cases.log.erase_case(&log, source, 0)?;
         }
-        self.take(&is_expired);
-        self.imported.remove(is_expired).map(drop)
+        self.take(&is_unwanted);
+        self.imported.remove(is_unwanted).map(drop)
     }
 
     /// Deletes the runs beyond the limits, and those whose bank or recorded run is gone. Unread ones expire only by age.
@@ -371,7 +396,7 @@ impl Evidence {
     fn references(&self, is_wanted: impl Fn(&EvidenceEntry) -> bool) -> Vec<(&str, Reference)> {
         self.live_entries()
             .filter(|it| is_wanted(it))
-            .map(|it| (it.conversation_hash.as_str(), it.reference()))
+            .filter_map(|it| Some((it.conversation_hash.as_str(), it.reference()?)))
             .collect()
     }
 

@@ -4,10 +4,10 @@ use std::{path::Path, sync::Arc};
 
 use folklore_store::storage::jobs::JobId;
 
-use super::{LessonWriter, evidence::EvidenceEntry, input::JobInput, reflection::Answered, source::Inquiry};
+use super::{LessonWriter, evidence::EvidenceEntry, input::JobInput, reflection::Answered};
 use crate::{
     api::ApiResult,
-    learning::{ingest::SourceId, worker::Subject},
+    learning::{ingest::SourceId, run_log::source::Inquiry, worker::Subject},
 };
 
 /// A file with the rows of a table.
@@ -45,7 +45,7 @@ impl LessonWriter {
             return Some(rest);
         }
         let held_out = rest.source.held_out()?;
-        if self.queue.has_open_job(job, |other| other.source.held_out() == Some(held_out)) { None } else { Some(rest) }
+        if self.queue.has_open_job(job, |other| other.held_out() == Some(held_out)) { None } else { Some(rest) }
     }
 
     /// The id and the task of each case for which `has_words` holds, in the file at `path`.
@@ -90,13 +90,13 @@ impl LessonWriter {
 
     pub fn rows_in(&self, path: &Arc<Path>) -> Vec<SourceId> {
         let evidence = self.intake.evidence.lock();
-        evidence.entries().filter(|it| Arc::ptr_eq(&it.path, path) && is_row(it)).map(|it| it.id).collect()
+        evidence.entries().filter(|it| it.is_in_file(path) && is_row(it)).map(|it| it.id).collect()
     }
 
     /// Deletes the rows in a file, and returns their ids. Their rules stay.
     pub fn expire_rows(&self, path: &Arc<Path>) -> ApiResult<Vec<SourceId>> {
         let ids = self.rows_in(path);
-        self.intake.evidence.lock().expire(|it| Arc::ptr_eq(&it.path, path) && is_row(it)).map(|()| ids)
+        self.intake.evidence.lock().expire(|it| it.is_in_file(path) && is_row(it)).map(|()| ids)
     }
 }
 

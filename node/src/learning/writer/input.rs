@@ -6,14 +6,18 @@ mod tests;
 use folklore_protocol::Outcome;
 use serde::{Deserialize, Serialize};
 
-use super::{
-    grade::{CaseGrade, Correction},
-    job_context::{JobContext, Kinship, ShownRun},
-    source::Source,
-};
+use super::job_context::{JobContext, Kinship, ShownRun};
 use crate::{
     banks::archive::run_in_bank,
-    learning::{render::Transcript, source_id::SourceId},
+    learning::{
+        render::Transcript,
+        run_log::{
+            case::StepsLocation,
+            grade::{CaseGrade, Correction},
+            source::Source,
+        },
+        source_id::SourceId,
+    },
 };
 
 /// What one job reflects on. Its texts are as redacted as a conversation on disk.
@@ -23,18 +27,30 @@ pub(crate) struct JobInput {
     pub source: Source,
     pub grade: CaseGrade,
     pub transcript: Transcript,
+    /// Where its run has the steps of `transcript`. `None` if they are not that run's as they stand.
+    pub location: Option<StepsLocation>,
+    /// Whether [`Self::shorten_outputs`] was called.
+    pub has_short_outputs: bool,
     /// Empty until the job starts.
     pub job: JobContext,
 }
 
 impl JobInput {
     pub fn new(source: Source, grade: CaseGrade, transcript: Transcript) -> Self {
-        Self { source, grade, transcript, job: JobContext::default() }
+        Self { source, grade, transcript, location: None, has_short_outputs: false, job: JobContext::default() }
     }
 
     /// The input for a part of this one's transcript.
     pub fn for_part(&self, part: Transcript) -> Self {
-        Self::new(self.source.clone(), self.grade.clone(), part)
+        let Self { location, has_short_outputs, .. } = self;
+        let input = Self::new(self.source.clone(), self.grade.clone(), part);
+        Self { location: location.clone(), has_short_outputs: *has_short_outputs, ..input }
+    }
+
+    /// See [`Transcript::shorten_outputs`].
+    pub fn shorten_outputs(&mut self) {
+        self.transcript.shorten_outputs();
+        self.has_short_outputs = true;
     }
 
     /// False for a job that was queued for some lessons. It reads only earlier runs.
@@ -59,7 +75,7 @@ impl JobInput {
 
     /// Its own run, as a prompt has it.
     pub fn into_shown_run(self) -> ShownRun {
-        let Self { source, grade, transcript, job } = self;
+        let Self { source, grade, transcript, job, .. } = self;
         ShownRun {
             id: source.id(),
             grade,
@@ -148,7 +164,7 @@ impl From<StoredInput> for JobInput {
     fn from(stored: StoredInput) -> Self {
         let StoredSource { source, grade, other_attempts } = stored.source;
         let job = JobContext { others: other_attempts, ..JobContext::default() };
-        Self { source, grade, transcript: stored.transcript, job }
+        Self { job, ..Self::new(source, grade, stored.transcript) }
     }
 }
 

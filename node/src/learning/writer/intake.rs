@@ -28,7 +28,6 @@ use super::{
     queue::{Queue, input_id},
     run_selection::RunSelection,
     sample::Sample,
-    source::Source,
     support,
 };
 use crate::{
@@ -36,6 +35,7 @@ use crate::{
     learning::{
         ingest::{Ingest, Reflected, SourceId},
         job_plan::{JobPlan, ReflectionKind},
+        run_log::source::Source,
         worker::Plan,
     },
     recall::results::TrialRun,
@@ -190,11 +190,11 @@ impl Intake {
     /// Without a model, the runs stay held until the daemon starts with one again.
     pub(super) fn release(&self, evidence: &mut Evidence, is_due: impl Fn(&EvidenceEntry) -> bool) -> ApiResult<()> {
         let Some(plan) = &self.author else { return Ok(()) };
-        evidence.release(is_due, |run, key| {
+        evidence.release(is_due, |run, key, reference| {
             let _updating = self.queue.updating.lock();
             let mut ledger = Ledger::new(self.ingest.store());
             ledger.set(&key, State::Queued.encode());
-            self.queue.submit(plan, &run, ledger).map(drop)
+            self.queue.submit(plan, &run, Some(reference), ledger).map(drop)
         })
     }
 }
@@ -214,13 +214,13 @@ fn new_parts(ledger: &Ledger<'_>, plan: &Plan, conversation: &CapturedRun) -> Ve
     if is_followed || covered >= conversation.steps.max(1) {
         return Vec::new();
     }
-    let mut new = input.transcript.clone().after(covered);
-    if !input.learns_from_grade() && !is_worth_reflection(source, &new) {
+    let mut new = input.for_part(input.transcript.clone().after(covered));
+    if !input.learns_from_grade() && !is_worth_reflection(source, &new.transcript) {
         return Vec::new();
     }
     // All of a caller's data is needed to keep it out of the lessons.
     if !source.serves_callers {
         new.shorten_outputs();
     }
-    new.parts(plan.prompt_bytes).into_iter().map(|part| input.for_part(part)).collect()
+    new.transcript.parts(plan.prompt_bytes).into_iter().map(|part| new.for_part(part)).collect()
 }

@@ -4,9 +4,9 @@ use folklore_fixes::failure;
 use folklore_protocol::Outcome;
 use folklore_store::run::Step;
 
-use super::{input::JobInput, source::Source};
+use super::input::JobInput;
 use crate::{
-    learning::{obstacle::has_obstacle, render::Transcript},
+    learning::{obstacle::has_obstacle, render::Transcript, run_log::source::Source},
     privacy::run_policy::RunKind,
 };
 

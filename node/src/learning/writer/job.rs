@@ -16,11 +16,9 @@ use super::{
     LessonWriter, asking,
     commit::Committer,
     followed::Followed,
-    grade::CaseGrade,
     input::JobInput,
     modes::{self, Mode},
     reflection::{Answered, Reflection},
-    source::{Inquiry, Source},
     support,
 };
 use crate::{
@@ -30,6 +28,10 @@ use crate::{
     learning::{
         episodes::{Episode, State},
         render::{PromptBudget, Transcript},
+        run_log::{
+            grade::CaseGrade,
+            source::{Inquiry, Source},
+        },
         worker::{Completion, LoadedJob, ModelCalls, ModelError, Subject, Work},
     },
     privacy::{
@@ -265,7 +267,7 @@ impl LessonWriter {
 
     /// Unmasks the labels in the corrections and in the agent's answers. What a user calls a password stays masked.
     pub(super) fn with_labels(&self, mut input: JobInput) -> JobInput {
-        let JobInput { source, grade, transcript, job } = &mut input;
+        let JobInput { source, grade, transcript, job, .. } = &mut input;
         let others = job.others.iter_mut().map(|run| (&mut run.grade, &mut run.transcript));
         for (grade, transcript) in others.chain([(grade, transcript)]) {
             let remarks = grade.correction.iter_mut().flat_map(|it| it.earlier.iter_mut().chain([&mut it.latest]));

@@ -5,8 +5,7 @@ use std::collections::BTreeSet;
 use folklore_protocol::LessonId;
 use serde::Deserialize;
 
-use super::grade::CaseGrade;
-use crate::learning::{render::Transcript, source_id::SourceId};
+use crate::learning::{render::Transcript, run_log::grade::CaseGrade, source_id::SourceId};
 
 /// The attempts at one task that are compared.
 pub(super) const MAX_ATTEMPTS: usize = 8;

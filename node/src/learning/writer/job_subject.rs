@@ -2,17 +2,20 @@
 
 use folklore_store::{run::digest_hex, storage::jobs::Job};
 
-use super::{LessonWriter, source::Inquiry};
+use super::LessonWriter;
 use crate::{
     api::JobSubject,
-    learning::worker::{Subject, Work},
+    learning::{
+        run_log::source::Inquiry,
+        worker::{Subject, Work},
+    },
 };
 
 impl LessonWriter {
-    /// Reads the job's input. `None` for a job that has none, or whose input is lost.
+    /// `None` for a job that has none, or whose input is lost.
     pub fn subject_of(&self, job: &Job) -> Option<JobSubject> {
         let Subject::Input(id) = Work::subject(&job.work)? else { return None };
-        let input = self.queue.read(&id).ok()?;
+        let input = self.queue.outline(&id).ok()?;
         let source = &input.source;
         let description = match &source.inquiry {
             None if input.grade.correction.is_some() => "a corrected run",

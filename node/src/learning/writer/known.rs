@@ -15,12 +15,15 @@ use super::{
     input::JobInput,
     ledger::{self, Ledger},
     reflection::{KnownLesson, RemovedRule, Replaceable},
-    source::{Inquiry, Source},
 };
 use crate::{
     api::{ApiResult, OtherBanks},
     banks::{engine::local_bank, shards::Shards},
-    learning::{ingest::Ingest, teaching::Teacher},
+    learning::{
+        ingest::Ingest,
+        run_log::source::{Inquiry, Source},
+        teaching::Teacher,
+    },
     privacy::readers::{self, Readers},
     recall::{
         Audience, Candidate,

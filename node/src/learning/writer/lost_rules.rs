@@ -10,11 +10,14 @@ use super::{
     input::JobInput,
     ledger,
     reflection::{Answered, Operation},
-    source::{Inquiry, Relearning},
 };
 use crate::{
     api::ApiResult,
-    learning::{source_id::SourceId, worker::Subject},
+    learning::{
+        run_log::source::{Inquiry, Relearning},
+        source_id::SourceId,
+        worker::Subject,
+    },
     stats::ended_runs::EndedKind,
 };
 

@@ -18,11 +18,11 @@ use folklore_store::example::agent::may_be_same;
 use super::{
     LessonWriter,
     ledger::{self, Ledger},
-    source::Inquiry,
     terms::{Frequencies, Terms},
 };
 use crate::{
     api::ApiResult,
+    learning::run_log::source::Inquiry,
     recall::{
         Candidate,
         rules::{MERGED_TAG, track_of},

@@ -23,9 +23,8 @@ use super::{
     known::LessonSelection,
     reflection::{Checks, Prompts},
     run_selection::RunSelection,
-    source::Source,
 };
-use crate::learning::worker::Induction;
+use crate::learning::{run_log::source::Source, worker::Induction};
 
 /// What a kind of reflection supplies for each step of its job.
 pub(super) struct Mode {

@@ -1,9 +1,5 @@
-//! The queued reflections. A job names an input, which is a private file until the job is done or dropped. Like
-//! conversations, inputs are outside the store, where no peer can reach.
-//!
-//! The file only [refers](references) to a run that the evidence keeps. Any other run is copied into it, because the
-//! job must not depend on the run's origin: a journal drops its old steps and expires, and a stored run lacks the
-//! correction, which no peer may fetch.
+//! The queued reflections. A job names an input, which is a private file until the job is done or dropped. Inputs are
+//! outside the bank, where no peer can reach, and [refer](references) to their runs' steps.
 
 mod overflow;
 mod references;
@@ -14,23 +10,24 @@ use std::{
     sync::Arc,
 };
 
-use folklore_protocol::BankId;
+use folklore_protocol::{BankId, RunDigest};
 use folklore_store::storage::jobs::{Job, JobId, Jobs, QueueError, Queued, Settings};
 use parking_lot::Mutex;
 
-use self::references::InputFile;
+pub(super) use self::references::Reference;
 use super::{
     case::CapturedRun,
+    case_store::CaseStore,
     input::JobInput,
     ledger::{self, Ledger},
     short_hash,
-    source::Source,
 };
 use crate::{
-    api::{ApiError, ApiResult, Ask},
+    api::{ApiResult, Ask},
     config::private_files as files,
     learning::{
         ingest::{ImportHistory, Ingest, IngestError, Reflected, SourceId},
+        run_log::{case::StoredCase, source::Source},
         worker::{CORRECTION_SUFFIX, Induction, Plan, SAMPLE_SUFFIX, Subject, Work},
     },
 };
@@ -45,20 +42,28 @@ const RELEARNING_MARK: &str = "-relearning";
 pub(crate) struct Queue {
     home: PathBuf,
     ingest: Ingest,
+    cases: CaseStore,
     pub(super) induction: Arc<Induction>,
     /// Held while the ledger is changed, and from an input's creation until its job is queued.
     pub(super) updating: Mutex<()>,
 }
 
 impl Queue {
-    pub(super) fn new(home: &Path, ingest: Ingest, induction: Arc<Induction>) -> Self {
-        Self { home: home.to_owned(), ingest, induction, updating: Mutex::default() }
+    pub(super) fn new(home: &Path, cases: CaseStore, induction: Arc<Induction>) -> Self {
+        Self { home: home.to_owned(), ingest: cases.ingest.clone(), cases, induction, updating: Mutex::default() }
     }
 
-    /// Durably queues a run, atomically with `ledger`. The caller holds `updating`.
+    /// Durably queues a run, atomically with `ledger`. The caller holds `updating`. `kept` is given if the evidence has
+    /// the run.
     ///
     /// Returns the ids of its inputs: none if there is no room, and several for a user's long conversation.
-    pub(super) fn submit(&self, plan: &Plan, run: &CapturedRun, ledger: Ledger<'_>) -> ApiResult<Vec<String>> {
+    pub(super) fn submit(
+        &self,
+        plan: &Plan,
+        run: &CapturedRun,
+        kept: Option<Reference>,
+        ledger: Ledger<'_>,
+    ) -> ApiResult<Vec<String>> {
         let JobInput { source, grade, transcript, .. } = &run.input;
         let is_whole = source.is_unattended || run.input.is_graders_case();
         let parts = if is_whole { vec![transcript.clone()] } else { transcript.parts(plan.prompt_bytes) };
@@ -77,9 +82,9 @@ impl Queue {
         for part in parts {
             let input = run.input.for_part(part);
             let id = input_id(plan, &name, &input) + &suffix;
-            match self.reference_to(run) {
-                Some(reference) => files::replace_json(&self.path(&id), &reference)?,
-                None => files::replace_json(&self.path(&id), &input)?,
+            match &kept {
+                Some(reference) => files::replace_json(&self.path(&id), reference)?,
+                None => self.write_input(&id, &input)?,
             }
             jobs.push(job_about(plan, source.bank, id.clone()));
             ids.push(id);
@@ -109,7 +114,7 @@ impl Queue {
 
     /// Writes an input's file, and returns the job that reads it.
     pub(super) fn save_input(&self, plan: &Plan, id: String, input: &JobInput) -> ApiResult<Vec<u8>> {
-        files::replace_json(&self.path(&id), input)?;
+        self.write_input(&id, input)?;
         Ok(job_about(plan, input.source.bank, id))
     }
 
@@ -158,7 +163,7 @@ impl Queue {
     /// Whether a job reads a run or a conversation of this node, and not of an import.
     pub fn is_about_own_run(&self, job: &Job) -> bool {
         match Work::subject(&job.work) {
-            Some(Subject::Input(id)) => self.read(&id).is_ok_and(|input| input.source.import_stamp_ms.is_none()),
+            Some(Subject::Input(id)) => self.outline(&id).is_ok_and(|input| input.source.import_stamp_ms.is_none()),
             Some(Subject::Episode(_)) => true,
             None => false,
         }
@@ -174,12 +179,12 @@ impl Queue {
         ids.filter(|id| conversation_in(id) == name && self.read(id).is_ok_and(is_same)).collect()
     }
 
-    /// Whether a job other than `except` is waiting or running whose input `is_wanted`.
-    pub(super) fn has_open_job(&self, except: &JobId, is_wanted: impl Fn(&JobInput) -> bool) -> bool {
+    /// Whether a job other than `except` is waiting or running whose source `is_wanted`.
+    pub(super) fn has_open_job(&self, except: &JobId, is_wanted: impl Fn(&Source) -> bool) -> bool {
         let jobs = self.induction.jobs.list();
         let mut open = jobs.iter().map(|(job, _)| job).filter(|job| !job.has_failed() && job.id() != *except);
         open.any(|job| match Work::subject(&job.work) {
-            Some(Subject::Input(id)) => self.read(&id).is_ok_and(|input| is_wanted(&input)),
+            Some(Subject::Input(id)) => self.outline(&id).is_ok_and(|case| is_wanted(&case.source)),
             _ => false,
         })
     }
@@ -203,8 +208,8 @@ impl Queue {
         if names.is_empty() {
             return Ok(());
         }
-        let is_read = |input: JobInput| grades.contains(&input.grade.graded_ms);
-        self.drop_inputs(|id| names.contains(conversation_in(id)) && self.read(id).is_ok_and(is_read)).map(drop)
+        let is_read = |case: StoredCase| grades.contains(&case.grade.graded_ms);
+        self.drop_inputs(|id| names.contains(conversation_in(id)) && self.outline(id).is_ok_and(is_read)).map(drop)
     }
 
     /// Drops the jobs of a conversation, and its correction that waits for room.
@@ -212,6 +217,23 @@ impl Queue {
         self.erase_overflow(conversation)?;
         let name = short_hash(conversation);
         self.drop_inputs(|id| conversation_in(id) == name).map(drop)
+    }
+
+    /// Drops every job that would read one of these finished runs.
+    pub(super) fn drop_jobs_about(&self, runs: &BTreeSet<&RunDigest>) -> ApiResult<()> {
+        let is_about_run = |case: StoredCase| case.source.run.is_some_and(|run| runs.contains(&run));
+        self.drop_inputs(|id| self.outline(id).is_ok_and(is_about_run))?;
+        self.drop_inductions(|work| work.runs.iter().any(|run| runs.contains(run)))
+    }
+
+    /// The answer to a running one is discarded.
+    pub(super) fn drop_inductions(&self, is_unwanted: impl Fn(&Work) -> bool) -> ApiResult<()> {
+        for (job, _) in self.induction.jobs.list() {
+            if Work::from_bytes(&job.work).is_ok_and(|work| is_unwanted(&work)) {
+                self.induction.jobs.drop_job(&job.id())?;
+            }
+        }
+        Ok(())
     }
 
     /// Drops the comparisons that release 0.1.4 queued, if their inputs hold copies of these runs.
@@ -251,13 +273,6 @@ impl Queue {
             Subject::Episode(_) => None,
         })
         .collect()
-    }
-
-    pub(super) fn read(&self, id: &str) -> ApiResult<JobInput> {
-        let read = || InputFile::read(&self.path(id))?.resolve(&self.home);
-        // The evidence may have copied the run into the job, and deleted its own file, between the two reads.
-        let read = read().or_else(|_| read());
-        read.map_err(|error| ApiError::failed(format!("the conversation's digest is lost, so drop this job: {error}")))
     }
 
     pub(super) fn update(&self, bank: BankId, changes: impl IntoIterator<Item = (ledger::Key, u64)>) -> ApiResult<()> {

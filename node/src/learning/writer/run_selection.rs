@@ -9,11 +9,10 @@ use super::{
     case::CapturedRun,
     evidence::{Evidence, EvidenceEntry, RunTools},
     input::JobInput,
-    source::Source,
 };
 use crate::{
     api::ApiResult,
-    learning::{ingest::Ingest, worker::Induction},
+    learning::{ingest::Ingest, run_log::source::Source, worker::Induction},
     timing,
 };
 

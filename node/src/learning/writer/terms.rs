@@ -27,6 +27,14 @@ impl Terms {
         Self(hashes)
     }
 
+    pub fn from_hashes(hashes: Vec<u32>) -> Self {
+        Self(BTreeSet::from_iter(hashes))
+    }
+
+    pub fn into_hashes(self) -> Vec<u32> {
+        Vec::from_iter(self.0)
+    }
+
     /// Adds the terms of `other`, and returns those that are new.
     pub fn add_new(&mut self, other: &Self) -> Self {
         Self(other.0.iter().copied().filter(|term| self.0.insert(*term)).collect())

@@ -6,11 +6,13 @@ use super::phrase::Phrase;
 use crate::{
     api::{ApiError, ApiResult},
     config::private_files::{self, DAEMON_LOG, HOOKS_DIR},
-    conversations::{JOURNALS_DIR, RECEIPTS_DIR, TRACES_DIR},
+    conversations::{RECEIPTS_DIR, TRACES_DIR},
+    integrity,
     learning::{
         episodes,
         ingest::{DISCARDED_DIR, IMPORTS_DIR, WAITING_DIR},
-        writer::{ATTEMPTS_DIR, CASES_DIR, CORRECTIONS_DIR, INPUTS_DIR},
+        run_log,
+        writer::{CASES_DIR, INPUTS_DIR},
     },
     memory::{Services, grades::EVALUATIONS_DIR},
     precedents,
@@ -19,9 +21,7 @@ use crate::{
 
 const SEARCHED: [&str; 5] = [HOOKS_DIR, episodes::DIR, IMPORTS_DIR, usage::FILE, DAEMON_LOG];
 /// The folders whose files are deleted whole, each with the kind of its files.
-const DELETED: [(&str, &str); 6] = [
-    (ATTEMPTS_DIR, "scored attempt"),
-    (CORRECTIONS_DIR, "corrections"),
+const DELETED: [(&str, &str); 4] = [
     (INPUTS_DIR, "model job"),
     (EVALUATIONS_DIR, "evaluation"),
     (WAITING_DIR, "waiting lesson"),
@@ -45,23 +45,39 @@ pub(super) fn holding(home: &Path, phrase: &Phrase) -> ApiResult<Vec<PathBuf>> {
     Ok(found)
 }
 
-/// The id of the conversation whose journal is at `path`.
-pub(super) fn conversation_id(path: &Path) -> Option<&str> {
-    path.strip_prefix(JOURNALS_DIR).ok()?.to_str()?.split('.').next()
+/// The id of the conversation whose file is at `path`, if its own entries have the phrase. A tool's definition in its
+/// case is no reason to erase the conversation.
+pub(super) fn conversation_with<'p>(home: &Path, path: &'p Path, phrase: &Phrase) -> ApiResult<Option<&'p str>> {
+    let Some(id) = run_log::id_at(path) else { return Ok(None) };
+    let content = private_files::read(&home.join(path))?.unwrap_or_default();
+    let mut entries = integrity::lines(&content).filter(|line| !run_log::is_annotation(line));
+    // A file that was renamed meanwhile is gone from this path.
+    let has_phrase = content.is_empty() || entries.any(|line| phrase.is_in_line(&String::from_utf8_lossy(line)));
+    Ok(if has_phrase { Some(id) } else { None })
 }
 
 pub(super) fn kind(path: &Path) -> &'static str {
-    let mut kinds = DELETED.into_iter().chain([(RECEIPTS_DIR, "receipts"), (TRACES_DIR, "trace")]);
+    let mut kinds = DELETED.into_iter().chain([
+        (RECEIPTS_DIR, "receipts"),
+        (TRACES_DIR, "trace"),
+        (run_log::DIR, "case or corrections"),
+    ]);
     kinds.find(|(dir, _)| path.starts_with(dir)).map_or("file", |(_, kind)| kind)
 }
 
-/// Deletes the jobs, attempts, imported cases, corrections, evaluations and waiting lessons that have the phrase although
+/// Deletes the jobs, cases, imported cases, corrections, evaluations and waiting lessons that have the phrase although
 /// no run led to them. Returns a warning for each other file that still has it.
 pub(super) fn erase(services: &Services, phrase: &Phrase) -> ApiResult<Vec<String>> {
     let home = services.banks.home.dir();
     let mut doomed = Vec::new();
     let mut left = Vec::new();
     for path in holding(home, phrase)? {
+        if let Some(id) = run_log::id_at(&path) {
+            services.lesson_writer.erase_annotations_with(id, |line| phrase.is_in_line(line))?;
+            if !services.lesson_writer.run_log().text(id)?.lines().any(|line| phrase.is_in_line(line)) {
+                continue;
+            }
+        }
         if path.starts_with(CASES_DIR) {
             services.lesson_writer.erase_imported_with(&home.join(path), |line| phrase.is_in_line(line))?;
         } else if path.starts_with(precedents::DIR) {

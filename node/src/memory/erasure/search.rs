@@ -48,8 +48,10 @@ pub(super) fn find(services: &Services, conversations: &Conversations, phrase: &
     conversations.listing.states()?;
     let files = files::holding(banks.home.dir(), phrase)?;
     let mut found = Found { files, lessons: lessons(banks, phrase)?, ..Found::default() };
-    for id in found.files.iter().filter_map(|path| files::conversation_id(path)) {
-        services.history.select_conversation(conversations, id, &mut found.runs)?;
+    for path in &found.files {
+        if let Some(id) = files::conversation_with(banks.home.dir(), path, phrase)? {
+            services.history.select_conversation(conversations, id, &mut found.runs)?;
+        }
     }
     add_finished_runs(services, phrase, &mut found)?;
     add_imported_cases(services, phrase, &mut found)?;

@@ -147,7 +147,7 @@ impl History {
         let Some((summary, _)) = conversations.listing.get(id, None)? else { return Ok(None) };
         let Some((origin, run)) = conversations.as_run(id)? else { return Ok(None) };
         if let Ok(bank) = summary.bank.parse::<BankId>() {
-            for (key, stored) in self.jobs.stored_runs_of_conversation(&bank, run.clone()) {
+            for (key, stored) in conversations.stored_runs(&bank, run.clone()) {
                 selection.finished.insert(key, (bank, stored));
             }
         }
@@ -243,6 +243,9 @@ impl History {
         let finished = &selection.finished;
         if finished.is_empty() {
             return Ok(Vec::new());
+        }
+        for (bank, run) in finished.values() {
+            self.lesson_writer.erase_corrections(*bank, run)?;
         }
         let mut recorded = self.banks.view.runs(&self.banks.store);
         recorded.retain(|run| run.ended.is_some_and(|it| finished.contains_key(&it.digest)));

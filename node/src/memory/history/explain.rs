@@ -132,7 +132,7 @@ impl History {
         if given_precedents.is_empty() && origin.unattended {
             no_precedents = self.why_no_precedents(bank_id, &run.tags, summary.control);
         }
-        let stored = self.jobs.stored_runs_of_conversation(&bank_id, run);
+        let stored = conversations.stored_runs(&bank_id, run);
         let mut lessons = self.lessons_of(&summary, None)?.taught;
         lessons.extend(self.fixes_seen_in(&origin));
         let name = gateway_run_name(&summary).map_or_else(|| id.chars().take(ID_PREFIX_CHARS).collect(), String::from);

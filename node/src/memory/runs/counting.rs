@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use folklore_protocol::LessonId;
+use folklore_protocol::{LessonId, Outcome};
 use folklore_store::{run::Step, storage::runs::log::RunInfo};
 
 use super::Runs;
@@ -11,6 +11,7 @@ use crate::{
     precedents::Precedent,
     recall::{kind_of_work::work_tags, results::TrialRun},
     stats::{
+        cost::Measured,
         ended_runs::{EndedKind, EndedRun},
         given_counts::GivenCount,
     },
@@ -46,25 +47,37 @@ impl Runs {
         if info.copy_of.is_some() || info.is_state() {
             return Ok(());
         }
-        let measured = self.measured(info)?;
-        let run = EndedRun {
+        let outcome = self.banks.store.run_outcome(&ended.digest).unwrap_or(ended.outcome);
+        let row = self.row_of(info, outcome, self.measured(info)?, given_examples, precedents)?;
+        self.ingest.usage().ended.note(&TrialRun::of(info).key, row);
+        Ok(())
+    }
+
+    /// The row of a run that has ended, or ends now.
+    pub(super) fn row_of(
+        &self,
+        info: &RunInfo,
+        outcome: Outcome,
+        measured: Option<Measured>,
+        given_examples: Vec<LessonId>,
+        precedents: &[Precedent],
+    ) -> ApiResult<EndedRun> {
+        Ok(EndedRun {
             kind: if self.failover.successor(info)?.is_some() { EndedKind::Replaced } else { EndedKind::Recorded },
             id: info.id.to_string(),
-            at_ms: ended.at_ms,
+            at_ms: info.ended.map_or_else(|| self.ingest.now_ms(), |ended| ended.at_ms),
             bank: info.bank,
             project: project::main_name(&info.tags),
-            outcome: self.banks.store.run_outcome(&ended.digest).unwrap_or(ended.outcome),
+            outcome,
             score: None,
-            digest: Some(ended.digest),
+            digest: info.ended.map(|ended| ended.digest),
             given_examples,
             given_precedents: GivenCount::of_all(precedents),
             work: work_tags(&info.tags).next().cloned(),
             cost: measured.as_ref().map(|measured| measured.cost.clone()),
             error_causes: measured.map(|measured| measured.error_causes).unwrap_or_default(),
             is_control: false,
-        };
-        self.ingest.usage().ended.note(&TrialRun::of(info).key, run);
-        Ok(())
+        })
     }
 
     /// Indexes the ended runs whose ids are not `known`. The index is the node's, so the caller's view does not apply.

@@ -10,11 +10,11 @@ use crate::{
     learning::{
         ingest::{Damage, Doubts, OmissionReason, Placement, SourceId, WaitingLesson},
         lines::{self, Place},
+        run_log::source::Source,
         teaching::{ProjectLesson, Replaced},
         writer::{
             input::JobInput,
             reflection::{Answered, MASK, Note, Operation},
-            source::Source,
         },
     },
     privacy::sanitize::{Strictness, Supplied},

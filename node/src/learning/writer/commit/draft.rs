@@ -13,11 +13,11 @@ use crate::{
     learning::{
         ingest::Ingest,
         render::Transcript,
+        run_log::source::Inquiry,
         teaching::{ProjectLesson, title},
         writer::{
             input::JobInput,
             reflection::{Note, NoteKind},
-            source::Inquiry,
         },
     },
     privacy::{

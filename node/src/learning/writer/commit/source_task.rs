@@ -6,12 +6,12 @@ use super::Committer;
 use crate::{
     api::ApiResult,
     learning::{
+        run_log::source::Inquiry,
         teaching::ProjectLesson,
         writer::{
             input::JobInput,
             job_context::TaskWording,
             reflection::{MASK, Note},
-            source::Inquiry,
         },
     },
     privacy::sanitize::{Strictness, placeholder},

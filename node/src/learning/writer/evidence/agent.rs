@@ -10,8 +10,8 @@ use super::{
     system_prompts::FixedText,
 };
 use crate::{
-    config::private_files::FileError,
-    learning::writer::source::Source,
+    api::ApiResult,
+    learning::run_log::source::Source,
     privacy::{run_policy::RunPolicy, sanitize::GATEWAY_AGENT},
 };
 
@@ -48,7 +48,7 @@ impl Agent {
 
     /// Notes a run's system prompt, and returns its fixed text. A sentence that is no longer fixed may have been a
     /// caller's, so the latest runs lose it.
-    pub(super) fn note_prompt(&mut self, run: &str, prompt: &str) -> Result<String, FileError> {
+    pub(super) fn note_prompt(&mut self, run: &str, prompt: &str) -> ApiResult<String> {
         if self.fixed_text.is_new()
             && let Some(stored) = self.stored_fixed_text()?
         {
@@ -66,9 +66,9 @@ impl Agent {
         Ok(fixed)
     }
 
-    fn stored_fixed_text(&self) -> Result<Option<String>, FileError> {
+    fn stored_fixed_text(&self) -> ApiResult<Option<String>> {
         for entry in self.runs.iter().rev().take(REVISED_RUNS) {
-            let text = entry.read()?.map(|run| run.input.source.instructions).unwrap_or_default();
+            let text = entry.instructions()?;
             if !text.is_empty() {
                 return Ok(Some(text));
             }
@@ -77,13 +77,10 @@ impl Agent {
     }
 
     /// The latest run comes last, because a repetition after a crash starts from its text.
-    fn narrow_stored_texts(&mut self) -> Result<(), FileError> {
-        let first = self.runs.len().saturating_sub(REVISED_RUNS);
-        for entry in &mut self.runs[first..] {
-            let Some(mut run) = entry.read()? else { continue };
-            if let Some(text) = self.fixed_text.narrowed(&run.input.source.instructions) {
-                run.input.source.instructions = text;
-                entry.rewrite(run)?;
+    fn narrow_stored_texts(&self) -> ApiResult<()> {
+        for entry in &self.runs[self.runs.len().saturating_sub(REVISED_RUNS)..] {
+            if let Some(text) = self.fixed_text.narrowed(&entry.instructions()?) {
+                entry.set_instructions(text)?;
             }
         }
         Ok(())

@@ -10,11 +10,13 @@ use std::{
     path::Path,
 };
 
+use folklore_protocol::LessonId;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use crate::{
     config::private_files::{self as files, FileError},
     integrity,
+    learning::{run_log::source::Inquiry, writer::case::CapturedRun},
 };
 
 /// The directory in a home.
@@ -27,6 +29,33 @@ pub(super) type Line = Range<u64>;
 #[derive(Default, Serialize, Deserialize)]
 struct Header {
     instructions: String,
+}
+
+/// The contents of a case's line.
+#[derive(Serialize, Deserialize)]
+pub(in crate::learning::writer) struct CaseLine {
+    run: CapturedRun,
+    graded_ms: u64,
+    /// Release 0.1.4 kept a guess's lessons here.
+    #[serde(default, skip_serializing)]
+    guess: Option<Vec<LessonId>>,
+}
+
+impl CaseLine {
+    pub fn of(run: CapturedRun) -> Self {
+        Self { graded_ms: run.input.grade.graded_ms, run, guess: None }
+    }
+
+    pub fn into_case(self) -> CapturedRun {
+        let Self { mut run, graded_ms, guess } = self;
+        run.input.grade.graded_ms = graded_ms;
+        let source = &mut run.input.source;
+        source.replaces_induction = true;
+        if let Some(given) = guess {
+            source.inquiry = Some(Inquiry::Guess { given });
+        }
+        run
+    }
 }
 
 /// Durably writes a new file, and returns where each of the encoded `cases` is.

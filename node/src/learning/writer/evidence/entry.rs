@@ -1,34 +1,55 @@
-//! One kept run: its private file, and what is known of it without reading that.
+//! One kept run: where its case is, and what is known of it without reading that.
 
-use std::{fs, path::Path, sync::Arc};
+use std::{path::Path, sync::Arc};
 
 use folklore_protocol::Outcome;
 
-use super::case_log::{self, Line};
+use super::case_log::{self, CaseLine, Line};
 use crate::{
-    api::is_same_score,
-    config::private_files::{self as files, FileError},
+    api::{ApiResult, is_same_score},
     learning::{
         ingest::SourceId,
         obstacle::{has_obstacle, tool_of},
-        writer::{
-            case::CapturedRun,
+        run_log::{
+            case::{CaseSummary, KeptCase},
             grade::{CaseGrade, Rank},
-            input::JobInput,
-            kept_run::{KeptRun, Reference, file_name, read, task_of},
-            ledger, short_hash,
+            source::Source,
+        },
+        writer::{
+            case::CapturedRun, case_store::CaseStore, input::JobInput, ledger, queue::Reference, short_hash,
             terms::Terms,
         },
     },
 };
 
-/// Where a case is within its file.
+/// Where a case is.
 pub(super) enum Location {
-    /// It has the file to itself.
-    File,
-    Line(Line),
+    /// A live run's is in the run log.
+    Log {
+        cases: Arc<CaseStore>,
+        id: String,
+        state_key: ledger::Key,
+    },
+    /// An imported one shares a file with others.
+    Line(Arc<Path>, Line),
     /// A dry run has it here, with its system prompt, and writes no file.
     Memory(Box<CapturedRun>, Arc<str>),
+    Unwritten,
+}
+
+pub(in crate::learning::writer) fn summary_of(run: &CapturedRun) -> CaseSummary {
+    let JobInput { source, transcript, .. } = &run.input;
+    let queries = transcript.queries();
+    let corrections = run.input.corrections().flat_map(|it| it.texts());
+    let tools = transcript.steps.iter().filter_map(tool_of);
+    let texts = transcript.texts().into_iter().map(|(_, text)| text);
+    let texts = texts.chain(source.tools.values().chain([&source.instructions]).map(String::as_str));
+    CaseSummary {
+        task: run.task_hash(),
+        has_obstacle: has_obstacle(&transcript.steps),
+        bytes: texts.map(|text| text.len() as u64).sum(),
+        terms: Terms::of(queries.iter().map(String::as_str).chain(tools).chain(corrections)).into_hashes(),
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -67,12 +88,11 @@ impl State {
 
 pub(in crate::learning::writer) struct EvidenceEntry {
     pub id: SourceId,
-    pub path: Arc<Path>,
     pub(super) location: Location,
     pub bytes: u64,
     /// The hash of its conversation's name, which its jobs' ids have too.
     pub conversation_hash: String,
-    /// See [`task_of`].
+    /// See [`CapturedRun::task_hash`].
     pub task: String,
     pub rank: Rank,
     pub graded_ms: u64,
@@ -90,69 +110,79 @@ pub(in crate::learning::writer) struct EvidenceEntry {
 }
 
 impl EvidenceEntry {
-    pub(super) fn new(path: Arc<Path>, location: Location, run: &CapturedRun) -> Self {
-        let JobInput { source, grade, transcript, .. } = &run.input;
-        let queries = transcript.queries();
-        let corrections = run.input.corrections().flat_map(|it| it.texts());
-        let tools = transcript.steps.iter().filter_map(tool_of);
+    pub(super) fn new(location: Location, run: &CapturedRun) -> Self {
+        Self::of_parts(location, &run.input.source, &run.input.grade, run.steps, summary_of(run))
+    }
+
+    /// The entry of a case in the file `log`.
+    pub(super) fn of_kept(cases: &Arc<CaseStore>, log: String, case: KeptCase) -> Self {
+        let location = Location::Log { cases: cases.clone(), id: log, state_key: ledger::held(&case.name) };
+        Self::of_parts(location, &case.stored.source, &case.stored.grade, case.step_count, case.summary)
+    }
+
+    fn of_parts(location: Location, source: &Source, grade: &CaseGrade, steps: usize, summary: CaseSummary) -> Self {
         let is_corrected = grade.correction.is_some();
         Self {
             id: source.id(),
-            bytes: if let Location::Line(line) = &location { line.end - line.start } else { 0 },
-            path,
+            bytes: if let Location::Line(_, line) = &location { line.end - line.start } else { summary.bytes },
             location,
             conversation_hash: short_hash(&source.conversation),
-            task: task_of(run),
+            task: summary.task,
             rank: grade.rank(),
             graded_ms: grade.graded_ms,
             dated_ms: source.dated_ms,
             import_stamp_ms: source.import_stamp_ms,
             is_corrected,
             is_corrected_in_words: grade.is_corrected_in_words,
-            is_failure: is_corrected || grade.outcome != Outcome::Success || has_obstacle(&transcript.steps),
-            terms: Terms::of(queries.iter().map(String::as_str).chain(tools).chain(corrections)),
-            steps: run.steps,
+            is_failure: is_corrected || grade.outcome != Outcome::Success || summary.has_obstacle,
+            terms: Terms::from_hashes(summary.terms),
+            steps,
             signals: source.signals.clone(),
             state: State::Settled,
         }
     }
 
-    /// The entry of a run that has the file at `path` to itself.
-    pub fn of_file(path: &Path, run: &CapturedRun) -> Self {
-        Self { bytes: fs::metadata(path).map_or(0, |file| file.len()), ..Self::new(path.into(), Location::File, run) }
-    }
-
-    /// Durably writes a run's file into `dir`.
-    pub fn create(dir: &Path, run: &CapturedRun) -> Result<Self, FileError> {
-        let path = dir.join(file_name(run));
-        files::replace_json(&path, &KeptRun::of(run.clone()))?;
-        Ok(Self::of_file(&path, run))
-    }
-
-    /// Durably replaces the file of a live run.
-    pub(super) fn rewrite(&mut self, run: CapturedRun) -> Result<(), FileError> {
-        files::replace_json(&self.path, &KeptRun::of(run))?;
-        self.bytes = fs::metadata(&self.path).map_or(0, |file| file.len());
-        Ok(())
-    }
-
     /// `None` if it is gone or damaged.
-    pub fn read(&self) -> Result<Option<CapturedRun>, FileError> {
+    pub fn read(&self) -> ApiResult<Option<CapturedRun>> {
         let with_instructions = |mut case: CapturedRun, instructions: String| {
             case.input.source.instructions = instructions;
             case
         };
         Ok(match &self.location {
-            Location::File => read(&self.path)?,
-            Location::Line(line) => case_log::read::<KeptRun>(&self.path, line)?
+            Location::Log { cases, id, .. } => cases.read_kept(id, self.id)?,
+            Location::Line(path, line) => case_log::read::<CaseLine>(path, line)?
                 .map(|(kept, instructions)| with_instructions(kept.into_case(), instructions)),
             Location::Memory(case, instructions) => Some(with_instructions((**case).clone(), instructions.to_string())),
+            Location::Unwritten => None,
         })
+    }
+
+    /// The fixed text of a live run's system prompt.
+    pub(super) fn instructions(&self) -> ApiResult<String> {
+        let Location::Log { cases, id, .. } = &self.location else { return Ok(String::new()) };
+        Ok(cases.kept(id, self.id)?.map(|case| case.stored.source.instructions).unwrap_or_default())
+    }
+
+    /// Durably replaces that text.
+    pub(super) fn set_instructions(&self, instructions: String) -> ApiResult<()> {
+        let Location::Log { cases, id, .. } = &self.location else { return Ok(()) };
+        let Some(mut case) = cases.kept(id, self.id)? else { return Ok(()) };
+        case.stored.source.instructions = instructions;
+        cases.replace(id, case)
+    }
+
+    /// The id of its file in the run log, if it is a live run.
+    pub fn log_id(&self) -> Option<&str> {
+        if let Location::Log { id, .. } = &self.location { Some(id) } else { None }
     }
 
     /// Its line, if it shares a file with other imported cases.
     pub(super) fn line(&self) -> Option<Line> {
-        if let Location::Line(line) = &self.location { Some(line.clone()) } else { None }
+        if let Location::Line(_, line) = &self.location { Some(line.clone()) } else { None }
+    }
+
+    pub fn is_in_file(&self, file: &Path) -> bool {
+        matches!(&self.location, Location::Line(path, _) if **path == *file)
     }
 
     /// Sorts cases by their dates, or else by their arrival. A date in the future counts as the arrival.
@@ -160,14 +190,14 @@ impl EvidenceEntry {
         (self.dated_ms.map_or(self.graded_ms, |dated_ms| dated_ms.min(self.graded_ms)), self.graded_ms)
     }
 
-    /// Where the ledger has its state.
+    /// Where the ledger has the state of a live run.
     pub fn key(&self) -> ledger::Key {
-        ledger::held(&self.reference().kept_file)
+        if let Location::Log { state_key, .. } = &self.location { *state_key } else { ledger::Key::default() }
     }
 
-    pub fn reference(&self) -> Reference {
-        let kept_file = self.path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        Reference { kept_file, graded_ms: self.graded_ms }
+    /// `None` unless it is a live run.
+    pub fn reference(&self) -> Option<Reference> {
+        Some(Reference { log: self.log_id()?.to_owned(), source: self.id, graded_ms: self.graded_ms })
     }
 
     pub fn is_graded(&self) -> bool {

@@ -14,7 +14,7 @@ use rayon::prelude::*;
 
 use super::{
     agent,
-    case_log::{self, DIR, EXTENSION},
+    case_log::{self, CaseLine, DIR, EXTENSION},
     entry::{EvidenceEntry, Location},
 };
 use crate::{
@@ -23,9 +23,8 @@ use crate::{
     integrity,
     learning::{
         ingest::SourceId,
-        writer::{
-            case::CapturedRun, held_out, kept_run::KeptRun, ledger, reading_plan::Candidate, reflection, source::Source,
-        },
+        run_log::source::Source,
+        writer::{case::CapturedRun, held_out, ledger, reading_plan::Candidate, reflection},
     },
 };
 
@@ -48,9 +47,9 @@ pub(in crate::learning::writer) struct ImportedEntry {
 }
 
 impl ImportedEntry {
-    fn new(path: Arc<Path>, location: Location, case: &CapturedRun) -> Self {
+    fn new(location: Location, case: &CapturedRun) -> Self {
         let input = &case.input;
-        let entry = EvidenceEntry::new(path, location, case);
+        let entry = EvidenceEntry::new(location, case);
         let shown = reflection::runs::render_case(input);
         let source = &input.source;
         let own_answer = input.transcript.steps.last().map_or("", |step| step.words().unwrap_or(&step.action));
@@ -78,12 +77,8 @@ pub(in crate::learning::writer) struct NewCase {
 
 impl NewCase {
     pub fn of_all(cases: Vec<(CapturedRun, Arc<str>)>) -> Vec<Self> {
-        let nowhere = Arc::<Path>::from(Path::new(""));
-        let prepare = |(case, instructions)| Self {
-            kept: ImportedEntry::new(nowhere.clone(), Location::File, &case),
-            case,
-            instructions,
-        };
+        let prepare =
+            |(case, instructions)| Self { kept: ImportedEntry::new(Location::Unwritten, &case), case, instructions };
         cases.into_par_iter().map(prepare).collect()
     }
 
@@ -128,11 +123,10 @@ impl CaseFile {
             new.case.input.grade.graded_ms = graded_ms;
             new.kept.entry.graded_ms = graded_ms;
             let source = &new.case.input.source;
-            let (file, cases) = drafts.entry(agent_key(source)).or_insert_with(|| {
+            let (_, cases) = drafts.entry(agent_key(source)).or_insert_with(|| {
                 let name = format!("{}-{graded_ms}{EXTENSION}", source.import_stamp_ms.unwrap_or(0));
                 (Self { path: dir.join(name).into(), agent: agent::source_of(source), cases: Vec::new() }, Vec::new())
             });
-            new.kept.entry.path = file.path.clone();
             cases.push(new);
         }
         drafts.into_values().collect()
@@ -141,13 +135,13 @@ impl CaseFile {
     /// Durably writes a draft.
     fn write(mut self, cases: Vec<NewCase>) -> Result<Self, FileError> {
         let instructions = cases.first().map(|it| it.instructions.clone()).unwrap_or_default();
-        let encode = |new: NewCase| Ok((integrity::encode(&KeptRun::of(new.case))?, new.kept));
+        let encode = |new: NewCase| Ok((integrity::encode(&CaseLine::of(new.case))?, new.kept));
         let encoded: Vec<_> = files::at(&self.path, || cases.into_par_iter().map(encode).collect())?;
         let texts = Vec::from_iter(encoded.iter().map(|(text, _)| text.as_slice()));
         let lines = case_log::create(&self.path, &instructions, &texts)?;
         for ((_, mut kept), line) in encoded.into_iter().zip(lines) {
             kept.entry.bytes = line.end - line.start;
-            kept.entry.location = Location::Line(line);
+            kept.entry.location = Location::Line(self.path.clone(), line);
             self.cases.push(kept);
         }
         Ok(self)
@@ -170,9 +164,9 @@ impl CaseFile {
         let mut cases = Vec::new();
         // A cut-off end shows by the file's length. Noting it here would report it again after each repair.
         for (line, text) in files::lines_at(&content).skip(1).filter(|(_, text)| text.ends_with(b"\n")) {
-            if let Some(case) = integrity::decode_line(&path, text).map(KeptRun::into_case) {
+            if let Some(case) = integrity::decode_line(&path, text).map(CaseLine::into_case) {
                 agent.get_or_insert_with(|| agent::source_of(&case.input.source));
-                cases.push(ImportedEntry::new(path.clone(), Location::Line(line), &case));
+                cases.push(ImportedEntry::new(Location::Line(path.clone(), line), &case));
             }
         }
         Ok(agent.map(|agent| Self { path, agent, cases }))

@@ -16,7 +16,8 @@ use crate::{
     api::ApiResult,
     learning::{
         ingest::{Ingest, SourceId},
-        writer::{ledger, source::Source, support::has_other_use, terms::Terms},
+        run_log::source::Source,
+        writer::{ledger, support::has_other_use, terms::Terms},
     },
     recall::triggers,
 };

@@ -16,9 +16,9 @@ use crate::{
     api::ApiResult,
     learning::{
         ingest::{LinkedLesson, Relation, SourceId},
+        run_log::source::Source,
         writer::{
             ledger::{self, Ledger},
-            source::Source,
             support::has_other_use,
         },
     },

@@ -10,10 +10,10 @@ use crate::{
     api::ApiResult,
     learning::{
         ingest::SourceId,
+        run_log::source::Source,
         writer::{
             input::JobInput,
             job_context::Place,
-            source::Source,
             terms::{Frequencies, Terms},
         },
     },

@@ -9,12 +9,11 @@ use crate::{
     api::{ApiResult, Ask, OLDEST_LEFT_OUT, QUEUE_FULL},
     banks::archive::run_in_bank,
     learning::{
-        worker::{Plan, Work},
+        run_log::{corrections::RunCorrections, grade::Correction},
+        worker::Plan,
         writer::{
             case::CapturedRun,
             evidence::{State, Urgency},
-            grade::Correction,
-            kept_corrections::RunCorrections,
             ledger::{self, Ledger},
             support,
         },
@@ -73,7 +72,7 @@ impl Intake {
             None => self.unkept_corrections(&waiting, previous, &correction),
         };
         all.join(&mut correction, import_stamp_ms);
-        self.corrections.put(&conversation, &all)?;
+        self.corrections.put(&conversation, all)?;
 
         conversation.input.grade.correction = Some(correction.clone());
         let id = conversation.input.source.id();
@@ -90,7 +89,7 @@ impl Intake {
         }
         let mut queued = Vec::new();
         if state == State::Queued {
-            queued = self.queue.submit(plan, &conversation, ledger)?;
+            queued = self.queue.submit(plan, &conversation, evidence.reference_to(&conversation), ledger)?;
             if queued.is_empty() {
                 tracing::warn!("{QUEUE_FULL}");
                 return Ok(Taken { jobs: 0, warning: Some(QUEUE_FULL.into()) });
@@ -113,7 +112,7 @@ impl Intake {
         if previous == 0 {
             return RunCorrections::default();
         }
-        match waiting.iter().find_map(|id| self.queue.read(id).ok()?.grade.correction) {
+        match waiting.iter().find_map(|id| self.queue.outline(id).ok()?.grade.correction) {
             Some(correction) => RunCorrections::of(&correction),
             None if new.remarks().any(|remark| ledger::fingerprint(&remark.text) == previous) => {
                 RunCorrections::default()
@@ -122,16 +121,10 @@ impl Intake {
         }
     }
 
-    /// Drops the jobs that would read the run without its correction. The answer to a running one is discarded.
+    /// Drops the jobs that would read the run without its correction.
     fn drop_induction_jobs(&self, bank: &BankId, correction: &Correction) -> ApiResult<()> {
         let stored: Vec<RunDigest> = correction.runs.iter().map(|run| run_in_bank(bank, run)).collect();
-        let reads_run = |work: Work| work.ask != Ask::Contrast && work.runs.iter().any(|run| stored.contains(run));
-        for (job, _) in self.queue.induction.jobs.list() {
-            if Work::from_bytes(&job.work).is_ok_and(reads_run) {
-                self.queue.induction.jobs.drop_job(&job.id())?;
-            }
-        }
-        Ok(())
+        self.queue.drop_inductions(|work| work.ask != Ask::Contrast && work.runs.iter().any(|run| stored.contains(run)))
     }
 }
 

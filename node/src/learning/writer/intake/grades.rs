@@ -6,17 +6,16 @@ use super::Intake;
 use crate::{
     api::ApiResult,
     learning::{
+        run_log::{grade::CaseGrade, source::Inquiry},
         worker::Plan,
         writer::{
             case::CapturedRun,
             evidence::{Evidence, State, Urgency},
-            grade::CaseGrade,
             input::JobInput,
             interest::{Interest, interest},
             ledger::{self, Ledger},
             run_selection::RunSelection,
             sample::kinds_of,
-            source::Inquiry,
             support,
         },
     },
@@ -139,9 +138,9 @@ impl Intake {
             return self.queue.write(bank, &self.queue.undoable(run.input.source.import_stamp_ms, ledger)?).map(|()| 0);
         }
         if !effect.is_kept && trial.is_none() && !run.input.source.serves_callers {
-            run.input.transcript.shorten_outputs();
+            run.input.shorten_outputs();
         }
-        let jobs = self.queue.submit(plan, &run, ledger)?.len() as u64;
+        let jobs = self.queue.submit(plan, &run, evidence.reference_to(&run), ledger)?.len() as u64;
         drop(updating);
         self.release(&mut evidence, |it| it.graded_ms == run.input.grade.graded_ms).map(|()| jobs)
     }

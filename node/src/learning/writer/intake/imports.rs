@@ -11,6 +11,10 @@ use crate::{
     learning::{
         ingest::SourceId,
         render::PromptBudget,
+        run_log::{
+            corrections::RunCorrections,
+            source::{HeldOut, Inquiry, Source},
+        },
         worker::Plan,
         writer::{
             LessonWriter,
@@ -18,12 +22,10 @@ use crate::{
             evidence::{CaseFile, Evidence, FixedText, ImportedEntry, NewCase, RunTools, agent_key},
             held_out,
             input::JobInput,
-            kept_corrections::RunCorrections,
             ledger::{self, Ledger},
             queue::input_id,
             reading_plan,
             reflection::prompt_view,
-            source::{HeldOut, Inquiry, Source},
             support,
         },
     },
@@ -389,7 +391,7 @@ impl Intake {
                 ledger.set(&ledger::corrected(&bank, &case.identity), corrections::fingerprint(correction));
                 let mut all = RunCorrections::default();
                 all.join(&mut correction.clone(), Some(stamp_ms));
-                self.corrections.put(case, &all)?;
+                self.corrections.put(case, all)?;
             } else {
                 ledger.set(&ledger::graded(&bank, &case.identity), grade_of(&case.input.grade));
             }

@@ -12,10 +12,10 @@ use crate::{
     api::ApiResult,
     learning::{
         ingest::SourceId,
+        run_log::source::{Inquiry, Relearning, Source},
         writer::{
             case::CapturedRun,
             ledger::{self, Ledger},
-            source::{Inquiry, Relearning, Source},
             support,
         },
     },
@@ -103,6 +103,6 @@ impl Intake {
         let mut ledger = Ledger::new(self.ingest.store());
         support::note_reading(&mut ledger, &conversation);
         keys.iter().for_each(|key| ledger.set(key, 1));
-        Ok(self.queue.submit(plan, &conversation, ledger)?.len() as u64)
+        Ok(self.queue.submit(plan, &conversation, None, ledger)?.len() as u64)
     }
 }

@@ -73,7 +73,7 @@ impl Intake {
         if self.keep(&mut evidence, plan, &mut run, urgency, &mut ledger)? != State::Queued {
             return self.queue.write(bank, &self.queue.undoable(run.input.source.import_stamp_ms, ledger)?).map(|()| 0);
         }
-        let jobs = self.queue.submit(plan, &run, ledger)?.len() as u64;
+        let jobs = self.queue.submit(plan, &run, evidence.reference_to(&run), ledger)?.len() as u64;
         drop(updating);
         self.release(&mut evidence, |it| it.graded_ms == run.input.grade.graded_ms).map(|()| jobs)
     }

@@ -12,11 +12,13 @@ use folklore_store::{example::agent::may_be_same, phrases::Haystack};
 use super::KnownLessons;
 use crate::{
     banks::shards::Shards,
-    learning::writer::{
-        input::JobInput,
-        rewrites::is_same_rule,
-        source::{Inquiry, Source},
-        terms::{Frequencies, Terms},
+    learning::{
+        run_log::source::{Inquiry, Source},
+        writer::{
+            input::JobInput,
+            rewrites::is_same_rule,
+            terms::{Frequencies, Terms},
+        },
     },
     recall::{
         Candidate, Recipients,

@@ -1,45 +1,48 @@
-//! Lets a job refer to its run in the evidence, so that the run's text is in one file.
+//! Reads and writes the files of jobs' inputs, which refer to their runs and have none of their steps.
 //!
-//! Before the evidence expires or replaces a run, its jobs get a copy. When it erases a run, they are dropped.
+//! A job gets steps of its own only when its run is about to lose them, so that a model's outage costs no lesson.
 
-use std::{collections::BTreeMap, fs, io, path::Path};
+use std::{collections::BTreeMap, fs, path::Path};
 
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 
 use super::{Queue, conversation_in};
 use crate::{
-    api::ApiResult,
+    api::{ApiError, ApiResult, ErrorCode},
     config::private_files::{self as files, FileError},
     integrity,
-    learning::writer::{
-        case::CapturedRun,
-        input::JobInput,
-        kept_run::{self, Reference},
+    learning::{
+        ingest::SourceId,
+        run_log::{
+            case::{CaseSteps, StoredCase},
+            source::Source,
+        },
+        writer::{input::JobInput, short_hash},
     },
 };
+
+/// Names one grade of a case that the evidence keeps.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(in crate::learning::writer) struct Reference {
+    /// The id of its file in the run log.
+    pub log: String,
+    pub source: SourceId,
+    pub graded_ms: u64,
+}
 
 /// What the file of a job's input has.
 #[derive(Deserialize)]
 #[serde(untagged)]
-pub(super) enum InputFile {
-    Reference(Reference),
-    Copy(Box<JobInput>),
+enum InputFile {
+    Kept(Reference),
+    Case(Box<StoredCase>),
+    /// The job has no run, or its own copy of the steps.
+    Whole(Box<JobInput>),
 }
 
 impl InputFile {
-    pub fn read(path: &Path) -> Result<Self, FileError> {
+    fn read(path: &Path) -> Result<Self, FileError> {
         files::at(path, || Ok(integrity::decode(path, &fs::read(path)?)?))
-    }
-
-    pub fn resolve(self, home: &Path) -> Result<JobInput, FileError> {
-        let reference = match self {
-            Self::Copy(input) => return Ok(*input),
-            Self::Reference(reference) => reference,
-        };
-        // A restored backup must not name a file elsewhere.
-        let path = home.join(kept_run::DIR).join(Path::new(&reference.kept_file).file_name().unwrap_or_default());
-        let input = kept_run::read(&path)?.map(|run| run.input).filter(|it| it.grade.graded_ms == reference.graded_ms);
-        files::at(&path, || input.ok_or_else(|| io::Error::other("the run is missing or damaged")))
     }
 }
 
@@ -47,21 +50,65 @@ impl InputFile {
 type KeptRuns<'a> = [(&'a str, Reference)];
 
 impl Queue {
-    /// `None` unless the evidence has this grade of the run under the name that it would get today.
-    pub(super) fn reference_to(&self, run: &CapturedRun) -> Option<Reference> {
-        let graded_ms = run.input.grade.graded_ms;
-        if graded_ms == 0 {
-            return None;
+    pub(super) fn write_input(&self, id: &str, input: &JobInput) -> Result<(), FileError> {
+        match self.cases.stored_form(input) {
+            StoredCase { steps: CaseSteps::Owned(_), .. } => files::replace_json(&self.path(id), input),
+            case => files::replace_json(&self.path(id), &case),
         }
-        let kept_file = kept_run::file_name(run);
-        self.home.join(kept_run::DIR).join(&kept_file).exists().then_some(Reference { kept_file, graded_ms })
     }
 
-    /// Durably copies each of these runs into the jobs that refer to it.
-    pub(in crate::learning::writer) fn copy_into_jobs(&self, runs: &KeptRuns<'_>) -> ApiResult<()> {
+    pub(in crate::learning::writer) fn read(&self, id: &str) -> ApiResult<JobInput> {
+        read_twice(|| match InputFile::read(&self.path(id))? {
+            InputFile::Whole(input) => Ok(Some(*input)),
+            file => self.case_in(file)?.map_or(Ok(None), |case| self.cases.load(case)),
+        })
+    }
+
+    /// Like [`Self::read`], but does not read the run's steps.
+    pub(in crate::learning::writer) fn outline(&self, id: &str) -> ApiResult<StoredCase> {
+        read_twice(|| self.case_in(InputFile::read(&self.path(id))?))
+    }
+
+    fn case_in(&self, file: InputFile) -> ApiResult<Option<StoredCase>> {
+        Ok(match file {
+            // A restored backup must not name a file elsewhere.
+            InputFile::Kept(reference) if reference.log.contains(['/', '\\']) => None,
+            InputFile::Kept(Reference { log, source, graded_ms }) => {
+                self.cases.kept(&log, source)?.map(|it| it.stored).filter(|it| it.grade.graded_ms == graded_ms)
+            }
+            InputFile::Case(case) => Some(*case),
+            InputFile::Whole(input) => Some(self.cases.stored_form(&input)),
+        })
+    }
+
+    /// Durably moves these cases into the jobs that refer to them, because the evidence is about to let them go.
+    pub(in crate::learning::writer) fn hand_over(&self, runs: &KeptRuns<'_>) -> ApiResult<()> {
         for id in self.ids_referring_to(runs) {
-            // The job of a damaged run says so when it starts.
-            if let Ok(input) = self.read(&id) {
+            // The job of a damaged case says so when it starts.
+            if let Ok(case) = self.outline(&id) {
+                files::replace_json(&self.path(&id), &case)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Durably gives the jobs of a conversation their own steps.
+    pub(in crate::learning::writer) fn detach_from_conversation(&self, conversation: &str) -> ApiResult<()> {
+        let name = short_hash(conversation);
+        self.detach(|id| conversation_in(id) == name, |_| true)
+    }
+
+    /// Like [`Self::detach_from_conversation`], for the sources that `is_leaving`.
+    pub(in crate::learning::writer) fn detach_from(&self, is_leaving: impl Fn(&Source) -> bool) -> ApiResult<()> {
+        self.detach(|_| true, is_leaving)
+    }
+
+    fn detach(&self, may_be_leaving: impl Fn(&str) -> bool, is_leaving: impl Fn(&Source) -> bool) -> ApiResult<()> {
+        for (_, id) in self.input_jobs().into_iter().filter(|(_, id)| may_be_leaving(id)) {
+            if let Ok(InputFile::Case(case)) = InputFile::read(&self.path(&id))
+                && is_leaving(&case.source)
+                && let Some(input) = self.cases.load(*case)?
+            {
                 files::replace_json(&self.path(&id), &input)?;
             }
         }
@@ -83,47 +130,22 @@ impl Queue {
         }
         let refers = |id: &String| {
             let Some(wanted) = by_conversation.get(conversation_in(id)) else { return false };
-            matches!(InputFile::read(&self.path(id)), Ok(InputFile::Reference(it)) if wanted.contains(&&it))
+            matches!(InputFile::read(&self.path(id)), Ok(InputFile::Kept(it)) if wanted.contains(&&it))
         };
         self.input_jobs().into_iter().map(|(_, id)| id).filter(refers).collect()
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use folklore_protocol::BankId;
-    use folklore_store::run::Run;
-
-    use super::*;
-    use crate::learning::writer::kept_run::KeptRun;
-
-    fn run(graded_ms: u64) -> CapturedRun {
-        let mut run = CapturedRun::of_any_run(BankId([7; 32]), &Run { task: "Book it.".into(), ..Run::default() }, 1);
-        run.input.grade.graded_ms = graded_ms;
-        run
+/// A job's file may get its case, or its steps, just after it was read, and the run may then lose them.
+fn read_twice<T>(read: impl Fn() -> ApiResult<Option<T>>) -> ApiResult<T> {
+    let lost = |cause: &str| ApiError::failed(format!("the conversation's digest is lost, so drop this job: {cause}"));
+    if let Ok(Some(found)) = read() {
+        return Ok(found);
     }
-
-    fn task_of_job(home: &Path, file: &impl serde::Serialize) -> Option<String> {
-        let path = home.join("job.json");
-        files::replace_json(&path, file).unwrap();
-        InputFile::read(&path).unwrap().resolve(home).ok().map(|input| input.transcript.task)
-    }
-
-    #[test]
-    fn a_reference_leads_to_the_grade_that_it_was_made_for() {
-        let home = tempfile::tempdir().unwrap();
-        let reference = Reference { kept_file: kept_run::file_name(&run(5)), graded_ms: 5 };
-        let kept = home.path().join(kept_run::DIR).join(&reference.kept_file);
-        assert_eq!(task_of_job(home.path(), &reference), None);
-        files::replace_json(&kept, &KeptRun::of(run(5))).unwrap();
-        assert_eq!(task_of_job(home.path(), &reference).as_deref(), Some("Book it."));
-        files::replace_json(&kept, &KeptRun::of(run(6))).unwrap();
-        assert_eq!(task_of_job(home.path(), &reference), None);
-    }
-
-    #[test]
-    fn a_copy_needs_no_evidence() {
-        let home = tempfile::tempdir().unwrap();
-        assert_eq!(task_of_job(home.path(), &run(5).input).as_deref(), Some("Book it."));
+    match read() {
+        Ok(found) => found.ok_or_else(|| lost("the run is missing or damaged")),
+        // A bank that cannot be read now makes the job wait.
+        Err(error) if error.code == ErrorCode::Unavailable => Err(error),
+        Err(error) => Err(lost(&error.message)),
     }
 }

@@ -16,7 +16,8 @@ use crate::{
     learning::{
         induction::{answer, quotation::single_spaced},
         render::{QUOTE, Voice, shortened},
-        writer::{input::JobInput, source::Inquiry},
+        run_log::source::Inquiry,
+        writer::input::JobInput,
     },
     privacy::sanitize::{WordJudgement, brief, placeholder},
     recall::triggers::reflected_phrases,

@@ -21,12 +21,13 @@ pub(super) use self::{
     schema::{AnswerForm, LessonShape, Limits},
 };
 pub(crate) use self::{correction::Correction, prompt::prompt_view, removed::RemovedRule};
-use super::{
-    input::JobInput,
-    job_context::ShownRun,
-    source::{Inquiry, Source},
+use super::{input::JobInput, job_context::ShownRun};
+use crate::{
+    api::ReportVerdict,
+    learning::run_log::source::{Inquiry, Source},
+    privacy::sanitize::WordJudgement,
+    scope::StatedScope,
 };
-use crate::{api::ReportVerdict, privacy::sanitize::WordJudgement, scope::StatedScope};
 
 /// The length of a quotation, and of a lesson's task.
 const MAX_PASSAGE_CHARS: usize = 600;

@@ -8,8 +8,9 @@ use crate::{
     api::{Ask, PromptView},
     learning::{
         render::{DETAILS, Detail, PASSED_DETAIL, PromptBudget, WHOLE, corrected_details, quoted, shortened},
+        run_log::source::Inquiry,
         worker::Plan,
-        writer::{input::JobInput, source::Inquiry},
+        writer::input::JobInput,
     },
 };
 

@@ -5,7 +5,8 @@ use folklore_store::run::MAX_REASON_BYTES;
 
 use crate::learning::{
     render::{Detail, MIN_SHARED_BYTES, Section, Voice, WHOLE, corrected_details, quoted, shortened},
-    writer::{grade::Correction, input::JobInput, job_context::ShownRun},
+    run_log::grade::Correction,
+    writer::{input::JobInput, job_context::ShownRun},
 };
 
 /// The only run of a prompt.

@@ -7,12 +7,14 @@ use folklore_store::catalogue::RemoteHits;
 use super::{Conversation, check::LIMITS};
 use crate::{
     api::ApiResult,
-    learning::writer::{
-        input::JobInput,
-        known::{KnownLessons, LessonSelection},
-        ledger::{self, Ledger},
-        reflection::{KnownLesson, RemovedRule, Replaceable},
-        source::{Inquiry, Source},
+    learning::{
+        run_log::source::{Inquiry, Source},
+        writer::{
+            input::JobInput,
+            known::{KnownLessons, LessonSelection},
+            ledger::{self, Ledger},
+            reflection::{KnownLesson, RemovedRule, Replaceable},
+        },
     },
     privacy::sanitize::is_automatic,
     recall::{Candidate, Recipients, reliance::FROM_VERDICT, rules::RULE_TAG},

@@ -7,10 +7,10 @@ use super::Conversation;
 use crate::learning::{
     obstacle::has_obstacle,
     render::{DETAILS, Detail, PromptBudget, Transcript},
+    run_log::source::Inquiry,
     writer::{
         input::JobInput,
         reflection::{PASSED, Prompts, RECOVERED, REVISION, Reflection, Sections, removed, runs},
-        source::Inquiry,
     },
 };
 

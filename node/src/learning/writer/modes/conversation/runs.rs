@@ -12,6 +12,7 @@ use crate::{
     learning::{
         ingest::{Ingest, Relation},
         render::Transcript,
+        run_log::source::{Inquiry, Source},
         worker::Induction,
         writer::{
             case::CapturedRun,
@@ -19,7 +20,6 @@ use crate::{
             input::JobInput,
             modes::rules,
             run_selection::RunSelection,
-            source::{Inquiry, Source},
         },
     },
     privacy::sanitize::Caller,
@@ -59,6 +59,7 @@ impl RunSelection for Conversation {
         let bank = revision.input.source.bank;
         if runs.len() > 1 {
             revision.input.transcript = joined(runs);
+            revision.input.location = None;
         }
         revision.mask(ingest.library().strictness(&bank));
         revision.identity = format!("revision of {}", lesson.id());

@@ -6,11 +6,11 @@ use folklore_protocol::Outcome;
 use super::{MAX_CHARS, Playbook, RUN_BYTES, check::size_of, lessons::has_grades, runs::EARLIER_RUNS};
 use crate::learning::{
     render::{PromptBudget, TurnLimits, TurnWriter, Turns, WHOLE, quoted, shortened},
+    run_log::source::Inquiry,
     writer::{
         input::JobInput,
         job_context::ShownRun,
         reflection::{INSTRUCTIONS_BYTES, KnownLesson, Prompts, Reflection, Sections, removed, runs::describe_grade},
-        source::Inquiry,
     },
 };
 

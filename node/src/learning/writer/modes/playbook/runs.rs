@@ -20,6 +20,7 @@ use crate::{
         ingest::Ingest,
         obstacle::tool_of,
         render::shortened,
+        run_log::source::{Inquiry, Source},
         worker::Induction,
         writer::{
             case::CapturedRun,
@@ -29,7 +30,6 @@ use crate::{
             job_context::PassedOver,
             modes::rules,
             run_selection::{Burst, RunSelection},
-            source::{Inquiry, Source},
         },
     },
     recall::rules::PLAYBOOK_TAG,

@@ -7,6 +7,7 @@ use crate::{
     api::ApiResult,
     learning::{
         ingest::{SourceId, WaitingLesson},
+        run_log::source::{Inquiry, Source},
         teaching::{ProjectLesson, Replaced, Role},
         writer::{
             commit::{Background, Commits, Committer},
@@ -15,7 +16,6 @@ use crate::{
             known::KnownLessons,
             ledger::{self, Ledger},
             reflection::{Answered, Note, Operation},
-            source::{Inquiry, Source},
         },
     },
     recall::rules::{

@@ -4,10 +4,10 @@ use folklore_protocol::Outcome;
 
 use crate::learning::{
     obstacle::has_obstacle,
+    run_log::source::Inquiry,
     writer::{
         input::JobInput,
         reflection::{PASSED, RECOVERED, REVISION, Reflection},
-        source::Inquiry,
     },
 };
 

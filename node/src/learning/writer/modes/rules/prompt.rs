@@ -8,13 +8,13 @@ use folklore_models::chat::Prompt;
 
 use crate::learning::{
     render::{Detail, PromptBudget},
+    run_log::source::Inquiry,
     writer::{
         input::JobInput,
         job_context::{MAX_ATTEMPTS, ShownRun},
         reflection::{
             INSTRUCTIONS_BYTES, KnownLesson, LESSONS_BYTES, Prompts, Reflection, Replaceable, Sections, removed, runs,
         },
-        source::Inquiry,
     },
 };
 

@@ -4,10 +4,8 @@ use std::collections::BTreeSet;
 
 use crate::learning::{
     ingest::SourceId,
-    writer::{
-        evidence::{Evidence, EvidenceEntry, MAX_COMPARED, MAX_READ_BYTES, State, by_relevance},
-        source::{Relearning, Source},
-    },
+    run_log::source::{Relearning, Source},
+    writer::evidence::{Evidence, EvidenceEntry, MAX_COMPARED, MAX_READ_BYTES, State, by_relevance},
 };
 
 /// The runs that earlier calls have read, and that a call shows again. The prompt may lack their rules, and a writer

@@ -15,14 +15,9 @@ use crate::{
     api::{ApiResult, HeldOutCases},
     learning::{
         ingest::{Reflected, SourceId},
+        run_log::source::{HeldOut, Source},
         worker::{Completion, LoadedJob, ModelCalls, ModelError, Subject},
-        writer::{
-            LessonWriter,
-            case::is_masked,
-            held_out::right_answer,
-            input::JobInput,
-            source::{HeldOut, Source},
-        },
+        writer::{LessonWriter, case::is_masked, held_out::right_answer, input::JobInput},
     },
     recall::redacted,
     stats::run_ledger::{BankLesson, RunKey},

@@ -18,6 +18,7 @@ use crate::{
     api::ApiResult,
     learning::{
         ingest::{Ingest, SourceId},
+        run_log::source::{Inquiry, Source},
         worker::Induction,
         writer::{
             case::CapturedRun,
@@ -29,7 +30,6 @@ use crate::{
             job_context::Kinship,
             reading_plan::MAX_CASES_OF_CALL,
             run_selection::RunSelection,
-            source::{Inquiry, Source},
             terms::Terms,
         },
     },

@@ -64,7 +64,7 @@ pub(crate) struct Source {
     /// Present for a routine run that is read as one of a sample: its kinds of work, which the sample counts.
     #[serde(default)]
     pub sampled_kinds: Option<Vec<String>>,
-    /// The [track](super::run_selection::RunSelection::track) of the mode that has claimed it.
+    /// The track of the writer's mode that has claimed it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub track: Option<String>,
     /// The definitions of its agent's tools by their names, if its mode shows them.

@@ -3,17 +3,17 @@
 mod dialogue;
 mod inspect;
 mod parallel;
-pub(super) mod parts;
+pub(crate) mod parts;
 mod transcript;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-pub(super) use folklore_fixes::step::PROMPT_ACTION;
+pub(crate) use folklore_fixes::step::PROMPT_ACTION;
 use folklore_protocol::{BankId, LessonId, Outcome, Verdict};
 use folklore_store::run::{Run, Step};
 use serde::{Deserialize, Serialize};
 
-use super::{event::Origin, traces::MAX_TRACE_TURNS, verdicts::Verdicts};
+use super::{case::KeptCase, corrections::RunCorrections, origin::Origin, verdicts::Verdicts};
 use crate::{
     api::{ModelTurn, Reason, TimeMs},
     learning::episodes::trial::Trial,
@@ -26,6 +26,10 @@ use crate::{
 
 /// The number of recent steps that lessons are extracted from.
 const WINDOW_STEPS: usize = 256;
+/// The most messages and calls of one OpenTelemetry trace.
+pub(crate) const MAX_TRACE_TURNS: usize = 8192;
+/// The confirmed packages that are kept of an event or a conversation.
+pub(crate) const MAX_PACKAGES: usize = 256;
 /// The number of recent event ids that are remembered. It exceeds what the spool can replay, and covers the task and
 /// the longest history that a trace can repeat.
 const REMEMBERED_EVENTS: usize = MAX_TRACE_TURNS + 1;
@@ -38,10 +42,12 @@ const REQUEST_STEPS: u32 = 3;
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(super) struct Session {
+pub(crate) struct Session {
     pub origin: Origin,
     pub began_ms: u64,
     pub touched_ms: u64,
+    /// The number of entries that it is the fold of, without snapshots and annotations.
+    pub entries: u64,
     /// The first prompt.
     pub task: String,
     /// The number of steps ever recorded.
@@ -100,7 +106,7 @@ pub(super) struct Session {
 /// What one agent has been told. A subagent does not see its parent's context.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(super) struct Context {
+pub(crate) struct Context {
     /// The event that was answered with the briefing.
     pub briefed_by: Option<String>,
     /// A reply was lost while it had no briefing, so its next event of any kind is to bring one.
@@ -122,7 +128,7 @@ pub(super) struct Context {
 }
 
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Invitation {
+pub(crate) struct Invitation {
     /// The event whose reply carried it.
     event: String,
     /// The number of steps at that event.
@@ -143,14 +149,14 @@ struct OwnedStep {
     step: Step,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     subagent: Option<String>,
-    /// See [`Event::parallel`](super::event::Event::parallel).
+    /// The call came in the same reply of the model as the call before it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_parallel: bool,
 }
 
 /// A lesson that was injected, or reported to the user as held.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(super) struct Offer {
+pub(crate) struct Offer {
     pub lesson: LessonId,
     pub bank: BankId,
     /// The event whose reply carried it.
@@ -198,7 +204,7 @@ impl Offer {
 /// One line of a journal.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(super) enum JournalEntry {
+pub(crate) enum JournalEntry {
     Snapshot(Box<Session>),
     Task {
         event: String,
@@ -307,11 +313,21 @@ pub(super) enum JournalEntry {
     Work {
         tag: String,
     },
+    /// What the writer keeps of the run, to compare it with others.
+    Case(Box<KeptCase>),
+    /// All corrections of the run so far.
+    Corrections(RunCorrections),
     /// An entry that belongs to a subagent.
     Subagent {
         id: String,
         entry: Box<JournalEntry>,
     },
+}
+
+impl From<Session> for JournalEntry {
+    fn from(session: Session) -> Self {
+        Self::Snapshot(Box::new(session))
+    }
 }
 
 impl JournalEntry {
@@ -395,12 +411,14 @@ impl Session {
     }
 
     pub fn apply(&mut self, entry: JournalEntry) {
+        self.entries += u64::from(!matches!(entry, JournalEntry::Case(_) | JournalEntry::Corrections(_)));
         self.apply_to(None, entry);
     }
 
     fn apply_to(&mut self, subagent: Option<&str>, entry: JournalEntry) {
         match entry {
             JournalEntry::Snapshot(session) => *self = *session,
+            JournalEntry::Case(_) | JournalEntry::Corrections(_) => {}
             JournalEntry::Subagent { id, entry } => self.apply_to(Some(&id), *entry),
             JournalEntry::Task { event, at_ms, text } => {
                 self.meter.add_step(&MeteredStep::prompt(subagent, 0, TimeMs(at_ms), &text));
@@ -454,7 +472,7 @@ impl Session {
                 self.missing = needs;
                 self.uses.retain(|package| !uses.contains(package));
                 self.uses.splice(..0, uses);
-                self.uses.truncate(super::event::MAX_PACKAGES);
+                self.uses.truncate(MAX_PACKAGES);
             }
             JournalEntry::Said { text } => push_bounded(&mut self.said, (self.steps, text), WINDOW_STEPS),
             JournalEntry::Answer { text, is_call } => {

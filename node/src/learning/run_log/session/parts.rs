@@ -7,7 +7,7 @@ use crate::banks::grade_questions::NameHash;
 
 /// What was recorded after a request, before its reply arrived.
 #[derive(PartialEq, Eq)]
-pub(in crate::conversations) enum Overtaken {
+pub(crate) enum Overtaken {
     No,
     /// By later turns of its conversation, which have repeated the reply.
     ByOwnTurns,

@@ -3,7 +3,7 @@
 use folklore_store::run::Step;
 
 use super::{OwnedStep, PROMPT_ACTION, Session};
-use crate::learning::render::Transcript;
+use crate::learning::{render::Transcript, run_log::case::LogPosition};
 
 impl Session {
     /// Whether the assistant said this since the step before the last.
@@ -14,6 +14,12 @@ impl Session {
     /// The assistant's messages, and the calls that are its answer, each with the number of steps before it.
     fn replies(&self) -> impl Iterator<Item = &(u32, String)> {
         self.said.iter().chain(self.contexts().filter_map(|(_, context)| context.open_calls.as_ref()))
+    }
+
+    /// The moment from which [`Self::transcript`] can be made again.
+    pub fn position(&self, last_words: &[String]) -> LogPosition {
+        let last_words = last_words.iter().filter(|text| !self.has_just_said(text)).cloned().collect();
+        LogPosition { began_ms: self.began_ms, entries: self.entries, last_words }
     }
 
     /// `last_words` follow those that are recorded.

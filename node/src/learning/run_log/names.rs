@@ -4,7 +4,7 @@ use std::{collections::HashMap, sync::Arc};
 
 use folklore_store::run::one_line;
 
-use super::event::Origin;
+use super::origin::Origin;
 use crate::banks::grade_questions::NameHash;
 
 /// What never changes about a conversation.
@@ -15,7 +15,7 @@ pub(crate) struct ConversationHead {
 }
 
 /// The name that `runs` lists.
-pub(super) fn listed_name(origin: &Origin) -> String {
+pub(crate) fn listed_name(origin: &Origin) -> String {
     one_line(&format!("hook:{}:{}", origin.agent, origin.session))
 }
 
@@ -25,7 +25,7 @@ pub(crate) fn run_name(session: &str) -> Option<&str> {
 }
 
 /// The name that an unattended agent gave its run.
-pub(super) fn given_name(origin: &Origin) -> Option<&str> {
+pub(crate) fn given_name(origin: &Origin) -> Option<&str> {
     if origin.unattended { run_name(&origin.session) } else { None }
 }
 
@@ -45,7 +45,7 @@ fn names_of(origin: &Origin) -> Vec<NameHash> {
 
 /// By name, the conversations that have a journal.
 #[derive(Default)]
-pub(super) struct NameIndex(HashMap<NameHash, Vec<Arc<ConversationHead>>>);
+pub(crate) struct NameIndex(HashMap<NameHash, Vec<Arc<ConversationHead>>>);
 
 impl NameIndex {
     pub fn insert(&mut self, head: ConversationHead) {

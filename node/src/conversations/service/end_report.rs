@@ -1,15 +1,11 @@
 //! What the end of a conversation says, and what follows from that alone.
 
-use folklore_formats::page;
-use folklore_store::run::{MAX_STEP_TEXT_BYTES, Run, RunOutcome, Step};
+use folklore_store::run::{Run, RunOutcome};
 
+use super::finished_runs::complete;
 use crate::{
     api::{FOLLOWS_EXCEPTION, Grade, NO_AUTHOR},
-    learning::{
-        ingest::unattended,
-        job_plan::{Models, RunFacts},
-    },
-    privacy::sanitize::Redactions,
+    learning::job_plan::{Models, RunFacts},
 };
 
 const EXPIRED: &str = "the correction was not kept, because its conversation is deleted: see hooks.keep_seconds";
@@ -18,7 +14,11 @@ pub(super) struct EndReport {
     pub grade: Grade,
     /// The agent's last words.
     pub answer: Option<String>,
+    /// All that the agent has said with the end, without secrets.
+    pub last_words: Vec<String>,
     pub models: Models,
+    /// Whether the conversation had an outcome before this end.
+    pub had_outcome: bool,
 }
 
 impl EndReport {
@@ -39,6 +39,11 @@ impl EndReport {
         facts.is_graded() || changes_answer || corrects_answers || needs_verdict
     }
 
+    /// Whether the grade says anything about the run's answers.
+    pub fn has_answers(&self, keeps_answers: bool) -> bool {
+        self.has_grade() || self.grade.replaces_corrections() || (self.grade.correction.is_some() && keeps_answers)
+    }
+
     /// Why no model reads the correction, for the case that it is not queued.
     pub fn unread_correction(&self, follows_exception: bool) -> Option<String> {
         let is_in_words = self.grade.correction.is_some();
@@ -53,24 +58,12 @@ impl EndReport {
     }
 
     /// A conversation's run with its grade and its last answer, as it is stored.
-    pub fn graded_run(&self, run: &Run) -> Run {
+    pub fn graded_run(&self, mut run: Run) -> Run {
         let Grade { reason, judged_by, reward_milli, .. } = self.grade.clone();
-        let mut run = run.clone();
         run.outcome = RunOutcome { reason, judged_by, reward_milli, ..run.outcome };
         complete(&mut run, self.answer.clone());
         run
     }
-}
-
-/// Adds the last answer to a conversation's run, and sanitizes it.
-pub(super) fn complete(run: &mut Run, answer: Option<String>) {
-    run.steps.extend(answer.map(|text| Step::message(&text)));
-    // The extractor skips a coding run, whose patch decides it.
-    if unattended::has_only_tool_calls(run) || run.steps.iter().any(|step| page::is_described_in(&step.observation)) {
-        run.domain.clear();
-    }
-    run.tidy();
-    Redactions::default().sanitize_run(run, MAX_STEP_TEXT_BYTES);
 }
 
 #[cfg(test)]
@@ -86,6 +79,8 @@ mod tests {
         EndReport {
             grade,
             answer: None,
+            last_words: Vec::new(),
+            had_outcome: false,
             models: Models { reflection: has_model.then_some(model), ..Models::default() },
         }
     }

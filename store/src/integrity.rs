@@ -2,8 +2,8 @@
 //!
 //! A record is a whole file, or one line of a log.
 
-pub(crate) mod checksum;
-pub(crate) mod notes;
+pub mod checksum;
+pub mod notes;
 
 use std::{io, path::Path};
 
@@ -16,11 +16,14 @@ use self::notes::Note;
 
 /// What is wrong with a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Flaw {
+pub enum Flaw {
+    /// Its checksum does not match it.
     #[error("checksum mismatch")]
     Checksum,
+    /// It is cut off.
     #[error("incomplete JSON")]
     Incomplete,
+    /// It is not JSON.
     #[error("invalid JSON")]
     Syntax,
 }
@@ -50,22 +53,22 @@ impl Flaw {
 }
 
 /// One line of JSON, with its checksum and its line break.
-pub(crate) fn encode(value: &impl Serialize) -> io::Result<Vec<u8>> {
+pub fn encode(value: &impl Serialize) -> io::Result<Vec<u8>> {
     Ok(checksum::append(serde_json::to_vec(value)?))
 }
 
 /// Decodes the file at `path`, for a caller that goes on without it if it is damaged.
-pub(crate) fn decode<T: DeserializeOwned>(path: &Path, record: &[u8]) -> serde_json::Result<T> {
+pub fn decode<T: DeserializeOwned>(path: &Path, record: &[u8]) -> serde_json::Result<T> {
     parse(record).inspect_err(|_| note_flaw(path, Flaw::of(record), Note::Lost))
 }
 
 /// Decodes the file at `path`, for a caller that fails and leaves the file alone if it is damaged.
-pub(crate) fn decode_required<T: DeserializeOwned>(path: &Path, record: &[u8]) -> serde_json::Result<T> {
+pub fn decode_required<T: DeserializeOwned>(path: &Path, record: &[u8]) -> serde_json::Result<T> {
     parse(record).inspect_err(|_| note_flaw(path, Flaw::of(record), Note::Found))
 }
 
 /// Decodes a line of the log at `path`. `None` if it is blank or damaged.
-pub(crate) fn decode_line<T: DeserializeOwned>(path: &Path, line: &[u8]) -> Option<T> {
+pub fn decode_line<T: DeserializeOwned>(path: &Path, line: &[u8]) -> Option<T> {
     if is_blank(line) {
         return None;
     }
@@ -74,7 +77,7 @@ pub(crate) fn decode_line<T: DeserializeOwned>(path: &Path, line: &[u8]) -> Opti
 }
 
 /// The intact lines of a log of the kind that [`Flaw::of_appended_line`] describes.
-pub(crate) fn decode_appended<T: DeserializeOwned>(path: &Path, content: &[u8]) -> Vec<T> {
+pub fn decode_appended<T: DeserializeOwned>(path: &Path, content: &[u8]) -> Vec<T> {
     let mut items = Vec::new();
     for line in lines(content) {
         match parse(line) {
@@ -86,8 +89,11 @@ pub(crate) fn decode_appended<T: DeserializeOwned>(path: &Path, content: &[u8]) 
 }
 
 /// Each line includes its line break.
-pub(crate) fn lines(content: &[u8]) -> impl Iterator<Item = &[u8]> {
-    content.split_inclusive(|byte| *byte == b'\n')
+pub fn lines(mut content: &[u8]) -> impl Iterator<Item = &[u8]> {
+    std::iter::from_fn(move || {
+        let end = memchr::memchr(b'\n', content).map_or(content.len(), |at| at + 1);
+        content.split_off(..end).filter(|line| !line.is_empty())
+    })
 }
 
 fn parse<T: DeserializeOwned>(record: &[u8]) -> serde_json::Result<T> {

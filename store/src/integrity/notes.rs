@@ -17,8 +17,9 @@ const SEPARATOR: &str = "%";
 const HOME_MARK: &str = "identity.key";
 const MAX_DEPTH: usize = 4;
 
+/// What is known of a damaged file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Note {
+pub enum Note {
     /// It holds for as long as the file is damaged.
     Found,
     /// The node has gone on without the damaged data. It holds until the user accepts that.
@@ -39,7 +40,7 @@ impl Note {
 }
 
 /// Durable. Does nothing for a file outside a home, such as that of a hook with a remote daemon.
-pub(crate) fn add(damaged: &Path, note: Note) {
+pub fn add(damaged: &Path, note: Note) {
     let Some(home) = damaged.ancestors().skip(1).take(MAX_DEPTH).find(|dir| dir.join(HOME_MARK).exists()) else {
         return;
     };
@@ -60,7 +61,7 @@ fn create(home: &Path, path: &Path) -> io::Result<()> {
 }
 
 /// Each note, with its file's path relative to the home.
-pub(crate) fn list(home: &Path) -> Vec<(String, Note)> {
+pub fn list(home: &Path) -> Vec<(String, Note)> {
     let mut notes = Vec::new();
     for entry in fs::read_dir(home.join(DIR)).into_iter().flatten().flatten() {
         let name = entry.file_name().to_string_lossy().replace(SEPARATOR, "/");
@@ -73,6 +74,7 @@ pub(crate) fn list(home: &Path) -> Vec<(String, Note)> {
     notes
 }
 
-pub(crate) fn remove(home: &Path, name: &str, note: Note) -> io::Result<()> {
+/// Deletes a note that [`list`] has returned.
+pub fn remove(home: &Path, name: &str, note: Note) -> io::Result<()> {
     fs::remove_file(note.path(home, name))
 }

@@ -5,7 +5,7 @@
 const BITS: usize = 32;
 
 /// Ends `record` with its checksum and a line break.
-pub(crate) fn append(mut record: Vec<u8>) -> Vec<u8> {
+pub fn append(mut record: Vec<u8>) -> Vec<u8> {
     let checksum = checksum_of(&record);
     record.extend_from_slice(&checksum);
     record.push(b'\n');
@@ -13,12 +13,12 @@ pub(crate) fn append(mut record: Vec<u8>) -> Vec<u8> {
 }
 
 /// Whether the record has a checksum that does not match it.
-pub(crate) fn is_wrong(record: &[u8]) -> bool {
+pub fn is_wrong(record: &[u8]) -> bool {
     matches(record) == Some(false)
 }
 
 /// `None` if the record has no checksum.
-pub(crate) fn matches(record: &[u8]) -> Option<bool> {
+pub fn matches(record: &[u8]) -> Option<bool> {
     let (content, checksum) = record.strip_suffix(b"\n").unwrap_or(record).split_last_chunk::<BITS>()?;
     let is_present = checksum.iter().all(|byte| *byte == b' ' || *byte == b'\t');
     is_present.then(|| *checksum == checksum_of(content))

@@ -1,0 +1,105 @@
+//! Ends a run, whichever route has recorded it. A grade that comes after the end goes the same way.
+
+use folklore_protocol::{BankId, Outcome, RunDigest};
+use folklore_store::{run::Run, storage::runs::log::Ending};
+
+use super::{
+    ingest::{GradedRun, Ingest, Report},
+    job_plan::JobPlan,
+    writer::{CapturedRun, LessonWriter, Taken},
+};
+use crate::{
+    api::{ApiResult, NoExample},
+    recall::results::TrialRun,
+    stats::{
+        ended_runs::{EndedKind, EndedRun},
+        run_ledger::BankLesson,
+    },
+};
+
+/// A run that ends or is graded, as its route has translated it.
+pub(crate) struct RunEnd<'a> {
+    pub bank: BankId,
+    pub plan: &'a JobPlan,
+    pub trial: TrialRun<'a>,
+    /// `None` if its end has been counted before.
+    pub tally: Option<Tally>,
+    /// `None` if the bank has no use for it.
+    pub finished: Option<FinishedRun<'a>>,
+    /// What the writer gets, with its grade. `None` if the plan has no reflection, or if nothing is new.
+    pub case: Option<CapturedRun>,
+}
+
+/// What the statistics keep of a run.
+pub(crate) struct Tally {
+    pub row: EndedRun,
+    /// The lessons that its outcome counts for.
+    pub given: Vec<BankLesson>,
+}
+
+/// A run as the bank stores it.
+pub(crate) struct FinishedRun<'a> {
+    /// Its storage key.
+    pub digest: RunDigest,
+    pub run: &'a Run,
+    /// The checkpoint that it replaces, in the same atomic write.
+    pub checkpoint: Option<&'a Ending>,
+    pub score: Option<f64>,
+    /// Present if its answers may become examples or precedents.
+    pub answers: Option<GradedRun<'a>>,
+}
+
+pub(crate) struct Conclusion {
+    /// The lessons and the jobs of the stored run.
+    pub report: Report,
+    /// Why an example was left out.
+    pub no_example: Option<NoExample>,
+    /// The run has ended even if the writer could not take it, as with a full queue.
+    pub taken: ApiResult<Taken>,
+}
+
+/// Counts a run, stores it and gives it to the writer. Every step is idempotent, so a repeated request completes an
+/// end that a crash has interrupted.
+pub(crate) fn end_run(ingest: &Ingest, writer: &LessonWriter, end: RunEnd<'_>) -> ApiResult<Conclusion> {
+    let RunEnd { bank, plan, trial, tally, finished, case } = end;
+    let digest = finished.as_ref().map(|it| it.digest);
+    // The node that has taken a run over counts it.
+    if let Some(Tally { row, given }) = tally.as_ref().filter(|it| it.row.kind != EndedKind::Replaced) {
+        ingest.count_run(&trial.key, given, row.outcome, digest)?;
+    }
+    let mut report = finished.as_ref().map(|it| store(ingest, &bank, it, plan)).transpose()?.unwrap_or_default();
+    if let Some(Tally { row, .. }) = tally {
+        ingest.usage().ended.note(&trial.key, EndedRun { digest, ..row });
+    }
+    let mut no_example = None;
+    if let Some(FinishedRun { digest, score, answers, .. }) = &finished {
+        if let Some(score) = score {
+            ingest.usage().ended.set_score(digest, *score)?;
+        }
+        if let Some(answers) = answers {
+            no_example = ingest.grade_examples(&bank, answers, None)?;
+        }
+    }
+    let taken = case.map_or_else(|| Ok(Taken::default()), |case| writer.intake.take(plan, case, Some(&trial)));
+    if let Some(FinishedRun { run, .. }) = &finished
+        && plan.contrasts
+        && ingest.check_may_write(&bank).is_ok()
+    {
+        report.extend(ingest.contrast_task(&bank, &run.task_key)?);
+    }
+    Ok(Conclusion { report, no_example, taken })
+}
+
+/// Stores a run with its induction jobs, unless it is stored and has no new outcome.
+fn store(ingest: &Ingest, bank: &BankId, finished: &FinishedRun<'_>, plan: &JobPlan) -> ApiResult<Report> {
+    let FinishedRun { digest, run, checkpoint, .. } = finished;
+    if let Some(checkpoint) = checkpoint {
+        return Ok(ingest.close_checkpoint(bank, run, checkpoint, plan)?);
+    }
+    let outcome = Outcome::from(run.outcome.status);
+    Ok(match ingest.store().run_outcome(digest) {
+        Some(stored) if stored == outcome || outcome == Outcome::Unknown => Report::default(),
+        None | Some(Outcome::Unknown) => ingest.relabel(bank, *digest, run, plan)?,
+        Some(_) => ingest.relabel(bank, *digest, run, &plan.without_inductions())?,
+    })
+}

@@ -1,0 +1,227 @@
+//! What this node keeps of each run, as the typed entries of the store's [run log](folklore_store::run_log).
+//!
+//! | entries | of a conversation | of a recorded or imported run |
+//! | --- | --- | --- |
+//! | its start, steps, usage and outcome, and what it was given: a [`session`] | yes | no: the bank has its steps, because peers may fetch them |
+//! | its [`corrections`] | yes | yes |
+//! | its [`case`] for the writer, which refers to its steps | yes | yes |
+//!
+//! Peers are served from the bank alone, so no peer request can reach these files.
+
+mod annotations;
+pub(crate) mod case;
+pub(crate) mod corrections;
+pub(crate) mod grade;
+pub(crate) mod names;
+pub(crate) mod origin;
+pub(crate) mod session;
+pub(crate) mod source;
+mod state;
+pub(crate) mod verdicts;
+
+use std::{
+    path::Path,
+    sync::Arc,
+    time::{Duration, SystemTime},
+};
+
+use folklore_store::run_log::{FileInfo, RunFile, RunLog};
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+
+pub(crate) use self::{annotations::is_annotation, state::LoggedRun};
+use self::{
+    case::LogPosition,
+    names::{ConversationHead, NameIndex},
+    origin::{Origin, project_key},
+    session::Session,
+};
+use super::render::Transcript;
+use crate::{api::ApiResult, banks::grade_questions::NameHash, config::private_files::FileError, integrity};
+
+/// The directory in a home.
+pub(crate) const DIR: &str = "hooks/runs";
+/// A conversation that has grown by this much is replaced by a snapshot, which holds only the recent steps.
+const COMPACT_AFTER_BYTES: u64 = 16 * 1024 * 1024;
+
+/// One run and its file.
+pub(crate) type Journal = RunFile<LoggedRun>;
+
+/// A conversation's id is one hash. That of another run's file has the hashes of its name and of its identity.
+pub(crate) fn is_conversation(id: &str) -> bool {
+    !id.contains('-')
+}
+
+/// The id of the run whose file is at `path` within a home.
+pub(crate) fn id_at(path: &Path) -> Option<&str> {
+    path.strip_prefix(DIR).ok()?.to_str()?.split('.').next()
+}
+
+/// The run log of a home.
+pub(crate) struct Journals {
+    log: RunLog<LoggedRun>,
+    /// The conversations that were created since the start, and after the first search all others.
+    names: Mutex<NameIndex>,
+    are_all_named: Mutex<bool>,
+}
+
+impl Journals {
+    pub fn new(home: &Path) -> Self {
+        Self { log: RunLog::new(home.join(DIR)), names: Mutex::default(), are_all_named: Mutex::new(false) }
+    }
+
+    /// Runs `work` with exclusive access to a run's file, which may not exist yet.
+    pub fn with<T>(&self, id: &str, work: impl FnOnce(&mut Journal) -> ApiResult<T>) -> ApiResult<T> {
+        let _span = tracing::info_span!("conversation", id).entered();
+        self.log.with(id, |journal| {
+            let existed = journal.exists();
+            let result = work(journal);
+            let Session { origin, began_ms, .. } = journal.session();
+            match (existed, journal.exists()) {
+                _ if !is_conversation(id) => {}
+                (false, true) => {
+                    self.names.lock().insert(ConversationHead { origin: origin.clone(), began_ms: *began_ms });
+                }
+                (true, false) => self.names.lock().remove(origin),
+                _ => {}
+            }
+            result
+        })
+    }
+
+    /// Reads a conversation. `None` if it has no file.
+    pub fn read<T>(&self, id: &str, read: impl FnOnce(&Session) -> T) -> ApiResult<Option<T>> {
+        self.with(id, |journal| Ok(journal.exists().then(|| read(journal.session()))))
+    }
+
+    /// Runs `work` under the lock for learning from a conversation, ending it or deleting it. Recording goes on.
+    pub fn learning<T>(&self, id: &str, work: impl FnOnce() -> T) -> T {
+        self.log.exclusively(id, work)
+    }
+
+    /// Makes all that was written to a run's file durable.
+    pub fn sync(&self, id: &str) -> Result<(), FileError> {
+        self.log.sync(id)
+    }
+
+    /// Durably deletes a run's file.
+    pub fn delete(&self, id: &str) -> ApiResult<()> {
+        self.with(id, |journal| Ok(journal.delete()?))?;
+        Ok(self.log.sync_deletions()?)
+    }
+
+    pub fn is_compaction_due(&self, id: &str) -> bool {
+        self.log.growth(id) > COMPACT_AFTER_BYTES
+    }
+
+    /// Replaces a conversation's entries by a snapshot. No case may refer to its steps.
+    pub fn compact(&self, id: &str) -> Result<(), FileError> {
+        #[derive(Serialize)]
+        struct FirstLine<'a> {
+            snapshot: &'a Session,
+        }
+        self.log.compact(id, |run, content| {
+            let mut lines = integrity::encode(&FirstLine { snapshot: run.session() })?;
+            lines.extend(integrity::lines(content).filter(|line| is_annotation(line)).flatten());
+            Ok(lines)
+        })
+    }
+
+    /// Whether the id of any run starts with `prefix`.
+    pub fn has_prefix(&self, prefix: &str) -> Result<bool, FileError> {
+        self.log.has_prefix(prefix)
+    }
+
+    /// The wanted ids, each with the time of its run's latest activity, the latest first. It reads no file.
+    pub fn latest_first(&self, is_wanted: impl Fn(&str) -> bool) -> Result<Vec<(String, SystemTime)>, FileError> {
+        self.log.latest_first(is_wanted)
+    }
+
+    /// The id of each conversation, and whether it has ended. It reads only the directory.
+    pub fn states(&self) -> Result<Vec<(String, bool)>, FileError> {
+        let mut states = self.log.states()?;
+        states.retain(|(id, _)| is_conversation(id));
+        Ok(states)
+    }
+
+    /// `None` if the conversation has been deleted, ended or reopened since it was listed.
+    pub fn size(&self, id: &str, has_ended: bool) -> Option<u64> {
+        self.log.file(id, has_ended).map(|file| file.bytes)
+    }
+
+    /// The files of all conversations.
+    pub fn files(&self) -> Result<Vec<FileInfo>, FileError> {
+        self.log.files(|id, _| is_conversation(id))
+    }
+
+    pub fn open_files(&self) -> Result<Vec<FileInfo>, FileError> {
+        self.log.files(|id, has_ended| is_conversation(id) && !has_ended)
+    }
+
+    /// The ids of the recorded and imported runs that have a file, each with the time since its latest correction.
+    pub fn stored_runs(&self) -> Result<Vec<(String, Duration)>, FileError> {
+        let runs = self.latest_first(|id| !is_conversation(id))?;
+        Ok(runs.into_iter().map(|(id, at)| (id, at.elapsed().unwrap_or_default())).collect())
+    }
+
+    /// The unparsed lines of a run's file. Empty if there is none.
+    pub fn text(&self, id: &str) -> Result<String, FileError> {
+        let (_, content) = self.log.content(id)?;
+        Ok(String::from_utf8_lossy(&content).into_owned())
+    }
+
+    /// Whether a conversation is a visit or has made one. Always false for one that is confined to its bank.
+    pub fn has_left_its_project(&self, origin: &Origin) -> ApiResult<bool> {
+        if origin.confined {
+            return Ok(false);
+        }
+        let start = project_key(&origin.projects()) + &origin.session_key();
+        Ok(origin.visit.is_some() || self.has_prefix(&start)?)
+    }
+
+    /// The conversations that have this name.
+    pub fn named(&self, name: &NameHash) -> Result<Vec<Arc<ConversationHead>>, FileError> {
+        self.index_names()?;
+        Ok(self.names.lock().get(name))
+    }
+
+    /// `None` for any other run than a conversation, and for one whose first entry is damaged.
+    pub fn head(&self, id: &str) -> Result<Option<Arc<ConversationHead>>, FileError> {
+        Ok(self.named(&NameHash::of(id))?.into_iter().find(|head| head.origin.run_id() == id))
+    }
+
+    /// The first call reads the first line of every conversation.
+    fn index_names(&self) -> Result<(), FileError> {
+        #[derive(Deserialize)]
+        struct FirstLine {
+            snapshot: ConversationHead,
+        }
+        let mut are_all_named = self.are_all_named.lock();
+        if !*are_all_named {
+            for (id, _) in self.latest_first(is_conversation)? {
+                self.log.with_first_line(&id, |path, line| {
+                    if let Some(FirstLine { snapshot }) = integrity::decode_line(path, line) {
+                        self.names.lock().insert(snapshot);
+                    }
+                })?;
+            }
+            *are_all_named = true;
+        }
+        Ok(())
+    }
+
+    /// A conversation's transcript as it was at `position`. `None` if the log no longer has those entries.
+    pub fn transcript_at(&self, id: &str, position: &LogPosition) -> Result<Option<Transcript>, FileError> {
+        let (path, content) = self.log.content(id)?;
+        let mut session = Session::default();
+        for line in integrity::lines(&content).filter(|line| line.ends_with(b"\n") && !is_annotation(line)) {
+            let Some(entry) = integrity::decode_line(&path, line) else { continue };
+            session.apply(entry);
+            if session.entries >= position.entries {
+                break;
+            }
+        }
+        let is_there = session.began_ms == position.began_ms && session.entries <= position.entries;
+        Ok(is_there.then(|| session.transcript(&position.last_words)))
+    }
+}
