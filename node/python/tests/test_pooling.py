@@ -298,14 +298,11 @@ def test_writing_a_bundle_says_that_it_has_pooled_cases(new_daemon: NewDaemon, t
     assert "pooled cases" in office.daemon.text("bundle", "write", str(tmp_path / "after"))
 
 
-def test_a_restore_says_how_to_erase_the_cases_that_it_brings_back(new_daemon: NewDaemon, tmp_path: Path) -> None:
+def test_a_restore_does_not_bring_back_an_erased_case(new_daemon: NewDaemon, tmp_path: Path) -> None:
     (office,) = fleet(new_daemon, ())
     name = office.book("Larkspur", "Tipping")
     office.daemon.cli("backup", str(tmp_path / "backup"))
     office.daemon.cli("runs", "drop", name)
     office.daemon.stop()
-    assert "runs drop --words" in office.daemon.text("restore", "--force", str(tmp_path / "backup"))
-    office = Office(office.daemon.start())
-    assert office.counts() == Counter([("Larkspur", "Tipping")])
-    office.daemon.cli("runs", "drop", "--words", "Larkspur", "--yes")
-    assert office.counts() == Counter()
+    office.daemon.cli("restore", "--force", str(tmp_path / "backup"))
+    assert Office(office.daemon.start()).counts() == Counter()

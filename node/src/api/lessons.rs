@@ -317,6 +317,9 @@ pub(crate) struct ForgetResponse {
     pub again: bool,
     /// Places in the home where the text may remain, with reasons. Empty if erasure is complete.
     pub left: Vec<String>,
+    /// Whether a copy of the lesson itself could not be erased from this node. `left` names it.
+    #[serde(default)]
+    pub incomplete: bool,
     /// With `everywhere`, one entry for each bank that has the lesson.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub banks: Vec<BankErasure>,

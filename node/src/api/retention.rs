@@ -21,6 +21,9 @@ pub(crate) struct DroppedRun {
     /// Warnings about places on disk that may still hold the run's text.
     #[serde(default)]
     pub left: Vec<String>,
+    /// Whether a copy on this node, or in a gateway's queue, could not be searched or erased. `left` names it.
+    #[serde(default)]
+    pub incomplete: bool,
 }
 
 /// Request body of `runs/erase`. It needs `runs` or `words`.
@@ -52,6 +55,9 @@ pub(crate) struct ErasureReport {
     pub lessons: Vec<String>,
     /// What this node keeps, and why.
     pub left: Vec<String>,
+    /// Whether a copy on this node, or in a gateway's queue, could not be searched or erased. `left` names it.
+    #[serde(default)]
+    pub incomplete: bool,
     /// What may remain beyond this node, and why.
     pub elsewhere: Vec<String>,
 }
@@ -59,7 +65,7 @@ pub(crate) struct ErasureReport {
 /// Something that holds a text which is to be erased.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct TextHolder {
-    /// `run`, `conversation`, `example`, `lesson`, `receipts`, `model job`, `corrections`, `waiting lesson` or `file`.
+    /// Such as `run`, `conversation`, `queued conversation`, `thread`, `example`, `lesson`, `receipts` or `file`.
     pub kind: String,
     /// An id, or a path within the home.
     pub id: String,

@@ -153,6 +153,13 @@ impl ThreadStore {
         copies.map(|(key, _)| key.clone()).collect()
     }
 
+    /// The files whose threads are unknown, or cannot be read.
+    pub fn unreadable_files(&self) -> Vec<PathBuf> {
+        let catalogue = self.scanned();
+        let unreadable = catalogue.faults.iter().filter(|(_, fault)| matches!(fault, Fault::Unreadable(_)));
+        unreadable.map(|(path, _)| path.clone()).filter(|path| path.exists()).collect()
+    }
+
     /// Incomplete until [`ThreadStore::is_scanned`].
     pub fn totals(&self, space: Space) -> Totals {
         self.catalogue.lock().totals(space)

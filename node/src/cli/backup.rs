@@ -126,15 +126,22 @@ pub(super) fn restore(args: &RestoreArgs, context: &mut Context) -> ApiResult<u8
 fn describe(restored: &Restored) -> String {
     let (lessons, runs) = (count(restored.lessons as u64, "lesson"), count(restored.runs as u64, "finished run"));
     let mut lines = vec![format!("restored node {} with {lessons} and {runs}", restored.node)];
-    lines.extend(restored.replaced.iter().map(|dir| format!("the previous contents are in {}", dir.display())));
-    if !restored.erasures_kept {
-        lines.push("lessons forgotten and runs dropped since the backup may be back".into());
+    if let Some(dir) = &restored.replaced {
+        lines.push(format!("the previous contents are in {}", dir.display()));
+        lines.push("check and then delete that folder: an erasure fails for as long as it may keep the text".into());
     }
     if restored.erased_runs > 0 {
         lines.push(format!("left out {} that the replaced home had erased", count(restored.erased_runs, "run")));
     }
-    lines.push("hook conversations dropped since the backup are back: check 'folklore runs --all'".into());
-    lines.push("a fleet's graded cases erased since the backup are back: repeat 'folklore runs drop --words'".into());
+    if restored.has_due_erasures {
+        lines.push("the daemon repeats the erasures since the backup at its next start, before it serves".into());
+    }
+    if !restored.erasures_kept {
+        lines.push(
+            "text erased since the backup may be back, because this node's later state is missing or damaged:".into(),
+        );
+        lines.push("  repeat each 'runs drop', 'forget', 'import --undo' and deletion of a thread since then".into());
+    }
     let Revocations { revocations_kept, revoked_tokens, kept_secrets } = &restored.revocations;
     if !revoked_tokens.is_empty() {
         lines.push(format!("left out the tokens that the replaced home no longer had: {}", revoked_tokens.join(", ")));

@@ -19,7 +19,8 @@ pub(super) struct ForgetArgs {
 
 pub(super) async fn run(args: ForgetArgs, context: &mut Context) -> ApiResult<u8> {
     let request = ForgetRequest { id: args.id, everywhere: args.everywhere };
-    context.post("forget", &request, text).await
+    let answer = context.client()?.post("forget", &request).await?;
+    context.show_erasure(&answer, text)
 }
 
 fn text(response: &ForgetResponse) -> String {

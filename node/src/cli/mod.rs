@@ -412,6 +412,21 @@ impl Context {
         Ok(0)
     }
 
+    /// Like [`Self::show`], but fails if the response says that an erasure is `incomplete`.
+    fn show_erasure<T: DeserializeOwned>(
+        &mut self,
+        answer: &RawValue,
+        text: impl FnOnce(&T) -> String,
+    ) -> ApiResult<u8> {
+        self.show(answer, text)?;
+        let answer: serde_json::Value = client::typed(answer)?;
+        if answer["incomplete"] != true || answer["dry_run"] == true {
+            return Ok(0);
+        }
+        self.out.note("folklore: the erasure is incomplete");
+        Ok(ErrorCode::Failed.exit_code())
+    }
+
     /// Like [`Self::show`], for a result that this process computed.
     fn show_own<T: Serialize>(&mut self, value: &T, text: impl FnOnce(&T) -> String) -> ApiResult<u8> {
         match self.out.is_json() {

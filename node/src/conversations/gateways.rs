@@ -7,7 +7,7 @@
 mod wire;
 
 use std::{
-    collections::{HashSet, VecDeque},
+    collections::{HashMap, HashSet, VecDeque},
     fs,
     path::PathBuf,
     time::Duration,
@@ -249,6 +249,36 @@ impl Gateways {
                 // Another gateway may adopt the messages of the one that does not answer, and says so when asked.
                 self.begin_round(asking);
             }
+        }
+    }
+
+    /// Blocks briefly until all gateways but the `skipped` ones have delivered the messages that they have now. Returns
+    /// the numbers of those that may still have some.
+    pub fn await_queues(&self, skipped: &[u64]) -> Vec<u64> {
+        std::thread::sleep(self.reconnected.saturating_duration_since(Instant::now()));
+        let deadline = Instant::now() + timing::wait(SETTLE_WAIT);
+        let round = self.begin_round(None);
+        // By gateway, the runs that were unsent in each of its reports since then.
+        let mut owed = HashMap::<u64, HashSet<RunTag>>::new();
+        loop {
+            let mut behind = Vec::new();
+            let mut may_catch_up = false;
+            for gateway in self.state.lock().gateways.iter().filter(|it| !skipped.contains(&it.id.number)) {
+                let number = gateway.id.number;
+                if gateway.round >= round {
+                    owed.entry(number)
+                        .or_insert_with(|| gateway.unsent.clone())
+                        .retain(|it| gateway.unsent.contains(it));
+                }
+                if owed.get(&number).is_none_or(|runs| !runs.is_empty()) {
+                    behind.push(number);
+                    may_catch_up |= TimeMs::now().0.saturating_sub(gateway.due_ms) < MISSING_AFTER_MS;
+                }
+            }
+            if !may_catch_up || Instant::now() >= deadline || self.closed.is_cancelled() {
+                return behind;
+            }
+            std::thread::sleep(ASK_INTERVAL);
         }
     }
 

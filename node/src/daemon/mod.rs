@@ -309,6 +309,9 @@ impl Daemon {
         let tokens = blocking("join a bank", move || provision.apply(&memory, &tokens).map(|()| tokens)).await?;
         let tokens = tokens.map_err(system)?;
         let conversations = open_conversations(&home, &node.memory)?;
+        let (memory, restored) = (node.memory.clone(), conversations.clone());
+        let repeat = move || memory::erasure::repeat_erasures(memory.services(), &restored);
+        blocking("repeat the erasures since the backup", repeat).await?.map_err(system)?;
         let (token, pid, stop) = (Token::generate().map_err(system)?, std::process::id(), CancellationToken::new());
         let notice = DaemonNotice { pid, http, token: token.reveal().to_owned() };
         let tasks = node.spawn_tasks(&conversations, &stop);

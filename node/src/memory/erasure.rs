@@ -1,31 +1,47 @@
-//! `runs/erase`: finds what holds some runs or words, erases it, and reports what remains.
+//! `runs/erase` and `runs/drop`: find what holds some runs or words, erase it, and report what remains.
 
 mod elsewhere;
 mod escapes;
 mod files;
 mod masks;
 mod phrase;
+mod plan;
+mod queues;
 mod repeats;
+mod restored;
 mod rules;
 mod search;
 
 use std::collections::BTreeSet;
 
 use folklore_protocol::LessonId;
-use folklore_protocol::rulebook::Loss;
 use folklore_store::{example::is_example, run::digest_hex, storage::runs::log::Lease};
 
-use self::{phrase::Phrase, search::Found};
+pub(crate) use self::restored::repeat_erasures;
+use self::{
+    phrase::Phrase,
+    plan::Plan,
+    queues::{Message, Queues},
+    search::Found,
+};
 use super::Services;
 use crate::{
-    api::{ApiError, ApiResult, ErasureReport, ErasureRequest, TextHolder},
-    banks::archive,
+    api::{
+        ApiError, ApiResult, DropRunRequest, DropRunResponse, DroppedRun, ErasureReport, ErasureRequest, ErrorCode,
+        TextHolder,
+    },
     conversations::Conversations,
-    learning::ingest::SourceId,
     learning::run_log,
     precedents::pooled,
-    privacy::sanitize::{brief, redacted},
+    privacy::{
+        run_policy::RunKind,
+        sanitize::{brief, redacted},
+    },
     recall::revisions::is_reason,
+    sharing::transfer::{
+        erasures::{ErasedLessons, Erasure, ErasureLog},
+        replaced,
+    },
 };
 
 /// Words that select more runs, conversations, examples and lessons need a confirmation.
@@ -45,7 +61,8 @@ pub(crate) fn erase(
     }
     let phrase =
         request.words.as_deref().map(|words| Phrase::parse(words, &services.ingest.values.recent())).transpose()?;
-    let mut found = select(services, conversations, request, phrase.as_ref())?;
+    let queues = Queues::lock(services.banks.home.dir())?;
+    let (mut found, _) = select(services, conversations, &queues, request, phrase.as_ref())?;
     let _paused = services.lesson_writer.pause();
     let written = services.history.lessons_from(&found.runs)?;
     let mut learned = rules::with_derived(&services.ingest, &written);
@@ -56,57 +73,73 @@ pub(crate) fn erase(
     }
     let lost = rules::to_relearn(&services.ingest, &learned, &found.lessons);
     found.lessons.extend(rules::reasons_about(&services.ingest, &found.lessons));
-    let sources = sources(&found);
     let mut report = ErasureReport {
         dry_run: request.dry_run,
         rules: rules::count_in_use(&services.ingest, &lost),
         found: describe(services, &found)?,
         lessons: learned.difference(&found.lessons).map(ToString::to_string).collect(),
-        left: found.left,
+        left: found.left.clone(),
+        incomplete: !found.left.is_empty(),
         elsewhere: elsewhere::warnings(&services.banks)?,
     };
+    let is_masked = found.may_be_incomplete;
     if !request.dry_run {
-        // A case must not be sent again between the erasure of its lesson and its own.
-        let mut pooling = services.ingest.pause_pooling();
         repeats::remember(&services.banks, request);
-        if let Some(phrase) = &phrase {
-            // First, because a waiting trace may become a conversation at any moment.
-            conversations.telemetry.erase_matching(|trace| phrase.is_in_fields(trace))?;
-            report.left.extend(withhold_reasons(services, phrase));
-        }
-        if !lost.is_empty() {
-            services.lesson_writer.withhold(sources)?;
+        let lessons = ErasedLessons {
+            all: found.lessons.clone(),
             // The others go with these, unless another site has written the same text from its own runs.
-            let causes = lost.iter().copied().filter(|id| written.contains(id) || with_words.contains(id));
-            services.ingest.lose_rules(&Vec::from_iter(causes), Loss::Erased)?;
-        }
-        let may_return = &lost - &with_words;
-        let staying = &may_return & &rules::coauthored(&services.ingest);
-        services.lessons.erase_all(&Vec::from_iter(&found.lessons - &staying), &may_return, &mut report)?;
-        report.left.extend(services.history.erase_selection(conversations, &found.runs)?);
-        if let Some(phrase) = &phrase {
-            conversations.receipts.erase_matching(|text| phrase.is_in(text))?;
-            report.left.extend(files::erase(services, phrase)?);
-        }
-        report.left.extend(pooling.erase_now());
-        if found.runs.finished.is_empty() && report.left.is_empty() {
-            // An interrupted erasure may have left the database uncompacted.
-            report.left = archive::erase(&services.banks.store, &[])?;
-        }
+            lost: &lost & &(&written | &with_words),
+            may_return: &lost - &with_words,
+        };
+        Plan { found, lessons }.log_and_carry_out(services, conversations, &queues, phrase.as_ref(), &mut report)?;
     }
-    if found.may_be_incomplete { report_masked(report) } else { Ok(report) }
+    if is_masked { report_masked(report) } else { Ok(report) }
 }
 
-/// Keeps the reasons of earlier removals from the writer. Returns a failure, because erasure must work on a full disk.
-fn withhold_reasons(Services { ingest, review, .. }: &Services, phrase: &Phrase) -> Option<String> {
-    let noted = review.lineage.note_erased_words(ingest.library(), ingest.now_ms(), |reason| phrase.is_in(reason));
-    noted.err().map(|error| format!("the writer may still get the words in a removal's reason ({error}): repeat this"))
+/// Drops the copy of a peer's run. Also erases the finished runs and conversations of a name, if `may_erase` allows.
+pub(crate) fn drop_run(
+    services: &Services,
+    conversations: &Conversations,
+    request: &DropRunRequest,
+    may_erase: ApiResult<()>,
+) -> ApiResult<DroppedRun> {
+    let name = without_lease(&request.run);
+    let home = services.banks.home.dir();
+    if let Some(log) = services.states.drop_own(&name, &may_erase)? {
+        let run = DropRunResponse { name: log.name, id: log.id.to_string(), copy_of: String::new(), steps: log.steps };
+        let left = replaced::warnings(home);
+        return Ok(DroppedRun { run, incomplete: !left.is_empty(), left, ..Default::default() });
+    }
+    let not_a_copy = match services.runs.drop_copy(&name) {
+        Ok(run) => {
+            let erasure = Erasure { run_logs: [run.id.clone()].into(), ..Erasure::default() };
+            let ((), unlogged) = ErasureLog::of(home).record(&erasure, || Ok(()))?;
+            let incomplete = unlogged.is_some();
+            return Ok(DroppedRun { run, left: Vec::from_iter(unlogged), incomplete, ..Default::default() });
+        }
+        Err(error) if matches!(error.code, ErrorCode::NotFound | ErrorCode::BadRequest) => error,
+        Err(error) => return Err(error),
+    };
+    let queues = Queues::lock(home)?;
+    let request = ErasureRequest { runs: vec![name], ..ErasureRequest::default() };
+    let (found, named) = match select(services, conversations, &queues, &request, None) {
+        Err(error) if error.code == ErrorCode::NotFound => return Err(not_a_copy),
+        selected => selected?,
+    };
+    let mut named = named.into_iter();
+    let run = named.next().ok_or(not_a_copy)?;
+    may_erase?;
+    let lessons = services.history.lessons_from(&found.runs)?.iter().map(ToString::to_string).collect();
+    let mut report =
+        ErasureReport { left: found.left.clone(), incomplete: !found.left.is_empty(), ..Default::default() };
+    let plan = Plan { found, lessons: ErasedLessons::default() };
+    plan.log_and_carry_out(services, conversations, &queues, None, &mut report)?;
+    let ErasureReport { left, incomplete, .. } = report;
+    Ok(DroppedRun { run, others: named.map(|other| other.id).collect(), lessons, left, incomplete })
 }
 
-fn sources(Found { runs, .. }: &Found) -> BTreeSet<SourceId> {
-    let finished = runs.finished.keys().copied().map(SourceId::Run);
-    let conversations = runs.conversations.keys().map(|id| SourceId::conversation(id));
-    finished.chain(conversations).chain(runs.cases.values().map(|(source, _)| *source)).collect()
+fn without_lease(name: &str) -> String {
+    name.parse::<Lease>().map_or_else(|_| name.to_owned(), |lease| lease.name)
 }
 
 /// Fails, so that no script takes the erasure for complete. A preview that has found something only warns.
@@ -120,18 +153,32 @@ fn report_masked(mut report: ErasureReport) -> ApiResult<ErasureReport> {
     }
 }
 
+/// Also returns the runs that the request's names stand for.
 fn select(
     services: &Services,
     conversations: &Conversations,
+    queues: &Queues,
     request: &ErasureRequest,
     phrase: Option<&Phrase>,
-) -> ApiResult<Found> {
-    let mut found = match phrase {
-        Some(phrase) => search::find(services, conversations, phrase)?,
-        None if request.runs.is_empty() => return Err(ApiError::bad_request("give a run's name, or some words")),
-        None => Found::default(),
-    };
-    let count = found.count();
+) -> ApiResult<(Found, Vec<DropRunResponse>)> {
+    if phrase.is_none() && request.runs.is_empty() {
+        return Err(ApiError::bad_request("give a run's name, or some words"));
+    }
+    let banks = &services.banks;
+    let undelivered = queues.await_delivery(&conversations.gateways);
+    let mut found = phrase.map(|phrase| search::find(services, conversations, phrase)).transpose()?.unwrap_or_default();
+    let messages = queues.messages(phrase)?;
+    let with_words =
+        BTreeSet::from_iter(messages.iter().filter(|it| it.has_words).filter_map(|it| it.session.as_ref()));
+    if !with_words.is_empty() {
+        // The earlier steps of such a conversation may be stored.
+        for (_, run) in conversations.listing.all(None)?.iter().filter(|(it, _)| with_words.contains(&it.session)) {
+            services.history.select_conversation(conversations, &run.id, &mut found.runs)?;
+        }
+    }
+    let count = found.count() + with_words.len();
+    // A thread is not redacted, so a match there says nothing about masked values.
+    found.may_be_incomplete = phrase.is_some_and(|phrase| phrase.masks.may_hide_words(count > found.threads.len()));
     let is_broad = count > MAX_UNCONFIRMED || phrase.is_some_and(Phrase::is_ambiguous);
     if is_broad && !request.confirmed && !request.dry_run {
         return Err(ApiError::bad_request(format!(
@@ -139,19 +186,39 @@ fn select(
              and lessons: {count}): check them with --dry-run, then add --yes"
         )));
     }
-    let banks = &services.banks;
+
+    // A message does not show its bank, so a token for one bank must not select any by name.
+    let is_named = |message: &Message, name: &str| banks.view.bank.is_none() && message.is_named(name);
+    let names = Vec::from_iter(request.runs.iter().map(|given| without_lease(given)));
     let is_repeat = repeats::is_repeat(banks, request);
-    for given in &request.runs {
-        let name = given.parse::<Lease>().map_or_else(|_| given.clone(), |lease| lease.name);
-        let was_erased = || is_repeat && banks.view.run(&banks.store, &name).is_err();
-        if services.history.select_named(conversations, &name, &mut found.runs)?.is_empty() && !was_erased() {
+    let mut named = Vec::new();
+    for name in &names {
+        let mut runs = services.history.select_named(conversations, name, &mut found.runs)?;
+        let is_recorded = banks.view.run(&banks.store, name).is_ok();
+        if runs.is_empty() && !is_recorded {
+            let id = messages.iter().find(|message| is_named(message, name)).and_then(|it| it.session.clone());
+            runs.extend(id.map(|id| DropRunResponse { name: name.clone(), id, copy_of: String::new(), steps: 0 }));
+        }
+        if runs.is_empty() && (is_recorded || !is_repeat) {
             return Err(ApiError::not_found(format!(
                 "nothing was erased, because '{name}' is no finished run or conversation of this node: \
                  see 'folklore runs --all'"
             )));
         }
+        named.extend(runs);
     }
-    Ok(found)
+
+    let sessions = found.sessions();
+    let queued = queues::with_conversations(messages, |message| {
+        let is_selected = message.session.as_deref().is_some_and(|session| sessions.contains(session));
+        message.has_words || is_selected || names.iter().any(|name| is_named(message, name))
+    });
+    found.queued = queued;
+    if phrase.is_some() || found.runs.conversations.values().any(|(_, origin, _)| origin.kind() == RunKind::Gateway) {
+        found.left.extend(undelivered);
+    }
+    found.left.extend(replaced::warnings(banks.home.dir()));
+    Ok((found, named))
 }
 
 fn describe(services: &Services, found: &Found) -> ApiResult<Vec<TextHolder>> {
@@ -162,6 +229,12 @@ fn describe(services: &Services, found: &Found) -> ApiResult<Vec<TextHolder>> {
     }
     for (id, (summary, ..)) in &found.runs.conversations {
         holders.push(holder("conversation", id.clone(), &summary.task));
+    }
+    for session in &found.queued_sessions() - &found.sessions() {
+        holders.push(holder("queued conversation", session.to_owned(), ""));
+    }
+    for thread in &found.threads {
+        holders.push(holder("thread", thread.key.to_string(), &thread.name));
     }
     for (id, task) in found.runs.cases.values() {
         holders.push(holder("case", id.to_string(), task));

@@ -14,17 +14,16 @@ mod supporters;
 use std::{cmp::Reverse, collections::HashMap, sync::Arc};
 
 use folklore_protocol::RunDigest;
-use folklore_store::storage::runs::log::Lease;
 
 pub(super) use self::dropping::Selection;
 pub(crate) use self::search::{Readable, RunSearches};
 use super::{
     jobs::Jobs,
     run_names::{self, NamedRuns},
-    runs::{Runs, States, current_outcome},
+    runs::{Runs, current_outcome},
 };
 use crate::{
-    api::{self, ApiResult, DropRunResponse, DroppedRun, ErrorCode},
+    api::{self, ApiResult, ErrorCode},
     banks::{grade_questions::RunQuery, service::Banks},
     conversations::Conversations,
     learning::{
@@ -38,7 +37,6 @@ use crate::{
 pub(crate) struct History {
     pub(super) banks: Arc<Banks>,
     pub(super) runs: Arc<Runs>,
-    pub(super) states: Arc<States>,
     pub(super) finder: Arc<RunFinder>,
     pub(super) episodes: Episodes,
     pub(super) teacher: Teacher,
@@ -61,34 +59,6 @@ impl History {
             (run.outcome.is_some(), run.copy_of.is_some(), Reverse(run.touched))
         });
         Ok(list)
-    }
-
-    /// Drops the copy of a peer's run. Also erases the finished runs and conversations of a name, if `may_erase` allows.
-    pub fn erase(
-        &self,
-        conversations: &Conversations,
-        request: api::DropRunRequest,
-        may_erase: ApiResult<()>,
-    ) -> ApiResult<DroppedRun> {
-        let name = request.run.parse::<Lease>().map_or(request.run, |lease| lease.name);
-        if let Some(log) = self.states.drop_own(&name, &may_erase)? {
-            let run =
-                DropRunResponse { name: log.name, id: log.id.to_string(), copy_of: String::new(), steps: log.steps };
-            return Ok(DroppedRun { run, ..Default::default() });
-        }
-        let not_a_copy = match self.runs.drop_copy(&name) {
-            Err(error) if matches!(error.code, ErrorCode::NotFound | ErrorCode::BadRequest) => error,
-            result => return result.map(|run| DroppedRun { run, ..Default::default() }),
-        };
-        let mut selection = Selection::default();
-        let mut named = self.select_named(conversations, &name, &mut selection)?.into_iter();
-        let run = named.next().ok_or(not_a_copy)?;
-        let others = named.map(|other| other.id).collect();
-        may_erase?;
-        let lessons = self.lessons_from(&selection)?.iter().map(ToString::to_string).collect();
-        let mut left = self.erase_selection(conversations, &selection)?;
-        left.extend(self.finder.ingest.pause_pooling().erase_now());
-        Ok(DroppedRun { run, others, lessons, left })
     }
 
     fn resolve(&self, conversations: &Conversations, name: &str) -> ApiResult<NamedRuns> {

@@ -47,7 +47,13 @@ use crate::{
     learning::{episodes::Episodes, ingest::Ingest, teaching::Teacher, writer::LessonWriter},
     privacy::sanitize::{Redactions, redacted},
     recall::{authorship, review::Review, rules::evidence_in},
-    sharing::mailbox::Mailboxes,
+    sharing::{
+        mailbox::Mailboxes,
+        transfer::{
+            erasures::{Erasure, ErasureLog},
+            replaced,
+        },
+    },
 };
 
 /// Claims that are searched for an earlier rating.
@@ -226,19 +232,36 @@ impl Lessons {
         let ids = [copies, &[id]].concat();
         let again = self.banks.store.is_forgotten(&id);
         let was_cached = self.banks.catalogue.lesson(&id).is_ok_and(|lesson| lesson.is_some());
-        let (erased, left) = self.erase_texts(&ids)?;
-        Ok(api::ForgetResponse { id: id.to_string(), erased: was_cached || erased, again, left, ..Default::default() })
+        let texts = self.erase_texts(&ids)?;
+        Ok(api::ForgetResponse { id: id.to_string(), erased: was_cached || texts.erased, again, ..texts })
     }
 
-    /// Returns whether the store had any of the texts, and a warning for each place where one may remain.
-    fn erase_texts(&self, ids: &[LessonId]) -> ApiResult<(bool, Vec<String>)> {
-        self.erase_traces(ids, ids)
+    /// Only `erased`, `left` and `incomplete` are set in the result.
+    fn erase_texts(&self, ids: &[LessonId]) -> ApiResult<api::ForgetResponse> {
+        let home = self.banks.home.dir();
+        let erasure = Erasure { forgotten: ids.iter().copied().collect(), ..Erasure::default() };
+        let (mut texts, unlogged) = ErasureLog::of(home).record(&erasure, || self.erase_traces(ids, ids))?;
+        for warning in unlogged.into_iter().chain(replaced::warnings(home)) {
+            texts.left.push(warning);
+            texts.incomplete = true;
+        }
+        Ok(texts)
     }
 
-    /// Like [`Self::erase_texts`], if the store has erased all but the `stored` ones already.
-    fn erase_traces(&self, ids: &[LessonId], stored: &[LessonId]) -> ApiResult<(bool, Vec<String>)> {
+    /// Forgets those of the lessons that a restore has brought back.
+    pub(super) fn forget_again(&self, ids: &BTreeSet<LessonId>) -> ApiResult<()> {
+        let back = Vec::from_iter(ids.iter().copied().filter(|id| !self.banks.store.is_forgotten(id)));
+        if !back.is_empty() {
+            self.erase_traces(&back, &back)?;
+        }
+        Ok(())
+    }
+
+    /// Like [`Self::erase_texts`], but not logged. The store has erased all but the `stored` ones already.
+    fn erase_traces(&self, ids: &[LessonId], stored: &[LessonId]) -> ApiResult<api::ForgetResponse> {
         let mut was_stored = false;
         let mut left = Vec::new();
+        let mut in_mailboxes = Vec::new();
         for eraser in files::erasers() {
             match eraser {
                 Eraser::Database => was_stored = self.erase_bodies(stored, &mut left)?,
@@ -247,15 +270,17 @@ impl Lessons {
                         left.extend(traces.lines());
                     }
                 }
-                Eraser::Mailboxes => left.extend(self.erase_lesson_files(ids)),
+                Eraser::Mailboxes => in_mailboxes.extend(self.erase_lesson_files(ids)),
                 // The caller has the conversations, and sweeps their receipts.
                 Eraser::Conversations => {}
                 // These hold the text of runs, or of lessons that were never stored.
                 Eraser::ErrorLines | Eraser::Episodes | Eraser::LessonWriter | Eraser::WaitingLessons => {}
             }
         }
+        let incomplete = !left.is_empty();
+        left.extend(in_mailboxes);
         left.extend(self.remaining_versions(ids)?);
-        Ok((was_stored, left))
+        Ok(api::ForgetResponse { erased: was_stored, left, incomplete, ..Default::default() })
     }
 
     /// Returns whether the database had any of them.

@@ -256,7 +256,7 @@ impl Services {
             waiting: wire!(Waiting: banks, ingest, teacher, lesson_writer, curation),
             curation,
             inbox: wire!(Inbox: banks, episodes, teacher),
-            history: wire!(History: banks, runs, states, finder, episodes, teacher, lesson_writer, jobs, searches),
+            history: wire!(History: banks, runs, finder, episodes, teacher, lesson_writer, jobs, searches),
             importer: Importer { ingest: ingest.for_import(), ..wire!(Importer: ingest, induction, mailboxes, jobs) },
             admin: wire!(Admin: network, metrics, induction, ingest, banks, peers, embedders, reranker, jobs, review, mailboxes, threads, http, opening, verifying),
             episodes: episodes.clone(),

@@ -1,9 +1,11 @@
 //! The thread service: the checkpoints of agent frameworks, which every holder of a private bank keeps.
 
 mod counts;
+mod envelope;
 mod read;
 mod refresh;
 mod retention;
+mod search;
 mod write;
 
 use std::sync::Arc;
@@ -15,6 +17,7 @@ use folklore_protocol::{
 };
 use folklore_store::storage::bank::BankInfo;
 
+pub(super) use self::search::FoundThread;
 use super::runs::{StateLogs, States};
 use crate::{
     api::{ApiError, ApiResult, ThreadLoss},

@@ -117,7 +117,7 @@ fn a_restore_keeps_a_transcript_that_grew_later_and_reports_dropped_runs() {
     node.json(["runs", "drop", "dropped"]);
     node.stop();
     let said = finish(folklore(["restore", "--force", &file, "--data", &path(&node, "node")]), None).ok().stdout;
-    for line in ["and 1 finished run", "left out 1 run", "hook conversations dropped"] {
+    for line in ["and 1 finished run", "left out 1 run", "repeats the erasures since the backup"] {
         assert!(said.contains(line), "{said}");
     }
 }

@@ -54,6 +54,7 @@ pub(super) fn well_used() -> UsedHome {
     serve_a_fleet(&machine.node);
     machine.ok(&["approve", &teach(&["--risky", "--when", "the cache is corrupt", "Delete the cache."])]);
     machine.ok(&["token", "create", "ci"]);
+    machine.ok(&["runs", "drop", "--words", "a customer who never wrote"]);
     for session in ["first", "second"] {
         machine.prompt(session, &shop, "Run the report, as the cache is corrupt. Run the tests when you are done.");
         machine.calls(session, &shop, &fix("", "tabulate"));

@@ -9,10 +9,11 @@ use std::{
     time::SystemTime,
 };
 
+use folklore_os::{file, private};
 use walkdir::WalkDir;
 
 use super::{
-    DIR, Listing, LogError, ThreadId, ThreadStore,
+    DIR, Listing, LogError, Space, ThreadId, ThreadStore,
     catalogue::Fault,
     log::parse_header,
     loss::{MARKER_EXTENSION, marker_of},
@@ -170,17 +171,36 @@ pub(crate) fn keep_erasures(replaced: &Path, restored: &Path) -> io::Result<()> 
         let summary = records::last_commit(&File::open(path).ok()?).ok()??.summary;
         Some((summary.generation, summary.dropped))
     };
-    for path in files(&restored.join(DIR)) {
+    let (replaced, restored) = (replaced.join(DIR), restored.join(DIR));
+    for path in Vec::from_iter(files(&restored)) {
         let path = path?;
-        let current = replaced.join(path.strip_prefix(restored).unwrap_or(&path));
-        if erasures(&current) > erasures(&path).or(Some((0, 0))) {
-            fs::copy(&current, &path)?;
-            folklore_os::file::sync(&path)?;
-            if marker_of(&current).exists() {
-                fs::copy(marker_of(&current), marker_of(&path))?;
-                folklore_os::file::sync(&marker_of(&path))?;
+        let mut name = path.strip_prefix(&restored).unwrap_or(&path).to_owned();
+        let mut known = erasures(&path);
+        if !replaced.join(&name).exists()
+            && let Some(shared) = name_once_shared(&path)
+        {
+            name = shared;
+            known = erasures(&restored.join(&name));
+        }
+        let (current, target) = (replaced.join(&name), restored.join(&name));
+        if erasures(&current) <= known.or(Some((0, 0))) {
+            continue;
+        }
+        records::remove_file(&path)?;
+        private::create_dir(target.parent().unwrap_or(&restored))?;
+        for (from, to) in [(marker_of(&current), marker_of(&target)), (current, target)] {
+            if from.exists() {
+                fs::copy(from, &to)?;
+                file::sync(&to)?;
+                file::sync_parent(&to)?;
             }
         }
     }
     Ok(())
+}
+
+/// Sharing a thread that was kept on this node moves it to another file, where it may have been deleted.
+fn name_once_shared(path: &Path) -> Option<PathBuf> {
+    let ThreadId { space, key } = parse_header(&records::header(&File::open(path).ok()?).ok()??).ok()??;
+    Some(ThreadId { space: Space::shared(space.bank), key }.path_in(Path::new("")))
 }

@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use crate::{
-    api::{ApiResult, HeldOutCases, ImportHistory, PastImport, UndoRequest, UndoneImport},
+    api::{ApiResult, ErrorCode, HeldOutCases, ImportHistory, PastImport, UndoRequest, UndoneImport},
     cli::{
         Context,
         words::{bank_label, count, table, with_lines},
     },
+    interfaces::client::typed,
 };
 
 /// Withdrawing millions of lessons takes minutes.
@@ -42,7 +43,9 @@ fn tested(HeldOutCases { cases, counted, passed }: HeldOutCases) -> String {
 
 pub(super) async fn undo(request: UndoRequest, context: &mut Context) -> ApiResult<u8> {
     let answer = context.client()?.post_long("import/undo", &request, UNDO_TIMEOUT).await?;
-    context.show_with_warnings(&answer, undone)
+    context.show_with_warnings(&answer, undone)?;
+    // Each warning names a copy that was not erased.
+    Ok(if typed::<UndoneImport>(&answer)?.warnings.is_empty() { 0 } else { ErrorCode::Failed.exit_code() })
 }
 
 fn undone(done: &UndoneImport) -> String {

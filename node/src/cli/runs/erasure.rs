@@ -17,7 +17,7 @@ pub(super) struct DropArgs {
     /// The run's name, or its id as 'end', 'attempts' or 'runs --json' shows it
     #[arg(value_name = "RUN", required_unless_present = "words")]
     runs: Vec<String>,
-    /// Erase every run, example, lesson and receipt that has these words in this order
+    /// Erase every run, thread, example, lesson and receipt that has these words in this order
     #[arg(long, value_name = "TEXT")]
     words: Option<String>,
     /// Also erase the lessons that were learned from the runs
@@ -37,7 +37,7 @@ pub(super) async fn run(args: DropArgs, context: &mut Context) -> ApiResult<u8> 
     if runs.len() == 1 && !has_options {
         let request = DropRunRequest { run: runs[0].clone() };
         let answer = context.client()?.post_long("runs/drop", &request, ERASE_TIMEOUT).await?;
-        return context.show(&answer, dropped);
+        return context.show_erasure(&answer, dropped);
     }
     let client = context.client()?;
     let mut request = ErasureRequest { runs, words, lessons, dry_run: true, confirmed: yes };
@@ -55,7 +55,7 @@ pub(super) async fn run(args: DropArgs, context: &mut Context) -> ApiResult<u8> 
     }
     request.dry_run = dry_run;
     let answer = client.post_long("runs/erase", &request, ERASE_TIMEOUT).await?;
-    context.show(&answer, |report| reported(report, request.words.is_some(), announced))
+    context.show_erasure(&answer, |report| reported(report, request.words.is_some(), announced))
 }
 
 fn taken_rules(rules: usize) -> String {
@@ -65,7 +65,7 @@ fn taken_rules(rules: usize) -> String {
 
 /// `announced` is the number of rules that was printed before the erasure.
 fn reported(report: &ErasureReport, has_words: bool, announced: usize) -> String {
-    let ErasureReport { dry_run, rules, found, lessons, left, elsewhere } = report;
+    let ErasureReport { dry_run, rules, found, lessons, left, elsewhere, .. } = report;
     let mut lines = Vec::new();
     if *rules != announced {
         lines.push(taken_rules(*rules));
@@ -90,7 +90,7 @@ fn reported(report: &ErasureReport, has_words: bool, announced: usize) -> String
     lines.join("\n")
 }
 
-fn dropped(DroppedRun { run, others, lessons, left }: &DroppedRun) -> String {
+fn dropped(DroppedRun { run, others, lessons, left, .. }: &DroppedRun) -> String {
     let steps = count(u64::from(run.steps), "step");
     if !run.copy_of.is_empty() {
         return format!("the copy of {} at {} is dropped, with {steps}", run.name, short_node(&run.copy_of));

@@ -73,7 +73,7 @@ impl Format {
 enum Text {
     Absent,
     ErasedBy(Eraser),
-    /// It belongs to no stored lesson or run, and goes only as its row says.
+    /// It belongs to no stored lesson or finished run, and goes only as its row says.
     Separate,
 }
 
@@ -222,7 +222,7 @@ pub(crate) const FILES: &[HomeFile] = &[
         "space in reserve for deleting threads, and writes in progress",
     ),
     copied(&["threads"], Threads, Separate, "the threads of checkpointers, which are not redacted")
-        .erased_by("a checkpointer's `delete_thread` and `prune`")
+        .erased_by("`runs drop --words`, a checkpointer's `delete_thread` and `prune`")
         .expires("by `threads.keep_seconds`"),
     copied(
         &["hooks/runs"],
@@ -247,12 +247,16 @@ pub(crate) const FILES: &[HomeFile] = &[
         Separate,
         "events that wait for a daemon",
     )
+    .erased_by("`runs drop`")
     .expires("when delivered"),
     left_out(&["hooks/gateway-*", "hooks/gateways.json"], Unchecked, Separate, "each gateway's queue, and their list")
+        .erased_by("`runs drop`")
         .expires("when delivered; delete a retired gateway's queue by hand"),
     copied(&["hooks/traces"], Document, Separate, "OpenTelemetry traces that wait for their last spans")
+        .erased_by("`runs drop`")
         .expires("when they become conversations"),
     copied(&["hooks/evaluations"], Document, Separate, "OpenTelemetry evaluations that wait for their runs")
+        .erased_by("`runs drop`")
         .expires("when delivered, or after 7 days"),
     copied(
         &["hooks/aliases.jsonl"],
@@ -262,6 +266,7 @@ pub(crate) const FILES: &[HomeFile] = &[
     )
     .expires("the oldest rows, when full"),
     copied(&["hooks/clients"], Unchecked, Separate, "what one hook call remembers for the next")
+        .erased_by("`runs drop --words`")
         .expires("after 7 days"),
     copied(&["hooks/pins.json"], Document, Absent, "ids of pinned lessons"),
     copied(&["hooks/approved", "hooks/unannounced"], Unchecked, Absent, "ids of approved and new lessons"),
@@ -378,6 +383,7 @@ pub(crate) const FILES: &[HomeFile] = &[
     copied(&["imports"], AppendedLog, Absent, "what each import added")
         .erased_by("`import --undo`")
         .expires("after 50 more imports"),
+    copied(&["erasures.jsonl"], AppendedLog, Absent, "ids and hashes of what was erased, which a restore erases again"),
     copied(&["tidy"], Document, Absent, "ids of the lessons that `tidy` judged or changed")
         .erased_by("`tidy --undo`")
         .expires("changes, after 20 more passes"),
@@ -401,11 +407,17 @@ pub(crate) const FILES: &[HomeFile] = &[
     )
     .expires("at the next start"),
     left_out(&["daemon.log*"], Unchecked, Absent, "the output of a background daemon")
+        .erased_by("`runs drop --words`")
         .expires("at a start, if over 1 MiB"),
     left_out(&["lock", "*.lock"], Unchecked, Absent, "locks"),
     left_out(&["*.tmp", ".tmp*", "*.new"], Unchecked, Separate, "uploads, restores and writes in progress")
         .expires("when they end"),
-    left_out(&["replaced-*"], Unchecked, Separate, "the home that `restore --force` replaced; no erasure reaches it"),
+    left_out(
+        &["replaced-*"],
+        Unchecked,
+        Separate,
+        "the home that `restore --force` replaced; erasures fail until you delete it",
+    ),
 ];
 
 /// Keys, certificates and settings that the user may keep at the top of a home.

@@ -97,7 +97,11 @@ impl Telemetry {
         if !sessions.iter().any(|session| session.starts_with(SESSION_PREFIX)) {
             return Ok(());
         }
-        Ok(self.traces.erase(|waiting| sessions.contains(&session_of(waiting).as_str()))?)
+        self.erase_sessions_where(|session| sessions.contains(&session))
+    }
+
+    pub(crate) fn erase_sessions_where(&self, is_erased: impl Fn(&str) -> bool) -> ApiResult<()> {
+        Ok(self.traces.erase(|waiting| is_erased(&session_of(waiting)))?)
     }
 
     pub(crate) fn erase_matching(&self, matches: impl Fn(&Trace) -> bool) -> ApiResult<()> {

@@ -124,7 +124,7 @@ fn runs() -> Vec<Route> {
         }),
         post("/v1/runs", ReadBank, "List runs", |s, q| s.history.list(&s.conversations, &q)),
         deletion("/v1/runs/drop", RecordRuns, "Erase a finished run, or a copy", |s, q| {
-            s.history.erase(&s.conversations, q, s.require(EraseRuns))
+            crate::memory::erasure::drop_run(s, &s.conversations, &q, s.require(EraseRuns))
         }),
         deletion("/v1/runs/erase", EraseRuns, "Find and erase runs, or all that has some words", |s, q| {
             crate::memory::erasure::erase(s, &s.conversations, &q, s.require(ManageNode))
@@ -495,7 +495,10 @@ fn forget(s: &Authorized, request: api::ForgetRequest) -> ApiResult<api::ForgetR
         return Ok(discarded);
     }
     let mut answer = s.lessons.forget(&request)?;
-    answer.left.extend(erase_copies(s));
+    if let Some(warning) = erase_copies(s) {
+        answer.left.push(warning);
+        answer.incomplete = true;
+    }
     Ok(answer)
 }
 

@@ -14,7 +14,7 @@ const AWAY: &str = "sites that are not connected keep examples and lessons until
 const OUTDATED: &str = "sites with an unsupported release may keep examples and lessons until they are upgraded";
 const FORMER: &str = "former members keep what they have read";
 const BACKUPS: &str =
-    "earlier backups, bundles and exports keep the text: replace them, and repeat this after a restore";
+    "earlier backups, bundles and exports keep the text: replace them; only a restore over this home erases it again";
 
 pub(super) fn warnings(banks: &Banks) -> ApiResult<Vec<String>> {
     let snapshot = wait(banks.engine.snapshot())?;

@@ -1,12 +1,18 @@
 //! Finds and erases words in the files of a home that are outside its database.
 
-use std::path::{Path, PathBuf};
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+};
 
-use super::phrase::Phrase;
+use serde_json::Value;
+
+use super::{phrase::Phrase, queues};
 use crate::{
     api::{ApiError, ApiResult},
+    banks::grade_questions::NameHash,
     config::private_files::{self, DAEMON_LOG, HOOKS_DIR},
-    conversations::{RECEIPTS_DIR, TRACES_DIR},
+    conversations::{Conversations, RECEIPTS_DIR, TRACES_DIR},
     integrity,
     learning::{
         episodes,
@@ -14,21 +20,22 @@ use crate::{
         run_log,
         writer::{CASES_DIR, INPUTS_DIR},
     },
-    memory::{Services, grades::EVALUATIONS_DIR},
+    memory::{Services, grades::EVALUATIONS_DIR, history::Selection},
     precedents,
     stats::usage,
 };
 
 const SEARCHED: [&str; 5] = [HOOKS_DIR, episodes::DIR, IMPORTS_DIR, usage::FILE, DAEMON_LOG];
 /// The folders whose files are deleted whole, each with the kind of its files.
-const DELETED: [(&str, &str); 4] = [
+const DELETED: [(&str, &str); 5] = [
     (INPUTS_DIR, "model job"),
     (EVALUATIONS_DIR, "evaluation"),
+    ("hooks/clients", "hook's state"),
     (WAITING_DIR, "waiting lesson"),
     (DISCARDED_DIR, "discarded rule"),
 ];
 
-/// The paths within `home` of the files that have the phrase. A file may be deleted meanwhile.
+/// The paths within `home` of the files that have the phrase, except the [queues]. A file may be deleted meanwhile.
 pub(super) fn holding(home: &Path, phrase: &Phrase) -> ApiResult<Vec<PathBuf>> {
     let mut found = Vec::new();
     for entry in SEARCHED.iter().flat_map(|name| walkdir::WalkDir::new(home.join(name)).sort_by_file_name()) {
@@ -37,9 +44,13 @@ pub(super) fn holding(home: &Path, phrase: &Phrase) -> ApiResult<Vec<PathBuf>> {
             Err(error) if error.path().is_some_and(Path::exists) => return Err(ApiError::failed(error.to_string())),
             _ => continue,
         };
+        let name = path.strip_prefix(home).unwrap_or(&path);
+        if queues::contains(name) {
+            continue;
+        }
         let bytes = private_files::read(&path)?.unwrap_or_default();
         if String::from_utf8_lossy(&bytes).lines().any(|line| phrase.is_in_line(line)) {
-            found.push(path.strip_prefix(home).unwrap_or(&path).to_owned());
+            found.push(name.to_owned());
         }
     }
     Ok(found)
@@ -65,8 +76,8 @@ pub(super) fn kind(path: &Path) -> &'static str {
     kinds.find(|(dir, _)| path.starts_with(dir)).map_or("file", |(_, kind)| kind)
 }
 
-/// Deletes the jobs, cases, imported cases, corrections, evaluations and waiting lessons that have the phrase although
-/// no run led to them. Returns a warning for each other file that still has it.
+/// Deletes the jobs, cases, corrections, evaluations and waiting lessons that have the phrase although
+/// no run led to them, and its lines in the daemon's log. Returns a warning for each other file that still has it.
 pub(super) fn erase(services: &Services, phrase: &Phrase) -> ApiResult<Vec<String>> {
     let home = services.banks.home.dir();
     let mut doomed = Vec::new();
@@ -82,6 +93,8 @@ pub(super) fn erase(services: &Services, phrase: &Phrase) -> ApiResult<Vec<Strin
             services.lesson_writer.erase_imported_with(&home.join(path), |line| phrase.is_in_line(line))?;
         } else if path.starts_with(precedents::DIR) {
             services.ingest.library().precedents.erase_words(&home.join(path), |line| phrase.is_in_line(line))?;
+        } else if path == Path::new(DAEMON_LOG) {
+            blank_lines_with(&home.join(path), phrase)?;
         } else if DELETED.iter().any(|(dir, _)| path.starts_with(dir)) {
             doomed.push(home.join(path));
         } else {
@@ -96,4 +109,29 @@ pub(super) fn erase(services: &Services, phrase: &Phrase) -> ApiResult<Vec<Strin
         private_files::remove(path)?;
     }
     Ok(left)
+}
+
+fn blank_lines_with(path: &Path, phrase: &Phrase) -> ApiResult<()> {
+    let content = private_files::read(path)?.unwrap_or_default();
+    let lines = private_files::lines_at(&content).filter(|(_, line)| phrase.is_in_line(&String::from_utf8_lossy(line)));
+    Ok(private_files::blank_lines(path, &Vec::from_iter(lines.map(|(range, _)| range)))?)
+}
+
+/// Deletes the evaluations that wait to grade the selected conversations. Each names a trace, and perhaps a response.
+pub(super) fn erase_evaluations(home: &Path, conversations: &Conversations, selection: &Selection) -> ApiResult<()> {
+    let erased = BTreeSet::from_iter(selection.conversations.keys().map(|id| NameHash::of(id).0));
+    if erased.is_empty() {
+        return Ok(());
+    }
+    let is_erased =
+        |name: &str| conversations.aliases.of(&NameHash::of(name)).iter().any(|it| erased.contains(&it.target.0));
+    let dir = home.join(EVALUATIONS_DIR);
+    for path in private_files::list(&dir)?.into_iter().map(|name| dir.join(name)) {
+        let fields: Value =
+            serde_json::from_slice(&private_files::read(&path)?.unwrap_or_default()).unwrap_or_default();
+        if [&fields["run"], &fields["by_response"][0]].into_iter().filter_map(Value::as_str).any(is_erased) {
+            private_files::remove(&path)?;
+        }
+    }
+    Ok(())
 }

@@ -27,6 +27,7 @@ enum StandIn {
     Placeholder,
 }
 
+#[derive(Default)]
 pub(super) struct Masks {
     /// The parts of the words by their markers. Any part may have been masked, because that depends on its context.
     values: HashMap<String, String>,

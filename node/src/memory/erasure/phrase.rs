@@ -1,6 +1,10 @@
 //! The words of an erasure request. They must be adjacent, because "Ann Lee" must not select Ann Roe's letter to Bo Lee.
 
-use std::{cell::Cell, sync::LazyLock};
+use std::{
+    cell::{Cell, LazyCell},
+    io,
+    sync::LazyLock,
+};
 
 use folklore_store::phrases::fold;
 use regex::Regex;
@@ -12,6 +16,7 @@ use crate::{
     api::{ApiError, ApiResult},
     learning::induction::quotation::single_spaced,
     privacy::sanitize::RecentValues,
+    sharing::transfer::erasures::Fingerprint,
 };
 
 const MAX_BYTES: usize = 1024;
@@ -31,12 +36,22 @@ enum Match {
     Whole,
 }
 
-pub(super) struct Phrase {
+struct Words {
     /// [Folded](fold), with single spaces, or with none if it `ignores_spaces`.
     text: String,
     ignores_spaces: bool,
     /// A part of `text` that no spacing changes. Most texts are ruled out because they lack it.
     anchor: String,
+}
+
+enum Pattern {
+    Words(Words),
+    /// The words of any of some earlier requests.
+    Fingerprints(Vec<Fingerprint>),
+}
+
+pub(super) struct Phrase {
+    pattern: Pattern,
     /// Whether it may have selected another person's text.
     is_ambiguous: Cell<bool>,
     pub masks: Masks,
@@ -60,7 +75,24 @@ impl Phrase {
         let is_short = text.chars().filter(|it| it.is_alphanumeric()).count() < MIN_DISTINCTIVE_CHARS;
         // A placeholder stands for anybody's value.
         let is_ambiguous = Cell::new(is_short || text.contains("redacted"));
-        Ok(Self { text, ignores_spaces, anchor, is_ambiguous, masks: Masks::of(words, recent) })
+        let pattern = Pattern::Words(Words { text, ignores_spaces, anchor });
+        Ok(Self { pattern, is_ambiguous, masks: Masks::of(words, recent) })
+    }
+
+    /// `None` without any fingerprint. It does not recognise a masked value.
+    pub fn recognising(fingerprints: &[Fingerprint]) -> Option<Self> {
+        if fingerprints.is_empty() {
+            return None;
+        }
+        let pattern = Pattern::Fingerprints(fingerprints.to_vec());
+        Some(Self { pattern, is_ambiguous: Cell::new(false), masks: Masks::default() })
+    }
+
+    pub fn fingerprints(&self) -> io::Result<Vec<Fingerprint>> {
+        match &self.pattern {
+            Pattern::Words(words) => Ok(vec![Fingerprint::of(&words.text, words.ignores_spaces)?]),
+            Pattern::Fingerprints(fingerprints) => Ok(fingerprints.clone()),
+        }
     }
 
     /// Whether the words are short or have a placeholder, or a searched text had them only within longer words.
@@ -84,19 +116,23 @@ impl Phrase {
     }
 
     fn may_be_in(&self, text: &str) -> bool {
-        escapes::may_hide_letters(text) || fold(text).contains(&self.anchor)
+        match &self.pattern {
+            Pattern::Words(words) => escapes::may_hide_letters(text) || fold(text).contains(&words.anchor),
+            Pattern::Fingerprints(_) => true,
+        }
     }
 
     fn best_match(&self, text: &str) -> Option<Match> {
         let text = fold(text);
-        if !text.contains(&self.anchor) {
-            return None;
+        match &self.pattern {
+            Pattern::Words(words) => words.best_match(&text),
+            Pattern::Fingerprints(fingerprints) => {
+                let spaced = respaced(&text, false);
+                let unspaced = LazyCell::new(|| respaced(&text, true));
+                let is_found = |it: &Fingerprint| it.is_in(if it.ignores_spaces { unspaced.as_str() } else { &spaced });
+                fingerprints.iter().any(is_found).then_some(Match::Whole)
+            }
         }
-        let text = if self.ignores_spaces { text.split_whitespace().collect() } else { single_spaced(&text) };
-        let matches = text.match_indices(&self.text).map(|(at, found)| {
-            if splits_word(&text, at) || splits_word(&text, at + found.len()) { Match::Inside } else { Match::Whole }
-        });
-        matches.max()
     }
 
     /// Searches the strings at any depth, but not the names of fields.
@@ -118,6 +154,23 @@ impl Phrase {
             _ => false,
         }
     }
+}
+
+impl Words {
+    fn best_match(&self, folded: &str) -> Option<Match> {
+        if !folded.contains(&self.anchor) {
+            return None;
+        }
+        let text = respaced(folded, self.ignores_spaces);
+        let matches = text.match_indices(&self.text).map(|(at, found)| {
+            if splits_word(&text, at) || splits_word(&text, at + found.len()) { Match::Inside } else { Match::Whole }
+        });
+        matches.max()
+    }
+}
+
+fn respaced(text: &str, ignores_spaces: bool) -> String {
+    if ignores_spaces { text.split_whitespace().collect() } else { single_spaced(text) }
 }
 
 fn splits_word(text: &str, at: usize) -> bool {

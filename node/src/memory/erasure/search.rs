@@ -9,7 +9,7 @@ use folklore_store::{
     storage::runs::log::{RunError, RunInfo},
 };
 
-use super::{files, phrase::Phrase};
+use super::{files, phrase::Phrase, queues::Message};
 use crate::{
     api::ApiResult,
     banks::{
@@ -18,7 +18,7 @@ use crate::{
     },
     conversations::Conversations,
     learning::{ingest::SourceId, writer::CASES_DIR},
-    memory::{Services, history::Selection},
+    memory::{Services, history::Selection, threads::FoundThread},
     precedents::{self, pooled},
 };
 
@@ -27,6 +27,8 @@ pub(super) struct Found {
     pub runs: Selection,
     /// Lessons and examples, whether current or not.
     pub lessons: BTreeSet<LessonId>,
+    pub threads: Vec<FoundThread>,
+    pub queued: Vec<Message>,
     /// Paths within the home.
     pub files: Vec<PathBuf>,
     /// What cannot be searched or erased, and why.
@@ -36,18 +38,51 @@ pub(super) struct Found {
 }
 
 impl Found {
-    /// The number of runs, conversations, cases, examples and lessons.
+    /// The number of runs, conversations, cases, threads, examples and lessons.
     pub fn count(&self) -> usize {
-        self.runs.cases.len() + self.runs.finished.len() + self.runs.conversations.len() + self.lessons.len()
+        let runs = self.runs.cases.len() + self.runs.finished.len() + self.runs.conversations.len();
+        runs + self.threads.len() + self.lessons.len()
+    }
+
+    pub fn queued_sessions(&self) -> BTreeSet<&str> {
+        self.queued.iter().filter_map(|message| message.session.as_deref()).collect()
+    }
+
+    pub fn sessions(&self) -> BTreeSet<&str> {
+        self.runs.conversations.values().map(|(_, origin, _)| origin.session.as_str()).collect()
+    }
+
+    pub fn sources(&self) -> BTreeSet<SourceId> {
+        let finished = self.runs.finished.keys().copied().map(SourceId::Run);
+        let conversations = self.runs.conversations.keys().map(|id| SourceId::conversation(id));
+        finished.chain(conversations).chain(self.runs.cases.values().map(|(source, _)| *source)).collect()
     }
 }
 
+/// Searches all but the queues.
 pub(super) fn find(services: &Services, conversations: &Conversations, phrase: &Phrase) -> ApiResult<Found> {
+    let banks = &services.banks;
+    let mut found = Found { lessons: lessons(banks, phrase)?, ..find_runs(services, conversations, phrase)? };
+    for run in banks.store.runs_here().iter().filter(|run| run.ended.is_none() && !run.is_state()) {
+        if is_in_open_run(banks, run, phrase)? {
+            let place = if run.copy_of.is_some() { "at another node" } else { "here" };
+            found
+                .left
+                .push(format!("run {} has the words and is under way {place}: end it, and repeat this", run.name));
+        }
+    }
+    let threads = services.threads.with_text(|text| phrase.is_in(text))?;
+    found.threads = threads.threads;
+    found.left.extend(threads.left);
+    Ok(found)
+}
+
+/// Searches the finished runs, the conversations, the cases and the home's other files.
+pub(super) fn find_runs(services: &Services, conversations: &Conversations, phrase: &Phrase) -> ApiResult<Found> {
     let banks = &services.banks;
     // Listing moves queued events into their journals.
     conversations.listing.states()?;
-    let files = files::holding(banks.home.dir(), phrase)?;
-    let mut found = Found { files, lessons: lessons(banks, phrase)?, ..Found::default() };
+    let mut found = Found { files: files::holding(banks.home.dir(), phrase)?, ..Found::default() };
     for path in &found.files {
         if let Some(id) = files::conversation_with(banks.home.dir(), path, phrase)? {
             services.history.select_conversation(conversations, id, &mut found.runs)?;
@@ -63,15 +98,6 @@ pub(super) fn find(services: &Services, conversations: &Conversations, phrase: &
         }
         services.history.select_cases(&cases, &mut found.runs)?;
     }
-    for run in banks.store.runs_here().iter().filter(|run| run.ended.is_none() && !run.is_state()) {
-        if is_in_open_run(banks, run, phrase)? {
-            let place = if run.copy_of.is_some() { "at another node" } else { "here" };
-            found
-                .left
-                .push(format!("run {} has the words and is under way {place}: end it, and repeat this", run.name));
-        }
-    }
-    found.may_be_incomplete = phrase.masks.may_hide_words(found.count() > 0);
     Ok(found)
 }
 
@@ -138,7 +164,7 @@ fn add_imported_cases(services: &Services, phrase: &Phrase, found: &mut Found) -
     Ok(())
 }
 
-fn is_in_open_run(banks: &Banks, run: &RunInfo, phrase: &Phrase) -> ApiResult<bool> {
+pub(super) fn is_in_open_run(banks: &Banks, run: &RunInfo, phrase: &Phrase) -> ApiResult<bool> {
     if phrase.is_in(&run.name) || phrase.is_in(&run.task) {
         return Ok(true);
     }

@@ -193,7 +193,7 @@ impl History {
         banks.flat_map(|(bank, part)| self.finder.ingest.examples_of_runs(&bank, &part.stored, &part.runs)).collect()
     }
 
-    /// Returns a warning for each place where text may remain. Runs go after what only they lead to, so that an
+    /// Returns a warning for each copy that remains. Runs go after what only they lead to, so that an
     /// interrupted erasure can be repeated.
     pub(in crate::memory) fn erase_selection(
         &self,
@@ -201,7 +201,6 @@ impl History {
         selection: &Selection,
     ) -> ApiResult<Vec<String>> {
         let ingest = &self.finder.ingest;
-        let examples = self.examples_from(selection);
         for (bank, part) in selection.by_bank() {
             ingest.erase_examples(&bank, &part.stored, &part.runs)?;
         }
@@ -222,9 +221,6 @@ impl History {
             return Ok(left);
         }
         conversations.erase_copies()?;
-        for id in examples.iter().filter(|id| self.banks.store.has_lesson(id)) {
-            left.push(format!("example {id} stays while another run, site or table supports it; --words erases it"));
-        }
         Ok(left)
     }
 

@@ -16,12 +16,16 @@ use crate::{
     banks::archive,
     learning::{
         episodes::{Episode, State},
-        ingest::{ImportHistory, OUTDATED, PastImport, Reflected, UNDONE},
+        ingest::{ImportHistory, OUTDATED, PastImport, Reflected, SourceId, UNDONE},
         worker::{Subject, Work},
         writer::imported_conversation,
     },
     memory::run_erasure::{Cause, RunErasure},
     precedents::Origin,
+    sharing::transfer::{
+        erasures::{Erasure, ErasureLog},
+        replaced,
+    },
 };
 
 /// An interrupted import stops at its next batch, which an undo waits for.
@@ -75,19 +79,53 @@ impl Importer {
         let _alone = self.ingest.imports.running.try_write_for(MAX_WAIT).ok_or_else(|| {
             ApiError::unavailable("an import is still running: stop it or wait for its end, then undo again")
         })?;
-        let banks = &self.jobs.banks;
+        let (entry, bank) = self.find(request)?;
+        let runs = self.runs_of(&entry)?;
+        let home = self.jobs.banks.home.dir();
+        let sources = runs.iter().copied().map(SourceId::Run).collect();
+        let erasure = Erasure { imports: [entry.stamp_ms].into(), sources, ..Erasure::default() };
+        let (mut done, unlogged) = ErasureLog::of(home).record(&erasure, || self.revert(entry, &bank, runs))?;
+        done.warnings.extend(unlogged);
+        if done.runs + done.cases + done.precedents > 0 {
+            done.warnings.extend(replaced::warnings(home));
+        }
+        Ok(done)
+    }
+
+    /// Undoes those of the imports with these times that a restore has brought back.
+    pub(in crate::memory) fn undo_again(&self, stamps_ms: &BTreeSet<u64>) -> ApiResult<()> {
+        for (entry, bank) in self.visible() {
+            if !entry.is_undone && stamps_ms.contains(&entry.stamp_ms) {
+                let runs = self.runs_of(&entry)?;
+                self.revert(entry, &bank, runs)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn runs_of(&self, entry: &PastImport) -> ApiResult<BTreeSet<RunDigest>> {
         let history = self.import_history();
-        let (mut entry, bank) = self.find(request)?;
-        let mut runs = history.runs(&entry)?;
+        let mut runs = history.runs(entry)?;
         // A run that was erased or never committed may have been added by a later import.
         for later in history.entries().iter().filter(|later| later.id > entry.id) {
             runs = &runs - &history.runs(later)?;
         }
-        runs.retain(|run| banks.store.run_outcome(run).is_some());
+        runs.retain(|run| self.jobs.banks.store.run_outcome(run).is_some());
+        Ok(runs)
+    }
+
+    fn revert(
+        &self,
+        mut entry: PastImport,
+        bank: &BankInfo,
+        runs: BTreeSet<RunDigest>,
+    ) -> ApiResult<api::UndoneImport> {
+        let banks = &self.jobs.banks;
+        let history = self.import_history();
         let origin = Origin::Import { stamp_ms: entry.stamp_ms };
         let precedents = self.ingest.library().precedents.select(|case| case.origin == origin);
         let mut done = api::UndoneImport {
-            import: api::PastImport { undone: true, ..describe(&entry, &bank) },
+            import: api::PastImport { undone: true, ..describe(&entry, bank) },
             withdrawn: 0,
             kept: 0,
             restored: 0,

@@ -108,7 +108,9 @@ impl Lessons {
         }
         let is_revocable = |id: &LessonId| may_return.contains(id) && self.banks.store.is_erased(id);
         let forgotten = Vec::from_iter(lessons.iter().copied().filter(|id| !is_revocable(id)));
-        report.left.extend(self.erase_traces(lessons, &forgotten)?.1);
+        let texts = self.erase_traces(lessons, &forgotten)?;
+        report.left.extend(texts.left);
+        report.incomplete |= texts.incomplete;
         Ok(())
     }
 

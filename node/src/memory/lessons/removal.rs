@@ -283,7 +283,7 @@ impl Lessons {
         let left = if forgotten.is_empty() {
             Vec::from_iter(self.update_lesson_files().err().map(|error| error.message))
         } else {
-            self.erase_texts(&forgotten)?.1
+            self.erase_texts(&forgotten)?.left
         };
         let removed = planned.into_iter().map(|(target, effect)| self.report_removal(target, effect)).collect();
         Ok(api::RemovedLessons { removed, left })

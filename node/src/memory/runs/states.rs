@@ -133,6 +133,17 @@ impl States {
         })
     }
 
+    /// The open logs of a bank on this node, including copies.
+    pub(in crate::memory) fn logs_in(&self, bank: BankId) -> Vec<RunInfo> {
+        self.stored().filter(|run| run.bank == bank).collect()
+    }
+
+    /// The entries of one of [`Self::logs_in`], in base64.
+    pub(in crate::memory) fn entries_here(&self, run: &RunInfo) -> ApiResult<Vec<String>> {
+        let (_, entries) = self.load(&Log { info: run.clone(), found: None })?;
+        Ok(entries.into_iter().map(|entry| entry.data).collect())
+    }
+
     /// The number of logs that count towards the limit.
     pub(in crate::memory) fn own_count(&self) -> usize {
         let runs = self.banks.store.runs_here().into_iter();

@@ -19,16 +19,21 @@ use walkdir::WalkDir;
 use super::{
     cannot,
     container::{Container, Entries, Kind, MAX_ENTRY_BYTES, Writer, invalid},
+    erasures::{self, ErasureLog},
+    replaced,
     revocations::{self, Memberships, Revocations},
 };
 use crate::{
     api::{ApiError, ApiResult},
     banks::threads,
-    config::home::{
-        Home, IDENTITY, STORE,
-        files::{is_copied, is_left_out},
+    config::{
+        home::{
+            Home, IDENTITY, STORE,
+            files::{is_copied, is_left_out},
+        },
+        private_files,
     },
-    learning::ingest::is_continued,
+    learning::ingest::{SourceId, is_continued},
 };
 
 /// Where a restore is assembled. It is inside the home, which may be a mount point.
@@ -46,7 +51,10 @@ pub(crate) fn write(home: &Home, store: &Store, out: &mut dyn Write) -> ApiResul
     let mut write = || {
         let mut writer = Writer::new(Kind::Backup, out)?;
         // Files come first: a conversation that is marked as learned must find its lessons in the store.
-        for name in names_in(home.dir(), is_copied)? {
+        let mut names = names_in(home.dir(), is_copied)?;
+        // The backup must not count an erasure as done whose text it has copied before.
+        names.sort_by_key(|name| name != erasures::FILE);
+        for name in names {
             write_tree(home.dir(), &name, &mut writer)?;
         }
         writer.push(&[])?;
@@ -124,8 +132,10 @@ pub(crate) struct Restored {
     pub erased_runs: u64,
     /// Where the previous contents of the home are kept.
     pub replaced: Option<PathBuf>,
-    /// Whether the replaced home's erasures were applied to the restored one.
+    /// Whether the replaced home is a later state of the restored one, and all its erasures could be read.
     pub erasures_kept: bool,
+    /// Whether the next start has erasures to repeat.
+    pub has_due_erasures: bool,
     #[serde(flatten)]
     pub revocations: Revocations,
 }
@@ -147,41 +157,57 @@ pub(crate) fn restore(file: &File, dir: &Path, force: bool) -> ApiResult<Restore
     let staging = create_staging(dir).map_err(&failed)?;
     let (staged, mut entries) = (Home::at(staging.path()), container.entries().map_err(&failed)?);
     unpack_files(&mut entries, staged.dir()).map_err(&failed)?;
-    threads::keep_erasures(dir, staged.dir()).map_err(&failed)?;
     // This also refuses a newer layout.
-    staged.bank()?;
+    let bank = staged.bank()?;
+    // An interrupted restore has moved a part of the home aside. A damaged home is taken for the backup's own.
+    let mut later = [vec![dir.to_owned()], replaced::folders(dir)].concat();
+    later.retain(|later| Home::at(later).bank().ok().is_none_or(|other| other == bank));
+    later.iter().try_for_each(|later| threads::keep_erasures(later, staged.dir())).map_err(&failed)?;
     // A store that cannot be opened is a common reason to restore.
     let previous = home.store_dir().exists().then(|| open_store(&home, true).ok()).flatten();
     let memberships = previous.as_ref().map(Memberships::of).unwrap_or_default();
     let revocations = revocations::apply(&home, &lock, &staged, &memberships)?;
     let node = staged.node()?.to_string();
+    let later_logs = Vec::from_iter(later.iter().map(|later| ErasureLog::of(later)));
+    let log = ErasureLog::of(staged.dir());
+    log.take_over(&later_logs, |lesson| previous.as_ref().is_some_and(|store| store.has_lesson(lesson)))?;
+    let due = log.due()?;
     let dump = std::iter::from_fn(|| entries.next_in_section().transpose());
     let mut erased_runs = 0;
+    let mut due_runs = 0;
     let loaded = Store::load_dump(&staged.store_dir(), dump, previous.as_ref(), &memberships.records, |run| {
+        // The daemon needs such a run to find its examples, its episodes and its errors.
+        let is_due = due.as_ref().is_some_and(|due| due.erasure.sources.contains(&SourceId::Run(run.digest)));
         // Import erases a transcript's run when it stores a longer version, which the backup lacks.
-        let keep = previous.as_ref().is_some_and(|store| is_continued(store, run));
-        erased_runs += u64::from(!keep);
-        keep
+        let stays = !is_due && previous.as_ref().is_some_and(|store| is_continued(store, run));
+        erased_runs += u64::from(!stays);
+        due_runs += usize::from(is_due);
+        stays || is_due
     });
     let counts = loaded.map_err(&failed)?;
-    let erasures_kept = previous.is_some_and(|store| !store.may_lack());
+    let has_later_store = previous.is_some_and(|store| !store.may_lack()) && later.iter().any(|later| later == dir);
+    let erasures_kept = has_later_store && later_logs.iter().all(ErasureLog::is_intact);
     let replaced = install(staged.dir(), dir, existing).map_err(&failed)?;
     Ok(Restored {
         node,
         records: counts.records,
         lessons: counts.lessons,
-        runs: counts.runs,
+        runs: counts.runs.saturating_sub(due_runs),
         erased_runs,
         replaced,
         erasures_kept,
+        has_due_erasures: due.is_some(),
         revocations,
     })
 }
 
+/// Deletes the copy of a backup that an interrupted restore has left. The caller has locked the home.
+pub(crate) fn delete_staging(dir: &Path) -> io::Result<()> {
+    private_files::optional(fs::remove_dir_all(dir.join(STAGING))).map(drop)
+}
+
 fn create_staging(dir: &Path) -> io::Result<tempfile::TempDir> {
-    if dir.join(STAGING).exists() {
-        fs::remove_dir_all(dir.join(STAGING))?;
-    }
+    delete_staging(dir)?;
     let staging = tempfile::Builder::new().prefix(STAGING).rand_bytes(0).tempdir_in(dir)?;
     private::restrict(staging.path()).map(|()| staging)
 }
@@ -221,12 +247,12 @@ fn install(staged: &Path, dir: &Path, mut existing: Vec<String>) -> io::Result<O
             [to, from].into_iter().try_for_each(file::sync)
         })
     };
-    let mut replaced = None;
+    let mut aside = None;
     if !existing.is_empty() {
         existing.sort_by_key(|name| (name != IDENTITY, name == STORE));
-        move_all(&existing, dir, replaced.insert(private::temporary_dir("replaced-", dir)?.keep()))?;
+        move_all(&existing, dir, aside.insert(private::temporary_dir(replaced::PREFIX, dir)?.keep()))?;
     }
     let mut names = names_in(staged, |_| true)?;
     names.sort_by_key(|name| (name == IDENTITY, name != STORE));
-    move_all(&names, staged, dir).map(|()| replaced)
+    move_all(&names, staged, dir).map(|()| aside)
 }

@@ -7,8 +7,10 @@ pub(crate) mod backup;
 pub(crate) mod bundle;
 pub(crate) mod container;
 pub(crate) mod contribution;
+pub(crate) mod erasures;
 pub(crate) mod export;
 pub(crate) mod markdown;
+pub(crate) mod replaced;
 pub(crate) mod revocations;
 
 use crate::api::ApiError;

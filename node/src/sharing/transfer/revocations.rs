@@ -33,6 +33,7 @@ pub(crate) struct Revocations {
 }
 
 /// The signed records that say who belongs to a store's banks: removals, revoked and used invitations, retired keys.
+/// Also the requests to erase lessons, which may have reached no other member yet.
 #[derive(Default)]
 pub(super) struct Memberships {
     pub records: Vec<Record>,
@@ -48,7 +49,9 @@ impl Memberships {
             let read = store.for_each_record(&bank.id, |record| {
                 // Leaving takes no one else's access, and the restored home has the bank's ticket again.
                 let is_leave = matches!(Statement::of(record.claim()), Some(Statement::Left | Statement::Returned));
-                if record.claim().is_control() && !is_leave {
+                let is_erasure =
+                    record.claim().is_erasure() && record.claim().lesson_id().is_some_and(|id| store.is_forgotten(&id));
+                if (record.claim().is_control() && !is_leave) || is_erasure {
                     records.push(record.clone());
                 }
             });

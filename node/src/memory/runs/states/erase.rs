@@ -13,6 +13,7 @@ use crate::{
     api::{self, ApiResult, Empty},
     banks::handovers::branch_id,
     memory::runs::failover::{Found, State, Wanted},
+    sharing::transfer::erasures::{Erasure, ErasureLog, state_hash},
 };
 
 const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
@@ -25,6 +26,18 @@ impl States {
 
     pub(in crate::memory) fn delete_in(&self, bank: BankId, key: &str) -> ApiResult<()> {
         let _lock = lock(key)?;
+        self.logged(state_hash(bank, key), || self.delete_branches(bank, key))
+    }
+
+    /// Keeps a restore from undoing a deletion. A checkpointer cannot act on a warning, so that goes to the daemon's log.
+    fn logged(&self, id: String, delete: impl FnOnce() -> ApiResult<()>) -> ApiResult<()> {
+        let erasure = Erasure { run_logs: [id].into(), ..Erasure::default() };
+        let ((), warning) = ErasureLog::of(self.banks.home.dir()).record(&erasure, delete)?;
+        warning.iter().for_each(|warning| tracing::warn!("{warning}"));
+        Ok(())
+    }
+
+    fn delete_branches(&self, bank: BankId, key: &str) -> ApiResult<()> {
         for found in self.search(bank, key)?.iter().filter(|found| !is_deleted(found)) {
             self.delete_shared(found)?;
         }
@@ -42,7 +55,7 @@ impl States {
         if self.failover.successor(&run)?.is_some() {
             self.erase(&run, Outcome::Unknown)?;
         } else {
-            self.end(&run)?;
+            self.logged(state_hash(run.bank, &run.task_key), || self.end(&run))?;
         }
         Ok(Some(run))
     }
@@ -65,7 +78,7 @@ impl States {
     }
 
     /// Erases the steps of a local branch, and has the neighbours erase their copies.
-    pub(super) fn erase(&self, run: &RunInfo, outcome: Outcome) -> ApiResult<()> {
+    pub(in crate::memory) fn erase(&self, run: &RunInfo, outcome: Outcome) -> ApiResult<()> {
         let ending = Ending { lease: lease_of(run), state: run.state, outcome, digest: run.state.0 };
         self.banks.store.discard_run(&ending, self.ingest.now_ms())?;
         self.deliveries.announce(&run.name)
