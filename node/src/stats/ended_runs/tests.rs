@@ -47,7 +47,7 @@ fn a_new_grade_moves_a_count_also_after_a_restart() {
         index.note(&key(1), run(0, outcome));
         assert_eq!(passed_of_graded(&index), expected, "{outcome}");
     }
-    index.link(&key(1), [7; 32]);
+    index.note(&key(1), EndedRun { digest: Some([7; 32]), ..run(0, Unknown) });
     open(home.path()).regrade(&[7; 32], Failure);
     assert_eq!(passed_of_graded(&open(home.path())), (0, 1));
 }
