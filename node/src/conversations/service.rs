@@ -221,7 +221,7 @@ impl Conversations {
             self.lesson_writer.note_operator(&event.origin.run_id(), &operator);
             self.ingest.library().note_listing(&event.origin.run_id(), &operator);
             event.has_tools = operator.has_tools();
-            self.ingest.note_operator(self.routing.bank_of(&event.origin), &operator);
+            self.ingest.redaction().note_operator(self.routing.bank_of(&event.origin), &operator);
             if self.routing.is_fleet(&event.origin) || self.routing.keeps_examples(&event.origin) {
                 let mut tags = self.ingest.library().note_agent(&operator).into_iter();
                 event.work = tags.next();

@@ -46,6 +46,7 @@ use crate::{
         http::{self, RemoteListener, Token},
     },
     learning::{
+        ingest::maintain_pools,
         ingest::upload::{self, Uploads},
         screening::Screening,
         worker::Induction,
@@ -213,7 +214,7 @@ impl Node {
             (spawn(old_examples::watch(memory.ingest().clone(), stop.clone())), "checking older examples failed"),
             (spawn(grades.maintain(stop.clone())), "delivering grades failed"),
             (spawn(retention.clone().maintain_cases(stop.clone())), "the upkeep of precedents failed"),
-            (spawn(memory.ingest().clone().maintain_pools(stop.clone())), "pooling cases failed"),
+            (spawn(maintain_pools(memory.ingest().clone(), stop.clone())), "pooling cases failed"),
             (spawn(retention.maintain(stop.clone())), "run retention failed"),
             (spawn(memory.services().states.clone().maintain(stop.clone())), "erasing replaced state failed"),
             (spawn(memory.services().threads.clone().maintain(stop.clone())), "thread retention failed"),

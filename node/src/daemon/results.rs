@@ -45,7 +45,7 @@ pub(super) async fn recover(ingest: Ingest, stop: CancellationToken) {
         }
         checked_records = records;
         let ingest = ingest.clone();
-        if let Ok(Err(error)) = spawn_blocking(move || ingest.recover_results()).await {
+        if let Ok(Err(error)) = spawn_blocking(move || ingest.results().recover()).await {
             tracing::warn!(%error, "cannot continue from this node's published results yet");
         }
     }
@@ -73,7 +73,7 @@ pub(super) async fn hand_over(memory: &Memory) {
 fn publish(ingest: &Ingest) -> bool {
     let mut has_published = false;
     for bank in ingest.store().banks() {
-        match ingest.publish_last_results(&bank.id) {
+        match ingest.results().publish_last(&bank.id) {
             Ok(were_waiting) => has_published |= were_waiting,
             Err(error) => tracing::warn!(%error, bank = bank.name, "cannot publish the last results of runs"),
         }

@@ -65,7 +65,7 @@ pub(crate) fn end_run(ingest: &Ingest, writer: &LessonWriter, end: RunEnd<'_>) -
     let digest = finished.as_ref().map(|it| it.digest);
     // The node that has taken a run over counts it.
     if let Some(Tally { row, given }) = tally.as_ref().filter(|it| it.row.kind != EndedKind::Replaced) {
-        ingest.count_run(&trial.key, given, row.outcome, digest)?;
+        ingest.results().count_run(&trial.key, given, row.outcome, digest)?;
     }
     let mut report = finished.as_ref().map(|it| store(ingest, &bank, it, plan)).transpose()?.unwrap_or_default();
     if let Some(Tally { row, .. }) = tally {
@@ -77,7 +77,7 @@ pub(crate) fn end_run(ingest: &Ingest, writer: &LessonWriter, end: RunEnd<'_>) -
             ingest.usage().ended.set_score(digest, *score)?;
         }
         if let Some(answers) = answers {
-            no_example = ingest.grade_examples(&bank, answers, None)?;
+            no_example = ingest.examples().grade(&bank, answers, None)?;
         }
     }
     let taken = case.map_or_else(|| Ok(Taken::default()), |case| writer.intake.take(plan, case, Some(&trial)));
@@ -85,7 +85,7 @@ pub(crate) fn end_run(ingest: &Ingest, writer: &LessonWriter, end: RunEnd<'_>) -
         && plan.contrasts
         && ingest.check_may_write(&bank).is_ok()
     {
-        report.extend(ingest.contrast_task(&bank, &run.task_key)?);
+        report.extend(ingest.runs().contrast_task(&bank, &run.task_key)?);
     }
     Ok(Conclusion { report, no_example, taken })
 }
@@ -94,12 +94,12 @@ pub(crate) fn end_run(ingest: &Ingest, writer: &LessonWriter, end: RunEnd<'_>) -
 fn store(ingest: &Ingest, bank: &BankId, finished: &FinishedRun<'_>, plan: &JobPlan) -> ApiResult<Report> {
     let FinishedRun { digest, run, checkpoint, .. } = finished;
     if let Some(checkpoint) = checkpoint {
-        return Ok(ingest.close_checkpoint(bank, run, checkpoint, plan)?);
+        return Ok(ingest.runs().close_checkpoint(bank, run, checkpoint, plan)?);
     }
     let outcome = Outcome::from(run.outcome.status);
     Ok(match ingest.store().run_outcome(digest) {
         Some(stored) if stored == outcome || outcome == Outcome::Unknown => Report::default(),
-        None | Some(Outcome::Unknown) => ingest.relabel(bank, *digest, run, plan)?,
-        Some(_) => ingest.relabel(bank, *digest, run, &plan.without_inductions())?,
+        None | Some(Outcome::Unknown) => ingest.runs().relabel(bank, *digest, run, plan)?,
+        Some(_) => ingest.runs().relabel(bank, *digest, run, &plan.without_inductions())?,
     })
 }

@@ -170,7 +170,7 @@ impl Importer {
             },
             edited_lines: EditedLines::new(&self.jobs.banks, bank, request.bank.as_deref()),
             readers,
-            public_writer: self.ingest.public_writer(&bank),
+            public_writer: self.ingest.redaction().public_writer(&bank),
             withheld: None,
             unused_labels: outcomes.iter().flat_map(Outcomes::task_keys).map(String::from).collect(),
             has_unread_grades: false,

@@ -58,7 +58,7 @@ pub(crate) fn restore(services: &Services, request: &api::RestoreRequest) -> Api
             }
             undo_at = Some(TimeMs(now_ms.saturating_sub(1)));
             records::commit(services, &changes, decisions.unwrap_or_default())?;
-            let failure = ingest.pause_pooling().follow_rollbacks().err();
+            let failure = ingest.pooling().pause().follow_rollbacks().err();
             warnings.extend(failure.map(|error| format!("examples go back once the daemon can write: {error}")));
             warnings.extend(lessons.update_lesson_files().err().map(|error| error.message));
         }

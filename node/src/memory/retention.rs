@@ -180,7 +180,7 @@ impl Retention {
             if let Err(error) = self.lesson_writer.expire_finished(&digests) {
                 tracing::warn!(%error, "cannot keep the steps of expired runs for their jobs");
             }
-            self.ingest.expire_example_grades(&digests)?;
+            self.ingest.examples().expire_grades(&digests)?;
             report.left = archive::erase(store, &digests)?;
         }
         Ok(report)

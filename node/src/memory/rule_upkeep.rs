@@ -64,7 +64,7 @@ impl Upkeep {
         }
         let revision = Some(banks.catalogue.revision());
         if self.settled != revision {
-            ingest.take_back_removals()?;
+            ingest.proposed_removals().take_back()?;
             self.settled = revision;
         }
         let rules = banks.catalogue.tagged_ids(&[RULE_TAG]);

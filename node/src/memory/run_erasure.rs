@@ -49,7 +49,7 @@ impl RunErasure {
                     ingest.waiting().erase(&Vec::from_iter(runs.iter().copied().map(SourceId::Run)))?;
                 }
                 (Eraser::Database, _) => {
-                    ingest.expire_example_grades(runs)?;
+                    ingest.examples().expire_grades(runs)?;
                     left.extend(archive::erase(&banks.store, runs)?);
                 }
                 // These hold nothing of a finished run.

@@ -80,7 +80,7 @@ impl Runs {
         }
         let begun = self.begin_tagged(begin, key, work)?;
         if let Some(text) = operator {
-            self.ingest.note_operator(bank.id, &text);
+            self.ingest.redaction().note_operator(bank.id, &text);
             self.ingest.library().note_listing(&begun.name, &text);
             self.lesson_writer.note_operator(&begun.name, &text);
         }

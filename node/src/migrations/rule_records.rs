@@ -164,6 +164,8 @@ impl Conversion<'_> {
                 revisions.push((at_ms, revision));
             }
         }
-        revisions.iter().try_for_each(|(at_ms, revision)| self.ingest.revise_at(&self.bank, revision, *at_ms))
+        revisions
+            .iter()
+            .try_for_each(|(at_ms, revision)| self.ingest.revisions().revise_at(&self.bank, revision, *at_ms))
     }
 }

@@ -203,7 +203,8 @@ impl Learner {
     /// saves reading every run with the same first prompt.
     fn ends_with_examples(&self, bank: &BankId, key: &RunKey, run: &Run) -> Vec<RunDigest> {
         if let Some(digest) = self.ingest.usage().ended.digest_of(key)
-            && (!self.ingest.library().has_examples(bank) || !self.ingest.run_examples(&digest).examples.is_empty())
+            && (!self.ingest.library().has_examples(bank)
+                || !self.ingest.examples().of_run(&digest).examples.is_empty())
         {
             return vec![digest];
         }

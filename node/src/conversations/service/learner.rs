@@ -121,7 +121,7 @@ impl Learner {
             if !is_teams {
                 run.tags.extend(audience.projects.get(1).cloned());
             }
-            ids.extend(ingest.learn(&bank, &session.origin.session, run)?);
+            ids.extend(ingest.runs().learn(&bank, &session.origin.session, run)?);
         }
         session.new_rules.iter().try_for_each(|rule| self.teacher.enact(&bank, &audience, rule))?;
         if session.origin.unattended {

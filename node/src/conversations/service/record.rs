@@ -331,7 +331,7 @@ impl Recorder {
                 let mut follow_up = self.record_queued(journal, &spooled)?;
                 // A gateway sends the system prompt with a user's prompt, but never spools it.
                 if is_new && origin.unattended && matches!(kind, Kind::Prompt { .. }) {
-                    self.ingest.note_lost_prompt(self.routing.bank_of(origin));
+                    self.ingest.redaction().note_lost_prompt(self.routing.bank_of(origin));
                 }
                 follow_up.spooled = Some(path.to_owned());
                 self.backlog.replaying.lock().insert(path.to_owned());

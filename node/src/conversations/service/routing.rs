@@ -114,7 +114,7 @@ impl Routing {
         }
         for text in texts {
             match &bank {
-                Some(bank) => self.ingest.mask_operator_secrets(bank, text),
+                Some(bank) => self.ingest.redaction().mask_operator_secrets(bank, text),
                 // A client on another machine does not know the bank's policy.
                 None => altered::unmark(text),
             }

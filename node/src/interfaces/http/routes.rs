@@ -249,7 +249,7 @@ fn membership() -> Vec<Route> {
         post("/v1/bank/policy", ReadBank, "Show a bank's policy", |s, q| s.governance.policy(&q)),
         post("/v1/bank/policy/set", ManageBank, "Change a bank's policy", |s, q: api::PolicyUpdate| {
             if q.approval == Some(false) {
-                s.ingest.take_back_removals()?;
+                s.ingest.proposed_removals().take_back()?;
             }
             let set = |bank| s.governance.set_policy(&api::PolicyUpdate { bank, ..q.clone() });
             let change = s.governance.in_all_shards(q.bank.clone(), set)?;
@@ -557,7 +557,7 @@ async fn sync_peers(s: Authorized, request: api::SyncRequest) -> ApiResult<api::
     s.blocking(publish).await?;
     let response = s.peers.sync(request.clone()).await?;
     // A restored node may just have got its earlier results back, which change the totals that it has sent.
-    let recovered = s.blocking(|s: &Authorized| s.ingest.recover_results()).await;
+    let recovered = s.blocking(|s: &Authorized| s.ingest.results().recover()).await;
     let recovered = recovered.inspect_err(|error| tracing::warn!(%error, "cannot recover this node's results yet"));
     let response =
         if recovered.unwrap_or(false) && response.complete { s.peers.sync(request).await? } else { response };
@@ -577,7 +577,7 @@ fn erase_copies_after_sync(s: &Authorized) {
 
 /// A node that cannot write must still sync what it has.
 fn publish_results(s: &Services) {
-    if let Err(error) = s.ingest.publish_results() {
+    if let Err(error) = s.ingest.results().publish_graded() {
         tracing::warn!(%error, "cannot publish the results of runs yet");
     }
 }

@@ -43,7 +43,7 @@ impl Episodes {
             steps: episode.steps.clone(),
             ..Run::default()
         };
-        self.0.ingest.supplied(&episode.bank, [&run])
+        self.0.ingest.redaction().supplied(&episode.bank, [&run])
     }
 
     /// The episode with this id. Models also pass the `episode=` of the request.

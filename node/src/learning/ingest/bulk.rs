@@ -186,7 +186,7 @@ impl<'a> Bulk<'a> {
     fn preparer(&self) -> Preparer {
         Preparer {
             store: self.ingest.store.clone(),
-            public_writer: self.ingest.public_writer(&self.bank),
+            public_writer: self.ingest.redaction().public_writer(&self.bank),
             is_dry_run: self.pipeline.dry.is_some(),
         }
     }
@@ -239,7 +239,7 @@ impl<'a> Bulk<'a> {
         if is_graded
             && self.pipeline.dry.is_none()
             && !run.is_private()
-            && self.ingest.concerns_examples(&self.bank, &digest, feedback.expected.is_some())
+            && self.ingest.examples().concern(&self.bank, &digest, feedback.expected.is_some())
         {
             self.graded.push((digest, run.clone(), feedback));
         }
@@ -409,7 +409,7 @@ impl<'a> Bulk<'a> {
                 replaces_corrections: false,
                 live: None,
             };
-            let problem = self.ingest.grade_examples(&self.bank, &graded, self.pipeline.log)?;
+            let problem = self.ingest.examples().grade(&self.bank, &graded, self.pipeline.log)?;
             let is_used = self.reflected.contains(&digest) || self.precedents.contains(&digest);
             let is_read = |reason: &api::NoExample| *reason == api::NoExample::Off && is_used;
             if let Some(reason) = problem.filter(|reason| !is_read(reason)) {
@@ -420,7 +420,7 @@ impl<'a> Bulk<'a> {
     }
 
     fn relabel(&mut self, change: Relabel) -> Result<Vec<Claim>> {
-        let claims = self.ingest.propose_removals(&self.bank, self.retractions.retract(&change)?);
+        let claims = self.ingest.proposed_removals().propose(&self.bank, self.retractions.retract(&change)?);
         if self.overruled.len() < MAX_REPORTED {
             let withdrawn = claims.iter().filter_map(Claim::lesson_id).map(|id| id.to_string()).collect();
             let run = digest_hex(&change.run);
@@ -471,7 +471,7 @@ impl<'a> Bulk<'a> {
             archive::retain_within(&mut digests, MAX_COMPARED_BYTES, |run| store.run_bytes(run).unwrap_or_default());
             for run in self.pipeline.load_runs(&digests)? {
                 let mut drafts = learn::from_run(&run, &|id| ingest.injected_lesson(id)).lessons;
-                let supplied = ingest.supplied(&self.bank, [&run]);
+                let supplied = ingest.redaction().supplied(&self.bank, [&run]);
                 drafts.retain(|draft| {
                     let learn::Draft { mut fields, mut evidence } = draft.clone();
                     Redactions::default().withhold(&mut fields, &mut evidence, &supplied);

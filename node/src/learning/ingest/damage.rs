@@ -1,16 +1,14 @@
 //! Finds out what redaction would take from a model's lesson, before the lesson is stored.
 
-use folklore_protocol::{BankId, Evidence, Lesson};
+use folklore_protocol::{Evidence, Lesson};
 use folklore_store::learn::Draft;
 
 use super::{
     error::{IngestError, Result},
     unattended::elide_quoted_holes,
-    waiting::WaitingLesson,
-    writer::Ingest,
 };
 use crate::{
-    privacy::sanitize::{Redactions, Strictness, Supplied, count_holes, placeholder},
+    privacy::sanitize::{Redactions, Supplied, count_holes, placeholder},
     recall::given_text,
 };
 
@@ -23,51 +21,8 @@ pub(crate) struct Damage {
     pub words: Vec<String>,
 }
 
-impl Ingest {
-    /// `None` if agents would get the whole lesson.
-    pub fn damage(&self, bank: &BankId, draft: &Draft, supplied: &Supplied) -> Option<Damage> {
-        let (draft, supplied) = self.for_redaction(bank, draft.clone(), supplied.clone());
-        Damage::of(draft, &supplied)
-    }
-
-    /// Unmasks the labels of the bank's system prompts in texts that a model is about to read.
-    pub fn restore_labels<'t>(&self, bank: &BankId, texts: impl Iterator<Item = &'t mut String>) {
-        let Some(operator) = self.origins.operator(bank) else { return };
-        for text in texts {
-            *text = operator.restore_labels(text);
-        }
-    }
-
-    /// A lesson that needs `words`, as it waits for a person. The caller adds where it came from and where it goes.
-    pub fn waiting_lesson(&self, bank: BankId, draft: Draft, supplied: Supplied, words: Vec<String>) -> WaitingLesson {
-        let (draft, mut supplied) = self.for_redaction(&bank, draft, supplied);
-        let mut declared = supplied.clone();
-        declared.set_strictness(Strictness::SecretsOnly);
-        let is_whole_if_declared = Damage::of(draft.clone(), &declared).is_none_or(|damage| damage.words.is_empty())
-            && !words.iter().any(|word| placeholder::occurs_in(word));
-        let Draft { mut fields, mut evidence } = draft;
-        supplied.keep_words(&words);
-        Redactions::default().withhold(&mut fields, &mut evidence, &supplied);
-        supplied.mark_kept_answers(&mut fields);
-        WaitingLesson {
-            bank,
-            fields,
-            evidence,
-            words,
-            is_whole_if_declared,
-            placement: None,
-            sources: Vec::new(),
-            only_read: Vec::new(),
-            import_stamp_ms: None,
-            line: None,
-            concern: None,
-            discarded_ms: None,
-        }
-    }
-}
-
 impl Damage {
-    fn of(Draft { mut fields, mut evidence }: Draft, supplied: &Supplied) -> Option<Self> {
+    pub(super) fn of(Draft { mut fields, mut evidence }: Draft, supplied: &Supplied) -> Option<Self> {
         let before = given_text(&fields);
         let removed = Redactions::default().withhold(&mut fields, &mut evidence, supplied);
         let text = given_text(&fields);

@@ -114,31 +114,36 @@ pub(crate) struct ExampleReport {
     pub redactions: Redactions,
 }
 
-impl Ingest {
+/// The examples and precedents that grades and tables make.
+pub(crate) struct Examples<'a> {
+    pub(super) ingest: &'a Ingest,
+}
+
+impl Examples<'_> {
     /// What a stored run's latest grade has made of it.
-    pub fn run_examples(&self, run: &RunDigest) -> RunExamples {
-        ledger::of_run(&self.store, run)
+    pub fn of_run(&self, run: &RunDigest) -> RunExamples {
+        ledger::of_run(&self.ingest.store, run)
     }
 
-    /// Whether a grade of this run is worth passing to [`Self::grade_examples`].
-    pub fn concerns_examples(&self, bank: &BankId, run: &RunDigest, has_expected: bool) -> bool {
-        has_expected || self.library.has_examples(bank) || self.run_examples(run).outcome.is_some()
+    /// Whether a grade of this run is worth passing to [`Self::grade`].
+    pub fn concern(&self, bank: &BankId, run: &RunDigest, has_expected: bool) -> bool {
+        has_expected || self.ingest.library.has_examples(bank) || self.of_run(run).outcome.is_some()
     }
 
     /// Replaces a run's examples and precedents by those of its new grade. Returns why an example was left out, if one was.
-    pub fn grade_examples(
+    pub fn grade(
         &self,
         bank: &BankId,
         graded: &GradedRun<'_>,
         log: Option<&ImportLog<'_>>,
     ) -> Result<Option<NoExample>> {
-        let is_on = self.library.has_examples(bank);
-        let before = ledger::of_versions(&self.store, graded.earlier, &graded.digest);
+        let is_on = self.ingest.library.has_examples(bank);
+        let before = ledger::of_versions(&self.ingest.store, graded.earlier, &graded.digest);
         let keeps_grade = before.outcome == Some(graded.outcome) && !graded.replaces_corrections;
         let is_regraded = before.outcome.is_some() && !keeps_grade;
         let keeps_correction = keeps_grade || graded.keeps_correction();
-        let is_corrected = graded.is_corrected
-            || (keeps_correction && self.run_examples(&graded.digest).counts_as(Source::Correction));
+        let is_corrected =
+            graded.is_corrected || (keeps_correction && self.of_run(&graded.digest).counts_as(Source::Correction));
         let is_usable = is_on && (is_corrected || matches!(graded.outcome, Outcome::Success | Outcome::Failure));
         let kept = if keeps_grade { before.expected } else { None };
         let expected = graded.expected.or(kept.as_deref());
@@ -147,7 +152,7 @@ impl Ingest {
             return Ok(None);
         }
         let mut scrubber = Scrubber::new(&graded.run.task, &graded.run.steps);
-        let policy = self.policy(bank, graded.run);
+        let policy = self.ingest.redaction().policy(bank, graded.run);
         let mut problem = if is_on || is_precedent || graded.expected.is_none() { None } else { Some(NoExample::Off) };
         let mut examples: Vec<(Example, Source)> = Vec::new();
         let follows_exception = graded.live.as_ref().is_some_and(|live| live.follows_exception);
@@ -177,7 +182,7 @@ impl Ingest {
     /// A conversation is masked when it is recorded, but a checkpointed run and an expected answer are not.
     fn mask_step(&self, bank: &BankId, step: &mut GradedStep) {
         for text in step.situation.actions.iter_mut().chain([&mut step.action, &mut step.situation.prompt]) {
-            self.mask_operator_secrets(bank, text);
+            self.ingest.redaction().mask_operator_secrets(bank, text);
         }
     }
 
@@ -191,17 +196,17 @@ impl Ingest {
         log: Option<&ImportLog<'_>>,
     ) -> Result<Option<NoExample>> {
         let tags = &graded.run.tags;
-        let mut change = Change::new(self, bank, self.answers_of_holders(bank, examples, tags));
+        let mut change = Change::new(self.ingest, bank, self.answers_of_holders(bank, examples, tags));
         change.tags = work_tags(tags).cloned().collect();
         // Read under the change's lock, because two grades of one run may arrive at once.
-        let before = ledger::of_versions(&self.store, graded.earlier, &graded.digest);
+        let before = ledger::of_versions(&self.ingest.store, graded.earlier, &graded.digest);
         before.counts().for_each(|(id, source)| change.release(&id, source));
         // A run that was passed by mistake takes back its support, and does not count twice.
         let spared = [&before.examples[..], &before.former].concat();
         let mut problem = None;
         for (example, source) in examples {
             let bare = || {
-                let template = self.library.templates.of(&agent_tags(tags, tags), &example.situation.prompt);
+                let template = self.ingest.library.templates.of(&agent_tags(tags, tags), &example.situation.prompt);
                 as_in_table(example, &template)
             };
             let mut counted = Vec::new();
@@ -230,7 +235,7 @@ impl Ingest {
                 examples.iter().rfind(|(_, source)| sources.contains(source)).map(|(it, _)| it.answer_text())
             };
             let given = last(&[Source::Pass, Source::Failure, Source::Correction]);
-            change.settings.extend(self.library.note_graded_answer(
+            change.settings.extend(self.ingest.library.note_graded_answer(
                 bank,
                 given,
                 last(&[Source::Pass, Source::Expected]),
@@ -241,7 +246,7 @@ impl Ingest {
             let is_repeated = before.counts().eq(after.counts());
             let project = examples.first().and_then(|(example, _)| example.project.clone());
             let now = || Graded {
-                at_ms: log.map_or(self.now_ms(), |log| log.stamp_ms),
+                at_ms: log.map_or(self.ingest.now_ms(), |log| log.stamp_ms),
                 bank: *bank,
                 project,
                 set_aside: None,
@@ -251,24 +256,24 @@ impl Ingest {
         for earlier in graded.earlier.iter().filter(|it| **it != graded.digest) {
             change.settings.extend(self.cleared(earlier));
         }
-        change.settings.extend(ledger::run_settings(&self.store, &graded.digest, &after));
+        change.settings.extend(ledger::run_settings(&self.ingest.store, &graded.digest, &after));
         change.commit(log)?;
         Ok(problem)
     }
 
     fn cleared(&self, run: &RunDigest) -> impl Iterator<Item = (String, Vec<u8>)> + use<> {
-        ledger::run_settings(&self.store, run, &RunExamples::default())
+        ledger::run_settings(&self.ingest.store, run, &RunExamples::default())
     }
 
     /// The answers that the holders of query-only shards have, so that a new answer is weighed against theirs.
     fn answers_of_holders(&self, bank: &BankId, examples: &[(Example, Source)], work: &[String]) -> RemoteHits {
         let mut hits = RemoteHits::default();
-        let shards = Shards::of(&self.store, bank);
+        let shards = Shards::of(&self.ingest.store, bank);
         for (Example { key, situation, project, .. }, _) in examples {
             let shard = [shards.ids()[key.shard(shards.ids().len())]];
             let mut query = ExampleQuery::new(&shard, project.as_slice(), situation, Duration::ZERO);
             query.work = work;
-            if !self.library.ask_for_examples(&shard, &query, Duration::MAX, &mut hits) {
+            if !self.ingest.library.ask_for_examples(&shard, &query, Duration::MAX, &mut hits) {
                 break;
             }
         }
@@ -278,7 +283,7 @@ impl Ingest {
     /// Stores a batch of rows, of which a later one wins. Without a `log`, it is a dry run.
     ///
     /// `answered` collects the situations of one table, whose batches must come from the last to the first.
-    pub fn import_examples(
+    pub fn import(
         &self,
         bank: &BankId,
         rows: Vec<ExampleRow>,
@@ -301,7 +306,7 @@ impl Ingest {
         if log.is_some() {
             self.specify_challenged(bank, examples.iter().map(|(_, example)| (example, Source::Table)))?;
         }
-        let mut change = Change::new(self, bank, RemoteHits::default());
+        let mut change = Change::new(self.ingest, bank, RemoteHits::default());
         change.sample_from(&Vec::from_iter(examples.iter().map(|(_, example)| example)));
         for (at, example) in &examples {
             match change.affirm(example, Source::Table) {
@@ -320,11 +325,11 @@ impl Ingest {
 
     /// Takes back what an import has counted: the grades of its `runs`, and as rows of a table the further
     /// examples that it has `taught`. Returns how many of those have no support left.
-    pub fn undo_examples(&self, bank: &BankId, runs: &BTreeSet<RunDigest>, taught: &[LessonId]) -> Result<usize> {
-        let mut change = Change::new(self, bank, RemoteHits::default());
+    pub fn undo(&self, bank: &BankId, runs: &BTreeSet<RunDigest>, taught: &[LessonId]) -> Result<usize> {
+        let mut change = Change::new(self.ingest, bank, RemoteHits::default());
         let mut rows = BTreeSet::from_iter(taught);
         for run in runs {
-            for (id, source) in self.run_examples(run).counts() {
+            for (id, source) in self.of_run(run).counts() {
                 change.release(&id, source);
                 rows.remove(&id);
             }
@@ -337,10 +342,10 @@ impl Ingest {
     }
 
     /// Forgets the grades of runs that expire. Their examples stay, as their lessons do.
-    pub fn expire_example_grades<'a>(&self, runs: impl IntoIterator<Item = &'a RunDigest>) -> Result<()> {
+    pub fn expire_grades<'a>(&self, runs: impl IntoIterator<Item = &'a RunDigest>) -> Result<()> {
         let cleared: Vec<_> = runs.into_iter().flat_map(|run| self.cleared(run)).collect();
-        match self.store.banks().first() {
-            Some(any) if !cleared.is_empty() => self.write_settings(&any.id, &cleared),
+        match self.ingest.store.banks().first() {
+            Some(any) if !cleared.is_empty() => self.ingest.write_settings(&any.id, &cleared),
             _ => Ok(()),
         }
     }

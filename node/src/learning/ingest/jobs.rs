@@ -75,13 +75,13 @@ pub(super) fn complete(ingest: &Ingest, id: &JobId, output: JobOutput) -> Result
 
 /// Takes out the lessons that would lose more than credentials.
 fn without_ruined(ingest: &Ingest, work: &Work, drafts: Vec<Draft>, runs: &[Run]) -> (Vec<Draft>, Vec<WaitingLesson>) {
-    let supplied = LazyCell::new(|| ingest.supplied(&work.bank, runs).induced_from(runs));
+    let supplied = LazyCell::new(|| ingest.redaction().supplied(&work.bank, runs).induced_from(runs));
     let mut whole = Vec::new();
     let mut waiting = Vec::new();
     for draft in drafts {
-        match ingest.damage(&work.bank, &draft, &supplied) {
+        match ingest.redaction().damage(&work.bank, &draft, &supplied) {
             Some(damage) if !damage.words.is_empty() => {
-                let mut lesson = ingest.waiting_lesson(work.bank, draft, supplied.clone(), damage.words);
+                let mut lesson = ingest.redaction().waiting_lesson(work.bank, draft, supplied.clone(), damage.words);
                 lesson.sources = work.runs.iter().copied().map(SourceId::Run).collect();
                 waiting.push(lesson);
             }

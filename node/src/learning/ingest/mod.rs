@@ -1,8 +1,19 @@
 //! The ingest pipeline: redact, extract, deduplicate, commit.
 //!
 //! Every lesson and finished run that this node writes passes through here, whether it comes from `teach`, `end`,
-//! `import`, `induce`, a model job or a hook. [`Ingest`] has the entry points, and [`Pipeline`] drives the stages:
-//! [`crate::privacy::sanitize`], [`extract`], [`dedup`] and [`writer`]. All calls block, and a success is durable.
+//! `import`, `induce`, a model job or a hook. [`Pipeline`] drives the stages: [`redaction`], [`extract`], [`dedup`] and
+//! [`writer`]. All calls block, and a success is durable.
+//!
+//! [`Ingest`] itself signs and commits. Each other job has a type that borrows it:
+//!
+//! | type | job |
+//! | --- | --- |
+//! | [`Redaction`] | takes a run's values out of its lessons |
+//! | [`RunIngest`] | stores finished runs, with what the extractor learns from them |
+//! | [`Results`] | counts runs for their lessons, and publishes the totals |
+//! | [`Examples`], [`Pooling`] | keep graded answers, and share them |
+//! | [`Revisions`], [`ProposedRemovals`] | sign the changes of rules |
+//! | [`WriteTokens`] | limits what a token's holder may claim |
 
 mod bulk;
 mod damage;
@@ -24,9 +35,11 @@ mod prepare;
 mod proposed_removals;
 mod provenance;
 mod provenance_index;
+mod redaction;
 mod relabel;
 mod results;
 mod revisions;
+mod runs;
 mod signer;
 mod sources;
 mod streaks;
@@ -38,20 +51,15 @@ mod waiting;
 mod write_tokens;
 mod writer;
 
-use std::slice;
-
-use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonDraft, LessonId, Outcome, RunDigest};
+use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonDraft, LessonId};
 use folklore_store::{
     learn::Draft,
-    run::{MAX_STEP_TEXT_BYTES, Run},
     storage::{
         bank::Batch,
         jobs::{JobId, Settings},
-        runs::{RunRow, log::Ending},
     },
 };
 
-use self::error::Result;
 pub(crate) use self::{
     bulk::{Bulk, MAX_REPORTED},
     damage::Damage,
@@ -64,6 +72,7 @@ pub(crate) use self::{
     left_out::{LeftOut, OmissionReason},
     personal::SharedRule,
     pipeline::{Pipeline, Report},
+    pooling::maintain_pools,
     prepare::Rejected,
     provenance::Provenance,
     sources::{LessonSources, LinkedLesson, Relation},
@@ -71,23 +80,55 @@ pub(crate) use self::{
     waiting::{DIR as WAITING_DIR, DISCARDED_DIR, Doubts, Placement, WaitingBanks, WaitingLesson, WaitingLessons},
     writer::Ingest,
 };
+use self::{
+    error::Result, examples::Examples, pooling::Pooling, proposed_removals::ProposedRemovals, redaction::Redaction,
+    results::Results, revisions::Revisions, runs::RunIngest, write_tokens::WriteTokens,
+};
 pub(crate) use super::source_id::SourceId;
-use super::{job_plan::JobPlan, worker::Completion};
+use super::worker::Completion;
 pub(crate) use crate::recall::retraction::{CORRECTED, OUTDATED, RETIRED, UNDONE, is_retraction};
 use crate::{
     api,
-    banks::{archive, shards::Shards},
-    privacy::{
-        readers::public,
-        run_policy::{RunPolicy, recorded_name},
-        sanitize::{OperatorText, Redactions, Supplied, is_automatic, restore_proposed},
-    },
+    banks::shards::Shards,
+    privacy::sanitize::{Redactions, Supplied, is_automatic},
     recall::retraction,
 };
 
 const LESSONS_PER_COMMIT: usize = 256;
 
 impl Ingest {
+    pub fn examples(&self) -> Examples<'_> {
+        Examples { ingest: self }
+    }
+
+    pub fn results(&self) -> Results<'_> {
+        Results { ingest: self }
+    }
+
+    pub fn pooling(&self) -> Pooling<'_> {
+        Pooling { ingest: self }
+    }
+
+    pub fn revisions(&self) -> Revisions<'_> {
+        Revisions { ingest: self }
+    }
+
+    pub fn write_tokens(&self) -> WriteTokens<'_> {
+        WriteTokens { ingest: self }
+    }
+
+    pub fn proposed_removals(&self) -> ProposedRemovals<'_> {
+        ProposedRemovals { ingest: self }
+    }
+
+    pub fn redaction(&self) -> Redaction<'_> {
+        Redaction { ingest: self }
+    }
+
+    pub fn runs(&self) -> RunIngest<'_> {
+        RunIngest { ingest: self }
+    }
+
     /// Whether an import or its undo, rather than a person, withdrew a lesson.
     pub fn was_retracted(&self, bank: &BankId, lesson: &LessonId) -> bool {
         relabel::was_retracted(self, bank, lesson)
@@ -113,25 +154,6 @@ impl Ingest {
         LeftOut(self)
     }
 
-    /// The policy of a run whose lessons go to `bank`.
-    pub fn policy(&self, bank: &BankId, run: &Run) -> RunPolicy {
-        RunPolicy::of(run, self.library.bank_use(bank))
-    }
-
-    /// The values of `runs` that their policies keep out of the lessons of `bank`.
-    pub fn supplied<'r>(&self, bank: &BankId, runs: impl IntoIterator<Item = &'r Run>) -> Supplied {
-        let mut supplied = Supplied::default();
-        for run in runs {
-            supplied.read(self.policy(bank, run).caller, &run.task, &run.steps);
-            if let Some(info) = recorded_name(run).and_then(|name| self.store.run_info(name).ok())
-                && self.may_lack_prompt(bank, info.began_ms)
-            {
-                supplied.assume_prompted(&run.steps);
-            }
-        }
-        supplied
-    }
-
     /// Starts a pipeline for runs that are already stored.
     pub fn pipeline(&self, bank: BankId) -> Pipeline<'_> {
         Pipeline::new(self, bank)
@@ -147,7 +169,7 @@ impl Ingest {
         if is_automatic(&evidence) {
             return self.teach_from(bank, Draft { fields: draft, evidence }, Supplied::default());
         }
-        let draft = self.for_readers(bank, draft, &evidence);
+        let draft = self.redaction().for_readers(bank, draft, &evidence);
         let mut redactions = Redactions::default();
         self.commit_taught(bank, redactions.lesson(draft)?, redactions.evidence(evidence), redactions)
     }
@@ -155,83 +177,8 @@ impl Ingest {
     /// Commits a lesson that an agent or a model wrote about some work, without the values `supplied` there.
     pub fn teach_from(&self, bank: &BankId, draft: Draft, supplied: Supplied) -> Result<api::TeachResponse> {
         let mut redactions = Redactions::default();
-        let (lesson, evidence) = self.withhold(bank, draft, supplied, &mut redactions)?;
+        let (lesson, evidence) = self.redaction().withhold(bank, draft, supplied, &mut redactions)?;
         self.commit_taught(bank, lesson, evidence, redactions)
-    }
-
-    /// A model's lesson as [`Self::teach`] would store it.
-    pub fn preview(&self, bank: &BankId, draft: Draft) -> Result<Lesson> {
-        Ok(self.withhold(bank, draft, Supplied::default(), &mut Redactions::default())?.0)
-    }
-
-    fn withhold(
-        &self,
-        bank: &BankId,
-        draft: Draft,
-        supplied: Supplied,
-        redactions: &mut Redactions,
-    ) -> Result<(Lesson, Evidence)> {
-        let (draft, supplied) = self.for_redaction(bank, draft, supplied);
-        damage::redact_whole(draft, &supplied, redactions)
-    }
-
-    /// A draft for the readers of `bank`, and all values that it must not repeat there.
-    fn for_redaction(&self, bank: &BankId, draft: Draft, mut supplied: Supplied) -> (Draft, Supplied) {
-        self.values.recent().add_to(&mut supplied);
-        let draft = Draft { fields: self.for_readers(bank, draft.fields, &draft.evidence), ..draft };
-        let supplied = self.unknown_to_readers(bank, &draft.fields, supplied);
-        (draft, supplied)
-    }
-
-    /// A lesson as the readers of `bank` may see it.
-    fn for_readers(&self, bank: &BankId, draft: LessonDraft, evidence: &Evidence) -> LessonDraft {
-        match self.public_writer(bank) {
-            Some(writer) => writer.publishes(draft, evidence),
-            None => draft,
-        }
-    }
-
-    /// `supplied`, without what the readers of a lesson in `bank` have. Those of a public bank have nothing.
-    fn unknown_to_readers(&self, bank: &BankId, lesson: &LessonDraft, mut supplied: Supplied) -> Supplied {
-        supplied.set_strictness(self.library.strictness(bank));
-        if self.library.is_fleet_bank(bank) {
-            supplied.set_fleet();
-        }
-        if lesson.tags.iter().any(|tag| tag == folklore_formats::REASONING_TRACE) {
-            let texts = [&lesson.title, &lesson.applies_when, &lesson.not_when, &lesson.content];
-            supplied.keep_constants(&texts.map(String::as_str).join("\n"));
-        }
-        if self.is_public(bank) { supplied } else { self.origins.unknown_to_readers(bank, lesson, supplied) }
-    }
-
-    /// Remembers the system prompt and the tools of a conversation whose lessons go to `bank`.
-    pub fn note_operator(&self, bank: BankId, text: &OperatorText) {
-        self.origins.note_operator(bank, text, self.library.has_examples(&bank), self.now_ms());
-    }
-
-    /// Masks the credentials of the system prompts of a bank that keeps examples.
-    pub fn mask_operator_secrets(&self, bank: &BankId, text: &mut String) {
-        if let Some(operator) = self.origins.operator(bank) {
-            operator.mask_secrets(text);
-        }
-    }
-
-    /// Notes that a conversation whose lessons go to `bank` has arrived without its system prompt.
-    pub fn note_lost_prompt(&self, bank: BankId) {
-        self.origins.note_lost_prompt(bank, self.now_ms());
-    }
-
-    /// Whether redaction may lack the system prompt of a run that began at `began_ms`. For a public bank it has none.
-    pub fn may_lack_prompt(&self, bank: &BankId, began_ms: u64) -> bool {
-        self.origins.may_lack_prompt(bank, began_ms) || self.is_public(bank)
-    }
-
-    /// `None` for a private bank.
-    pub fn public_writer(&self, bank: &BankId) -> Option<public::Writer> {
-        if !self.is_public(bank) {
-            return None;
-        }
-        Some(if self.library.curates(bank) { public::Writer::Curator } else { public::Writer::Contributor })
     }
 
     pub fn is_public(&self, bank: &BankId) -> bool {
@@ -297,74 +244,6 @@ impl Ingest {
             }
             self.commit_at(bank, Batch { claims, ..Batch::default() }, &Settings::new(), None, stamp_ms, &[])?;
         }
-    }
-
-    /// Learns the recoveries and corrections of a live session without storing its run. Idempotent per `session`.
-    /// Returns the new lessons, then the known ones that it repeated.
-    pub fn learn(&self, bank: &BankId, session: &str, mut run: Run) -> Result<Vec<LessonId>> {
-        restore_proposed(&mut run.steps);
-        run.tidy();
-        Redactions::default().sanitize_run(&mut run, MAX_STEP_TEXT_BYTES);
-        let mut pipeline = self.pipeline(*bank);
-        pipeline.extract_label_free(&run, Some(session));
-        let Report { lessons, strengthened, .. } = pipeline.finish()?;
-        // A first claim on a peer's lesson appears in both lists.
-        let new: Vec<_> = lessons.iter().map(Lesson::id).filter(|id| !strengthened.contains(id)).collect();
-        Ok([new, strengthened].concat())
-    }
-
-    /// Erases a run's checkpoint, and commits the sanitized run with its lessons. Neither a changed policy nor a full job
-    /// queue prevents the run from ending.
-    pub fn close_checkpoint(&self, bank: &BankId, run: &Run, ending: &Ending, plan: &JobPlan) -> Result<Report> {
-        let mut pipeline = self.pipeline(*bank);
-        let row = archive::row(bank, ending.digest, run);
-        if let Err(error) = self.check_may_write(bank) {
-            pipeline.add_row(row);
-            pipeline.report.explain(&run.source, error);
-        } else {
-            let backend = Backend::for_ended_runs(&self.induction);
-            pipeline.add_runs(vec![row], slice::from_ref(run), slice::from_ref(plan), &backend);
-        }
-        pipeline.reserve_run_jobs(&run.source);
-        pipeline.commit(Settings::new(), Some(ending))?;
-        Ok(pipeline.report)
-    }
-
-    /// Stores a run under `digest` with its present label, and with the induction that `plan` calls for. Retracts
-    /// what rested on an earlier label.
-    pub fn relabel(&self, bank: &BankId, digest: RunDigest, run: &Run, plan: &JobPlan) -> Result<Report> {
-        let old = self.store.run_outcome(&digest).unwrap_or(Outcome::Unknown);
-        let row = RunRow { over: old, ..archive::row(bank, digest, run) };
-        if old != Outcome::Unknown && old != row.outcome {
-            let change = relabel::Relabel { run: run.digest(), task: row.task_key.clone(), old, new: row.outcome };
-            self.claim(bank, relabel::Retractions::new(self, *bank, false).retract(&change)?)?;
-        }
-        let mut pipeline = self.pipeline(*bank);
-        pipeline.add_row(row);
-        plan.works(*bank, digest).for_each(|work| pipeline.add_job(work, &[]));
-        pipeline.reserve_run_jobs(&run.source);
-        if plan.extracts {
-            pipeline.extract_labelled(run);
-        }
-        pipeline.finish()
-    }
-
-    /// Contrasts a task's stored runs after one of them ended, or queues that for the model. Idempotent.
-    pub fn contrast_task(&self, bank: &BankId, task_key: &str) -> Result<Report> {
-        let mut pipeline = self.pipeline(*bank);
-        let task = archive::task_in_bank(bank, task_key);
-        if let Backend::Model(plan) = Backend::for_ended_runs(&self.induction) {
-            if let Some(work) = pipeline.contrast_job(&task, &plan).filter(|work| !pipeline.was_done(work)) {
-                pipeline.add_job(work, &[]);
-            }
-        } else {
-            pipeline.contrast_task(&task)?;
-        }
-        if pipeline.staged_items() == 0 {
-            return Ok(pipeline.report);
-        }
-        pipeline.reserve_run_jobs(task_key);
-        pipeline.finish()
     }
 
     /// Commits a model's output and says what becomes of its job.

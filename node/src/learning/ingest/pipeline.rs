@@ -159,7 +159,7 @@ impl<'a> Pipeline<'a> {
     pub(super) fn add_runs(&mut self, rows: Vec<RunRow>, runs: &[Run], plans: &[JobPlan], backend: &Backend) {
         if self.dry.is_none() {
             for (row, run) in rows.iter().zip(runs) {
-                self.ingest.link_transcript(row.digest, run);
+                self.ingest.results().link_transcript(row.digest, run);
             }
         }
         if *backend == Backend::Extractive {
@@ -239,7 +239,7 @@ impl<'a> Pipeline<'a> {
     }
 
     fn has_fleet_agent(&self, runs: &[&Run]) -> bool {
-        runs.iter().any(|run| self.ingest.policy(&self.bank, run).is_fleet_agent)
+        runs.iter().any(|run| self.ingest.redaction().policy(&self.bank, run).is_fleet_agent)
     }
 
     /// Stages only the lessons that rest on a run's outcome.
@@ -275,7 +275,7 @@ impl<'a> Pipeline<'a> {
         let supplied = match runs.first() {
             // A rule stays with the user who stated it.
             Some(run) if is_rule => Supplied::of_work(Caller::Team, &run.task, &run.steps),
-            first => self.ingest.supplied(&self.bank, first.copied()),
+            first => self.ingest.redaction().supplied(&self.bank, first.copied()),
         };
         let Some((lesson, evidence)) = self.validate(draft, &supplied, runs, session) else { return };
         let allows_placeholders = self.ingest.library.strictness(&self.bank) != Strictness::Identifiers;
@@ -398,8 +398,9 @@ impl<'a> Pipeline<'a> {
     pub fn add_drafts<'r>(&mut self, drafts: Vec<Draft>, runs: impl IntoIterator<Item = &'r Run>) {
         let Self { ingest, bank, .. } = *self;
         let runs = Vec::from_iter(runs);
-        let supplied =
-            LazyCell::new(|| ingest.supplied(&bank, runs.iter().copied()).induced_from(runs.iter().copied()));
+        let supplied = LazyCell::new(|| {
+            ingest.redaction().supplied(&bank, runs.iter().copied()).induced_from(runs.iter().copied())
+        });
         for mut draft in drafts {
             if draft.evidence.induced_by == learn::INDUCED_BY && self.has_fleet_agent(&runs) {
                 unattended::drop_quotations(&mut draft.fields);
@@ -466,9 +467,9 @@ impl<'a> Pipeline<'a> {
         session: Option<&str>,
     ) -> Option<(Lesson, Evidence)> {
         if !personal::is_personal(&draft.fields) {
-            draft.fields = self.ingest.for_readers(&self.bank, draft.fields, &draft.evidence);
+            draft.fields = self.ingest.redaction().for_readers(&self.bank, draft.fields, &draft.evidence);
         }
-        let supplied = self.ingest.unknown_to_readers(&self.bank, &draft.fields, supplied.clone());
+        let supplied = self.ingest.redaction().unknown_to_readers(&self.bank, &draft.fields, supplied.clone());
         let text = draft.fields.content.clone();
         match redact_whole(draft, &supplied, &mut Redactions::default()) {
             Ok(valid) => return Some(valid),

@@ -38,40 +38,46 @@ pub(crate) struct PausedPooling<'a> {
     state: MutexGuard<'a, State>,
 }
 
-impl Ingest {
-    /// Runs until `stop` is cancelled.
-    pub async fn maintain_pools(self, stop: CancellationToken) {
-        let mut pacer = Pacer::new(ROUND_INTERVAL);
-        let mut max_sleep = Duration::ZERO;
-        while stop.run_until_cancelled(pacer.next_round(max_sleep)).await.is_some() {
-            let ingest = self.clone();
-            let began = Instant::now();
-            let Ok(round) = spawn_blocking(move || ingest.pause_pooling().round()).await else { return };
-            let pause;
-            (pause, max_sleep) = match round {
-                Ok(true) => (Duration::ZERO, Duration::ZERO),
-                Ok(false) => (MAX_PAUSE.min(began.elapsed() * PAUSE_FACTOR), SWEEP_INTERVAL),
-                Err(error) => {
-                    tracing::warn!(%error, "cannot update the pooled cases or follow a rollback; trying again");
-                    (RETRY_INTERVAL, Duration::ZERO)
-                }
-            };
-            max_sleep = timing::interval(max_sleep);
-            stop.run_until_cancelled(tokio::time::sleep(timing::interval(pause))).await;
-        }
+/// Runs until `stop` is cancelled.
+pub(crate) async fn maintain_pools(ingest: Ingest, stop: CancellationToken) {
+    let mut pacer = Pacer::new(ROUND_INTERVAL);
+    let mut max_sleep = Duration::ZERO;
+    while stop.run_until_cancelled(pacer.next_round(max_sleep)).await.is_some() {
+        let ingest = ingest.clone();
+        let began = Instant::now();
+        let Ok(round) = spawn_blocking(move || ingest.pooling().pause().round()).await else { return };
+        let pause;
+        (pause, max_sleep) = match round {
+            Ok(true) => (Duration::ZERO, Duration::ZERO),
+            Ok(false) => (MAX_PAUSE.min(began.elapsed() * PAUSE_FACTOR), SWEEP_INTERVAL),
+            Err(error) => {
+                tracing::warn!(%error, "cannot update the pooled cases or follow a rollback; trying again");
+                (RETRY_INTERVAL, Duration::ZERO)
+            }
+        };
+        max_sleep = timing::interval(max_sleep);
+        stop.run_until_cancelled(tokio::time::sleep(timing::interval(pause))).await;
     }
+}
 
-    pub fn pause_pooling(&self) -> PausedPooling<'_> {
-        PausedPooling { ingest: self, state: self.pools.state.lock() }
+/// The pools of this node's banks.
+pub(crate) struct Pooling<'a> {
+    pub(super) ingest: &'a Ingest,
+}
+
+impl<'a> Pooling<'a> {
+    pub fn pause(&self) -> PausedPooling<'a> {
+        PausedPooling { ingest: self.ingest, state: self.ingest.pools.state.lock() }
     }
 
     /// Says for each bank that pools, or that this site would pool in, whether it does, and what is missing.
-    pub fn check_pools(&self) -> Vec<Check> {
+    pub fn check(&self) -> Vec<Check> {
         let mut checks = Vec::new();
-        for bank in self.store.banks() {
-            let Ok(decisions) = self.library.decisions(&bank) else { continue };
-            let is_offered = self.library.precedents.settings.pool && self.library.is_fleet_bank(&bank.id);
-            let shortfalls = self.pools.shortfalls.lock().get(&bank.id).cloned().unwrap_or_default();
+        for bank in self.ingest.store.banks() {
+            let Ok(decisions) = self.ingest.library.decisions(&bank) else { continue };
+            let is_offered =
+                self.ingest.library.precedents.settings.pool && self.ingest.library.is_fleet_bank(&bank.id);
+            let shortfalls = self.ingest.pools.shortfalls.lock().get(&bank.id).cloned().unwrap_or_default();
             let detail = match self.obstacle(&bank, decisions.pooling.is_on()) {
                 _ if !shortfalls.is_empty() => shortfalls.join("; "),
                 None => "this site pools its cases, and every member can read them".into(),
@@ -88,13 +94,13 @@ impl Ingest {
     fn obstacle(&self, bank: &BankInfo, is_on: bool) -> Option<&'static str> {
         if !is_on || bank.is_public() {
             Some("until its owner runs 'folklore bank policy --pool-cases on'")
-        } else if !self.library.precedents.settings.pool {
+        } else if !self.ingest.library.precedents.settings.pool {
             Some("until this site agrees with 'folklore fleet set --pool-cases on'")
-        } else if !self.library.keeps_cases(&bank.id) {
+        } else if !self.ingest.library.keeps_cases(&bank.id) {
             Some("because precedents need the setting precedents.enabled, and a closed bank")
-        } else if self.catalogue.query_only(&bank.id).is_some() {
+        } else if self.ingest.catalogue.query_only(&bank.id).is_some() {
             Some("because this site is a query-only member")
-        } else if self.catalogue.policy(&bank.id).endorsed_only {
+        } else if self.ingest.catalogue.policy(&bank.id).endorsed_only {
             Some("because the bank has review on, and no curator endorses cases")
         } else {
             None
@@ -123,7 +129,7 @@ impl PausedPooling<'_> {
         let periods = self.ingest.library.set_aside()?;
         self.ingest.library.precedents.set_aside(&periods);
         if self.state.set_aside != periods {
-            self.ingest.set_examples_aside(&periods)?;
+            self.ingest.examples().set_aside(&periods)?;
             self.state.set_aside = periods;
         }
         Ok(())
@@ -158,7 +164,7 @@ impl PausedPooling<'_> {
                 }
                 continue;
             }
-            let is_pooling = ingest.obstacle(&bank, switch.is_on()).is_none();
+            let is_pooling = ingest.pooling().obstacle(&bank, switch.is_on()).is_none();
             let (follower, publisher) =
                 self.state.banks.entry(bank.id).or_insert_with(|| (Follower::new(bank.id), Publisher::default()));
             let done =

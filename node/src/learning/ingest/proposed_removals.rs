@@ -9,13 +9,18 @@ use super::{
 };
 use crate::{api::ApiResult, recall::decisions::Decision};
 
-impl Ingest {
+/// The removals that wait for a bank's approval.
+pub(crate) struct ProposedRemovals<'a> {
+    pub(super) ingest: &'a Ingest,
+}
+
+impl ProposedRemovals<'_> {
     /// `claims`, with a proposal in place of each automatic withdrawal of an approved lesson.
-    pub(super) fn propose_removals(&self, bank: &BankId, claims: Vec<Claim>) -> Vec<Claim> {
+    pub(super) fn propose(&self, bank: &BankId, claims: Vec<Claim>) -> Vec<Claim> {
         if !claims.iter().any(is_automatic_removal) {
             return claims;
         }
-        let library = self.library();
+        let library = self.ingest.library();
         let Ok(Some(freeze)) = library.freeze(bank) else { return claims };
         let (removals, mut kept): (Vec<_>, Vec<_>) = claims.into_iter().partition(is_automatic_removal);
         for removal in removals {
@@ -24,7 +29,7 @@ impl Ingest {
             if reason == RETIRED {
                 // The writer is shown only the latest version, and means the whole rule.
                 versions.extend(library.drafts_of(bank, &[lesson_id]));
-                let earlier = self.catalogue().earlier_versions(bank, &lesson_id);
+                let earlier = self.ingest.catalogue().earlier_versions(bank, &lesson_id);
                 versions.extend(earlier.into_iter().filter(|old| library.is_fallback(bank, old)));
             }
             for id in versions {
@@ -40,17 +45,20 @@ impl Ingest {
 
     /// Teaches the approved lessons again that this node has withdrawn before it heard of the policy. A rule needs no
     /// such help, because its revision waits by itself.
-    pub fn take_back_removals(&self) -> ApiResult<()> {
-        let banks = self.store.banks().into_iter().map(|bank| bank.id);
-        banks.filter(|bank| self.check_may_write(bank).is_ok()).try_for_each(|bank| self.take_back_removals_in(&bank))
+    pub fn take_back(&self) -> ApiResult<()> {
+        let banks = self.ingest.store.banks().into_iter().map(|bank| bank.id);
+        banks
+            .filter(|bank| self.ingest.check_may_write(bank).is_ok())
+            .try_for_each(|bank| self.take_back_removals_in(&bank))
     }
 
     fn take_back_removals_in(&self, bank: &BankId) -> ApiResult<()> {
-        let Some(freeze) = self.library().freeze(bank)? else { return Ok(()) };
-        let catalogue = self.catalogue();
+        let Some(freeze) = self.ingest.library().freeze(bank)? else { return Ok(()) };
+        let catalogue = self.ingest.catalogue();
         for id in freeze.since.withdrawn.iter().filter(|id| !freeze.is_proposed(id) && !catalogue.teaches(bank, id)) {
             let records = catalogue.claims(bank, id)?;
-            let own = Vec::from_iter(records.iter().filter(|it| it.author() == self.author()).map(Record::claim));
+            let own =
+                Vec::from_iter(records.iter().filter(|it| it.author() == self.ingest.author()).map(Record::claim));
             let since_taught = own.iter().copied().rev().take_while(|claim| claim.body().is_none());
             let withdrawals = Vec::from_iter(since_taught.filter(|claim| matches!(claim, Claim::Withdrawn { .. })));
             if !withdrawals.is_empty()
@@ -59,7 +67,7 @@ impl Ingest {
                 && let Some(lesson) = catalogue.lesson(id)?.filter(|lesson| !is_example(lesson))
             {
                 let proposal = Decision::ProposeRemoval { lesson: *id }.to_claim();
-                self.claim_at(bank, [(teaching.clone(), Some(lesson)), (proposal, None)].into_iter(), None)?;
+                self.ingest.claim_at(bank, [(teaching.clone(), Some(lesson)), (proposal, None)].into_iter(), None)?;
             }
         }
         Ok(())

@@ -15,7 +15,12 @@ use crate::{
     stats::run_ledger::{BankLesson, Counted, RunKey},
 };
 
-impl Ingest {
+/// This node's counts of runs for their lessons.
+pub(crate) struct Results<'a> {
+    pub(super) ingest: &'a Ingest,
+}
+
+impl Results<'_> {
     /// Counts a run for the lessons that it got or was denied. One that follows this site's exception counts for no
     /// shared lesson. Idempotent.
     pub fn count_run(
@@ -25,19 +30,20 @@ impl Ingest {
         outcome: Outcome,
         digest: Option<RunDigest>,
     ) -> Result<()> {
-        let me = self.author();
+        let me = self.ingest.author();
         let published = |(bank, lesson): &BankLesson| {
             let own = |view: BankView<'_>| view.results().of_member(lesson, &me, view.roster).cloned();
-            self.library.read_results(bank, own).ok().flatten()
+            self.ingest.library.read_results(bank, own).ok().flatten()
         };
-        let mut given = self.library.without_later_versions(given);
+        let mut given = self.ingest.library.without_later_versions(given);
         let ids = Vec::from_iter(given.iter().map(|(_, id)| *id));
-        if self.library.follows_exception(&ids, &self.library.ledger.unrelated(run)) {
-            let local = self.library.local_bank();
+        if self.ingest.library.follows_exception(&ids, &self.ingest.library.ledger.unrelated(run)) {
+            let local = self.ingest.library.local_bank();
             given.retain(|(bank, _)| Some(*bank) == local);
-            self.library.ledger.leave_trials(run).map_err(IngestError::Ledger)?;
+            self.ingest.library.ledger.leave_trials(run).map_err(IngestError::Ledger)?;
         }
-        let counted = self.library.ledger.end(run, &given, outcome, digest, published).map_err(IngestError::Ledger)?;
+        let counted =
+            self.ingest.library.ledger.end(run, &given, outcome, digest, published).map_err(IngestError::Ledger)?;
         self.publish_due(&counted);
         Ok(())
     }
@@ -45,10 +51,11 @@ impl Ingest {
     /// The bank of each lesson that a run of `bank` was given: that bank, or else the first that has the lesson.
     pub fn with_banks(&self, bank: &BankId, given: &[LessonId]) -> Vec<BankLesson> {
         let bank_of = |id: &LessonId| {
-            let bank = &self.shard_of(bank, id);
-            let stored = self.catalogue.standing(id, Some(bank)).or_else(|| self.catalogue.standing(id, None));
+            let bank = &self.ingest.shard_of(bank, id);
+            let stored =
+                self.ingest.catalogue.standing(id, Some(bank)).or_else(|| self.ingest.catalogue.standing(id, None));
             // A query-only member stores no lesson of its bank.
-            stored.map(|(bank, ..)| bank).or_else(|| self.catalogue.query_only(bank).map(|_| *bank))
+            stored.map(|(bank, ..)| bank).or_else(|| self.ingest.catalogue.query_only(bank).map(|_| *bank))
         };
         given.iter().filter_map(|id| Some((bank_of(id)?, *id))).collect()
     }
@@ -57,7 +64,7 @@ impl Ingest {
     pub(super) fn link_transcript(&self, digest: RunDigest, run: &Run) {
         // A subagent's transcript has the session's id, but not its outcome.
         let Some(session) = session_id(run).filter(|_| !run.tags.has("subagent")) else { return };
-        if let Err(error) = self.library.ledger.link_session(session, digest) {
+        if let Err(error) = self.ingest.library.ledger.link_session(session, digest) {
             tracing::warn!(%error, "an imported run will not count for the lessons that it got");
         }
     }
@@ -66,10 +73,11 @@ impl Ingest {
     pub(super) fn recount(&self, rows: &[RunRow]) -> Result<()> {
         for row in rows {
             // The store keeps an outcome that the row does not expect to replace.
-            let stored = self.store.run_outcome(&row.digest).unwrap_or(Outcome::Unknown);
+            let stored = self.ingest.store.run_outcome(&row.digest).unwrap_or(Outcome::Unknown);
             if stored == Outcome::Unknown || stored == row.over {
-                self.usage().ended.regrade(&row.digest, row.outcome);
-                let counted = self.library.ledger.relabel(&row.digest, row.outcome).map_err(IngestError::Ledger)?;
+                self.ingest.usage().ended.regrade(&row.digest, row.outcome);
+                let counted =
+                    self.ingest.library.ledger.relabel(&row.digest, row.outcome).map_err(IngestError::Ledger)?;
                 self.publish_due(&counted);
             }
         }
@@ -77,24 +85,30 @@ impl Ingest {
     }
 
     /// Publishes the totals of all lessons with graded runs, without waiting for a batch to fill.
-    pub fn publish_results(&self) -> ApiResult<()> {
-        for bank in self.store.banks() {
+    pub fn publish_graded(&self) -> ApiResult<()> {
+        for bank in self.ingest.store.banks() {
             self.publish_all(&bank.id, |results| graded_runs(results) > 0)?;
         }
         Ok(())
     }
 
     /// Publishes all that a bank lacks, for a node that may never start again. Returns whether it lacked anything.
-    pub(crate) fn publish_last_results(&self, bank: &BankId) -> ApiResult<bool> {
+    pub(crate) fn publish_last(&self, bank: &BankId) -> ApiResult<bool> {
         let has_readers = self.has_other_authors(bank);
         self.publish_all(bank, |results| has_readers || graded_runs(results) > 0)
     }
 
     /// Continues from the results that have returned from peers after a restore, and publishes the sums. Returns whether
     /// there were any to publish.
-    pub(crate) fn recover_results(&self) -> ApiResult<bool> {
+    pub(crate) fn recover(&self) -> ApiResult<bool> {
         let mut has_published = false;
-        for bank in self.store.banks().into_iter().filter(|bank| self.library.ledger.lost_seqs(&bank.id).is_some()) {
+        for bank in self
+            .ingest
+            .store
+            .banks()
+            .into_iter()
+            .filter(|bank| self.ingest.library.ledger.lost_seqs(&bank.id).is_some())
+        {
             if self.catch_up(&bank.id)? {
                 has_published |= self.publish_all(&bank.id, |_| true)?;
             }
@@ -104,10 +118,10 @@ impl Ingest {
 
     /// Returns whether the bank lacked any of the wanted totals.
     fn publish_all(&self, bank: &BankId, is_wanted: impl Fn(&LessonResults) -> bool) -> ApiResult<bool> {
-        if !self.library.shares_results(bank) {
+        if !self.ingest.library.shares_results(bank) {
             return Ok(false);
         }
-        let _publishing = self.publishing.lock();
+        let _publishing = self.ingest.publishing.lock();
         self.catch_up(bank)?;
         self.publish(bank, is_wanted, usize::MAX)
     }
@@ -119,28 +133,28 @@ impl Ingest {
         is_wanted: impl Fn(&LessonResults) -> bool,
         max_records: usize,
     ) -> ApiResult<bool> {
-        let me = self.author();
-        let mut own = self.library.ledger.totals_in(bank);
+        let me = self.ingest.author();
+        let mut own = self.ingest.library.ledger.totals_in(bank);
         own.retain(|_, results| is_wanted(results));
         if own.is_empty() {
             return Ok(false);
         }
         let unpublished = |view: BankView<'_>| view.results().unpublished(&me, &own, view.roster, view.is_public);
-        let mut claims = self.library.read_results(bank, unpublished)?;
+        let mut claims = self.ingest.library.read_results(bank, unpublished)?;
         if claims.is_empty() {
             return Ok(false);
         }
         claims.truncate(max_records);
         // After a power cut, the ledger must still have every run that was published.
-        self.library.ledger.flush()?;
-        self.claim(bank, claims)?;
+        self.ingest.library.ledger.flush()?;
+        self.ingest.claim(bank, claims)?;
         Ok(true)
     }
 
     /// Gives the ledger the runs that this node has published and since lost. Returns whether there were any.
     fn catch_up(&self, bank: &BankId) -> ApiResult<bool> {
-        let me = self.author();
-        let ledger = &self.library.ledger;
+        let me = self.ingest.author();
+        let ledger = &self.ingest.library.ledger;
         let lost_seqs = ledger.lost_seqs(bank).unwrap_or_default();
         let lessons = ledger.totals_in(bank);
         if lessons.is_empty() {
@@ -148,7 +162,7 @@ impl Ingest {
         }
         let mut lost = Vec::new();
         let mut latest = Vec::new();
-        self.library.read_results(bank, |view| {
+        self.ingest.library.read_results(bank, |view| {
             for id in lessons.keys() {
                 let entry = |results: &LessonResults| ((*bank, *id), results.clone());
                 lost.extend(view.results().latest_within(id, &me, &lost_seqs).map(entry));
@@ -166,12 +180,12 @@ impl Ingest {
     }
 
     fn has_other_authors(&self, bank: &BankId) -> bool {
-        self.catalogue.authors(bank).keys().any(|key| *key != self.author())
+        self.ingest.catalogue.authors(bank).keys().any(|key| *key != self.ingest.author())
     }
 
     /// The runs are counted already, so after a failure their results only wait for the next batch.
     fn publish_due(&self, counted: &[Counted]) {
-        for counted in counted.iter().filter(|counted| self.library.shares_results(&counted.bank)) {
+        for counted in counted.iter().filter(|counted| self.ingest.library.shares_results(&counted.bank)) {
             if let Err(error) = self.publish_if_due(counted) {
                 tracing::warn!(%error, "cannot publish the results of runs yet");
             }
@@ -180,7 +194,7 @@ impl Ingest {
 
     fn publish_if_due(&self, counted: &Counted) -> ApiResult<()> {
         let bank = &counted.bank;
-        if counted.is_graded && counted.lessons.iter().any(|id| self.library.would_turn_worse(bank, id)) {
+        if counted.is_graded && counted.lessons.iter().any(|id| self.ingest.library.would_turn_worse(bank, id)) {
             // The finding also rests on the last runs of the earlier versions.
             return self.publish_all(bank, |results| graded_runs(results) > 0).map(drop);
         }
@@ -193,17 +207,17 @@ impl Ingest {
         if !is_due {
             return Ok(());
         }
-        let _publishing = self.publishing.lock();
+        let _publishing = self.ingest.publishing.lock();
         // Totals that a restore has rewound must not wait for later batches.
         let max_records = if self.catch_up(bank)? { usize::MAX } else { 1 };
         self.publish(bank, |_| true, max_records).map(drop)
     }
 
     fn turns_lesson_bad(&self, Counted { bank, lessons, .. }: &Counted) -> ApiResult<bool> {
-        let me = self.author();
-        let totals = |id: &LessonId| Some((*id, self.library.ledger.totals(&(*bank, *id))?));
+        let me = self.ingest.author();
+        let totals = |id: &LessonId| Some((*id, self.ingest.library.ledger.totals(&(*bank, *id))?));
         let own: Vec<(LessonId, LessonResults)> = lessons.iter().filter_map(totals).collect();
-        self.library.read_results(bank, |view| {
+        self.ingest.library.read_results(bank, |view| {
             own.iter().any(|(id, results)| view.results().would_turn_bad(id, &me, results, view.roster, view.is_public))
         })
     }

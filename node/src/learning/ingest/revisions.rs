@@ -12,15 +12,20 @@ use folklore_protocol::{
 use super::{Ingest, retraction::reason_for, writer::OpenRevisions};
 use crate::api::{ApiError, ApiResult};
 
-impl Ingest {
-    /// Commits a revision and its claims atomically. Within [`Self::in_one_revision`], the claims go ahead.
+/// Signs the revisions of rules.
+pub(crate) struct Revisions<'a> {
+    pub(super) ingest: &'a Ingest,
+}
+
+impl Revisions<'_> {
+    /// Commits a revision and its claims atomically. Within [`Self::in_one`], the claims go ahead.
     pub fn revise(&self, shard: &BankId, revision: Revision, claims: Vec<(Claim, Option<Lesson>)>) -> ApiResult<()> {
-        let Some(open) = self.open_revisions.as_ref().filter(|_| !revision.changes.is_empty()) else {
+        let Some(open) = self.ingest.open_revisions.as_ref().filter(|_| !revision.changes.is_empty()) else {
             let all = Vec::from_iter(claims_of(&revision)?.chain(claims));
-            return if all.is_empty() { Ok(()) } else { Ok(self.claim_together(shard, all)?) };
+            return if all.is_empty() { Ok(()) } else { Ok(self.ingest.claim_together(shard, all)?) };
         };
         if !claims.is_empty() {
-            self.claim_together(shard, claims)?;
+            self.ingest.claim_together(shard, claims)?;
         }
         let Revision { maker, changes, seen, reason } = revision;
         let mut open = open.lock();
@@ -33,12 +38,12 @@ impl Ingest {
 
     /// Signs all changes that `work` makes through the given handle as one revision, also if it fails midway. If the
     /// daemon dies before that, its next start converts their claims.
-    pub fn in_one_revision<T>(&self, work: impl FnOnce(&Self) -> ApiResult<T>) -> ApiResult<T> {
-        if self.open_revisions.is_some() {
-            return work(self);
+    pub fn in_one<T>(&self, work: impl FnOnce(&Ingest) -> ApiResult<T>) -> ApiResult<T> {
+        if self.ingest.open_revisions.is_some() {
+            return work(self.ingest);
         }
         let open = OpenRevisions::default();
-        let result = work(&self.with_open_revisions(open.clone()));
+        let result = work(&self.ingest.with_open_revisions(open.clone()));
         for ((shard, _), mut revision) in std::mem::take(&mut *open.lock()) {
             revision.seen.sort_unstable();
             revision.seen.dedup();
@@ -47,9 +52,9 @@ impl Ingest {
         result
     }
 
-    /// Within [`Self::in_one_revision`], says what each new version follows. `followed` gets its shard and its id.
+    /// Within [`Self::in_one`], says what each new version follows. `followed` gets its shard and its id.
     pub fn set_followed(&self, followed: impl Fn(&BankId, &LessonId) -> Vec<LessonId>) {
-        let Some(open) = &self.open_revisions else { return };
+        let Some(open) = &self.ingest.open_revisions else { return };
         for ((shard, _), revision) in open.lock().iter_mut() {
             for change in &mut revision.changes {
                 if let Change::Write { version, follows, .. } = change {
@@ -61,18 +66,22 @@ impl Ingest {
 
     /// Commits the conversion of this node's earlier claims, with their time if that is given.
     pub fn revise_at(&self, shard: &BankId, revision: &Revision, at_ms: Option<u64>) -> ApiResult<()> {
-        Ok(self.claim_at(shard, claims_of(revision)?, at_ms)?)
+        Ok(self.ingest.claim_at(shard, claims_of(revision)?, at_ms)?)
     }
 
     /// Withdraws lessons that grades contradict, or proposes that while the bank's changes need approval.
     pub fn retract(&self, bank: &BankId, lessons: &[LessonId], reason: &str) -> ApiResult<()> {
         let withdrawals = lessons.iter().map(|id| Claim::Withdrawn { lesson_id: *id, reason: reason.into() });
         let mut batches = BTreeMap::<BankId, (Vec<Change>, Vec<_>)>::new();
-        for claim in self.propose_removals(bank, withdrawals.collect()) {
-            let shard = claim.lesson_id().map_or(*bank, |id| self.shard_of(bank, &id));
+        for claim in self.ingest.proposed_removals().propose(bank, withdrawals.collect()) {
+            let shard = claim.lesson_id().map_or(*bank, |id| self.ingest.shard_of(bank, &id));
             let (changes, claims) = batches.entry(shard).or_default();
             if let Some(version) = claim.lesson_id() {
-                changes.extend(self.library.ending(&shard, version, self.library.is_proposed(&shard, &version)));
+                changes.extend(self.ingest.library.ending(
+                    &shard,
+                    version,
+                    self.ingest.library.is_proposed(&shard, &version),
+                ));
             }
             claims.push((claim, None));
         }
@@ -85,14 +94,18 @@ impl Ingest {
     /// Takes back those of `lessons` that are rules, because one of their runs is gone. A curator can erase another
     /// site's too. Safe to repeat.
     pub fn lose_rules(&self, lessons: &[LessonId], loss: Loss) -> ApiResult<()> {
-        for bank in self.store.banks().iter().map(|it| it.id).filter(|bank| self.check_may_write(bank).is_ok()) {
-            let erases_all = loss == Loss::Erased && self.library.curates(&bank);
+        for bank in
+            self.ingest.store.banks().iter().map(|it| it.id).filter(|bank| self.ingest.check_may_write(bank).is_ok())
+        {
+            let erases_all = loss == Loss::Erased && self.ingest.library.curates(&bank);
             let mut changes = Vec::new();
             let mut claims = Vec::new();
-            for &version in lessons.iter().filter(|id| self.library.is_rule_version(&bank, id)) {
-                let records = self.catalogue.claims(&bank, &version)?;
+            for &version in lessons.iter().filter(|id| self.ingest.library.is_rule_version(&bank, id)) {
+                let records = self.ingest.catalogue.claims(&bank, &version)?;
                 let notice = Claim::Withdrawn { lesson_id: version, reason: reason_for(loss) };
-                let own = Vec::from_iter(records.iter().filter(|it| it.author() == self.author()).map(|it| it.claim()));
+                let own = Vec::from_iter(
+                    records.iter().filter(|it| it.author() == self.ingest.author()).map(|it| it.claim()),
+                );
                 let is_concerned = own.iter().any(|it| it.body().is_some()) || (erases_all && !records.is_empty());
                 let is_done = own.iter().rev().take_while(|it| it.body().is_none()).any(|it| **it == notice);
                 if is_concerned && !is_done {

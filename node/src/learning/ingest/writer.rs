@@ -235,7 +235,7 @@ impl Ingest {
         }
         let shards = Shards::of(&self.store, bank);
         let mut batches: BTreeMap<BankId, Batch> = BTreeMap::new();
-        for claim in self.propose_removals(bank, claims) {
+        for claim in self.proposed_removals().propose(bank, claims) {
             let shard = claim.lesson_id().map_or(*bank, |id| shards.holding(&self.catalogue, &id));
             batches.entry(shard).or_default().claims.push((claim, None));
         }
@@ -274,9 +274,9 @@ impl Ingest {
         if let Some((claim, _)) = batch.claims.first() {
             self.check(bank, self.catalogue.check_claim(bank, claim), claim.is_control())?;
         }
-        let batch = self.restrict_write_token(bank, batch)?;
+        let batch = self.write_tokens().restrict(bank, batch)?;
         // First, because a repeated request would not write these rows again.
-        self.recount(&batch.runs)?;
+        self.results().recount(&batch.runs)?;
         let write = |store: &Store, batch| -> Result<Written> {
             let at_ms = stamp_ms.unwrap_or_else(|| self.imports.ordinary_stamp(self.now_ms()));
             Ok(match end {

@@ -17,10 +17,10 @@ use crate::{
 const REJECTED: &str = "The proposal that built on it was rejected.";
 
 impl Teacher {
-    /// Like [`Ingest::in_one_revision`](crate::learning::ingest::Ingest::in_one_revision).
+    /// Signs all changes of rules that `work` makes as one revision.
     pub fn in_one_revision<T>(&self, work: impl FnOnce(&Self) -> ApiResult<T>) -> ApiResult<T> {
         let with = |ingest| Self(Arc::new(Inner { ingest, ..Inner::clone(&self.0) }));
-        self.0.ingest.in_one_revision(|ingest| work(&with(ingest.clone())))
+        self.0.ingest.revisions().in_one(|ingest| work(&with(ingest.clone())))
     }
 
     /// Records that this node has written `version` in place of `old`, if any of them is a rule. Safe to repeat.
@@ -46,7 +46,7 @@ impl Teacher {
         if maker == Maker::Person {
             revision.seen = library.branches_beside(&shard, &revision.changes);
         }
-        ingest.revise(&shard, revision, Vec::new())
+        ingest.revisions().revise(&shard, revision, Vec::new())
     }
 
     /// A held version may replace others only where agents get a [fallback](crate::recall::fallbacks) for it. Any other
@@ -100,6 +100,6 @@ impl Teacher {
         revision.seen = library.branches_beside(shard, &revision.changes);
         // A proposal for a removed rule would bring it back.
         revision.seen.retain(|id| !library.is_proposed(shard, id));
-        ingest.revise(shard, revision, claims)
+        ingest.revisions().revise(shard, revision, claims)
     }
 }

@@ -119,7 +119,7 @@ impl Committer {
         self.teacher.in_one_revision(|teacher| {
             let ingest = teacher.ingest();
             let written = Self { ingest: ingest.clone(), teacher: teacher.clone(), ..self.clone() }.apply_each(answer);
-            ingest.set_followed(|shard, version| followed.by(ingest, shard, version));
+            ingest.revisions().set_followed(|shard, version| followed.by(ingest, shard, version));
             written
         })
     }
@@ -166,7 +166,7 @@ impl Committer {
         }
         // A retired lesson's rules may have moved into one that was refused, or that waits for a person.
         if is_whole {
-            self.ingest.retract(&source.bank, &retirements, RETIRED)?;
+            self.ingest.revisions().retract(&source.bank, &retirements, RETIRED)?;
             self.mode.conclude(self, answer)?;
         }
         Ok(written)

@@ -273,9 +273,9 @@ impl LessonWriter {
             let remarks = grade.correction.iter_mut().flat_map(|it| it.earlier.iter_mut().chain([&mut it.latest]));
             let corrections = remarks.flat_map(|remark| [&mut remark.text, &mut remark.reason]);
             let answers = transcript.steps.iter_mut().filter(|step| !step.is_call()).map(|step| &mut step.action);
-            self.ingest.restore_labels(&source.bank, corrections.chain(&mut grade.expected).chain(answers));
+            self.ingest.redaction().restore_labels(&source.bank, corrections.chain(&mut grade.expected).chain(answers));
         }
-        self.ingest.restore_labels(&source.bank, std::iter::once(&mut source.instructions));
+        self.ingest.redaction().restore_labels(&source.bank, std::iter::once(&mut source.instructions));
         input
     }
 

@@ -93,7 +93,7 @@ pub(super) fn take_back_support(ingest: &Ingest, input: &JobInput, operations: &
             retractions.push(*id);
         }
     }
-    ingest.retract(&source.bank, &retractions, CORRECTED)
+    ingest.revisions().retract(&source.bank, &retractions, CORRECTED)
 }
 
 /// Takes back a run's support for its lessons, and withdraws those that have no other.
@@ -112,7 +112,7 @@ pub(super) fn retract_lessons_of(ingest: &Ingest, input: &JobInput) -> ApiResult
         }
         sources.take_back(bank, &lesson_id, &ids)?;
         if !sources.has_other_support(bank, &lesson_id, &ids)? {
-            ingest.retract(bank, &[lesson_id], CORRECTED)?;
+            ingest.revisions().retract(bank, &[lesson_id], CORRECTED)?;
         }
     }
     Ok(())

@@ -40,7 +40,7 @@ impl Admin {
         checks.extend(self.check_banks());
         checks.extend(self.banks.all().iter().filter_map(|bank| self.check_trust(bank)));
         checks.extend(self.banks.all().iter().filter_map(|bank| guest_quota::check(&self.banks, bank)));
-        checks.extend(self.banks.all().iter().filter_map(|bank| self.ingest.check_write_tokens(bank)));
+        checks.extend(self.banks.all().iter().filter_map(|bank| self.ingest.write_tokens().check(bank)));
         checks.extend(self.check_capacity());
         let info = self.peers.network_info(snapshot);
         if self.banks.home.config().network.no_listen {
@@ -71,7 +71,7 @@ impl Admin {
         }
         checks.extend(self.review.check_examples());
         checks.extend(self.check_open_runs());
-        checks.extend(self.ingest.check_pools());
+        checks.extend(self.ingest.pooling().check());
         checks.extend(self.threads.checks()?);
         let health = self.health_at(snapshot)?;
         checks.push(check_peers(snapshot, &health));

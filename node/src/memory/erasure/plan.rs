@@ -72,7 +72,7 @@ impl Plan {
         let examples = services.history.examples_from(runs);
         let mut left = Vec::new();
         // A case must not be sent again between the erasure of its lesson and its own.
-        let mut pooling = services.ingest.pause_pooling();
+        let mut pooling = services.ingest.pooling().pause();
         if let Some(phrase) = phrase {
             // First, because a waiting trace may become a conversation at any moment.
             conversations.telemetry.erase_matching(|trace| phrase.is_in_fields(trace))?;
@@ -106,7 +106,7 @@ impl Plan {
         }
         if !lost.is_empty() || !may_return.is_empty() {
             services.lesson_writer.withhold(self.found.sources())?;
-            services.ingest.lose_rules(&Vec::from_iter(lost.iter().copied()), Loss::Erased)?;
+            services.ingest.revisions().lose_rules(&Vec::from_iter(lost.iter().copied()), Loss::Erased)?;
         }
         let staying = may_return & &rules::coauthored(&services.ingest);
         services.lessons.erase_all(&Vec::from_iter(all - &staying), may_return, report)

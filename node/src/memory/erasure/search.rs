@@ -137,7 +137,7 @@ fn add_finished_runs(services: &Services, phrase: &Phrase, found: &mut Found) ->
                 continue;
             }
         };
-        let expected = services.ingest.run_examples(&key).expected;
+        let expected = services.ingest.examples().of_run(&key).expected;
         if !named.contains(&key) && !phrase.is_in_fields(&(&run, expected)) {
             continue;
         }

@@ -134,7 +134,7 @@ impl History {
         detail.grade.score = self.finder.ingest.usage().ended.score_of(digest);
         detail.grade.reason = run.outcome.reason.as_deref().map(shown_text);
         detail.grade.judged_by = run.outcome.judged_by.as_deref().map(shown_text);
-        let made = self.finder.ingest.run_examples(digest);
+        let made = self.finder.ingest.examples().of_run(digest);
         detail.grade.expected = made.expected.as_deref().map(shown_text);
         if let (Some(answer), Some(expected)) = (&detail.answer, &detail.grade.expected) {
             detail.comparison = Some(compare(answer, expected));

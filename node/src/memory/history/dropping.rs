@@ -190,7 +190,7 @@ impl History {
     /// The present and former examples of the selected runs.
     pub(in crate::memory) fn examples_from(&self, selection: &Selection) -> BTreeSet<LessonId> {
         let banks = selection.by_bank().into_iter();
-        banks.flat_map(|(bank, part)| self.finder.ingest.examples_of_runs(&bank, &part.stored, &part.runs)).collect()
+        banks.flat_map(|(bank, part)| self.finder.ingest.examples().of_runs(&bank, &part.stored, &part.runs)).collect()
     }
 
     /// Returns a warning for each copy that remains. Runs go after what only they lead to, so that an
@@ -202,7 +202,7 @@ impl History {
     ) -> ApiResult<Vec<String>> {
         let ingest = &self.finder.ingest;
         for (bank, part) in selection.by_bank() {
-            ingest.erase_examples(&bank, &part.stored, &part.runs)?;
+            ingest.examples().erase(&bank, &part.stored, &part.runs)?;
         }
         let sessions = Vec::from_iter(selection.conversations.values().map(|(_, origin, _)| origin.session.as_str()));
         conversations.telemetry.erase_sessions(&sessions)?;

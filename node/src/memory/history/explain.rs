@@ -231,7 +231,7 @@ impl History {
         let waiting = waiting.iter().filter(|lesson| lesson.supporters().any(|source| sources.contains(source)));
         let left_out = summary.bank.parse().map(|bank| self.finder.ingest.left_out().reasons(&bank, &sources));
         let left_out = left_out.unwrap_or_default();
-        let examples = stored.iter().flat_map(|(key, _)| self.finder.ingest.run_examples(key).examples);
+        let examples = stored.iter().flat_map(|(key, _)| self.finder.ingest.examples().of_run(key).examples);
         Ok(RunReport {
             name: summary.name.clone(),
             bank: self.shareable_bank(&summary).as_ref().map(Into::into),

@@ -121,7 +121,7 @@ fn read(history: &History, conversations: &Conversations, location: &Location) -
             task: history.title(&stored.run),
             outcome: stored.run.outcome.status.into(),
             answer: answer_of(&stored.run),
-            expected: history.finder.ingest.run_examples(&digest).expected,
+            expected: history.finder.ingest.examples().of_run(&digest).expected,
             corrections: kept.of_run(stored.bank.id, &stored.run)?,
             reason: stored.run.outcome.reason.clone(),
         };

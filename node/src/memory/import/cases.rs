@@ -199,7 +199,7 @@ impl<'a> ImportedCases<'a> {
         }
         let operator = OperatorText::new(&prompt, tools.iter().map(String::as_str))?;
         if !self.dry_run {
-            self.ingest.note_operator(self.bank, &operator);
+            self.ingest.redaction().note_operator(self.bank, &operator);
         }
         let mut tag = None;
         if self.ingest.library().is_fleet_bank(&self.bank) {

@@ -227,7 +227,8 @@ impl Reader<'_> {
             // answer, so that a second import has nothing to replace.
             let mut answered = BTreeSet::new();
             for batch in rows.rchunks(rows.len().div_ceil(batches)) {
-                let report = ingest.import_examples(&bank, batch.iter().map(example).collect(), &mut answered, log)?;
+                let report =
+                    ingest.examples().import(&bank, batch.iter().map(example).collect(), &mut answered, log)?;
                 self.publish_if_long(file);
                 file.lessons.extend(report.stored.iter().map(ToString::to_string));
                 file.duplicates += report.known;

@@ -154,8 +154,8 @@ impl Importer {
             examples.extend(self.revert_records(&entry, bank, &work, &mut done)?);
             done.shared |= banks.is_shared(bank)?;
         }
-        self.ingest.lose_rules(&Vec::from_iter(work.reflected.keys().copied()), Loss::Undone)?;
-        let withdrawn = self.ingest.undo_examples(&bank.id, &runs, &examples)?;
+        self.ingest.revisions().lose_rules(&Vec::from_iter(work.reflected.keys().copied()), Loss::Undone)?;
+        let withdrawn = self.ingest.examples().undo(&bank.id, &runs, &examples)?;
         done.withdrawn += withdrawn as u64;
         done.kept += (examples.len() - withdrawn) as u64;
         let erasure = RunErasure {

@@ -222,7 +222,7 @@ impl Lessons {
                     && (self.ingest.library().is_rule_version(&bank.id, id)
                         || !self.banks.catalogue.later_versions(&bank.id, id).is_empty());
                 let changes = Vec::from_iter(is_restorable.then_some(Change::Erase { version: *id }));
-                self.ingest.revise(
+                self.ingest.revisions().revise(
                     &bank.id,
                     Revision::new(Maker::Person, changes),
                     vec![(Claim::erasure(*id), None)],

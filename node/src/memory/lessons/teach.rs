@@ -222,7 +222,7 @@ impl Lessons {
             projects,
             bank: bank.id,
             supersedes,
-            supplied: self.ingest.supplied(&bank.id, conversation.as_ref().map(|it| &it.run)),
+            supplied: self.ingest.redaction().supplied(&bank.id, conversation.as_ref().map(|it| &it.run)),
         })?;
         Ok(destination.explain(self.conclude(taught, bank)?, named))
     }

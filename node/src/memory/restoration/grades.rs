@@ -57,7 +57,7 @@ impl Rollback {
         let effect = api::RestoredGrades {
             cases_set_aside: counted.difference(&then).count() as u64,
             cases_back: then.difference(&counted).count() as u64,
-            examples: ingest.examples_changed_by(&after).len() as u64,
+            examples: ingest.examples().changed_by(&after).len() as u64,
         };
         Ok(Some(Self { claims, effect }))
     }

@@ -193,7 +193,7 @@ pub(super) fn commit(services: &Services, changes: &[Change], decisions: Vec<(Ba
         revision.seen = library.branches_beside(&bank, &revision.changes);
         // A proposal would bring back what is undone.
         revision.seen.retain(|id| !library.is_proposed(&bank, id));
-        services.ingest.revise(&bank, revision, claims)?;
+        services.ingest.revisions().revise(&bank, revision, claims)?;
     }
     services.teacher.fallbacks().refresh();
     Ok(())

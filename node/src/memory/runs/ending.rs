@@ -152,7 +152,7 @@ impl Runs {
         }
         let row =
             self.row_of(&info, request.outcome, measured, self.given_examples(&info), &self.given_precedents(&info))?;
-        let tally = Tally { row, given: self.ingest.with_banks(&bank, &info.given) };
+        let tally = Tally { row, given: self.ingest.results().with_banks(&bank, &info.given) };
         let library = self.ingest.library();
         let unrelated = library.ledger.unrelated(&TrialRun::of(&info).key);
         let facts =
@@ -224,10 +224,10 @@ impl Runs {
         };
         let expected = &grade.expected;
         let has_answers = !grade.is_plain_end()
-            && (self.ingest.concerns_examples(&bank, &digest, expected.is_some())
+            && (self.ingest.examples().concern(&bank, &digest, expected.is_some())
                 || self.ingest.library().precedents.is_in_use());
         let has_new_answer = (expected.is_some() || grade.replaces_corrections())
-            && *expected != self.ingest.run_examples(&digest).expected;
+            && *expected != self.ingest.examples().of_run(&digest).expected;
         let origin = Origin::Recorded { name: response.name.clone() };
         let live = LiveRun { origin, key: response.name.clone(), follows_exception: facts.follows_exception };
         let answers = has_answers.then(|| GradedRun::new(digest, run, run.outcome.status.into(), grade, live));

@@ -56,7 +56,7 @@ impl Successor {
         }
         fields.tags.extend(pass.teacher.review_tags(&new_words(&fields, old)));
 
-        let lesson = pass.ingest.preview(&first.bank, Draft { fields, evidence: evidence.clone() })?;
+        let lesson = pass.ingest.redaction().preview(&first.bank, Draft { fields, evidence: evidence.clone() })?;
         if lesson.tags.len() == MAX_TAGS {
             return Err(ApiError::bad_request("it has no room for another tag: merge fewer lessons, or keep it"));
         }

@@ -45,7 +45,7 @@ fn revert(pass: &Pass<'_>, intent: &Intent, done: &mut UndonePass) -> ApiResult<
     }
     let version = new.filter(|id| catalogue.rulebook(bank, |rulebook| rulebook.has_written(id)));
     let rejection = Vec::from_iter(version.map(|version| Change::Reject { version }));
-    pass.ingest.revise(bank, Revision::new(Maker::Writer, rejection), claims)?;
+    pass.ingest.revisions().revise(bank, Revision::new(Maker::Writer, rejection), claims)?;
     done.restored += retired_before.saturating_sub(retired().count()) as u64;
     for id in retired() {
         let id = id.to_string();

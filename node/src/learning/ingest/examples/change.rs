@@ -11,6 +11,7 @@ use folklore_store::{
 use parking_lot::MutexGuard;
 
 use super::{
+    Examples,
     account::{Account, Source},
     ledger,
 };
@@ -44,13 +45,13 @@ pub(super) struct Affirmed {
     pub is_current: bool,
 }
 
-impl Ingest {
+impl Examples<'_> {
     /// The records that this node may still sign for examples or pooled cases.
-    pub(in crate::learning::ingest) fn room_for_examples(&self, shard: &BankId, is_correction: bool) -> usize {
-        let Some(roster) = self.catalogue.roster(shard) else { return 0 };
+    pub(in crate::learning::ingest) fn room(&self, shard: &BankId, is_correction: bool) -> usize {
+        let Some(roster) = self.ingest.catalogue.roster(shard) else { return 0 };
         let quota = roster.policy().records_per_author.min(roster.unvouched_quota(false).unwrap_or(u32::MAX));
         let kept = if is_correction { 0 } else { quota as usize / RESERVED_PARTS };
-        self.catalogue.quota_headroom(shard).saturating_sub(kept)
+        self.ingest.catalogue.quota_headroom(shard).saturating_sub(kept)
     }
 }
 
@@ -217,7 +218,7 @@ impl<'a> Change<'a> {
 
     fn reserve(&mut self, shard: BankId, is_correction: bool) -> Result<(), NoExample> {
         let staged = self.reserved.get(&shard).copied().unwrap_or(0);
-        if self.ingest.room_for_examples(&shard, is_correction) <= staged {
+        if self.ingest.examples().room(&shard, is_correction) <= staged {
             return Err(NoExample::Quota);
         }
         if staged == 0 {
@@ -318,7 +319,7 @@ impl<'a> Change<'a> {
             let Account { shard, is_decisive, .. } = account;
             let room = *rooms.entry((shard, is_decisive)).or_insert_with(|| {
                 if self.ingest.check_may_write(&shard).is_ok() {
-                    self.ingest.room_for_examples(&shard, is_decisive)
+                    self.ingest.examples().room(&shard, is_decisive)
                 } else {
                     0
                 }

@@ -6,26 +6,23 @@ use folklore_fixes::step::message_action;
 use folklore_protocol::{BankId, LessonId, Outcome, RunDigest};
 use folklore_store::{catalogue::RemoteHits, example::SituationKey, run::Run};
 
-use super::{change::Change, scrubber::Scrubber, steps::graded_steps};
-use crate::{
-    banks::shards::Shards,
-    learning::ingest::{error::Result, writer::Ingest},
-};
+use super::{Examples, change::Change, scrubber::Scrubber, steps::graded_steps};
+use crate::{banks::shards::Shards, learning::ingest::error::Result};
 
 /// Stands for a lost answer. A situation's key does not depend on it.
 const ANY_ANSWER: &str = "answer";
 
-impl Ingest {
+impl Examples<'_> {
     /// The present and former examples of `runs`. `stored` has the storage keys of those that have one.
-    pub fn examples_of_runs(&self, bank: &BankId, stored: &[RunDigest], runs: &[&Run]) -> BTreeSet<LessonId> {
+    pub fn of_runs(&self, bank: &BankId, stored: &[RunDigest], runs: &[&Run]) -> BTreeSet<LessonId> {
         &self.examples_in_ledger(stored) | &self.examples_of_lost_grades(bank, stored, runs)
     }
 
-    /// Erases [those examples](Self::examples_of_runs) at every site, unless another run or a table supports them.
-    pub fn erase_examples(&self, bank: &BankId, stored: &[RunDigest], runs: &[&Run]) -> Result<()> {
-        let mut change = Change::new(self, bank, RemoteHits::default());
+    /// Erases [those examples](Self::of_runs) at every site, unless another run or a table supports them.
+    pub fn erase(&self, bank: &BankId, stored: &[RunDigest], runs: &[&Run]) -> Result<()> {
+        let mut change = Change::new(self.ingest, bank, RemoteHits::default());
         for run in stored {
-            self.run_examples(run).counts().for_each(|(id, source)| change.release(&id, source));
+            self.of_run(run).counts().for_each(|(id, source)| change.release(&id, source));
             change.settings.extend(self.cleared(run));
         }
         let lost = self.examples_of_lost_grades(bank, stored, runs);
@@ -37,7 +34,7 @@ impl Ingest {
     fn examples_in_ledger(&self, stored: &[RunDigest]) -> BTreeSet<LessonId> {
         let mut examples = BTreeSet::new();
         for run in stored {
-            let made = self.run_examples(run);
+            let made = self.of_run(run);
             examples.extend(made.counts().map(|(id, _)| id).chain(made.former.iter().copied()));
         }
         examples
@@ -47,14 +44,14 @@ impl Ingest {
     /// Finds this node's answers to the situations of `runs` for which no other stored run accounts.
     fn examples_of_lost_grades(&self, bank: &BankId, stored: &[RunDigest], runs: &[&Run]) -> BTreeSet<LessonId> {
         let mut examples = BTreeSet::new();
-        if self.store.seq_floor() == 0 {
+        if self.ingest.store.seq_floor() == 0 {
             return examples;
         }
-        let shards = Shards::of(&self.store, bank);
+        let shards = Shards::of(&self.ingest.store, bank);
         for key in runs.iter().flat_map(|run| self.situation_keys(bank, run)) {
             let shard = shards.ids()[key.shard(shards.ids().len())];
-            for (version, assessment) in self.catalogue.example_versions(&shard, key) {
-                if assessment.standing.authors.contains(&self.author())
+            for (version, assessment) in self.ingest.catalogue.example_versions(&shard, key) {
+                if assessment.standing.authors.contains(&self.ingest.author())
                     && self.has_claim_from_before_restore(&shard, &version.lesson.id())
                 {
                     examples.insert(version.lesson.id());
@@ -62,8 +59,8 @@ impl Ingest {
             }
         }
         let dropped = BTreeSet::from_iter(stored.iter().copied());
-        for other in self.store.run_digests().into_iter().filter(|run| !dropped.contains(run)) {
-            for id in self.run_examples(&other).examples {
+        for other in self.ingest.store.run_digests().into_iter().filter(|run| !dropped.contains(run)) {
+            for id in self.of_run(&other).examples {
                 examples.remove(&id);
             }
         }
@@ -71,8 +68,10 @@ impl Ingest {
     }
 
     fn has_claim_from_before_restore(&self, shard: &BankId, example: &LessonId) -> bool {
-        let records = self.catalogue.claims(shard, example).unwrap_or_default();
-        records.iter().any(|record| record.author() == self.author() && record.seq() < self.store.seq_floor())
+        let records = self.ingest.catalogue.claims(shard, example).unwrap_or_default();
+        records
+            .iter()
+            .any(|record| record.author() == self.ingest.author() && record.seq() < self.ingest.store.seq_floor())
     }
 
     /// The situations for which any grade of the run could have made an example.
@@ -82,7 +81,7 @@ impl Ingest {
         let mut keys = BTreeSet::new();
         for mut step in grades.into_iter().flat_map(|(outcome, expected)| graded_steps(run, outcome, expected)) {
             for text in step.situation.actions.iter_mut().chain([&mut step.situation.prompt]) {
-                self.mask_operator_secrets(bank, text);
+                self.ingest.redaction().mask_operator_secrets(bank, text);
             }
             if let Ok(example) = scrubber.example(&step.situation, &message_action(ANY_ANSWER), None) {
                 keys.insert(example.key);

@@ -7,16 +7,13 @@ use folklore_store::{
 };
 
 use super::{
-    GradedRun,
+    Examples, GradedRun,
     account::Source,
     scrubber::{Scrubber, has_unseen_media},
     steps::{corrected_steps, graded_steps},
 };
 use crate::{
-    learning::ingest::{
-        error::{IngestError, Result},
-        writer::Ingest,
-    },
+    learning::ingest::error::{IngestError, Result},
     precedents::{
         Agent, Basis, Case, CaseId, Context, Decision, Listing, Origin, Provenance, RightAnswer, WrongAnswer,
         answer_key, has_phrase, labels_of,
@@ -111,7 +108,7 @@ fn is_masked(text: &str) -> bool {
     placeholder::occurs_in(text) || find_markers(text).next().is_some()
 }
 
-impl Ingest {
+impl Examples<'_> {
     /// Replaces a live run's case by that of its new grade. Returns whether the run now counts for any precedent.
     pub(super) fn grade_precedents(
         &self,
@@ -119,16 +116,16 @@ impl Ingest {
         graded: &GradedRun<'_>,
         expected: Option<&str>,
     ) -> Result<bool> {
-        let precedents = &self.library.precedents;
+        let precedents = &self.ingest.library.precedents;
         let Some(live) = &graded.live else { return Ok(false) };
         let id = CaseId(graded.digest);
         let earlier = Vec::from_iter(graded.earlier.iter().map(|digest| CaseId(*digest)).filter(|other| *other != id));
         precedents.erase(&earlier).map_err(IngestError::Case)?;
 
-        let policy = self.policy(bank, graded.run);
+        let policy = self.ingest.redaction().policy(bank, graded.run);
         let work = work_tags(&graded.run.tags).next().cloned();
         let agent = Agent { bank: *bank, project: policy.projects.first().cloned(), work };
-        let is_kept = self.library.keeps_cases(bank) && policy.is_comparable();
+        let is_kept = self.ingest.library.keeps_cases(bank) && policy.is_comparable();
         if is_kept {
             for message in graded.run.steps.iter().filter_map(Step::words) {
                 precedents.note_message(&agent, message);
@@ -149,11 +146,11 @@ impl Ingest {
                 is_listing_fixed: false,
             };
             let mut scrubber = Scrubber::new(&graded.run.task, &graded.run.steps);
-            let strictness = self.library.strictness(bank);
+            let strictness = self.ingest.library.strictness(bank);
             decisions = verdict.decisions(|text| {
                 // A conversation is masked when it is recorded, but a checkpointed run and an expected answer are not.
                 let mut text = text.to_owned();
-                self.mask_operator_secrets(bank, &mut text);
+                self.ingest.redaction().mask_operator_secrets(bank, &mut text);
                 mask_message(&mut text, strictness);
                 scrubber.scrub(&text)
             });
@@ -163,7 +160,7 @@ impl Ingest {
             id,
             agent,
             origin: live.origin.clone(),
-            graded_ms: self.now_ms(),
+            graded_ms: self.ingest.now_ms(),
             dated_ms: None,
             position: 0,
             stays_local: live.follows_exception,

@@ -6,13 +6,11 @@ use folklore_protocol::{BankId, LessonId, RunDigest};
 use folklore_store::catalogue::RemoteHits;
 
 use super::{
+    Examples,
     change::Change,
     ledger::{self, Graded},
 };
-use crate::{
-    learning::ingest::{error::Result, writer::Ingest},
-    precedents::SetAside,
-};
+use crate::{learning::ingest::error::Result, precedents::SetAside};
 
 const RUNS_PER_COMMIT: usize = 256;
 
@@ -22,11 +20,11 @@ impl Graded {
     }
 }
 
-impl Ingest {
+impl Examples<'_> {
     /// Safe to repeat.
-    pub(in crate::learning::ingest) fn set_examples_aside(&self, periods: &SetAside) -> Result<()> {
+    pub(in crate::learning::ingest) fn set_aside(&self, periods: &SetAside) -> Result<()> {
         for (bank, runs) in self.runs_to_change(periods) {
-            if self.check_may_write(&bank).is_ok() {
+            if self.ingest.check_may_write(&bank).is_ok() {
                 runs.chunks(RUNS_PER_COMMIT).try_for_each(|runs| self.change_runs(&bank, runs, periods))?;
             }
         }
@@ -34,10 +32,10 @@ impl Ingest {
     }
 
     /// The examples whose grades from this site would change if `periods` were set aside.
-    pub fn examples_changed_by(&self, periods: &SetAside) -> BTreeSet<LessonId> {
+    pub fn changed_by(&self, periods: &SetAside) -> BTreeSet<LessonId> {
         let mut examples = BTreeSet::new();
         for run in self.runs_to_change(periods).values().flatten() {
-            let made = self.run_examples(run);
+            let made = self.of_run(run);
             let resting = made.graded.iter().filter_map(|it| it.set_aside.as_ref()).flatten().copied();
             examples.extend(made.counts().chain(resting).map(|(id, _)| id));
         }
@@ -46,8 +44,8 @@ impl Ingest {
 
     /// Those to take back come first, and the others follow in the order of their grades, so the latest answer leads.
     fn runs_to_change(&self, periods: &SetAside) -> BTreeMap<BankId, Vec<RunDigest>> {
-        let graded = |run| Some((ledger::graded(&self.store, &run).filter(|it| it.must_change(periods))?, run));
-        let mut runs = Vec::from_iter(self.store.run_digests().into_iter().filter_map(graded));
+        let graded = |run| Some((ledger::graded(&self.ingest.store, &run).filter(|it| it.must_change(periods))?, run));
+        let mut runs = Vec::from_iter(self.ingest.store.run_digests().into_iter().filter_map(graded));
         runs.sort_by_key(|(graded, _)| (graded.set_aside.is_some(), graded.at_ms));
         let mut by_bank = BTreeMap::<BankId, Vec<RunDigest>>::new();
         for (graded, run) in runs {
@@ -57,10 +55,10 @@ impl Ingest {
     }
 
     fn change_runs(&self, bank: &BankId, runs: &[RunDigest], periods: &SetAside) -> Result<()> {
-        let mut change = Change::new(self, bank, RemoteHits::default());
+        let mut change = Change::new(self.ingest, bank, RemoteHits::default());
         for run in runs {
             // Read under the change's lock, because the run may have been graded again.
-            let mut made = self.run_examples(run);
+            let mut made = self.of_run(run);
             let Some(mut graded) = made.graded.take().filter(|it| it.must_change(periods)) else { continue };
             if let Some(counts) = graded.set_aside.take() {
                 for (id, source) in counts {
@@ -74,7 +72,7 @@ impl Ingest {
                 graded.set_aside = Some(counts);
             }
             made.graded = Some(graded);
-            change.settings.extend(ledger::run_settings(&self.store, run, &made));
+            change.settings.extend(ledger::run_settings(&self.ingest.store, run, &made));
         }
         change.commit(None)
     }

@@ -13,6 +13,7 @@ use folklore_store::{
 };
 
 use super::{
+    Examples,
     account::{Account, Source},
     change::Change,
     ledger,
@@ -57,7 +58,7 @@ impl OldExamples {
             let is_old =
                 |id: &LessonId| catalogue.assess(&shard, id).is_some_and(|it| Grades::of(&it.standing).unspecified > 0);
             let runs = ingest.store.run_digests().into_iter().take_while(|_| is_wanted());
-            let rekeyed = Vec::from_iter(runs.filter_map(|run| ingest.rekeyed_answer(&shard, run)));
+            let rekeyed = Vec::from_iter(runs.filter_map(|run| ingest.examples().rekeyed_answer(&shard, run)));
             let current = catalogue.example_ids(&shard);
             if !rekeyed.is_empty()
                 || current.iter().take_while(|_| is_wanted()).any(is_old)
@@ -78,11 +79,13 @@ impl OldExamples {
         }
         let mut keys = ingest.catalogue.situations_of_mixed_releases(&self.shard);
         keys.retain(|key| !self.specified.contains(key));
-        ingest.specify(&self.shard, keys.iter().flat_map(|key| ingest.answers_to(&shards, *key)))?;
+        ingest
+            .examples()
+            .specify(&self.shard, keys.iter().flat_map(|key| ingest.examples().answers_to(&shards, *key)))?;
         self.specified.extend(keys);
         for at in (0..self.rekeyed.len()).rev() {
-            if ingest.is_displaced_by_passes(&shards, &self.rekeyed[at].today) {
-                ingest.store_under_new_key(&self.shard, &self.rekeyed[at])?;
+            if ingest.examples().is_displaced_by_passes(&shards, &self.rekeyed[at].today) {
+                ingest.examples().store_under_new_key(&self.shard, &self.rekeyed[at])?;
                 self.rekeyed.swap_remove(at);
             }
         }
@@ -91,7 +94,7 @@ impl OldExamples {
     }
 }
 
-impl Ingest {
+impl Examples<'_> {
     /// Publishes the sources of the old answers with which new grades or rows disagree. This is a commit of its own,
     /// because undoing an import must not take it back.
     pub(super) fn specify_challenged<'a>(
@@ -99,7 +102,7 @@ impl Ingest {
         bank: &BankId,
         graded: impl Iterator<Item = (&'a Example, Source)>,
     ) -> Result<()> {
-        let shards = Shards::of(&self.store, bank);
+        let shards = Shards::of(&self.ingest.store, bank);
         let challenged = graded.filter_map(|(example, source)| {
             let answers = self.answers_to(&shards, example.key);
             let has_rival = answers.iter().any(|(it, _)| it.example.answer_text() != example.answer_text());
@@ -109,14 +112,14 @@ impl Ingest {
     }
 
     fn answers_to(&self, shards: &Shards, key: SituationKey) -> Vec<(StoredExample, Assessment)> {
-        self.catalogue.example_versions(&shards.ids()[key.shard(shards.ids().len())], key)
+        self.ingest.catalogue.example_versions(&shards.ids()[key.shard(shards.ids().len())], key)
     }
 
     /// Replaces this node's unspecified support for `answers` by its sources, as far as those are known.
     fn specify(&self, bank: &BankId, answers: impl Iterator<Item = (StoredExample, Assessment)>) -> Result<()> {
         let mut of_runs = BTreeMap::new();
         for (stored, assessment) in answers {
-            let account = Account::new(stored.bank, stored.lesson, Some(&assessment.standing), &self.author());
+            let account = Account::new(stored.bank, stored.lesson, Some(&assessment.standing), &self.ingest.author());
             if account.published.unspecified > 0 {
                 of_runs.insert(account.lesson.id(), Grades::default());
             }
@@ -124,9 +127,9 @@ impl Ingest {
         if of_runs.is_empty() {
             return Ok(());
         }
-        let mut change = Change::new(self, bank, RemoteHits::default());
-        for run in self.store.run_digests() {
-            for (id, source) in self.run_examples(&run).counts() {
+        let mut change = Change::new(self.ingest, bank, RemoteHits::default());
+        for run in self.ingest.store.run_digests() {
+            for (id, source) in self.of_run(&run).counts() {
                 match (of_runs.get_mut(&id), source) {
                     (Some(grades), Source::Pass) => grades.passes += 1,
                     (Some(grades), Source::Expected) => grades.expected += 1,
@@ -134,7 +137,7 @@ impl Ingest {
                 }
             }
         }
-        let imports = BTreeSet::from_iter(import_history::entries(self).iter().map(|entry| entry.stamp_ms));
+        let imports = BTreeSet::from_iter(import_history::entries(self.ingest).iter().map(|entry| entry.stamp_ms));
         for (id, of_runs) in of_runs {
             let Some(account) = change.open(&id) else { continue };
             let before = account.own;
@@ -152,9 +155,9 @@ impl Ingest {
 
     fn old_claims(&self, shard: &BankId, example: &LessonId) -> Vec<OldClaim> {
         let mut claims = Vec::new();
-        for record in self.catalogue.claims(shard, example).unwrap_or_default() {
+        for record in self.ingest.catalogue.claims(shard, example).unwrap_or_default() {
             if let Claim::Taught { evidence, .. } = record.claim()
-                && record.author() == self.author()
+                && record.author() == self.ingest.author()
                 && evidence.outcome == Outcome::Success
                 && evidence.judged_by.is_empty()
             {
@@ -165,11 +168,11 @@ impl Ingest {
     }
 
     fn rekeyed_answer(&self, shard: &BankId, digest: RunDigest) -> Option<RekeyedAnswer> {
-        let made = self.run_examples(&digest);
-        let old = made.old_expected.filter(|id| self.catalogue.teaches(shard, id))?;
-        let lesson = self.store.lesson(&old).ok()??;
+        let made = self.of_run(&digest);
+        let old = made.old_expected.filter(|id| self.ingest.catalogue.teaches(shard, id))?;
+        let lesson = self.ingest.store.lesson(&old).ok()??;
         let stored = Example::of(&lesson)?;
-        let (run, _) = archive::load(&self.store, &digest).ok()?;
+        let (run, _) = archive::load(&self.ingest.store, &digest).ok()?;
         let mut steps = graded_steps(&run, made.outcome?, made.expected.as_deref());
         let mut step = steps.pop_if(|step| step.source == Source::Expected)?;
         self.mask_step(shard, &mut step);
@@ -188,9 +191,9 @@ impl Ingest {
 
     /// Does nothing if the run has been graded again or dropped, or if its answer is no longer given.
     fn store_under_new_key(&self, shard: &BankId, answer: &RekeyedAnswer) -> Result<()> {
-        let mut change = Change::new(self, shard, RemoteHits::default());
-        let mut made = self.run_examples(&answer.run);
-        if made.old_expected != Some(answer.old) || !self.catalogue.example_ids(shard).contains(&answer.old) {
+        let mut change = Change::new(self.ingest, shard, RemoteHits::default());
+        let mut made = self.of_run(&answer.run);
+        if made.old_expected != Some(answer.old) || !self.ingest.catalogue.example_ids(shard).contains(&answer.old) {
             return Ok(());
         }
         change.tags.clone_from(&answer.tags);
@@ -202,7 +205,7 @@ impl Ingest {
                 return Ok(());
             }
         }
-        change.settings.extend(ledger::run_settings(&self.store, &answer.run, &made));
+        change.settings.extend(ledger::run_settings(&self.ingest.store, &answer.run, &made));
         change.commit(None)
     }
 }

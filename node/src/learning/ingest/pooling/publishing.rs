@@ -80,7 +80,7 @@ impl Publisher {
             return Ok(false);
         }
         let bank = &follower.bank;
-        let room = ingest.room_for_examples(bank, false);
+        let room = ingest.examples().room(bank, false);
         self.refusal = match ingest.check_may_write(bank) {
             Ok(()) if room > 0 => None,
             Ok(()) => Some("its quota has no room: the owner can raise it with 'folklore bank policy'".into()),

@@ -118,7 +118,7 @@ impl Committer {
         }
         let (mut draft, supplied) = self.draft_of(lesson, replaces)?;
         triggers::set_phrases(&mut draft.fields, &lesson.when)?;
-        let mut waiting = self.ingest.waiting_lesson(lesson.bank, draft, supplied, words);
+        let mut waiting = self.ingest.redaction().waiting_lesson(lesson.bank, draft, supplied, words);
         waiting.fields.tags.retain(|tag| !lesson.projects.contains(tag));
         waiting.is_whole_if_declared &= concern.is_none() && !waiting.words.iter().any(|word| word == MASK);
         waiting.concern = concern;
@@ -166,7 +166,7 @@ impl Committer {
         }
         let (draft, supplied) =
             self.draft_of(lesson, if replaced.is_empty() { copied.as_slice() } else { replaced })?;
-        let mut damage = self.ingest.damage(&lesson.bank, &draft, &supplied);
+        let mut damage = self.ingest.redaction().damage(&lesson.bank, &draft, &supplied);
         let is_rewrite = !self.mode.earlier_versions(replaced).is_empty();
         if let Some(damage) = damage.as_mut().filter(|damage| damage.words.is_empty())
             && (is_rewrite || supplied.has_lost_answer(&given_text(&draft.fields), &damage.text))

@@ -180,7 +180,7 @@ fn may_have_lost_prompt(ingest: &Ingest, input: &JobInput) -> bool {
         Some(_) => ingest.store().run_info(&source.conversation).map_or(0, |info| info.began_ms.min(source.began_ms)),
         None => source.began_ms,
     };
-    ingest.may_lack_prompt(&source.bank, began_ms)
+    ingest.redaction().may_lack_prompt(&source.bank, began_ms)
 }
 
 /// The tags of the errors whose lines have one of the phrases. `scan` and `cure` know an error only by its tag.

@@ -84,10 +84,11 @@ impl Committer {
         let (mut draft, supplied) = self.draft_of(lesson, replaced)?;
         let mut alone = draft.clone();
         alone.fields.content.clone_from(&task);
-        let redacted = self.ingest.damage(&lesson.bank, &alone, &supplied).map_or(task, |damage| damage.text);
+        let redacted =
+            self.ingest.redaction().damage(&lesson.bank, &alone, &supplied).map_or(task, |damage| damage.text);
         draft.fields.task = placeholder::replace_all(&redacted, "").trim().to_owned();
         // A task that mentions a password, for example, makes redaction stricter with the advice too.
-        if self.ingest.damage(&lesson.bank, &draft, &supplied).is_some() {
+        if self.ingest.redaction().damage(&lesson.bank, &draft, &supplied).is_some() {
             return Ok(String::new());
         }
         Ok(draft.fields.task)

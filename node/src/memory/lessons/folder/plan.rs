@@ -309,7 +309,7 @@ impl<'a> Planner<'a> {
         if !self.plan.writes.is_empty() {
             lessons.ingest.check_may_write(&bank.id)?;
         }
-        lessons.ingest.check_token_may_claim(&bank.id, claims)?;
+        lessons.ingest.write_tokens().check_token_may_claim(&bank.id, claims)?;
         Ok(self.plan)
     }
 }

@@ -70,7 +70,7 @@ impl RunSelection for Conversation {
         source.is_unattended = true;
         source.drops_personal = true;
         for run in runs.iter().skip(1) {
-            let policy = ingest.policy(&bank, run);
+            let policy = ingest.redaction().policy(&bank, run);
             source.serves_callers |= policy.may_serve_callers;
             if policy.caller == Caller::Customer {
                 source.agent.clone_from(&run.agent);

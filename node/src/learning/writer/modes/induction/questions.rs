@@ -120,11 +120,11 @@ impl Inductions {
     fn damaged(&self, bank: &BankId, runs: &[Run], drafts: &[Draft]) -> Vec<String> {
         let mut supplied = Supplied::default();
         if rewords_callers_data(runs, self.ingest.library().strictness(bank)) {
-            supplied = self.ingest.supplied(bank, runs);
+            supplied = self.ingest.redaction().supplied(bank, runs);
         } else {
             runs.iter().for_each(|run| supplied.read(Caller::Team, &run.task, &run.steps));
         }
         let supplied = supplied.induced_from(runs);
-        drafts.iter().filter_map(|draft| Some(self.ingest.damage(bank, draft, &supplied)?.text)).collect()
+        drafts.iter().filter_map(|draft| Some(self.ingest.redaction().damage(bank, draft, &supplied)?.text)).collect()
     }
 }

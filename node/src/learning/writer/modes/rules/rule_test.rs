@@ -197,10 +197,10 @@ impl LessonWriter {
             let versions = self.versions_of(*rule);
             if self.ingest.library().ledger.arms(&run).keys().all(|(_, counted)| !versions.contains(counted)) {
                 let outcome = if *has_passed { Outcome::Success } else { Outcome::Failure };
-                self.ingest.count_run(&run, &[*rule], outcome, None)?;
+                self.ingest.results().count_run(&run, &[*rule], outcome, None)?;
             }
         }
-        self.ingest.publish_results()?;
+        self.ingest.results().publish_graded()?;
         let passed = cases.iter().filter(|score| score.has_passed).count();
         let totals =
             HeldOutCases { cases: held_out.cases.len() as u64, counted: cases.len() as u64, passed: passed as u64 };

@@ -1,0 +1,94 @@
+//! Stores finished runs, and extracts the lessons that runs yield without a model.
+
+use std::slice;
+
+use folklore_protocol::{BankId, Lesson, LessonId, Outcome, RunDigest};
+use folklore_store::{
+    run::{MAX_STEP_TEXT_BYTES, Run},
+    storage::{
+        jobs::Settings,
+        runs::{RunRow, log::Ending},
+    },
+};
+
+use super::{error::Result, extract::Backend, pipeline::Report, relabel, writer::Ingest};
+use crate::{
+    banks::archive,
+    learning::job_plan::JobPlan,
+    privacy::sanitize::{Redactions, restore_proposed},
+};
+
+/// Takes sanitized runs through the pipeline.
+pub(crate) struct RunIngest<'a> {
+    pub(super) ingest: &'a Ingest,
+}
+
+impl RunIngest<'_> {
+    /// Learns the recoveries and corrections of a live session without storing its run. Idempotent per `session`.
+    /// Returns the new lessons, then the known ones that it repeated.
+    pub fn learn(&self, bank: &BankId, session: &str, mut run: Run) -> Result<Vec<LessonId>> {
+        restore_proposed(&mut run.steps);
+        run.tidy();
+        Redactions::default().sanitize_run(&mut run, MAX_STEP_TEXT_BYTES);
+        let mut pipeline = self.ingest.pipeline(*bank);
+        pipeline.extract_label_free(&run, Some(session));
+        let Report { lessons, strengthened, .. } = pipeline.finish()?;
+        // A first claim on a peer's lesson appears in both lists.
+        let new: Vec<_> = lessons.iter().map(Lesson::id).filter(|id| !strengthened.contains(id)).collect();
+        Ok([new, strengthened].concat())
+    }
+
+    /// Erases a run's checkpoint, and commits the sanitized run with its lessons. Neither a changed policy nor a full job
+    /// queue prevents the run from ending.
+    pub fn close_checkpoint(&self, bank: &BankId, run: &Run, ending: &Ending, plan: &JobPlan) -> Result<Report> {
+        let mut pipeline = self.ingest.pipeline(*bank);
+        let row = archive::row(bank, ending.digest, run);
+        if let Err(error) = self.ingest.check_may_write(bank) {
+            pipeline.add_row(row);
+            pipeline.report.explain(&run.source, error);
+        } else {
+            let backend = Backend::for_ended_runs(&self.ingest.induction);
+            pipeline.add_runs(vec![row], slice::from_ref(run), slice::from_ref(plan), &backend);
+        }
+        pipeline.reserve_run_jobs(&run.source);
+        pipeline.commit(Settings::new(), Some(ending))?;
+        Ok(pipeline.report)
+    }
+
+    /// Stores a run under `digest` with its present label, and with the induction that `plan` calls for. Retracts
+    /// what rested on an earlier label.
+    pub fn relabel(&self, bank: &BankId, digest: RunDigest, run: &Run, plan: &JobPlan) -> Result<Report> {
+        let old = self.ingest.store.run_outcome(&digest).unwrap_or(Outcome::Unknown);
+        let row = RunRow { over: old, ..archive::row(bank, digest, run) };
+        if old != Outcome::Unknown && old != row.outcome {
+            let change = relabel::Relabel { run: run.digest(), task: row.task_key.clone(), old, new: row.outcome };
+            self.ingest.claim(bank, relabel::Retractions::new(self.ingest, *bank, false).retract(&change)?)?;
+        }
+        let mut pipeline = self.ingest.pipeline(*bank);
+        pipeline.add_row(row);
+        plan.works(*bank, digest).for_each(|work| pipeline.add_job(work, &[]));
+        pipeline.reserve_run_jobs(&run.source);
+        if plan.extracts {
+            pipeline.extract_labelled(run);
+        }
+        pipeline.finish()
+    }
+
+    /// Contrasts a task's stored runs after one of them ended, or queues that for the model. Idempotent.
+    pub fn contrast_task(&self, bank: &BankId, task_key: &str) -> Result<Report> {
+        let mut pipeline = self.ingest.pipeline(*bank);
+        let task = archive::task_in_bank(bank, task_key);
+        if let Backend::Model(plan) = Backend::for_ended_runs(&self.ingest.induction) {
+            if let Some(work) = pipeline.contrast_job(&task, &plan).filter(|work| !pipeline.was_done(work)) {
+                pipeline.add_job(work, &[]);
+            }
+        } else {
+            pipeline.contrast_task(&task)?;
+        }
+        if pipeline.staged_items() == 0 {
+            return Ok(pipeline.report);
+        }
+        pipeline.reserve_run_jobs(task_key);
+        pipeline.finish()
+    }
+}
