@@ -1,9 +1,9 @@
 //! The conversation service: records events, learns from them and builds the replies. All calls block.
 
-mod conclusion;
 mod counting;
 mod delayed_syncs;
 mod end_report;
+mod ender;
 mod erased_copies;
 mod explain;
 pub(super) mod finish;
@@ -30,6 +30,7 @@ use parking_lot::Mutex;
 
 use self::{
     counting::Counters,
+    ender::Ender,
     explain::Explainer,
     follow_up::{Backlog, FollowUp},
     inject::Injector,
@@ -90,6 +91,7 @@ pub(crate) struct Conversations {
     pub routing: Arc<Routing>,
     pub counters: Arc<Counters>,
     pub learner: Arc<Learner>,
+    pub ender: Arc<Ender>,
     pub recorder: Arc<Recorder>,
     pub listing: Arc<Listing>,
     pub telemetry: Arc<Telemetry>,
@@ -135,8 +137,9 @@ impl Conversations {
             unused_local_bank: local_bank::info(&home.keypair()?).id,
         );
         let counters = part!(Counters: ingest, journals, routing);
-        let learner = part!(Learner: ingest, episodes, teacher, lesson_writer, mailboxes, journals, routing, counters);
-        let backlog = part!(Backlog: episodes, teacher, journals, learner;
+        let learner = part!(Learner: ingest, episodes, teacher, lesson_writer, mailboxes, journals, routing);
+        let ender = part!(Ender: ingest, episodes, lesson_writer, journals, routing, counters, learner);
+        let backlog = part!(Backlog: episodes, teacher, journals, learner, ender;
             sender: sender,
             receiver: receiver.into(),
             replaying: Mutex::default(),
@@ -177,6 +180,7 @@ impl Conversations {
             routing,
             counters,
             learner,
+            ender,
             backlog,
             recorder,
             listing,

@@ -167,7 +167,7 @@ impl Retention {
         for location in expired {
             match location {
                 Location::Store(digest) => digests.push(digest),
-                Location::Journal(id) => self.conversations.learner.delete_run(&id)?,
+                Location::Journal(id) => self.conversations.ender.delete_run(&id)?,
                 Location::Rows(path, _) => rows.extend(self.lesson_writer.expire_rows(&path)?),
             }
         }

@@ -60,7 +60,7 @@ impl Conversations {
         follow_up.learning = None;
         self.backlog.complete(follow_up, |_| Ok(()))?;
         let report = EndReport { grade, answer, last_words: event.said, models, had_outcome };
-        match self.journals.learning(&id, || self.learner.end_reported(&id, &report))? {
+        match self.journals.learning(&id, || self.ender.end_reported(&id, &report))? {
             Some(ended) => Ok(ended),
             None => self.end_unknown(&report, is_sender_waiting),
         }
@@ -102,6 +102,6 @@ impl Conversations {
 
     /// Ends a conversation as its idle timeout would. After an error, that timeout tries again.
     pub(crate) fn end_handed_over(&self, id: &str) {
-        logged("end a resumed conversation", self.journals.learning(id, || self.learner.expire(id, Expiry::End)));
+        logged("end a resumed conversation", self.journals.learning(id, || self.ender.expire(id, Expiry::End)));
     }
 }

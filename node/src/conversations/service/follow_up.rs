@@ -14,10 +14,10 @@ use folklore_protocol::LessonId;
 use tokio::sync::{Mutex, mpsc};
 use tokio_util::sync::CancellationToken;
 
-use super::{Learner, blocking, delayed_syncs::DelayedSyncs, learner::Learning, logged};
+use super::{Ender, Learner, blocking, delayed_syncs::DelayedSyncs, learner::Learning, logged};
 use crate::{
     api::ApiResult,
-    conversations::files,
+    conversations::{files, retention::Expiry},
     learning::{
         episodes::{Deferred, Episodes},
         run_log::Journals,
@@ -60,6 +60,7 @@ pub(super) struct Backlog {
     pub teacher: Teacher,
     pub journals: Arc<Journals>,
     pub learner: Arc<Learner>,
+    pub ender: Arc<Ender>,
 }
 
 impl Backlog {
@@ -167,6 +168,13 @@ impl Backlog {
         }
     }
 
+    fn learn(&self, id: &str, learning: Learning) -> ApiResult<Vec<LessonId>> {
+        match learning {
+            Learning::End => self.ender.expire(id, Expiry::End).map(|()| Vec::new()),
+            _ => self.learner.teach(id, learning),
+        }
+    }
+
     /// Learns and announces once the journal is synced, and then removes the event from the spool.
     fn conclude<T>(
         &self,
@@ -180,7 +188,7 @@ impl Backlog {
         let result = synced.and_then(|()| match conversation.zip(learning) {
             None => announce(Vec::new()),
             Some((id, learning)) => {
-                self.journals.learning(&id, || announce(logged("learn", self.learner.teach(&id, learning))))
+                self.journals.learning(&id, || announce(logged("learn", self.learn(&id, learning))))
             }
         });
         let Some(path) = spooled else { return result };

@@ -7,21 +7,16 @@ use std::{sync::Arc, time::Duration};
 use folklore_protocol::{LessonId, Outcome};
 use folklore_store::run::Run;
 
-use super::{
-    Counters, Routing,
-    conclusion::{is_read, lesson_ids},
-    logged,
-};
+use super::{Routing, logged};
 use crate::{
     advisor::own_calls,
     api::ApiResult,
-    conversations::retention::Expiry,
     learning::{
         episodes::Episodes,
         ingest::{Ingest, unattended},
-        job_plan::{JobPlan, RunFacts, plan_jobs},
+        job_plan::{JobPlan, ReflectionKind, RunFacts, plan_jobs},
         run_log::{
-            Journals,
+            Journal, Journals,
             case::StepsLocation,
             origin::Origin,
             session::{JournalEntry, Session},
@@ -31,6 +26,7 @@ use crate::{
     },
     privacy::run_policy::RunPolicy,
     sharing::mailbox::Mailboxes,
+    stats::run_ledger::BankLesson,
 };
 
 /// A conversation is queued whenever it has grown by this many steps, which is half of what its journal keeps.
@@ -61,7 +57,6 @@ pub(crate) struct Learner {
     pub(super) mailboxes: Arc<Mailboxes>,
     pub(super) journals: Arc<Journals>,
     pub(super) routing: Arc<Routing>,
-    pub(super) counters: Arc<Counters>,
 }
 
 impl Learner {
@@ -73,13 +68,12 @@ impl Learner {
                 Ok(Vec::new())
             }
             Learning::Fix { step } if !self.needs_extraction(id, step)? => Ok(Vec::new()),
-            Learning::Window | Learning::Fix { .. } | Learning::Turn => self.learn(id),
+            Learning::Window | Learning::Fix { .. } | Learning::Turn | Learning::End => self.learn(id),
             Learning::Part => {
                 let learned = self.learn(id);
                 logged("queue a reflection", self.reflect_on_part(id));
                 learned
             }
-            Learning::End => self.expire(id, Expiry::End).map(|()| Vec::new()),
         }
     }
 
@@ -262,4 +256,18 @@ pub(super) fn without_user(origin: &Origin, mut run: Run) -> Run {
         RunPolicy::mark_unattended(&mut run);
     }
     run
+}
+
+/// A conversation that ended while reflection was off gets no model call later, unless that is about its grade.
+pub(super) fn is_read(journal: &Journal, plan: &JobPlan, has_report: bool) -> bool {
+    match plan.reflection {
+        None => false,
+        Some((ReflectionKind::Routine, _)) => !journal.is_ended(),
+        Some((ReflectionKind::Selective, _)) => has_report || !journal.is_ended(),
+        Some((ReflectionKind::Correction | ReflectionKind::Guess, _)) => true,
+    }
+}
+
+pub(super) fn lesson_ids(given: &[BankLesson]) -> Vec<LessonId> {
+    given.iter().map(|(_, lesson)| *lesson).collect()
 }

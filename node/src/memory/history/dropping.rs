@@ -211,7 +211,7 @@ impl History {
         let mut left = self.erase_finished(selection)?;
         for (id, (summary, ..)) in &selection.conversations {
             left.extend(ingest.usage().erase_errors(&self.banks.home, &summary.task_key));
-            conversations.learner.delete_run(id)?;
+            conversations.ender.delete_run(id)?;
         }
         for name in &selection.under_way {
             left.push(format!("another run named {name} is under way: end it, and repeat this"));

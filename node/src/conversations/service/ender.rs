@@ -1,12 +1,15 @@
 //! Translates the end of a conversation for [`end_run`], and then closes or deletes its file.
 
+use std::sync::Arc;
+
 use folklore_protocol::{BankId, LessonId, RunDigest};
 use folklore_store::run::{Run, digest_hex};
 
 use super::{
-    Learner,
+    Counters, Learner, Routing,
     end_report::EndReport,
     finished_runs::{self, stored_versions, to_run},
+    learner::{is_read, lesson_ids},
     logged,
 };
 use crate::{
@@ -15,10 +18,11 @@ use crate::{
     conversations::{ending::Ended, retention::Expiry},
     learning::{
         ending::{FinishedRun, RunEnd, Tally, end_run},
-        ingest::{GradedRun, LiveRun},
+        episodes::Episodes,
+        ingest::{GradedRun, Ingest, LiveRun},
         job_plan::{JobPlan, ReflectionKind, RunFacts, plan_jobs},
-        run_log::{Journal, names::given_name},
-        writer::CapturedRun,
+        run_log::{Journals, names::given_name},
+        writer::{CapturedRun, LessonWriter},
     },
     precedents,
     recall::results::TrialRun,
@@ -48,10 +52,20 @@ struct Stored {
     name: String,
 }
 
-impl Learner {
+pub(crate) struct Ender {
+    pub(super) ingest: Ingest,
+    pub(super) episodes: Episodes,
+    pub(super) lesson_writer: LessonWriter,
+    pub(super) journals: Arc<Journals>,
+    pub(super) routing: Arc<Routing>,
+    pub(super) counters: Arc<Counters>,
+    pub(super) learner: Arc<Learner>,
+}
+
+impl Ender {
     /// Ends a conversation whose agent has left without a report. The caller holds its lock for learning.
     pub(super) fn expire(&self, id: &str, expiry: Expiry) -> ApiResult<()> {
-        let ended = self.learn_and_announce(id).and(self.end_unreported(id, expiry));
+        let ended = self.learner.learn_and_announce(id).and(self.end_unreported(id, expiry));
         match expiry {
             // After an error the conversation stays open, and the idle timeout tries again.
             Expiry::End => ended.and_then(|()| self.close(id)),
@@ -62,7 +76,7 @@ impl Learner {
 
     fn end_unreported(&self, id: &str, expiry: Expiry) -> ApiResult<()> {
         let is_counted = self.journals.with(id, |journal| Ok(expiry == Expiry::Delete && journal.is_ended()))?;
-        let plan = self.plan_unreported(id, expiry == Expiry::End)?;
+        let plan = self.learner.plan_unreported(id, expiry == Expiry::End)?;
         let Some(Closing { bank, key, given, tally, case }) = self.closing(id, &plan, None)? else { return Ok(()) };
         let given = lesson_ids(&given);
         let trial = TrialRun { key, given: &given };
@@ -77,8 +91,8 @@ impl Learner {
         let grade = &report.grade;
         let staying = if grade.replaces_corrections() { self.withdraw_corrections(id, grade)? } else { Vec::new() };
         // The model must be shown what the extractor learns from this run, or it would write that again.
-        let learned = self.learn_and_announce(id);
-        let facts = RunFacts { is_corrected: grade.corrects(), ..self.facts(id)? };
+        let learned = self.learner.learn_and_announce(id);
+        let facts = RunFacts { is_corrected: grade.corrects(), ..self.learner.facts(id)? };
         let plan = plan_jobs(&facts, &report.models);
         let Some(Closing { bank, key, given, tally, mut case }) = self.closing(id, &plan, Some(report))? else {
             return Ok(None);
@@ -136,7 +150,7 @@ impl Learner {
 
     /// Returns the conversation's lessons that stay in use.
     fn withdraw_corrections(&self, id: &str, grade: &Grade) -> ApiResult<Vec<LessonId>> {
-        let Some(case) = self.journals.read(id, |session| self.to_reflect_on(id, session, &[]))? else {
+        let Some(case) = self.journals.read(id, |session| self.learner.to_reflect_on(id, session, &[]))? else {
             return Ok(Vec::new());
         };
         Ok(self.lesson_writer.withdraw_corrections(&case?, grade)?.unwrap_or_default())
@@ -160,7 +174,7 @@ impl Learner {
                 key: self.routing.run_key(session),
                 tally: Tally { row: self.counters.row_of(id, session), given: given.clone() },
                 given,
-                case: if is_read { Some(self.to_reflect_on(id, session, last_words)?) } else { None },
+                case: if is_read { Some(self.learner.to_reflect_on(id, session, last_words)?) } else { None },
             }))
         })?;
         if let Some(case) = closing.as_ref().and_then(|it| it.case.as_ref()) {
@@ -239,18 +253,4 @@ impl Stored {
         let (digest, run) = self.versions.last()?;
         Some((*digest, Run { outcome: self.graded.outcome.clone(), ..run.clone() }))
     }
-}
-
-/// A conversation that ended while reflection was off gets no model call later, unless that is about its grade.
-pub(super) fn is_read(journal: &Journal, plan: &JobPlan, has_report: bool) -> bool {
-    match plan.reflection {
-        None => false,
-        Some((ReflectionKind::Routine, _)) => !journal.is_ended(),
-        Some((ReflectionKind::Selective, _)) => has_report || !journal.is_ended(),
-        Some((ReflectionKind::Correction | ReflectionKind::Guess, _)) => true,
-    }
-}
-
-pub(super) fn lesson_ids(given: &[BankLesson]) -> Vec<LessonId> {
-    given.iter().map(|(_, lesson)| *lesson).collect()
 }
