@@ -1,6 +1,8 @@
 //! A release's playbooks with their history and waiting lines, and its writer's kept runs and queued jobs.
 
-use folklore_tests::{Node, PATIENCE, model::Model, node::text, until};
+use std::fs;
+
+use folklore_tests::{Node, PATIENCE, files, model::Model, node::text, until};
 use serde_json::json;
 
 use super::{
@@ -146,4 +148,32 @@ fn the_writer_reads_the_queued_runs_and_the_one_that_was_open_beside_the_kept_on
             assert!(!prompts.contains("bilge"), "the runs behind the undone version are read: {prompts}");
         }
     }
+}
+
+/// The files of the writer's runs are back beside the run log's entries, as if the daemon had been killed before it
+/// deleted them. The jobs' inputs are rewritten in between, so they may be of either kind.
+#[test]
+fn an_interrupted_move_into_the_run_log_is_repeated_and_doubles_no_run() {
+    let prompts_after = |restored: &[&str]| {
+        let mut node = site(RELEASES_WITH_PLAYBOOKS[0], "owner");
+        let old_files = restored.iter().flat_map(|folder| files::contents(&node.data().join(folder)).unwrap());
+        let old_files = Vec::from_iter(old_files);
+        node.up();
+        node.stop();
+        assert!(!node.data().join("episodes/attempts").exists());
+        for (path, bytes) in old_files {
+            fs::create_dir_all(path.parent().unwrap()).unwrap();
+            fs::write(path, bytes).unwrap();
+        }
+        let model = Model::scripted(|_| json!({"operations": []}).to_string());
+        start_with_model(&mut node, &model);
+        finish_jobs(&node);
+        let logs = files::contents(&node.data().join("hooks/runs")).unwrap();
+        let cases = logs.iter().map(|(_, bytes)| String::from_utf8_lossy(bytes).matches(r#"{"case":"#).count());
+        (cases.sum::<usize>(), model.prompts())
+    };
+    let uninterrupted = prompts_after(&[]);
+    assert!(uninterrupted.0 > 0 && !uninterrupted.1.is_empty());
+    assert_eq!(prompts_after(&["episodes/attempts"]), uninterrupted);
+    assert_eq!(prompts_after(&["episodes/attempts", "episodes/digests"]), uninterrupted);
 }

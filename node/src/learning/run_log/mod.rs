@@ -22,7 +22,7 @@ pub(crate) mod verdicts;
 use std::{
     path::Path,
     sync::Arc,
-    time::{Duration, SystemTime},
+    time::SystemTime,
 };
 
 use folklore_store::run_log::{FileInfo, RunFile, RunLog};
@@ -156,12 +156,6 @@ impl Journals {
 
     pub fn open_files(&self) -> Result<Vec<FileInfo>, FileError> {
         self.log.files(|id, has_ended| is_conversation(id) && !has_ended)
-    }
-
-    /// The ids of the recorded and imported runs that have a file, each with the time since its latest correction.
-    pub fn stored_runs(&self) -> Result<Vec<(String, Duration)>, FileError> {
-        let runs = self.latest_first(|id| !is_conversation(id))?;
-        Ok(runs.into_iter().map(|(id, at)| (id, at.elapsed().unwrap_or_default())).collect())
     }
 
     /// The unparsed lines of a run's file. Empty if there is none.

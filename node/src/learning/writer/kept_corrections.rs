@@ -1,9 +1,10 @@
 //! Finds, keeps and expires the corrections of runs in the run log.
 
-use std::{sync::Arc, time::Duration};
+use std::{sync::Arc, time::{Duration, SystemTime}};
 
 use folklore_protocol::BankId;
 use folklore_store::run::Run;
+use parking_lot::Mutex;
 
 use super::{
     case::CapturedRun,
@@ -11,32 +12,40 @@ use super::{
 };
 use crate::{
     api::ApiResult,
-    learning::run_log::{Journals, corrections::RunCorrections},
+    learning::run_log::{Journals, corrections::RunCorrections, is_conversation},
 };
 
-/// For recorded and imported runs. A conversation's corrections go with it.
+/// It counts from a conversation's last activity, and from any other run's last correction.
 const MAX_AGE: Duration = Duration::from_secs(30 * 24 * 3600);
-/// The files of such runs beyond which the oldest lose their corrections. The evidence needs up to half of them.
+/// The files of recorded and imported runs beyond which the oldest lose their corrections. The evidence needs up to half of them.
 const MAX_RUNS: usize = 8_192;
 
-pub(crate) struct KeptCorrections(pub(super) Arc<Journals>);
+pub(crate) struct KeptCorrections {
+    log: Arc<Journals>,
+    /// The runs that were last active before this time have been swept.
+    swept_until: Mutex<SystemTime>,
+}
 
 impl KeptCorrections {
+    pub(super) fn new(log: Arc<Journals>) -> Self {
+        Self { log, swept_until: Mutex::new(SystemTime::UNIX_EPOCH) }
+    }
+
     pub(super) fn get(&self, run: &CapturedRun) -> ApiResult<Option<RunCorrections>> {
-        Ok(self.0.corrections(&log_id(run))?)
+        Ok(self.log.corrections(&log_id(run))?)
     }
 
     pub(super) fn put(&self, run: &CapturedRun, corrections: RunCorrections) -> ApiResult<()> {
-        self.0.set_corrections(&log_id(run), corrections)
+        self.log.set_corrections(&log_id(run), corrections)
     }
 
     /// Deletes the corrections that an import brought.
     pub(super) fn forget_import(&self, stamp_ms: u64) -> ApiResult<()> {
-        for (id, _) in self.0.stored_runs()? {
-            if let Some(mut corrections) = self.0.corrections(&id)?
+        for (id, _) in self.log.latest_first(|id| !is_conversation(id))? {
+            if let Some(mut corrections) = self.log.corrections(&id)?
                 && corrections.forget_import(stamp_ms)
             {
-                self.0.set_corrections(&id, corrections)?;
+                self.log.set_corrections(&id, corrections)?;
             }
         }
         Ok(())
@@ -44,17 +53,20 @@ impl KeptCorrections {
 
     /// Deletes the corrections beyond the limits of age and number.
     pub(super) fn sweep(&self) -> ApiResult<()> {
-        for (rank, (id, age)) in self.0.stored_runs()?.into_iter().enumerate() {
-            if rank >= MAX_RUNS || age > MAX_AGE {
-                self.0.set_corrections(&id, RunCorrections::default())?;
-            }
+        let mut swept_until = self.swept_until.lock();
+        let limit = SystemTime::now() - MAX_AGE;
+        let old = self.log.latest_first(|_| true)?.into_iter().filter(|(_, at)| (*swept_until..limit).contains(at));
+        let surplus = self.log.latest_first(|id| !is_conversation(id))?.into_iter().skip(MAX_RUNS);
+        for (id, _) in old.chain(surplus) {
+            self.log.set_corrections(&id, RunCorrections::default())?;
         }
+        *swept_until = limit;
         Ok(())
     }
 
     /// The kept corrections of the conversation with this id, oldest first.
     pub fn of_conversation(&self, id: &str) -> ApiResult<Vec<String>> {
-        Ok(self.0.corrections(id)?.unwrap_or_default().into_texts().collect())
+        Ok(self.log.corrections(id)?.unwrap_or_default().into_texts().collect())
     }
 
     /// The kept corrections of a finished run, oldest first.
@@ -66,20 +78,20 @@ impl KeptCorrections {
     pub(super) fn of_case(&self, run: &CapturedRun) -> ApiResult<Vec<String>> {
         let mut texts = Vec::new();
         for id in self.ids_of(run)? {
-            texts.extend(self.0.corrections(&id)?.unwrap_or_default().into_texts());
+            texts.extend(self.log.corrections(&id)?.unwrap_or_default().into_texts());
         }
         Ok(texts)
     }
 
     /// Deletes what [`Self::of_case`] returns.
     pub(super) fn remove(&self, run: &CapturedRun) -> ApiResult<()> {
-        self.ids_of(run)?.iter().try_for_each(|id| self.0.set_corrections(id, RunCorrections::default()))
+        self.ids_of(run)?.iter().try_for_each(|id| self.log.set_corrections(id, RunCorrections::default()))
     }
 
     fn ids_of(&self, run: &CapturedRun) -> ApiResult<Vec<String>> {
         let own = log_id(run);
         let suffix = identity_suffix(run);
-        let runs = self.0.latest_first(|id| id == own || id.ends_with(&suffix))?;
+        let runs = self.log.latest_first(|id| id == own || id.ends_with(&suffix))?;
         Ok(runs.into_iter().rev().map(|(id, _)| id).collect())
     }
 }

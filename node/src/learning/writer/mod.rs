@@ -129,7 +129,7 @@ impl LessonWriter {
             system_prompts: SystemPrompts::default(),
             offered_tools: OfferedTools::default(),
             sample: Sample::open(home),
-            corrections: KeptCorrections(log),
+            corrections: KeptCorrections::new(log),
             author: models.author().cloned(),
         });
         let lineage = teacher.approvals().leftovers().lineage.clone();
