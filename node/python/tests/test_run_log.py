@@ -83,17 +83,16 @@ def test_a_corrected_recorded_run_has_its_steps_only_in_the_bank(fleet, site):
 
 
 def test_a_job_reads_a_conversation_as_it_was_when_it_was_queued(fleet, site):
-    fleet.may_answer.clear()
-    origin = {"agent": "editor", "session": "one", "project": "desk", "bank": "fleet"}
+    origin = {"agent": "editor", "session": "one", "project": "gateway", "bank": "fleet"}
 
     def send(event: str, **kind: str) -> None:
         site.post("hook", id=event, origin=origin, kind=kind)
 
     keep_writer_busy(fleet, site)
-    origin["project"] = "gateway"
     send("task", type="prompt", text="Build the report. Always use the nightly figures for it.")
     send("first", type="tool", action="make report", observation="error: no rule to make target report")
-    send("second", type="tool", action="make nightly", observation=RESULT)
+    send("second", type="tool", action="make nightly", observation="Done.")
+    send("reply", type="prompt", text=f"No, that is wrong. {RESULT}")
     send("end", type="session-end")
     send("later", type="tool", action="make clean", observation="Removed the mooring plan.")
 

@@ -20,7 +20,7 @@ use crate::{
     conversations::{gateways::Gateways, run_name},
 };
 
-/// Precedes the name of a folder of queues. A gateway has the queue `NUMBER` in it, and locks `NUMBER.lock` while it runs.
+/// Begins the name of a folder of queues. A running gateway has the queue `NUMBER` in it, and locks `NUMBER.lock`.
 const GATEWAYS: &str = "gateway-";
 /// How the folders with waiting messages begin.
 const FOLDERS: [&str; 3] = ["spool", "outbox-", GATEWAYS];

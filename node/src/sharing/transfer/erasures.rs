@@ -197,7 +197,7 @@ impl ErasureLog {
         files::read(&self.0).is_ok_and(|content| !has_flaw(&content.unwrap_or_default()))
     }
 
-    /// Adds the entries of `later` logs that this one lacks, as due. A lesson that `was_taught_again` is left out of them.
+    /// Adds the entries of `later` logs that this one lacks, as due, without a lesson that `was_taught_again`.
     pub(super) fn take_over(&self, later: &[Self], was_taught_again: impl Fn(&LessonId) -> bool) -> ApiResult<()> {
         let mut entries = BTreeMap::from_iter(self.entries()?.into_iter().map(|it| ((it.at_ms, it.id), it)));
         let known = entries.len();

@@ -29,7 +29,7 @@ impl States {
         self.logged(state_hash(bank, key), || self.delete_branches(bank, key))
     }
 
-    /// Keeps a restore from undoing a deletion. A checkpointer cannot act on a warning, so that goes to the daemon's log.
+    /// Keeps a restore from undoing a deletion. A checkpointer cannot act on a warning, so the daemon logs that.
     fn logged(&self, id: String, delete: impl FnOnce() -> ApiResult<()>) -> ApiResult<()> {
         let erasure = Erasure { run_logs: [id].into(), ..Erasure::default() };
         let ((), warning) = ErasureLog::of(self.banks.home.dir()).record(&erasure, delete)?;
