@@ -118,7 +118,8 @@ pub fn comparable(text: &str) -> String {
 
 /// A phrase or a line in [`comparable`] form, without the borders of boxes.
 fn normal_form(line: &str) -> String {
-    comparable(&line.replace(terminal::is_border, " ")).trim().to_owned()
+    let normal = if line.is_ascii() { comparable(line) } else { comparable(&line.replace(terminal::is_border, " ")) };
+    normal.trim().to_owned()
 }
 
 /// Whether `text[start..end]` neither begins nor ends inside a word.

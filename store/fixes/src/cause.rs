@@ -121,6 +121,9 @@ pub(crate) fn of_step(action: &Action, raw: &Output<'_>, outcome: &Outcome) -> V
     }
     let commands = action.commands();
     let hides_status = commands.len() > 1 || commands.iter().any(|command| command.text.contains('|'));
+    if !has_status && !hides_status && !matches!(outcome, Outcome::Failed(_)) {
+        return Vec::new();
+    }
     let output = plain(raw.text);
     let runs = commands.iter().any(runs_program);
     if runs && (has_status || hides_status) {

@@ -33,7 +33,8 @@ pub(crate) fn plain(output: &str) -> String {
         r"\x1b\[[0-9;]*[A-Za-z]|<returncode>-?[0-9]+</returncode>|(?s:<warning>.*?</warning>)",
         r"|</?(output\w*|tool_use_error|error|stderr|stdout)>",
     );
-    markup.replace_all(&output, "").replace("\r\n", "\n").replace('\r', "\n")
+    let output = markup.replace_all(&output, "");
+    if output.contains('\r') { output.replace("\r\n", "\n").replace('\r', "\n") } else { output.into_owned() }
 }
 
 /// The candidate error lines of [`plain`] output, best first.
@@ -44,6 +45,7 @@ pub(crate) fn error_lines(plain: &str) -> Vec<(Confidence, String)> {
     let lines: Vec<&str> =
         plain.split('\n').map(|line| head(line, MAX_LINE_CHARS)).filter(|line| !line.trim().is_empty()).collect();
     let mut found = Vec::new();
+    let is_terse = lines.len() <= MAX_TERSE_LINES;
     let mut longest = None;
     let mut in_traceback = false;
     for (at, raw) in lines.iter().enumerate() {
@@ -59,16 +61,18 @@ pub(crate) fn error_lines(plain: &str) -> Vec<(Confidence, String)> {
             found.push((Confidence::Marked, at));
         } else if ends_traceback || is_exception(line) {
             found.push((Confidence::Exception, at));
-        } else if !is_noise(line) {
-            if let Some(confidence) = confidence(line) {
+        } else {
+            if let Some(confidence) = confidence(line)
+                && !is_noise(line)
+            {
                 found.push((confidence, at));
             }
-            longest = longest.max(Some((line.split_whitespace().count(), at)));
+            if is_terse && !is_noise(line) {
+                longest = longest.max(Some((line.split_whitespace().count(), at)));
+            }
         }
     }
-    if lines.len() <= MAX_TERSE_LINES
-        && let Some((_, at)) = longest
-    {
+    if let Some((_, at)) = longest {
         found.push((Confidence::Guess, at));
     }
     found.sort_by_key(|&(confidence, at)| {

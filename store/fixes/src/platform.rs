@@ -49,6 +49,9 @@ fn powershell_5(output: &str) -> Cow<'_, str> {
 
 /// A record is `COMMAND: LOCATION`, then the code and the message behind a margin.
 fn powershell_7(output: &str) -> Cow<'_, str> {
+    if !output.contains("\nLine |\n") {
+        return output.into();
+    }
     let record = regex!(r"(?m)^(\S+):.*\nLine \|\n(?: *[0-9]+ \|.*\n)+(?: +\| *~+ *\n)?( +\|.*(?:\n +\|.*)*)");
     record.replace_all(output, |parts: &Captures<'_>| {
         let lines: Vec<_> = parts[2].lines().map(|line| line.trim_start_matches([' ', '|']).trim_end()).collect();
@@ -58,6 +61,9 @@ fn powershell_7(output: &str) -> Cow<'_, str> {
 
 /// Each version of PowerShell has its own wording.
 fn missing_command(output: &str) -> Cow<'_, str> {
+    if !output.contains(": The term '") {
+        return output.into();
+    }
     regex!(r"(?m)^\S+ ?: The term '([^'\n]+)' is not recognized as (?:a|the) name of a cmdlet.*")
         .replace_all(output, |parts: &Captures<'_>| not_recognized(&parts[1]))
 }
@@ -91,6 +97,9 @@ fn system_messages(output: &str) -> Cow<'_, str> {
 
 /// Makes an absolute path one word. A space, or the slash after a drive, would leave parts of it in the signature.
 fn paths(output: &str) -> Cow<'_, str> {
+    if !output.contains(":\\") && !output.contains(":/") {
+        return output.into();
+    }
     let folders = regex!(
         r"\b[A-Zc-f]:([\\/]+(?:(?:\[REDACTED:[\w-]+\]",
         r#"|[^\x00- \\/:'"`]+(?: [^\x00- \\/:'"`]+){0,4})[\\/]+)*)"#,

@@ -64,13 +64,20 @@ pub(crate) struct Output<'a> {
     pub text: &'a str,
     /// The confidence of the best line, and the errors.
     parsed: OnceCell<(Confidence, Vec<ErrorSignature>)>,
+    scanned: OnceCell<Scanned>,
     json_error: OnceCell<Option<JsonError>>,
     is_refusal: OnceCell<bool>,
 }
 
 impl<'a> Output<'a> {
     pub fn new(text: &'a str) -> Self {
-        Self { text, parsed: OnceCell::new(), json_error: OnceCell::new(), is_refusal: OnceCell::new() }
+        Self {
+            text,
+            parsed: OnceCell::new(),
+            scanned: OnceCell::new(),
+            json_error: OnceCell::new(),
+            is_refusal: OnceCell::new(),
+        }
     }
 
     /// The start of the output, where clients put the status.
@@ -85,6 +92,10 @@ impl<'a> Output<'a> {
 
     /// The first few distinct errors that lines clearly state.
     pub fn stated(&self) -> &[ErrorSignature] {
+        // Most results have no clear error, and then no signature is computed.
+        if confidence_of(&self.scanned().lines) < Confidence::Marked && self.json_error().is_none() {
+            return &[];
+        }
         let (confidence, errors) = self.parse();
         if *confidence >= Confidence::Marked { errors } else { &[] }
     }
@@ -103,11 +114,20 @@ impl<'a> Output<'a> {
         self.json_error.get_or_init(|| JsonError::parse(without_exit_code(self.text))).as_ref()
     }
 
+    fn scanned(&self) -> &Scanned {
+        self.scanned.get_or_init(|| Scanned::of(plain(self.text)))
+    }
+
     fn parse(&self) -> &(Confidence, Vec<ErrorSignature>) {
         self.parsed.get_or_init(|| {
-            let (confidence, errors) = best_restated(&plain(self.text));
+            let Scanned { lines, as_printed } = self.scanned();
+            let confidence = confidence_of(lines);
+            let mut errors = best(lines);
+            if let Some(printed) = as_printed {
+                errors = with_tags_of(errors, &best(&error_lines(printed)));
+            }
             let Some(json) = self.json_error() else { return (confidence, errors) };
-            let (_, json_errors) = best(&plain(&json.text));
+            let json_errors = best(&error_lines(&plain(&json.text)));
             // Earlier releases took these outputs for failures too, and stored the tag of the whole line.
             let was_tagged = has_failure_status(self.start()) || starts_with_error(self.start()) && !errors.is_empty();
             if was_tagged || json_errors.is_empty() {
@@ -119,35 +139,52 @@ impl<'a> Output<'a> {
     }
 }
 
-/// Like [`best`], after the messages of platforms and frameworks are rewritten.
-fn best_restated(plain: &str) -> (Confidence, Vec<ErrorSignature>) {
-    let restated = below_call(plain).map_or_else(|| restate(plain), Cow::Owned);
-    let Cow::Owned(restated) = restated else { return best(plain) };
-    let (confidence, errors) = best(&restated);
-    (confidence, with_tags_of(errors, &best(plain).1))
+/// The [`error_lines`] of an output, after the messages of platforms and frameworks are rewritten.
+struct Scanned {
+    lines: Vec<(Confidence, String)>,
+    /// The plain output, if that has changed it.
+    as_printed: Option<String>,
+}
+
+impl Scanned {
+    fn of(plain: String) -> Self {
+        match below_call(&plain).map_or_else(|| restate(&plain), Cow::Owned) {
+            Cow::Owned(restated) => Self { lines: error_lines(&restated), as_printed: Some(plain) },
+            Cow::Borrowed(_) => Self { lines: error_lines(&plain), as_printed: None },
+        }
+    }
 }
 
 /// Has the main error also looked up by the tags of `others`.
 fn with_tags_of(mut errors: Vec<ErrorSignature>, others: &[ErrorSignature]) -> Vec<ErrorSignature> {
-    if let Some(main) = errors.first_mut() {
+    if let Some(main) = errors.first_mut()
+        && !others.is_empty()
+    {
         let own = main.tags();
         main.earlier_tags.extend(others.iter().flat_map(ErrorSignature::tags).filter(|tag| !own.contains(tag)));
     }
     errors
 }
 
-/// The confidence of the best error line, capped at that of a diagnostic, and the distinct errors that reach it.
-fn best(plain: &str) -> (Confidence, Vec<ErrorSignature>) {
-    let lines = error_lines(plain);
-    let floor = lines.first().map_or(Confidence::Guess, |(best, _)| (*best).min(Confidence::Diagnostic));
+/// The confidence of the best error line, capped at that of a diagnostic.
+fn confidence_of(lines: &[(Confidence, String)]) -> Confidence {
+    lines.first().map_or(Confidence::Guess, |(best, _)| (*best).min(Confidence::Diagnostic))
+}
+
+/// The distinct errors that reach [that confidence](confidence_of).
+fn best(lines: &[(Confidence, String)]) -> Vec<ErrorSignature> {
+    let floor = confidence_of(lines);
     let mut found = Vec::new();
-    for (_, line) in lines.into_iter().filter(|(confidence, _)| *confidence >= floor) {
-        let signature = ErrorSignature::from_line(line);
-        if found.len() < MAX_SIGNATURES && !signature.key().is_empty() && !found.contains(&signature) {
+    for (_, line) in lines.iter().filter(|(confidence, _)| *confidence >= floor) {
+        let signature = ErrorSignature::from_line(line.clone());
+        if !signature.key().is_empty() && !found.contains(&signature) {
             found.push(signature);
         }
+        if found.len() == MAX_SIGNATURES {
+            break;
+        }
     }
-    (floor, found)
+    found
 }
 
 impl PartialEq for ErrorSignature {
@@ -281,10 +318,10 @@ impl ErrorSignature {
     }
 
     fn is_parameter(&self, token: &Token) -> bool {
-        let fixed = self.tokens.iter().filter(|token| token.role == Role::Fixed).count();
+        let has_fixed = |words: usize| self.tokens.iter().filter(|it| it.role == Role::Fixed).nth(words - 1).is_some();
         match token.role {
-            Role::Name => fixed >= MIN_TEMPLATE_WORDS,
-            Role::Quoted => fixed >= MIN_QUOTED_TEMPLATE_WORDS,
+            Role::Name => has_fixed(MIN_TEMPLATE_WORDS),
+            Role::Quoted => has_fixed(MIN_QUOTED_TEMPLATE_WORDS),
             Role::Fixed | Role::File | Role::Volatile => false,
         }
     }
@@ -292,16 +329,16 @@ impl ErrorSignature {
     /// The tag of the message without its parameters.
     pub(crate) fn template_tag(&self) -> Option<String> {
         self.parameters().next()?;
-        let fixed: Vec<Token> = self.tokens.iter().filter(|token| !self.is_parameter(token)).cloned().collect();
-        Some(error_tag::template(&words(&fixed, MAX_WORDS)))
+        let fixed = self.tokens.iter().filter(|token| !self.is_parameter(token));
+        Some(error_tag::template(&words(fixed, MAX_WORDS)))
     }
 
     /// The tag of the message without the words that contain `input`. `None` if it has none, or too few others.
     pub(crate) fn tag_without(&self, input: &str) -> Option<String> {
         self.tokens.iter().take(MAX_WORDS).find(|token| token.text == input && token.role != Role::Volatile)?;
-        let rest: Vec<Token> = self.tokens.iter().filter(|token| !mentions(&token.text, input)).cloned().collect();
-        let is_recognisable = rest.iter().filter(|token| token.role == Role::Fixed).count() > MIN_TEMPLATE_WORDS;
-        is_recognisable.then(|| error_tag::without_input(&words(&rest, MAX_WORDS)))
+        let rest = || self.tokens.iter().filter(|token| !mentions(&token.text, input));
+        let is_recognisable = rest().filter(|token| token.role == Role::Fixed).nth(MIN_TEMPLATE_WORDS).is_some();
+        is_recognisable.then(|| error_tag::without_input(&words(rest(), MAX_WORDS)))
     }
 
     /// The tag and text of the message without any name. `None` if it has none, or too few other words.
@@ -328,9 +365,14 @@ impl ErrorSignature {
 }
 
 /// The stable words, in lower case. Clients differ in whether they put "Error:" in front of a message.
-fn words(tokens: &[Token], limit: usize) -> String {
-    let stable = tokens.iter().filter(|token| token.role != Role::Volatile).map(|token| token.text.to_lowercase());
-    stable.skip_while(|word| word == "error").take(limit).collect::<Vec<_>>().join(" ")
+fn words<'a>(tokens: impl IntoIterator<Item = &'a Token>, limit: usize) -> String {
+    let stable = tokens.into_iter().filter(|token| token.role != Role::Volatile).map(|token| token.text.as_str());
+    stable
+        .skip_while(|word| word.eq_ignore_ascii_case("error"))
+        .take(limit)
+        .collect::<Vec<_>>()
+        .join(" ")
+        .to_lowercase()
 }
 
 /// The line without its source location, the reporting shell, the exception's package and any suggestions.

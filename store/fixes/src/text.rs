@@ -41,7 +41,8 @@ pub(crate) fn share_stem(a: &str, b: &str) -> bool {
 
 /// Whether `text` contains `word`, and not merely inside a longer identifier.
 pub(crate) fn mentions(text: &str, word: &str) -> bool {
-    !word.is_empty() && text.match_indices(word).any(|(at, _)| is_whole(text, at, word))
+    // `contains` is much faster, and most texts lack the word.
+    !word.is_empty() && text.contains(word) && text.match_indices(word).any(|(at, _)| is_whole(text, at, word))
 }
 
 /// Like [`mentions`], for a name that may contain hyphens: `better-sqlite3` does not mention `sqlite3`.
@@ -104,7 +105,11 @@ pub(crate) fn is_typo(wrong: &str, right: &str) -> bool {
 
 /// The first `chars` characters.
 pub(crate) fn head(text: &str, chars: usize) -> &str {
-    text.char_indices().nth(chars).map_or(text, |(at, _)| &text[..at])
+    match text.get(..chars) {
+        _ if text.len() <= chars => text,
+        Some(start) if start.is_ascii() => start,
+        _ => text.char_indices().nth(chars).map_or(text, |(at, _)| &text[..at]),
+    }
 }
 
 /// [`head`], with an ellipsis where something was cut.

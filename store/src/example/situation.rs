@@ -93,12 +93,14 @@ impl Situation {
 
     /// The situation after all of `steps`. Only the last few are analysed.
     pub fn at_end(task: &str, steps: &[Step]) -> Self {
-        let latest = steps.iter().enumerate().rev().filter(|(_, step)| is_action(step)).nth(ACTIONS);
-        let (earlier, recent) = steps.split_at(latest.map_or(0, |(at, _)| at));
+        let actions: Vec<usize> =
+            (0..steps.len()).rev().filter(|at| is_action(&steps[*at])).take(ACTIONS + 1).collect();
+        let start = actions.get(ACTIONS).copied().unwrap_or(0);
+        let last_call = actions.iter().find(|at| steps[**at].words().is_none());
         let mut situation = Self::new(task);
-        earlier.iter().filter_map(prompt_of).for_each(|prompt| situation.set_prompt(prompt));
-        for step in recent {
-            situation.advance(step);
+        steps[..start].iter().filter_map(prompt_of).for_each(|prompt| situation.set_prompt(prompt));
+        for (at, step) in steps.iter().enumerate().skip(start) {
+            situation.pass(step, actions.contains(&at), last_call.is_none_or(|last| at >= *last));
         }
         situation
     }
@@ -106,6 +108,12 @@ impl Situation {
     /// Moves past a step. Returns whether its action counts, which a failed call does not.
     pub fn advance(&mut self, step: &Step) -> bool {
         let counts = is_action(step);
+        self.pass(step, counts, true);
+        counts
+    }
+
+    /// The hash of a call's result is left out unless it `may_last`, because a later call replaces it.
+    fn pass(&mut self, step: &Step, counts: bool, may_last: bool) {
         match step.words().map(without_thinking) {
             Some(words) if counts => {
                 match prompt_of(step).filter(|_| !is_sentence(words)) {
@@ -118,7 +126,9 @@ impl Situation {
             }
             None if counts => {
                 self.push(&step.action);
-                self.hidden.note_result(&step.observation);
+                if may_last {
+                    self.hidden.note_result(&step.observation);
+                }
             }
             // What the agent sees before it has acted, such as its first page.
             None if step.action.is_empty() && !step.observation.is_empty() && self.actions.is_empty() => {
@@ -129,7 +139,6 @@ impl Situation {
         if let Some(prompt) = prompt_of(step) {
             self.set_prompt(prompt);
         }
-        counts
     }
 
     fn push(&mut self, action: &str) {

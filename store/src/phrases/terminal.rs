@@ -3,13 +3,17 @@
 use std::str::Chars;
 
 const ESCAPE: char = '\u{1b}';
+/// Output that is nested in JSON spells the escape character out.
+const SPELLED_ESCAPE: &str = "\\u001b[";
 const BELL: char = '\u{7}';
 const BACKSPACE: char = '\u{8}';
 
 /// The text without escape sequences, such as colours and the targets of links, and without overstruck characters.
 pub fn without_escapes(text: &str) -> String {
-    // Output that is nested in JSON spells the escape character out.
-    let text = text.replace("\\u001b[", "\u{1b}[");
+    if !text.contains(ESCAPE) && !text.contains(BACKSPACE) && !text.contains(SPELLED_ESCAPE) {
+        return text.to_owned();
+    }
+    let text = text.replace(SPELLED_ESCAPE, "\u{1b}[");
     let mut shown = String::with_capacity(text.len());
     let mut characters = text.chars();
     while let Some(character) = characters.next() {
