@@ -14,6 +14,9 @@ const BLOCK_ENDS: [&str; 2] = ["END FOLKLORE EVIDENCE", "END FOLKLORE"];
 
 /// Removes the lesson blocks that Folklore put into a prompt, so that they are not learned as the agent's own work.
 pub(crate) fn strip_injected(text: &mut String) {
+    if !text.contains("Folklore ") && !text.contains(BLOCK_START) {
+        return;
+    }
     // A request quotes an error, which would make the success that it follows look like a failure.
     for opening in [&format!("{REQUEST_START} (episode="), INVITATION_START, RETRACTION_START] {
         while let Some(start) = text.find(opening) {

@@ -2,29 +2,35 @@
 //!
 //! No list of names is complete, so a name that is in none of these lists does not make its value harmless.
 
-use std::sync::LazyLock;
+use std::{borrow::Cow, sync::LazyLock};
 
-use super::words::{WordList, among, pieces, segments};
+use super::words::{WordList, among, lower, pieces, segments};
 
 /// Parts of names of credentials.
-const CREDENTIAL_STEMS: &str = "pass pwd secret token cred apikey accesskey privkey licensekey mnemonic";
-const CREDENTIALS: &str = "pw pword psw pswd psk pin pat otp totp mfa auth authorization bearer cookie jwt salt pepper \
-    hmac sas phrase unlock kennwort contrasena senha clave mdp";
+const CREDENTIAL_STEMS: [&str; 10] =
+    ["pass", "pwd", "secret", "token", "cred", "apikey", "accesskey", "privkey", "licensekey", "mnemonic"];
+const CREDENTIALS: WordList = WordList::new(
+    "pw pword psw pswd psk pin pat otp totp mfa auth authorization bearer cookie jwt salt pepper \
+    hmac sas phrase unlock kennwort contrasena senha clave mdp",
+);
 /// Words that contain one of the stems by chance.
 const LOOK_ALIKES: &str = "bypass compass passed passes passing passive passthrough passenger passport tokens \
     tokenize tokenizer credit credits";
 /// Names that mean a credential about half of the time.
-const AMBIGUOUS: &str = "key code seed sig signature license licence session sid login serial word answer";
+const AMBIGUOUS: WordList =
+    WordList::new("key code seed sig signature license licence session sid login serial word answer");
 /// Words after which `key` is no secret, but the key of a table or cache, or a public one.
 pub(super) const TABLE_KEYS: &str =
     "cache sort primary foreign partition group order lookup routing object row config public";
 /// Words before `key` that make it a secret.
 pub(super) const SECRET_KEYS: &str = "api access private master signing encryption decryption ssh shared wifi";
 /// A name that ends in one of these is about a credential, but does not hold it.
-pub(super) const ATTRIBUTES: &str = "file path dir directory folder mode type method provider backend helper store name url uri \
+pub(super) const ATTRIBUTES: WordList = WordList::new(
+    "file path dir directory folder mode type method provider backend helper store name url uri \
     endpoint host port ttl timeout expiry lifetime length size limit count bits format algorithm algorithms scheme scope header \
     env enabled disabled required policy strategy plugin source stdin mechanism hasher rounds region version issuer \
-    audience encryption alias alg";
+    audience encryption alias alg",
+);
 /// First words of options that take no value.
 const SWITCHES: &str = "no skip ask with without use enable disable allow ignore require show";
 /// Last words of settings whose values are a project's own names for things, and of switches that precede such names.
@@ -64,21 +70,21 @@ pub(super) enum Role {
 
 impl Role {
     pub fn of(name: &str) -> Self {
-        let words: Vec<String> =
-            pieces(name).filter(|piece| piece.starts_with(char::is_alphabetic)).map(str::to_lowercase).collect();
+        let words: Vec<Cow<'_, str>> =
+            pieces(name).filter(|piece| piece.starts_with(char::is_alphabetic)).map(lower).collect();
         let (Some(first), Some(last)) = (words.first(), words.last()) else { return Self::Unknown };
-        let is_key = |pair: &[String]| pair[1] == "key" && !among(&pair[0], TABLE_KEYS);
+        let is_key = |pair: &[Cow<'_, str>]| pair[1] == "key" && !among(&pair[0], TABLE_KEYS);
         // In an identifier such as `onKeyDown`, only the last word says what the value is.
         let is_camel_case = name.starts_with(char::is_lowercase) && !name.contains(['_', '-', '.']);
         let pairs = if is_camel_case { &words[words.len().saturating_sub(2)..] } else { &words[..] };
-        if among(last, ATTRIBUTES) || name.starts_with('-') && among(first, SWITCHES) {
+        if ATTRIBUTES.contains(last) || name.starts_with('-') && among(first, SWITCHES) {
             Self::Setting
         } else if last == "id" {
             // It may name a credential, or be one.
             Self::Unknown
         } else if words.iter().any(|word| is_credential_word(word)) || pairs.windows(2).any(is_key) {
             Self::Credential
-        } else if among(last, AMBIGUOUS) || last.ends_with("key") {
+        } else if AMBIGUOUS.contains(last) || last.ends_with("key") {
             Self::Ambiguous
         } else if SETTINGS.contains(last) || SETTING_ENDINGS.iter().any(|ending| last.ends_with(ending)) {
             Self::Setting
@@ -90,34 +96,30 @@ impl Role {
 
 /// Whether any word of a name may mean a credential.
 pub(super) fn hints_at_credential(name: &str) -> bool {
-    pieces(name).any(|word| among(word, AMBIGUOUS) || is_credential_word(&word.to_lowercase()))
+    pieces(name).any(|word| AMBIGUOUS.contains(word) || is_credential_word(&lower(word)))
 }
 
 /// Whether a word in lower case names a credential.
 pub(super) fn is_credential_word(word: &str) -> bool {
-    among(word, CREDENTIALS)
+    CREDENTIALS.contains(word)
         || word.ends_with("pw")
-        || CREDENTIAL_STEMS.split(' ').any(|stem| word.contains(stem)) && !among(word, LOOK_ALIKES)
+        || CREDENTIAL_STEMS.iter().any(|stem| word.contains(stem)) && !among(word, LOOK_ALIKES)
 }
 
 /// Whether a word of a sentence means "password" in one of the listed languages.
 pub(super) fn is_password_word(word: &str) -> bool {
-    static CUES: LazyLock<Vec<&str>> = LazyLock::new(|| PASSWORDS.split(' ').collect());
-    let has_cue =
-        || {
-            if word.is_ascii() {
-                let stem = word.trim_end_matches(['s', 'S']).as_bytes();
-                return CUES
-                    .iter()
-                    .any(|cue| stem[stem.len().saturating_sub(cue.len())..].eq_ignore_ascii_case(cue.as_bytes()));
-            }
-            let lower = word.to_lowercase();
-            CUES.iter().any(|cue| {
-                if cue.is_ascii() { lower.trim_end_matches('s').ends_with(cue) } else { lower.contains(cue) }
-            })
-        };
-    let is_word = !word.contains(|c: char| c.is_ascii_punctuation() && c != '-') && !word.starts_with('-');
-    is_word && (SHORT_PASSWORDS.contains(word) || word.len() >= 5 && has_cue())
+    static CUES: LazyLock<(Vec<&str>, Vec<&str>)> =
+        LazyLock::new(|| PASSWORDS.split(' ').partition(|it| it.is_ascii()));
+    let has_cue = || {
+        let (ascii, others) = &*CUES;
+        let lower = lower(word);
+        let stem = lower.trim_end_matches('s').as_bytes();
+        // The last letter rules out most cues without a call.
+        ascii.iter().any(|cue| stem.last() == cue.as_bytes().last() && stem.ends_with(cue.as_bytes()))
+            || !word.is_ascii() && others.iter().any(|cue| lower.contains(cue))
+    };
+    let is_word = || !word.bytes().any(|b| b.is_ascii_punctuation() && b != b'-') && !word.starts_with('-');
+    (SHORT_PASSWORDS.contains(word) || word.len() >= 5 && has_cue()) && is_word()
 }
 
 /// Whether a word of a sentence is one of the weaker cues for a credential.
@@ -157,9 +159,12 @@ pub(super) fn makes_secret(word: &str) -> bool {
 ///
 /// Variables, options and headers are no fields: `MAPS_KEY` and `X-Service-Key` hold credentials.
 pub(super) fn is_plain_key_field(name: &str) -> bool {
-    let (cues, others): (Vec<&str>, Vec<&str>) = pieces(name).partition(|word| among(word, "key phrase"));
-    let is_secret = |word: &&str| makes_secret(word) && !among(word, "answer word code") || among(word, SECRET_KEYS);
-    name.starts_with(char::is_lowercase) && !name.contains('-') && !cues.is_empty() && !others.iter().any(is_secret)
+    let is_cue = |word: &str| among(word, "key phrase");
+    let is_secret = |word: &str| makes_secret(word) && !among(word, "answer word code") || among(word, SECRET_KEYS);
+    name.starts_with(char::is_lowercase)
+        && !name.contains('-')
+        && pieces(name).any(is_cue)
+        && !pieces(name).filter(|word| !is_cue(word)).any(is_secret)
 }
 
 /// Whether a program, a subcommand or an option is named after logging in or after a credential.

@@ -3,13 +3,16 @@
 use super::{
     marker,
     word_ranges::is_capitalised,
-    words::{among, is_common, is_digits, is_listed, odd_pairs, pieces, segments},
+    words::{WordList, among, is_common, is_digits, is_listed, lower, odd_pairs, pieces, segments},
 };
 
 pub(super) const LONG_WORD_LETTERS: usize = 12;
+/// Fewer letters without a digit do not make a segment opaque.
+pub(super) const MIN_RANDOM_LETTERS: usize = 14;
 
 /// Numbers that are part of technical names, as in `Uint8Array`, `aes256` and `Http404`.
-pub(super) const SIZES: &str = "8 16 32 64 86 128 192 224 256 384 401 403 404 500 512 1024 2048 4096 8601 25519";
+pub(super) const SIZES: WordList =
+    WordList::new("8 16 32 64 86 128 192 224 256 384 401 403 404 500 512 1024 2048 4096 8601 25519");
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Shape {
@@ -29,8 +32,15 @@ pub(super) enum Shape {
 
 impl Shape {
     pub fn of(value: &str) -> Self {
+        Self::unless_words(value).unwrap_or_else(|| {
+            if segments(value).all(is_plain) && !is_phrase(value) { Self::Common } else { Self::Uncommon }
+        })
+    }
+
+    /// `None` for a common or an uncommon value. Telling those apart takes far longer.
+    pub fn unless_words(value: &str) -> Option<Self> {
         let digits = value.trim_start_matches(['-', '+']).trim_end_matches(|c: char| c.is_ascii_alphabetic());
-        if is_inert(value) {
+        let shape = if is_inert(value) {
             Self::Inert
         } else if marker::is_marker(value) {
             Self::Opaque
@@ -42,22 +52,22 @@ impl Shape {
             Self::Location
         } else if is_decorated(value) || segments(value).any(|it| is_opaque(it) || is_random_letters(it, 8)) {
             Self::Opaque
-        } else if segments(value).all(is_plain) && !is_phrase(value) {
-            Self::Common
         } else {
-            Self::Uncommon
-        }
+            return None;
+        };
+        Some(shape)
     }
 }
 
 /// Whether short or common words are strung together as in a passphrase.
 fn is_phrase(value: &str) -> bool {
-    let is_unlisted = |word: &&str| word.len() > 2 && is_letters(word) && !is_listed(&word.to_lowercase());
+    let is_unlisted = |word: &&str| word.len() > 2 && is_letters(word) && !is_listed(&lower(word));
     value.split(' ').filter(|word| is_letters(word)).count() >= 3
         || segments(value).count() >= 3 && segments(value).filter(is_unlisted).count() >= 2
 }
 
 fn is_inert(value: &str) -> bool {
+    const SWITCHES: WordList = WordList::new("true false yes no on off none null nil auto x xxx xxxx");
     let is_variable = |name: &str| {
         name.starts_with(['{', '('])
             || name.starts_with("env:")
@@ -66,7 +76,7 @@ fn is_inert(value: &str) -> bool {
     };
     let is_enclosed = |(open, close): (&str, &str)| value.starts_with(open) && value.ends_with(close);
     !value.contains(char::is_alphanumeric)
-        || among(value, "true false yes no on off none null nil auto x xxx xxxx")
+        || SWITCHES.contains(value)
         || value.starts_with("[REDACTED") && value.find(']').is_none_or(|end| end + 1 == value.len())
         || value.strip_prefix('$').is_some_and(is_variable)
         || [("<", ">"), ("{{", "}}"), ("%", "%")].into_iter().any(is_enclosed)
@@ -74,9 +84,11 @@ fn is_inert(value: &str) -> bool {
 }
 
 fn is_location(value: &str) -> bool {
-    const EXTENSIONS: &str = "json toml yaml yml ini cfg conf env txt pem crt key pub jks p12 pfx gpg asc xml sh py \
-        js mjs cjs ts rs go rb sql db sock log csv md lock properties";
-    let has_extension = value.rsplit_once('.').is_some_and(|(_, extension)| among(extension, EXTENSIONS));
+    const EXTENSIONS: WordList = WordList::new(
+        "json toml yaml yml ini cfg conf env txt pem crt key pub jks p12 pfx gpg asc xml sh py \
+        js mjs cjs ts rs go rb sql db sock log csv md lock properties",
+    );
+    let has_extension = value.rsplit_once('.').is_some_and(|(_, extension)| EXTENSIONS.contains(extension));
     let is_rooted = ["/", "./", "../", "~/", ".\\", "C:\\"].iter().any(|root| value.starts_with(root));
     let is_path = (has_extension || is_rooted) && !value.contains([' ', '+', '=', '!', '#']);
     let is_dotfile = value.strip_prefix('.').is_some_and(|name| name.bytes().all(|b| b.is_ascii_lowercase()));
@@ -94,12 +106,12 @@ fn is_letters(text: &str) -> bool {
 
 /// Whether a segment is made of common words and of the numbers that versions and technical names have.
 pub(super) fn is_plain(segment: &str) -> bool {
-    let is_small = |number: &str| number.len() <= 2 || among(number, SIZES);
+    let is_small = |number: &str| number.len() <= 2 || SIZES.contains(number);
     let has_word = pieces(segment).any(|piece| piece.len() > 3 && !is_digits(piece));
     let is_date = segment.len() == 8 && segment.starts_with("20");
     // Random text splits into many short pieces, each of which would pass as an abbreviation.
-    let unlisted = pieces(segment)
-        .filter(|it| it.len() <= 4 && !is_digits(it) && (it.len() < 3 || !is_listed(&it.to_lowercase())));
+    let unlisted =
+        pieces(segment).filter(|it| it.len() <= 4 && !is_digits(it) && (it.len() < 3 || !is_listed(&lower(it))));
     (segment.len() < 8 || unlisted.map(str::len).sum::<usize>() <= 4)
         && pieces(segment).all(|piece| match is_digits(piece) {
             true => is_small(piece) || !has_word && (piece.len() <= 5 || is_date),
@@ -113,16 +125,16 @@ pub(super) fn is_opaque(segment: &str) -> bool {
         return false;
     }
     if segment.bytes().all(|b| b.is_ascii_lowercase()) {
-        return is_random_letters(segment, 14);
+        return is_random_letters(segment, MIN_RANDOM_LETTERS);
     }
     let (numbers, words): (Vec<&str>, Vec<&str>) = pieces(segment).partition(|piece| is_digits(piece));
-    let is_word =
-        |word: &&&str| word.len() > 2 && (is_listed(&word.to_lowercase()) || word.len() > 3 && odd_pairs(word) == 0);
+    let is_word = |word: &&&str| word.len() > 2 && (is_listed(&lower(word)) || word.len() > 3 && odd_pairs(word) == 0);
     let in_words: usize = words.iter().filter(is_word).map(|word| word.len()).sum();
     if numbers.is_empty() {
-        return words.len() >= 4 && in_words * 2 < segment.len() || words.iter().any(|it| is_random_letters(it, 14));
+        return words.len() >= 4 && in_words * 2 < segment.len()
+            || words.iter().any(|it| is_random_letters(it, MIN_RANDOM_LETTERS));
     }
-    let odd_numbers = numbers.iter().filter(|number| !among(number, SIZES));
+    let odd_numbers = numbers.iter().filter(|number| !SIZES.contains(number));
     let longest = odd_numbers.clone().map(|number| number.len()).max().unwrap_or(0);
     let is_hex = segment.len() >= 7 && segment.bytes().all(|b| b.is_ascii_hexdigit());
     let is_mixed_case = segment.contains(char::is_uppercase) && segment.contains(char::is_lowercase);
@@ -164,7 +176,7 @@ fn is_long_name(words: &[&str], in_words: usize, segment: &str) -> bool {
 
 fn has_only_words_after_version(segment: &str) -> bool {
     let mut after = segment.split(['2', '3']).skip(1).flat_map(pieces);
-    after.all(|word| word.len() > 2 && is_listed(&word.to_lowercase()))
+    after.all(|word| word.len() > 2 && is_listed(&lower(word)))
 }
 
 /// Whether a digit stands between two words, as in `blocks4Days`, and not after an abbreviation, as in `EC2Instance`.
@@ -205,10 +217,14 @@ fn may_be_foreign(word: &str) -> bool {
 
 /// Whether a word has the capitals, digits and symbols that password rules demand, as `Blue-Heron-42` has.
 pub(super) fn is_decorated(word: &str) -> bool {
+    if !word.bytes().any(|b| b.is_ascii_digit()) {
+        return false;
+    }
     let is_capitalised = |it: &str| {
         it.len() > 2 && it.starts_with(char::is_uppercase) && it.bytes().skip(1).all(|b| b.is_ascii_lowercase())
     };
-    let is_joined = !word.contains([' ', '/', ':', '='])
+    let is_joined = word.contains(char::is_uppercase)
+        && !word.contains([' ', '/', ':', '='])
         && segments(word).count() >= 2
         && pieces(word).all(|it| is_capitalised(it) || is_digits(it))
         && pieces(word).filter(|it| is_capitalised(it)).count() >= 2

@@ -4,7 +4,7 @@
 
 use super::{
     shape::{SIZES, is_opaque},
-    words::{among, is_common, is_digits, is_function_word, is_listed, odd_pairs, pieces, segments},
+    words::{is_common, is_digits, is_function_word, is_listed, lower, odd_pairs, pieces, segments},
 };
 
 /// Endings that make abstract nouns, adjectives and adverbs. People choose concrete nouns as passwords.
@@ -23,25 +23,29 @@ pub(super) fn is_term(value: &str) -> bool {
 }
 
 fn is_word(word: &str) -> bool {
-    let lower = word.to_lowercase();
+    if !word.bytes().all(|b| b.is_ascii_alphabetic()) || pieces(word).count() != 1 {
+        return false;
+    }
+    let lower = lower(word);
     let singular = lower.strip_suffix('s').unwrap_or(&lower);
     let has_ending = |word: &str| {
         DERIVATIONS.iter().any(|ending| word.strip_suffix(ending).is_some_and(|stem| stem.len() >= MIN_STEM_BYTES))
     };
-    let is_derived = (has_ending(&lower) || has_ending(singular)) && odd_pairs(word) <= 1;
-    pieces(word).count() == 1 && word.bytes().all(|b| b.is_ascii_alphabetic()) && (is_listed(&lower) || is_derived)
+    is_listed(&lower) || (has_ending(&lower) || has_ending(singular)) && odd_pairs(word) <= 1
 }
 
 /// Whether several words are joined as in source code, and most of them are known.
 fn is_identifier(name: &str) -> bool {
+    if !name.bytes().all(|b| b.is_ascii_alphanumeric() || b"_-".contains(&b)) {
+        return false;
+    }
     let (numbers, words): (Vec<&str>, Vec<&str>) = pieces(name).partition(|piece| is_digits(piece));
     let known = words.iter().filter(|word| word.len() > 1 && is_word(word)).count();
     let unknown = words.iter().filter(|word| word.len() > 2 && !is_word(word)).count();
     let is_camel_case = name.starts_with(char::is_lowercase) && numbers.is_empty() && segments(name).count() == 1;
     let is_version =
-        |number: &&str| number.len() == 1 && (unknown == 0 || !name.ends_with(*number)) || among(number, SIZES);
-    name.bytes().all(|b| b.is_ascii_alphanumeric() || b"_-".contains(&b))
-        && words.len() > 1
+        |number: &&str| number.len() == 1 && (unknown == 0 || !name.ends_with(*number)) || SIZES.contains(number);
+    words.len() > 1
         && known > 0
         && unknown <= if is_camel_case { known + 1 } else { known.min(1) }
         && numbers.iter().all(is_version)
@@ -50,13 +54,15 @@ fn is_identifier(name: &str) -> bool {
 
 /// Whether a name is built around a size in bits, as `secp256k1`, `aes256gcm` and `Ed25519` are.
 pub(super) fn is_algorithm(name: &str) -> bool {
+    if !name.bytes().all(|b| b.is_ascii_alphanumeric()) || !name.bytes().any(|b| b.is_ascii_digit()) {
+        return false;
+    }
     let parts: Vec<&str> = pieces(name).collect();
     let [family, size, variant @ ..] = &parts[..] else { return false };
-    name.bytes().all(|b| b.is_ascii_alphanumeric())
-        && family.len() <= MAX_AFFIX_BYTES
+    family.len() <= MAX_AFFIX_BYTES
         && !is_digits(family)
         && size.len() >= 3
-        && among(size, SIZES)
+        && SIZES.contains(size)
         && variant.len() <= 2
         && variant.iter().all(|part| part.len() <= if is_digits(part) { 1 } else { 3 })
 }
@@ -79,10 +85,11 @@ pub(super) fn is_formula(value: &str) -> bool {
 
 /// Whether a value of several words reads as a sentence or a label, and not as a passphrase.
 pub(super) fn is_sentence(value: &str) -> bool {
+    if !value.contains(' ') {
+        return false;
+    }
     let words: Vec<&str> = segments(value).collect();
     let known = words.iter().filter(|word| is_digits(word) || word.len() == 1 || is_word(word)).count();
     let has_grammar = words.iter().any(|word| is_function_word(word));
-    value.contains(' ')
-        && !words.iter().any(|word| is_opaque(word))
-        && (known == words.len() || has_grammar && known * 2 > words.len())
+    !words.iter().any(|word| is_opaque(word)) && (known == words.len() || has_grammar && known * 2 > words.len())
 }

@@ -1,6 +1,8 @@
 //! The vocabulary that tells an ordinary word from one that could be a password.
 
-use std::{collections::HashSet, sync::LazyLock};
+use std::{borrow::Cow, sync::LazyLock};
+
+use foldhash::HashSet;
 
 /// English function words. None is a value.
 const FUNCTION_WORDS: &str = "a about above after again against all already also an and another are as at be because \
@@ -64,7 +66,7 @@ fn letter_pairs(word: &str) -> impl Iterator<Item = (usize, usize)> {
 /// Whether `word` is in a space-separated list, ignoring ASCII case.
 pub(crate) fn among(word: &str, list: &str) -> bool {
     const CASE_BIT: u8 = b'a' ^ b'A';
-    // This is redaction's hottest loop. With iterators, an unoptimised build makes several calls for each byte.
+    // With iterators, an unoptimised build makes several calls for each byte.
     let word = word.as_bytes();
     let list = list.as_bytes();
     let [first, ..] = word else { return list.split(|byte| *byte == b' ').any(<[u8]>::is_empty) };
@@ -85,15 +87,17 @@ pub(crate) fn among(word: &str, list: &str) -> bool {
     false
 }
 
+const FILTER_BITS: usize = 4_096;
+
 /// A list like those of [`among`], for frequent look-ups. A Bloom filter rejects most words without a search.
 pub(crate) struct WordList {
     words: &'static str,
-    filter: [u64; 4],
+    filter: [u64; FILTER_BITS / 64],
 }
 
 impl WordList {
     pub(crate) const fn new(words: &'static str) -> Self {
-        let mut filter = [0; 4];
+        let mut filter = [0; FILTER_BITS / 64];
         let mut rest = words.as_bytes();
         while !rest.is_empty() {
             let mut end = 0;
@@ -117,21 +121,30 @@ impl WordList {
     }
 }
 
-/// A number below 256 that does not depend on the case of `word`.
+/// A number below [`FILTER_BITS`] that does not depend on the case of `word`.
 const fn filter_hash(word: &[u8]) -> usize {
     let (Some(first), Some(last)) = (word.first(), word.last()) else { return 0 };
-    (first.to_ascii_lowercase() as usize * 31 + last.to_ascii_lowercase() as usize * 7 + word.len() * 101) % 256
+    let middle = word[word.len() / 2];
+    let sample = [first.to_ascii_lowercase(), middle.to_ascii_lowercase(), last.to_ascii_lowercase(), word.len() as u8];
+    // Fibonacci hashing.
+    (u32::from_le_bytes(sample).wrapping_mul(0x9e37_79b9) >> (u32::BITS - FILTER_BITS.ilog2())) as usize
+}
+
+/// Most words are in lower case already, and need no copy.
+pub(super) fn lower(word: &str) -> Cow<'_, str> {
+    let is_lower = word.bytes().all(|byte| byte.is_ascii() && !byte.is_ascii_uppercase());
+    if is_lower { word.into() } else { word.to_lowercase().into() }
 }
 
 pub(crate) fn is_function_word(word: &str) -> bool {
     static WORDS: LazyLock<HashSet<&str>> =
         LazyLock::new(|| FUNCTION_WORDS.split(' ').chain(FOREIGN_FUNCTION_WORDS.split(' ')).collect());
-    word.len() <= 10 && WORDS.contains(word.to_lowercase().as_str())
+    word.len() <= 10 && WORDS.contains(&*lower(word))
 }
 
 pub(super) fn is_english_function_word(word: &str) -> bool {
     static WORDS: LazyLock<HashSet<&str>> = LazyLock::new(|| FUNCTION_WORDS.split(' ').collect());
-    WORDS.contains(word.to_lowercase().as_str())
+    WORDS.contains(&*lower(word))
 }
 
 /// Whether the vocabulary has a word in lower case in this very form.
@@ -141,7 +154,7 @@ pub(super) fn is_headword(word: &str) -> bool {
 
 /// Whether a run of letters is an abbreviation, a common word, a regular form of one, or two of them joined.
 pub(super) fn is_common(word: &str) -> bool {
-    let word = word.to_lowercase();
+    let word = lower(word);
     let is_compound = || {
         let mut halves = (3..word.len().min(16)).filter_map(|at| word.split_at_checked(at));
         halves.any(|(head, tail)| tail.len() > 2 && COMMON.contains(head) && is_listed(tail))
@@ -151,10 +164,12 @@ pub(super) fn is_common(word: &str) -> bool {
 
 /// Whether a word in lower case, or its stem, is in the vocabulary.
 pub(crate) fn is_listed(word: &str) -> bool {
+    let has = |stem: &str, replaced: &str| match replaced {
+        "" => COMMON.contains(stem),
+        _ => COMMON.contains([stem, replaced].concat().as_str()),
+    };
     PREFIXES.iter().filter_map(|prefix| word.strip_prefix(prefix)).any(|word| {
-        ENDINGS.iter().any(|(ending, replaced)| {
-            word.strip_suffix(ending).is_some_and(|stem| COMMON.contains(format!("{stem}{replaced}").as_str()))
-        })
+        ENDINGS.iter().any(|(ending, replaced)| word.strip_suffix(ending).is_some_and(|stem| has(stem, replaced)))
     })
 }
 

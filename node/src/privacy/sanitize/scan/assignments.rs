@@ -17,7 +17,9 @@ const MAX_NESTED: usize = 8;
 impl<'t> Scan<'t> {
     pub(super) fn assignments(&mut self) {
         let text = self.text;
-        for (at, sign) in text.match_indices(['=', ':', '@', '>']) {
+        let signs = text.bytes().enumerate().filter(|(_, byte)| matches!(byte, b'=' | b':' | b'@' | b'>'));
+        for (at, _) in signs {
+            let sign = &text[at..=at];
             let before = &text[..at];
             let after = head(&text[at + 1..], MAX_VALUE_BYTES);
             match sign {
@@ -32,7 +34,7 @@ impl<'t> Scan<'t> {
 
     fn assignment(&mut self, before: &'t str, sign: &str, after: &'t str) {
         let name_end = before.trim_end_matches(' ').trim_end_matches(['"', '\'', ']']);
-        let lead = name_end.trim_end_matches(|c: char| c.is_ascii_alphanumeric() || "_-.".contains(c));
+        let lead = name_end.trim_end_matches(|c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '-' | '.'));
         let name = &name_end[lead.len()..];
         // In an environment or an option, the value follows at once and is taken literally.
         let is_tight = sign == "=" && name_end.len() == before.len();
@@ -48,10 +50,10 @@ impl<'t> Scan<'t> {
         let quoted = quotation(after.strip_prefix('$').unwrap_or(after)).map(|(value, _)| value);
         let mut value = quoted.unwrap_or_else(|| bare_value(after, role));
         // Minified text is all assignments, and each is judged at its own sign.
-        if role != Role::Credential && value.bytes().filter(|byte| b"=:".contains(byte)).count() > MAX_NESTED {
+        if role != Role::Credential && value.bytes().filter(|byte| matches!(byte, b'=' | b':')).count() > MAX_NESTED {
             return;
         }
-        let starts_line = lead.rsplit('\n').next().is_some_and(|it| it.trim_matches([' ', '+', '-']).is_empty());
+        let starts_line = matches!(lead.trim_end_matches([' ', '+', '-']).bytes().last(), None | Some(b'\n'));
         if role == Role::Credential {
             let line = quoted.unwrap_or(after).split(['\n', '`', '"', '\'']).next().unwrap_or_default().trim_end();
             match line.split_once(' ') {
@@ -67,7 +69,7 @@ impl<'t> Scan<'t> {
         if quoted.is_none() && !is_shell_word && is_expression(value) {
             return;
         }
-        if sign == ":" && is_plain_word(name) && is_prose(name, role, value, after) || is_source_code(value) {
+        if sign == ":" && is_prose(name, role, value, after) && is_plain_word(name) || is_source_code(value) {
             return;
         }
         let is_attribute = is_tight && quoted.is_some() && is_in_tag(lead) && !hints_at_credential(name);
@@ -76,13 +78,13 @@ impl<'t> Scan<'t> {
         }
         let is_argument = lead.ends_with('(') || lead.ends_with(", ") && !is_variable_name(name);
         let is_literal = is_tight && !is_argument || is_variable_name(name) && (quoted.is_some() || sign == "=");
-        match (role, Shape::of(value)) {
+        match (role, Shape::unless_words(value)) {
             // A line of a file, or a port.
-            (_, Shape::Number(_)) if sign == ":" && name.contains('.') => {}
-            (_, Shape::Opaque) if sign == "=" || quoted.is_some() => self.judge(value, name, role),
+            (_, Some(Shape::Number(_))) if sign == ":" && name.contains('.') => {}
+            (_, Some(Shape::Opaque)) if sign == "=" || quoted.is_some() => self.judge(value, name, role),
             _ if is_literal => self.judge(value, name, role),
             // "Wrong password: try again", or a type in a declaration.
-            (Role::Credential, Shape::Common) if quoted.is_none() => {}
+            (Role::Credential, None) if quoted.is_none() && Shape::of(value) == Shape::Common => {}
             (Role::Credential, _) => self.judge(value, name, role),
             _ if self.is_wary && (quoted.is_some() || starts_line) && !value.contains(' ') => {
                 self.judge(value, name, role);
@@ -105,7 +107,8 @@ impl<'t> Scan<'t> {
 
     /// The password in `scheme://user:password@host`, also without the scheme, and in `user/password@service`.
     fn user_info(&mut self, before: &'t str, host: &str) {
-        let word = before.rsplit(|c: char| c.is_whitespace() || "\"'`".contains(c)).next().unwrap_or_default();
+        let word =
+            before.rsplit(|c: char| c.is_whitespace() || matches!(c, '"' | '\'' | '`')).next().unwrap_or_default();
         let has_scheme = word.contains("://");
         let info = match word.split_once("://") {
             Some((_, info)) => info,
@@ -146,10 +149,11 @@ fn bare_value(text: &str, role: Role) -> &str {
     let ends_here = |&(at, c): &(usize, char)| {
         let rest = &text[at + c.len_utf8()..];
         let starts_pair = || rest.trim_start_matches(|c: char| c.is_alphabetic() || "_ ".contains(c)).starts_with('=');
-        let is_inside = role == Role::Credential && rest.starts_with(|c: char| c.is_alphanumeric()) && !starts_pair();
+        let is_inside =
+            || role == Role::Credential && rest.starts_with(|c: char| c.is_alphanumeric()) && !starts_pair();
         c.is_whitespace() && !text[..at].ends_with('\\')
-            || "\"'`，。、；）".contains(c)
-            || ";&|<>".contains(c) && !is_inside
+            || matches!(c, '"' | '\'' | '`' | '，' | '。' | '、' | '；' | '）')
+            || matches!(c, ';' | '&' | '|' | '<' | '>') && !is_inside()
             || c == ',' && starts_pair()
     };
     trim_punctuation(&text[..text.char_indices().find(ends_here).map_or(text.len(), |(at, _)| at)])
@@ -173,7 +177,7 @@ fn is_plain_word(name: &str) -> bool {
 
 /// Whether a colon ends a heading or a phrase, as in "Auth: Magic links only". `after` follows it and has `value`.
 fn is_prose(name: &str, role: Role, value: &str, after: &str) -> bool {
-    if Shape::of(value) == Shape::Opaque || after.starts_with(['"', '\'']) {
+    if after.starts_with(['"', '\'']) || Shape::unless_words(value) == Some(Shape::Opaque) {
         return false;
     }
     if after.starts_with('`') {

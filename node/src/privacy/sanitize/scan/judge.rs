@@ -35,11 +35,6 @@ impl<'t> Scan<'t> {
     /// Adds `value` unless it is plainly harmless for a name with this role.
     pub fn judge(&mut self, value: &'t str, name: &str, role: Role) {
         let role = if role == Role::Unknown && self.is_wary { Role::Ambiguous } else { role };
-        // The other rules judge the parts of a script, a list of options or a connection string.
-        let is_compound = value.starts_with(['-', '{', '[']) && value.contains([' ', '"'])
-            || value.trim_end_matches('=').contains('=')
-            || placeholder::occurs_in(value)
-            || value.starts_with('-') && role != Role::Credential;
         let reason = match (role, Shape::of(value)) {
             (_, Shape::Inert | Shape::Location | Shape::Number(..=2)) => return,
             _ if is_status(name, value) => return,
@@ -51,7 +46,6 @@ impl<'t> Scan<'t> {
                 Reason::Unfamiliar
             }
             (Role::Credential, _) => Reason::Credential,
-            _ if is_compound || is_ordinary(name, value) => return,
             (_, Shape::Opaque) if marker::is_marker(value) || !value.contains([' ', '/', ':']) => Reason::Opaque,
             (Role::Ambiguous, Shape::Number(4..)) | (Role::Unknown, Shape::Number(6..)) => Reason::Unfamiliar,
             (Role::Ambiguous | Role::Unknown, Shape::Opaque) if value.matches(' ').count() < 4 => Reason::Unfamiliar,
@@ -62,6 +56,9 @@ impl<'t> Scan<'t> {
             }
             _ => return,
         };
+        if role != Role::Credential && (is_compound(value) || is_ordinary(name, value)) {
+            return;
+        }
         // The password of `user:password` may be repeated without its user.
         if reason == Reason::Credential
             && let Some((user, password)) = value.split_once(':')
@@ -75,6 +72,14 @@ impl<'t> Scan<'t> {
             self.add(value, name, reason);
         }
     }
+}
+
+/// The other rules judge the parts of a script, a list of options or a connection string.
+fn is_compound(value: &str) -> bool {
+    value.starts_with('-')
+        || value.starts_with(['{', '[']) && value.contains([' ', '"'])
+        || value.trim_end_matches('=').contains('=')
+        || placeholder::occurs_in(value)
 }
 
 /// Whether a value is a formula, a sentence or a term. The value of an environment variable may be anything.

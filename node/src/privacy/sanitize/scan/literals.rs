@@ -3,7 +3,7 @@
 use super::{identifiers::is_pinned, judge::Scan};
 use crate::privacy::sanitize::{
     marker,
-    shape::{Shape, is_decorated, is_opaque},
+    shape::{MIN_RANDOM_LETTERS, Shape, is_decorated, is_opaque},
     span::Reason,
     terms::{is_algorithm, is_api_version},
     text::trim_punctuation,
@@ -12,13 +12,14 @@ use crate::privacy::sanitize::{
 
 /// The digits of a social security number. Phone, card and account numbers have more.
 const MIN_DIGITS: usize = 9;
+const MIN_WORD_BYTES: usize = 6;
 
 impl<'t> Scan<'t> {
     pub(super) fn literals(&mut self) {
         let text = self.text;
         self.found.extend(marker::spans(text));
-        let words = text.split(|c: char| !c.is_ascii_graphic() || "\"'`=,;:<>()[]{}|".contains(c));
-        for word in words.map(trim_punctuation).filter(|word| word.len() >= 6) {
+        let words = text.split(ends_word).filter(|word| word.len() >= MIN_WORD_BYTES && !is_short_plain_word(word));
+        for word in words.map(trim_punctuation).filter(|word| word.len() >= MIN_WORD_BYTES) {
             self.opaque_parts(word);
         }
         self.long_numbers();
@@ -27,11 +28,12 @@ impl<'t> Scan<'t> {
     fn long_numbers(&mut self) {
         let mut rest = self.text;
         while let Some(start) = rest.find(|c: char| c.is_ascii_digit()) {
-            let is_attached = rest[..start].ends_with(|c: char| c.is_ascii_alphabetic() || "._-".contains(c));
+            let is_attached =
+                rest[..start].ends_with(|c: char| c.is_ascii_alphabetic() || matches!(c, '.' | '_' | '-'));
             let is_phone = rest[..start].ends_with('+');
             let (number, after) = rest[start..].split_at(number_length(&rest[start..]));
             rest = after;
-            if !is_attached && is_long_number(number, is_phone) {
+            if !is_attached && number.len() >= MIN_DIGITS && is_long_number(number, is_phone) {
                 self.add(number, "number", Reason::LongNumber);
             }
         }
@@ -64,6 +66,16 @@ impl<'t> Scan<'t> {
             self.add(word, "", Reason::Opaque);
         }
     }
+}
+
+fn ends_word(c: char) -> bool {
+    !c.is_ascii_graphic()
+        || matches!(c, '"' | '\'' | '`' | '=' | ',' | ';' | ':' | '<' | '>' | '(' | ')' | '[' | ']' | '{' | '}' | '|')
+}
+
+/// Most words are, and none of them is opaque.
+fn is_short_plain_word(word: &str) -> bool {
+    word.len() < MIN_RANDOM_LETTERS && word.bytes().all(|b| b.is_ascii_lowercase())
 }
 
 /// Whether a link ends in a numbered anchor, such as `/pull/12#comment-3011028336`, and has nothing else that is opaque.

@@ -99,7 +99,7 @@ impl Cue<'_, '_> {
         let Self { text, after, .. } = *self;
         let is_table_key = among(text, "key") && self.follows(TABLE_KEYS);
         // "The token algorithm is RS256."
-        let is_attribute = after.first().is_some_and(|word| !word.is_quoted && among(word.text, ATTRIBUTES))
+        let is_attribute = after.first().is_some_and(|word| !word.is_quoted && ATTRIBUTES.contains(word.text))
             && after.get(1).is_some_and(|word| is_function_word(word.text));
         let is_other_phrase = among(text, "phrase") && self.follows("a an any each this that");
         let is_other_code = among(text, "code") && self.follows(CLASSIFICATIONS);
@@ -184,7 +184,8 @@ impl<'t> Scan<'t> {
                 continue;
             } else if is_typed_number(word.text, before) {
                 self.add(word.text, "input", Reason::Credential);
-            } else if among(word.text, "identified") && after.first().is_some_and(|next| among(next.text, "by with"))
+            } else if word.text.eq_ignore_ascii_case("identified")
+                && after.first().is_some_and(|next| among(next.text, "by with"))
                 || is_password_word(word.text)
                 || takes_password(word.text)
             {
@@ -199,9 +200,13 @@ impl<'t> Scan<'t> {
 
     /// A sentence may offer a password without calling it one: "use harbor42 on staging".
     fn unexplained(&mut self, word: &'t str) {
+        // Neither a numbered name nor an uncommon word has other characters.
+        if !word.chars().all(|c| c.is_alphanumeric() || matches!(c, '-' | '_')) {
+            return;
+        }
         let is_uncommon = |piece: &&str| !is_digits(piece) && !is_plain(piece);
         let is_joined = |it: &[&str]| is_digits(it[1]) && it[0].len() > 3 && it[2].len() > 3 && !word.contains('-');
-        let has_number = pieces(word).any(|piece| is_digits(piece) && piece.len() > 1 && !among(piece, SIZES))
+        let has_number = pieces(word).any(|piece| is_digits(piece) && piece.len() > 1 && !SIZES.contains(piece))
             || pieces(word).collect::<Vec<_>>().windows(3).any(is_joined);
         if is_term(word)
             || segments(word).any(|part| part.len() > 1 && is_function_word(part)) && !word.contains(char::is_numeric)
@@ -319,7 +324,7 @@ impl<'t> Scan<'t> {
 
 /// Whether a word is the field `"key"` or `"phrase"`, whose value the rule for assignments judges.
 fn is_plain_key(word: &Word<'_>, after: &[Word<'_>]) -> bool {
-    word.is_quoted && is_plain_key_field(word.text) && after.first().is_some_and(|next| next.text == ":")
+    word.is_quoted && after.first().is_some_and(|next| next.text == ":") && is_plain_key_field(word.text)
 }
 
 /// The value in "admin / VALUE" or "admin:VALUE". `previous` is the word before `word`.
@@ -354,7 +359,7 @@ fn is_numbered_name(word: &str) -> bool {
         && words.len() >= 2
         && words.iter().all(|it| it.len() > 2 && it.bytes().skip(1).all(|b| b.is_ascii_lowercase()))
         && is_digits(number)
-        && !among(number, SIZES)
+        && !SIZES.contains(number)
 }
 
 /// Whether a cue only qualifies the subject of its sentence, as in "the token audience is …".
@@ -382,7 +387,7 @@ fn is_verb(cue: &str, before: &[Word<'_>], after: &[Word<'_>]) -> bool {
 
 /// Whether the preceding words show a word to be the name of a package, a target or the like.
 fn is_named_thing(before: &[Word<'_>]) -> bool {
-    before.iter().any(|it| among(it.text, "install add"))
+    before.iter().any(|it| it.text.eq_ignore_ascii_case("install") || it.text.eq_ignore_ascii_case("add"))
         || before.last().is_some_and(|it| SETTINGS.contains(it.text) && !is_function_word(it.text))
 }
 
@@ -497,7 +502,8 @@ fn split(line: &str) -> Vec<Word<'_>> {
             rest = &rest[letters..];
             continue;
         }
-        rest = rest.trim_start_matches(|c: char| c.is_whitespace() || "(,，、（）".contains(c));
+        rest =
+            rest.trim_start_matches(|c: char| c.is_whitespace() || matches!(c, '(' | ',' | '，' | '、' | '（' | '）'));
         let Some(first) = rest.chars().next() else { return words };
         let quoted = quotation(rest);
         let is_quoted = quoted.is_some();
@@ -514,9 +520,11 @@ fn split(line: &str) -> Vec<Word<'_>> {
 /// The length of the unquoted word that `text` starts with. `first` is its first character.
 fn bare_word_length(text: &str, first: char) -> usize {
     let is_wide = |c: char| c >= '\u{e00}' && c != '…';
-    let ends_word = |c: char| c.is_whitespace() || is_wide(c) != is_wide(first) || "`「“，。\"".contains(c);
+    let ends_word = |c: char| {
+        c.is_whitespace() || is_wide(c) != is_wide(first) || matches!(c, '`' | '「' | '“' | '，' | '。' | '"')
+    };
     let rest = head(&text[first.len_utf8()..], MAX_VALUE_BYTES);
     let end = first.len_utf8() + rest.find(ends_word).unwrap_or(rest.len());
     // In `login('VALUE')`, the word ends with the parenthesis.
-    text[..end].find("('").map_or(end, |at| at + 1)
+    text.as_bytes()[..end].windows(2).position(|pair| pair == b"('").map_or(end, |at| at + 1)
 }
