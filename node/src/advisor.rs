@@ -14,6 +14,7 @@ use folklore_store::sameness::identity;
 
 use crate::{
     learning::{ingest::Ingest, teaching::Teacher},
+    precedents::Reader,
     recall::{
         Activity, Audience, BUDGET, Candidate, Seen, Selection, Selector, compact,
         examples::{ExampleAdvice, ExampleRequest},
@@ -183,6 +184,14 @@ impl<'a> Advisor<'a> {
         let library = self.ingest.library();
         let gets_precedents = |bank| self.audience.is_fleet && library.keeps_cases(bank);
         self.audience.bank.as_ref().is_some_and(|bank| library.has_examples(bank) || gets_precedents(bank))
+    }
+
+    /// Like [`Self::gives_examples`], but false also while the run's agent has no cases.
+    pub fn may_find_examples(&self) -> bool {
+        let library = self.ingest.library();
+        let Audience { bank: Some(bank), projects, work, .. } = &self.audience else { return false };
+        let reader = Reader { bank: *bank, projects, work };
+        self.gives_examples() && (library.has_examples(bank) || library.precedents.may_find(reader))
     }
 
     /// The examples for a situation, if the run [gets any](Self::gives_examples). They have no trials and no results.

@@ -11,7 +11,7 @@ use super::{
     Context,
     background::await_ready,
     download_notice, logging,
-    up::{home_config, stop_on_signals},
+    up::{home_config, server_runtime, stop_on_signals},
     words::{bank_label, short_hash},
 };
 use crate::{
@@ -98,7 +98,7 @@ pub(super) fn init_log(verbose: u8, context: &mut Context) {
 
 pub(super) fn run(args: GatewayArgs, context: &mut Context) -> ApiResult<u8> {
     process::raise_open_file_limit();
-    let runtime = tokio::runtime::Runtime::new().map_err(|error| ApiError::failed(format!("cannot start: {error}")))?;
+    let runtime = server_runtime()?;
     let result = runtime.block_on(serve(args, context));
     // Dropping the runtime would wait for a DNS lookup that has timed out.
     runtime.shutdown_background();

@@ -111,12 +111,16 @@ fn start(
     let lock = lock_home(args, &home)?;
     super::installed::clear_stop(home.dir());
     process::raise_open_file_limit();
-    tokio::runtime::Builder::new_multi_thread()
-        .enable_all()
-        .build()
-        .map_err(|error| ApiError::failed(format!("cannot start: {error}")))?
-        .block_on(serve(home, lock, launch, context))?;
+    server_runtime()?.block_on(serve(home, lock, launch, context))?;
     Ok(0)
+}
+
+/// The runtime of a daemon or a gateway. Most of a site's work is on the daemon's blocking threads, and a worker that
+/// has none of its own only costs wake-ups, so each process has a worker for half of the cores.
+pub(super) fn server_runtime() -> ApiResult<tokio::runtime::Runtime> {
+    let workers = std::thread::available_parallelism().map_or(1, |cores| cores.get().div_ceil(2));
+    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(workers).enable_all().build();
+    runtime.map_err(|error| ApiError::failed(format!("cannot start: {error}")))
 }
 
 fn lock_home(args: &UpArgs, home: &Home) -> ApiResult<HomeLock> {

@@ -115,6 +115,10 @@ impl CaseIndex {
         }
     }
 
+    pub fn has_cases_for(&self, reader: Reader<'_>) -> bool {
+        self.shelves.iter().any(|shelf| reader.gets_cases_of(&shelf.agent))
+    }
+
     /// The nearest first.
     pub fn precedents(&self, query: &Query<'_>) -> Vec<Precedent> {
         let context = Context::of(query.situation);

@@ -126,6 +126,11 @@ impl Precedents {
         self.index.read_recursive().precedents(query)
     }
 
+    /// False if [`Self::find`] finds nothing for the reader, whatever its situation.
+    pub fn may_find(&self, reader: Reader<'_>) -> bool {
+        !self.is_withheld_from(reader) && self.index.read_recursive().has_cases_for(reader)
+    }
+
     /// Notes a message that an agent has written.
     pub fn note_message(&self, agent: &Agent, message: &str) {
         self.replies.note(agent, message);

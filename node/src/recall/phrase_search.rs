@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use folklore_fixes::tags::Tags;
+use folklore_fixes::tags::{TRIGGERS, Tags};
 use folklore_protocol::Lesson;
 use folklore_store::phrases::Haystack;
 
@@ -14,6 +14,13 @@ const MAX_HITS: usize = 64;
 impl Selector<'_> {
     /// Each phrase in `text` that `counts`, with its lesson, if that applies here. The longest phrase comes first.
     pub(super) fn phrase_hits(&self, text: &str, counts: impl Fn(&str) -> bool) -> Vec<(Candidate, String)> {
+        // Preparing a long text takes longer than the search.
+        if !self.library.catalogue.has_tagged(&[TRIGGERS])
+            && !self.library.may_lack_lessons()
+            && self.eligibility.remote.iter().next().is_none()
+        {
+            return Vec::new();
+        }
         let text = Haystack::new(text);
         let mut hits = Vec::new();
         for (lesson, mut phrases) in self.library.triggered_by(&text, &self.eligibility.projects) {

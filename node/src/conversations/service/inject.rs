@@ -347,7 +347,7 @@ impl Draft<'_> {
         let is_step =
             matches!(event.kind, Kind::Prompt { .. }) || call.is_some_and(|it| it.analysis.as_failure().is_none());
         let is_main = event.subagent.is_none() || event.origin.unattended;
-        if !is_step || !is_main || event.not_latest || !advisor.gives_examples() {
+        if !is_step || !is_main || event.not_latest || !advisor.may_find_examples() {
             return;
         }
         let dialogue = session.dialogue();

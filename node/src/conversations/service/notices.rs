@@ -58,11 +58,11 @@ impl Notices {
             learned.extend(session.announced_by(&event.id));
         }
         let is_visible = |id: &LessonId| {
-            !event.origin.unattended
-                && only.is_none_or(|bank| self.ingest.catalogue().teaches(&self.ingest.shard_of(&bank.id, id), id))
+            only.is_none_or(|bank| self.ingest.catalogue().teaches(&self.ingest.shard_of(&bank.id, id), id))
         };
         // A notice states the fix, and some agents can read it. The control group hears only of its own lessons.
-        let unannounced = if session.is_control() { Vec::new() } else { self.teacher.unannounced().ids()? };
+        let has_reader = !event.origin.unattended && !session.is_control();
+        let unannounced = if has_reader { self.teacher.unannounced().ids()? } else { Vec::new() };
         for id in unannounced.into_iter().filter(is_visible) {
             if self.teacher.unannounced().remove_unsynced(&id)? {
                 learned.push(id);

@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use super::{api::Api, labels::Labels, messages::Messages};
 
 /// A shorter request is cheap to read again.
-const MIN_BODY_BYTES: usize = 128 * 1024;
+const MIN_BODY_BYTES: usize = 32 * 1024;
 const MAX_BYTES: usize = 64 * 1024 * 1024;
 /// An estimate of the memory for a decoded JSON value, apart from its text.
 const VALUE_BYTES: usize = 300;

@@ -66,6 +66,10 @@ impl Spot {
     /// A spot never depends on cache marks. Clients move them with each request, and turn a string into a list of parts
     /// to set one, while added text must stay where it was.
     pub fn in_value(api: Api, body: &[u8], value: &RawValue) -> Option<Self> {
+        // Each look for another API's form of a result would parse the whole value again.
+        if matches!(api, Api::Chat | Api::Messages | Api::Responses | Api::Ollama) {
+            return Self::at_end(api, body, value, MAX_DEPTH);
+        }
         if let Some(blocks) = field(value, "toolResult").and_then(|result| elements(field(result, "content")?))
             && let Some(spot) = Self::after_media(api, body, &blocks[blocks.len().saturating_sub(1)..])
         {
