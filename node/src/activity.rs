@@ -26,6 +26,17 @@ pub(crate) fn note() {
     AWAKE_UNTIL.send_modify(|until| *until = Instant::now() + timing::interval(LINGER));
 }
 
+static LESSON_CHANGES: LazyLock<watch::Sender<()>> = LazyLock::new(|| watch::Sender::new(()));
+
+/// Wakes the tasks that [watch the lessons](lesson_changes). Call it after work that may have changed one.
+pub(crate) fn note_lesson_change() {
+    LESSON_CHANGES.send_replace(());
+}
+
+pub(crate) fn lesson_changes() -> watch::Receiver<()> {
+    LESSON_CHANGES.subscribe()
+}
+
 /// Notes activity at the start and at the end of some work, even if the work is cancelled.
 pub(crate) struct Busy(());
 

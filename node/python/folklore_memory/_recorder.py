@@ -43,10 +43,12 @@ class Recorder:
     ) -> Context:
         """See `Run.step`."""
         self.steps.append(Step(action, with_returncode(observation, returncode), think))
-        if not self.run:
-            return self._unrecorded_lessons(self.steps[-1]) if recall else Context()
-        fix = self._guard.call(self.run.step, action, observation, returncode=returncode, think=think, recall=recall)
-        return Context() if fix is None else fix
+        if self.run:
+            step = self.run.step
+            fix = self._guard.call(step, action, observation, returncode=returncode, think=think, recall=recall)
+            if fix is not None:
+                return fix
+        return self._unrecorded_lessons(self.steps[-1]) if recall else Context()
 
     def add_usage(
         self, usage: object, *, model: str | None = None, seconds: float | None = None, began: float | None = None
@@ -87,6 +89,8 @@ class Recorder:
             self._guard.call(self.run.__exit__, kind, error, traceback)
 
     def _unrecorded_lessons(self, step: Step) -> Context:
-        found = self._guard.select(step_query(step.action, step.observation), self._given)
-        self._given += found.lessons
+        """A daemon that cannot write, as on a full disk, still finds lessons."""
+        given = self.run.lessons if self.run else self._given
+        found = self._guard.select(step_query(step.action, step.observation), given)
+        given += found.lessons
         return found

@@ -110,6 +110,14 @@ class Daemon:
         # However busy the machine is, a debug build then replies to a step only after the step's commits.
         env["FOLKLORE_TEST_WAIT_FACTOR"] = "25"
         env["FOLKLORE_TEST_SPEEDUP"] = str(self.speedup)
+        # The daemon then ignores SIGXFSZ as Python does, so that a limit on file sizes makes its writes fail.
         return subprocess.run(
-            command, input=stdin, env=env, capture_output=True, text=True, timeout=TIMEOUT, check=False
+            command,
+            input=stdin,
+            env=env,
+            capture_output=True,
+            text=True,
+            timeout=TIMEOUT,
+            check=False,
+            restore_signals=False,
         )

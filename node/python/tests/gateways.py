@@ -172,6 +172,14 @@ def log_of(daemon: Daemon) -> Path:
 @contextmanager
 def gateway(daemon: Daemon, upstream: str, *flags: str, wait_ms: int = TIMEOUT * 1000, **env: str) -> Iterator[str]:
     """Yield the URL of a gateway. By default it waits for lessons however busy the machine is."""
+    with gateway_process(daemon, upstream, *flags, wait_ms=wait_ms, **env) as (url, _):
+        yield url
+
+
+@contextmanager
+def gateway_process(
+    daemon: Daemon, upstream: str, *flags: str, wait_ms: int = TIMEOUT * 1000, **env: str
+) -> Iterator[tuple[str, subprocess.Popen[str]]]:
     command = [str(PROGRAM), "--data", str(daemon.home), "gateway", "--upstream", upstream, "--listen", "127.0.0.1:0"]
     command += [f"--wait-ms={wait_ms}", *flags]
     with (
@@ -182,6 +190,6 @@ def gateway(daemon: Daemon, upstream: str, *flags: str, wait_ms: int = TIMEOUT *
             assert process.stdout
             url = process.stdout.readline().strip()
             assert url, log_of(daemon).read_text()
-            yield url
+            yield url, process
         finally:
             process.terminate()

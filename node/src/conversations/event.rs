@@ -51,6 +51,9 @@ pub(crate) struct Event {
     /// The event was queued by the client, which does not wait for a reply. It is only recorded.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) replayed: bool,
+    /// Asks only for the reply to an event that the daemon has failed to record, as on a full disk.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) advice_only: bool,
     /// The client never meant to show a reply to this replayed event, so none was lost.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) unawaited: bool,
@@ -174,6 +177,9 @@ pub(crate) struct Reply {
     /// For a gateway, the length of the start of `context` that all runs of the agent share. It belongs before the task.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) leading_bytes: Option<usize>,
+    /// For a gateway, present if the leading part may also brief the agent's next runs while the daemon is away.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) standby: Option<Standby>,
     /// Lines for the user.
     pub(crate) notices: Vec<String>,
     /// The project's files, and package scripts as `script:NAME`, that the lessons in `context` depend on.
@@ -189,6 +195,23 @@ pub(crate) struct Reply {
     pub(crate) anchors: BTreeMap<String, Vec<String>>,
 }
 
+/// What a gateway needs to tell whether the leading part of a reply is still current.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "HookStandby")]
+pub(crate) struct Standby {
+    /// The ids of its lessons.
+    pub lessons: Vec<String>,
+    /// A number that grows whenever a lesson may have changed, from before they were chosen.
+    pub revision: u64,
+}
+
+impl Reply {
+    /// The start of `context` that all runs of the agent share.
+    pub(crate) fn leading_text(&self) -> Option<&str> {
+        self.context.as_deref()?.get(..self.leading_bytes?)
+    }
+}
+
 impl Event {
     pub(crate) const WAIT_HEADER: &str = "Folklore-Wait-Ms";
 
@@ -202,6 +225,7 @@ impl Event {
             uses: Vec::new(),
             uninvolved: Vec::new(),
             replayed: false,
+            advice_only: false,
             unawaited: false,
             inherited: false,
             urgent: false,

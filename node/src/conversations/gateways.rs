@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::{
     sync::{Notify, watch},
-    time::{Instant, sleep, sleep_until, timeout},
+    time::{Instant, sleep, sleep_until, timeout, timeout_at},
 };
 use tokio_util::sync::CancellationToken;
 
@@ -35,6 +35,8 @@ const MAX_GAPS: usize = 4096;
 const RECONNECT_WAIT: Duration = Duration::from_secs(1);
 /// How long a grade waits for its run's messages.
 const SETTLE_WAIT: Duration = Duration::from_secs(4);
+/// How long a probed gateway has to report. A request waits for this, within a default of 500 ms.
+const PROBE_WAIT: Duration = Duration::from_millis(250);
 const ASK_INTERVAL: Duration = Duration::from_millis(50);
 /// A report of unsent runs is soon outdated. If its gateway were killed, it would hold back their grades.
 const UNSENT_POLL: Duration = Duration::from_millis(250);
@@ -280,6 +282,23 @@ impl Gateways {
             }
             std::thread::sleep(ASK_INTERVAL);
         }
+    }
+
+    /// Whether a gateway has left, or fails to answer a new round.
+    pub async fn is_gone(&self, id: GatewayId) -> bool {
+        let round = self.begin_round(None);
+        let answered = async {
+            loop {
+                let reported = self.reported.notified();
+                let latest = self.state.lock().gateways.iter().find(|it| it.id == id).map(|it| it.round);
+                match latest {
+                    Some(latest) if latest < round => reported.await,
+                    _ => return latest.is_some(),
+                }
+            }
+        };
+        let deadline = self.reconnected.max(Instant::now() + timing::wait(PROBE_WAIT));
+        !timeout_at(deadline, answered).await.unwrap_or(false)
     }
 
     /// Whether a gateway may bring a run that is not recorded yet. It asks none of them.

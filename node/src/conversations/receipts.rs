@@ -24,6 +24,11 @@ pub(crate) const MAX_CALL_BYTES: usize = 1024;
 /// A hash that no signature has.
 const NO_SIGNATURE: u64 = 0;
 
+/// The id by which receipts refer to a text.
+pub(crate) fn text_id(text: &str) -> u64 {
+    u64::from_le_bytes(blake3::hash(text.as_bytes()).as_bytes().first_chunk().copied().unwrap_or_default())
+}
+
 /// The state of a conversation at one reply of its model.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]

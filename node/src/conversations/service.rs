@@ -19,6 +19,7 @@ pub(super) mod receipts;
 mod record;
 mod routing;
 mod telemetry;
+mod unrecorded;
 mod upkeep;
 mod visits;
 
@@ -64,7 +65,10 @@ use crate::{
     learning::{
         episodes::{Episodes, trial::ToolCall},
         ingest::Ingest,
-        run_log::{Journal, Journals, session::JournalEntry},
+        run_log::{
+            Journal, Journals,
+            session::{JournalEntry, Session},
+        },
         teaching::Teacher,
         writer::LessonWriter,
     },
@@ -149,6 +153,7 @@ impl Conversations {
             backlog;
             spool: Spool::new(home.dir()),
             losses: Losses::new(home.dir()),
+            unrecorded: Default::default(),
         );
         let listing = part!(Listing: ingest, journals, routing, recorder;
             summaries: Mutex::default(),
@@ -238,6 +243,9 @@ impl Conversations {
         }
         self.routing.prepare_for_examples(&mut event);
         event.redact();
+        if event.advice_only {
+            return self.advise(event);
+        }
         let conversation = event.origin.run_id();
         // Spooled events happened earlier.
         logged("replay queued events", self.recorder.replay(Some(&event)));
@@ -257,6 +265,7 @@ impl Conversations {
             let reply = self.answer(journal, &event, call.as_ref())?;
             Ok((follow_up, reply))
         })?;
+        self.recorder.unrecorded.remove(&conversation);
         let announce = |learned: Vec<LessonId>| match event.kind {
             Kind::SessionStart | Kind::SessionEnd => Ok(Vec::new()),
             _ => self
@@ -292,7 +301,7 @@ impl Conversations {
         if !is_awaited(journal, event) {
             return Ok(Reply::default());
         }
-        if event.replaces_reply() {
+        if event.replaces_reply() || is_retry(journal.session(), event) {
             self.recorder.unannounce_held(journal.session(), event)?;
             let entry = JournalEntry::Missing {
                 event: event.id.clone(),
@@ -302,12 +311,8 @@ impl Conversations {
             append(journal, event, vec![entry])?;
         }
         let (mut reply, entries) = self.injector.inject(journal.session(), event, call);
-        let has_text = reply.context.is_some();
         self.receipts.keep_context(event, &mut reply, &entries);
         append(journal, event, entries)?;
-        if has_text && reply.context.is_none() {
-            self.recorder.take_back_reply(journal, event)?;
-        }
         if let Some(text) = &reply.context
             && event.origin.kind() != RunKind::Gateway
             && !event.replaces_reply()
@@ -349,6 +354,17 @@ fn read_lesson(ingest: &Ingest, id: &LessonId) -> Option<Lesson> {
 fn is_awaited(journal: &Journal, event: &Event) -> bool {
     let is_shown = !matches!(event.kind, Kind::SessionStart | Kind::SessionEnd);
     is_shown && journal.exists() && !journal.session().is_reply_lost(&event.id)
+}
+
+/// Whether a gateway asks for a text that another one was given, because its client has sent the request again.
+fn is_retry(session: &Session, event: &Event) -> bool {
+    if event.origin.kind() != RunKind::Gateway || !event.urgent || session.outcome.is_some() {
+        return false;
+    }
+    let context = session.context(event.subagent.as_deref());
+    context.briefed_by.as_ref() == Some(&event.id)
+        || context.offers.values().any(|offer| offer.event == event.id)
+        || context.examples.iter().any(|given| given.event == event.id)
 }
 
 fn tool_call(event: &Event) -> Option<ToolCall<'_>> {

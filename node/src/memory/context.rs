@@ -104,7 +104,12 @@ impl Contexts {
             if is_declaration {
                 given.extend(advice.iter().flat_map(|it| &it.selection.stopped));
             }
-            self.deliveries.record_ids(lease, &given.iter().map(|it| it.lesson.id()).collect::<Vec<_>>())?;
+            match self.deliveries.record_ids(lease, &given.iter().map(|it| it.lesson.id()).collect::<Vec<_>>()) {
+                Err(error) if error.code == api::ErrorCode::Failed && !is_declaration => {
+                    tracing::warn!(%error, "a run gets lessons that its record will not list");
+                }
+                recorded => recorded?,
+            }
         }
         let mut response = to_response(advice);
         self.add_examples(&mut advisor, request, info.as_ref(), &mut progress, &mut response)?;

@@ -10,6 +10,7 @@ mod local;
 mod receiving;
 mod refusal;
 mod sending;
+mod standby;
 mod whole_run;
 
 use std::sync::Arc;

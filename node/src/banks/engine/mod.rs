@@ -303,6 +303,7 @@ impl Engine {
                 if let Event::Admitted { results, .. } = &event {
                     self.metrics.admitted(results);
                     activity::note();
+                    activity::note_lesson_change();
                     self.sweep();
                 }
                 self.handle_local(event);
@@ -319,7 +320,10 @@ impl Engine {
 
     fn command(&mut self, command: Command) {
         match command {
-            Command::Event(event) => self.handle_local(*event),
+            Command::Event(event) => {
+                activity::note_lesson_change();
+                self.handle_local(*event);
+            }
             Command::Ask { bank, query, hits, within_ms, reply } => {
                 let (ask, deadline) = self.register(Waiter::Lessons(reply), within_ms);
                 self.handle(Event::Ask { ask, bank, query, hits, deadline });

@@ -1,6 +1,6 @@
 //! The request and response of `POST /v1/hook/gateways`.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -54,7 +54,14 @@ pub(crate) enum GatewayCall {
         unsent: Vec<RunTag>,
         /// The stopped gateways whose messages this one has adopted.
         replaces: Vec<u64>,
+        /// The reply also comes once the daemon's lessons have another revision than this.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        revision: Option<u64>,
     },
+    /// Asks which of these lessons may still be given.
+    Confirm { lessons: Vec<String> },
+    /// Asks whether another gateway still runs.
+    Probe { gateway: u64 },
     /// The gateway stops, and has sent everything.
     Leave { replaces: Vec<u64> },
     /// The gateway has lost steps of a run.
@@ -88,6 +95,15 @@ pub(crate) enum GapCause {
 pub(crate) struct GatewayReply {
     /// The round that the next report answers.
     pub round: u64,
+    /// The revision of the daemon's lessons, if it differs from the report's.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub revision: Option<u64>,
+    /// The lessons that are confirmed.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub current: BTreeSet<String>,
+    /// The probed gateway has stopped, or does not answer.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_gone: bool,
     /// The run has gone on at another member, so its grade must go to `/v1/end`.
     pub is_elsewhere: bool,
     /// What the run's grader must be told.

@@ -11,7 +11,7 @@ use crate::{
     advisor::{Advice, Advisor, Briefing, CHARS_PER_TOKEN, Call, Occasion, own_calls},
     api::{TimeMs, short_id},
     config::settings::HookSettings,
-    conversations::event::{CheckoutBelow, Event, Kind, Reply},
+    conversations::event::{CheckoutBelow, Event, Kind, Reply, Standby},
     learning::{
         episodes::trial::{ToolCall, Trial},
         ingest::Ingest,
@@ -101,6 +101,10 @@ impl Injector {
             && context.briefed_by.is_none()
         {
             self.note_briefing(&mut draft);
+            if audience.has_fixed_part && is_prompt && context.offers.is_empty() && !session.is_control() {
+                draft.reply.standby =
+                    Some(Standby { lessons: Vec::new(), revision: self.ingest.catalogue().revision() });
+            }
             briefing = Some((Briefing::Whole, task));
         } else if event.has_new_agent {
             // The conversation's own tags may have no room for this agent's.
@@ -254,6 +258,10 @@ impl Injector {
 
     fn add_advice(&self, draft: &mut Draft<'_>, Advice { fixed, text, selection, is_for_failure, .. }: Advice) {
         draft.fixed.append(&fixed);
+        if let Some(standby) = &mut draft.reply.standby {
+            let given = selection.injected.iter().map(|it| it.lesson.id()).filter(|id| selection.fixed.contains(id));
+            standby.lessons.extend(given.map(|id| id.to_string()));
+        }
         let failure = if is_for_failure { draft.call } else { None };
         if let Some(block) = text {
             draft.say(&block);

@@ -14,7 +14,7 @@ use crate::{
         event::{Event, Kind, Reply},
         receipts::{
             MAX_CALL_BYTES, MAX_CALLS, MAX_KEYS, ModelReply, Quotation, Receipt, ReceiptLog, ReceiptSearch,
-            ReportedTurn,
+            ReportedTurn, text_id,
         },
     },
     learning::{
@@ -221,13 +221,19 @@ impl Receipts {
             Quotation { lesson, was_cached }
         };
         let quotations = Vec::from_iter(entries.iter().flat_map(offered).map(quotation));
-        let id = first_word(blake3::hash(text.as_bytes()));
-        let kept = self.log.keep_text(id, text, &quotations).map(|()| Some(id));
-        reply.context_id = logged("store the text for a gateway", kept.map_err(Into::into));
-        // Other gateways could not repeat a text that is not stored, which might break the conversation.
-        if reply.context_id.is_none() {
-            reply.context = None;
+        // Other gateways treat a text that could not be stored like an erased one.
+        let keep = |text: &str| {
+            let id = text_id(text);
+            logged("store the text for a gateway", self.log.keep_text(id, text, &quotations).map_err(Into::into));
+            id
+        };
+        let id = keep(text);
+        if reply.standby.is_some()
+            && let Some(leading) = reply.leading_text()
+        {
+            keep(leading);
         }
+        reply.context_id = Some(id);
     }
 
     /// Makes keys differ between banks, so that a token for one bank reaches no other bank's texts.
@@ -237,7 +243,7 @@ impl Receipts {
         }
         let bank = self.routing.chosen_bank(&scope.origin)?.map(|bank| bank.id.to_string()).unwrap_or_default();
         let is_confined = scope.origin.confined;
-        Ok(keys.iter().map(|key| first_word(blake3::hash(format!("{bank} {is_confined} {key}").as_bytes()))).collect())
+        Ok(keys.iter().map(|key| text_id(&format!("{bank} {is_confined} {key}"))).collect())
     }
 }
 
@@ -251,10 +257,6 @@ fn event_of(scope: &Event, receipt: &Receipt) -> Event {
         ..scope.origin.clone()
     };
     Event { subagent: receipt.subagent.clone(), ..Event::new(String::new(), origin, Kind::TurnEnd) }
-}
-
-fn first_word(hash: blake3::Hash) -> u64 {
-    u64::from_le_bytes(hash.as_bytes().first_chunk().copied().unwrap_or_default())
 }
 
 /// An action as a conversation's journal would have it.

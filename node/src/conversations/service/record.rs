@@ -11,6 +11,7 @@ use super::{
     follow_up::FollowUp,
     learner::{Learning, PART_STEPS},
     logged, read_lesson, tool_call,
+    unrecorded::UnrecordedSessions,
 };
 use crate::{
     api::{ApiResult, Reason},
@@ -41,6 +42,7 @@ use crate::{
 pub(crate) struct Recorder {
     pub(super) spool: Spool,
     pub(super) losses: Losses,
+    pub(super) unrecorded: UnrecordedSessions,
     pub(super) ingest: Ingest,
     pub(super) episodes: Episodes,
     pub(super) teacher: Teacher,
@@ -237,13 +239,17 @@ impl Recorder {
         entries
     }
 
+    pub(super) fn new_session(&self, origin: &Origin) -> Session {
+        let control = self.ingest.usage().control();
+        let node = self.ingest.author().to_string();
+        let counts = control.and_then(|group| group.assign(&node, &origin.agent, &origin.session));
+        Session::new(origin.clone(), self.ingest.now_ms(), counts)
+    }
+
     /// Creates the journal of a new conversation, which fixes its group.
     fn begin(&self, journal: &mut Journal, origin: &Origin, writes: &Deferred) -> ApiResult<()> {
         if !journal.exists() {
-            let control = self.ingest.usage().control();
-            let node = self.ingest.author().to_string();
-            let counts = control.and_then(|group| group.assign(&node, &origin.agent, &origin.session));
-            journal.create(Session::new(origin.clone(), self.ingest.now_ms(), counts).into())?;
+            journal.create(self.new_session(origin).into())?;
             if let Some(save) = self.counters.save_counts(journal.session(), false) {
                 writes.push(|_| save());
             }
@@ -369,7 +375,7 @@ impl Recorder {
         self.teacher.announce_later(journal.session().announced_by(&event.id))?;
         self.unannounce_held(journal.session(), event)?;
         append(journal, event, vec![JournalEntry::ReplyLost { event: event.id.clone() }])?;
-        if is_first_miss {
+        if is_first_miss && !self.unrecorded.contains(&event.origin.run_id()) {
             self.losses.add_missed_briefing();
         }
         Ok(())

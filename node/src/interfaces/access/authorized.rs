@@ -121,6 +121,9 @@ impl Authorized {
         self.recheck()?;
         let reads = watch_reads.then(|| self.ingest.store().watch_reads());
         let answer = work.await;
+        if !self.action.only_reads() && !matches!(self.action, Action::RecordRuns) {
+            crate::activity::note_lesson_change();
+        }
         let complete = reads.as_ref().map_or(Ok(()), ReadWatch::check);
         self.substitutions().apply(complete.map_err(Into::into).and(answer))
     }

@@ -49,6 +49,14 @@ pub(crate) enum CallError {
 }
 
 impl CallError {
+    /// The message of a daemon that has taken the request and then failed, as on a full disk.
+    pub fn daemon_failure(&self) -> Option<&str> {
+        match self {
+            Self::Status(StatusCode::INTERNAL_SERVER_ERROR, Some(error)) => Some(&error.message),
+            _ => None,
+        }
+    }
+
     /// Whether this is how a daemon of any release refuses a route or field that it does not know.
     pub fn is_unknown_request(&self) -> bool {
         let symptoms = ["no endpoint at /", "there is nothing at /", "unknown field", "unknown variant"];

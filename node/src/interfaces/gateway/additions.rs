@@ -35,7 +35,9 @@ pub(super) fn spots(call: &Call<'_>, additions: &Additions) -> Vec<(Spot, Arc<st
     let mut first_start = None;
     for (at, end, added) in texts {
         let mut rest = &*added.text;
-        if let Some(leading) = added.leading
+        if let Some(news) = without_known_start(additions, added) {
+            rest = news.trim_start();
+        } else if let Some(leading) = added.leading
             && let Some((before, after)) = rest.split_at_checked(leading.bytes)
             && let Some(start) = start_for(call, at, leading, &mut first_start)
         {
@@ -47,6 +49,12 @@ pub(super) fn spots(call: &Call<'_>, additions: &Additions) -> Vec<(Spot, Arc<st
         }
     }
     spots
+}
+
+/// What a briefing adds to the lessons that its conversation has had during an outage. `None` for any other text.
+fn without_known_start<'a>(additions: &Additions, added: &'a Context) -> Option<&'a str> {
+    let mut earlier = additions.values().flatten().take_while(|it| !std::ptr::eq(*it, added));
+    earlier.find_map(|it| added.text.strip_prefix(it.text.get(..it.leading?.bytes)?))
 }
 
 /// The spot before the prompt at `at`. Only the `first` in a request gets a mark, since no other run shares a later one.

@@ -20,6 +20,8 @@ use super::{
 
 /// A system prompt that teaches a model to write actions is longer. A short one may be shared with any other call.
 const MIN_AGENT_PROMPT_BYTES: usize = 200;
+/// A system prompt says at its start which agent it is for.
+const AGENT_LETTERS: usize = 400;
 
 pub(super) struct Call<'a> {
     pub request: &'a ModelRequest<'a>,
@@ -235,6 +237,13 @@ impl<'a> Call<'a> {
         let prompt = self.request.system_prompt();
         let is_distinct = prompt.len() >= MIN_AGENT_PROMPT_BYTES;
         is_distinct.then(|| hash("system", [self.labels.caller().as_str(), &prompt]))
+    }
+
+    /// Differs between the requests of a conversation if their agent does. A clock in the system prompt changes nothing.
+    pub fn agent_hash(&self) -> Mark {
+        let prompt: String =
+            self.request.system_text().chars().filter(|c| c.is_alphabetic()).take(AGENT_LETTERS).collect();
+        hash("agent", [prompt.as_str()].into_iter().chain(self.request.tools.definitions()))
     }
 }
 

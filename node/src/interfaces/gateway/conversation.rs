@@ -36,7 +36,7 @@ pub(super) struct Conversation {
     pub model: (String, String),
     /// Whether any of its requests has offered tools.
     pub has_tools: bool,
-    /// See [`agent_hash`](super::report::agent_hash). `None` until one of its requests has been reported.
+    /// See [`agent_hash`](super::call::Call::agent_hash). `None` until one of its requests has been reported.
     pub agent: Option<Mark>,
     /// Whether a tool that the provider runs has failed.
     pub has_hosted_failure: bool,

@@ -32,6 +32,8 @@ pub(super) enum GatewayError {
     UnknownRun(String),
     #[error("the daemon has not stored the end of the run: see the gateway's log, and try again")]
     NotRecorded,
+    #[error("the daemon cannot store the run ({0}): try again once that is mended")]
+    NotStored(String),
     #[error("the gateway's own routes are POST /folklore/end, and GET /folklore/health, /ready and /metrics")]
     UnknownRoute,
     #[error("the path is outside the upstream's base URL")]
@@ -62,7 +64,9 @@ impl IntoResponse for GatewayError {
         let status = match self {
             Self::NoToken | Self::InvalidToken => StatusCode::UNAUTHORIZED,
             Self::Websocket => StatusCode::UPGRADE_REQUIRED,
-            Self::TokenUnchecked | Self::NotRecorded | Self::AdditionsUnknown => StatusCode::SERVICE_UNAVAILABLE,
+            Self::TokenUnchecked | Self::NotRecorded | Self::NotStored(_) | Self::AdditionsUnknown => {
+                StatusCode::SERVICE_UNAVAILABLE
+            }
             Self::Header(..) | Self::NoRun | Self::Path | Self::IncompleteBody => StatusCode::BAD_REQUEST,
             Self::UnknownRun(_) | Self::UnknownRoute => StatusCode::NOT_FOUND,
             Self::Upstream(..) | Self::IncompleteResponse => StatusCode::BAD_GATEWAY,

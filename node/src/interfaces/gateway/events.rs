@@ -5,8 +5,7 @@ use tokio::{sync::oneshot, time::Instant};
 
 use crate::{
     api::Grade,
-    conversations::{Event, Kind, Origin, receipts::Scope},
-    interfaces::hooks::Context,
+    conversations::{Event, Kind, Origin, Reply, receipts::Scope},
     privacy::sanitize::GATEWAY_AGENT,
 };
 
@@ -27,7 +26,7 @@ pub(super) struct Batch {
     pub origin: Origin,
     subagent: Option<String>,
     /// Each event, with the sender for its reply if the request waits for that.
-    pub events: Vec<(Event, Option<oneshot::Sender<Option<Context>>>)>,
+    pub events: Vec<(Event, Option<oneshot::Sender<Reply>>)>,
     /// What must reach the daemon first.
     previous: Vec<oneshot::Receiver<()>>,
     /// What the model said before the next event.
@@ -50,8 +49,8 @@ pub(super) struct Conclusion {
     pub model: Option<(String, String)>,
 }
 
-/// The text for the model in the daemon's reply to an event, if that has any.
-pub(super) type PendingText = oneshot::Receiver<Option<Context>>;
+/// The daemon's reply to an event, which may have text for the model. It closes if the daemon gives none.
+pub(super) type PendingText = oneshot::Receiver<Reply>;
 
 impl Channel {
     pub fn new(scope: &Scope, session: String, branch: Option<String>, project: String) -> Self {

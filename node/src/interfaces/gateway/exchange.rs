@@ -20,15 +20,17 @@ use super::{
     keys::Keys,
     labels::Labels,
     metering::{self, TurnMeter},
-    rebuilt,
+    placement, rebuilt,
     receipts::Saving,
     reply_form::{ReplyForm, first_action},
     report,
+    standby::Agent,
     tracker::{RECEIPT_WAIT, Tracker},
 };
 use crate::{
     api::UsageByModel,
-    conversations::receipts::{AddedText, MAX_CALL_BYTES, MAX_CALLS, ModelReply, Receipt, ReportedTurn},
+    conversations::receipts::{AddedText, Leading, MAX_CALL_BYTES, MAX_CALLS, ModelReply, Receipt, ReportedTurn},
+    interfaces::hooks::Context,
 };
 
 pub(super) struct Exchange {
@@ -49,7 +51,7 @@ pub(super) struct Exchange {
     /// The system prompt, if this is a first call and that prompt may be known as an agent's.
     agent_prompt: Option<Mark>,
     pub additions: Additions,
-    /// Whether it has text that no earlier receipt has.
+    /// Whether the daemon has given it text that no earlier receipt has, so that its receipt is worth a longer wait.
     pub has_new_text: bool,
     /// The size of the added text that the model reads. It counts once the request is answered.
     pub added_bytes: usize,
@@ -108,20 +110,39 @@ impl Exchange {
     }
 
     /// Waits for the daemon's texts until the deadline, and keeps them for the conversation's later requests.
+    ///
+    /// An agent that `needs_briefing` gets its standby briefing if the daemon does not answer.
     pub async fn await_texts(
         &mut self,
         call: &Call<'_>,
         awaited: Vec<(usize, PendingText)>,
+        mut needs_briefing: bool,
         deadline: tokio::time::Instant,
     ) {
         let recorder = &self.tracker.recorder;
+        let standby = &recorder.queue.standby;
+        let agent = || Agent::of(call, &self.receipt.project);
         for (at, pending) in awaited {
-            let Some(mut new) = recorder.wait(pending, deadline).await else { continue };
+            let reply = recorder.wait(pending, deadline).await;
+            let is_answered = reply.is_some();
+            let text = match reply {
+                Some(reply) => {
+                    if reply.standby.is_some() {
+                        standby.keep(agent(), &reply);
+                    }
+                    let leading = reply.leading_bytes.map(|bytes| Leading { bytes, is_own_part: false });
+                    reply.context.map(|text| Context { id: reply.context_id, text: text.into(), leading })
+                }
+                None if needs_briefing => standby.get(&agent()),
+                None => None,
+            };
+            needs_briefing = false;
+            let Some(mut new) = text else { continue };
             // A branch is a new conversation to the daemon, but has its origin's texts.
             if self.additions.values().flatten().all(|known| known.text != new.text) {
                 additions::place(call, at, &mut new);
                 self.additions.entry(at).or_default().push(new);
-                self.has_new_text = true;
+                self.has_new_text |= is_answered;
                 // The daemon counts the text as given, so it must be kept even if the client leaves during the next wait.
                 self.update(|conversation| conversation.history.additions = self.additions.clone());
             }
@@ -321,12 +342,17 @@ impl Exchange {
         let id = self.conversation;
         let request = self.request;
         let receipt = Receipt { reply: Some(ModelReply::Missing), after: Some(self.chain), ..self.receipt.clone() };
+        let keys = Vec::from_iter(self.opens_named_conversation().then(|| placement::failed_key(&receipt)));
         self.tracker.recorder.in_turn(conversation.channel.batch(), async move {
             let is_retried = tracker.table.lock().open.get(&id).is_some_and(|it| it.latest_request != request);
             if !is_retried {
-                let _ = tracker.receipts.save(Vec::new(), receipt).await;
+                let _ = tracker.receipts.save(keys, receipt).await;
             }
         });
+    }
+
+    fn opens_named_conversation(&self) -> bool {
+        self.labels.run.is_some() && self.receipt.number == 1
     }
 
     /// The keys that lead to the latest receipt of the conversation, and of its run.
@@ -337,6 +363,9 @@ impl Exchange {
             keys.push(Keys(&self.labels).conversation(&self.receipt));
         }
         keys.extend(Keys(&self.labels).of_run(&self.receipt.project));
+        if self.opens_named_conversation() {
+            keys.push(placement::answered_key(&self.receipt));
+        }
         keys
     }
 

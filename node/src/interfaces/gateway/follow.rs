@@ -144,9 +144,10 @@ impl Tracker {
         };
         let (mut exchange, unreported, treatment) = self.begin(&call, anchor.as_ref(), channel, lacks_texts);
         if let Some(unreported) = unreported {
+            let needs_briefing = unreported.is_first || unreported.is_handoff || unreported.is_compacted;
             let (awaited, browser) = report::send(self, &call, unreported, deadline);
             exchange.update(|conversation| conversation.browser = Some(browser));
-            exchange.await_texts(&call, awaited, deadline).await;
+            exchange.await_texts(&call, awaited, needs_briefing, deadline).await;
         }
         let additions = spots(&call, &exchange.additions);
         exchange.added_bytes = added_bytes(&call, &exchange.additions, &additions);
@@ -307,7 +308,7 @@ impl Tracker {
         if call.is_followed {
             let is_first = !conversation.is_reported && !anchor.is_some_and(|it| it.found.receipt.is_reported);
             conversation.is_reported = true;
-            let agent = report::agent_hash(call);
+            let agent = call.agent_hash();
             // The receipt of an earlier release does not name the agent, and then a change is not known.
             let is_handoff = conversation.agent.replace(agent) != Some(agent) && !is_first;
             let opening = conversation.opening.take();

@@ -78,7 +78,7 @@ impl Tracker {
     async fn settle(&self, run: &str, labels: &Labels, grade: &Grade) -> Result<GatewayReply, GatewayError> {
         let queue = &self.recorder.queue;
         let deadline = Instant::now() + timing::wait(PATIENCE);
-        timeout_at(deadline, queue.await_run(RunTag::of_name(run))).await.map_err(|_| GatewayError::NotRecorded)?;
+        timeout_at(deadline, queue.await_run(RunTag::of_name(run))).await.map_err(|_| GatewayError::NotRecorded)??;
         let call = GatewayCall::Settle { run: run.into(), project: labels.project.clone(), teaches: grade.teaches() };
         loop {
             match queue.call(call.clone()).await {

@@ -77,6 +77,7 @@ mod response;
 mod scan;
 mod settings;
 mod splice;
+mod standby;
 mod table;
 #[cfg(test)]
 mod testing;

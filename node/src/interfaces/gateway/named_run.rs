@@ -2,7 +2,7 @@
 //!
 //! They share one session, so the run has one grade, one group in each trial and one set of model jobs.
 
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout_at};
 
 use super::{
     call::Call,
@@ -52,6 +52,10 @@ impl Tracker {
     async fn place(&self, call: &Call<'_>, placement: &Placement, deadline: Instant) -> Result<Receipt, NoAnswer> {
         let open = self.receipts.join(placement.keys_as_first(), placement.first.clone(), deadline).await?;
         let Some(run) = open else { return Ok(placement.first.clone()) };
+        let abandoned = self.recorder.queue.placements.abandoned(placement, &run.session);
+        if let Some(earlier) = timeout_at(deadline, abandoned).await.ok().flatten().ok_or(NoAnswer)? {
+            return Ok(earlier);
+        }
         // The call may continue a conversation whose receipts still wait at another gateway.
         let replies = call.outline.replies.iter().take(MAX_KEYS);
         let keys: Vec<u64> = replies.map(|reply| request_key(&run.session, reply.chain_before)).collect();

@@ -20,6 +20,7 @@ use super::{
 use crate::{
     conversations::{
         Event, Origin,
+        gateways::{GatewayCall, GatewayRequest},
         receipts::{FindReceipt, Receipt, Scope},
     },
     interfaces::hooks::Relay,
@@ -67,6 +68,22 @@ pub(super) fn request_key(session: &str, chain: Mark) -> u64 {
     hash("request", [session, chain.to_string().as_str()])
 }
 
+/// Has a receipt once the model has answered the first request of a named run's conversation.
+pub(super) fn answered_key(receipt: &Receipt) -> u64 {
+    hash("answered", [receipt.session.as_str(), receipt.subagent.as_deref().unwrap_or_default()])
+}
+
+/// Has a receipt once that request has failed.
+pub(super) fn failed_key(receipt: &Receipt) -> u64 {
+    hash("failed", [receipt.session.as_str(), receipt.subagent.as_deref().unwrap_or_default()])
+}
+
+/// The gateway that has begun a conversation, from the [name](super::recorder::Recorder::unique_name) that it gave it.
+fn first_gateway(receipt: &Receipt) -> Option<u64> {
+    let name = receipt.subagent.as_ref().unwrap_or(&receipt.session);
+    u64::from_str_radix(name.rsplit('.').nth(1)?, 16).ok()
+}
+
 struct Provisional {
     placement: Placement,
     /// Where the conversation belongs.
@@ -77,14 +94,16 @@ struct Provisional {
 pub(super) struct Placements {
     relay: Arc<Relay>,
     scope: Scope,
+    /// This process's name at the daemon.
+    gateway: u64,
     by_session: Mutex<HashMap<String, Provisional>>,
     /// The targets that the table does not have yet, by provisional session.
     unapplied: Mutex<HashMap<String, Receipt>>,
 }
 
 impl Placements {
-    pub fn new(relay: Arc<Relay>, scope: Scope) -> Self {
-        Self { relay, scope, by_session: Mutex::default(), unapplied: Mutex::default() }
+    pub fn new(relay: Arc<Relay>, scope: Scope, gateway: u64) -> Self {
+        Self { relay, scope, gateway, by_session: Mutex::default(), unapplied: Mutex::default() }
     }
 
     pub fn insert(&self, placement: Placement, target: Option<Receipt>) {
@@ -146,11 +165,40 @@ impl Placements {
             Some(run) if run.session != first.session => placement.within(run),
             _ => return Some(first.clone()),
         };
+        if let Some(abandoned) = self.abandoned(placement, &own.session).await? {
+            return Some(abandoned);
+        }
         match self.find(placement.keys_in(&own.session), Some(own.clone())).await? {
             // Two first requests are two conversations, even if they begin alike.
             Some(alike) if alike.number > 0 || own.number > 0 => Some(alike),
             _ => Some(own),
         }
+    }
+
+    /// The conversation in `session` that a first request repeats, if the earlier attempt has failed or its gateway is
+    /// gone. Otherwise the two are conversations of their own. `None` if the daemon does not answer.
+    pub async fn abandoned(&self, placement: &Placement, session: &str) -> Option<Option<Receipt>> {
+        if placement.first.number > 0 {
+            return Some(None);
+        }
+        let Some(earlier) = self.find(vec![request_key(session, placement.request)], None).await? else {
+            return Some(None);
+        };
+        let is_abandoned = if self.find(vec![answered_key(&earlier)], None).await?.is_some() {
+            false
+        } else {
+            self.find(vec![failed_key(&earlier)], None).await?.is_some() || self.has_lost_gateway(&earlier).await
+        };
+        Some(is_abandoned.then_some(earlier))
+    }
+
+    async fn has_lost_gateway(&self, conversation: &Receipt) -> bool {
+        let Some(gateway) = first_gateway(conversation).filter(|gateway| *gateway != self.gateway) else {
+            return false;
+        };
+        let call = GatewayCall::Probe { gateway };
+        let request = GatewayRequest { scope: self.scope.clone(), gateway: self.gateway, call };
+        matches!(self.relay.coordinate(&request).await, Some(Ok(reply)) if reply.is_gone)
     }
 
     async fn find(&self, keys: Vec<u64>, or_begin: Option<Receipt>) -> Option<Option<Receipt>> {

@@ -12,7 +12,7 @@ use std::{
     path::PathBuf,
     pin::pin,
     sync::Arc,
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use parking_lot::Mutex;
@@ -27,7 +27,7 @@ use self::{
     disk::{Disk, Unsaved},
     message::QueuedMessage,
 };
-use super::placement::Placements;
+use super::{error::GatewayError, placement::Placements, standby::StandbyBriefings};
 use crate::{
     conversations::{
         Reply,
@@ -51,6 +51,8 @@ pub(super) struct Queue {
     relay: Arc<Relay>,
     scope: Scope,
     pub placements: Placements,
+    /// The queue's reports to the daemon keep them current.
+    pub standby: StandbyBriefings,
     /// `None` if the home cannot be written.
     disk: Option<Arc<Disk>>,
     state: Mutex<State>,
@@ -134,7 +136,8 @@ impl Queue {
         });
         let queue = Arc::new(Self {
             id,
-            placements: Placements::new(relay.clone(), scope.clone()),
+            placements: Placements::new(relay.clone(), scope.clone(), id),
+            standby: StandbyBriefings::default(),
             relay,
             scope,
             disk: disk.ok().map(Arc::new),
@@ -236,15 +239,18 @@ impl Queue {
         }
     }
 
-    /// Waits until the daemon has all that this gateway has seen of a run.
-    pub async fn await_run(&self, run: RunTag) {
+    /// Waits until the daemon has all that this gateway has seen of a run. Fails if the daemon cannot store that.
+    pub async fn await_run(&self, run: RunTag) -> Result<(), GatewayError> {
+        let began = Instant::now();
         loop {
             let sent = self.sent.notified();
             let is_expected = self.state.lock().expected.contains_key(&run);
             if is_expected {
                 sent.await;
             } else if self.flush(run).await {
-                return;
+                return Ok(());
+            } else if let Some(reason) = self.relay.failure_since(began) {
+                return Err(GatewayError::NotStored(reason));
             } else {
                 sleep(RETRY_INTERVAL).await;
             }

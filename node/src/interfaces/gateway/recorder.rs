@@ -27,11 +27,11 @@ use super::{
 use crate::{
     api::{ApiResult, TimeMs},
     conversations::{
-        Ended, Ending, Event, Judge, Kind,
+        Ended, Ending, Event, Judge, Kind, Reply,
         gateways::{GapCause, RunTag},
-        receipts::{Leading, Scope},
+        receipts::Scope,
     },
-    interfaces::hooks::{Context, Relay},
+    interfaces::hooks::Relay,
 };
 
 /// The text that may wait for a slow daemon. Further events are dropped.
@@ -144,14 +144,24 @@ impl Recorder {
         for (event, sender) in batch.events.drain(..) {
             let _slot = self.calls.acquire().await;
             let was_awaited = sender.is_some();
-            if let Some(sender) = sender.filter(|sender| !sender.is_closed()) {
+            if let Some(mut sender) = sender.filter(|sender| !sender.is_closed()) {
                 let urgent = Message::Event(Event { urgent: true, ..event.clone() }.into());
-                let Some(reply) = self.queue.send(&batch.origin.session, urgent).await else { continue };
+                let Some(reply) = self.queue.send(&batch.origin.session, urgent).await else {
+                    // A daemon that cannot write can still choose lessons.
+                    let advice = tokio::select! {
+                        biased;
+                        () = sender.closed() => None,
+                        advice = self.relay.advise(event) => advice,
+                    };
+                    if let Some(advice) = advice {
+                        self.note_answer();
+                        drop(sender.send(advice));
+                    }
+                    continue;
+                };
                 self.note_answer();
-                let leading = reply.leading_bytes.map(|bytes| Leading { bytes, is_own_part: false });
-                let text = reply.context.map(|text| Context { id: reply.context_id, text: text.into(), leading });
                 // Sending the event again tells the daemon that the model has not seen the text.
-                if sender.send(text).is_ok() {
+                if sender.send(reply).is_ok() {
                     continue;
                 }
             }
@@ -173,10 +183,10 @@ impl Recorder {
         Instant::now() + wait
     }
 
-    /// `None` if the daemon has no text, or has not replied in time.
-    pub async fn wait(&self, mut text: PendingText, deadline: Instant) -> Option<Context> {
+    /// `None` if the daemon has not replied in time.
+    pub async fn wait(&self, mut text: PendingText, deadline: Instant) -> Option<Reply> {
         if let Ok(reply) = timeout_at(deadline, &mut text).await {
-            return reply.ok().flatten();
+            return reply.ok();
         }
         // A daemon that answers others is only busy, and one late reply must not cost further requests their lessons.
         let is_silent = self.last_answer.lock().elapsed() >= self.settings.wait;
@@ -184,7 +194,7 @@ impl Recorder {
             tracing::warn!("the daemon has not replied within --wait-ms; requests go on without new lessons");
         }
         text.close();
-        text.try_recv().ok().flatten()
+        text.try_recv().ok()
     }
 
     /// Ends a run after its earlier events, unless `has_moved_on` finds that another gateway has continued it. The

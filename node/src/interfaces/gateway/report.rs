@@ -11,7 +11,6 @@ use super::{
     browsing::Browser,
     call::Call,
     events::{Batch, PendingText},
-    history::{Mark, hash},
     reply_form::ReplyForm,
     tracker::Tracker,
 };
@@ -23,8 +22,6 @@ use crate::{
 
 /// The earlier turns that are recorded when a conversation is first seen in its middle. Learning reads no more.
 const MAX_REPLAYED_TURNS: usize = 512;
-/// A system prompt says at its start which agent it is for.
-const AGENT_LETTERS: usize = 400;
 
 /// What the daemon does not know of a conversation.
 pub(super) struct Unreported {
@@ -166,12 +163,6 @@ pub(super) fn send(
     }
     tracker.recorder.deliver(batch);
     (awaited, reader.browser)
-}
-
-/// Differs between the requests of a conversation if their agent does. A clock in the system prompt changes nothing.
-pub(super) fn agent_hash(call: &Call<'_>) -> Mark {
-    let prompt: String = call.request.system_text().chars().filter(|c| c.is_alphabetic()).take(AGENT_LETTERS).collect();
-    hash("agent", [prompt.as_str()].into_iter().chain(call.request.tools.definitions()))
 }
 
 /// Reads a call's turns as events, in their order.

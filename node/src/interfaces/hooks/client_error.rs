@@ -20,6 +20,8 @@ pub(crate) enum ClientError {
     Spool(#[from] FileError),
     #[error("{0}; the event is queued")]
     Queued(String),
+    #[error("{0}; the event waits in the gateway")]
+    NotStored(String),
     #[error("{0}; the event was not recorded")]
     Rejected(String),
     #[error(transparent)]
@@ -34,7 +36,7 @@ impl ClientError {
     /// Why an event is lost if its delivery ends with this error. `None` if it is queued.
     pub fn drop_cause(&self) -> Option<DropCause> {
         match self {
-            Self::Queued(_) => None,
+            Self::Queued(_) | Self::NotStored(_) => None,
             Self::Spool(_) | Self::Start(_) | Self::Io(_) => Some(DropCause::Queue),
             Self::TooLong(_) | Self::Json(_) | Self::Field(_) | Self::Rejected(_) | Self::Remote(_) => {
                 Some(DropCause::Refused)

@@ -53,6 +53,7 @@ pub(super) struct Delivery {
     target: Target,
     /// A relay to a remote daemon keeps events in its gateway's queue. It only empties the outboxes of earlier releases.
     has_own_queue: bool,
+    is_hook: bool,
     progress: Progress,
     download: Mutex<DownloadNotice>,
 }
@@ -73,6 +74,7 @@ impl Delivery {
             (None, Sender::Relay) => Target::CachedLocal(CachedClient::new(home)),
         };
         let has_own_queue = remote.is_some() && matches!(sender, Sender::Relay);
+        let is_hook = matches!(sender, Sender::Hook(_));
         let progress = match sender {
             Sender::Hook(progress) => progress,
             Sender::Relay => Progress::default(),
@@ -81,6 +83,7 @@ impl Delivery {
             home: home.to_owned(),
             target,
             has_own_queue,
+            is_hook,
             progress,
             download: Mutex::new(DownloadNotice::Unneeded),
         })
@@ -100,14 +103,22 @@ impl Delivery {
         let queue = match &self.target {
             Target::Local | Target::CachedLocal(_) => Queue::Spool { home: self.home.clone() },
             Target::Remote(_, client) => {
-                event.mark_altered();
-                // No secret may leave this machine.
-                event.redact();
+                redact_for_remote(&mut event);
                 event.dropped = Some(Losses::new(&self.home).take_unreported()).filter(|events| *events > 0);
                 Queue::remote(&self.home, client, event.bank())
             }
         };
         let mut reply = self.post_or_queue(&event, time, &queue, deadline).await;
+        let mut advice = None;
+        if self.is_hook
+            && let Err(ClientError::NotStored(reason)) = &reply
+        {
+            if event.urgent {
+                advice = timeout_at(deadline.usual.into(), self.advise(event.clone())).await.ok().flatten();
+            }
+            let queued = queue.push(Spooled { event: event.clone(), reply_lost: true }, time, &self.progress).await;
+            reply = queued.and(Err(ClientError::Queued(reason.clone())));
+        }
         match reply.as_ref().map_err(ClientError::drop_cause) {
             Ok(_) => self.progress.note(&event.id, Fate::Answered),
             Err(Some(cause)) => self.progress.note(&event.id, Fate::Dropped(cause)),
@@ -116,10 +127,29 @@ impl Delivery {
         if let (Err(_), Some(events)) = (&reply, event.dropped) {
             Losses::new(&self.home).add_unreported(events);
         }
+        if let Err(error) = &reply
+            && let Some(mut advice) = advice.filter(|advice| advice.context.is_some())
+        {
+            advice.notices.push(format!("Folklore: {error}"));
+            reply = Ok(advice);
+        }
         if matches!(self.target, Target::Local) {
             self.handle_outdated(&event.kind, reply.as_mut().ok());
         }
         self.with_download_notice(reply)
+    }
+
+    /// Asks for the reply to an event that could not be recorded. `None` if the daemon gives none.
+    pub async fn advise(&self, mut event: Event) -> Option<Reply> {
+        event.advice_only = true;
+        event.dropped = None;
+        if !self.is_local() {
+            redact_for_remote(&mut event);
+        }
+        match self.post(&self.client()?, &event).await {
+            Outcome::Answered(reply) => Some(reply),
+            _ => None,
+        }
     }
 
     /// Restarts an outdated local daemon in the background, or tells the user how to. Call it once the event is
@@ -182,6 +212,7 @@ impl Delivery {
             match self.attempt(event, queue, deadline).await? {
                 Outcome::Answered(reply) => return Ok(reply),
                 Outcome::Outage(reason) => break reason,
+                Outcome::NotStored(reason) => return Err(ClientError::NotStored(reason)),
                 Outcome::Denied(reason) if queue.is_for_any_token() => break reason,
                 Outcome::Denied(reason) | Outcome::Invalid(reason) => return Err(ClientError::Rejected(reason)),
                 Outcome::NeedsStart => {}
@@ -263,6 +294,9 @@ impl Delivery {
             Ok(reply) => return Outcome::Answered(reply),
             Err(error) => error,
         };
+        if let Some(reason) = error.daemon_failure() {
+            return Outcome::NotStored(reason.to_owned());
+        }
         let is_unknown_token = matches!(error, CallError::Status(StatusCode::UNAUTHORIZED, _));
         match &self.target {
             Target::Local => Outcome::of_local_error(client, error),
@@ -291,6 +325,12 @@ impl Delivery {
         }
         client.explain(error)
     }
+}
+
+/// No secret may leave this machine.
+fn redact_for_remote(event: &mut Event) {
+    event.mark_altered();
+    event.redact();
 }
 
 /// `None` also for invalid settings, which the daemon reports.

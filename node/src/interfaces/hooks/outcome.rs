@@ -14,6 +14,8 @@ pub(super) enum Outcome {
     NeedsStart,
     /// The daemon is away, slow, failing or due for an upgrade. It may have recorded the event.
     Outage(String),
+    /// The daemon works, but has failed to record the event, as on a full disk.
+    NotStored(String),
     /// Another token may succeed.
     Denied(String),
     /// The event itself is unacceptable.
@@ -98,6 +100,7 @@ mod tests {
             Outcome::Answered(_) => "answered".into(),
             Outcome::NeedsStart => "needs start".into(),
             Outcome::Outage(reason) => format!("outage: {reason}"),
+            Outcome::NotStored(reason) => format!("not stored: {reason}"),
             Outcome::Denied(reason) => format!("denied: {reason}"),
             Outcome::Invalid(reason) => format!("invalid: {reason}"),
         }

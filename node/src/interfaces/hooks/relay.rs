@@ -16,6 +16,7 @@ use serde::{
 use tokio::time::timeout;
 
 use super::{
+    client_error::ClientError,
     delivery::{Delivery, Sender},
     files::HOOKS_DIR,
     starvation::Deadline,
@@ -52,7 +53,7 @@ pub(crate) enum Posted {
 /// A text for the model.
 #[derive(Debug, Clone)]
 pub(crate) struct Context {
-    /// The id for receipts. `None` if the daemon has not stored the text.
+    /// The id for receipts.
     pub id: Option<u64>,
     pub text: Arc<str>,
     pub leading: Option<Leading>,
@@ -63,6 +64,8 @@ pub(crate) struct Relay {
     delivery: Delivery,
     warnings: Throttle,
     recent_warnings: Mutex<HashMap<String, Instant>>,
+    /// When the daemon last failed to store a message, and why.
+    latest_failure: Mutex<Option<(Instant, String)>>,
 }
 
 impl Relay {
@@ -72,6 +75,7 @@ impl Relay {
             home,
             warnings: Throttle::default(),
             recent_warnings: Mutex::default(),
+            latest_failure: Mutex::default(),
         })
     }
 
@@ -102,6 +106,10 @@ impl Relay {
             Err(error) => error,
         };
         self.warn(&error);
+        if let ClientError::NotStored(reason) = &error {
+            self.note_failure(reason);
+            return Posted::Unanswered;
+        }
         match error.drop_cause() {
             Some(cause) => {
                 self.delivery.drops().add(cause, 1);
@@ -110,6 +118,28 @@ impl Relay {
             None if self.delivery.is_local() => Posted::Spooled,
             None => Posted::Unanswered,
         }
+    }
+
+    /// Asks for the reply to an event that could not be recorded. `None` if the daemon gives none.
+    pub async fn advise(&self, event: Event) -> Option<Reply> {
+        self.delivery.advise(event).await
+    }
+
+    /// Why the daemon has failed to store a message, if it has since `time`.
+    pub fn failure_since(&self, time: Instant) -> Option<String> {
+        self.latest_failure.lock().clone().filter(|(at, _)| *at >= time).map(|(_, reason)| reason)
+    }
+
+    fn note_failure(&self, reason: &str) {
+        *self.latest_failure.lock() = Some((Instant::now(), reason.to_owned()));
+    }
+
+    /// Logs a call that must be repeated.
+    fn handle_error(&self, client: &Client, error: CallError) {
+        if let Some(reason) = error.daemon_failure() {
+            self.note_failure(reason);
+        }
+        self.warn(&self.delivery.handle_error(client, error));
     }
 
     /// `None` if the daemon does not answer.
@@ -131,7 +161,7 @@ impl Relay {
                 Some(error)
             }
             error => {
-                self.warn(&self.delivery.handle_error(client, error));
+                self.handle_error(client, error);
                 None
             }
         }
@@ -162,7 +192,7 @@ impl Relay {
                 Some(T::default())
             }
             Err(error) => {
-                self.warn(&self.delivery.handle_error(&client, error));
+                self.handle_error(&client, error);
                 None
             }
         }
@@ -213,7 +243,7 @@ impl Relay {
             Ok(_) => Some(true),
             Err(CallError::Status(status, Some(_))) if status.is_client_error() => Some(false),
             Err(error) => {
-                self.warn(&self.delivery.handle_error(&own, error));
+                self.handle_error(&own, error);
                 None
             }
         }

@@ -19,11 +19,7 @@ pub(crate) mod source;
 mod state;
 pub(crate) mod verdicts;
 
-use std::{
-    path::Path,
-    sync::Arc,
-    time::SystemTime,
-};
+use std::{path::Path, sync::Arc, time::SystemTime};
 
 use folklore_store::run_log::{FileInfo, RunFile, RunLog};
 use parking_lot::Mutex;

@@ -1,6 +1,9 @@
 //! Finds, keeps and expires the corrections of runs in the run log.
 
-use std::{sync::Arc, time::{Duration, SystemTime}};
+use std::{
+    sync::Arc,
+    time::{Duration, SystemTime},
+};
 
 use folklore_protocol::BankId;
 use folklore_store::run::Run;

@@ -51,14 +51,25 @@ impl Grades {
         let id = GatewayId { bank, number };
         let mut reply = GatewayReply::default();
         match call {
-            GatewayCall::Report { round, unsent, replaces } => {
+            GatewayCall::Report { round, unsent, replaces, revision } => {
                 let has_unsent = !unsent.is_empty();
                 self.update_gateways(move |gateways| {
                     gateways.report(id, round, unsent);
                     gateways.remove(bank, &replaces);
                 })
                 .await?;
-                reply.round = self.conversations.gateways.next_round(round, has_unsent).await?;
+                reply.round = round;
+                tokio::select! {
+                    next = self.conversations.gateways.next_round(round, has_unsent) => reply.round = next?,
+                    changed = self.await_other_revision(revision) => reply.revision = Some(changed?),
+                }
+            }
+            GatewayCall::Confirm { lessons } => {
+                let this = bank.map_or_else(|| self.clone(), |bank| self.within(bank));
+                reply.current = this.blocking(move |this| Ok(this.current_among(lessons))).await?;
+            }
+            GatewayCall::Probe { gateway } => {
+                reply.is_gone = self.conversations.gateways.is_gone(GatewayId { bank, number: gateway }).await;
             }
             GatewayCall::Leave { mut replaces } => {
                 replaces.push(number);

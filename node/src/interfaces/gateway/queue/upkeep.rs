@@ -1,13 +1,13 @@
 //! The queue's background tasks, which retry its messages and report them to the daemon, and its shutdown.
 
-use std::{pin::pin, sync::Arc, time::Duration};
+use std::{convert::Infallible, pin::pin, sync::Arc, time::Duration};
 
 use futures::future::{join, join_all};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::{Queue, RETRY_INTERVAL};
 use crate::{
-    conversations::gateways::{GatewayCall, GatewayReply, POLL, ROUTE, RunTag},
+    conversations::gateways::{GatewayCall, GatewayReply, GatewayRequest, POLL, ROUTE, RunTag},
     interfaces::client::{CallError, Client},
     timing,
 };
@@ -20,6 +20,10 @@ const IDLE_INTERVAL: Duration = Duration::from_secs(1);
 const STOP_GRACE: Duration = Duration::from_secs(8);
 /// How long it then waits for the disk, or for the daemon to note that this gateway has left.
 const LEAVE_WAIT: Duration = Duration::from_secs(2);
+
+async fn post(client: &Client, request: &GatewayRequest) -> Result<GatewayReply, CallError> {
+    timeout(2 * POLL, client.try_post(ROUTE, request)).await.unwrap_or(Err(CallError::Unresponsive))
+}
 
 impl Queue {
     pub(super) async fn maintain(self: Arc<Self>) {
@@ -75,7 +79,7 @@ impl Queue {
         loop {
             let mut pause = RETRY_INTERVAL;
             if let Some(client) = self.relay.running_client()
-                && let CallError::Status(_, Some(_)) = self.report_to(&client).await
+                && let Err(CallError::Status(_, Some(_))) = self.report_to(&client).await
             {
                 pause = IDLE_INTERVAL;
             }
@@ -83,9 +87,11 @@ impl Queue {
         }
     }
 
-    /// Reports the unsent runs whenever the daemon asks, until a call fails.
-    async fn report_to(&self, client: &Client) -> CallError {
+    /// Reports the unsent runs whenever the daemon asks, and follows its lessons' changes, until a call fails.
+    async fn report_to(&self, client: &Client) -> Result<Infallible, CallError> {
         let mut round = 0;
+        // No daemon has this one, so the texts are confirmed after each restart.
+        let mut revision = u64::MAX;
         loop {
             let (unsent, replaces) = {
                 let state = self.state.lock();
@@ -93,13 +99,17 @@ impl Queue {
                 (unsent, state.replaced.clone())
             };
             let reported = replaces.len();
-            let request = self.request(GatewayCall::Report { round, unsent, replaces });
-            match timeout(2 * POLL, client.try_post::<GatewayReply>(ROUTE, &request)).await {
-                Ok(Ok(reply)) => round = reply.round,
-                Ok(Err(error)) => return error,
-                Err(_) => return CallError::Unresponsive,
-            }
+            let request = self.request(GatewayCall::Report { round, unsent, replaces, revision: Some(revision) });
+            let reply = post(client, &request).await?;
+            round = reply.round;
             self.state.lock().replaced.drain(..reported);
+            if let Some(changed) = reply.revision {
+                revision = changed;
+                let lessons = self.standby.suspend(revision);
+                if !lessons.is_empty() {
+                    self.standby.confirm(&post(client, &self.request(GatewayCall::Confirm { lessons })).await?.current);
+                }
+            }
         }
     }
 
