@@ -66,8 +66,8 @@ use crate::{
         episodes::{Episodes, trial::ToolCall},
         ingest::Ingest,
         run_log::{
-            Journal, Journals,
-            session::{JournalEntry, Session},
+            RunFile, RunLog,
+            session::{LogEntry, Session},
         },
         teaching::Teacher,
         writer::LessonWriter,
@@ -108,7 +108,7 @@ pub(crate) struct Conversations {
     episodes: Episodes,
     teacher: Teacher,
     lesson_writer: LessonWriter,
-    journals: Arc<Journals>,
+    run_log: Arc<RunLog>,
     backlog: Arc<Backlog>,
     notices: Arc<Notices>,
     injector: Arc<Injector>,
@@ -133,36 +133,36 @@ impl Conversations {
         let LearningServices { ingest, episodes, teacher, lesson_writer } = learning;
         let settings = Arc::new(home.config().hooks.clone());
         let dir = home.dir();
-        let journals = lesson_writer.run_log().clone();
+        let run_log = lesson_writer.run_log().clone();
         let aliases = Arc::new(RunAliases::new(dir.join(HOOKS_DIR).join("aliases.jsonl")));
         let (sender, receiver) = tokio::sync::mpsc::channel(follow_up::MAX_BACKLOG);
         let routing = part!(Routing: ingest, mailboxes;
             resolve_bank: Arc::new(move |name| resolve_bank(local_bank::disambiguate(name))),
             unused_local_bank: local_bank::info(&home.keypair()?).id,
         );
-        let counters = part!(Counters: ingest, journals, routing);
-        let learner = part!(Learner: ingest, episodes, teacher, lesson_writer, mailboxes, journals, routing);
-        let ender = part!(Ender: ingest, episodes, lesson_writer, journals, routing, counters, learner);
-        let backlog = part!(Backlog: episodes, teacher, journals, learner, ender;
+        let counters = part!(Counters: ingest, run_log, routing);
+        let learner = part!(Learner: ingest, episodes, teacher, lesson_writer, mailboxes, run_log, routing);
+        let ender = part!(Ender: ingest, episodes, lesson_writer, run_log, routing, counters, learner);
+        let backlog = part!(Backlog: episodes, teacher, run_log, learner, ender;
             sender: sender,
             receiver: receiver.into(),
             replaying: Mutex::default(),
             delayed: Default::default(),
         );
-        let recorder = part!(Recorder: ingest, episodes, teacher, lesson_writer, journals, settings, routing, counters,
+        let recorder = part!(Recorder: ingest, episodes, teacher, lesson_writer, run_log, settings, routing, counters,
             backlog;
             spool: Spool::new(home.dir()),
             losses: Losses::new(home.dir()),
             unrecorded: Default::default(),
         );
-        let listing = part!(Listing: ingest, journals, routing, recorder;
+        let listing = part!(Listing: ingest, run_log, routing, recorder;
             summaries: Mutex::default(),
         );
-        let telemetry = part!(Telemetry: ingest, episodes, journals, aliases, routing, backlog, recorder;
+        let telemetry = part!(Telemetry: ingest, episodes, run_log, aliases, routing, backlog, recorder;
             traces: WaitingTraces::open(dir.join(TRACES_DIR), settings.max_bytes),
             traces_without_content: 0.into(),
         );
-        let receipts = part!(Receipts: ingest, lesson_writer, journals, routing, recorder, counters;
+        let receipts = part!(Receipts: ingest, lesson_writer, run_log, routing, recorder, counters;
             log: ReceiptLog::new(dir.join(RECEIPTS_DIR), settings.max_bytes),
         );
         let notices = part!(Notices: ingest, teacher, mailboxes, routing;
@@ -170,7 +170,7 @@ impl Conversations {
             has_searched_rules: false.into(),
         );
         let injector = part!(Injector: ingest, teacher, mailboxes, settings, routing);
-        let explainer = part!(Explainer: ingest, episodes, teacher, journals, routing, listing);
+        let explainer = part!(Explainer: ingest, episodes, teacher, run_log, routing, listing);
         Ok(Self {
             approvals: teacher.approvals().clone(),
             gateways: Gateways::open(dir.join(HOOKS_DIR).join("gateways.json")),
@@ -179,7 +179,7 @@ impl Conversations {
             episodes,
             teacher,
             lesson_writer,
-            journals,
+            run_log,
             settings,
             aliases,
             routing,
@@ -204,7 +204,7 @@ impl Conversations {
         }
         let conversation = self.receipts.as_recorded(event.clone()).origin.run_id();
         let reply = self.handle(event)?;
-        let is_recorded = self.journals.with(&conversation, |journal| Ok(journal.exists()))?;
+        let is_recorded = self.run_log.with(&conversation, |file| Ok(file.exists()))?;
         if is_recorded { Ok(reply) } else { Err(ApiError::not_found(GRADE_WITHOUT_RUN)) }
     }
 
@@ -251,8 +251,7 @@ impl Conversations {
         logged("replay queued events", self.recorder.replay(Some(&event)));
         if event.replayed {
             let queued = Spooled { event, reply_lost: true };
-            let follow_up =
-                self.journals.with(&conversation, |journal| self.recorder.record_queued(journal, &queued))?;
+            let follow_up = self.run_log.with(&conversation, |file| self.recorder.record_queued(file, &queued))?;
             return self
                 .backlog
                 .complete(follow_up, |learned| self.teacher.announce_later(&learned))
@@ -260,17 +259,15 @@ impl Conversations {
         }
         let only = if event.origin.confined { self.routing.chosen_bank(&event.origin)? } else { None };
         let call = tool_call(&event);
-        let (follow_up, mut reply) = self.journals.with(&conversation, |journal| {
-            let follow_up = self.recorder.record(journal, &event, call.as_ref())?;
-            let reply = self.answer(journal, &event, call.as_ref())?;
+        let (follow_up, mut reply) = self.run_log.with(&conversation, |file| {
+            let follow_up = self.recorder.record(file, &event, call.as_ref())?;
+            let reply = self.answer(file, &event, call.as_ref())?;
             Ok((follow_up, reply))
         })?;
         self.recorder.unrecorded.remove(&conversation);
         let announce = |learned: Vec<LessonId>| match event.kind {
             Kind::SessionStart | Kind::SessionEnd => Ok(Vec::new()),
-            _ => self
-                .journals
-                .with(&conversation, |journal| self.notices.announce(journal, &event, only.as_ref(), learned)),
+            _ => self.run_log.with(&conversation, |file| self.notices.announce(file, &event, only.as_ref(), learned)),
         };
         let notices = if event.urgent {
             let notices = announce(Vec::new());
@@ -297,27 +294,24 @@ impl Conversations {
     }
 
     /// The text for the model, and the notices about it.
-    fn answer(&self, journal: &mut Journal, event: &Event, call: Option<&ToolCall<'_>>) -> ApiResult<Reply> {
-        if !is_awaited(journal, event) {
+    fn answer(&self, file: &mut RunFile, event: &Event, call: Option<&ToolCall<'_>>) -> ApiResult<Reply> {
+        if !is_awaited(file, event) {
             return Ok(Reply::default());
         }
-        if event.replaces_reply() || is_retry(journal.session(), event) {
-            self.recorder.unannounce_held(journal.session(), event)?;
-            let entry = JournalEntry::Missing {
-                event: event.id.clone(),
-                needs: event.missing.clone(),
-                uses: event.uses.clone(),
-            };
-            append(journal, event, vec![entry])?;
+        if event.replaces_reply() || is_retry(file.session(), event) {
+            self.recorder.unannounce_held(file.session(), event)?;
+            let entry =
+                LogEntry::Missing { event: event.id.clone(), needs: event.missing.clone(), uses: event.uses.clone() };
+            append(file, event, vec![entry])?;
         }
-        let (mut reply, entries) = self.injector.inject(journal.session(), event, call);
+        let (mut reply, entries) = self.injector.inject(file.session(), event, call);
         self.receipts.keep_context(event, &mut reply, &entries);
-        append(journal, event, entries)?;
+        append(file, event, entries)?;
         if let Some(text) = &reply.context
             && event.origin.kind() != RunKind::Gateway
             && !event.replaces_reply()
         {
-            append(journal, event, vec![JournalEntry::Added { bytes: text.len() }])?;
+            append(file, event, vec![LogEntry::Added { bytes: text.len() }])?;
         }
         self.counters.count_request(event, &reply);
         Ok(reply)
@@ -328,8 +322,8 @@ impl Conversations {
         self.recorder.replay(None)?;
         self.backlog.await_backlog();
         if is_ending {
-            for file in self.journals.files()?.iter().filter(|file| !file.ended) {
-                self.journals.learning(&file.id, || self.learner.learn(&file.id))?;
+            for file in self.run_log.files()?.iter().filter(|file| !file.ended) {
+                self.run_log.learning(&file.id, || self.learner.learn(&file.id))?;
             }
         }
         Ok(())
@@ -351,9 +345,9 @@ fn read_lesson(ingest: &Ingest, id: &LessonId) -> Option<Lesson> {
 }
 
 /// Whether a client shows the reply to `event`.
-fn is_awaited(journal: &Journal, event: &Event) -> bool {
+fn is_awaited(file: &RunFile, event: &Event) -> bool {
     let is_shown = !matches!(event.kind, Kind::SessionStart | Kind::SessionEnd);
-    is_shown && journal.exists() && !journal.session().is_reply_lost(&event.id)
+    is_shown && file.exists() && !file.session().is_reply_lost(&event.id)
 }
 
 /// Whether a gateway asks for a text that another one was given, because its client has sent the request again.

@@ -296,7 +296,7 @@ fn redact_call(action: &mut String, observation: &mut String) {
     }
 }
 
-/// Redacts and shortens texts as a journal does.
+/// Redacts and shortens texts as the run log does.
 fn redacted(kind: Kind) -> Kind {
     let mut event = Event::relayed(String::new(), Origin::default(), kind);
     event.redact();

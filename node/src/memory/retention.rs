@@ -64,7 +64,7 @@ impl Timeline {
 
 enum Location {
     Store(RunDigest),
-    Journal(String),
+    Conversation(String),
     /// A file with so many rows of a table.
     Rows(Arc<Path>, u64),
 }
@@ -167,7 +167,7 @@ impl Retention {
         for location in expired {
             match location {
                 Location::Store(digest) => digests.push(digest),
-                Location::Journal(id) => self.conversations.ender.delete_run(&id)?,
+                Location::Conversation(id) => self.conversations.ender.delete_run(&id)?,
                 Location::Rows(path, _) => rows.extend(self.lesson_writer.expire_rows(&path)?),
             }
         }
@@ -214,7 +214,7 @@ impl Retention {
             runs.push(Candidate { location: Location::Store(run.digest), age, bytes: run.bytes });
         }
         for file in self.conversations.listing.ended_runs()? {
-            runs.push(Candidate { location: Location::Journal(file.id), age: file.idle, bytes: file.bytes });
+            runs.push(Candidate { location: Location::Conversation(file.id), age: file.idle, bytes: file.bytes });
         }
         // Of one table, the files with the later rows come first.
         for file in self.lesson_writer.row_files().into_iter().rev() {

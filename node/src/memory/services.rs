@@ -37,8 +37,8 @@ use crate::{
     config::home::{Home, HomeLock},
     embedding::{Embedding, reranker::Reranker},
     learning::{
-        episodes::Episodes, induce::Inducer, ingest::Ingest, run_finder::RunFinder, run_log::Journals,
-        teaching::Teacher, worker::Induction, writer::LessonWriter,
+        episodes::Episodes, induce::Inducer, ingest::Ingest, run_finder::RunFinder, run_log::RunLog, teaching::Teacher,
+        worker::Induction, writer::LessonWriter,
     },
     recall::{
         Approvals,
@@ -119,7 +119,7 @@ impl Shared {
         parts.engine.set_adviser(&adviser);
         let teacher = Teacher::open(parts.home.dir(), ingest.clone(), approvals.clone());
         let episodes = Episodes::open(parts.home.dir(), ingest.clone(), teacher.clone());
-        let run_log = Arc::new(Journals::new(parts.home.dir()));
+        let run_log = Arc::new(RunLog::new(parts.home.dir()));
         let lesson_writer = LessonWriter::open(
             parts.home.dir(),
             ingest.clone(),

@@ -66,7 +66,7 @@ pub(crate) struct EndedRun {
     /// The storage key of the finished run.
     #[serde(default, with = "encoding::digest")]
     pub digest: Option<RunDigest>,
-    /// The first examples that a recorded run was given. A conversation has them in its journal.
+    /// The first examples that a recorded run was given. A conversation has them in the run log.
     #[serde(default, skip_serializing_if = "Vec::is_empty", with = "encoding::lessons")]
     pub given_examples: Vec<LessonId>,
     /// Likewise, the counts of each of its first precedents.

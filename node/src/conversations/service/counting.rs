@@ -14,7 +14,7 @@ use crate::{
     learning::{
         episodes::trial::ToolCall,
         ingest::Ingest,
-        run_log::{Journals, origin::Origin, session::Session},
+        run_log::{RunLog, origin::Origin, session::Session},
     },
     privacy::run_policy::RunKind,
     stats::{
@@ -28,7 +28,7 @@ use crate::{
 
 pub(crate) struct Counters {
     pub(super) ingest: Ingest,
-    pub(super) journals: Arc<Journals>,
+    pub(super) run_log: Arc<RunLog>,
     pub(super) routing: Arc<Routing>,
 }
 
@@ -58,9 +58,9 @@ impl Counters {
 
     /// Indexes the ended conversations whose ids are not `known`.
     pub(crate) fn backfill_index(&self, known: &HashSet<&str>) -> ApiResult<()> {
-        for (id, has_ended) in self.journals.states()? {
+        for (id, has_ended) in self.run_log.states()? {
             if has_ended && !known.contains(id.as_str()) {
-                self.journals.read(&id, |session| self.index_ended(&id, session))?;
+                self.run_log.read(&id, |session| self.index_ended(&id, session))?;
             }
         }
         Ok(())
@@ -98,7 +98,7 @@ impl Counters {
         self.ingest.usage().called(bank, &project, &origin.session, command, &call.analysis);
     }
 
-    /// The write that copies a conversation's counts to where they outlast its journal.
+    /// The write that copies a conversation's counts to where they outlast its file.
     pub(super) fn save_counts(&self, session: &Session, ended: bool) -> Option<impl FnOnce() -> ApiResult<()> + use<>> {
         let counts = session.counts.clone()?;
         let bank = self.routing.bank_of(&session.origin).to_string();
@@ -113,7 +113,7 @@ impl Counters {
     }
 
     pub(super) fn save_final_counts(&self, id: &str) -> ApiResult<()> {
-        let save = self.journals.with(id, |journal| Ok(self.save_counts(journal.session(), true)))?;
+        let save = self.run_log.with(id, |file| Ok(self.save_counts(file.session(), true)))?;
         save.map_or(Ok(()), |save| save())
     }
 }

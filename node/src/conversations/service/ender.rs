@@ -21,7 +21,7 @@ use crate::{
         episodes::Episodes,
         ingest::{GradedRun, Ingest, LiveRun},
         job_plan::{JobPlan, ReflectionKind, RunFacts, plan_jobs},
-        run_log::{Journals, names::given_name},
+        run_log::{RunLog, names::given_name},
         writer::{CapturedRun, LessonWriter},
     },
     precedents,
@@ -56,7 +56,7 @@ pub(crate) struct Ender {
     pub(super) ingest: Ingest,
     pub(super) episodes: Episodes,
     pub(super) lesson_writer: LessonWriter,
-    pub(super) journals: Arc<Journals>,
+    pub(super) run_log: Arc<RunLog>,
     pub(super) routing: Arc<Routing>,
     pub(super) counters: Arc<Counters>,
     pub(super) learner: Arc<Learner>,
@@ -75,7 +75,7 @@ impl Ender {
     }
 
     fn end_unreported(&self, id: &str, expiry: Expiry) -> ApiResult<()> {
-        let is_counted = self.journals.with(id, |journal| Ok(expiry == Expiry::Delete && journal.is_ended()))?;
+        let is_counted = self.run_log.with(id, |file| Ok(expiry == Expiry::Delete && file.is_ended()))?;
         let plan = self.learner.plan_unreported(id, expiry == Expiry::End)?;
         let Some(Closing { bank, key, given, tally, case }) = self.closing(id, &plan, None)? else { return Ok(()) };
         let given = lesson_ids(&given);
@@ -150,7 +150,7 @@ impl Ender {
 
     /// Returns the conversation's lessons that stay in use.
     fn withdraw_corrections(&self, id: &str, grade: &Grade) -> ApiResult<Vec<LessonId>> {
-        let Some(case) = self.journals.read(id, |session| self.learner.to_reflect_on(id, session, &[]))? else {
+        let Some(case) = self.run_log.read(id, |session| self.learner.to_reflect_on(id, session, &[]))? else {
             return Ok(Vec::new());
         };
         Ok(self.lesson_writer.withdraw_corrections(&case?, grade)?.unwrap_or_default())
@@ -158,14 +158,14 @@ impl Ender {
 
     /// `None` if the conversation has no file.
     fn closing(&self, id: &str, plan: &JobPlan, report: Option<&EndReport>) -> ApiResult<Option<Closing>> {
-        let closing = self.journals.with(id, |journal| {
-            if !journal.exists() {
+        let closing = self.run_log.with(id, |file| {
+            if !file.exists() {
                 return Ok(None);
             }
-            let session = journal.session();
+            let session = file.session();
             let given = session.given();
             let last_words = report.map_or(&[][..], |report| &report.last_words);
-            let is_read = is_read(journal, plan, report.is_some());
+            let is_read = is_read(file, plan, report.is_some());
             Ok(Some(Closing {
                 bank: match report {
                     Some(_) => self.routing.target_bank(&session.origin)?,
@@ -191,9 +191,9 @@ impl Ender {
         report: &EndReport,
         is_corrected: bool,
     ) -> ApiResult<Option<Stored>> {
-        let found = self.journals.read(id, |session| -> ApiResult<_> {
+        let found = self.run_log.read(id, |session| -> ApiResult<_> {
             let name = given_name(&session.origin).unwrap_or(id).to_owned();
-            Ok((to_run(id, session), finished_runs::dialogue(&self.journals, session)?, name))
+            Ok((to_run(id, session), finished_runs::dialogue(&self.run_log, session)?, name))
         })?;
         let Some((run, dialogue, name)) = found.transpose()? else { return Ok(None) };
         let graded = report.graded_run(run);
@@ -228,22 +228,22 @@ impl Ender {
     fn close(&self, id: &str) -> ApiResult<()> {
         self.counters.save_final_counts(id)?;
         // A step that came during the extraction keeps it open.
-        self.journals.with(id, |journal| {
-            let is_learned = journal.session().unlearned == 0;
-            Ok(journal.set_ended(is_learned)?)
+        self.run_log.with(id, |file| {
+            let is_learned = file.session().unlearned == 0;
+            Ok(file.set_ended(is_learned)?)
         })
     }
 
     /// Deletes a conversation without learning from it.
     pub(crate) fn delete_run(&self, id: &str) -> ApiResult<()> {
-        self.journals.learning(id, || self.lesson_writer.erase_conversation(id).and_then(|()| self.delete(id)))
+        self.run_log.learning(id, || self.lesson_writer.erase_conversation(id).and_then(|()| self.delete(id)))
     }
 
     fn delete(&self, id: &str) -> ApiResult<()> {
         self.episodes.erase_conversation(id)?;
         logged("keep the steps of an expired run for its jobs", self.lesson_writer.expire_conversation(id));
         logged("count a conversation", self.counters.save_final_counts(id));
-        self.journals.delete(id)
+        self.run_log.delete(id)
     }
 }
 

@@ -23,7 +23,7 @@ use crate::{
         episodes::{Episode, Episodes, State, Watch, trial::Trial},
         ingest::{Ingest, Relation, SourceId},
         run_log::{
-            Journals,
+            RunLog,
             names::listed_name,
             origin::Origin,
             session::{Context, Offer, PROMPT_ACTION, Session},
@@ -52,7 +52,7 @@ pub(crate) struct Explainer {
     pub(super) ingest: Ingest,
     pub(super) episodes: Episodes,
     pub(super) teacher: Teacher,
-    pub(super) journals: Arc<Journals>,
+    pub(super) run_log: Arc<RunLog>,
     pub(super) routing: Arc<Routing>,
     pub(super) listing: Arc<Listing>,
 }
@@ -81,7 +81,7 @@ impl Explainer {
         };
         // `order-1` is also the start of `order-12`.
         let mut run = match named {
-            Some(id) if self.journals.head(id)?.is_some_and(|head| is_in_project(&head.origin)) => {
+            Some(id) if self.run_log.head(id)?.is_some_and(|head| is_in_project(&head.origin)) => {
                 self.listing.summary_of(id, only)?
             }
             _ => None,
@@ -92,7 +92,7 @@ impl Explainer {
             })?;
         }
         let Some(run) = run else { return Ok(None) };
-        self.journals.read(&run.id, |session| self.explain(&run, session, only))?.transpose()
+        self.run_log.read(&run.id, |session| self.explain(&run, session, only))?.transpose()
     }
 
     fn explain(&self, run: &RunSummary, session: &Session, only: Option<BankId>) -> ApiResult<ConversationReport> {

@@ -24,7 +24,7 @@ pub(crate) struct Handover {
     pub run: Run,
     /// The agent's last call, if no result has come.
     pub open_call: Option<Step>,
-    /// The number of earlier steps that the journal no longer has.
+    /// The number of earlier steps that the run log no longer has.
     pub dropped_steps: u32,
     pub given: Vec<LessonId>,
 }
@@ -53,14 +53,14 @@ impl Conversations {
         self.recorder.replay(Some(&event))?;
 
         let id = event.origin.run_id();
-        let (had_outcome, mut follow_up) = self.journals.with(&id, |journal| {
-            let had_outcome = journal.session().outcome.is_some();
-            Ok((had_outcome, self.recorder.record(journal, &event, None)?))
+        let (had_outcome, mut follow_up) = self.run_log.with(&id, |file| {
+            let had_outcome = file.session().outcome.is_some();
+            Ok((had_outcome, self.recorder.record(file, &event, None)?))
         })?;
         follow_up.learning = None;
         self.backlog.complete(follow_up, |_| Ok(()))?;
         let report = EndReport { grade, answer, last_words: event.said, models, had_outcome };
-        match self.journals.learning(&id, || self.ender.end_reported(&id, &report))? {
+        match self.run_log.learning(&id, || self.ender.end_reported(&id, &report))? {
             Some(ended) => Ok(ended),
             None => self.end_unknown(&report, is_sender_waiting),
         }
@@ -79,10 +79,10 @@ impl Conversations {
 
     /// `None` if the conversation is not stored. Creates the local bank if the continuation is its first use.
     pub(crate) fn handover(&self, id: &str) -> ApiResult<Option<Handover>> {
-        let found = self.journals.read(id, |session| -> ApiResult<Handover> {
-            let mut run = Run { task: session.task.clone(), ..dialogue(&self.journals, session)? };
+        let found = self.run_log.read(id, |session| -> ApiResult<Handover> {
+            let mut run = Run { task: session.task.clone(), ..dialogue(&self.run_log, session)? };
             if session.origin.unattended {
-                // A journal gives every conversation the domain of a coding agent.
+                // The run log gives every conversation the domain of a coding agent.
                 run.domain.clear();
             }
             let open_call = run.steps.pop_if(|step| step.is_call() && session.answer.as_ref() == Some(&step.action));
@@ -102,6 +102,6 @@ impl Conversations {
 
     /// Ends a conversation as its idle timeout would. After an error, that timeout tries again.
     pub(crate) fn end_handed_over(&self, id: &str) {
-        logged("end a resumed conversation", self.journals.learning(id, || self.ender.expire(id, Expiry::End)));
+        logged("end a resumed conversation", self.run_log.learning(id, || self.ender.expire(id, Expiry::End)));
     }
 }

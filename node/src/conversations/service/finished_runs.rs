@@ -13,7 +13,7 @@ use crate::{
     banks::archive,
     learning::{
         ingest::unattended,
-        run_log::{Journals, origin::Origin, session::Session},
+        run_log::{RunLog, origin::Origin, session::Session},
     },
     privacy::{readers::PRIVATE_TAG, sanitize::Redactions},
 };
@@ -21,7 +21,7 @@ use crate::{
 impl Conversations {
     /// A conversation as its end would give it now, with where it takes place. `None` if it is not stored.
     pub(crate) fn as_run(&self, id: &str) -> ApiResult<Option<(Origin, Run)>> {
-        self.journals.read(id, |session| (session.origin.clone(), to_run(id, session)))
+        self.run_log.read(id, |session| (session.origin.clone(), to_run(id, session)))
     }
 
     /// The finished runs that stand for a conversation, which `run` has as [`Self::as_run`] gives it.
@@ -47,9 +47,9 @@ pub(super) fn to_run(id: &str, session: &Session) -> Run {
 }
 
 /// The session's dialogue, with the tags that keep its privacy.
-pub(super) fn dialogue(journals: &Journals, session: &Session) -> ApiResult<Run> {
+pub(super) fn dialogue(run_log: &RunLog, session: &Session) -> ApiResult<Run> {
     let mut dialogue = without_user(&session.origin, session.dialogue());
-    if journals.has_left_its_project(&session.origin)? {
+    if run_log.has_left_its_project(&session.origin)? {
         dialogue.tags.push(PRIVATE_TAG.into());
     }
     Ok(dialogue)

@@ -1,4 +1,4 @@
-//! The part of an event that waits for the disk: commits, the journal's sync, and learning.
+//! The part of an event that waits for the disk: commits, the run log's sync, and learning.
 //!
 //! None of it runs under a conversation's lock. For an urgent event it runs on one background task, so a slow disk
 //! occupies one thread, and the events that pile up share a sync.
@@ -20,7 +20,7 @@ use crate::{
     conversations::{files, retention::Expiry},
     learning::{
         episodes::{Deferred, Episodes},
-        run_log::Journals,
+        run_log::RunLog,
         teaching::Teacher,
     },
     timing,
@@ -31,14 +31,14 @@ pub(super) const MAX_BACKLOG: usize = 16_384;
 /// How long a reply without text for the model waits for its commits, so that the next call usually sees them.
 const COMMIT_WAIT: Duration = Duration::from_millis(250);
 
-/// What is left to do after an event is in its journal.
+/// What is left to do after an event is in the run log.
 #[derive(Default)]
 pub(super) struct FollowUp {
     /// `None` if there are only writes.
     pub conversation: Option<String>,
     pub writes: Deferred,
     pub learning: Option<Learning>,
-    /// The event's file in the spool, which stays until the journal is synced.
+    /// The event's file in the spool, which stays until the run log is synced.
     pub spooled: Option<PathBuf>,
     /// Dropped once the writes are done.
     written: Option<std::sync::mpsc::Sender<()>>,
@@ -53,12 +53,12 @@ impl FollowUp {
 pub(super) struct Backlog {
     pub sender: mpsc::Sender<FollowUp>,
     pub receiver: Mutex<mpsc::Receiver<FollowUp>>,
-    /// The spool's files that are recorded, and wait for their journal's sync.
+    /// The spool's files that are recorded, and wait for the run log's sync.
     pub replaying: parking_lot::Mutex<HashSet<PathBuf>>,
     pub delayed: DelayedSyncs,
     pub episodes: Episodes,
     pub teacher: Teacher,
-    pub journals: Arc<Journals>,
+    pub run_log: Arc<RunLog>,
     pub learner: Arc<Learner>,
     pub ender: Arc<Ender>,
 }
@@ -77,7 +77,7 @@ impl Backlog {
 
     fn sync(&self, conversation: &str) -> ApiResult<()> {
         self.delayed.cancel(conversation);
-        Ok(self.journals.sync(conversation)?)
+        Ok(self.run_log.sync(conversation)?)
     }
 
     /// Leaves `follow_up` to the background task.
@@ -175,7 +175,7 @@ impl Backlog {
         }
     }
 
-    /// Learns and announces once the journal is synced, and then removes the event from the spool.
+    /// Learns and announces once the run log is synced, and then removes the event from the spool.
     fn conclude<T>(
         &self,
         FollowUp { conversation, learning, spooled, .. }: FollowUp,
@@ -187,9 +187,7 @@ impl Backlog {
         }
         let result = synced.and_then(|()| match conversation.zip(learning) {
             None => announce(Vec::new()),
-            Some((id, learning)) => {
-                self.journals.learning(&id, || announce(logged("learn", self.learn(&id, learning))))
-            }
+            Some((id, learning)) => self.run_log.learning(&id, || announce(logged("learn", self.learn(&id, learning)))),
         });
         let Some(path) = spooled else { return result };
         let result = result.and_then(|value| Ok(files::remove(&path).map(|_| value)?));

@@ -10,7 +10,7 @@ use crate::{
     learning::run_log::{
         names::{given_name, listed_name},
         origin::Origin,
-        session::JournalEntry,
+        session::LogEntry,
         verdicts::Verdicts,
     },
     privacy::run_policy::RunKind,
@@ -94,9 +94,9 @@ impl Conversations {
     ) -> ApiResult<impl Iterator<Item = NamedConversation>> {
         logged("replay queued events", self.recorder.replay(None));
         let traces = self.telemetry.traces.named(&query.name)?;
-        let mut heads = self.journals.named(&query.name)?;
+        let mut heads = self.run_log.named(&query.name)?;
         for alias in self.aliases.of(&query.name) {
-            heads.extend(self.journals.named(&alias.target)?);
+            heads.extend(self.run_log.named(&alias.target)?);
         }
         // A visit to another project is listed under the name of its conversation, which outranks it.
         heads.sort_by_key(|head| (head.origin.visit.is_none(), head.began_ms));
@@ -104,8 +104,7 @@ impl Conversations {
         let recorded = heads.into_iter().rev().map(|head| (head.origin.clone(), head.began_ms, None));
         Ok(waiting.chain(recorded).filter_map(move |(origin, began_ms, unrecorded)| {
             let bank = self.routing.bank_of(&origin);
-            let has_mark =
-                |mark| matches!(self.journals.read(&origin.run_id(), |it| it.has_mark(mark)), Ok(Some(true)));
+            let has_mark = |mark| matches!(self.run_log.read(&origin.run_id(), |it| it.has_mark(mark)), Ok(Some(true)));
             let is_in_project = query.project.is_none_or(|it| it == NameHash::of(&origin.project) || has_mark(it));
             let is_selected = is_in_project && is_visible(&origin, &bank);
             is_selected.then_some(NamedConversation { bank, began_ms, origin, unrecorded })
@@ -117,7 +116,7 @@ impl Conversations {
         if found.gateway_tag().is_none() {
             return Ok(None);
         }
-        self.journals.read(&found.id(), |session| RunPart {
+        self.run_log.read(&found.id(), |session| RunPart {
             bank: found.bank,
             began_ms: session.began_ms,
             touched_ms: session.touched_ms,
@@ -136,15 +135,15 @@ impl Conversations {
             Some(waiting) => self.telemetry.record_spans(waiting, false)?,
             None => found.origin,
         };
-        self.journals.with(&origin.run_id(), |journal| {
-            if !journal.exists() {
+        self.run_log.with(&origin.run_id(), |file| {
+            if !file.exists() {
                 return Err(ApiError::not_found("the run has been deleted: see hooks.keep_seconds"));
             }
-            let has_ended = journal.is_ended();
+            let has_ended = file.is_ended();
             if !verdicts.is_empty() {
-                journal.append(vec![JournalEntry::Evaluated { verdicts }])?;
+                file.append(vec![LogEntry::Evaluated { verdicts }])?;
             }
-            let session = journal.session();
+            let session = file.session();
             let name = given_name(&origin).map_or_else(|| listed_name(&origin), String::from);
             let outcome = session.outcome.unwrap_or(Outcome::Unknown);
             Ok(Gradable { origin, name, steps: session.steps, outcome, has_ended, verdicts: session.verdicts.clone() })

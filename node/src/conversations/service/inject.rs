@@ -17,7 +17,7 @@ use crate::{
         ingest::Ingest,
         run_log::{
             origin::Origin,
-            session::{JournalEntry, Offer, Session},
+            session::{LogEntry, Offer, Session},
         },
         teaching::Teacher,
     },
@@ -42,7 +42,7 @@ struct Draft<'a> {
     /// What comes before the text of `reply`.
     fixed: FixedPart,
     reply: Reply,
-    entries: Vec<JournalEntry>,
+    entries: Vec<LogEntry>,
 }
 
 pub(super) struct Injector {
@@ -60,7 +60,7 @@ impl Injector {
         session: &Session,
         event: &Event,
         call: Option<&ToolCall<'_>>,
-    ) -> (Reply, Vec<JournalEntry>) {
+    ) -> (Reply, Vec<LogEntry>) {
         let mut draft =
             Draft { session, event, call, fixed: FixedPart::default(), reply: Reply::default(), entries: Vec::new() };
         let context = session.context(event.subagent.as_deref());
@@ -163,13 +163,13 @@ impl Injector {
         let Draft { session, event, .. } = *draft;
         if let Some(note) = session.context(event.subagent.as_deref()).request(session.steps) {
             draft.say(note);
-            draft.entries.push(JournalEntry::RequestDelivered { event: event.id.clone() });
+            draft.entries.push(LogEntry::RequestDelivered { event: event.id.clone() });
         }
         if self.settings.ask
             && let Some(text) = invitation::due(session, event, &draft.entries)
         {
             draft.say(&format!("{INVITATION_START} {text}"));
-            draft.entries.push(JournalEntry::Invited { event: event.id.clone() });
+            draft.entries.push(LogEntry::Invited { event: event.id.clone() });
         }
         if self.settings.ask
             && let Some(text) = invitation::report_request(session, event, &draft.entries, self.ingest.library())
@@ -189,7 +189,7 @@ impl Injector {
             if !self.ingest.catalogue().assess(&offer.bank, &offer.lesson).is_some_and(|it| it.injectable(false)) {
                 ids.push(format!("[{}]", short_id(&offer.lesson.to_string())));
                 let offer = Offer { retracted_by: Some(event.id.clone()), ..offer.clone() };
-                draft.entries.push(JournalEntry::Offer { identity: identity.clone(), offer });
+                draft.entries.push(LogEntry::Offer { identity: identity.clone(), offer });
             }
         }
         if !ids.is_empty() {
@@ -205,7 +205,7 @@ impl Injector {
         let Draft { session, event, .. } = *draft;
         let is_main = event.subagent.is_none();
         let loaded = if is_main { event.loaded.clone() } else { Vec::new() };
-        draft.entries.push(JournalEntry::Briefed { event: event.id.clone(), loaded });
+        draft.entries.push(LogEntry::Briefed { event: event.id.clone(), loaded });
         if is_main && let Err(error) = self.routing.chosen_bank(&session.origin) {
             draft.reply.notices.push(format!("Folklore keeps lessons on this machine: {error}"));
         }
@@ -340,7 +340,7 @@ impl Injector {
 }
 
 impl Draft<'_> {
-    fn finish(self) -> (Reply, Vec<JournalEntry>) {
+    fn finish(self) -> (Reply, Vec<LogEntry>) {
         let Self { fixed, mut reply, entries, .. } = self;
         if !fixed.is_empty() {
             reply.context = fixed.followed_by(reply.context.as_deref());
@@ -370,7 +370,7 @@ impl Draft<'_> {
         self.reply.notices.extend(advice.note.map(|note| format!("Folklore got {note}")));
         if let Some((text, given)) = advice.block {
             self.say(&text);
-            self.entries.push(JournalEntry::Examples { given });
+            self.entries.push(LogEntry::Examples { given });
         }
     }
 
@@ -396,6 +396,6 @@ impl Draft<'_> {
     }
 
     fn offer(&mut self, candidate: &Candidate, offer: Offer) {
-        self.entries.push(JournalEntry::Offer { identity: identity(&candidate.lesson), offer });
+        self.entries.push(LogEntry::Offer { identity: identity(&candidate.lesson), offer });
     }
 }

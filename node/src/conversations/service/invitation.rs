@@ -2,7 +2,7 @@
 
 use crate::{
     conversations::event::{Event, Kind},
-    learning::run_log::session::{JournalEntry, Offer, Session},
+    learning::run_log::session::{LogEntry, Offer, Session},
     recall::Library,
 };
 
@@ -27,15 +27,14 @@ const REPORT_REQUEST: &str = "Before your final answer, report which of these no
 pub(super) fn report_request(
     session: &Session,
     event: &Event,
-    entries: &[JournalEntry],
+    entries: &[LogEntry],
     library: &Library,
 ) -> Option<&'static str> {
     if session.origin.unattended || event.subagent.is_some() {
         return None;
     }
     let is_reportable = |offer: &Offer| offer.was_injected() && !offer.compacted && library.takes_reports(&offer.bank);
-    let brings_one =
-        entries.iter().any(|entry| matches!(entry, JournalEntry::Offer { offer, .. } if is_reportable(offer)));
+    let brings_one = entries.iter().any(|entry| matches!(entry, LogEntry::Offer { offer, .. } if is_reportable(offer)));
     let context = session.context(None);
     // An agent that was briefed in plan mode has not been asked for anything yet.
     let was_postponed = context.briefed_by.is_some() && context.invitations.is_empty();
@@ -46,13 +45,12 @@ pub(super) fn report_request(
 /// The invitation or the reminder, if the reply to `event`, which has `entries` so far, is to carry one.
 ///
 /// A subagent gets neither: it reports to the main agent, which sees the whole task.
-pub(super) fn due(session: &Session, event: &Event, entries: &[JournalEntry]) -> Option<&'static str> {
+pub(super) fn due(session: &Session, event: &Event, entries: &[LogEntry]) -> Option<&'static str> {
     if session.origin.unattended || event.subagent.is_some() {
         return None;
     }
     let context = session.context(None);
-    let is_briefed =
-        context.briefed_by.is_some() || entries.iter().any(|it| matches!(it, JournalEntry::Briefed { .. }));
+    let is_briefed = context.briefed_by.is_some() || entries.iter().any(|it| matches!(it, LogEntry::Briefed { .. }));
     match context.invitations.as_slice() {
         // Without a prompt, the conversation has not been briefed either.
         [] if matches!(event.kind, Kind::Tool { .. }) && !is_briefed && !context.compacted => None,
@@ -83,16 +81,16 @@ mod tests {
 
     #[test]
     fn the_main_agent_of_a_user_is_invited_once_for_each_context() {
-        let invited = || JournalEntry::Invited { event: "first".into() };
+        let invited = || LogEntry::Invited { event: "first".into() };
         for (case, entries, event, expected) in [
             ("the first prompt", vec![], prompt(), Some(INVITATION)),
             ("a call before any prompt", vec![], call(), None),
             ("a subagent", vec![], Event { subagent: Some("helper".into()), ..prompt() }, None),
             ("a later prompt", vec![invited()], prompt(), None),
-            ("after a compaction", vec![invited(), JournalEntry::Compacted], call(), Some(INVITATION)),
+            ("after a compaction", vec![invited(), LogEntry::Compacted], call(), Some(INVITATION)),
             (
                 "after a lost reply",
-                vec![invited(), JournalEntry::ReplyLost { event: "first".into() }],
+                vec![invited(), LogEntry::ReplyLost { event: "first".into() }],
                 prompt(),
                 Some(INVITATION),
             ),
@@ -110,13 +108,13 @@ mod tests {
     #[test]
     fn each_reminder_waits_twice_as_long() {
         let mut session = Session::default();
-        session.apply(JournalEntry::Invited { event: "first".into() });
+        session.apply(LogEntry::Invited { event: "first".into() });
         let mut reminders = Vec::new();
         for step in 1..=500 {
             session.steps = step;
             if due(&session, &call(), &[]) == Some(REMINDER) {
                 reminders.push(step);
-                session.apply(JournalEntry::Invited { event: step.to_string() });
+                session.apply(LogEntry::Invited { event: step.to_string() });
             }
         }
         assert_eq!(reminders, [30, 90, 210, 450]);

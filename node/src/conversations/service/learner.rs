@@ -16,10 +16,10 @@ use crate::{
         ingest::{Ingest, unattended},
         job_plan::{JobPlan, ReflectionKind, RunFacts, plan_jobs},
         run_log::{
-            Journal, Journals,
+            RunFile, RunLog,
             case::StepsLocation,
             origin::Origin,
-            session::{JournalEntry, Session},
+            session::{LogEntry, Session},
         },
         teaching::Teacher,
         writer::{CapturedRun, JobInput, LessonWriter, Source},
@@ -29,7 +29,7 @@ use crate::{
     stats::run_ledger::BankLesson,
 };
 
-/// A conversation is queued whenever it has grown by this many steps, which is half of what its journal keeps.
+/// A conversation is queued whenever it has grown by this many steps, which is half of what its session keeps.
 pub(super) const PART_STEPS: u32 = 128;
 /// The steps that are checked for a new fix. The rules look for a retry up to 24 steps after its failure.
 const FIX_STEPS: usize = 32;
@@ -55,7 +55,7 @@ pub(crate) struct Learner {
     pub(super) teacher: Teacher,
     pub(super) lesson_writer: LessonWriter,
     pub(super) mailboxes: Arc<Mailboxes>,
-    pub(super) journals: Arc<Journals>,
+    pub(super) run_log: Arc<RunLog>,
     pub(super) routing: Arc<Routing>,
 }
 
@@ -64,9 +64,7 @@ impl Learner {
     pub(super) fn teach(&self, id: &str, learning: Learning) -> ApiResult<Vec<LessonId>> {
         match learning {
             // An earlier follow-up has done it.
-            Learning::Window if !self.journals.with(id, |journal| Ok(journal.session().is_window_due()))? => {
-                Ok(Vec::new())
-            }
+            Learning::Window if !self.run_log.with(id, |file| Ok(file.session().is_window_due()))? => Ok(Vec::new()),
             Learning::Fix { step } if !self.needs_extraction(id, step)? => Ok(Vec::new()),
             Learning::Window | Learning::Fix { .. } | Learning::Turn | Learning::End => self.learn(id),
             Learning::Part => {
@@ -80,7 +78,7 @@ impl Learner {
     /// Most successes after an error show no new fix, and the last steps tell that much faster than the whole window.
     /// They stay unlearned, so the next extraction still reads them with all their context.
     fn needs_extraction(&self, id: &str, step: u32) -> ApiResult<bool> {
-        let recent = self.journals.read(id, |session| {
+        let recent = self.run_log.read(id, |session| {
             if session.steps as usize <= FIX_STEPS || session.is_window_due() {
                 return None;
             }
@@ -89,8 +87,8 @@ impl Learner {
         if recent.flatten().is_none_or(|(run, learned)| unattended::has_new_fix(run, learned)) {
             return Ok(true);
         }
-        self.journals.with(id, |journal| {
-            journal.checked_step = Some(step);
+        self.run_log.with(id, |file| {
+            file.checked_step = Some(step);
             Ok(false)
         })
     }
@@ -99,8 +97,8 @@ impl Learner {
     ///
     /// After an error the steps stay unlearned, and the next turn or the idle timeout tries again.
     pub(super) fn learn(&self, id: &str) -> ApiResult<Vec<LessonId>> {
-        let unlearned = self.journals.with(id, |journal| {
-            let session = journal.session();
+        let unlearned = self.run_log.with(id, |file| {
+            let session = file.session();
             Ok((session.unlearned > 0).then(|| (session.without_steps(), session.runs_by_agent())))
         })?;
         let Some((session, runs)) = unlearned else { return Ok(Vec::new()) };
@@ -124,13 +122,9 @@ impl Learner {
         }
         let steps = session.unlearned;
         let rules = session.new_rules.len();
-        self.journals.with(id, |journal| {
-            let is_all = journal.session().unlearned == steps;
-            Ok(journal.append(vec![if is_all {
-                JournalEntry::Learned
-            } else {
-                JournalEntry::LearnedFirst { steps, rules }
-            }])?)
+        self.run_log.with(id, |file| {
+            let is_all = file.session().unlearned == steps;
+            Ok(file.append(vec![if is_all { LogEntry::Learned } else { LogEntry::LearnedFirst { steps, rules } }])?)
         })?;
         Ok(ids)
     }
@@ -141,18 +135,18 @@ impl Learner {
 
     /// Replaces a long conversation's entries by a snapshot, if that is due.
     pub(super) fn compact(&self, id: &str) -> ApiResult<()> {
-        if !self.journals.is_compaction_due(id) {
+        if !self.run_log.is_compaction_due(id) {
             return Ok(());
         }
-        self.journals.learning(id, || self.lesson_writer.compact_conversation(id))
+        self.run_log.learning(id, || self.lesson_writer.compact_conversation(id))
     }
 
     /// Queues the steps of an open conversation that no reflection has covered.
     fn reflect_on_part(&self, id: &str) -> ApiResult<()> {
         let plan = self.plan_unreported(id, false)?;
-        let case = self.journals.with(id, |journal| {
-            let is_read = journal.exists() && is_read(journal, &plan, false);
-            if is_read { self.to_reflect_on(id, journal.session(), &[]).map(Some) } else { Ok(None) }
+        let case = self.run_log.with(id, |file| {
+            let is_read = file.exists() && is_read(file, &plan, false);
+            if is_read { self.to_reflect_on(id, file.session(), &[]).map(Some) } else { Ok(None) }
         })?;
         let Some(case) = case else { return Ok(()) };
         self.routing.creation_of(case.input.source.bank).map_or(Ok(()), |create| create())?;
@@ -169,9 +163,9 @@ impl Learner {
 
     /// What a conversation's jobs depend on.
     pub(super) fn facts(&self, id: &str) -> ApiResult<RunFacts> {
-        self.journals.with(id, |journal| {
-            let session = journal.session();
-            let is_counted = journal.exists() && session.outcome.is_some() && !session.is_control();
+        self.run_log.with(id, |file| {
+            let session = file.session();
+            let is_counted = file.exists() && session.outcome.is_some() && !session.is_control();
             let library = self.ingest.library();
             let key = self.routing.run_key(session);
             Ok(RunFacts {
@@ -179,7 +173,7 @@ impl Learner {
                 is_conversation: true,
                 is_under_trials: is_counted
                     && library.runs_trials(&self.routing.bank_of(&session.origin))
-                    && !self.journals.has_left_its_project(&session.origin)?,
+                    && !self.run_log.has_left_its_project(&session.origin)?,
                 is_unanswered: library.ledger.is_unanswered(&key),
                 follows_exception: library
                     .follows_exception(&lesson_ids(&session.given()), &library.ledger.unrelated(&key)),
@@ -193,7 +187,7 @@ impl Learner {
     /// The case refers to the conversation's entries so far. Only the lock for learning keeps those from being replaced.
     pub(super) fn to_reflect_on(&self, id: &str, session: &Session, last_words: &[String]) -> ApiResult<CapturedRun> {
         // The prompts may be about any of its projects.
-        let is_private = self.journals.has_left_its_project(&session.origin)?;
+        let is_private = self.run_log.has_left_its_project(&session.origin)?;
         let bank = if is_private { self.routing.local_bank() } else { self.routing.target_bank(&session.origin)? };
         let policy = RunPolicy::of_conversation(session.projects(), is_private, session.origin.unattended);
         let source = Source {
@@ -218,7 +212,7 @@ impl Learner {
     /// Queues the conversations that left an episode unanswered, ended their turn, and have been idle for `wait`.
     /// Returns whether any conversation is open.
     pub(super) fn reflect_on_unanswered(&self, wait: Duration) -> ApiResult<bool> {
-        let open = self.journals.open_files()?;
+        let open = self.run_log.open_files()?;
         let idle = Vec::from_iter(open.iter().filter(|file| file.idle >= wait).map(|file| &file.id));
         if idle.is_empty() {
             return Ok(!open.is_empty());
@@ -227,9 +221,9 @@ impl Learner {
         for episode in self.episodes.unanswered(before_ms)? {
             let id = &episode.conversation;
             let is_due = idle.contains(&id) && !self.lesson_writer.queue.was_hastened(&episode.id);
-            if is_due && self.journals.with(id, |journal| Ok(journal.is_examined()))? {
+            if is_due && self.run_log.with(id, |file| Ok(file.is_examined()))? {
                 let queued = self
-                    .journals
+                    .run_log
                     .learning(id, || self.reflect_on_part(id))
                     .and_then(|()| self.lesson_writer.queue.note_hastened(episode.bank, &episode.id));
                 logged("queue a reflection", queued);
@@ -259,11 +253,11 @@ pub(super) fn without_user(origin: &Origin, mut run: Run) -> Run {
 }
 
 /// A conversation that ended while reflection was off gets no model call later, unless that is about its grade.
-pub(super) fn is_read(journal: &Journal, plan: &JobPlan, has_report: bool) -> bool {
+pub(super) fn is_read(file: &RunFile, plan: &JobPlan, has_report: bool) -> bool {
     match plan.reflection {
         None => false,
-        Some((ReflectionKind::Routine, _)) => !journal.is_ended(),
-        Some((ReflectionKind::Selective, _)) => has_report || !journal.is_ended(),
+        Some((ReflectionKind::Routine, _)) => !file.is_ended(),
+        Some((ReflectionKind::Selective, _)) => has_report || !file.is_ended(),
         Some((ReflectionKind::Correction | ReflectionKind::Guess, _)) => true,
     }
 }

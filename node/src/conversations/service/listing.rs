@@ -16,7 +16,7 @@ use crate::{
     learning::{
         ingest::Ingest,
         run_log::{
-            Journal, Journals, is_conversation,
+            RunFile, RunLog, is_conversation,
             names::{listed_name, run_name},
             origin::Origin,
             session::Session,
@@ -34,7 +34,7 @@ const RECENT_RUNS: usize = 16;
 /// The length of a conversation's id, in hex.
 const ID_DIGITS: usize = 32;
 
-/// By journal id, each with its file's size, so that a listing reads only the journals that have changed.
+/// By id, each with its file's size, so that a listing reads only the files that have changed.
 pub(super) type SummaryCache = HashMap<String, (u64, Origin, RunSummary, RunFigures)>;
 
 /// A conversation as a person reads it.
@@ -59,7 +59,7 @@ pub(crate) struct LatestConversation {
 pub(crate) struct Listing {
     pub(super) summaries: Mutex<SummaryCache>,
     pub(super) ingest: Ingest,
-    pub(super) journals: Arc<Journals>,
+    pub(super) run_log: Arc<RunLog>,
     pub(super) routing: Arc<Routing>,
     pub(super) recorder: Arc<Recorder>,
 }
@@ -85,7 +85,7 @@ impl Listing {
         let bank = self.routing.target_bank(&origin)?;
         // The local bank is created when it is first named.
         let bank = if bank == self.routing.local_bank() { local_bank::SELECTOR.to_owned() } else { bank.to_string() };
-        let run = self.journals.with(&summary.id, |journal| Ok(journal.session().recent_run()))?;
+        let run = self.run_log.with(&summary.id, |file| Ok(file.session().recent_run()))?;
         Ok(Some(LatestConversation { bank, run }))
     }
 
@@ -107,8 +107,8 @@ impl Listing {
     ) -> ApiResult<Option<RunSummary>> {
         logged("replay queued events", self.recorder.replay(None));
         let mut recent = Vec::new();
-        for (id, _) in self.journals.latest_first(is_conversation)? {
-            if self.journals.head(&id)?.is_some_and(|head| is_wanted(&id, &head.origin)) {
+        for (id, _) in self.run_log.latest_first(is_conversation)? {
+            if self.run_log.head(&id)?.is_some_and(|head| is_wanted(&id, &head.origin)) {
                 recent.extend(self.summary_of(&id, only)?);
             }
             if recent.len() == RECENT_RUNS {
@@ -120,13 +120,13 @@ impl Listing {
 
     /// `None` if the conversation is not stored, or not in the bank `only`.
     pub(crate) fn summary_of(&self, id: &str, only: Option<BankId>) -> ApiResult<Option<RunSummary>> {
-        self.journals.with(id, |journal| Ok(self.summary_in(journal, only)))
+        self.run_log.with(id, |file| Ok(self.summary_in(file, only)))
     }
 
-    fn summary_in(&self, journal: &Journal, only: Option<BankId>) -> Option<RunSummary> {
-        let session = journal.session();
-        let run = journal.exists().then(|| summary(session, self.ingest.library()))?;
-        self.current_summary(&session.origin, &run, journal.is_ended(), only)
+    fn summary_in(&self, file: &RunFile, only: Option<BankId>) -> Option<RunSummary> {
+        let session = file.session();
+        let run = file.exists().then(|| summary(session, self.ingest.library()))?;
+        self.current_summary(&session.origin, &run, file.is_ended(), only)
     }
 
     /// All stored conversations, with where they took place.
@@ -137,12 +137,12 @@ impl Listing {
     /// By id, whether each stored conversation has ended.
     pub(crate) fn states(&self) -> ApiResult<HashMap<String, bool>> {
         logged("replay queued events", self.recorder.replay(None));
-        Ok(self.journals.states()?.into_iter().collect())
+        Ok(self.run_log.states()?.into_iter().collect())
     }
 
-    /// The unparsed journal of a conversation that [`Self::states`] lists as ended.
-    pub(crate) fn ended_journal(&self, id: &str) -> ApiResult<String> {
-        Ok(self.journals.text(id)?)
+    /// The unparsed file of a conversation that [`Self::states`] lists as ended.
+    pub(crate) fn unparsed(&self, id: &str) -> ApiResult<String> {
+        Ok(self.run_log.text(id)?)
     }
 
     /// Runs `work` with the audience of a new conversation, which has the missing files and loaded notes of `previous`.
@@ -155,10 +155,10 @@ impl Listing {
         self.routing.route_to_team(&mut origin);
         let mut session = Session::new(origin, self.ingest.now_ms(), None);
         if let Some(id) = previous {
-            self.journals.with(id, |journal| {
-                session.missing = journal.session().missing.clone();
-                session.uses = journal.session().uses.clone();
-                session.loaded = journal.session().loaded.clone();
+            self.run_log.with(id, |file| {
+                session.missing = file.session().missing.clone();
+                session.uses = file.session().uses.clone();
+                session.loaded = file.session().loaded.clone();
                 Ok(())
             })?;
         }
@@ -171,11 +171,11 @@ impl Listing {
             return Ok(None);
         }
         logged("replay queued events", self.recorder.replay(None));
-        self.journals.with(id, |journal| {
-            let session = journal.session();
+        self.run_log.with(id, |file| {
+            let session = file.session();
             let withheld = self.ingest.library().ledger.withheld(&self.routing.run_key(session));
             let withheld = withheld.into_iter().map(|(_, lesson)| lesson).collect();
-            Ok(self.summary_in(journal, only).map(|run| (run, shown(session, withheld))))
+            Ok(self.summary_in(file, only).map(|run| (run, shown(session, withheld))))
         })
     }
 
@@ -194,17 +194,17 @@ impl Listing {
         is_wanted: impl Fn(&str, bool) -> bool,
     ) -> ApiResult<Vec<(Origin, RunSummary, RunFigures)>> {
         logged("replay queued events", self.recorder.replay(None));
-        // Held throughout, so that concurrent listings do not each read all journals.
+        // Held throughout, so that concurrent listings do not each read all files.
         let mut cache = self.summaries.lock();
         let mut previous = std::mem::take(&mut *cache);
         let mut runs = Vec::new();
-        for (id, has_ended) in self.journals.states()? {
+        for (id, has_ended) in self.run_log.states()? {
             let mut entry = previous.remove(&id);
             if is_wanted(&id, has_ended)
-                && let Some(bytes) = self.journals.size(&id, has_ended)
+                && let Some(bytes) = self.run_log.size(&id, has_ended)
             {
                 if entry.as_ref().is_none_or(|(cached_bytes, ..)| *cached_bytes != bytes) {
-                    entry = self.journals.read(&id, |session| {
+                    entry = self.run_log.read(&id, |session| {
                         let figures = session.meter.figures(session.work.first());
                         (bytes, session.origin.clone(), summary(session, self.ingest.library()), figures)
                     })?;
@@ -239,7 +239,7 @@ impl Listing {
     }
 
     pub(crate) fn ended_runs(&self) -> ApiResult<Vec<FileInfo>> {
-        Ok(self.journals.files()?.into_iter().filter(|file| file.ended).collect())
+        Ok(self.run_log.files()?.into_iter().filter(|file| file.ended).collect())
     }
 }
 
@@ -269,7 +269,7 @@ pub(crate) fn gateway_run_name(conversation: &RunSummary) -> Option<&str> {
     run_name(&conversation.task_key).filter(|_| RunKind::of_agent(&conversation.agent) == RunKind::Gateway)
 }
 
-/// The summary that is cached. It lacks the bank and whether the run has ended, which can change while the journal
+/// The summary that is cached. It lacks the bank and whether the run has ended, which can change while the file
 /// does not.
 fn summary(session: &Session, library: &Library) -> RunSummary {
     let task = library.task_in(&session.task, &[session.work.clone(), session.projects()].concat());

@@ -18,9 +18,9 @@ use crate::{
     learning::{
         ingest::Ingest,
         run_log::{
-            Journal,
+            RunFile,
             origin::Origin,
-            session::{JournalEntry, Session},
+            session::{LogEntry, Session},
         },
         teaching::Teacher,
     },
@@ -45,15 +45,15 @@ impl Notices {
     /// The notices about new lessons and outages. A confined conversation is told about the bank `only` and no other.
     pub(super) fn announce(
         &self,
-        journal: &mut Journal,
+        file: &mut RunFile,
         event: &Event,
         only: Option<&BankInfo>,
         mut learned: Vec<LessonId>,
     ) -> ApiResult<Vec<String>> {
-        if !is_awaited(journal, event) {
+        if !is_awaited(file, event) {
             return self.teacher.announce_later(&learned).map(|()| Vec::new());
         }
-        let session = journal.session();
+        let session = file.session();
         if event.replaces_reply() {
             learned.extend(session.announced_by(&event.id));
         }
@@ -75,14 +75,14 @@ impl Notices {
         if !learned.is_empty() {
             notices.extend(learned.iter().filter_map(|id| self.learned_notice(id, only)));
             notices.extend(self.sharing_notice(&event.origin));
-            entries.push(JournalEntry::Announced { event: event.id.clone(), lessons: learned });
+            entries.push(LogEntry::Announced { event: event.id.clone(), lessons: learned });
         }
         if let Some(outage) = outage {
             notices.push(outage);
-            entries.push(JournalEntry::OutageReported);
+            entries.push(LogEntry::OutageReported);
         }
         notices.extend(logged("search for shared rules", self.shared_rules_notice(event)));
-        journal.append(entries)?;
+        file.append(entries)?;
         Ok(notices)
     }
 

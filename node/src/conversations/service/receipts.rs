@@ -20,9 +20,9 @@ use crate::{
     learning::{
         ingest::Ingest,
         run_log::{
-            Journals,
+            RunLog,
             origin::Origin,
-            session::{JournalEntry, parts::Overtaken},
+            session::{LogEntry, parts::Overtaken},
         },
         writer::LessonWriter,
     },
@@ -37,7 +37,7 @@ pub(crate) struct Receipts {
     pub(super) log: ReceiptLog,
     pub(super) ingest: Ingest,
     pub(super) lesson_writer: LessonWriter,
-    pub(super) journals: Arc<Journals>,
+    pub(super) run_log: Arc<RunLog>,
     pub(super) routing: Arc<Routing>,
     pub(super) recorder: Arc<Recorder>,
     pub(super) counters: Arc<Counters>,
@@ -101,16 +101,16 @@ impl Receipts {
     /// The model's latest reply in a named run, unless a step has followed it.
     pub(crate) fn last_answer(&self, origin: &Origin) -> ApiResult<Option<String>> {
         let id = self.as_recorded(Event::new(String::new(), origin.clone(), Kind::TurnEnd)).origin.run_id();
-        self.journals.with(&id, |journal| Ok(journal.session().answer.clone()))
+        self.run_log.with(&id, |file| Ok(file.session().answer.clone()))
     }
 
     fn is_open(&self, scope: &Event, receipt: &Receipt) -> ApiResult<bool> {
         if receipt.is_closed {
             return Ok(false);
         }
-        self.journals.with(&self.as_recorded(event_of(scope, receipt)).origin.run_id(), |journal| {
-            let session = journal.session();
-            let is_over = journal.is_ended() && self.ingest.now_ms().saturating_sub(session.touched_ms) >= MAX_PAUSE_MS;
+        self.run_log.with(&self.as_recorded(event_of(scope, receipt)).origin.run_id(), |file| {
+            let session = file.session();
+            let is_over = file.is_ended() && self.ingest.now_ms().saturating_sub(session.touched_ms) >= MAX_PAUSE_MS;
             // The grade may have come through another route.
             Ok(session.outcome.is_none() && !is_over)
         })
@@ -136,49 +136,49 @@ impl Receipts {
         let mut event = self.as_recorded(event);
         // The reply's request may wait in the spool.
         logged("replay queued events", self.recorder.replay(Some(&event)));
-        self.journals.with(&event.origin.run_id(), |journal| {
-            let overtaken = receipt.after.map(|chain| journal.session().overtaken(event.subagent.as_deref(), chain));
-            if !journal.exists() || overtaken == Some(Overtaken::ByOwnTurns) {
+        self.run_log.with(&event.origin.run_id(), |file| {
+            let overtaken = receipt.after.map(|chain| file.session().overtaken(event.subagent.as_deref(), chain));
+            if !file.exists() || overtaken == Some(Overtaken::ByOwnTurns) {
                 return Ok(());
             }
-            let run = self.routing.run_key(journal.session());
+            let run = self.routing.run_key(file.session());
             self.ingest.library().ledger.set_unanswered(&run, reply == ModelReply::Missing)?;
-            let is_graded = journal.is_ended() && journal.session().outcome.is_some();
+            let is_graded = file.is_ended() && file.session().outcome.is_some();
             let Some(text) = event.said.pop().filter(|_| !is_graded) else { return Ok(()) };
             let is_call = matches!(reply, ModelReply::Calls { .. });
             if !is_call {
-                let audience = self.routing.audience(journal.session());
+                let audience = self.routing.audience(file.session());
                 self.ingest.library().note_message(&audience, &text);
             }
-            let mut entries = Vec::from_iter(event.said.pop().map(|text| JournalEntry::Said { text }));
+            let mut entries = Vec::from_iter(event.said.pop().map(|text| LogEntry::Said { text }));
             if overtaken != Some(Overtaken::ByOtherAnswer) {
-                entries.push(JournalEntry::Answer { text, is_call });
-            } else if !is_call && !journal.session().has_just_said(&text) {
-                entries.push(JournalEntry::Said { text });
+                entries.push(LogEntry::Answer { text, is_call });
+            } else if !is_call && !file.session().has_just_said(&text) {
+                entries.push(LogEntry::Said { text });
             }
-            append(journal, &event, entries)
+            append(file, &event, entries)
         })
     }
 
     /// A stream may report its tokens after the reply that has ended the run, which stays ended.
     fn record_turns(&self, scope: &Event, receipt: &Receipt, turns: &[ReportedTurn]) -> ApiResult<()> {
         let id = self.as_recorded(event_of(scope, receipt)).origin.run_id();
-        let has_ended = self.journals.with(&id, |journal| {
-            if !journal.exists() {
+        let has_ended = self.run_log.with(&id, |file| {
+            if !file.exists() {
                 return Ok(false);
             }
             let entries =
-                turns.iter().take(MAX_CALLS).cloned().map(|ReportedTurn { id, turn }| JournalEntry::Turn { id, turn });
-            journal.append_without_reopening(entries.collect())?;
-            if journal.is_ended() {
-                self.counters.index_ended(&id, journal.session());
+                turns.iter().take(MAX_CALLS).cloned().map(|ReportedTurn { id, turn }| LogEntry::Turn { id, turn });
+            file.append_without_reopening(entries.collect())?;
+            if file.is_ended() {
+                self.counters.index_ended(&id, file.session());
             }
-            Ok(journal.is_ended())
+            Ok(file.is_ended())
         })?;
         if has_ended { self.counters.save_final_counts(&id) } else { Ok(()) }
     }
 
-    /// An event with the bank and the texts that its journal would have.
+    /// An event with the bank and the texts that the run log would have.
     pub(super) fn as_recorded(&self, mut event: Event) -> Event {
         self.routing.route_to_team(&mut event.origin);
         event.redact();
@@ -206,14 +206,14 @@ impl Receipts {
     }
 
     /// Stores the text of a reply to a gateway, and gives the reply its id. `entries` are those of the reply.
-    pub(super) fn keep_context(&self, event: &Event, reply: &mut Reply, entries: &[JournalEntry]) {
+    pub(super) fn keep_context(&self, event: &Event, reply: &mut Reply, entries: &[LogEntry]) {
         if event.origin.kind() != RunKind::Gateway {
             return;
         }
         let Some(text) = &reply.context else { return };
-        let offered = |entry: &JournalEntry| match entry {
-            JournalEntry::Offer { offer, .. } if offer.was_injected() && offer.event == event.id => vec![offer.lesson],
-            JournalEntry::Examples { given } => given.ids.clone(),
+        let offered = |entry: &LogEntry| match entry {
+            LogEntry::Offer { offer, .. } if offer.was_injected() && offer.event == event.id => vec![offer.lesson],
+            LogEntry::Examples { given } => given.ids.clone(),
             _ => Vec::new(),
         };
         let quotation = |lesson| {
@@ -259,7 +259,7 @@ fn event_of(scope: &Event, receipt: &Receipt) -> Event {
     Event { subagent: receipt.subagent.clone(), ..Event::new(String::new(), origin, Kind::TurnEnd) }
 }
 
-/// An action as a conversation's journal would have it.
+/// An action as the run log would have it.
 pub(crate) fn redacted_action(action: &str) -> String {
     let kind = Kind::Tool { action: action.to_owned(), observation: String::new() };
     let mut event = Event::new(String::new(), Origin::default(), kind);

@@ -25,9 +25,9 @@ use crate::{
         episodes::{Deferred, Episodes, MAX_REQUESTS, StepContext, Watch, trial::ToolCall},
         ingest::Ingest,
         run_log::{
-            Journal, Journals,
+            RunFile, RunLog,
             origin::Origin,
-            session::{JournalEntry, Offer, PROMPT_ACTION, Session},
+            session::{LogEntry, Offer, PROMPT_ACTION, Session},
         },
         teaching::Teacher,
         writer::LessonWriter,
@@ -47,7 +47,7 @@ pub(crate) struct Recorder {
     pub(super) episodes: Episodes,
     pub(super) teacher: Teacher,
     pub(super) lesson_writer: LessonWriter,
-    pub(super) journals: Arc<Journals>,
+    pub(super) run_log: Arc<RunLog>,
     pub(super) settings: Arc<HookSettings>,
     pub(super) routing: Arc<Routing>,
     pub(super) counters: Arc<Counters>,
@@ -55,50 +55,45 @@ pub(crate) struct Recorder {
 }
 
 impl Recorder {
-    /// Writes an event to its journal, without a wait for the disk. Idempotent.
-    pub(super) fn record(
-        &self,
-        journal: &mut Journal,
-        event: &Event,
-        call: Option<&ToolCall<'_>>,
-    ) -> ApiResult<FollowUp> {
+    /// Writes an event to the run log, without a wait for the disk. Idempotent.
+    pub(super) fn record(&self, file: &mut RunFile, event: &Event, call: Option<&ToolCall<'_>>) -> ApiResult<FollowUp> {
         let mut follow_up = FollowUp::of(event.origin.run_id());
         if !matches!(event.kind, Kind::SessionStart | Kind::TurnEnd | Kind::SessionEnd) {
-            self.begin(journal, &event.origin, &follow_up.writes)?;
+            self.begin(file, &event.origin, &follow_up.writes)?;
         }
-        self.record_context(journal, event)?;
+        self.record_context(file, event)?;
         if let Some(tag) = &event.work
-            && journal.exists()
-            && adds_work(&journal.session().work, tag)
+            && file.exists()
+            && adds_work(&file.session().work, tag)
         {
-            let known = &journal.session().work;
+            let known = &file.session().work;
             let tags = [tag].into_iter().chain(&event.earlier_work).filter(|tag| !known.contains(tag));
             let room = MAX_WORK_TAGS.saturating_sub(known.len());
-            let entries = tags.take(room).map(|tag| JournalEntry::Work { tag: tag.clone() }).collect();
-            append(journal, event, entries)?;
+            let entries = tags.take(room).map(|tag| LogEntry::Work { tag: tag.clone() }).collect();
+            append(file, event, entries)?;
         }
         if let Some(outcome) = event.outcome
             && outcome != Outcome::Unknown
-            && journal.exists()
-            && journal.session().outcome != Some(outcome)
+            && file.exists()
+            && file.session().outcome != Some(outcome)
         {
-            append(journal, event, vec![JournalEntry::Outcome { outcome }])?;
+            append(file, event, vec![LogEntry::Outcome { outcome }])?;
         }
         match &event.kind {
             Kind::TurnEnd => follow_up.learning = Some(Learning::Turn),
             Kind::SessionEnd => follow_up.learning = Some(Learning::End),
-            _ if journal.session().has_recorded(&event.id) => {}
+            _ if file.session().has_recorded(&event.id) => {}
             Kind::SessionStart | Kind::SubagentStart { .. } => {}
-            Kind::Compacted => append(journal, event, vec![JournalEntry::Compacted])?,
+            Kind::Compacted => append(file, event, vec![LogEntry::Compacted])?,
             Kind::Prompt { text } => {
                 let observation =
                     event.attachments.map_or_else(|| text.clone(), |hash| Hidden::with_attachments(text, hash));
                 let step = Step { action: PROMPT_ACTION.into(), observation, ..Step::default() };
-                follow_up.learning = self.record_step(journal, event, step, None, &follow_up.writes)?;
+                follow_up.learning = self.record_step(file, event, step, None, &follow_up.writes)?;
             }
             Kind::Tool { action, observation } => {
                 let step = Step { action: action.clone(), observation: observation.clone(), ..Step::default() };
-                follow_up.learning = self.record_step(journal, event, step, call, &follow_up.writes)?;
+                follow_up.learning = self.record_step(file, event, step, call, &follow_up.writes)?;
             }
         }
         Ok(follow_up)
@@ -107,46 +102,46 @@ impl Recorder {
     /// Records a prompt or a tool call, and returns the learning that it makes due.
     fn record_step(
         &self,
-        journal: &mut Journal,
+        file: &mut RunFile,
         event: &Event,
         step: Step,
         call: Option<&ToolCall<'_>>,
         writes: &Deferred,
     ) -> ApiResult<Option<Learning>> {
         let subagent = event.subagent.as_deref();
-        let (session, watch) = journal.watch(subagent);
+        let (session, watch) = file.watch(subagent);
         let progress = match call {
             Some(call) => watch.push_parsed(&step, &call.analysis),
             None => watch.push(&step),
         };
-        // This precedes the journal's write, because a recorded event is skipped if it comes again after a crash.
+        // This precedes the run log's write, because a recorded event is skipped if it comes again after a crash.
         if self.ingest.values.note_step(&event.origin.run_id(), &step, watch.previous_error()) {
             writes.push(Episodes::sync_values);
         }
         if event.inherited {
             let mut entries = self.entries(session, event, step, None, writes);
             // A branch inherits the briefing of the conversation that it was made from.
-            entries.push(JournalEntry::Briefed { event: event.id.clone(), loaded: Vec::new() });
-            return append(journal, event, entries).map(|()| None);
+            entries.push(LogEntry::Briefed { event: event.id.clone(), loaded: Vec::new() });
+            return append(file, event, entries).map(|()| None);
         }
         let mut entries = self.entries(session, event, step, call, writes);
         if session.counts.is_some() && self.episodes.is_repeat(&session.projects(), &event.origin.run_id(), &progress) {
-            entries.push(JournalEntry::RepeatedError);
+            entries.push(LogEntry::RepeatedError);
         }
         let causes = call.map(|call| counted_causes(&call.analysis)).unwrap_or_default();
         if !causes.is_empty() {
-            entries.push(JournalEntry::Failed { causes });
+            entries.push(LogEntry::Failed { causes });
         }
-        append(journal, event, entries)?;
+        append(file, event, entries)?;
         if let Some(call) = call {
             self.counters.count_errors(&event.origin, call);
         }
-        let (session, watch) = journal.watch(subagent);
+        let (session, watch) = file.watch(subagent);
         let learns_now = session.origin.unattended && watch.has_overcome(&progress);
         let entries = self.episode_entries(session, event, watch, &progress, writes);
-        append(journal, event, entries)?;
+        append(file, event, entries)?;
 
-        let session = journal.session();
+        let session = file.session();
         Ok(if session.steps > 0 && session.steps.is_multiple_of(PART_STEPS) && self.lesson_writer.plan().is_some() {
             Some(Learning::Part)
         } else if learns_now {
@@ -167,7 +162,7 @@ impl Recorder {
         watch: &Watch,
         progress: &Progress,
         writes: &Deferred,
-    ) -> Vec<JournalEntry> {
+    ) -> Vec<LogEntry> {
         let subagent = event.subagent.as_deref();
         let conversation = event.origin.run_id();
         let bar = bar_to_asking(self.settings.ask, session);
@@ -176,7 +171,7 @@ impl Recorder {
         let mut entries = Vec::new();
         let mut unasked = |error: &str, reason| {
             let reason = if reason == Reason::OtherRequest { bar.unwrap_or(reason) } else { reason };
-            entries.push(JournalEntry::Unasked { error: error.to_owned(), reason });
+            entries.push(LogEntry::Unasked { error: error.to_owned(), reason });
         };
         let request = self.routing.target_bank(&session.origin).and_then(|bank| {
             let step_context = StepContext {
@@ -199,7 +194,7 @@ impl Recorder {
             Ok(request)
         });
         if let Some(request) = logged("record an episode", request) {
-            entries.push(JournalEntry::Request { note: request.note });
+            entries.push(LogEntry::Request { note: request.note });
         }
         entries
     }
@@ -212,14 +207,14 @@ impl Recorder {
         step: Step,
         call: Option<&ToolCall<'_>>,
         writes: &Deferred,
-    ) -> Vec<JournalEntry> {
+    ) -> Vec<LogEntry> {
         let id = event.id.clone();
         let at_ms = self.ingest.now_ms();
         let n = session.steps.saturating_add(1);
         let Step { action, observation, .. } = step;
         let is_parallel = event.parallel;
         if let Some(call) = call {
-            let mut entries = vec![JournalEntry::Step { event: id, at_ms, n, action, observation, is_parallel }];
+            let mut entries = vec![LogEntry::Step { event: id, at_ms, n, action, observation, is_parallel }];
             entries.extend(self.rate(session, event, n, call, writes));
             return entries;
         }
@@ -229,12 +224,12 @@ impl Recorder {
         let turn = [folklore_fixes::step::Step::new("", &action, &observation)];
         let rules = if is_task { corrections(&observation, &[]) } else { corrections("", &turn) };
         let mut entries = vec![if is_task {
-            JournalEntry::Task { event: id, at_ms, text: observation }
+            LogEntry::Task { event: id, at_ms, text: observation }
         } else {
-            JournalEntry::Step { event: id, at_ms, n, action, observation, is_parallel }
+            LogEntry::Step { event: id, at_ms, n, action, observation, is_parallel }
         }];
         if is_main && !session.origin.unattended && !rules.is_empty() {
-            entries.push(JournalEntry::Rules { rules });
+            entries.push(LogEntry::Rules { rules });
         }
         entries
     }
@@ -246,11 +241,11 @@ impl Recorder {
         Session::new(origin.clone(), self.ingest.now_ms(), counts)
     }
 
-    /// Creates the journal of a new conversation, which fixes its group.
-    fn begin(&self, journal: &mut Journal, origin: &Origin, writes: &Deferred) -> ApiResult<()> {
-        if !journal.exists() {
-            journal.create(self.new_session(origin).into())?;
-            if let Some(save) = self.counters.save_counts(journal.session(), false) {
+    /// Creates the file of a new conversation, which fixes its group.
+    fn begin(&self, file: &mut RunFile, origin: &Origin, writes: &Deferred) -> ApiResult<()> {
+        if !file.exists() {
+            file.create(self.new_session(origin).into())?;
+            if let Some(save) = self.counters.save_counts(file.session(), false) {
                 writes.push(|_| save());
             }
         }
@@ -258,14 +253,7 @@ impl Recorder {
     }
 
     /// Advances the trials of an agent's lessons, and adds their verdicts to `writes`.
-    fn rate(
-        &self,
-        session: &Session,
-        event: &Event,
-        n: u32,
-        call: &ToolCall<'_>,
-        writes: &Deferred,
-    ) -> Vec<JournalEntry> {
+    fn rate(&self, session: &Session, event: &Event, n: u32, call: &ToolCall<'_>, writes: &Deferred) -> Vec<LogEntry> {
         let context = session.context(event.subagent.as_deref());
         let projects = session.projects();
         let advance = |(identity, offer): (&String, &Offer)| {
@@ -282,30 +270,30 @@ impl Recorder {
                 let teacher = self.teacher.clone();
                 writes.push(move |_| teacher.rate(&bank, lesson, verdict));
             }
-            Some(JournalEntry::Offer { identity: identity.clone(), offer })
+            Some(LogEntry::Offer { identity: identity.clone(), offer })
         };
         context.offers.iter().filter_map(advance).collect()
     }
 
     /// Records the assistant's words and the instruction files that came with an event, unless they are known.
-    pub(super) fn record_context(&self, journal: &mut Journal, event: &Event) -> ApiResult<()> {
+    pub(super) fn record_context(&self, file: &mut RunFile, event: &Event) -> ApiResult<()> {
         let reflects = self.lesson_writer.plan().is_some();
         let is_needed = reflects || (!event.said.is_empty() && self.routing.keeps_examples(&event.origin));
-        if !journal.exists() || journal.session().has_recorded(&event.id) || !is_needed {
+        if !file.exists() || file.session().has_recorded(&event.id) || !is_needed {
             return Ok(());
         }
-        let session = journal.session();
+        let session = file.session();
         let mut entries = Vec::new();
         if reflects && !event.instructions.is_empty() && event.instructions != session.instructions {
-            entries.push(JournalEntry::Instructions { text: event.instructions.clone() });
+            entries.push(LogEntry::Instructions { text: event.instructions.clone() });
         }
         // A client reports its last message at a stop, and its transcript may have that only later.
         for (at, text) in event.said.iter().enumerate() {
             if !session.has_just_said(text) && !event.said[..at].contains(text) {
-                entries.push(JournalEntry::Said { text: text.clone() });
+                entries.push(LogEntry::Said { text: text.clone() });
             }
         }
-        Ok(journal.append(entries)?)
+        Ok(file.append(entries)?)
     }
 
     /// Records the spooled events: all of them, or those of the conversation that `next` continues.
@@ -327,14 +315,14 @@ impl Recorder {
             if only.as_ref().is_some_and(|only| *only != id) {
                 return Ok(());
             }
-            let recorded = self.journals.with(&id, |journal| {
+            let recorded = self.run_log.with(&id, |file| {
                 // Another thread may have recorded it meanwhile.
                 if self.backlog.replaying.lock().contains(path) || !path.exists() {
                     return Ok(None);
                 }
                 let Event { origin, kind, .. } = &spooled.event;
-                let is_new = !journal.session().has_recorded(&spooled.event.id);
-                let mut follow_up = self.record_queued(journal, &spooled)?;
+                let is_new = !file.session().has_recorded(&spooled.event.id);
+                let mut follow_up = self.record_queued(file, &spooled)?;
                 // A gateway sends the system prompt with a user's prompt, but never spools it.
                 if is_new && origin.unattended && matches!(kind, Kind::Prompt { .. }) {
                     self.ingest.redaction().note_lost_prompt(self.routing.bank_of(origin));
@@ -354,27 +342,27 @@ impl Recorder {
 
     pub(super) fn record_queued(
         &self,
-        journal: &mut Journal,
+        file: &mut RunFile,
         Spooled { event, reply_lost }: &Spooled,
     ) -> ApiResult<FollowUp> {
-        let follow_up = self.record(journal, event, tool_call(event).as_ref())?;
-        if *reply_lost && !event.unawaited && journal.exists() && event.kind != Kind::SessionEnd {
-            self.take_back_reply(journal, event)?;
+        let follow_up = self.record(file, event, tool_call(event).as_ref())?;
+        if *reply_lost && !event.unawaited && file.exists() && event.kind != Kind::SessionEnd {
+            self.take_back_reply(file, event)?;
         }
         Ok(follow_up)
     }
 
     /// Notes that the agent has not seen the reply to `event`, so that a later reply carries what this one had.
-    pub(super) fn take_back_reply(&self, journal: &mut Journal, event: &Event) -> ApiResult<()> {
+    pub(super) fn take_back_reply(&self, file: &mut RunFile, event: &Event) -> ApiResult<()> {
         let subagent = event.subagent.as_deref();
-        let context = journal.session().context(subagent);
+        let context = file.session().context(subagent);
         let asks_for_briefing =
             matches!(event.kind, Kind::Prompt { .. } | Kind::SubagentStart { .. } | Kind::Compacted);
         let was_briefing = context.briefed_by.as_ref().map_or(asks_for_briefing, |by| *by == event.id);
-        let is_first_miss = was_briefing && !context.missed_briefing && !journal.session().is_reply_lost(&event.id);
-        self.teacher.announce_later(journal.session().announced_by(&event.id))?;
-        self.unannounce_held(journal.session(), event)?;
-        append(journal, event, vec![JournalEntry::ReplyLost { event: event.id.clone() }])?;
+        let is_first_miss = was_briefing && !context.missed_briefing && !file.session().is_reply_lost(&event.id);
+        self.teacher.announce_later(file.session().announced_by(&event.id))?;
+        self.unannounce_held(file.session(), event)?;
+        append(file, event, vec![LogEntry::ReplyLost { event: event.id.clone() }])?;
         if is_first_miss && !self.unrecorded.contains(&event.origin.run_id()) {
             self.losses.add_missed_briefing();
         }
@@ -405,8 +393,8 @@ fn bar_to_asking(is_asking_on: bool, session: &Session) -> Option<Reason> {
 }
 
 /// Appends entries that belong to the agent or subagent of `event`.
-pub(super) fn append(journal: &mut Journal, event: &Event, entries: Vec<JournalEntry>) -> ApiResult<()> {
-    Ok(journal.append(entries.into_iter().map(|entry| entry.of(event.subagent.as_deref())).collect())?)
+pub(super) fn append(file: &mut RunFile, event: &Event, entries: Vec<LogEntry>) -> ApiResult<()> {
+    Ok(file.append(entries.into_iter().map(|entry| entry.of(event.subagent.as_deref())).collect())?)
 }
 
 #[cfg(test)]
@@ -424,7 +412,7 @@ mod tests {
             let mut session = Session::new(Origin { unattended, ..Origin::default() }, 0, None);
             // The requests of all subagents count towards one limit.
             for subagent in 0..requests {
-                session.apply(JournalEntry::Request { note: String::new() }.of(Some(&subagent.to_string())));
+                session.apply(LogEntry::Request { note: String::new() }.of(Some(&subagent.to_string())));
             }
             assert_eq!(bar_to_asking(is_asking_on, &session), expected);
         }

@@ -131,7 +131,7 @@ impl Routing {
             .map_or(self.unused_local_bank, |bank| bank.id)
     }
 
-    /// A session whose journal was deleted begins again as another run.
+    /// A session whose file was deleted begins again as another run.
     pub(super) fn run_key(&self, session: &Session) -> RunKey {
         let Session { origin, began_ms, .. } = session;
         let id = format!("{} {} {began_ms}", self.ingest.author(), origin.run_id());

@@ -33,9 +33,9 @@ use crate::{
         episodes::Episodes,
         ingest::Ingest,
         run_log::{
-            Journals,
+            RunLog,
             origin::{Origin, digest},
-            session::{JournalEntry, Session},
+            session::{LogEntry, Session},
         },
     },
     stats::cost::reported_turn,
@@ -64,7 +64,7 @@ pub(crate) struct Telemetry {
     pub(super) traces_without_content: AtomicU64,
     pub(super) ingest: Ingest,
     pub(super) episodes: Episodes,
-    pub(super) journals: Arc<Journals>,
+    pub(super) run_log: Arc<RunLog>,
     pub(super) aliases: Arc<RunAliases>,
     pub(super) routing: Arc<Routing>,
     pub(super) backlog: Arc<Backlog>,
@@ -163,12 +163,12 @@ impl Telemetry {
             }
             _ => None,
         };
-        let events = self.journals.with(&conversation, |journal| {
-            if !journal.exists() {
+        let events = self.run_log.with(&conversation, |file| {
+            if !file.exists() {
                 // No lesson can reach this agent, so it belongs to neither side of the control group.
-                journal.create(Session::new(origin.clone(), self.ingest.now_ms(), None).into())?;
+                file.create(Session::new(origin.clone(), self.ingest.now_ms(), None).into())?;
             }
-            Ok(new_events(&origin, journal.session(), run, has_conversation_key))
+            Ok(new_events(&origin, file.session(), run, has_conversation_key))
         })?;
         self.record_calls(&conversation, &calls)?;
         for name in names {
@@ -185,7 +185,7 @@ impl Telemetry {
             }
             let call = tool_call(&event);
             let follow_up =
-                self.journals.with(&conversation, |journal| self.recorder.record(journal, &event, call.as_ref()))?;
+                self.run_log.with(&conversation, |file| self.recorder.record(file, &event, call.as_ref()))?;
             // The last event always brings learning, and with it the sync.
             if follow_up.learning.is_some() {
                 self.backlog.complete(follow_up, |_| Ok(()))?;
@@ -194,30 +194,29 @@ impl Telemetry {
             }
         }
         if let Some(text) = open_call {
-            self.journals.with(&conversation, |journal| {
-                Ok(journal.append(vec![JournalEntry::Answer { text, is_call: true }])?)
-            })?;
+            self.run_log
+                .with(&conversation, |file| Ok(file.append(vec![LogEntry::Answer { text, is_call: true }])?))?;
         }
         Ok(origin)
     }
 
     /// Adds the model calls that a conversation lacks, if it exists. One that has ended stays so.
     fn record_calls(&self, conversation: &str, calls: &[ModelCall]) -> ApiResult<()> {
-        self.journals.with(conversation, |journal| {
+        self.run_log.with(conversation, |file| {
             let now = TimeMs(self.ingest.now_ms());
             let mut entries = Vec::new();
             for call in calls {
                 let id = call.id.unwrap_or_default();
                 let turn = reported_turn(call, now);
-                if journal.exists() && journal.session().meter.lacks(id, &turn, call.is_total) {
-                    entries.push(JournalEntry::TracedTurn { id, turn });
+                if file.exists() && file.session().meter.lacks(id, &turn, call.is_total) {
+                    entries.push(LogEntry::TracedTurn { id, turn });
                 }
             }
-            let changes_ended_run = journal.is_ended() && !entries.is_empty();
-            journal.append(entries)?;
+            let changes_ended_run = file.is_ended() && !entries.is_empty();
+            file.append(entries)?;
             if changes_ended_run {
-                journal.set_ended(true)?;
-                self.recorder.counters.index_ended(conversation, journal.session());
+                file.set_ended(true)?;
+                self.recorder.counters.index_ended(conversation, file.session());
             }
             Ok(())
         })
@@ -225,13 +224,13 @@ impl Telemetry {
 
     /// A grade may come later, and its correction is read with the answer.
     fn record_answer(&self, conversation: &str, end: &Event) -> ApiResult<()> {
-        self.journals.with(conversation, |journal| {
-            self.recorder.record_context(journal, end)?;
+        self.run_log.with(conversation, |file| {
+            self.recorder.record_context(file, end)?;
             if let Some(text) = end.said.last()
-                && journal.exists()
-                && journal.session().answer.as_ref() != Some(text)
+                && file.exists()
+                && file.session().answer.as_ref() != Some(text)
             {
-                journal.append(vec![JournalEntry::Answer { text: text.clone(), is_call: false }])?;
+                file.append(vec![LogEntry::Answer { text: text.clone(), is_call: false }])?;
             }
             Ok(())
         })
@@ -391,24 +390,17 @@ mod tests {
         run
     }
 
-    /// Records a run as a journal does, and returns the results of the calls that were new.
+    /// Records a run as the run log does, and returns the results of the calls that were new.
     fn record(session: &mut Session, run: Run, has_conversation_key: bool) -> Vec<String> {
         let mut results = Vec::new();
         for Event { id, kind, .. } in new_events(&Origin::default(), session, run, has_conversation_key) {
             assert!(!session.has_recorded(&id), "{id}");
             match kind {
-                Kind::Prompt { text } => session.apply(JournalEntry::Task { event: id, at_ms: 0, text }),
+                Kind::Prompt { text } => session.apply(LogEntry::Task { event: id, at_ms: 0, text }),
                 Kind::Tool { action, observation } => {
                     results.push(observation.clone());
                     let n = session.steps + 1;
-                    session.apply(JournalEntry::Step {
-                        event: id,
-                        at_ms: 0,
-                        n,
-                        action,
-                        observation,
-                        is_parallel: false,
-                    });
+                    session.apply(LogEntry::Step { event: id, at_ms: 0, n, action, observation, is_parallel: false });
                 }
                 _ => {}
             }

@@ -8,7 +8,7 @@ use super::{Conversations, tool_call};
 use crate::{
     api::ApiResult,
     conversations::event::{Event, Kind, Reply},
-    learning::run_log::session::{JournalEntry, Session},
+    learning::run_log::session::{LogEntry, Session},
 };
 
 /// A conversation that is dropped from memory is briefed again.
@@ -48,7 +48,7 @@ impl Conversations {
         let mut session = match self.recorder.unrecorded.remove(&conversation) {
             Some(session) => session,
             None => self
-                .journals
+                .run_log
                 .read(&conversation, |recorded| given_so_far(recorded, &event))?
                 .unwrap_or_else(|| self.recorder.new_session(&event.origin)),
         };
@@ -81,21 +81,21 @@ fn given_so_far(recorded: &Session, event: &Event) -> Session {
     let subagent = event.subagent.as_deref();
     let context = recorded.context(subagent);
     if let Some(event) = context.briefed_by.clone() {
-        session.apply(JournalEntry::Briefed { event, loaded: Vec::new() }.of(subagent));
+        session.apply(LogEntry::Briefed { event, loaded: Vec::new() }.of(subagent));
     }
     for (identity, offer) in context.offers.clone() {
-        session.apply(JournalEntry::Offer { identity, offer }.of(subagent));
+        session.apply(LogEntry::Offer { identity, offer }.of(subagent));
     }
     session
 }
 
 /// What the event changes before its lessons are chosen. The agent has seen no earlier reply to it.
-fn preceding_entries(session: &Session, event: &Event) -> Vec<JournalEntry> {
+fn preceding_entries(session: &Session, event: &Event) -> Vec<LogEntry> {
     let tags = event.work.iter().chain(&event.earlier_work).filter(|tag| !session.work.contains(tag));
-    let mut entries: Vec<_> = tags.map(|tag| JournalEntry::Work { tag: tag.clone() }).collect();
-    entries.push(JournalEntry::ReplyLost { event: event.id.clone() });
+    let mut entries: Vec<_> = tags.map(|tag| LogEntry::Work { tag: tag.clone() }).collect();
+    entries.push(LogEntry::ReplyLost { event: event.id.clone() });
     if event.kind == Kind::Compacted {
-        entries.push(JournalEntry::Compacted);
+        entries.push(LogEntry::Compacted);
     }
     entries
 }

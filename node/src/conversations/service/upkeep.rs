@@ -117,8 +117,8 @@ impl Conversations {
     }
 
     fn sweep(&self, stop: &CancellationToken) -> ApiResult<()> {
-        for (id, expiry) in self.settings.expired(self.journals.files()?).iter().take_while(|_| !stop.is_cancelled()) {
-            logged("expire a run", self.journals.learning(id, || self.ender.expire(id, *expiry)));
+        for (id, expiry) in self.settings.expired(self.run_log.files()?).iter().take_while(|_| !stop.is_cancelled()) {
+            logged("expire a run", self.run_log.learning(id, || self.ender.expire(id, *expiry)));
         }
         logged("erase the copies of lessons, and old receipts", self.erase_copies());
         logged("save the counts of the sample", self.lesson_writer.save_sample());

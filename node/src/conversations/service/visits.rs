@@ -1,6 +1,6 @@
 //! Keeps what a conversation saw in another project out of the lessons of the project in which it began.
 //!
-//! The steps themselves are in a journal of their own, but the agent remembers them, and may repeat them when it teaches.
+//! The steps themselves are in a file of their own, but the agent remembers them, and may repeat them when it teaches.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -40,10 +40,10 @@ impl Listing {
         // The hook of the latest step may have given up on the daemon.
         self.recorder.replay(None)?;
         let key = project_key(projects);
-        if !self.journals.has_prefix(&key)? {
+        if !self.run_log.has_prefix(&key)? {
             return Ok(None);
         }
-        let files = self.journals.files()?;
+        let files = self.run_log.files()?;
         let names = names_in(text);
         for file in files.iter().filter(|file| file.id.starts_with(&key) && file.idle < REMEMBERED_FOR) {
             let visit = self.trace(&file.id)?;
@@ -75,8 +75,8 @@ impl Listing {
     }
 
     fn trace(&self, id: &str) -> ApiResult<Trace> {
-        self.journals.with(id, |journal| {
-            let session = journal.session();
+        self.run_log.with(id, |file| {
+            let session = file.session();
             Ok(Trace {
                 names: names_in_steps(&session.recent_run(), &session.origin.project),
                 origin: session.origin.clone(),

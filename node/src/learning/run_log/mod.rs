@@ -21,7 +21,7 @@ pub(crate) mod verdicts;
 
 use std::{path::Path, sync::Arc, time::SystemTime};
 
-use folklore_store::run_log::{FileInfo, RunFile, RunLog};
+use folklore_store::run_log::FileInfo;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
@@ -41,7 +41,7 @@ pub(crate) const DIR: &str = "hooks/runs";
 const COMPACT_AFTER_BYTES: u64 = 16 * 1024 * 1024;
 
 /// One run and its file.
-pub(crate) type Journal = RunFile<LoggedRun>;
+pub(crate) type RunFile = folklore_store::run_log::RunFile<LoggedRun>;
 
 /// A conversation's id is one hash. That of another run's file has the hashes of its name and of its identity.
 pub(crate) fn is_conversation(id: &str) -> bool {
@@ -54,26 +54,30 @@ pub(crate) fn id_at(path: &Path) -> Option<&str> {
 }
 
 /// The run log of a home.
-pub(crate) struct Journals {
-    log: RunLog<LoggedRun>,
+pub(crate) struct RunLog {
+    log: folklore_store::run_log::RunLog<LoggedRun>,
     /// The conversations that were created since the start, and after the first search all others.
     names: Mutex<NameIndex>,
     are_all_named: Mutex<bool>,
 }
 
-impl Journals {
+impl RunLog {
     pub fn new(home: &Path) -> Self {
-        Self { log: RunLog::new(home.join(DIR)), names: Mutex::default(), are_all_named: Mutex::new(false) }
+        Self {
+            log: folklore_store::run_log::RunLog::new(home.join(DIR)),
+            names: Mutex::default(),
+            are_all_named: Mutex::new(false),
+        }
     }
 
     /// Runs `work` with exclusive access to a run's file, which may not exist yet.
-    pub fn with<T>(&self, id: &str, work: impl FnOnce(&mut Journal) -> ApiResult<T>) -> ApiResult<T> {
+    pub fn with<T>(&self, id: &str, work: impl FnOnce(&mut RunFile) -> ApiResult<T>) -> ApiResult<T> {
         let _span = tracing::info_span!("conversation", id).entered();
-        self.log.with(id, |journal| {
-            let existed = journal.exists();
-            let result = work(journal);
-            let Session { origin, began_ms, .. } = journal.session();
-            match (existed, journal.exists()) {
+        self.log.with(id, |file| {
+            let existed = file.exists();
+            let result = work(file);
+            let Session { origin, began_ms, .. } = file.session();
+            match (existed, file.exists()) {
                 _ if !is_conversation(id) => {}
                 (false, true) => {
                     self.names.lock().insert(ConversationHead { origin: origin.clone(), began_ms: *began_ms });
@@ -87,7 +91,7 @@ impl Journals {
 
     /// Reads a conversation. `None` if it has no file.
     pub fn read<T>(&self, id: &str, read: impl FnOnce(&Session) -> T) -> ApiResult<Option<T>> {
-        self.with(id, |journal| Ok(journal.exists().then(|| read(journal.session()))))
+        self.with(id, |file| Ok(file.exists().then(|| read(file.session()))))
     }
 
     /// Runs `work` under the lock for learning from a conversation, ending it or deleting it. Recording goes on.
@@ -102,7 +106,7 @@ impl Journals {
 
     /// Durably deletes a run's file.
     pub fn delete(&self, id: &str) -> ApiResult<()> {
-        self.with(id, |journal| Ok(journal.delete()?))?;
+        self.with(id, |file| Ok(file.delete()?))?;
         Ok(self.log.sync_deletions()?)
     }
 

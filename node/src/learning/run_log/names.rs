@@ -1,4 +1,4 @@
-//! Finds conversations by the names that a grader may know them by, without reading their journals.
+//! Finds conversations by the names that a grader may know them by, without reading their files.
 
 use std::{collections::HashMap, sync::Arc};
 
@@ -43,7 +43,7 @@ fn names_of(origin: &Origin) -> Vec<NameHash> {
     names
 }
 
-/// By name, the conversations that have a journal.
+/// By name, the conversations that have a file.
 #[derive(Default)]
 pub(crate) struct NameIndex(HashMap<NameHash, Vec<Arc<ConversationHead>>>);
 

@@ -77,7 +77,7 @@ impl Origin {
             None => id,
         };
         let Some(visit) = &self.visit else { return id };
-        // The start of the id lets a listing of the journals find the visits from a project, or of a session.
+        // The start of the id lets a listing of the files find the visits from a project, or of a session.
         let rest = digest(&[&id, &self.projects().join(" "), if visit.moved { "moved" } else { "" }]);
         format!("{}{}{}", project_key(&visit.first_project()), self.session_key(), &rest[2 * KEY_CHARS..])
     }

@@ -1,4 +1,4 @@
-//! The state of one conversation, as a fold over journal entries.
+//! The state of one conversation, as a fold over its entries.
 
 mod dialogue;
 mod inspect;
@@ -201,10 +201,10 @@ impl Offer {
     }
 }
 
-/// One line of a journal.
+/// One line of a run's file.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum JournalEntry {
+pub(crate) enum LogEntry {
     Snapshot(Box<Session>),
     Task {
         event: String,
@@ -320,17 +320,17 @@ pub(crate) enum JournalEntry {
     /// An entry that belongs to a subagent.
     Subagent {
         id: String,
-        entry: Box<JournalEntry>,
+        entry: Box<LogEntry>,
     },
 }
 
-impl From<Session> for JournalEntry {
+impl From<Session> for LogEntry {
     fn from(session: Session) -> Self {
         Self::Snapshot(Box::new(session))
     }
 }
 
-impl JournalEntry {
+impl LogEntry {
     /// Assigns the entry to `subagent`, or leaves it with the main agent.
     pub fn of(self, subagent: Option<&str>) -> Self {
         match subagent {
@@ -410,22 +410,22 @@ impl Session {
         offers.filter(|offer| offer.was_injected()).map(|offer| (offer.bank, offer.lesson)).collect()
     }
 
-    pub fn apply(&mut self, entry: JournalEntry) {
-        self.entries += u64::from(!matches!(entry, JournalEntry::Case(_) | JournalEntry::Corrections(_)));
+    pub fn apply(&mut self, entry: LogEntry) {
+        self.entries += u64::from(!matches!(entry, LogEntry::Case(_) | LogEntry::Corrections(_)));
         self.apply_to(None, entry);
     }
 
-    fn apply_to(&mut self, subagent: Option<&str>, entry: JournalEntry) {
+    fn apply_to(&mut self, subagent: Option<&str>, entry: LogEntry) {
         match entry {
-            JournalEntry::Snapshot(session) => *self = *session,
-            JournalEntry::Case(_) | JournalEntry::Corrections(_) => {}
-            JournalEntry::Subagent { id, entry } => self.apply_to(Some(&id), *entry),
-            JournalEntry::Task { event, at_ms, text } => {
+            LogEntry::Snapshot(session) => *self = *session,
+            LogEntry::Case(_) | LogEntry::Corrections(_) => {}
+            LogEntry::Subagent { id, entry } => self.apply_to(Some(&id), *entry),
+            LogEntry::Task { event, at_ms, text } => {
                 self.meter.add_step(&MeteredStep::prompt(subagent, 0, TimeMs(at_ms), &text));
                 self.task = text;
                 self.note_recorded(event, at_ms);
             }
-            JournalEntry::Step { event, at_ms, n, action, observation, is_parallel } => {
+            LogEntry::Step { event, at_ms, n, action, observation, is_parallel } => {
                 let written_bytes = if action == PROMPT_ACTION { 0 } else { action.len() };
                 let prompt = MeteredStep::prompt(subagent, n, TimeMs(at_ms), &observation);
                 self.meter.add_step(&MeteredStep { written_bytes, is_parallel, ..prompt });
@@ -444,7 +444,7 @@ impl Session {
                 push_bounded(&mut self.window, step, WINDOW_STEPS);
                 self.note_recorded(event, at_ms);
             }
-            JournalEntry::Briefed { event, loaded } => {
+            LogEntry::Briefed { event, loaded } => {
                 let context = self.context_mut(subagent);
                 context.briefed_by = Some(event);
                 context.missed_briefing = false;
@@ -452,30 +452,30 @@ impl Session {
                     self.loaded = loaded;
                 }
             }
-            JournalEntry::Offer { identity, offer } => {
+            LogEntry::Offer { identity, offer } => {
                 self.context_mut(subagent).offers.insert(identity, offer);
             }
-            JournalEntry::Examples { given } => self.context_mut(subagent).examples.push(given),
-            JournalEntry::Invited { event } => {
+            LogEntry::Examples { given } => self.context_mut(subagent).examples.push(given),
+            LogEntry::Invited { event } => {
                 let invitation = Invitation { event, step: self.steps };
                 self.context_mut(subagent).invitations.push(invitation);
             }
-            JournalEntry::Announced { event, lessons } => self.announced = (event, lessons),
-            JournalEntry::ReplyLost { event } => {
+            LogEntry::Announced { event, lessons } => self.announced = (event, lessons),
+            LogEntry::ReplyLost { event } => {
                 let context = self.context_mut(subagent);
                 context.take_back(&event);
                 context.missed_briefing = context.briefed_by.is_none();
                 push_bounded(&mut self.lost_replies, event, REMEMBERED_EVENTS);
             }
-            JournalEntry::Missing { event, needs, uses } => {
+            LogEntry::Missing { event, needs, uses } => {
                 self.context_mut(subagent).take_back(&event);
                 self.missing = needs;
                 self.uses.retain(|package| !uses.contains(package));
                 self.uses.splice(..0, uses);
                 self.uses.truncate(MAX_PACKAGES);
             }
-            JournalEntry::Said { text } => push_bounded(&mut self.said, (self.steps, text), WINDOW_STEPS),
-            JournalEntry::Answer { text, is_call } => {
+            LogEntry::Said { text } => push_bounded(&mut self.said, (self.steps, text), WINDOW_STEPS),
+            LogEntry::Answer { text, is_call } => {
                 let reply = (self.steps, text.clone());
                 if is_call {
                     self.context_mut(subagent).open_calls = Some(reply);
@@ -484,46 +484,46 @@ impl Session {
                 }
                 self.answer = Some(text);
             }
-            JournalEntry::Instructions { text } => self.instructions = text,
-            JournalEntry::Work { tag } => self.work.push(tag),
-            JournalEntry::OutageReported => self.outage_reported = true,
-            JournalEntry::Turn { id, turn } => self.meter.add_turn(id, ModelTurn { after_step: self.steps, ..turn }),
-            JournalEntry::TracedTurn { id, turn } => self.meter.add_turn(id, turn),
-            JournalEntry::Added { bytes } => self.meter.add_text(subagent, bytes),
-            JournalEntry::Failed { causes } => self.meter.add_error(causes),
-            JournalEntry::RepeatedError => {
+            LogEntry::Instructions { text } => self.instructions = text,
+            LogEntry::Work { tag } => self.work.push(tag),
+            LogEntry::OutageReported => self.outage_reported = true,
+            LogEntry::Turn { id, turn } => self.meter.add_turn(id, ModelTurn { after_step: self.steps, ..turn }),
+            LogEntry::TracedTurn { id, turn } => self.meter.add_turn(id, turn),
+            LogEntry::Added { bytes } => self.meter.add_text(subagent, bytes),
+            LogEntry::Failed { causes } => self.meter.add_error(causes),
+            LogEntry::RepeatedError => {
                 if let Some(counts) = &mut self.counts {
                     counts.repeated_errors += 1;
                 }
             }
-            JournalEntry::Outcome { outcome } => {
+            LogEntry::Outcome { outcome } => {
                 if let Some(counts) = &mut self.counts {
                     counts.succeeded = Some(outcome == Outcome::Success);
                 }
                 self.outcome = Some(outcome);
             }
-            JournalEntry::Evaluated { verdicts } => self.verdicts.merge(verdicts),
-            JournalEntry::Learned => {
+            LogEntry::Evaluated { verdicts } => self.verdicts.merge(verdicts),
+            LogEntry::Learned => {
                 self.unlearned = 0;
                 self.new_rules.clear();
             }
-            JournalEntry::LearnedFirst { steps, rules } => {
+            LogEntry::LearnedFirst { steps, rules } => {
                 self.unlearned = self.unlearned.saturating_sub(steps);
                 self.new_rules.drain(..rules.min(self.new_rules.len()));
             }
-            JournalEntry::Rules { rules } => self.new_rules.extend(rules),
-            JournalEntry::Compacted => {
+            LogEntry::Rules { rules } => self.new_rules.extend(rules),
+            LogEntry::Compacted => {
                 self.meter.clear_context(subagent);
                 self.context_mut(subagent).compact();
             }
-            JournalEntry::Request { note } => {
+            LogEntry::Request { note } => {
                 self.requests += 1;
                 let request = PendingRequest { note, step: self.steps, delivered_by: None };
                 let earlier = self.context_mut(subagent).request.replace(request);
                 self.earlier_requests.extend(earlier);
             }
-            JournalEntry::Unasked { error, reason } => push_bounded(&mut self.unasked, (error, reason), WINDOW_STEPS),
-            JournalEntry::RequestDelivered { event } => {
+            LogEntry::Unasked { error, reason } => push_bounded(&mut self.unasked, (error, reason), WINDOW_STEPS),
+            LogEntry::RequestDelivered { event } => {
                 if let Some(request) = &mut self.context_mut(subagent).request {
                     request.delivered_by = Some(event);
                 }

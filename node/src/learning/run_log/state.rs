@@ -2,7 +2,7 @@
 
 use folklore_store::run_log::RunState;
 
-use super::session::{JournalEntry, Session};
+use super::session::{LogEntry, Session};
 use crate::learning::episodes::Watch;
 
 const CACHED_WATCHES: usize = 8;
@@ -17,9 +17,9 @@ pub(crate) struct LoggedRun {
 }
 
 impl RunState for LoggedRun {
-    type Entry = JournalEntry;
+    type Entry = LogEntry;
 
-    fn apply(&mut self, entry: JournalEntry) {
+    fn apply(&mut self, entry: LogEntry) {
         self.session.apply(entry);
     }
 }

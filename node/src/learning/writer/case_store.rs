@@ -14,7 +14,7 @@ use crate::{
         ingest::{Ingest, SourceId},
         render::Transcript,
         run_log::{
-            Journals,
+            RunLog,
             case::{CaseSteps, Excerpt, KeptCase, StepsLocation, StoredCase},
             source::Source,
         },
@@ -42,7 +42,7 @@ pub(super) fn identity_suffix(CapturedRun { identity, input, .. }: &CapturedRun)
 /// Cheap to clone.
 #[derive(Clone)]
 pub(super) struct CaseStore {
-    pub log: Arc<Journals>,
+    pub log: Arc<RunLog>,
     pub ingest: Ingest,
 }
 

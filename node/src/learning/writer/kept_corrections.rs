@@ -15,7 +15,7 @@ use super::{
 };
 use crate::{
     api::ApiResult,
-    learning::run_log::{Journals, corrections::RunCorrections, is_conversation},
+    learning::run_log::{RunLog, corrections::RunCorrections, is_conversation},
 };
 
 /// It counts from a conversation's last activity, and from any other run's last correction.
@@ -24,13 +24,13 @@ const MAX_AGE: Duration = Duration::from_secs(30 * 24 * 3600);
 const MAX_RUNS: usize = 8_192;
 
 pub(crate) struct KeptCorrections {
-    log: Arc<Journals>,
+    log: Arc<RunLog>,
     /// The runs that were last active before this time have been swept.
     swept_until: Mutex<SystemTime>,
 }
 
 impl KeptCorrections {
-    pub(super) fn new(log: Arc<Journals>) -> Self {
+    pub(super) fn new(log: Arc<RunLog>) -> Self {
         Self { log, swept_until: Mutex::new(SystemTime::UNIX_EPOCH) }
     }
 

@@ -84,7 +84,7 @@ use super::{
     episodes::Episodes,
     ingest::{Backend, Ingest},
     job_plan::Models,
-    run_log::Journals,
+    run_log::RunLog,
     teaching::Teacher,
 };
 use crate::{
@@ -112,7 +112,7 @@ impl LessonWriter {
     pub fn open(
         home: &Path,
         ingest: Ingest,
-        log: Arc<Journals>,
+        log: Arc<RunLog>,
         induction: Arc<Induction>,
         teacher: Teacher,
         episodes: Episodes,
@@ -138,7 +138,7 @@ impl LessonWriter {
     }
 
     /// The log that has its cases.
-    pub fn run_log(&self) -> &Arc<Journals> {
+    pub fn run_log(&self) -> &Arc<RunLog> {
         &self.cases.log
     }
 

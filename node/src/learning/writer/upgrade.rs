@@ -18,7 +18,7 @@ use crate::{
     config::private_files as files,
     integrity,
     learning::run_log::{
-        Journals,
+        RunLog,
         case::{CaseSteps, CaseSummary, KeptCase, StoredCase},
         is_conversation,
     },
@@ -35,7 +35,7 @@ struct FileReference {
 }
 
 pub(crate) fn move_into_run_log(home: &Path) -> ApiResult<()> {
-    let log = Journals::new(home);
+    let log = RunLog::new(home);
     if home.join(CASES_DIR).exists() {
         move_cases(home, &log)?;
     }
@@ -45,7 +45,7 @@ pub(crate) fn move_into_run_log(home: &Path) -> ApiResult<()> {
     Ok(())
 }
 
-fn move_cases(home: &Path, log: &Journals) -> ApiResult<()> {
+fn move_cases(home: &Path, log: &RunLog) -> ApiResult<()> {
     let inputs = home.join(INPUTS_DIR);
     let mut jobs = HashMap::<String, Vec<_>>::new();
     for path in files::list(&inputs)?.into_iter().map(|name| inputs.join(name)).filter(|path| path.is_file()) {
@@ -83,7 +83,7 @@ fn to_kept(name: &str, run: CapturedRun, bytes: u64) -> KeptCase {
 }
 
 /// Such a file is named like the log of a run that is no conversation.
-fn move_corrections(home: &Path, log: &Journals) -> ApiResult<()> {
+fn move_corrections(home: &Path, log: &RunLog) -> ApiResult<()> {
     let conversations = log.latest_first(is_conversation)?.into_iter().map(|(id, _)| (short_hash(&id), id));
     let conversations = HashMap::<String, String>::from_iter(conversations);
     move_files(&home.join(CORRECTIONS_DIR), |name, path, bytes| {

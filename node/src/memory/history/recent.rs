@@ -138,7 +138,7 @@ impl History {
             if shards.as_ref().is_some_and(|shards| !shards.contains(&row.bank)) {
                 continue;
             }
-            // A journal belongs to the newest row with its id.
+            // A file belongs to the newest row with its id.
             match (journals.remove(&row.id), row.digest) {
                 (Some(true), _) => runs.push(Listed::Conversation(row)),
                 (None, Some(digest)) if store.run_outcome(&digest).is_some() => {
@@ -219,7 +219,7 @@ impl History {
     ) -> ApiResult<bool> {
         match run {
             Listed::Conversation(row) if run.is_readable(readable) => {
-                if !words.may_be_in_json(&conversations.listing.ended_journal(&row.id)?) {
+                if !words.may_be_in_json(&conversations.listing.unparsed(&row.id)?) {
                     return Ok(false);
                 }
                 let Some((summary, shown)) = conversations.listing.get(&row.id, None)? else { return Ok(false) };

@@ -19,7 +19,7 @@ use crate::{
 
 const MAX_TEXT_BYTES: usize = 2_000;
 
-/// Where a run is stored: in a conversation's journal, as a finished run, or both.
+/// Where a run is stored: in a conversation's file, as a finished run, or both.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Location {
     conversation: Option<String>,

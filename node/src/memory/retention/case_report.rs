@@ -27,7 +27,7 @@ impl Retention {
                     Location::Rows(path, _) => {
                         of_expired_runs.extend(self.lesson_writer.rows_in(&path).into_iter().map(CaseId::from));
                     }
-                    Location::Journal(_) => {}
+                    Location::Conversation(_) => {}
                 }
             }
         }

@@ -1,8 +1,8 @@
 //! The control group: assigns conversations at random, and keeps a row of counts for each. See
 //! `docs/guides/control-group.md`.
 //!
-//! A conversation's journal holds its assignment and running counts. They are copied here when it starts and whenever
-//! it ends, because journals are deleted long before enough have been collected.
+//! A conversation's file holds its assignment and running counts. They are copied here when it starts and whenever
+//! it ends, because files are deleted long before enough have been collected.
 
 mod comparison;
 mod estimate;
@@ -25,7 +25,7 @@ const FILE: &str = "control.jsonl";
 const MAX_ROWS: usize = 20_000;
 /// With fewer conversations in a group, the intervals are not reliable.
 const MIN_GROUP: u64 = 30;
-/// The journals whose costs are summed for one conversation.
+/// The files whose costs are summed for one conversation.
 const MAX_PARTS: usize = 32;
 /// Shares are stored in millionths, so that they compare exactly after a round trip through JSON.
 const MILLION: f64 = 1e6;
@@ -59,7 +59,7 @@ pub(crate) struct Row {
     /// The agent that began it. `None` until it has ended, and in a row of an earlier release.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub agent: Option<AgentKey>,
-    /// The cost in each of its journals, by a hash. A branch has a journal of its own, and so has a late resumption.
+    /// The cost in each of its files, by a hash. A branch has a file of its own, and so has a late resumption.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub costs: BTreeMap<String, RunCost>,
 }
@@ -114,7 +114,7 @@ impl ControlGroup {
     pub fn assign(&self, node: &str, agent: &str, session: &str) -> Option<ConversationCounts> {
         let hash = blake3::hash([node, agent, session].join("\0").as_bytes());
         let conversation = hash.to_hex()[..16].to_owned();
-        // A conversation that is resumed after its journal was deleted keeps its group, even if the share has changed.
+        // A conversation that is resumed after its file was deleted keeps its group, even if the share has changed.
         let rows = self.rows.lock();
         let earlier = rows.range((conversation.clone(), String::new())..).next().map(|(_, row)| &row.counts);
         if let Some(earlier) = earlier.filter(|it| it.conversation == conversation) {
@@ -178,7 +178,7 @@ impl ControlGroup {
 }
 
 impl Row {
-    /// Keeps the agent and the other journals' costs from the conversation's earlier row.
+    /// Keeps the agent and the other files' costs from the conversation's earlier row.
     fn inherit(&mut self, earlier: &Self) {
         if earlier.agent.is_some() {
             self.agent.clone_from(&earlier.agent);

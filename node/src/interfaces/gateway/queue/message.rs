@@ -110,7 +110,7 @@ fn redact_receipt(receipt: &mut Receipt) {
     }
 }
 
-/// Redacts the model's words as a journal does.
+/// Redacts the model's words as a file does.
 fn redact_words(text: &mut String) {
     let mut event = Event::new(String::new(), Origin::default(), Kind::TurnEnd);
     event.said.push(std::mem::take(text));

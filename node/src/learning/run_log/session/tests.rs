@@ -4,7 +4,7 @@ use super::*;
 
 const KEY: &str = "lesson";
 
-fn session_after(entries: impl IntoIterator<Item = JournalEntry>) -> Session {
+fn session_after(entries: impl IntoIterator<Item = LogEntry>) -> Session {
     let mut session = Session::new(Origin::default(), 0, Some(ConversationCounts::default()));
     for entry in entries {
         session.apply(entry);
@@ -12,8 +12,8 @@ fn session_after(entries: impl IntoIterator<Item = JournalEntry>) -> Session {
     session
 }
 
-fn step(n: u32) -> JournalEntry {
-    JournalEntry::Step {
+fn step(n: u32) -> LogEntry {
+    LogEntry::Step {
         event: format!("step {n}"),
         at_ms: n.into(),
         n,
@@ -39,25 +39,25 @@ fn offer(trial: Option<Trial>) -> Offer {
     }
 }
 
-fn offered(offer: Offer) -> JournalEntry {
-    JournalEntry::Offer { identity: KEY.into(), offer }
+fn offered(offer: Offer) -> LogEntry {
+    LogEntry::Offer { identity: KEY.into(), offer }
 }
 
-fn injected() -> JournalEntry {
+fn injected() -> LogEntry {
     offered(offer(Some(Trial::Waiting)))
 }
 
-fn briefed() -> JournalEntry {
-    JournalEntry::Briefed { event: "reply".into(), loaded: Vec::new() }
+fn briefed() -> LogEntry {
+    LogEntry::Briefed { event: "reply".into(), loaded: Vec::new() }
 }
 
-fn lost(event: &str) -> JournalEntry {
-    JournalEntry::ReplyLost { event: event.into() }
+fn lost(event: &str) -> LogEntry {
+    LogEntry::ReplyLost { event: event.into() }
 }
 
 #[test]
 fn a_lesson_counts_as_seen_while_it_is_in_the_agents_context() {
-    let missing = JournalEntry::Missing { event: "reply".into(), needs: vec!["Makefile".into()], uses: Vec::new() };
+    let missing = LogEntry::Missing { event: "reply".into(), needs: vec!["Makefile".into()], uses: Vec::new() };
     for (case, entries, expected) in [
         ("injected", vec![injected()], Some(Seen::Injected)),
         ("held", vec![offered(offer(None))], Some(Seen::Held)),
@@ -65,9 +65,9 @@ fn a_lesson_counts_as_seen_while_it_is_in_the_agents_context() {
         ("given to a subagent", vec![injected().of(Some("helper"))], None),
         ("just within the reminder", vec![injected(), step(REMINDER_STEPS)], Some(Seen::Injected)),
         ("past the reminder", vec![injected(), step(REMINDER_STEPS + 1)], Some(Seen::LongAgo)),
-        ("compacted", vec![injected(), JournalEntry::Compacted], None),
-        ("held and compacted", vec![offered(offer(None)), JournalEntry::Compacted], Some(Seen::Held)),
-        ("a subagent compacted", vec![injected(), JournalEntry::Compacted.of(Some("helper"))], Some(Seen::Injected)),
+        ("compacted", vec![injected(), LogEntry::Compacted], None),
+        ("held and compacted", vec![offered(offer(None)), LogEntry::Compacted], Some(Seen::Held)),
+        ("a subagent compacted", vec![injected(), LogEntry::Compacted.of(Some("helper"))], Some(Seen::Injected)),
         ("its reply was lost", vec![injected(), lost("reply")], None),
         ("another reply was lost", vec![injected(), lost("other")], Some(Seen::Injected)),
         ("its reply was replaced", vec![injected(), missing], None),
@@ -82,7 +82,7 @@ fn an_agent_is_briefed_again_after_a_compaction_or_a_lost_reply() {
     for (case, entries, is_briefed) in [
         ("briefed", vec![briefed(), step(1)], true),
         ("only a subagent was briefed", vec![briefed().of(Some("helper"))], false),
-        ("compacted", vec![briefed(), JournalEntry::Compacted], false),
+        ("compacted", vec![briefed(), LogEntry::Compacted], false),
         ("the briefing was lost", vec![briefed(), lost("reply")], false),
         ("another reply was lost", vec![briefed(), lost("other")], true),
     ] {
@@ -92,8 +92,8 @@ fn an_agent_is_briefed_again_after_a_compaction_or_a_lost_reply() {
 
 #[test]
 fn a_request_is_pending_until_it_is_delivered_or_the_agent_has_moved_on() {
-    let request = |note: &str| JournalEntry::Request { note: note.into() };
-    let delivered = || JournalEntry::RequestDelivered { event: "reply".into() };
+    let request = |note: &str| LogEntry::Request { note: note.into() };
+    let delivered = || LogEntry::RequestDelivered { event: "reply".into() };
     for (case, later, expected) in [
         ("new", vec![], Some("first")),
         ("delivered", vec![delivered()], None),
@@ -123,11 +123,11 @@ fn a_disputed_lesson_can_only_be_rated_as_helpful() {
 
 #[test]
 fn what_was_recorded_during_an_extraction_stays_unlearned() {
-    let rule = |text: &str| JournalEntry::Rules { rules: vec![text.into()] };
+    let rule = |text: &str| LogEntry::Rules { rules: vec![text.into()] };
     for (learned, unlearned, rules) in [
-        (JournalEntry::Learned, 0, vec![]),
-        (JournalEntry::LearnedFirst { steps: 1, rules: 1 }, 1, vec!["second"]),
-        (JournalEntry::LearnedFirst { steps: 9, rules: 9 }, 0, vec![]),
+        (LogEntry::Learned, 0, vec![]),
+        (LogEntry::LearnedFirst { steps: 1, rules: 1 }, 1, vec!["second"]),
+        (LogEntry::LearnedFirst { steps: 9, rules: 9 }, 0, vec![]),
     ] {
         let session = session_after([step(1), rule("first"), step(2), rule("second"), learned]);
         assert_eq!(session.unlearned, unlearned);
@@ -162,11 +162,11 @@ fn the_subagent_that_has_been_idle_longest_is_forgotten_first() {
 fn a_snapshot_keeps_the_stored_names_and_restores_the_session() {
     let trial = json!({"failed": {"step": 1, "action": "make", "error": "error:1", "applied": true, "echoed": false}});
     let failed = offered(offer(Some(serde_json::from_value(trial.clone()).unwrap())));
-    let stored = json!(session_after([briefed(), step(1), JournalEntry::RepeatedError, failed]));
+    let stored = json!(session_after([briefed(), step(1), LogEntry::RepeatedError, failed]));
     assert_eq!(stored["offers"][KEY]["trial"], trial);
     assert_eq!(stored["tally"]["steps"], 1);
     assert_eq!(stored["tally"]["repeated_errors"], 1);
 
-    let snapshot: JournalEntry = serde_json::from_str(&json!({"snapshot": stored}).to_string()).unwrap();
+    let snapshot: LogEntry = serde_json::from_str(&json!({"snapshot": stored}).to_string()).unwrap();
     assert_eq!(json!(session_after([step(7), snapshot])), stored);
 }
