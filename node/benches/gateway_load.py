@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The gateway's CPU time for a request, beside LiteLLM's proxy, and what busy agents get from it. Linux only.
+"""The gateway's CPU time for a request, and what busy agents get from it. Linux only.
 
 A run is a customer's question, some tool calls and an answer, and is then graded. Folklore's time is that of the
 gateway and the daemon together, with default settings. Exits with 1 if fewer than 99 % of the busy agents' first
@@ -15,13 +15,12 @@ import os
 import random
 import shutil
 import socket
-import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing, contextmanager
+from contextlib import closing
 from dataclasses import dataclass
 from http.client import HTTPConnection
 from http.server import BaseHTTPRequestHandler
@@ -40,7 +39,6 @@ TOOLS = [{"type": "function", "function": {"name": "get_account", "parameters": 
 WARM_UP_RUNS = 5
 # Lets the work that follows a reply count too.
 SETTLE_SECONDS = 0.5
-START_SECONDS = 300
 BRIEFED_SHARE = 0.99
 
 
@@ -131,11 +129,9 @@ class Request:
 
 @dataclass
 class Proxy:
-    name: str
     address: str
     pids: list[int]
     work: Workload
-    takes_grades: bool
     runs: int = 0
 
     def run(self, number: int) -> list[Request]:
@@ -156,8 +152,7 @@ class Proxy:
                 messages.append(message)
                 for tool_call in message.get("tool_calls") or []:
                     messages.append({"role": "tool", "tool_call_id": tool_call["id"], "content": account()})
-            if self.takes_grades:
-                post(connection, "/folklore/end", grade, headers)
+            post(connection, "/folklore/end", grade, headers)
         return requests
 
     def play(self, count: int, agents: int) -> list[list[Request]]:
@@ -177,37 +172,13 @@ class Proxy:
         first_ms = [run[0].milliseconds for run in runs]
         briefed = sum(run[0].is_briefed for run in runs)
         times = f"{cpu_ms:.1f} ms | {quantile(first_ms, 0.5):.0f} / {quantile(first_ms, 0.99):.0f} ms"
-        print(f"| {self.name} | {agents} | {earlier} | {times} | {briefed} of {count} |", flush=True)
+        print(f"| {agents} | {earlier} | {times} | {briefed} of {count} |", flush=True)
         return briefed / count
 
 
 def is_listening(port: int) -> bool:
     with socket.socket() as probe:
         return probe.connect_ex(("127.0.0.1", port)) == 0
-
-
-@contextmanager
-def litellm(program: Path, model: str, scratch: Path) -> Iterator[tuple[str, int]]:
-    """Runs LiteLLM's proxy with one worker and no database, and gives its address and process id."""
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        port = free.getsockname()[1]
-    route = {"model": "openai/gpt-4o", "api_base": f"http://{model}/v1", "api_key": "unused"}
-    config = scratch / "litellm.yaml"
-    config.write_text(json.dumps({"model_list": [{"model_name": "gpt-4o", "litellm_params": route}]}))
-    command = [str(program), f"--config={config}", "--host=127.0.0.1", f"--port={port}", "--telemetry=False"]
-    # It would otherwise download these.
-    local = {f"LITELLM_LOCAL_{name}": "True" for name in ("MODEL_COST_MAP", "ANTHROPIC_BETA_HEADERS", "BLOG_POSTS")}
-    environment = os.environ | local | {"LITELLM_LOG": "ERROR"}
-    with subprocess.Popen(command, stdout=subprocess.DEVNULL, env=environment) as process:
-        try:
-            deadline = time.monotonic() + START_SECONDS
-            while not is_listening(port):
-                if process.poll() is not None or time.monotonic() > deadline:
-                    raise SystemExit("LiteLLM's proxy did not start")
-                time.sleep(0.2)
-            yield f"127.0.0.1:{port}", process.pid
-        finally:
-            process.terminate()
 
 
 def measure_folklore(
@@ -217,7 +188,7 @@ def measure_folklore(
     program = options.program
     with daemon(program, home) as daemon_pid, gateway(program, home, model, options.wait_ms) as (address, pid):
         await_reranker(home)
-        proxy = Proxy("Folklore", address, [daemon_pid, pid], work, takes_grades=True)
+        proxy = Proxy(address, [daemon_pid, pid], work)
         if desk:
             desk.teach(program, home, proxy.converse)
         proxy.play(WARM_UP_RUNS, agents=1)
@@ -242,7 +213,6 @@ def main() -> int:
     bank.add_argument("home", type=Path, nargs="?", help="made unless it exists; the runs go to a copy")
     bank.add_argument("--rules", type=int, choices=range(QUEUES + 1), metavar="N", help="in a new fleet")
     parser.add_argument("--playbook", action="store_true", help="with --rules: the agent has a playbook too")
-    parser.add_argument("--litellm", type=Path, help="the `litellm` program of litellm[proxy]")
     parser.add_argument("--lessons", type=int, default=2_000, help="in a new home [default: 2000]")
     parser.add_argument("--fleet", action="store_true", help="make the new home with `fleet init`")
     parser.add_argument("--tool-calls", type=int, default=2, help="in each run [default: 2]")
@@ -262,15 +232,9 @@ def main() -> int:
     else:
         desk = RoutingModel.desk = RoutingDesk(options.data, options.rules, options.playbook)
         work = Workload(list(desk.expected), desk.system_prompt, desk.grade)
-    print("| proxy | agents | earlier runs | CPU for a request | first request, p50 / p99 | with lessons |")
-    print("| --- | --- | --- | --- | --- | --- |")
+    print("| agents | earlier runs | CPU for a request | first request, p50 / p99 | with lessons |")
+    print("| --- | --- | --- | --- | --- |")
     with tempfile.TemporaryDirectory() as scratch, upstream(RoutingModel if desk else Model) as model:
-        if options.litellm:
-            with litellm(options.litellm, model, Path(scratch)) as (address, pid):
-                proxy = Proxy("LiteLLM", address, [pid], work, takes_grades=False)
-                proxy.play(WARM_UP_RUNS, agents=1)
-                proxy.measure(options.runs, agents=1)
-                proxy.measure(options.runs, options.agents)
         home = Path(scratch, "home")
         if desk:
             init_site(options.program, home, model)
