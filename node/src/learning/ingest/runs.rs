@@ -11,7 +11,7 @@ use folklore_store::{
     },
 };
 
-use super::{error::Result, extract::Backend, pipeline::Report, relabel, writer::Ingest};
+use super::{error::Result, extract::Backend, pipeline::Report, relabel, unattended, writer::Ingest};
 use crate::{
     banks::archive,
     learning::job_plan::JobPlan,
@@ -28,6 +28,10 @@ impl RunIngest<'_> {
     /// Returns the new lessons, then the known ones that it repeated.
     pub fn learn(&self, bank: &BankId, session: &str, mut run: Run) -> Result<Vec<LessonId>> {
         restore_proposed(&mut run.steps);
+        // Most runs have no fix, and to look for one costs far less than to redact their steps again.
+        if unattended::fixes_in(&run, &|id| self.ingest.injected_lesson(id)).is_empty() {
+            return Ok(Vec::new());
+        }
         run.tidy();
         Redactions::default().sanitize_run(&mut run, MAX_STEP_TEXT_BYTES);
         let mut pipeline = self.ingest.pipeline(*bank);

@@ -119,16 +119,18 @@ pub(super) fn unmarked_fixes(run: &Run, given: Given<'_>) -> Vec<Draft> {
     drafts
 }
 
+/// All that the rules find in a run that has no outcome.
+pub(super) fn fixes_in(run: &Run, given: Given<'_>) -> Vec<LessonDraft> {
+    let drafts = learn::from_run(run, given).lessons.into_iter().chain(unmarked_fixes(run, given));
+    drafts.map(|draft| draft.fields).collect()
+}
+
 /// Whether the rules find a fix in `run` that they do not find in its first `known` steps.
 pub(crate) fn has_new_fix(mut run: Run, known: usize) -> bool {
-    let fixes = |run: &Run| -> Vec<LessonDraft> {
-        let drafts = learn::from_run(run, &|_| None).lessons.into_iter().chain(unmarked_fixes(run, &|_| None));
-        drafts.map(|draft| draft.fields).collect()
-    };
     restore_proposed(&mut run.steps);
-    let found = fixes(&run);
+    let found = fixes_in(&run, &|_| None);
     run.steps.truncate(known);
-    !found.is_empty() && found != fixes(&run)
+    !found.is_empty() && found != fixes_in(&run, &|_| None)
 }
 
 /// Whether a result is JSON or a mere acknowledgement. A tool that answers like this uses sentences for its errors.
