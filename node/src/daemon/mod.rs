@@ -187,11 +187,7 @@ impl Node {
     /// Starts the background tasks. Each comes with the warning to log if it fails.
     fn spawn_tasks(&self, conversations: &Arc<Conversations>, stop: &CancellationToken) -> [Task; 22] {
         let (memory, catalogue, until) = (&self.memory, self.catalogue.clone(), stop.clone());
-        let retention = Retention {
-            ingest: memory.ingest().clone(),
-            conversations: conversations.clone(),
-            lesson_writer: memory.services().lesson_writer.clone(),
-        };
+        let retention = Retention::new(memory.services(), conversations.clone());
         let grades = Grades { memory: memory.clone(), conversations: conversations.clone() };
         let usage = memory.ingest().usage().clone();
         let screening = Screening {

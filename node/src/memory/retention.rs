@@ -11,10 +11,12 @@ use std::{
 
 use folklore_protocol::RunDigest;
 use folklore_store::storage::bank::Store;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use tokio::task::spawn_blocking;
 use tokio_util::sync::CancellationToken;
 
+use super::Services;
 use crate::{
     activity::Pacer,
     api::{ApiError, ApiResult, RetentionPolicy, RetentionReport, RetentionRequest},
@@ -77,12 +79,23 @@ struct Candidate {
 
 #[derive(Clone)]
 pub(crate) struct Retention {
-    pub ingest: Ingest,
-    pub conversations: Arc<Conversations>,
-    pub lesson_writer: LessonWriter,
+    ingest: Ingest,
+    conversations: Arc<Conversations>,
+    lesson_writer: LessonWriter,
+    /// Held during a sweep, so that a new policy's report has all that the policy has erased.
+    sweeping: Arc<Mutex<()>>,
 }
 
 impl Retention {
+    pub fn new(services: &Services, conversations: Arc<Conversations>) -> Self {
+        Self {
+            ingest: services.ingest.clone(),
+            conversations,
+            lesson_writer: services.lesson_writer.clone(),
+            sweeping: services.shared.sweeping.clone(),
+        }
+    }
+
     pub fn configure(&self, request: &RetentionRequest) -> ApiResult<RetentionReport> {
         let cases = self.case_report(request)?;
         Ok(RetentionReport { cases, ..self.apply(request)? })
@@ -91,6 +104,7 @@ impl Retention {
     fn apply(&self, request: &RetentionRequest) -> ApiResult<RetentionReport> {
         match request.set {
             Some(policy) if !request.dry_run => {
+                let _sweeping = self.sweeping.lock();
                 let store = self.ingest.store();
                 store.with_reserve(|| {
                     save(store, KEEPS_CASES, &request.keeps_cases.then_some(policy))?;
@@ -148,6 +162,7 @@ impl Retention {
 
     /// Spends the reserve of disk space only on a sweep that needs it and has something to erase.
     fn sweep_in_background(&self) -> ApiResult<RetentionReport> {
+        let _sweeping = self.sweeping.lock();
         let swept = self.sweep();
         if swept.is_ok() || self.select(self.policy())?.1.is_empty() {
             return swept;

@@ -97,6 +97,7 @@ pub(super) struct Shared {
     pool: BlockingPool,
     deciding: Arc<Mutex<()>>,
     taking_over: Arc<Mutex<()>>,
+    pub(super) sweeping: Arc<Mutex<()>>,
     conflicts: Arc<Conflicts>,
     lineage: Arc<Lineage>,
     tidying: Arc<Tidying>,
@@ -147,6 +148,7 @@ impl Shared {
             pool: BlockingPool::default(),
             deciding: Arc::default(),
             taking_over: Arc::default(),
+            sweeping: Arc::default(),
             conflicts: Arc::default(),
             tidying: Arc::default(),
             searches: Arc::default(),
@@ -220,6 +222,7 @@ impl Services {
             timelines,
             reranker,
             evaluations: _,
+            sweeping: _,
             _adviser,
         } = &*shared;
         let Parts { home, lock, key, store, catalogue, engine, network, metrics, embedding, induction, http, opening } =

@@ -371,11 +371,7 @@ fn administration() -> Vec<Route> {
 }
 
 fn retention(s: &Authorized) -> Retention {
-    Retention {
-        ingest: s.ingest.clone(),
-        conversations: s.conversations.clone(),
-        lesson_writer: s.lesson_writer.clone(),
-    }
+    Retention::new(s, s.conversations.clone())
 }
 
 /// A query that names a run records its results in that run.
