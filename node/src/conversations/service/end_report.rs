@@ -1,5 +1,6 @@
 //! What the end of a conversation says, and what follows from that alone.
 
+use folklore_protocol::LessonId;
 use folklore_store::run::{Run, RunOutcome};
 
 use super::finished_runs::complete;
@@ -19,6 +20,8 @@ pub(super) struct EndReport {
     pub models: Models,
     /// Whether the conversation had an outcome before this end.
     pub had_outcome: bool,
+    /// If the grade has replaced its corrections, the lessons from it that stay in use.
+    pub staying_lessons: Vec<LessonId>,
 }
 
 impl EndReport {
@@ -81,6 +84,7 @@ mod tests {
             answer: None,
             last_words: Vec::new(),
             had_outcome: false,
+            staying_lessons: Vec::new(),
             models: Models { reflection: has_model.then_some(model), ..Models::default() },
         }
     }

@@ -89,7 +89,6 @@ impl Ender {
     /// no file.
     pub(super) fn end_reported(&self, id: &str, report: &EndReport) -> ApiResult<Option<Ended>> {
         let grade = &report.grade;
-        let staying = if grade.replaces_corrections() { self.withdraw_corrections(id, grade)? } else { Vec::new() };
         // The model must be shown what the extractor learns from this run, or it would write that again.
         let learned = self.learner.learn_and_announce(id);
         let facts = RunFacts { is_corrected: grade.corrects(), ..self.learner.facts(id)? };
@@ -141,15 +140,20 @@ impl Ender {
         } else {
             queued = conclusion.taken.map(drop);
         }
-        ended.warning = ended.warning.or_else(|| staying_lessons(&staying));
+        ended.warning = ended.warning.or_else(|| staying_lessons(&report.staying_lessons));
         ended.warning = ended.warning.or_else(|| conclusion.no_example?.warning(report.has_model()));
         // After an error the conversation stays open, and the idle timeout tries again.
         logged("end a conversation", learned.and(queued).and_then(|()| self.close(id)));
         Ok(Some(ended))
     }
 
-    /// Returns the conversation's lessons that stay in use.
-    fn withdraw_corrections(&self, id: &str, grade: &Grade) -> ApiResult<Vec<LessonId>> {
+    /// Takes back the corrections that `grade` replaces, and returns the conversation's lessons that stay in use.
+    ///
+    /// It pauses the writer, as an erasure does before it takes the lock for learning, so that lock must not be held.
+    pub(super) fn withdraw_corrections(&self, id: &str, grade: &Grade) -> ApiResult<Vec<LessonId>> {
+        if !grade.replaces_corrections() {
+            return Ok(Vec::new());
+        }
         let Some(case) = self.run_log.read(id, |session| self.learner.to_reflect_on(id, session, &[]))? else {
             return Ok(Vec::new());
         };

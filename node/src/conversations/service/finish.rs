@@ -53,13 +53,14 @@ impl Conversations {
         self.recorder.replay(Some(&event))?;
 
         let id = event.origin.run_id();
+        let staying_lessons = self.ender.withdraw_corrections(&id, &grade)?;
         let (had_outcome, mut follow_up) = self.run_log.with(&id, |file| {
             let had_outcome = file.session().outcome.is_some();
             Ok((had_outcome, self.recorder.record(file, &event, None)?))
         })?;
         follow_up.learning = None;
         self.backlog.complete(follow_up, |_| Ok(()))?;
-        let report = EndReport { grade, answer, last_words: event.said, models, had_outcome };
+        let report = EndReport { grade, answer, last_words: event.said, models, had_outcome, staying_lessons };
         match self.run_log.learning(&id, || self.ender.end_reported(&id, &report))? {
             Some(ended) => Ok(ended),
             None => self.end_unknown(&report, is_sender_waiting),
