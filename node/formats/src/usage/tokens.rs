@@ -69,7 +69,7 @@ impl TokenUsage {
 impl AddAssign for TokenUsage {
     fn add_assign(&mut self, other: Self) {
         self.combine(other, u64::saturating_add);
-        self.estimated |= other.estimated;
+        self.estimated = self.estimated || other.estimated;
     }
 }
 
