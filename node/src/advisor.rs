@@ -5,6 +5,7 @@
 //! A route says what has happened and what the run has had, and keeps the result with the run's steps.
 
 pub(crate) mod own_calls;
+pub(crate) mod places;
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -22,12 +23,10 @@ use crate::{
         results::TrialRun,
         rules::PLAYBOOK_TAG,
     },
-    scope::PATHS_TAG,
+    scope::{HostDigest, PATHS_TAG, PLACED_TAG},
 };
 
 pub(crate) const CHARS_PER_TOKEN: usize = 4;
-/// The size of a playbook's block. It holds the playbooks of three sites, until those are merged.
-pub(crate) const PLAYBOOK_BUDGET: usize = 24_000;
 const MIN_BUDGET_WITH_PLAYBOOK: usize = 12_000;
 
 /// What has just happened in a run.
@@ -37,6 +36,8 @@ pub(crate) struct Occasion<'a> {
     pub briefing: Option<(Briefing, &'a str)>,
     pub prompt: Option<&'a str>,
     pub call: Option<Call<'a>>,
+    /// The hosts that redaction has taken out of the prompt or the call.
+    pub hidden_hosts: &'a [HostDigest],
     /// Finds the files that the agent works on. It is called only if any lesson is for a path.
     pub files: Option<&'a dyn Fn() -> Vec<String>>,
 }
@@ -73,8 +74,9 @@ pub(crate) struct Advice {
 }
 
 impl Advice {
+    /// Whether it has any of the agent's own parts.
     pub fn has_playbook(&self) -> bool {
-        self.selection.injected.iter().any(|it| it.lesson.tags.has(PLAYBOOK_TAG))
+        self.selection.injected.iter().any(|it| it.lesson.tags.has(PLAYBOOK_TAG) && !it.lesson.tags.has(PLACED_TAG))
     }
 }
 
@@ -87,7 +89,9 @@ pub(crate) struct Advisor<'a> {
     pub run: Option<TrialRun<'a>>,
     /// The size of one block in characters.
     pub budget: usize,
-    /// The size that the caller has asked for.
+    /// The size of the block with the parts of hosts. What does not fit comes with the next call there.
+    pub host_budget: usize,
+    /// What is left of the size that the caller has asked for.
     total_budget: Option<usize>,
     /// The characters that the run has left for lessons that are merely similar.
     pub search_room: usize,
@@ -104,6 +108,7 @@ pub(crate) struct Advisor<'a> {
 impl<'a> Advisor<'a> {
     pub fn new(teacher: &'a Teacher, ingest: &'a Ingest, mut audience: Audience<'a>) -> Self {
         audience.gets_playbook = audience.is_fleet && ingest.library().has_playbooks;
+        audience.gets_places = audience.is_fleet || !audience.is_explicit;
         let budget = BUDGET + if audience.is_fleet { ingest.library().extra_room } else { 0 };
         Self {
             teacher,
@@ -111,6 +116,7 @@ impl<'a> Advisor<'a> {
             audience,
             run: None,
             budget,
+            host_budget: usize::MAX,
             total_budget: None,
             search_room: 0,
             has_repository: true,
@@ -120,8 +126,8 @@ impl<'a> Advisor<'a> {
         }
     }
 
-    /// Gives the lessons for a call, the playbook, the briefing, those for a later prompt and for files, and last the
-    /// similar ones.
+    /// Gives the lessons for a call, the playbook, the parts of hosts, the briefing, those for a later prompt and for
+    /// files, and last the similar ones.
     pub fn advise(&mut self, occasion: &Occasion<'_>) -> Vec<Advice> {
         let mut advice = Vec::new();
         if let Some(Call { action, observation, failure, .. }) = occasion.call {
@@ -132,10 +138,11 @@ impl<'a> Advisor<'a> {
                 advice.push(self.give_unless_own(self.selector().for_step(action, observation)));
             }
         }
+        if let Some((Briefing::Whole, task)) = occasion.briefing {
+            advice.extend(self.playbook(task));
+        }
+        advice.extend(self.hosts(occasion));
         if let Some((briefing, task)) = &occasion.briefing {
-            if *briefing == Briefing::Whole {
-                advice.extend(self.playbook());
-            }
             advice.push(self.brief(briefing, task));
         }
         if let Some(prompt) = occasion.prompt
@@ -158,24 +165,19 @@ impl<'a> Advisor<'a> {
         advice
     }
 
-    /// What the run lacks of its agent's playbook, if it [gets one](Audience::gets_playbook).
-    pub fn playbook(&mut self) -> Option<Advice> {
-        if !self.audience.gets_playbook {
-            return None;
-        }
-        let room = self.total_budget.map_or(PLAYBOOK_BUDGET, |total| total.saturating_sub(BUDGET));
-        let advice = self.give_within(self.selector().for_playbook(), room);
-        if let (Some(total), Some(text)) = (self.total_budget, &advice.text) {
-            self.budget = total.saturating_sub(text.chars().count() + 1);
-        }
-        Some(advice)
-    }
-
     /// Limits the playbook and the task's block together. A size that may not hold both gets only the task's block.
     pub fn limit_to(&mut self, budget: usize) {
         self.budget = budget;
         self.total_budget = Some(budget);
-        self.audience.gets_playbook &= budget >= MIN_BUDGET_WITH_PLAYBOOK;
+        if budget < MIN_BUDGET_WITH_PLAYBOOK {
+            self.omit_playbook();
+        }
+    }
+
+    /// Gives the parts of a playbook only as a search finds them, like any other lesson.
+    pub fn omit_playbook(&mut self) {
+        self.audience.gets_playbook = false;
+        self.audience.gets_places = false;
     }
 
     /// Whether the run gets examples or precedents. A query-only member learns that its bank has examples on from its

@@ -7,21 +7,29 @@
 //! | package | `scope:package` | ``in a project without `pypi:httpx >=0.28` `` |
 //! | all of a team's repositories | `scope:team`, beside the tag of the project that it comes from | |
 //! | personal | `scope:personal` | |
+//! | a playbook's host | `scope:placed`, `scope:host:shop.example` | |
+//! | a playbook's tools | `scope:placed`, `scope:tool:read_query`, `scope:definitions:` and a hash | |
 //!
 //! Released nodes ignore these tags, but show `not_when` with every kind of lesson, and never merge lessons that differ
 //! in it. The tags and lines are stored in signed lessons, so their spelling is fixed.
 
+mod host;
 mod os;
 mod pattern;
+mod place;
 mod stated;
+mod tools;
 
 use folklore_fixes::tags::{SUPERSEDES_PREFIX, Tags};
 use folklore_protocol::{Lesson, LessonDraft, LessonId, MAX_CONDITION_BYTES};
 
 pub(crate) use self::{
+    host::{Host, HostDigest, HostKey},
     os::Os,
     pattern::{PathPattern, split_patterns},
+    place::{PLACED_TAG, Place, USUAL_HOST_TAG},
     stated::StatedScope,
+    tools::{ToolFingerprints, ToolSet},
 };
 use crate::{
     api::{ApiError, ApiResult, short_id},
@@ -60,6 +68,7 @@ pub(crate) struct Scope {
     pub paths: Vec<PathPattern>,
     /// `None` if the project may use any packages.
     pub package: Option<PackageVersions>,
+    pub place: Place,
 }
 
 impl Scope {
@@ -70,13 +79,15 @@ impl Scope {
             (false, false) => Reach::Everywhere,
         };
         let package = package_of(lesson).and_then(|text| text.parse().ok());
-        Self { reach, is_personal: is_personal(lesson), os: os_of(lesson), paths: paths_of(lesson), package }
+        let place = Place::of(&lesson.tags);
+        Self { reach, is_personal: is_personal(lesson), os: os_of(lesson), paths: paths_of(lesson), package, place }
     }
 
     /// Whether a lesson of this scope can stand in for one of `other`. A personal lesson and a shared one have
     /// different readers, so neither can.
     pub fn covers(&self, other: &Self) -> bool {
-        self.is_personal == other.is_personal && self.reach >= other.reach && self.covers_places_of(other)
+        let has_same_readers = self.is_personal == other.is_personal && self.place == other.place;
+        has_same_readers && self.reach >= other.reach && self.covers_places_of(other)
     }
 
     /// Whether this has all the systems, paths and package versions of `other`.
@@ -94,12 +105,16 @@ impl Scope {
         let shares_path = self.paths.is_empty() || other.paths.is_empty() || self.paths.iter().any(meets);
         let packages = self.package.as_ref().zip(other.package.as_ref());
         let shares_version = packages.is_none_or(|(own, other)| own.may_overlap(other));
-        shares_path && shares_version && (self.os.is_none() || other.os.is_none() || self.os == other.os)
+        let shares_place = self.place == other.place || [&self.place, &other.place].contains(&&Place::Agent);
+        shares_path
+            && shares_version
+            && shares_place
+            && (self.os.is_none() || other.os.is_none() || self.os == other.os)
     }
 
-    /// The paths, the package and the system in words, as in ``for `web/**` on Linux``. `None` if there are none.
+    /// The place, the paths, the package and the system in words, as in ``for `web/**` on Linux``. `None` if there are none.
     pub fn places(&self) -> Option<String> {
-        let mut parts = Vec::new();
+        let mut parts = Vec::from_iter(self.place.condition());
         if !self.paths.is_empty() {
             parts.push(format!("for {}", listed(&self.paths)));
         }

@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     learning::run_log::{origin::Origin, session::MAX_PACKAGES},
     privacy::sanitize::{OperatorText, altered, redact_name, redact_prompt, redact_step, strip_injected},
+    scope::{Host, HostDigest},
     workspace::touched,
 };
 
@@ -100,6 +101,9 @@ pub(crate) struct Event {
     /// A hash of the images, recordings and files that came with a prompt. It is recorded only for examples.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) attachments: Option<u32>,
+    /// Digests of the internal hosts that the prompt names or the call visits, which redaction takes out of their texts.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) hidden_hosts: Vec<HostDigest>,
     /// The tag of the agent's kind of work, which the daemon derives from `operator`.
     #[serde(skip)]
     pub work: Option<String>,
@@ -238,6 +242,7 @@ impl Event {
             operator: None,
             handoff: None,
             attachments: None,
+            hidden_hosts: Vec::new(),
             work: None,
             earlier_work: Vec::new(),
             has_new_agent: false,
@@ -345,6 +350,16 @@ impl Event {
         self.instructions.clear();
     }
 
+    fn note_hidden_hosts(&mut self) {
+        let hosts = match &self.kind {
+            Kind::Prompt { text } => Host::named_in(text),
+            Kind::Tool { action, observation } => Host::visited_by(action, observation),
+            _ => Vec::new(),
+        };
+        self.hidden_hosts.extend(HostDigest::of_hidden(&hosts));
+        self.hidden_hosts.truncate(MAX_NAMES);
+    }
+
     /// Normalises, redacts and shortens the texts, as they are written to disk.
     pub(crate) fn redact(&mut self) {
         self.operator.iter_mut().chain(self.handoff.as_deref_mut()).for_each(OperatorText::redact);
@@ -380,6 +395,9 @@ impl Event {
         for text in self.texts() {
             strip_injected(text);
             *text = clean(&without_escapes(text));
+        }
+        if self.origin.unattended {
+            self.note_hidden_hosts();
         }
         let (names, kind) = self.names_and_kind();
         names.for_each(redact_name);

@@ -229,6 +229,7 @@ impl Conversations {
         if let Some(operator) = event.operator.take() {
             self.lesson_writer.note_operator(&event.origin.run_id(), &operator);
             self.ingest.library().note_listing(&event.origin.run_id(), &operator);
+            self.ingest.library().note_tools(&event.origin.run_id(), &operator);
             event.has_tools = operator.has_tools();
             self.ingest.redaction().note_operator(self.routing.bank_of(&event.origin), &operator);
             if self.routing.is_fleet(&event.origin) || self.routing.keeps_examples(&event.origin) {
@@ -243,6 +244,10 @@ impl Conversations {
         }
         self.routing.prepare_for_examples(&mut event);
         event.redact();
+        if !event.hidden_hosts.is_empty() && matches!(event.kind, Kind::Tool { .. }) {
+            let bank = self.routing.bank_of(&event.origin);
+            self.lesson_writer.note_hidden_hosts(&event.origin.run_id(), &bank, &event.hidden_hosts);
+        }
         if event.advice_only {
             return self.advise(event);
         }

@@ -28,6 +28,7 @@ use crate::{
         sanitize::{brief, is_local_work},
     },
     recall::{self, Audience, Seen, compact, deliveries::Deliveries, results::TrialRun},
+    scope::ToolFingerprints,
     sharing::mailbox::Mailboxes,
     stats::{metrics::Metrics, turn_files::Report},
     workspace::{project, touched},
@@ -90,7 +91,10 @@ impl Contexts {
         }
         // A new run needs its playbook, even if its client has had the project's briefing.
         let is_new_run = info.as_ref().is_some_and(|run| run.steps == 0);
-        advisor.audience.gets_playbook &= request.k.is_none() && (is_new_run || !request.matches_only);
+        advisor.audience.gets_playbook &= is_new_run || !request.matches_only;
+        if request.k.is_some() {
+            advisor.omit_playbook();
+        }
         advisor.search_room = search_room;
         advisor.counts_usage = run.is_none() || request.candidates.is_none();
         advisor.run = if is_declaration { None } else { run };
@@ -149,7 +153,8 @@ impl Contexts {
             Some(_) if query.trim().is_empty() => Vec::new(),
             Some(_) => advisor.advise(&Occasion { prompt: Some(query), ..Occasion::default() }),
             None if request.matches_only => {
-                let mut advice = Vec::from_iter(advisor.playbook());
+                let mut advice = Vec::from_iter(advisor.playbook(query));
+                advice.extend(advisor.hosts(&Occasion { prompt: Some(query), ..Occasion::default() }));
                 advice.push(advisor.give(advisor.selector().for_query(query)));
                 advice
             }
@@ -166,19 +171,23 @@ impl Contexts {
         }
     }
 
-    /// In a project with several agents, a run that is not recorded yet gets its playbook once it names its prompt.
+    /// A run that is not recorded yet gets its tools' parts once it names its prompt. So it does its own, in a project with
+    /// several agents.
     fn playbook_for_prompt(
         &self,
         advisor: &mut Advisor<'_>,
         request: &ContextRequest,
-        has_one: bool,
+        has_own_parts: bool,
     ) -> Option<Advice> {
-        if has_one || !advisor.audience.gets_playbook {
+        advisor.audience.gets_playbook &= !has_own_parts;
+        let gets_places = advisor.audience.gets_places && self.ingest.library().has_places();
+        if !advisor.audience.gets_playbook && !gets_places {
             return None;
         }
         let operator = request.upcoming_run.as_ref().and_then(examples::operator_of)?;
         advisor.audience.work = self.ingest.library().note_agent(&operator);
-        advisor.playbook()
+        advisor.audience.offered = Arc::new(ToolFingerprints::of(&operator.tool_definitions()));
+        advisor.playbook(request.upcoming_run.as_ref().map_or("", |run| &run.begin.task))
     }
 
     fn audience<'a>(&self, request: &'a ContextRequest, run: Option<&RunInfo>) -> ApiResult<Audience<'a>> {
@@ -214,6 +223,7 @@ impl Contexts {
             is_fleet: (is_opening || !request.explicit) && is_fleet,
             nearest: request.k.unwrap_or(recall::NEAREST_LESSONS),
             work: run.iter().flat_map(|run| recall::kind_of_work::work_tags(&run.tags)).cloned().collect(),
+            offered: run.map(|run| self.ingest.library().places.tools(&run.name)).unwrap_or_default(),
             // A fleet's agents serve others than the node's user.
             gets_personal: !is_fleet && self.gets_personal(&bank, is_for_run)?,
             // The steps of a shared run may quote an exception, and other sites can read them.

@@ -149,6 +149,7 @@ impl Recall {
             domain: request.domain,
             diversity: request.diverse.unwrap_or(0.0),
             exclude_tasks: request.exclude_tasks.iter().flat_map(|task| stored_forms(task)).collect(),
+            exclude_tag: None,
             explain: request.explain,
         };
         let is_for_person = (request.include_withheld || request.explain) && lease.is_none();

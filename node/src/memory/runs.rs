@@ -46,6 +46,7 @@ use crate::{
     learning::{ingest::Ingest, writer::LessonWriter},
     privacy::sanitize::{OperatorText, Redactions, altered, brief, placeholder, redacted},
     recall::{deliveries::Deliveries, results::TrialRun},
+    scope::{Host, HostDigest},
     stats::{errors::Source, run_ledger::RunKey},
 };
 
@@ -82,6 +83,7 @@ impl Runs {
         if let Some(text) = operator {
             self.ingest.redaction().note_operator(bank.id, &text);
             self.ingest.library().note_listing(&begun.name, &text);
+            self.ingest.library().note_tools(&begun.name, &text);
             self.lesson_writer.note_operator(&begun.name, &text);
         }
         Ok(begun)
@@ -223,6 +225,10 @@ impl Runs {
         if step.is_call() {
             self.ingest.values.note_call(&lease.name, &step)?;
             self.note_credentials(&lease.name, &request.action, &step.action)?;
+            if let Some(info) = &info {
+                let hidden = HostDigest::of_hidden(&Host::visited_by(&request.action, &request.observation));
+                self.lesson_writer.note_hidden_hosts(&lease.name, &info.bank, &hidden);
+            }
         } else {
             self.note_credentials(&lease.name, &request.observation, &step.observation)?;
         }

@@ -2,13 +2,17 @@
 
 use std::{
     collections::BTreeMap,
+    sync::Arc,
     time::{Duration, Instant},
 };
 
 use folklore_protocol::BankId;
 pub(crate) use folklore_store::nearest::NEAREST_LESSONS;
 
-use crate::{api::OtherBanks, scope::Os};
+use crate::{
+    api::OtherBanks,
+    scope::{Os, ToolFingerprints},
+};
 
 /// How a lesson came up earlier in a conversation.
 #[derive(Clone, PartialEq)]
@@ -44,6 +48,8 @@ pub(crate) struct Audience<'a> {
     pub files: &'a [String],
     /// All tools of an agent that has no shell. Empty if any tool or program may be available.
     pub tools: &'a [String],
+    /// The tools whose definitions are known.
+    pub offered: Arc<ToolFingerprints>,
     /// The tags of the notes that the client loads by itself.
     pub loaded: &'a [String],
     /// The lessons that came up earlier, by their [identity](folklore_store::sameness::identity).
@@ -64,6 +70,8 @@ pub(crate) struct Audience<'a> {
     pub nearest: usize,
     /// Its briefing begins with its whole playbook. Otherwise a search may find single lessons of that.
     pub gets_playbook: bool,
+    /// It gets the parts of a [place](crate::scope::Place) when it is there, and from no search.
+    pub gets_places: bool,
     /// Its playbook and its rules form a [fixed part](super::fixed_part), which no task changes.
     pub has_fixed_part: bool,
     /// The tags of the agent's [kind of work](super::kind_of_work). Empty if that is unknown.
@@ -87,6 +95,7 @@ impl Audience<'_> {
             os: None,
             files: &[],
             tools: &[],
+            offered: Arc::default(),
             loaded: &[],
             seen: BTreeMap::new(),
             unrelated_rules: 0,
@@ -97,6 +106,7 @@ impl Audience<'_> {
             is_fleet: false,
             nearest: NEAREST_LESSONS,
             gets_playbook: false,
+            gets_places: false,
             has_fixed_part: false,
             work: Vec::new(),
             deadline: None,

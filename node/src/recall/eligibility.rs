@@ -31,7 +31,11 @@ use super::{
     tag_cache::{self, TagCache},
 };
 use crate::{
-    api::OtherBanks, banks::shards::Shards, privacy::personal, scope::TEAM_TAG, workspace::project::ProjectHistory,
+    api::OtherBanks,
+    banks::shards::Shards,
+    privacy::personal,
+    scope::{PLACED_TAG, TEAM_TAG},
+    workspace::project::ProjectHistory,
 };
 
 /// The outcome of the checks for one candidate.
@@ -228,10 +232,11 @@ impl<'a> Eligibility<'a> {
     pub(super) fn best_tagged(&self, tags: &[&str], count: usize) -> Vec<Candidate> {
         let mut found = Vec::new();
         let banks = if self.library.catalogue.has_tagged(tags) { &self.banks[..] } else { &[] };
+        let excluded = self.excluded_tag().filter(|tag| !tags.contains(tag));
         for &bank in banks {
             let listed = match self.tag_cache {
-                Some(cache) => cache.get(self.library, bank, tags, count),
-                None => tag_cache::look_up(self.library, bank, tags, count),
+                Some(cache) => cache.get(self.library, bank, tags, count, excluded),
+                None => tag_cache::look_up(self.library, bank, tags, count, excluded),
             };
             let trusted = listed.into_iter().filter(|it| self.trusts(bank, &it.lesson.id()));
             found.extend(trusted.map(|it| Candidate { lesson: it.lesson, bank, standing: it.standing }));
@@ -243,6 +248,11 @@ impl<'a> Eligibility<'a> {
             }
         }
         found
+    }
+
+    /// The tag of the lessons that no search may find for the audience.
+    pub(super) fn excluded_tag(&self) -> Option<&'static str> {
+        self.audience.gets_places.then_some(PLACED_TAG)
     }
 
     /// A stored or cached lesson, from the first bank in which it is trusted, or else one that a holder has sent.

@@ -9,11 +9,8 @@
 use std::collections::BTreeSet;
 
 use folklore_fixes::tags::Tags;
+use folklore_store::example::agent::{self, SKETCH_HASHES, WORK_PREFIX};
 pub(crate) use folklore_store::nearest::Fit;
-use folklore_store::{
-    example::agent::{self, SKETCH_HASHES, WORK_PREFIX},
-    run::Step,
-};
 
 use crate::privacy::sanitize::OperatorText;
 
@@ -68,15 +65,15 @@ pub(super) fn lacks_tools(tags: &[String]) -> bool {
     work_tags(tags).next().is_some() && work_tags(tags).all(|tag| tag.ends_with(':'))
 }
 
-/// The tags for the tools that `steps` call and `advice` names. A name that is also a word, such as "refund", counts
+/// The tags for those of `tools` that `advice` names. A name that is also a word, such as "refund", counts
 /// only in backticks.
-pub(crate) fn tool_tags(advice: &str, steps: &[Step]) -> Vec<String> {
+pub(crate) fn tool_tags(advice: &str, tools: &[String]) -> Vec<String> {
     let words: BTreeSet<&str> = advice.split(|c: char| !c.is_alphanumeric() && !"_-".contains(c)).collect();
     let mut tags = BTreeSet::new();
-    for (tool, _) in steps.iter().filter(|step| step.is_call()).filter_map(|step| step.action.split_once(" {")) {
+    for tool in tools {
         let is_identifier = !tool.chars().skip(1).all(char::is_lowercase) || advice.contains(&format!("`{tool}`"));
         let tag = format!("{TOOL_PREFIX}{tool}");
-        if is_identifier && words.contains(tool) && tag.len() <= folklore_protocol::MAX_TAG_BYTES {
+        if is_identifier && words.contains(tool.as_str()) && tag.len() <= folklore_protocol::MAX_TAG_BYTES {
             tags.insert(tag);
         }
     }
@@ -84,7 +81,7 @@ pub(crate) fn tool_tags(advice: &str, steps: &[Step]) -> Vec<String> {
 }
 
 /// The tools that a lesson with these tags is about.
-pub(super) fn tagged_tools(tags: &[String]) -> Vec<&str> {
+pub(crate) fn tagged_tools(tags: &[String]) -> Vec<&str> {
     tags.iter().filter_map(|tag| tag.strip_prefix(TOOL_PREFIX)).collect()
 }
 
@@ -167,9 +164,8 @@ mod tests {
 
     #[test]
     fn a_lesson_is_tagged_with_the_called_tools_that_it_names() {
-        let call = |tool: &str| Step { action: format!("{tool} {{}}"), ..Step::default() };
-        let steps = [call("get_user"), call("get_order"), call("refund")];
-        assert_eq!(tagged_tools(&tool_tags("Call get_order before any refund.", &steps)), ["get_order"]);
-        assert_eq!(tagged_tools(&tool_tags("Give `refund` the get_user_id.", &steps)), ["refund"]);
+        let tools = ["get_user", "get_order", "refund"].map(String::from);
+        assert_eq!(tagged_tools(&tool_tags("Call get_order before any refund.", &tools)), ["get_order"]);
+        assert_eq!(tagged_tools(&tool_tags("Give `refund` the get_user_id.", &tools)), ["refund"]);
     }
 }

@@ -23,6 +23,7 @@ use super::{
     project_agents::ProjectAgents,
     prompt_edits::PromptEdits,
     rule_versions::RecordCache,
+    run_places::RunPlaces,
     sightings::LessonSightings,
 };
 use crate::{
@@ -36,7 +37,7 @@ use crate::{
         sanitize::{OperatorText, Strictness},
     },
     prompts::Templates,
-    scope::PATHS_TAG,
+    scope::{HostKey, PATHS_TAG, PLACED_TAG, ToolFingerprints},
     stats::run_ledger::RunLedger,
 };
 
@@ -68,6 +69,7 @@ pub(crate) struct Library {
     pub templates: Arc<Templates>,
     pub prompt_edits: Arc<PromptEdits>,
     pub project_agents: Arc<ProjectAgents>,
+    pub places: Arc<RunPlaces>,
     pub precedents: Arc<Precedents>,
     /// The setting `bank.share_results`.
     pub(super) shares_public_results: bool,
@@ -104,6 +106,7 @@ impl Library {
             templates: Arc::new(Templates::open(home.dir().join("episodes").join("sentences.json"))),
             prompt_edits: Arc::new(PromptEdits::open(home.dir().join("episodes").join("prompts.json"))),
             project_agents: Arc::new(ProjectAgents::open(home.dir().join("episodes").join("agents.json"))),
+            places: Arc::default(),
             precedents,
             shares_public_results: home.config().bank.share_results,
             extra_room: if has_wide_window { RULES_EXTRA_CHARS } else { 0 },
@@ -127,6 +130,22 @@ impl Library {
             tags.extend(self.prompt_edits.note(&own, operator.prompt(), self.engine.clock.now().0));
         }
         tags
+    }
+
+    /// Whether any lesson belongs to tools or to a host.
+    pub fn has_places(&self) -> bool {
+        self.catalogue.has_tagged(&[PLACED_TAG])
+    }
+
+    /// Remembers the tools of the run with this name, if a lesson may be about one.
+    pub fn note_tools(&self, run: &str, operator: &OperatorText) {
+        if self.has_places() {
+            self.places.note_tools(run, ToolFingerprints::of(&operator.tool_definitions()));
+        }
+    }
+
+    pub fn host_key(&self, bank: &BankId) -> Option<HostKey> {
+        HostKey::of(&self.bank_info(bank)?)
     }
 
     /// The task in the `prompt` of a run with these tags, without its agent's fixed text.

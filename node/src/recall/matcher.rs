@@ -37,7 +37,7 @@ use folklore_protocol::{BankId, Lesson, LessonDraft, LessonId, State};
 use folklore_store::catalogue::{Query, QueryOptions};
 
 use self::search::Matches;
-pub(crate) use self::{activity::Activity, phrases::Place};
+pub(crate) use self::{activity::Activity, phrases::Place, playbook::UsualHosts};
 use super::{
     eligibility::Eligibility,
     network_recall::{Plan, Policy, RERANK_EXPLICIT, RERANK_UNASKED},

@@ -84,6 +84,7 @@ mod rivals;
 mod rule_record;
 mod rule_versions;
 pub(crate) mod rules;
+pub(crate) mod run_places;
 mod scoping;
 mod selection;
 mod selector;
@@ -111,7 +112,7 @@ pub(crate) use self::{
     guidance::{OptionNames, teach_guidance},
     lesson_use::LessonUse,
     library::Library,
-    matcher::{Activity, Place, covered_error},
+    matcher::{Activity, Place, UsualHosts, covered_error},
     pins::Pin,
     relevance::support,
     results::Recipients,

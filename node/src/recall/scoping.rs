@@ -7,17 +7,18 @@ use folklore_fixes::{
     tags::{RECOVERY, Tags},
 };
 use folklore_protocol::Lesson;
-use folklore_store::sameness::identity;
+use folklore_store::{example::agent::may_be_same, sameness::identity};
 
 use super::{
     Candidate, Eligibility, Seen,
     extracted_fix::ExtractedFix,
-    kind_of_work::{Fit, tagged_tools, work_tags},
+    kind_of_work::{Fit, tagged_tools, tool_tags, work_tags},
+    rules::PLAYBOOK_TAG,
 };
 use crate::{
     api::SetAsideReason,
     packages::package_of,
-    scope::{Scope, TEAM_TAG, exception_tag, exception_tags, os_of},
+    scope::{Place, Scope, TEAM_TAG, exception_tag, exception_tags, os_of},
 };
 
 /// The exceptions that come with one lesson.
@@ -26,7 +27,7 @@ const MAX_EXCEPTIONS: usize = 4;
 impl Eligibility<'_> {
     /// Why a lesson does not hold for the audience: it is for another system or team, or an exception replaces it here.
     pub(super) fn scope_obstacle(&self, lesson: &Lesson) -> Option<(SetAsideReason, String)> {
-        if let Some(detail) = self.other_scope(lesson) {
+        if let Some(detail) = self.other_scope(lesson).or_else(|| self.other_place(lesson)) {
             return Some((SetAsideReason::OutOfScope, detail));
         }
         // An exception to an earlier version must not hide the correction, which its author never saw.
@@ -82,7 +83,10 @@ impl Eligibility<'_> {
         }
         if !lesson.tags.has(RECOVERY) {
             let named = tagged_tools(&lesson.tags);
-            return named.is_empty() || named.iter().any(|name| self.has_tool(name));
+            // A playbook's part may name more tools than it has tags for.
+            let names_own_tool =
+                || lesson.tags.has(PLAYBOOK_TAG) && !tool_tags(&lesson.content, self.audience.tools).is_empty();
+            return named.is_empty() || named.iter().any(|name| self.has_tool(name)) || names_own_tool();
         }
         let program = leading_code(&lesson.applies_when).and_then(|command| command.split(' ').next());
         program.is_none_or(|program| self.has_tool(program)) && self.can_follow(lesson)
@@ -114,6 +118,21 @@ impl Eligibility<'_> {
             return Some(detail);
         }
         (lesson.tags.has(TEAM_TAG) && self.is_foreign(lesson)).then(|| "another team's repositories".to_owned())
+    }
+
+    /// What a playbook's part belongs to, if no search may bring it to the audience. A pin overrules this.
+    fn other_place(&self, lesson: &Lesson) -> Option<String> {
+        let audience = &self.audience;
+        if audience.is_explicit {
+            return None;
+        }
+        match Place::of(&lesson.tags) {
+            Place::Agent => {
+                let is_others = lesson.tags.has(PLAYBOOK_TAG) && !may_be_same(&audience.work, &lesson.tags);
+                is_others.then(|| "another agent".to_owned())
+            }
+            place => audience.gets_places.then(|| place.to_string()),
+        }
     }
 
     /// The packages for which a lesson's banks are followed, if the project is not known to use any of them.

@@ -136,9 +136,9 @@ impl Holder {
             found.extend(best(&[ALL_PROJECTS, PATHS_TAG]));
             found.extend(best(&[TEAM_TAG, TRIGGERS]));
             // A tool's fix is given in any project, and a run may have taught it without one.
-            found.extend(self.fixes.get(&self.library, *bank, &[RECOVERY], CANDIDATES));
+            found.extend(self.fixes.get(&self.library, *bank, &[RECOVERY], CANDIDATES, None));
         } else {
-            found.extend(self.fixes.get(&self.library, *bank, &[project, RECOVERY], CANDIDATES));
+            found.extend(self.fixes.get(&self.library, *bank, &[project, RECOVERY], CANDIDATES, None));
         }
         found.iter().map(|listed| listed.lesson.id()).collect()
     }

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use folklore_protocol::BankId;
-use folklore_store::catalogue::Listed;
+use folklore_store::catalogue::{Listed, QueryOptions};
 use parking_lot::Mutex;
 
 use super::library::Library;
@@ -20,6 +20,7 @@ struct Lookup {
     bank: BankId,
     tags: Vec<String>,
     count: usize,
+    exclude_tag: Option<&'static str>,
 }
 
 #[derive(Default)]
@@ -33,8 +34,15 @@ struct Kept {
 
 impl TagCache {
     /// Gives the same as [`look_up`].
-    pub fn get(&self, library: &Library, bank: BankId, tags: &[&str], count: usize) -> Vec<Listed> {
-        let lookup = Lookup { bank, tags: tags.iter().map(ToString::to_string).collect(), count };
+    pub fn get(
+        &self,
+        library: &Library,
+        bank: BankId,
+        tags: &[&str],
+        count: usize,
+        exclude_tag: Option<&'static str>,
+    ) -> Vec<Listed> {
+        let lookup = Lookup { bank, tags: tags.iter().map(ToString::to_string).collect(), count, exclude_tag };
         let revision = library.catalogue.revision();
         {
             let mut kept = self.0.lock();
@@ -47,7 +55,7 @@ impl TagCache {
             }
         }
         let reads = library.store.watch_reads();
-        let listed = look_up(library, bank, tags, count);
+        let listed = look_up(library, bank, tags, count, exclude_tag);
         // Most lookups find nothing, which is quick. A failed read may have left a lesson out.
         if !listed.is_empty() && reads.check().is_ok() {
             let mut kept = self.0.lock();
@@ -59,8 +67,14 @@ impl TagCache {
     }
 }
 
-/// A bank's `count` best supported lessons that have all of `tags`.
-pub(super) fn look_up(library: &Library, bank: BankId, tags: &[&str], count: usize) -> Vec<Listed> {
-    let options = library.search_options(bank, count);
+/// A bank's `count` best supported lessons that have all of `tags`, and not `exclude_tag`.
+pub(super) fn look_up(
+    library: &Library,
+    bank: BankId,
+    tags: &[&str],
+    count: usize,
+    exclude_tag: Option<&'static str>,
+) -> Vec<Listed> {
+    let options = QueryOptions { exclude_tag, ..library.search_options(bank, count) };
     library.catalogue.tagged(tags, &options)
 }

@@ -312,7 +312,9 @@ impl Inner {
         options: &QueryOptions,
         excluded: &BTreeSet<u64>,
     ) -> Cow<'s, SlotSet> {
-        if options.kinds.is_empty() && options.domain.is_none() && excluded.is_empty() && options.exclude.is_empty() {
+        let mut tagged = options.exclude_tag.into_iter().flat_map(|tag| self.keys.slots(Key::tag(tag))).peekable();
+        let excludes_none = excluded.is_empty() && options.exclude.is_empty() && tagged.peek().is_none();
+        if options.kinds.is_empty() && options.domain.is_none() && excludes_none {
             return Cow::Borrowed(of_bank);
         }
         let mut open = match &options.domain {
@@ -330,7 +332,7 @@ impl Inner {
                 open.remove(slot);
             });
         }
-        for slot in options.exclude.iter().filter_map(|id| self.slot(id)) {
+        for slot in options.exclude.iter().filter_map(|id| self.slot(id)).chain(tagged) {
             open.remove(slot);
         }
         Cow::Owned(open)

@@ -27,6 +27,8 @@ pub struct QueryOptions {
     pub exclude_tasks: Vec<String>,
     /// Excludes these lessons, for example because the run has already received them.
     pub exclude: Vec<LessonId>,
+    /// Excludes the stored lessons with this tag.
+    pub exclude_tag: Option<&'static str>,
     /// Whether to report how each hit was scored.
     pub explain: bool,
 }

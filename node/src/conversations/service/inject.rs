@@ -34,6 +34,9 @@ use crate::{
     workspace::dependencies::source_paths,
 };
 
+/// Coding agents cut a hook's text at 10,000 characters, and the reply has other blocks too.
+const HOOK_HOST_BUDGET: usize = 6_500;
+
 /// A reply, and the entries that keep its parts from being repeated.
 struct Draft<'a> {
     session: &'a Session,
@@ -224,6 +227,12 @@ impl Injector {
         advisor.search_room = search_chars.saturating_sub(context.searched_chars());
         advisor.has_repository = !event.origin.unattended;
         advisor.is_own = &is_own;
+        if !event.origin.unattended {
+            advisor.host_budget = HOOK_HOST_BUDGET;
+        }
+        if briefing.is_some() && self.ingest.library().has_places() {
+            advisor.audience.offered = self.ingest.library().places.tools(&event.origin.run_id());
+        }
         let prompt = match &event.kind {
             Kind::Prompt { text } | Kind::SubagentStart { text } => Some(text.as_str()),
             _ => None,
@@ -234,7 +243,12 @@ impl Injector {
             failure: call.analysis.as_failure(),
             has_shell: event.tools.is_empty(),
         });
-        self.consult(draft, &mut advisor, &Occasion { briefing, prompt, call, files: Some(&|| event.touched_paths()) });
+        let hidden_hosts = &event.hidden_hosts;
+        self.consult(
+            draft,
+            &mut advisor,
+            &Occasion { briefing, prompt, call, hidden_hosts, files: Some(&|| event.touched_paths()) },
+        );
         self.answer_checkouts(draft, &mut advisor, call);
         draft.add_examples(&advisor);
     }
@@ -325,7 +339,11 @@ impl Injector {
             advisor.audience.projects = origin.projects();
             let is_briefed = self.has_lessons_of(draft, &advisor.audience.projects);
             let briefing = if is_briefed { None } else { Some((Briefing::Project, session.task.as_str())) };
-            self.consult(draft, advisor, &Occasion { briefing, prompt: None, call, files: Some(&|| files.clone()) });
+            self.consult(
+                draft,
+                advisor,
+                &Occasion { briefing, call, files: Some(&|| files.clone()), ..Occasion::default() },
+            );
         }
     }
 

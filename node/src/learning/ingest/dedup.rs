@@ -24,7 +24,7 @@ use folklore_store::{
 };
 
 use super::{extract::is_label_free, relabel, writer::Ingest};
-use crate::banks::shards::Shards;
+use crate::{banks::shards::Shards, scope::Place};
 
 /// Bounds the memory of a dry run, in which every lesson stays pending.
 const MAX_PENDING_EQUAL: usize = 16_384;
@@ -82,6 +82,7 @@ impl<'a> Deduplicator<'a> {
             return None;
         }
         let found = self.pending_equal.get(&hash).cloned().or_else(|| catalogue.equal_by_hash(bank, lesson, &hash));
+        let found = found.filter(|other| has_same_place(lesson, other));
         if found.is_none() && self.pending_equal.len() < MAX_PENDING_EQUAL {
             self.pending_equal.insert(hash, lesson.clone());
         }
@@ -98,6 +99,7 @@ impl<'a> Deduplicator<'a> {
         let pending = self.pending_similar.iter().find(|(other, _)| gist.same(other)).map(|(_, it)| it.clone());
         let stored = |shard| catalogue.same_as(shard, lesson).filter(|it| !is_label_free(it));
         let found = pending.or_else(|| self.shards.ids().iter().find_map(stored));
+        let found = found.filter(|other| has_same_place(lesson, other));
         if found.is_none() {
             self.pending_similar.push((gist, lesson.clone()));
         }
@@ -211,4 +213,9 @@ impl<'a> Deduplicator<'a> {
 
 fn texts(lesson: &LessonDraft) -> [&str; 6] {
     [&lesson.title, &lesson.applies_when, &lesson.not_when, &lesson.content, &lesson.task, &lesson.domain]
+}
+
+/// The same words may be true of two hosts, and each host's visitors need their own lesson.
+fn has_same_place(one: &Lesson, other: &Lesson) -> bool {
+    Place::of(&one.tags) == Place::of(&other.tags)
 }

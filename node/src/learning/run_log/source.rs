@@ -7,7 +7,12 @@ use folklore_protocol::{BankId, LessonId, RunDigest};
 use folklore_store::example::agent::may_be_same;
 use serde::{Deserialize, Serialize};
 
-use crate::{learning::source_id::SourceId, precedents::Agent, privacy::run_policy::RunPolicy};
+use crate::{
+    learning::source_id::SourceId,
+    precedents::Agent,
+    privacy::run_policy::RunPolicy,
+    scope::{Host, ToolFingerprints},
+};
 
 /// Where a case comes from.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -70,6 +75,12 @@ pub(crate) struct Source {
     /// The definitions of its agent's tools by their names, if its mode shows them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub tools: BTreeMap<String, String>,
+    /// The fingerprints of all its agent's tools, if its mode gives lessons a place.
+    #[serde(default, skip_serializing_if = "ToolFingerprints::is_empty")]
+    pub tool_fingerprints: ToolFingerprints,
+    /// The internal hosts that it has visited, which its steps have lost.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub hidden_hosts: Vec<Host>,
     /// What its mode has noted about it, to decide without reading its file.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub signals: Vec<String>,
@@ -104,6 +115,8 @@ impl Source {
             sampled_kinds: None,
             track: None,
             tools: BTreeMap::new(),
+            tool_fingerprints: ToolFingerprints::default(),
+            hidden_hosts: Vec::new(),
             signals: Vec::new(),
         }
     }

@@ -334,8 +334,9 @@ impl ClosestLesson {
 
 /// Whether `lesson` gives the advice of `known` word for word. Any other word may change the meaning.
 fn repeats(ProjectLesson { fields, .. }: &ProjectLesson, known: &Lesson) -> bool {
-    // A personal lesson and a project's have other readers, so neither stands in for the other.
-    if Scope::of(fields).is_personal != Scope::of(known).is_personal {
+    // A personal lesson and a project's have other readers, so neither stands in for the other. So have those of two places.
+    let [own, other] = [Scope::of(fields), Scope::of(known)];
+    if own.is_personal != other.is_personal || own.place != other.place {
         return false;
     }
     // A mark that the known lesson lacks must not get lost.

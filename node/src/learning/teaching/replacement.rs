@@ -307,7 +307,8 @@ impl Teacher {
                 if related.copies.contains(&lesson) || related.lookalikes.contains(&lesson) {
                     continue;
                 }
-                let is_covered = Scope::of(new).covers_places_of(&Scope::of(&lesson));
+                let [own, other] = [Scope::of(new), Scope::of(&lesson)];
+                let is_covered = own.place == other.place && own.covers_places_of(&other);
                 let may_be_folded = is_covered && lesson.tags.has(FACT) && Advice::of(&lesson) != Advice::of(new);
                 if is_copy(&lesson, old) {
                     related.copies.push(lesson);

@@ -34,7 +34,7 @@ use crate::{
         rules::{PLAYBOOK_TAG, RULE_TAG},
         support, triggers,
     },
-    scope::{self, Scope, StatedScope, TEAM_TAG},
+    scope::{self, PLACED_TAG, Place, Scope, StatedScope, TEAM_TAG},
     workspace::notes,
 };
 
@@ -56,6 +56,8 @@ pub(crate) struct Stated {
     /// The draft is only a [new wording](rewording) of the old advice, so it takes all other fields and tags too.
     pub is_rewording: bool,
     pub scope: StatedScope,
+    /// The draft has the [`Place`] that its author has chosen, even if that is the agent.
+    pub has_place: bool,
     /// The role that the author has asked for. The draft's tags alone may be a client's default.
     pub role: Option<Role>,
     pub project: ProjectSource,
@@ -132,6 +134,9 @@ impl Teacher {
 
         if stated.is_rewording {
             inherit_wording(fields, &readable)?;
+        }
+        if !stated.has_place {
+            inherit_place(fields, &readable);
         }
         // A public bank needs the author's project in order to remove its name from the text.
         if !ingest.is_public(&bank) {
@@ -283,6 +288,14 @@ fn inherit_wording(fields: &mut LessonDraft, old: &[&Lesson]) -> ApiResult<()> {
     inherit_subject(fields, first)
 }
 
+/// Belongs to the tools or the host of the old lessons, if they agree.
+fn inherit_place(fields: &mut LessonDraft, old: &[&Lesson]) {
+    let Some(first) = old.first().filter(|_| !fields.tags.has(PLACED_TAG)) else { return };
+    if old.iter().all(|old| Place::of(&old.tags) == Place::of(&first.tags)) {
+        fields.tags.extend(first.tags.iter().filter(|tag| Place::is_tag(tag)).cloned());
+    }
+}
+
 /// Reaches every project that an old lesson reached, because those lose the old one.
 fn inherit_projects(fields: &mut LessonDraft, source: ProjectSource, old: &[&Lesson]) {
     let own: Vec<String> = fields.tags.projects().cloned().collect();
@@ -294,6 +307,11 @@ fn inherit_projects(fields: &mut LessonDraft, source: ProjectSource, old: &[&Les
         return;
     }
     fields.tags.retain(|tag| !tag.starts_with(PROJECT_PREFIX));
+    // A tool's or a host's part reaches all projects, and only says which one it comes from.
+    if fields.tags.has(PLACED_TAG) {
+        fields.tags.extend(old.iter().take(1).flat_map(|old| old.tags.projects()).cloned());
+        return;
+    }
     if old.iter().any(|old| old.tags.has(ALL_PROJECTS)) {
         fields.tags.push(ALL_PROJECTS.into());
     }

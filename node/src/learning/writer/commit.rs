@@ -259,7 +259,7 @@ impl Committer {
         let old_bank = answer.shown.input.source.bank;
         lesson.supersedes = note.replaces.iter().map(|id| Replaced { id: *id, bank: old_bank }).collect();
         self.mode.complete(self, &mut lesson, answer, note);
-        self.tag_for_fleet(input, &mut lesson.fields);
+        self.tag_for_fleet(input, note, &mut lesson)?;
         // A personal lesson leaves the old one in its bank, so an undo has nothing to restore.
         let replaced = if old_bank == source.bank { &note.replaces[..] } else { &[] };
         lesson.fields.task = self.source_task(input, note, &lesson, replaced)?;

@@ -83,6 +83,7 @@ impl JobInput {
             conversation: source.conversation,
             agent: source.agent,
             import_stamp_ms: source.import_stamp_ms,
+            hidden_hosts: source.hidden_hosts,
             place: job.place,
         }
     }

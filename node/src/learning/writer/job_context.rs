@@ -5,7 +5,10 @@ use std::collections::BTreeSet;
 use folklore_protocol::LessonId;
 use serde::Deserialize;
 
-use crate::learning::{render::Transcript, run_log::grade::CaseGrade, source_id::SourceId};
+use crate::{
+    learning::{render::Transcript, run_log::grade::CaseGrade, source_id::SourceId},
+    scope::Host,
+};
 
 /// The attempts at one task that are compared.
 pub(super) const MAX_ATTEMPTS: usize = 8;
@@ -63,6 +66,8 @@ pub(crate) struct ShownRun {
     pub agent: String,
     #[serde(skip)]
     pub import_stamp_ms: Option<u64>,
+    #[serde(skip)]
+    pub hidden_hosts: Vec<Host>,
     #[serde(skip)]
     pub place: Place,
 }

@@ -2,6 +2,7 @@
 
 mod corrected;
 mod discarded;
+mod places;
 mod removed;
 mod rules;
 
@@ -32,6 +33,7 @@ use crate::{
         rules::{RULE_TAG, reversals_of, track_of},
         support, triggers,
     },
+    scope::{Place, USUAL_HOST_TAG},
 };
 
 const MAX_QUERIES: usize = 24;
@@ -162,6 +164,9 @@ impl KnownLessons {
             is_unconfirmed_fix: self.ingest.library().is_unconfirmed_fix(bank, lesson, standing),
             is_kept_by_person: standing.endorsed_by_curator && self.was_proposed_for_removal(bank, &lesson.id()),
             track: track_of(&lesson.tags),
+            place: Place::of(&lesson.tags),
+            place_label: String::new(),
+            is_usual_host: lesson.tags.has(USUAL_HOST_TAG),
             reversals: reversals_of(lesson),
             support: standing.evidence.iter().map(|it| it.attempts).fold(1, u32::max),
             phrases: triggers::phrases(lesson).map(str::to_owned).collect(),

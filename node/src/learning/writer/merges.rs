@@ -27,6 +27,7 @@ use crate::{
         Candidate,
         rules::{MERGED_TAG, track_of},
     },
+    scope::Place,
     timing,
 };
 
@@ -44,6 +45,7 @@ const MAX_MERGED_BYTES: usize = 20_000;
 /// The rules that one call verifies. Each is shown with this site's former version.
 const MAX_VERIFIED: usize = 6;
 
+/// A bank, and the tag of a project or of a [place](Place) other than an agent.
 type Project = (BankId, Option<String>);
 
 /// Two rules that may be about one subject, in the order of their ids.
@@ -84,7 +86,8 @@ impl Merges {
         for bank in ingest.store().banks().iter().filter(|it| !it.is_public() && ingest.check_may_write(&it.id).is_ok())
         {
             for rule in known.rules(&bank.id, &[]).into_iter().filter(|rule| known.is_mergeable(rule)) {
-                let project = rule.lesson.tags.projects().next().cloned();
+                let tags = &rule.lesson.tags;
+                let project = Place::of(tags).tags().pop().or_else(|| tags.projects().next().cloned());
                 projects.entry((bank.id, project)).or_default().push(rule);
             }
         }
@@ -184,10 +187,11 @@ impl Merges {
     }
 }
 
-/// Whether two rules are for one agent, and on one track.
+/// Whether two rules are for one agent or one other place, and on one track.
 fn may_share_call(one: &Candidate, other: &Candidate) -> bool {
     let (one, other) = (&one.lesson.tags, &other.lesson.tags);
-    may_be_same(one, other) && track_of(one) == track_of(other)
+    let place = Place::of(one);
+    place == Place::of(other) && (place != Place::Agent || may_be_same(one, other)) && track_of(one) == track_of(other)
 }
 
 fn wait_for_turn(me: AuthorId, authors: &BTreeSet<AuthorId>, present: &[AuthorId], collisions: u32) -> Duration {

@@ -50,10 +50,12 @@ mod sample;
 mod support;
 mod terms;
 mod upgrade;
+mod visits;
 mod withdrawal;
 
 use std::{path::Path, sync::Arc, time::Duration};
 
+use folklore_protocol::BankId;
 use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 pub(crate) use self::{
@@ -91,6 +93,7 @@ use crate::{
     api::ApiResult,
     learning::worker::{Induction, Plan},
     privacy::sanitize::OperatorText,
+    scope::HostDigest,
 };
 
 /// Holds the parts of reflection together. Cheap to clone.
@@ -174,6 +177,16 @@ impl LessonWriter {
             if self.queue.induction.has_playbooks() {
                 self.intake.offered_tools.note(run, operator);
             }
+        }
+    }
+
+    /// Remembers the internal hosts that the run or conversation with this name has visited, until it ends.
+    pub fn note_hidden_hosts(&self, run: &str, bank: &BankId, hosts: &[HostDigest]) {
+        if !hosts.is_empty()
+            && self.queue.induction.has_playbooks()
+            && let Some(key) = self.ingest.library().host_key(bank)
+        {
+            self.intake.offered_tools.note_hidden_hosts(run, hosts.iter().map(|host| key.hide(host)));
         }
     }
 

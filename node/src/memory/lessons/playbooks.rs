@@ -74,7 +74,7 @@ impl Lessons {
         let mut advisor = Advisor::new(&self.teacher, &self.ingest, audience);
         advisor.counts_usage = false;
         advisor.audience.gets_playbook = true;
-        advisor.playbook().map(|advice| advice.selection.injected).unwrap_or_default()
+        advisor.playbook("").map(|advice| advice.selection.injected).unwrap_or_default()
     }
 }
 

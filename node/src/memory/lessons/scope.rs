@@ -73,7 +73,7 @@ impl Lessons {
             team: request.team,
             package: request.package.clone(),
         };
-        Stated { is_rewording: false, scope, role, project, sharing }
+        Stated { is_rewording: false, scope, has_place: false, role, project, sharing }
     }
 
     /// What the author of a stored lesson is told about its scope. `None` for the whole project, or for all projects.

@@ -3,6 +3,7 @@
 //! The search still decides which rules are on the task's subject. The others are marked as
 //! [unrelated](crate::recall::Selection::unrelated), so that the run's grade does not count for them.
 
+use folklore_fixes::tags::Tags;
 use folklore_store::example::agent::may_be_same;
 
 use crate::recall::{
@@ -11,6 +12,7 @@ use crate::recall::{
     kind_of_work::{Fit, work_tags},
     rules::RULE_TAG,
 };
+use crate::scope::PLACED_TAG;
 
 /// The rules that are read from one bank for all of a project's agents. With this many, a task gets only its nearest.
 const MAX_RULES: usize = 128;
@@ -112,6 +114,7 @@ impl Selector<'_> {
         rules.retain(|Candidate { lesson, bank, .. }| {
             !eligibility.public.contains(bank)
                 && !self.comes_with_playbook(lesson)
+                && !lesson.tags.has(PLACED_TAG)
                 && eligibility.is_in_scope(lesson)
                 && may_be_same(&eligibility.audience.work, &lesson.tags)
                 && eligibility.has_tool_of(lesson)

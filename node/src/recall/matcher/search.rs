@@ -139,7 +139,9 @@ impl Selector<'_> {
             }
             // The shards that this node holds compete on one scale with those that it queries.
             let remote = if shards.ids().len() > 1 { &self.eligibility.remote } else { &no_remote };
-            let search = |k| recall(self.library.search_options(shards.whole_id(), k), remote);
+            let exclude_tag = self.eligibility.excluded_tag();
+            let search =
+                |k| recall(QueryOptions { exclude_tag, ..self.library.search_options(shards.whole_id(), k) }, remote);
             let shard_of = |hit: &Hit| shards.holding(&self.library.catalogue, &hit.lesson.id());
             let is_trusted = |hit: &Hit| hit.peer.is_none() && self.eligibility.trusts(shard_of(hit), &hit.lesson.id());
             let mut found = search(k);

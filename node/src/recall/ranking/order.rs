@@ -8,7 +8,12 @@ use std::{
 use folklore_fixes::tags::{CORRECTION, DECISION, FACT, Tags};
 use folklore_protocol::{AuthorId, Lesson, LessonId, LessonKind};
 
-use crate::{api::ReportCounts, recall::relevance::is_mostly_irrelevant, scope::PATHS_TAG, workspace::notes::STANDING};
+use crate::{
+    api::ReportCounts,
+    recall::relevance::is_mostly_irrelevant,
+    scope::{PATHS_TAG, PLACED_TAG},
+    workspace::notes::STANDING,
+};
 
 /// The part of a briefing that a lesson competes for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -20,10 +25,10 @@ pub(in crate::recall) enum Section {
 }
 
 impl Section {
-    /// `None` for a lesson that waits for its error, phrase, path or task.
+    /// `None` for a lesson that waits for its error, phrase, path, place or task.
     pub fn of(lesson: &Lesson, reports: ReportCounts) -> Option<Self> {
         let tags = &lesson.tags;
-        if tags.has(DECISION) {
+        if tags.has(DECISION) || tags.has(PLACED_TAG) {
             None
         } else if tags.has(PATHS_TAG) {
             // It must leave the briefing long before the reports from unrelated tasks could keep it from its files.

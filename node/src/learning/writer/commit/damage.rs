@@ -82,7 +82,7 @@ impl Committer {
         let mut lesson = self.project_lesson(input, note, &answer.author);
         lesson.supersedes = note.replaces.iter().map(|id| Replaced { id: *id, bank: lesson.bank }).collect();
         self.mode.complete(self, &mut lesson, answer, note);
-        self.tag_for_fleet(input, &mut lesson.fields);
+        self.tag_for_fleet(input, note, &mut lesson)?;
         for word in self.damage_of(input, &lesson, &note.replaces)?.into_iter().flat_map(|damage| damage.words) {
             if !doubts.words.contains(&word) {
                 doubts.words.push(word);

@@ -1,35 +1,94 @@
-//! Records which of a fleet's agents a lesson is for.
+//! Records which of a fleet's agents a lesson is for, and at which place.
+
+use std::collections::BTreeSet;
 
 use folklore_fixes::tags::{DECISION, TEMPORARY, Tags};
-use folklore_protocol::{LessonDraft, LessonId, LessonKind};
+use folklore_protocol::{Lesson, LessonId, LessonKind};
 
 use super::Committer;
 use crate::{
     api::ApiResult,
-    learning::writer::{
-        input::JobInput,
-        reflection::{Note, NoteKind},
+    learning::{
+        obstacle::tool_of,
+        teaching::ProjectLesson,
+        writer::{
+            input::JobInput,
+            reflection::{Note, NoteKind, Operation},
+        },
     },
     recall::{
-        kind_of_work::{Fit, tool_tags},
+        kind_of_work::{Fit, tagged_tools, tool_tags},
         results::SAFETY_TAG,
         triggers,
     },
+    scope::{Place, USUAL_HOST_TAG},
 };
 
 /// A draft gets no more tags than this here. The others are needed for its project, its role and its history.
 const MAX_DRAFT_TAGS: usize = 8;
+/// A part for tools or a host needs its other tags for that place.
+const MAX_PLACED_WORK_TAGS: usize = 2;
 
 impl Committer {
-    /// Tags a fleet's lesson with its run's kind of work, and the tools that it names.
-    pub(super) fn tag_for_fleet(&self, JobInput { source, transcript, .. }: &JobInput, lesson: &mut LessonDraft) {
+    /// Tags a fleet's lesson with its run's kind of work, and with its place or else the tools that it names.
+    pub(super) fn tag_for_fleet(&self, input: &JobInput, note: &Note, lesson: &mut ProjectLesson) -> ApiResult<()> {
+        let source = &input.source;
         if !source.serves_callers || !self.ingest.library().is_fleet_bank(&source.bank) {
-            return;
+            return Ok(());
         }
+        let place = self.stored_place(input, note)?;
+        let fields = &mut lesson.fields;
         let mut tags = source.work.clone();
-        tags.extend(tool_tags(&lesson.content, &transcript.steps));
-        tags.truncate(MAX_DRAFT_TAGS.saturating_sub(lesson.tags.len()));
-        lesson.tags.extend(tags);
+        if place == Place::Agent {
+            tags.extend(tool_tags(&fields.content, &self.known_tools(input, note)?));
+        } else {
+            tags.truncate(MAX_PLACED_WORK_TAGS);
+        }
+        tags.truncate(MAX_DRAFT_TAGS.saturating_sub(fields.tags.len()));
+        fields.tags.extend(tags);
+        fields.tags.extend(place.tags());
+        if note.is_usual_host {
+            fields.tags.push(USUAL_HOST_TAG.into());
+        }
+        lesson.stated.has_place = note.place.is_some();
+        Ok(())
+    }
+
+    /// The tools that a note may be about. A part of a playbook comes from all runs, and a merged one from none.
+    fn known_tools(&self, input: &JobInput, note: &Note) -> ApiResult<Vec<String>> {
+        let runs = input.transcripts().take(if note.place.is_some() { usize::MAX } else { 1 });
+        let calls = runs.flat_map(|run| &run.steps).filter(|step| step.is_call());
+        let mut tools = BTreeSet::from_iter(calls.filter_map(tool_of).map(String::from));
+        if note.place.is_some() {
+            for old in self.replaced_by(note)? {
+                tools.extend(tagged_tools(&old.tags).into_iter().map(String::from));
+            }
+        }
+        Ok(tools.into_iter().collect())
+    }
+
+    /// A note's place. Its host is hidden if redaction would take that name out of a lesson, or has hidden it before.
+    fn stored_place(&self, input: &JobInput, note: &Note) -> ApiResult<Place> {
+        let place = note.place.clone().unwrap_or_default();
+        let Place::Host(host) = &place else { return Ok(place) };
+        let earlier = Vec::from_iter(self.replaced_by(note)?.iter().map(|old| Place::of(&old.tags)));
+        if host.name().is_none() || earlier.contains(&place) {
+            return Ok(place);
+        }
+        let key = self.ingest.library().host_key(&input.source.bank);
+        let hidden = key.map_or(Place::Agent, |key| Place::Host(key.hide(&host.digest())));
+        let text = format!("Open https://{host}/ first.");
+        let probe = Note { text, title: String::new(), replaces: Vec::new(), ..note.clone() };
+        let is_private = host.must_be_hidden() || self.damage(input, &Operation::Write(Box::new(probe)))?.is_some();
+        Ok(if is_private || (hidden != Place::Agent && earlier.contains(&hidden)) { hidden } else { place })
+    }
+
+    fn replaced_by(&self, note: &Note) -> ApiResult<Vec<Lesson>> {
+        let mut lessons = Vec::new();
+        for id in &note.replaces {
+            lessons.extend(self.ingest.catalogue().lesson(id)?);
+        }
+        Ok(lessons)
     }
 
     /// The lesson `id` as a note, if a correction has confirmed it for an agent that does not get it. The note

@@ -1,12 +1,13 @@
-//! Remembers which tools the latest runs were offered.
+//! Remembers what the latest runs' steps do not show: the tools that they were offered, and their internal hosts.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use parking_lot::Mutex;
 
-use crate::{privacy::sanitize::OperatorText, recall::kind_of_work::work_tag};
+use crate::{privacy::sanitize::OperatorText, recall::kind_of_work::work_tag, scope::Host};
 
 const MAX_RUNS: usize = 4_096;
+const MAX_HIDDEN_HOSTS: usize = 16;
 const MAX_BYTES: usize = 32 * 1024 * 1024;
 
 /// The tools that one run was offered.
@@ -15,6 +16,8 @@ pub(crate) struct RunTools {
     /// By their names, as JSON.
     pub definitions: BTreeMap<String, String>,
     pub successor: Option<Successor>,
+    /// The internal hosts that their calls have visited.
+    pub hidden_hosts: Vec<Host>,
 }
 
 /// The latest agent that has taken a run over.
@@ -54,11 +57,25 @@ struct Latest {
 
 impl OfferedTools {
     pub fn note(&self, run: &str, operator: &OperatorText) {
+        self.update(run, |tools| tools.add(operator));
+    }
+
+    pub fn note_hidden_hosts(&self, run: &str, hosts: impl Iterator<Item = Host>) {
+        self.update(run, |RunTools { hidden_hosts, .. }| {
+            for host in hosts {
+                if hidden_hosts.len() < MAX_HIDDEN_HOSTS && !hidden_hosts.contains(&host) {
+                    hidden_hosts.push(host);
+                }
+            }
+        });
+    }
+
+    fn update(&self, run: &str, change: impl FnOnce(&mut RunTools)) {
         let mut latest = self.0.lock();
         let position = latest.runs.iter().position(|(name, _)| name == run);
         let mut tools = position.and_then(|at| latest.runs.remove(at)).map(|(_, tools)| tools).unwrap_or_default();
         latest.bytes -= tools.bytes();
-        tools.add(operator);
+        change(&mut tools);
         latest.bytes += tools.bytes();
         latest.runs.push_front((run.to_owned(), tools));
         while latest.runs.len() > MAX_RUNS || latest.bytes > MAX_BYTES {

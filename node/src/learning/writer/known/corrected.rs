@@ -25,13 +25,15 @@ impl KnownLessons {
         let catalogue = self.ingest.catalogue();
         let tags = Vec::from_iter(source.projects.first().map(String::as_str).into_iter().chain([PLAYBOOK_TAG]));
         let mut ids = BTreeSet::from_iter(catalogue.tagged_ids(&tags));
+        let places = self.places(input);
+        ids.extend(places.tags().iter().flat_map(|tag| catalogue.tagged_ids(&[tag])));
         // A correction has only its history to show for it, if release 0.1.7 or an agent has taught it.
         for shard in Shards::of(self.ingest.store(), &source.bank).ids() {
             let replaced = catalogue.withdrawn_tagged_ids(shard, &tags).into_iter().rev().take(MAX_VERSIONS);
             ids.extend(replaced.flat_map(|id| catalogue.current_versions(shard, &id)));
         }
         let mut parts = Vec::from_iter(ids.iter().filter_map(|id| self.ingest.library().current(&source.bank, id)));
-        parts.retain(|it| may_be_persons_word(&it.lesson, &it.standing) && source.gets_rule(&it.lesson.tags));
+        parts.retain(|it| may_be_persons_word(&it.lesson, &it.standing) && places.has(&it.lesson.tags));
         parts.retain(|it| self.teacher.approvals().holds_for_danger(&it.lesson).is_none());
         parts
     }

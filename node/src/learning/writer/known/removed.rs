@@ -28,7 +28,8 @@ impl KnownLessons {
         let whole = text_of_new_runs(input);
         let new_runs = Haystack::new(&whole);
         let mut found = self.describe_removals(&removals)?;
-        found.retain(|(rule, _)| rule.as_ref().is_none_or(|it| source.gets_rule(&it.tags)));
+        let places = self.places(input);
+        found.retain(|(rule, _)| rule.as_ref().is_none_or(|it| places.has(&it.tags)));
         found.sort_by_cached_key(|(rule, _)| rule.as_ref().is_none_or(|it| new_runs.phrases_of(it).is_empty()));
         Ok(found.into_iter().map(|(_, described)| described).take(MAX_REMOVED).collect())
     }

@@ -7,7 +7,7 @@ use std::{
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, LessonId};
-use folklore_store::{example::agent::may_be_same, phrases::Haystack};
+use folklore_store::phrases::Haystack;
 
 use super::KnownLessons;
 use crate::{
@@ -26,6 +26,7 @@ use crate::{
         retraction::is_removal,
         rules::{RULE_TAG, are_both_restored, were_compared},
     },
+    scope::PLACED_TAG,
 };
 
 /// The latest replaced rules of a project among which this node's own are looked for.
@@ -44,8 +45,11 @@ impl KnownLessons {
     /// The current rules with these tags that are not held as dangerous. Stopped ones are included, and proposals
     /// stand in for their approved versions.
     pub fn rules(&self, bank: &BankId, tags: &[&str]) -> Vec<Candidate> {
-        let outdated = BTreeSet::from_iter(self.proposals(bank).into_iter().flat_map(|(_, replaces)| replaces));
         let ids = self.ingest.catalogue().tagged_ids(&[tags, &[RULE_TAG]].concat());
+        if ids.is_empty() {
+            return Vec::new();
+        }
+        let outdated = BTreeSet::from_iter(self.proposals(bank).into_iter().flat_map(|(_, replaces)| replaces));
         let rules =
             ids.iter().filter(|id| !outdated.contains(id)).filter_map(|id| self.ingest.library().rule(bank, id));
         rules.filter(|rule| self.teacher.approvals().holds_for_danger(&rule.lesson).is_none()).collect()
@@ -58,14 +62,20 @@ impl KnownLessons {
         stored.filter(|(it, _)| self.teacher.approvals().holds_for_danger(&it.lesson).is_none()).collect()
     }
 
-    /// The most like the new runs first. A search would leave out a rule that another one covers.
+    /// The agent's rules, and the parts of its tools and its runs' hosts. The most like the new runs first. A search would leave out a rule that another one covers.
     pub fn rules_of_agent(&self, input: &JobInput) -> Vec<Candidate> {
         let source = &input.source;
         let project = source.projects.first().map(String::as_str);
         let mut rules = self.rules(&source.bank, project.as_slice());
-        rules.retain(|it| {
-            it.lesson.tags.has_project() == project.is_some() && may_be_same(&source.work, &it.lesson.tags)
-        });
+        rules.retain(|it| !it.lesson.tags.has(PLACED_TAG));
+        let places = self.places(input);
+        for tag in places.tags() {
+            let mut placed = self.rules(&source.bank, &[&tag]);
+            // A part about two tools has the tags of both.
+            placed.retain(|part| rules.iter().all(|it| it.lesson.id() != part.lesson.id()));
+            rules.extend(placed);
+        }
+        rules.retain(|it| places.has(&it.lesson.tags));
         let new = input.transcripts().take(input.new_grades().len().max(2));
         let wanted = Terms::of(new.map(|it| it.task.as_str()));
         let frequencies = Frequencies::of([]);

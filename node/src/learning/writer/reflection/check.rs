@@ -405,6 +405,8 @@ impl Checker<'_> {
             refused_lines: Vec::new(),
             published: Vec::new(),
             track: None,
+            place: None,
+            is_usual_host: false,
             when: reflected_phrases(when),
             task: shortened(&masked_line(&written.task.unwrap_or_default()), MAX_PASSAGE_CHARS),
             always: written.always.unwrap_or_default(),

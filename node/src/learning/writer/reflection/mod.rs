@@ -26,7 +26,7 @@ use crate::{
     api::ReportVerdict,
     learning::run_log::source::{Inquiry, Source},
     privacy::sanitize::WordJudgement,
-    scope::StatedScope,
+    scope::{Place, StatedScope},
 };
 
 /// The length of a quotation, and of a lesson's task.
@@ -88,6 +88,11 @@ pub(crate) struct KnownLesson {
     pub is_kept_by_person: bool,
     /// See [`RunSelection::track`](super::run_selection::RunSelection::track).
     pub track: Option<&'static str>,
+    pub place: Place,
+    /// How the prompt names its place. Empty unless its mode shows places.
+    pub place_label: String,
+    /// See [`USUAL_HOST_TAG`](crate::scope::USUAL_HOST_TAG).
+    pub is_usual_host: bool,
     /// How often in a row its sites have undone each other's change.
     pub reversals: u32,
     /// A lower bound on the runs behind it.
@@ -170,6 +175,9 @@ pub(crate) struct Note {
     pub published: Vec<String>,
     /// `None` for that of the lessons that it replaces.
     pub track: Option<&'static str>,
+    /// `None` for that of the lessons that it replaces.
+    pub place: Option<Place>,
+    pub is_usual_host: bool,
     pub when: Vec<String>,
     /// The conversation's task in general words. Empty unless the model was asked for it.
     pub task: String,

@@ -16,7 +16,7 @@ use super::{
     text,
 };
 use crate::{
-    advisor::PLAYBOOK_BUDGET,
+    advisor::places::PLAYBOOK_BUDGET,
     api::{self, ApiError, ApiResult, ErrorCode, FileAction, RemovalEffect, RuleFile, RuleText, Span},
     learning::teaching::{Replaced, Stated, Successor, rewording},
     memory::lessons::{removal::Target, teach::PERSON},

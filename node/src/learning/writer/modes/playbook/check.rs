@@ -1,11 +1,14 @@
 //! The limits and checks of an answer about a playbook. A faulty line is left out, and its lesson stays.
 
-use std::{collections::HashSet, sync::LazyLock};
+use std::{
+    collections::{BTreeSet, HashSet},
+    sync::LazyLock,
+};
 
 use regex::Regex;
 use serde_json::json;
 
-use super::{MAX_CHARS, Playbook, lessons::has_grades};
+use super::{MAX_CHARS, Playbook, lessons::has_grades, places};
 use crate::{
     learning::lines::{self, Rewrite},
     learning::writer::{
@@ -15,8 +18,10 @@ use crate::{
             Action, AnswerForm, Change, Checked, Checker, Checks, KnownLesson, LessonShape, Limits, NOT_RETIRABLE,
             Note, Operation, Reflection, quotations,
         },
+        visits::Visits,
     },
     recall::rules::PLAYBOOK_TAG,
+    scope::Place,
 };
 
 const LIMITS: Limits = Limits { operations: 16, words: 400, chars: 3_000 };
@@ -26,6 +31,7 @@ const REFUSED_CHARS: usize = MAX_CHARS + MAX_CHARS / 4;
 impl Checks for Playbook {
     fn form(&self, input: &JobInput) -> AnswerForm {
         let mut fields = rules::MODE.checks.form(input).fields;
+        fields.push(("place", json!({"type": "string"})));
         if has_grades(input) {
             fields.push(("from_grades", json!({"type": "boolean"})));
         }
@@ -54,6 +60,10 @@ impl Checks for Playbook {
             if !is_from_grades && !replaces_other {
                 note.track = Some(PLAYBOOK_TAG);
             }
+            if note.track.is_some() || change.old.iter().any(|old| old.track.is_some()) {
+                let stated = change.value["place"].as_str().unwrap_or_default();
+                places::assign(note, stated, &change.old, checker.reflection)?;
+            }
             let known = &checker.reflection.known;
             let playbook = known.iter().filter(|it| it.track.is_some() || note.replaces.contains(&it.id));
             note.published = playbook.flat_map(|it| it.content.lines()).map(|it| lines::body(it).into()).collect();
@@ -63,37 +73,53 @@ impl Checks for Playbook {
         Ok(operation)
     }
 
-    /// Refuses the last additions until the playbook fits, or is at least no larger than before.
     fn review(&self, reflection: &Reflection, checked: &mut Checked) {
-        let known = &reflection.known;
-        let size = size_of(known, &checked.operations);
-        if size <= REFUSED_CHARS {
-            return;
-        }
-        checked.problems.push(format!("the playbook would have {size} characters: merge and cut it to {MAX_CHARS}"));
-        checked.loses_statement = true;
-        let before = size_of(known, &[]);
-        while size_of(known, &checked.operations) > REFUSED_CHARS.max(before) {
-            let grows = |operation: &Operation| size_of(known, std::slice::from_ref(operation)) > before;
-            let Some(position) = checked.operations.iter().rposition(grows) else { break };
-            checked.refuse(position);
+        let written = checked.operations.iter().filter_map(|operation| match operation {
+            Operation::Write(note) => note.place.clone(),
+            _ => None,
+        });
+        for place in BTreeSet::from_iter(written) {
+            fit_room(&place, reflection, checked);
         }
     }
 }
 
-/// The characters of the playbook among `known`, after some operations.
-pub(super) fn size_of(known: &[KnownLesson], operations: &[Operation]) -> usize {
-    let mut playbook = Vec::from_iter(known.iter().filter(|it| it.track.is_some()));
+/// Refuses the last additions to a place until its lessons fit, or are at least no larger than before.
+fn fit_room(place: &Place, reflection: &Reflection, checked: &mut Checked) {
+    let size_after = |operations: &[Operation]| size_of(place, &reflection.known, operations);
+    let size = size_after(&checked.operations);
+    if size <= REFUSED_CHARS {
+        return;
+    }
+    let whose = match place {
+        Place::Agent => String::new(),
+        _ => format!(" for {}", places::label(place, &Visits::of(&reflection.input))),
+    };
+    checked.problems.push(format!("the playbook{whose} would have {size} characters: merge and cut it to {MAX_CHARS}"));
+    checked.loses_statement = true;
+    let before = size_after(&[]);
+    while size_after(&checked.operations) > REFUSED_CHARS.max(before) {
+        let grows = |operation: &Operation| size_after(std::slice::from_ref(operation)) > before;
+        let Some(position) = checked.operations.iter().rposition(grows) else { break };
+        checked.refuse(position);
+    }
+}
+
+/// The characters of a place's lessons among `known`, after some operations. A person's notes on a tool or a host take none of
+/// the writer's room, because an imported file may be of any length.
+pub(super) fn size_of(place: &Place, known: &[KnownLesson], operations: &[Operation]) -> usize {
+    let takes_room = |it: &&KnownLesson| it.track.is_some() && (it.place == Place::Agent || it.correction.is_none());
+    let mut parts = Vec::from_iter(known.iter().filter(takes_room).filter(|it| it.place.is_like(place)));
     let mut size = 0;
     for operation in operations.iter().filter(|it| matches!(it, Operation::Write(_) | Operation::Retire(_))) {
-        let replaced = playbook.extract_if(.., |it| operation.subjects().contains(&it.id)).count();
+        parts.retain(|it| !operation.subjects().contains(&it.id));
         if let Operation::Write(note) = operation
-            && (note.track.is_some() || replaced > 0)
+            && note.place.as_ref().is_some_and(|own| own.is_like(place))
         {
             size += note.text.chars().count();
         }
     }
-    size + playbook.iter().map(|it| it.content.chars().count()).sum::<usize>()
+    size + parts.iter().map(|it| it.content.chars().count()).sum::<usize>()
 }
 
 /// Keeps a note from standing beside a person's correction with its title, or with a line that the person has decided.
@@ -102,6 +128,12 @@ fn refuse_corrected(note: &mut Note, known: &[KnownLesson], old: &[&KnownLesson]
     let is_kept = |line: &str| old.iter().flat_map(|it| it.content.lines()).any(|other| lines::is_same(other, line));
     for (lesson, number) in known.iter().zip(1..) {
         let Some(correction) = &lesson.correction else { continue };
+        // Two hosts may each have a lesson with one title.
+        if lesson.place != Place::Agent
+            && note.place.as_ref().is_some_and(|own| *own != Place::Agent && !own.is_like(&lesson.place))
+        {
+            continue;
+        }
         let takes_title = correction.has_title(&note.title) && old.iter().all(|it| it.title != note.title);
         refuse_lines(note, old, |line| correction.has_decided(line) && !is_kept(line));
         if takes_title || note.text.is_empty() {

@@ -4,7 +4,7 @@ use folklore_fixes::tags::Tags;
 use folklore_protocol::Outcome;
 use folklore_store::catalogue::RemoteHits;
 
-use super::Playbook;
+use super::{Playbook, places};
 use crate::{
     api::ApiResult,
     learning::writer::{
@@ -12,8 +12,10 @@ use crate::{
         known::{KnownLessons, LessonSelection},
         modes::rules,
         reflection::{KnownLesson, RemovedRule, Replaceable},
+        visits::Visits,
     },
     recall::{Candidate, rules::PLAYBOOK_TAG},
+    scope::PLACED_TAG,
 };
 
 const MAX_OTHER_LESSONS: usize = 8;
@@ -33,11 +35,15 @@ impl LessonSelection for Playbook {
         }
         // Only grades can change what grades have taught.
         let has_grades = has_grades(input);
+        let job_places = known.places(input);
+        let visits = Visits::of(input);
         let describe = |it: &Candidate| {
             let may_replace = (has_grades || is_playbook(it))
-                && input.source.shares_project(&it.lesson.tags)
+                && (input.source.shares_project(&it.lesson.tags) || it.lesson.tags.has(PLACED_TAG))
                 && rules::may_rewrite(known, input, it);
             let mut lesson = known.describe(input, it, if may_replace { Replaceable::Yes } else { Replaceable::No });
+            lesson.place = job_places.place_of(&it.lesson.tags);
+            lesson.place_label = places::label(&lesson.place, &visits);
             if is_corrected(it) {
                 lesson.track = Some(PLAYBOOK_TAG);
                 lesson.correction = Some(known.correction(it));

@@ -7,13 +7,14 @@
 mod check;
 mod lessons;
 mod pace;
+mod places;
 mod prompt;
 mod runs;
 mod signals;
 
 use super::{Mode, rules};
 
-/// The characters of all lessons of one playbook. An agent pays for them in each request.
+/// The characters of all lessons of one [place](crate::scope::Place). An agent pays for them in each request.
 const MAX_CHARS: usize = 6_000;
 /// The new runs that a call reads if they are long, and the bytes that it then has for each.
 const RUNS_OF_CALL: usize = 8;

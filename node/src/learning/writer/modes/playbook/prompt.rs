@@ -1,9 +1,11 @@
 //! The prompt about an agent's runs, turn by turn. All results share one limit, which is as high as the room allows.
 
+use std::collections::BTreeMap;
+
 use folklore_models::chat::Prompt;
 use folklore_protocol::Outcome;
 
-use super::{MAX_CHARS, Playbook, RUN_BYTES, check::size_of, lessons::has_grades, runs::EARLIER_RUNS};
+use super::{MAX_CHARS, Playbook, RUN_BYTES, check::size_of, lessons::has_grades, places, runs::EARLIER_RUNS};
 use crate::learning::{
     render::{PromptBudget, TurnLimits, TurnWriter, Turns, WHOLE, quoted, shortened},
     run_log::source::Inquiry,
@@ -11,6 +13,7 @@ use crate::learning::{
         input::JobInput,
         job_context::ShownRun,
         reflection::{INSTRUCTIONS_BYTES, KnownLesson, Prompts, Reflection, Sections, removed, runs::describe_grade},
+        visits::Visits,
     },
 };
 
@@ -65,7 +68,9 @@ fn choose_runs(input: &mut JobInput, room: usize, earlier: usize) {
 fn render(shown: &Reflection, room: usize, context_divisor: usize) -> Prompt {
     let mut runs = shown.input.runs();
     runs.sort_by_key(|run| run.place.number);
-    let mut background = tools(&shown.input, context_divisor) + &removed::render(&shown.removed, &runs);
+    let mut background = tools(&shown.input, context_divisor);
+    background += &places::render_hosts(&Visits::of(&shown.input));
+    background += &removed::render(&shown.removed, &runs);
     let (earlier, new): (Vec<_>, Vec<_>) = runs.iter().partition(|run| run.place.is_earlier);
     if !earlier.is_empty() {
         background += "EARLIER RUNS, IN OUTLINE\n";
@@ -142,25 +147,40 @@ fn reason(run: &ShownRun) -> String {
 
 fn about_lesson(known: &KnownLesson) -> String {
     match known.track {
-        Some(_) => format!("Title: {:?}. {} characters.\n", known.title, known.content.chars().count()),
+        Some(_) => format!(
+            "Title: {:?}. {} characters. Place: {}.\n",
+            known.title,
+            known.content.chars().count(),
+            known.place_label
+        ),
         None => "It is no part of the playbook.\n".into(),
     }
 }
 
+fn sizes(shown: &Reflection) -> String {
+    let parts = shown.known.iter().filter(|it| it.track.is_some());
+    let sizes = BTreeMap::from_iter(parts.map(|it| (it.place_label.as_str(), size_of(&it.place, &shown.known, &[]))));
+    let mut text = format!("The playbook's texts have {} characters now", sizes.values().sum::<usize>());
+    if sizes.len() > 1 {
+        let each = Vec::from_iter(sizes.iter().map(|(label, size)| format!("{size} for {label}")));
+        text += &format!(": {}", each.join("; "));
+    }
+    format!(
+        "{text}. After your changes, those of one place may have {MAX_CHARS} together, which is about {} words. The other \
+         fields of your answer do not count.\n",
+        MAX_CHARS / CHARS_PER_WORD
+    )
+}
+
 fn question(shown: &Reflection) -> String {
     let input = &shown.input;
-    let size = size_of(&shown.known, &[]);
-    let sizes = format!(
-        "The playbook's texts have {size} characters now. After your changes they may have {MAX_CHARS} together, which \
-         is about {} words. The other fields of your answer do not count.\n",
-        MAX_CHARS / CHARS_PER_WORD
-    );
+    let sizes = sizes(shown);
     let mut about_runs = vec![sizes.as_str()];
     about_runs.extend(match input.source.inquiry {
         Some(Inquiry::Merge { .. }) => Some(prompt!("merge")),
         Some(Inquiry::Revision { .. }) => Some(prompt!("revision")),
         Some(Inquiry::Relearning(_)) => Some(prompt!("relearning")),
-        _ if size > 0 => Some(prompt!("update")),
+        _ if shown.known.iter().any(|it| it.track.is_some()) => Some(prompt!("update")),
         _ => None,
     });
     if has_grades(input) {

@@ -33,6 +33,7 @@ use crate::{
         },
     },
     recall::rules::PLAYBOOK_TAG,
+    scope::ToolFingerprints,
 };
 
 /// With fewer calls, a run that went well has no way to shorten.
@@ -78,6 +79,8 @@ impl RunSelection for Playbook {
                 run.source.work = vec![successor.work_tag];
             }
         }
+        run.source.hidden_hosts = tools.hidden_hosts;
+        run.source.tool_fingerprints = ToolFingerprints::of(&tools.definitions);
         run.source.tools = kept_definitions(tools.definitions, &called);
     }
 

@@ -22,6 +22,7 @@ use crate::{
         CORRECTED_TAG, DISAGREEMENT_TAG, MERGED_TAG, REVISED_IN_DISPUTE_TAG, RULE_TAG, recovered_tag, relearned_tag,
         restored_from, reversals_tag,
     },
+    scope::Place,
 };
 
 /// The replaced rules that a new one has tags for. The others get only a claim.
@@ -124,8 +125,13 @@ fn make_rule(committer: &Committer, lesson: &mut ProjectLesson, answer: &Answere
         at_ms if answer.shown.input.source.relearning().is_some() => tags.push(recovered_tag(at_ms)),
         at_ms => tags.push(relearned_tag(at_ms)),
     }
-    lesson.untagged = lesson.supersedes.split_off(lesson.supersedes.len().min(MAX_TAGGED));
-    let has_room = lesson.fields.tags.len() + lesson.supersedes.len() + LATER_TAGS < MAX_TAGS;
+    // A part for tools or a host needs the tags for its place.
+    let mut replaced = answer.shown.known.iter().filter(|known| note.replaces.contains(&known.id));
+    let is_placed =
+        note.place.iter().any(|place| *place != Place::Agent) || replaced.any(|it| it.place != Place::Agent);
+    let tagged = if is_placed { 1 } else { MAX_TAGGED };
+    lesson.untagged = lesson.supersedes.split_off(lesson.supersedes.len().min(tagged));
+    let has_room = !is_placed && lesson.fields.tags.len() + lesson.supersedes.len() + LATER_TAGS < MAX_TAGS;
     if has_room && follows_correction(&answer.shown.input, note) {
         lesson.fields.tags.push(CORRECTED_TAG.into());
     }

@@ -198,6 +198,7 @@ pub(in crate::learning::writer::modes) fn attach(
     let mut instructions_ms = if source.instructions.is_empty() { 0 } else { grade.graded_ms };
     for mut other in others {
         other.job.place.kinship = kinship(other.job.place.task);
+        source.tool_fingerprints.add_missing(std::mem::take(&mut other.source.tool_fingerprints));
         if !other.job.place.is_earlier {
             job.given_lessons.extend(given_to(&other.source));
             for (name, definition) in std::mem::take(&mut other.source.tools) {

@@ -1,0 +1,103 @@
+//! Gives a run its playbook at the start, and a host's parts when the task names the host or the run gets there.
+
+use folklore_fixes::tags::Tags;
+
+use super::{Advice, Advisor, Briefing, Occasion};
+use crate::{
+    recall::{BUDGET, Seen, Selection, UsualHosts, compact, rules::PLAYBOOK_TAG},
+    scope::{Host, HostDigest},
+};
+
+/// The size of the block that a run begins with. It holds the playbooks of three sites, until those are merged.
+pub(crate) const PLAYBOOK_BUDGET: usize = 24_000;
+/// The size of all parts that one run gets, however many hosts it visits.
+pub(crate) const RUN_BUDGET: usize = 96_000;
+
+impl Advisor<'_> {
+    /// What the run lacks of the parts that it begins with.
+    pub fn playbook(&mut self, task: &str) -> Option<Advice> {
+        if !self.audience.gets_playbook && !self.gets_places() {
+            return None;
+        }
+        let mut counted = None;
+        let mut linked = Vec::new();
+        if self.gets_places() {
+            counted = self.ingest.library().places.usual_hosts(self.agent_key());
+            linked = self.forms_of(&Host::linked_in(task), &[]);
+        }
+        let selection = self.selector().for_playbook(UsualHosts { counted, linked: &linked });
+        Some(self.give_parts(selection, PLAYBOOK_BUDGET))
+    }
+
+    /// What the run lacks of the parts of the hosts that its prompt names, or its call has visited.
+    pub fn hosts(&mut self, occasion: &Occasion<'_>) -> Option<Advice> {
+        if !self.gets_places() {
+            return None;
+        }
+        let task =
+            occasion.briefing.as_ref().filter(|(briefing, _)| *briefing == Briefing::Whole).map(|(_, task)| *task);
+        let mut hosts = occasion.prompt.or(task).map(Host::named_in).unwrap_or_default();
+        if let Some(call) = occasion.call {
+            let visited = Host::visited_by(call.action, call.observation);
+            if let Some(run) = self.run.as_ref().filter(|_| self.audience.is_fleet) {
+                let forms = self.forms_of(&visited, occasion.hidden_hosts);
+                self.ingest.library().places.note_call(self.agent_key(), &run.key.id, &forms);
+            }
+            hosts.extend(visited);
+        }
+        let forms = self.forms_of(&hosts, occasion.hidden_hosts);
+        if forms.is_empty() {
+            return None;
+        }
+        let selection = self.selector().for_hosts(&forms);
+        if selection.injected.is_empty() && selection.held.is_empty() {
+            return None;
+        }
+        let room = RUN_BUDGET.saturating_sub(self.size_of_given_parts());
+        let wanted: usize = selection.injected.iter().map(|it| compact::size(it.lesson.fields())).sum();
+        let mut advice = self.give_parts(selection, room.min(self.host_budget));
+        if wanted > room {
+            let note =
+                format!("only some of this host's notes, because a run gets at most {RUN_BUDGET} characters of notes");
+            advice.selection.note.get_or_insert(note);
+        }
+        Some(advice)
+    }
+
+    fn gets_places(&self) -> bool {
+        self.audience.gets_places && self.ingest.library().has_places()
+    }
+
+    /// Each form in which a lesson may name these hosts.
+    fn forms_of(&self, hosts: &[Host], hidden: &[HostDigest]) -> Vec<Host> {
+        if hosts.is_empty() && hidden.is_empty() {
+            return Vec::new();
+        }
+        let key = self.audience.bank.and_then(|bank| self.ingest.library().host_key(&bank));
+        let mut forms = Vec::from_iter(hosts.iter().flat_map(|host| host.forms(key)));
+        forms.extend(hidden.iter().filter_map(|digest| Some(key?.hide(digest))));
+        forms
+    }
+
+    fn agent_key(&self) -> String {
+        let audience = &self.audience;
+        format!("{:?} {:?} {:?}", audience.bank, audience.projects.first(), audience.work.first())
+    }
+
+    fn size_of_given_parts(&self) -> usize {
+        let injected = self.audience.seen.iter().filter(|(_, seen)| **seen == Seen::Injected);
+        let lessons = injected.filter_map(|(id, _)| self.ingest.catalogue().lesson(&id.parse().ok()?).ok()?);
+        lessons.filter(|it| it.tags.has(PLAYBOOK_TAG)).map(|it| compact::size(it.fields())).sum()
+    }
+
+    /// Leaves room for the task's block within the size that the caller has asked for.
+    fn give_parts(&mut self, selection: Selection, room: usize) -> Advice {
+        let room = self.total_budget.map_or(room, |total| total.saturating_sub(BUDGET));
+        let advice = self.give_within(selection, room);
+        if let (Some(total), Some(text)) = (&mut self.total_budget, &advice.text) {
+            *total = total.saturating_sub(text.chars().count() + 1);
+            self.budget = *total;
+        }
+        advice
+    }
+}

@@ -1,0 +1,80 @@
+//! Remembers the tools of the latest runs, and the hosts that each agent's latest runs have visited. Nothing is stored.
+
+use std::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    sync::Arc,
+};
+
+use folklore_store::memo::Memo;
+use parking_lot::Mutex;
+
+use crate::scope::{Host, ToolFingerprints};
+
+const MAX_RUNS: usize = 4_096;
+const MAX_AGENTS: usize = 1_024;
+/// The runs of an agent that are counted, and the forms of hosts that are kept of each.
+const COUNTED_RUNS: usize = 32;
+const MAX_HOSTS_OF_RUN: usize = 64;
+/// Fewer runs do not show which hosts an agent usually visits.
+const MIN_COUNTED_RUNS: usize = 4;
+
+/// The hosts of an agent's runs by the runs' ids, the latest last.
+type Visits = VecDeque<(String, BTreeSet<Host>)>;
+
+pub(crate) struct RunPlaces {
+    tools: Memo<String, Arc<Mutex<Arc<ToolFingerprints>>>>,
+    visits: Memo<String, Arc<Mutex<Visits>>>,
+}
+
+impl Default for RunPlaces {
+    fn default() -> Self {
+        Self { tools: Memo::new(MAX_RUNS), visits: Memo::new(MAX_AGENTS) }
+    }
+}
+
+impl RunPlaces {
+    pub(super) fn note_tools(&self, run: &str, tools: ToolFingerprints) {
+        *self.tools.get_or_compute(run.to_owned(), Arc::default).lock() = Arc::new(tools);
+    }
+
+    /// The tools that the run with this name was offered last.
+    pub fn tools(&self, run: &str) -> Arc<ToolFingerprints> {
+        self.tools.get_or_compute(run.to_owned(), Arc::default).lock().clone()
+    }
+
+    /// Notes a call of a run, and the hosts that it has visited.
+    pub fn note_call(&self, agent: String, run: &str, hosts: &[Host]) {
+        let visits = self.visits.get_or_compute(agent, Arc::default);
+        let mut visits = visits.lock();
+        let at = visits.iter().rposition(|(id, _)| id == run).unwrap_or_else(|| {
+            if visits.len() == COUNTED_RUNS {
+                visits.pop_front();
+            }
+            visits.push_back((run.to_owned(), BTreeSet::new()));
+            visits.len() - 1
+        });
+        let (_, visited) = &mut visits[at];
+        let room = MAX_HOSTS_OF_RUN.saturating_sub(visited.len());
+        visited.extend(hosts.iter().take(room).cloned());
+    }
+
+    /// The hosts that most of an agent's runs visit. `None` if too few runs were counted.
+    pub fn usual_hosts(&self, agent: String) -> Option<Vec<Host>> {
+        let visits = self.visits.get_or_compute(agent, Arc::default);
+        let visits = visits.lock();
+        if visits.len() < MIN_COUNTED_RUNS {
+            return None;
+        }
+        let mut counts = BTreeMap::<&Host, usize>::new();
+        for host in visits.iter().flat_map(|(_, hosts)| hosts) {
+            *counts.entry(host).or_default() += 1;
+        }
+        counts.retain(|_, count| is_usual(*count, visits.len()));
+        Some(counts.into_keys().cloned().collect())
+    }
+}
+
+/// Whether a host is usual if `visits` of `runs` went there. An agent that divides its work between two hosts has none.
+pub(crate) fn is_usual(visits: usize, runs: usize) -> bool {
+    visits > 0 && 4 * visits >= 3 * runs
+}
