@@ -55,7 +55,7 @@ for (const [name, screen] of Object.entries(SCREENS)) {
       }
       await page.goto(daemon.cli("ui"));
       await open(page, "Projects");
-      const playbook = card(page, "Playbook");
+      const playbook = page.getByRole("region", { name: /^Playbook of \w/ });
       const tables = playbook.getByRole("article").filter({ hasText: "Tables" }).first();
       await expect(tables).toContainText(/Repairs are in.*rm -rf[^.]*\.waitingIt destroys data/);
       await expect(tables).toContainText(/Repairs are in.*44718820\.waitingThe marked words/);

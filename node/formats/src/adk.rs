@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const FORMAT: Format = Format {
     name: "adk",
-    shape: "a session of Google's Agent Development Kit: {id, appName, events}, a run each; no label",
+    shape: "a session of Google's Agent Development Kit: {id, appName, events}, a run each, and one for each parallel agent; no label",
     gives: Gives::Runs,
     from_description: false,
     detect: Detect::Fields(|item| item.all(&["events"]) && item.any(&["appName", "app_name"])),
@@ -26,14 +26,98 @@ const CODE_TOOL: &str = "code_execution";
 
 fn parse(bytes: &[u8], file: &str, parts: &mut Parts) -> Parsed {
     let session: Value = decode(bytes)?;
-    let events = list(&session["events"]);
-    let refused = refused_calls(events);
+    let refused = refused_calls(list(&session["events"]));
+    let mut events = without_rewound(list(&session["events"]));
     // A later event repeats a partial one in full.
-    let whole = events.iter().filter(|event| event["partial"] != true);
-    let chat: Vec<Value> = whole.filter_map(|event| message(event, &refused)).collect();
-    let mut models = events.iter().map(|event| string(event, &["modelVersion", "model_version"]));
-    let row = json!({"id": session["id"], "model": models.find(|model| !model.is_empty()), "messages": chat});
-    messages::read_saved_run(row, file, parts)
+    events.retain(|event| event["partial"] != true);
+    let mut result = Ok(());
+    let mut has_run = false;
+    for (branch, events) in threads(&events) {
+        let chat: Vec<Value> = events.iter().filter_map(|event| message(event, &refused)).collect();
+        let mut models = events.iter().map(|event| string(event, &["modelVersion", "model_version"]));
+        let id = match branch {
+            Some(branch) => json!(format!("{} {branch}", string(&session, &["id"]))),
+            None => session["id"].clone(),
+        };
+        let row = json!({
+            "id": id,
+            "model": models.find(|model| !model.is_empty()),
+            "agent_name": agent_name(string(&session, &["appName", "app_name"]), &events),
+            "messages": chat,
+        });
+        match messages::read_saved_run(row, file, parts) {
+            Ok(()) => has_run = true,
+            Err(error) => result = Err(error),
+        }
+    }
+    // The main thread is empty if parallel agents have done all the work.
+    if has_run { Ok(()) } else { result }
+}
+
+fn invocation(event: &Value) -> &str {
+    string(event, &["invocationId", "invocation_id"])
+}
+
+fn is_users(event: &Value) -> bool {
+    event["author"] == "user"
+}
+
+/// A rewind takes back all events from the start of an earlier invocation. Those may include another rewind.
+fn without_rewound(events: &[Value]) -> Vec<&Value> {
+    let mut kept = Vec::new();
+    let mut rest = events;
+    while let Some((event, earlier)) = rest.split_last() {
+        rest = earlier;
+        match string(&event["actions"], &["rewindBeforeInvocationId", "rewind_before_invocation_id"]) {
+            "" => kept.push(event),
+            target => rest = &rest[..rest.iter().position(|it| invocation(it) == target).unwrap_or(rest.len())],
+        }
+    }
+    kept.reverse();
+    kept
+}
+
+/// The events of the main thread, and those of each branch that ran beside another. Such agents do not see each other's
+/// events, so one's call is no answer to the other's error. Each gets the user's messages of its invocations.
+fn threads<'a>(events: &[&'a Value]) -> BTreeMap<Option<&'a str>, Vec<&'a Value>> {
+    let branch_of = |event: &'a Value| string(event, &["branch"]);
+    let mut branches = BTreeMap::<&str, BTreeSet<&str>>::new();
+    for event in events.iter().copied().filter(|event| !is_users(event)) {
+        branches.entry(invocation(event)).or_default().insert(branch_of(event));
+    }
+    let thread_of = |invocation: &str, branch: &'a str| {
+        let mut others = branches.get(invocation).into_iter().flatten();
+        others.any(|other| !is_within(branch, other) && !is_within(other, branch)).then_some(branch)
+    };
+    let mut threads = BTreeMap::from([(None, Vec::new())]);
+    for event in events.iter().copied() {
+        let own = invocation(event);
+        let readers = match branches.get(own) {
+            Some(all) if is_users(event) => BTreeSet::from_iter(all.iter().map(|branch| thread_of(own, branch))),
+            _ => BTreeSet::from([thread_of(own, branch_of(event))]),
+        };
+        for thread in readers {
+            threads.entry(thread).or_default().push(event);
+        }
+    }
+    threads
+}
+
+/// Whether `branch` is `outer` or one below it. A branch is a path of agents' names, joined by dots.
+fn is_within(branch: &str, outer: &str) -> bool {
+    outer.is_empty() || branch.strip_prefix(outer).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
+}
+
+/// The app, and the agent that has the most events. Many apps call their agent `root_agent`.
+fn agent_name(app: &str, events: &[&Value]) -> String {
+    let mut counts = BTreeMap::<&str, usize>::new();
+    for event in events.iter().filter(|event| !is_users(event)) {
+        *counts.entry(string(event, &["author"])).or_default() += 1;
+    }
+    match counts.into_iter().max_by_key(|(_, count)| *count) {
+        Some((author, _)) if !author.is_empty() && author != app => format!("{app}/{author}"),
+        _ => app.to_owned(),
+    }
 }
 
 /// The ids of the calls that a person was asked to confirm, and did not. A tool may word that result as it likes.
@@ -60,7 +144,7 @@ fn refused_calls(events: &[Value]) -> BTreeSet<&str> {
 fn message(event: &Value, refused: &BTreeSet<&str>) -> Option<Value> {
     let parts = event["content"]["parts"].as_array()?;
     let role = match string(&event["content"], &["role"]) {
-        "" if event["author"] == "user" => "user",
+        "" if is_users(event) => "user",
         "" => "model",
         role => role,
     };

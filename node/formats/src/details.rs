@@ -14,6 +14,8 @@ const UNREAD_DATE: &str = "a run's date was not understood, so it keeps its plac
 #[derive(Debug, Clone, Default)]
 #[non_exhaustive]
 pub struct RunDetails {
+    /// The name that the agent's framework or its author has given it.
+    pub agent_name: Option<String>,
     /// The system prompt of the run's first model call that has one.
     pub system_prompt: Option<String>,
     /// Each offered tool's definition, as JSON text with a `name`.

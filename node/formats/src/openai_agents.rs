@@ -37,6 +37,7 @@ fn parse(bytes: &[u8], file: &str, parts: &mut Parts) -> Parsed {
     let row = json!({
         "conversation_id": state["conversation_id"],
         "agent": state["current_agent"]["name"],
+        "agent_name": state["current_agent"]["name"],
         "usage": state["context"]["usage"],
         "messages": chat,
     });

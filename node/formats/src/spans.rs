@@ -34,6 +34,7 @@ pub(super) fn run_of(mut spans: Vec<Span>) -> Parsed<DetailedRun> {
     }
     let evaluators = trace.evaluator_spans();
     let usage = RunUsage::of_calls(trace.model_calls());
+    let agent_name = trace.agent_name().map(str::to_owned);
     let run = trace.into_run();
     if run.steps.is_empty() {
         return Err(ItemError::EmptySpans(spans.len()));
@@ -44,6 +45,7 @@ pub(super) fn run_of(mut spans: Vec<Span>) -> Parsed<DetailedRun> {
     let reason = error.map(|error| if error.is_empty() { "no message" } else { error });
     let outcome = unlabelled(reason.map(|reason| format!("the trace ended with an error: {reason}")));
     let mut read = DetailedRun::from(Run { agent, outcome, ..run });
+    read.details.agent_name = agent_name;
     read.details.usage = usage;
     read.details.at_ms = spans.iter().find_map(|span| epoch_ms(&span.start.into()));
     for span in spans.iter().filter(|span| !span.key().is_some_and(|key| evaluators.contains(&key))) {

@@ -14,7 +14,7 @@ from typing import Literal
 from ._daemon import Endpoint, LocalDaemon, default_home
 from ._errors import ConflictError, NotFoundError, RefusedError
 from ._grades import expected_text, grader_text, outcome_name, score_field
-from ._prompt import begin, fill
+from ._prompt import begin, fill, name_field
 from ._proxy import proxy_for
 from ._run import Run, end_run
 from ._run_lock import RunLock, RunLocks
@@ -98,6 +98,7 @@ class Memory:
         take_over: bool = False,
         recall: bool = True,
         task_key: str | None = None,
+        agent_name: str | None = None,
         agent: str = "",
         domain: str = "",
         tags: Sequence[str] = (),
@@ -113,12 +114,15 @@ class Memory:
             take_over: Also resume the task's open run from another machine or node, even if its agent still works.
             recall: Whether to fill `Run.context`.
             task_key: Groups attempts whose task texts differ.
+            agent_name: Whose lessons the run gets and teaches. Without it, a fleet infers the agent from
+                `system_prompt` and `tools`.
+            agent: The model or program that does the run. Lessons record it, but it does not say who gets them.
             system_prompt: The agent's, so that lessons keep the labels and codes in it. A fleet's site stores
                 the sentences that several graded runs have in common, and sends them to the model that writes rules.
             tools: The definitions of the agent's tools as a model API takes them, for the same purpose.
             idempotency_key: Calls with this key and equal arguments begin one run. Defaults to a random one.
         """
-        locks = RunLocks(task_key or task, agent, self.bank, self.project)
+        locks = RunLocks(task_key or task, f"{agent}\0{agent_name}" if agent_name else agent, self.bank, self.project)
         task = clip(task, MAX_TASK_BYTES)
         opened, lock = self._resume_abandoned(locks) if resume and not name else (None, None)
         if not opened and resume and (name or take_over):
@@ -127,7 +131,7 @@ class Memory:
         if not opened:
             # With a name, the daemon can recognise a retry of this request.
             request = begin_request(self, task, name or uuid.uuid4().hex[:16], agent, tags)
-            request |= {"task_key": task_key, "domain": domain}
+            request |= {"task_key": task_key, "domain": domain} | name_field(agent_name)
             opened = begin(self._transport, request, system_prompt, tools, idempotency_key)
         lock = lock or locks.create(opened["name"])
         run = Run(

@@ -15,6 +15,7 @@ from langchain_core.messages import AIMessage, BaseMessage, HumanMessage, System
 from langchain_core.retrievers import BaseRetriever
 from langchain_core.tools import BaseTool
 from langchain_core.utils.function_calling import convert_to_openai_tool
+from langgraph.config import get_config
 from langgraph.errors import GraphBubbleUp
 from langgraph.runtime import Runtime
 from langgraph.types import Command
@@ -75,6 +76,7 @@ class Invocation(TypedDict):
 
     run: NotRequired[str]
     """The name of its run. A checkpoint of an earlier release has none."""
+    agent_name: NotRequired[str | None]
     task: str
     reply: str
     """The user's latest message, if it is not the first."""
@@ -99,6 +101,14 @@ def _definitions(tools: Sequence[BaseTool | Json]) -> list[Json]:
     return definitions
 
 
+def _name_of_current_agent() -> str | None:
+    try:
+        name = get_config().get("metadata", {}).get("lc_agent_name")
+    except RuntimeError:  # No graph is running, or Python 3.10 has not passed its configuration to an async hook.
+        return None
+    return name if isinstance(name, str) else None
+
+
 def _is_failure(message: ToolMessage) -> bool:
     return message.status == "error" or reports_failure(message.text)
 
@@ -109,6 +119,7 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
     List it first, so that it sees results after other middleware has retried or converted errors.
 
     Args:
+        agent_name: Whose lessons the agent gets and teaches. By default: the `name` that `create_agent` was given.
         judge: Labels an invocation from its messages. It may return a tuple of the outcome, a correction and
             optionally the expected answer. Recovery lessons need no label.
         is_failure: Whether a tool call failed. By default: its status is `error` or its text starts with an error.
@@ -121,6 +132,7 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
         self,
         memory: Memory | None = None,
         *,
+        agent_name: str | None = None,
         judge: Callable[[Sequence[BaseMessage]], _Grade] | None = None,
         is_failure: Callable[[ToolMessage], bool] = _is_failure,
         learn_corrections: bool = True,
@@ -128,6 +140,7 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
         super().__init__()
         self.memory = memory or Memory()
         self._guard = fail_open(self.memory)
+        self._agent_name = agent_name
         self._judge = judge
         self._is_failure = is_failure
         self._learn_corrections = learn_corrections
@@ -142,7 +155,8 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
         if not prompts:
             return None
         first, latest = prompts[0], prompts[-1]
-        run = UpcomingRun(self.memory, str(first.text), agent=AGENT)
+        agent_name = self._agent_name or _name_of_current_agent()
+        run = UpcomingRun(self.memory, str(first.text), agent=AGENT, agent_name=agent_name)
         context = Context()
         for prompt in [latest] if latest is first else [latest, first]:
             if not context and prompt.text.strip():
@@ -152,6 +166,7 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
         reply = str(latest.text) if is_users_own and latest is messages[-1] and latest is not first else ""
         invocation = Invocation(
             run=run.name,
+            agent_name=agent_name,
             task=str(first.text),
             reply=reply,
             last_input=messages[-1].id,
@@ -257,7 +272,10 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
         return result
 
     def _run_of(self, invocation: Invocation) -> UpcomingRun:
-        return UpcomingRun(self.memory, invocation["task"], agent=AGENT, name=invocation.get("run"))
+        agent_name = invocation.get("agent_name")
+        return UpcomingRun(
+            self.memory, invocation["task"], agent=AGENT, agent_name=agent_name, name=invocation.get("run")
+        )
 
     def _record_exception(self, request: ModelRequest[Any] | ToolCallRequest, error: Exception) -> None:
         """LangChain skips `after_agent` after an exception."""

@@ -25,6 +25,8 @@ class FolkloreAgentConfig(AgentConfig):
     """See `Memory` for the bank and `Memory.run` for the rest."""
 
     folklore_bank: str | None = None
+    folklore_agent_name: str | None = None
+    """Whose lessons the run gets and teaches."""
     folklore_run_name: str | None = None
     folklore_resume: bool = True
     folklore_take_over: bool = False
@@ -58,6 +60,7 @@ class FolkloreAgent(DefaultAgent):
         self.recorder = Recorder(
             self.memory,
             task,
+            agent_name=self.config.folklore_agent_name,
             agent="mini-swe-agent",
             name=self.config.folklore_run_name,
             resume=self.config.folklore_resume,

@@ -16,8 +16,8 @@ from gateways import Json, Upstream, gateway, serving
 
 CRANE = "The crane stands at the north slip, and `book_crane` books it for an hour."
 MIN_GROUP = 30
-CLERK_NAME = "gateway (list_tables, describe_table, run_query)"
-DOCKER_NAME = "gateway (book_crane, launch_boat)"
+CLERK_NAME = "clerk"
+DOCKER_NAME = "docker"
 GRAFANA = Path(__file__).parents[3] / "deploy/monitoring/dashboard.json"
 
 
@@ -35,6 +35,7 @@ class MeteredYard(Yard):
             return json.dumps({"choices": [choice], "usage": usage | usage_details}).encode()
 
         self.model.respond = lambda handler, request: handler.reply(answer(request.json))
+        self.headers["Folklore-Agent"] = DOCKER_NAME if agent == DOCKER else CLERK_NAME
         system = {"role": "system", "content": agent.system}
         self.post(run, "v1/chat/completions", {"model": "agent", "messages": [system, *messages], "tools": agent.tools})
         run.requests.append(json.dumps(self.model.received[-1].json["messages"]))

@@ -1,15 +1,38 @@
-//! Types for what each agent's runs cost, and for what memory changes in that.
+//! Types for agents: their names, what their runs cost, and what memory changes in that.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{ChangeMark, ControlComparison, Measure, RunCost, TimeMs, TokenUsage};
 
-/// The ended runs of one agent. Agents differ by their project, and in a fleet by their system prompt and tools.
+/// Request body of `agents/rename`.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct RenameAgentRequest {
+    /// The name of an agent that has run at this site.
+    pub old: String,
+    /// Its new name. If another agent has that name, the two become one.
+    pub new: String,
+}
+
+/// Response of `agents/rename`.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct RenamedAgent {
+    /// What the agent is called now.
+    pub name: String,
+    /// Whether another agent had that name.
+    pub joined: bool,
+}
+
+/// The ended runs of one agent in one project.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct AgentStats {
-    /// Its project and the first of its tools. Unique within a response.
+    /// Its name, given or generated, or else its project. If the response has it in several projects, the project
+    /// follows in parentheses.
     pub name: String,
+    /// The first of its tools, separated by commas.
+    #[serde(default)]
+    pub tools: String,
     /// Empty if it has none.
     pub project: String,
     /// In a fleet, the tag that its lessons carry.

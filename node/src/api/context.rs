@@ -96,9 +96,12 @@ impl ContextRequest {
 pub(crate) struct UpcomingRun {
     /// Its `Idempotency-Key` header.
     pub key: String,
-    /// Its body, without `system_prompt` and `tools`.
+    /// Its body, without `agent_name`, `system_prompt` and `tools`.
     #[schemars(with = "serde_json::Map<String, serde_json::Value>")]
     pub begin: BeginRequest,
+    /// The name of its agent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub agent_name: Option<String>,
     /// The agent's system prompt, which may be empty. The run gets precedents only once a request has had it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub system_prompt: Option<String>,

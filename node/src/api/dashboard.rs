@@ -67,7 +67,7 @@ pub(crate) struct RecentRunsRequest {
     /// Only the runs that had this error: the `cause` of one of `top_errors`, in `stats`. A run is found by its first
     /// 16 distinct errors, and only by a caller who may read its steps.
     pub error: Option<String>,
-    /// Only the runs of the fleet's agent with this tag, as in `playbooks` of `handbook`.
+    /// Only the runs of the agent with this name, or with this tag from `playbooks` of `handbook`.
     pub agent: Option<String>,
     /// Only the runs in the control group, or with false only the others.
     pub control: Option<bool>,

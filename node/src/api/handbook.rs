@@ -86,6 +86,8 @@ pub(crate) struct Handbook {
 pub(crate) struct Playbook {
     /// The agent's tag. Null if its runs name no system prompt and no tools.
     pub agent: Option<String>,
+    /// The agent's name, given or generated.
+    pub agent_name: Option<String>,
     /// The lessons that its next run gets, in that order.
     pub sections: Vec<PlaybookSection>,
     /// Their size as they are given, at four characters a token.

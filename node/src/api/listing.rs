@@ -22,6 +22,9 @@ pub(crate) struct LessonQuery {
     pub domain: Option<String>,
     /// A project's name or, if no lesson has that project, a part of a name. Empty for lessons without a project.
     pub project: Option<String>,
+    /// The name of an agent.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub agent: Option<String>,
     /// A member's name, `me`, or at least 6 characters of a node id.
     pub author: Option<String>,
     /// Only lessons that were taught at or after this time.
@@ -59,6 +62,7 @@ impl Default for LessonQuery {
             kind: None,
             domain: None,
             project: None,
+            agent: None,
             author: None,
             since: None,
             until: None,
@@ -78,8 +82,8 @@ impl Default for LessonQuery {
 impl LessonQuery {
     /// Whether it has an option that `list` lacks, other than `sort`.
     pub fn needs_scan(&self) -> bool {
-        let Self { project, author, since, until, text, answer, state, held, window, .. } = self;
-        [project, author, text, answer].iter().any(|it| it.is_some())
+        let Self { project, agent, author, since, until, text, answer, state, held, window, .. } = self;
+        [project, agent, author, text, answer].iter().any(|it| it.is_some())
             || since.or(*until).is_some()
             || state.is_some()
             || held.is_some()
@@ -137,6 +141,9 @@ pub(crate) struct ListedLesson {
     pub writer: super::WriterKind,
     /// Null if it belongs to no project.
     pub project: Option<String>,
+    /// The name of its agent. Absent if it belongs to none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub agent_name: Option<String>,
     /// How often this node gave it or a copy to an agent.
     pub given: u64,
     /// The runs of other nodes that got it or a copy, as far as they have published them.

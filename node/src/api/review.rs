@@ -270,6 +270,9 @@ pub(crate) struct ShowResponse {
     pub next: Option<usize>,
     /// Id of the lesson's bank.
     pub bank: String,
+    /// The name of its agent. Absent if it belongs to none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub agent_name: Option<String>,
     /// Present if requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<TrustExplanation>,

@@ -104,6 +104,9 @@ pub(crate) struct ExportedRule {
     pub checksum: String,
     /// The tag of its agent. Null for every agent.
     pub agent: Option<String>,
+    /// That agent's name.
+    #[serde(default)]
+    pub agent_name: Option<String>,
     /// Redacted.
     pub text: RuleText,
 }

@@ -25,7 +25,7 @@ pub struct BeginRequest {
     /// Subject area.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub domain: String,
-    /// Name of the model or agent.
+    /// The model or program that does the run. `agent_name` says whose lessons the run gets.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub agent: String,
     /// Tags for filtering.
@@ -265,6 +265,9 @@ pub struct RunsRequest {
     /// Include finished runs whose names are still retained.
     #[serde(default)]
     pub all: bool,
+    /// Only the runs of the agent with this name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub agent: Option<String>,
 }
 
 /// Request body of `runs drop`, which erases a finished run, a hook conversation or the replica of another node's run.
@@ -306,6 +309,12 @@ pub struct RunSummary {
     pub shared: bool,
     /// The agent that began the run.
     pub agent: String,
+    /// The tag that names or describes its agent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub agent_tag: Option<String>,
+    /// The name of that agent, given or generated.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub agent_name: Option<String>,
     /// Number of recorded steps.
     pub steps: u32,
     /// The state hash after those steps, in hex.

@@ -24,6 +24,9 @@ pub(crate) struct StatsRequest {
     /// The number of UTC days, including today. Defaults to 30.
     #[schemars(range(min = 1, max = MAX_STATS_DAYS))]
     pub days: Option<u64>,
+    /// Lists only the agent with this name in `agents`. The other figures stay those of all agents.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub agent: Option<String>,
 }
 
 /// Response of `stats`: what happened on this node.

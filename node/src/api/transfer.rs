@@ -21,6 +21,9 @@ pub(crate) struct ExportRequest {
     pub kind: Option<LessonKind>,
     /// Leaves out lessons that have another `project:` tag than this one.
     pub project_tag: Option<String>,
+    /// Only the lessons of the agent with this name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub agent: Option<String>,
     /// Holds back the lessons that hooks would not inject.
     pub for_agents: bool,
     /// Exports the current examples instead, and holds back those that a table cannot express.

@@ -20,13 +20,13 @@ use crate::{
     api::TimeMs,
     memory::case_of_row,
     precedents::{CaseIndex, IndexedCase, Listing, Precedent, Query, Reader},
-    privacy::sanitize::{OperatorText, Strictness, mask_message, redacted, without_markers},
+    privacy::sanitize::{Strictness, mask_message, redacted, without_markers},
     recall::{
         examples::{
             precedents::{block, is_safe_label},
             shared_form,
         },
-        kind_of_work::work_tag,
+        kind_of_work::{description, plain_words},
     },
 };
 
@@ -146,7 +146,7 @@ impl Forecast {
 
 impl Instructions {
     fn new(prompt: &str) -> Arc<Self> {
-        let work = OperatorText::new(prompt, std::iter::empty()).and_then(|operator| work_tag(&operator));
+        let work = description(plain_words(prompt), &[]);
         Arc::new(Self { listing: Listing::new(prompt, []), work })
     }
 }

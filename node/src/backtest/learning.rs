@@ -127,7 +127,7 @@ pub(super) async fn learn(site: &Site, planned: Calls, observer: &mut dyn Observ
     import(site, observer).await?;
     let failures = await_jobs(&client, planned.calls as usize, observer).await?;
     let rules = rules(&client).await?;
-    let period = StatsRequest { bank: None, days: Some(MAX_STATS_DAYS) };
+    let period = StatsRequest { bank: None, days: Some(MAX_STATS_DAYS), agent: None };
     let usage = typed::<Stats>(&client.post("stats", &period).await?)?.totals;
     let model = site.writer().to_owned();
     let writer = Writer { model, calls: usage.writer_calls, tokens: usage.writer_tokens, failures };

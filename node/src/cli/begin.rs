@@ -8,8 +8,9 @@ use super::{
     words::{bank_label, removed},
 };
 use crate::{
-    api::{ApiResult, BeginRequest, BeginResponse},
+    api::{ApiResult, BeginRequest, BeginResponse, PromptedBeginRequest},
     interfaces::{client, http::MAX_BODY_BYTES},
+    recall::agents::AgentName,
 };
 
 #[derive(Debug, Args)]
@@ -30,9 +31,12 @@ pub(super) struct BeginArgs {
     /// Subject area
     #[arg(long, value_name = "DOMAIN", default_value = "")]
     domain: String,
-    /// Name of the model or agent
+    /// The model or program that does the run
     #[arg(long, value_name = "AGENT", default_value = "")]
     agent: String,
+    /// The name of the agent whose lessons the run gets and teaches
+    #[arg(long, value_name = "NAME", value_parser = AgentName::parse)]
+    agent_name: Option<AgentName>,
     /// Tag for filtering; repeatable
     #[arg(long, value_name = "TAG")]
     tag: Vec<String>,
@@ -42,8 +46,13 @@ pub(super) async fn run(args: BeginArgs, context: &mut Context) -> ApiResult<u8>
     let client = context.client()?;
     let words = args.task.join(" ");
     let task = if words == "-" { read_text(&mut context.input, MAX_BODY_BYTES / 2, "the task")? } else { words };
-    let BeginArgs { task: _, name, task_key, bank, domain, agent, tag: tags } = args;
-    let request = BeginRequest { task, task_key, name, bank, domain, agent, tags };
+    let BeginArgs { task: _, name, task_key, bank, domain, agent, agent_name, tag: tags } = args;
+    let request = PromptedBeginRequest {
+        begin: BeginRequest { task, task_key, name, bank, domain, agent, tags },
+        agent_name: agent_name.as_ref().map(ToString::to_string),
+        system_prompt: String::new(),
+        tools: Vec::new(),
+    };
     let answer = client.post("begin", &request).await?;
     context.show(&answer, |begun: &BeginResponse| begun.run.clone())?;
     if !context.out.is_json() {

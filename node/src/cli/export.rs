@@ -31,6 +31,7 @@ use super::{
 use crate::{
     api::{ApiError, ApiResult, ExportLine, ExportRequest, LessonLine, LessonQuery},
     interfaces::client::Download,
+    privacy::sanitize::brief,
     recall::triggers,
     sharing::transfer::{cannot, markdown},
 };
@@ -55,11 +56,14 @@ pub(super) struct ExportArgs {
     /// name, markdown is text for a prompt
     #[arg(long, value_name = "PROJECT")]
     project: Option<PathBuf>,
+    /// Only the lessons of the agent with this name, as in 'list'
+    #[arg(long, value_name = "NAME")]
+    agent: Option<String>,
     /// With --format examples, only those that have exactly this answer
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
     answer: Option<String>,
     /// With --format skill, write the Markdown lessons in this folder as one skill. Needs no home
-    #[arg(long, value_name = "DIR", conflicts_with_all = ["bank", "kind", "project"])]
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["bank", "kind", "project", "agent"])]
     from: Option<PathBuf>,
 }
 
@@ -118,7 +122,7 @@ impl Lessons {
 }
 
 pub(super) async fn run(args: ExportArgs, context: &mut Context) -> ApiResult<u8> {
-    let ExportArgs { bank, format, out, kind, project, answer, from } = args;
+    let ExportArgs { bank, format, out, kind, project, agent, answer, from } = args;
     let examples = format == Format::Examples;
     if answer.is_some() && !examples {
         return Err(ApiError::bad_request("--answer needs --format examples"));
@@ -140,17 +144,35 @@ pub(super) async fn run(args: ExportArgs, context: &mut Context) -> ApiResult<u8
         if kind.is_some() {
             return Err(ApiError::bad_request("a playbook is exported whole: omit --kind"));
         }
+        if agent.is_some() {
+            return Err(ApiError::bad_request("this format has a folder for each agent of a project: omit --agent"));
+        }
         return playbook::export(&path, bank, project, context).await;
     }
     let among = LessonQuery { bank: bank.clone(), examples, ..LessonQuery::default() };
+    if let Some(name) = &agent {
+        let query = LessonQuery { agent: agent.clone(), limit: 1, ..among.clone() };
+        let page = project::fetch(&query, context).await?;
+        if page.total + page.unsearched == 0 {
+            let message = format!("no {noun} belongs to an agent called '{}': see 'folklore list'", brief(name));
+            return Err(ApiError::not_found(message));
+        }
+    }
     let selected = match project {
         Some(text) => Some(project::select(&text, among, context).await?),
         None => None,
     };
     let is_named = matches!(selected, Some(Selected::Named(_)));
     let project_tag = selected.as_ref().map(Selected::tag);
-    let request =
-        ExportRequest { bank, kind, project_tag, for_agents: format != Format::Jsonl && !examples, examples, answer };
+    let request = ExportRequest {
+        bank,
+        kind,
+        project_tag,
+        agent,
+        for_agents: format != Format::Jsonl && !examples,
+        examples,
+        answer,
+    };
     let lines = context.client()?.download("export", Some(json!(request))).await?;
     let note = incomplete::warn(request.bank.map_or(Taken::AllBanks, Taken::Named), "the export", context).await?;
     let report = Report { note, ..Report::default() };

@@ -17,7 +17,8 @@ use crate::{
     interfaces::client::{Client, typed},
 };
 
-const GIVEN_COLUMN: usize = 4;
+const AGENT_COLUMN: usize = 3;
+const GIVEN_COLUMN: usize = 5;
 const ORDERS: [(&str, LessonOrder); 8] = [
     ("newest", LessonOrder::Newest),
     ("oldest", LessonOrder::Oldest),
@@ -36,6 +37,9 @@ pub(super) struct ListArgs {
     /// Filter by project: its name, a part of it, or a path such as '.'
     #[arg(long, value_name = "PROJECT")]
     project: Option<String>,
+    /// Filter by the name of an agent
+    #[arg(long, value_name = "NAME")]
+    agent: Option<String>,
     /// Filter by author: a member's name, 'me', or the end of a node id
     #[arg(long, value_name = "NAME")]
     author: Option<String>,
@@ -120,6 +124,7 @@ pub(super) async fn run(args: ListArgs, context: &mut Context) -> ApiResult<u8> 
     let ListArgs {
         words,
         project: name,
+        agent,
         author,
         since,
         before,
@@ -139,6 +144,7 @@ pub(super) async fn run(args: ListArgs, context: &mut Context) -> ApiResult<u8> 
         kind,
         domain,
         project: name.as_deref().map(project).transpose()?.map(|project| project.name),
+        agent,
         author,
         since,
         until: before,
@@ -173,11 +179,16 @@ fn text(page: &LessonPage, query: &LessonQuery) -> String {
         (true, 0) => "no lessons yet: teach one with 'folklore teach \"TEXT\"'".to_owned(),
         (true, total) => format!("no {noun}s on this page ({total} in all)"),
         (false, total) => {
-            let header = ["ID", "DATE", "PROJECT", "AUTHOR", "GIVEN", &noun.to_uppercase()].map(str::to_owned).to_vec();
+            let header =
+                ["ID", "DATE", "PROJECT", "AGENT", "AUTHOR", "GIVEN", &noun.to_uppercase()].map(str::to_owned).to_vec();
+            let has_agents = page.lessons.iter().any(|lesson| lesson.agent_name.is_some());
             let rows = table([header].into_iter().chain(page.lessons.iter().map(row)).map(|mut cells| {
                 // The uses of an example are not counted.
                 if query.examples {
                     cells.remove(GIVEN_COLUMN);
+                }
+                if !has_agents {
+                    cells.remove(AGENT_COLUMN);
                 }
                 cells
             }));
@@ -206,6 +217,7 @@ fn row(lesson: &ListedLesson) -> Vec<String> {
         short_id(id).to_owned(),
         format!("{:.10}", lesson.date.to_string()),
         project.to_owned(),
+        lesson.agent_name.as_deref().unwrap_or("-").to_owned(),
         written_by(&lesson.author, lesson.writer),
         match lesson.given_elsewhere {
             0 => lesson.given.to_string(),

@@ -52,6 +52,7 @@ mod reachability;
 mod recall;
 mod remote;
 mod remove;
+mod rename_agent;
 mod restart;
 mod restore;
 mod resume;
@@ -237,6 +238,8 @@ enum Command {
     Pin(pin::PinArgs),
     /// Show or correct a project's names, or go back in time with --restore
     Project(project::ProjectArgs),
+    /// Give an agent another name, or join it with another agent
+    RenameAgent(rename_agent::RenameAgentArgs),
     /// Vouch for a lesson
     Endorse(review::LessonArgs),
     /// Mark a lesson as wrong
@@ -539,6 +542,7 @@ fn dispatch(command: Command, verbose: u8, launch: up::BoxedLaunch, context: &mu
         Command::Approve(args) => wait(review::approve(args, context)),
         Command::Review(args) => wait(review::run(args, context)),
         Command::Project(args) => wait(project::run(args, context)),
+        Command::RenameAgent(args) => wait(rename_agent::run(args, context)),
         Command::Pin(args) => wait(pin::run(args, context)),
         Command::Endorse(args) => wait(review::endorse(args, context)),
         Command::Dispute(args) => wait(review::dispute(args, context)),

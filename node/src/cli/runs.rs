@@ -17,6 +17,9 @@ pub(super) struct RunsArgs {
     /// Include finished runs whose names are still retained
     #[arg(long)]
     all: bool,
+    /// Only the runs of the agent with this name
+    #[arg(long, value_name = "NAME")]
+    agent: Option<String>,
     #[command(subcommand)]
     command: Option<RunsCommand>,
 }
@@ -33,12 +36,14 @@ pub(super) async fn run(args: RunsArgs, context: &mut Context) -> ApiResult<u8> 
     match args.command {
         Some(RunsCommand::Drop(args)) => erasure::run(args, context).await,
         Some(RunsCommand::Retention(args)) => retention::run(args, context).await,
-        None => context.post("runs", &RunsRequest { all: args.all }, list).await,
+        None => context.post("runs", &RunsRequest { all: args.all, agent: args.agent }, list).await,
     }
 }
 
 fn list(ListedRuns { runs, incomplete }: &ListedRuns) -> String {
-    let mut text = if runs.is_empty() { "no run is under way".to_owned() } else { table(runs.iter().map(row)) };
+    let has_agents = runs.iter().any(|listed| listed.run.agent_name.is_some());
+    let rows = runs.iter().map(|listed| row(listed, has_agents));
+    let mut text = if runs.is_empty() { "no run is under way".to_owned() } else { table(rows) };
     if *incomplete {
         text += "\nsome members did not answer in full, so their runs may be missing";
     }
@@ -51,7 +56,7 @@ fn replaced(successor: &Successor) -> String {
     format!("{how} {}{end}", short_node(&successor.node))
 }
 
-fn row(ListedRun { run, replaced_by, .. }: &ListedRun) -> Vec<String> {
+fn row(ListedRun { run, replaced_by, .. }: &ListedRun, has_agent_column: bool) -> Vec<String> {
     let mut state = match (&run.outcome, replaced_by, &run.copy_of, &run.branch) {
         (Some(outcome), Some(successor), ..) => format!("{outcome}, {}", replaced(successor)),
         (Some(outcome), None, ..) => outcome.to_string(),
@@ -69,5 +74,10 @@ fn row(ListedRun { run, replaced_by, .. }: &ListedRun) -> Vec<String> {
     // Copies and hook runs have no lease.
     let name =
         if run.copy_of.is_some() || run.lease == 0 { run.name.clone() } else { format!("{}@{}", run.name, run.lease) };
-    vec![name, state, steps, uncertain, run.touched.to_string(), run.task.clone()]
+    let mut cells = vec![name, state, steps, uncertain, run.touched.to_string()];
+    if has_agent_column {
+        cells.push(run.agent_name.as_deref().unwrap_or("-").to_owned());
+    }
+    cells.push(run.task.clone());
+    cells
 }

@@ -141,6 +141,7 @@ fn text(response: &ShowResponse, warning: &str, versions: &str) -> String {
     let about = fields(&[
         ("id", &response.lesson.id),
         ("bank", &response.bank),
+        ("agent", response.agent_name.as_deref().unwrap_or_default()),
         ("taught by", &authors.join(", ")),
         ("state", &standing::state(response)),
         ("reports", &standing::reports(reports)),

@@ -42,11 +42,28 @@ pub(super) struct StatsArgs {
     /// The number of days, up to 90
     #[arg(long, default_value_t = DEFAULT_STATS_DAYS)]
     days: u64,
+    /// Only the runs and the control group of the agent with this name
+    #[arg(long, value_name = "NAME")]
+    agent: Option<String>,
 }
 
 pub(super) async fn run(args: StatsArgs, context: &mut Context) -> ApiResult<u8> {
+    let request = StatsRequest { bank: args.bank, days: Some(args.days), agent: args.agent };
+    if let Some(name) = &request.agent {
+        return context.post("stats", &request, |stats| agent_text(stats, name)).await;
+    }
     let advice = if context.has_gateway()? { &FOR_FLEETS } else { &FOR_OTHERS };
-    context.post("stats", &StatsRequest { bank: args.bank, days: Some(args.days) }, |stats| text(stats, advice)).await
+    context.post("stats", &request, |stats| text(stats, advice)).await
+}
+
+fn agent_text(stats: &Stats, name: &str) -> String {
+    let period = count(len(&stats.days), "day");
+    let mut sections = agents::sections(&stats.agents, &period);
+    sections.extend(stats.agents.iter().filter_map(control::agent_section));
+    if sections.is_empty() {
+        return format!("no run of an agent called '{name}' has ended (this site, {period}): see 'folklore stats'");
+    }
+    sections.join("\n\n")
 }
 
 fn text(stats: &Stats, advice: &Advice) -> String {

@@ -104,12 +104,9 @@ pub(crate) struct Event {
     /// Digests of the internal hosts that the prompt names or the call visits, which redaction takes out of their texts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) hidden_hosts: Vec<HostDigest>,
-    /// The tag of the agent's kind of work, which the daemon derives from `operator`.
+    /// The work tags of its agent, which the daemon derives from `operator`.
     #[serde(skip)]
-    pub work: Option<String>,
-    /// The tags that its agent had before its system prompt was edited.
-    #[serde(skip)]
-    pub(crate) earlier_work: Vec<String>,
+    pub work: Vec<String>,
     /// Whether the daemon has taken up its `handoff`.
     #[serde(skip)]
     pub(crate) has_new_agent: bool,
@@ -243,8 +240,7 @@ impl Event {
             handoff: None,
             attachments: None,
             hidden_hosts: Vec::new(),
-            work: None,
-            earlier_work: Vec::new(),
+            work: Vec::new(),
             has_new_agent: false,
             has_tools: false,
             not_latest: false,

@@ -227,17 +227,16 @@ impl Conversations {
             event.has_new_agent = true;
         }
         if let Some(operator) = event.operator.take() {
-            self.lesson_writer.note_operator(&event.origin.run_id(), &operator);
-            self.ingest.library().note_listing(&event.origin.run_id(), &operator);
-            self.ingest.library().note_tools(&event.origin.run_id(), &operator);
+            let conversation = event.origin.run_id();
+            let is_named = operator.agent_name().is_some();
+            if is_named || self.routing.is_fleet(&event.origin) || self.routing.keeps_examples(&event.origin) {
+                event.work = self.ingest.identify_agent(&operator, &conversation);
+            }
+            self.lesson_writer.note_operator(&conversation, &operator, &event.work);
+            self.ingest.library().note_listing(&conversation, &operator);
+            self.ingest.library().note_tools(&conversation, &operator);
             event.has_tools = operator.has_tools();
             self.ingest.redaction().note_operator(self.routing.bank_of(&event.origin), &operator);
-            if self.routing.is_fleet(&event.origin) || self.routing.keeps_examples(&event.origin) {
-                let mut tags = self.ingest.library().note_agent(&operator).into_iter();
-                event.work = tags.next();
-                event.earlier_work = tags.collect();
-                self.ingest.usage().note_agent(event.work.as_ref(), &operator);
-            }
         }
         if let Some(events) = event.dropped.take() {
             self.recorder.losses.add_dropped(DropCause::Remote, events);

@@ -184,10 +184,10 @@ impl Contexts {
         if !advisor.audience.gets_playbook && !gets_places {
             return None;
         }
-        let operator = request.upcoming_run.as_ref().and_then(examples::operator_of)?;
-        advisor.audience.work = self.ingest.library().note_agent(&operator);
-        advisor.audience.offered = Arc::new(ToolFingerprints::of(&operator.tool_definitions()));
-        advisor.playbook(request.upcoming_run.as_ref().map_or("", |run| &run.begin.task))
+        let upcoming = request.upcoming_run.as_ref().filter(|upcoming| upcoming.system_prompt.is_some())?;
+        advisor.audience.work = self.work_of(upcoming);
+        advisor.audience.offered = Arc::new(ToolFingerprints::of(&examples::operator_of(upcoming).tool_definitions()));
+        advisor.playbook(&upcoming.begin.task)
     }
 
     fn audience<'a>(&self, request: &'a ContextRequest, run: Option<&RunInfo>) -> ApiResult<Audience<'a>> {
@@ -218,11 +218,16 @@ impl Contexts {
         // A caller without a project that asks for lessons, or names them, can read which versions they are for.
         let is_for_any_package = projects.is_empty() && (request.explicit || request.candidates.is_some());
         let is_fleet = kind.is_fleet(bank_use);
+        let work = match (run, &request.upcoming_run) {
+            (Some(run), _) => recall::kind_of_work::work_tags(&run.tags).cloned().collect(),
+            (None, Some(upcoming)) if upcoming.agent_name.is_some() => self.work_of(upcoming),
+            (None, _) => Vec::new(),
+        };
         Ok(Audience {
             packages: if is_for_any_package { None } else { Some(&request.uses) },
             is_fleet: (is_opening || !request.explicit) && is_fleet,
             nearest: request.k.unwrap_or(recall::NEAREST_LESSONS),
-            work: run.iter().flat_map(|run| recall::kind_of_work::work_tags(&run.tags)).cloned().collect(),
+            work,
             offered: run.map(|run| self.ingest.library().places.tools(&run.name)).unwrap_or_default(),
             // A fleet's agents serve others than the node's user.
             gets_personal: !is_fleet && self.gets_personal(&bank, is_for_run)?,

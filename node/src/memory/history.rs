@@ -55,10 +55,20 @@ impl History {
             run.outcome = outcomes.get(&run.id).copied().flatten().or(run.outcome);
         }
         list.runs.extend(conversations.listing.runs(request.all, self.banks.view.bank)?.into_iter().map(Into::into));
+        list.runs.iter_mut().for_each(|listed| self.name_agent(&mut listed.run));
+        if let Some(name) = &request.agent {
+            let agents = &self.finder.ingest.library().agents;
+            list.runs.retain(|listed| agents.is_called(listed.run.agent_tag.as_slice(), name));
+        }
         list.runs.sort_by_key(|api::ListedRun { run, .. }| {
             (run.outcome.is_some(), run.copy_of.is_some(), Reverse(run.touched))
         });
         Ok(list)
+    }
+
+    /// Summaries are cached without the name, because the operator can change it.
+    fn name_agent(&self, run: &mut api::RunSummary) {
+        run.agent_name = self.finder.ingest.library().agents.name_of(run.agent_tag.as_slice());
     }
 
     fn resolve(&self, conversations: &Conversations, name: &str) -> ApiResult<NamedRuns> {

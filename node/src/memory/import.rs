@@ -1,5 +1,6 @@
 //! The import service: finds and parses files, feeds their runs and lessons to ingest, and reports progress.
 
+mod agents;
 mod cases;
 mod decided;
 mod edited;

@@ -384,6 +384,7 @@ impl Lessons {
         };
         let claims: Vec<_> = claims.iter().map(describe).collect();
         Ok(api::ShowResponse {
+            agent_name: self.ingest.library().agents.name_of(&lesson.fields.tags),
             lesson,
             standing: to_standing(state, &standing),
             authors: standing.authors.iter().map(ToString::to_string).collect(),

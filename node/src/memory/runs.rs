@@ -67,24 +67,24 @@ impl Runs {
     ///
     /// With an idempotency `key`, the run's id is derived from the request, so a retry finds the run that it began.
     pub fn begin(&self, request: api::PromptedBeginRequest, key: Option<&str>) -> ApiResult<api::BeginResponse> {
-        let api::PromptedBeginRequest { begin, system_prompt, tools } = request;
+        let api::PromptedBeginRequest { begin, agent_name, system_prompt, tools } = request;
         let bank = self.banks.resolve(begin.bank.as_deref())?;
         let tools: Vec<String> = tools.into_iter().map(|tool| serde_json::Value::Object(tool).to_string()).collect();
         let operator = OperatorText::new(&system_prompt, tools.iter().map(String::as_str));
+        let operator = OperatorText::with_agent_name(operator, agent_name.as_deref());
         let is_fleet = self.ingest.library().is_fleet_bank(&bank.id);
         let work = match &operator {
-            Some(operator) if is_fleet => self.ingest.library().note_agent(operator),
+            Some(operator) if is_fleet || operator.agent_name().is_some() => {
+                self.ingest.identify_agent(operator, begin.name.as_ref().unwrap_or(&begin.task))
+            }
             _ => Vec::new(),
         };
-        if let Some(operator) = &operator {
-            self.ingest.usage().note_agent(work.first(), operator);
-        }
-        let begun = self.begin_tagged(begin, key, work)?;
+        let begun = self.begin_tagged(begin, key, work.clone())?;
         if let Some(text) = operator {
             self.ingest.redaction().note_operator(bank.id, &text);
             self.ingest.library().note_listing(&begun.name, &text);
             self.ingest.library().note_tools(&begun.name, &text);
-            self.lesson_writer.note_operator(&begun.name, &text);
+            self.lesson_writer.note_operator(&begun.name, &text, &work);
         }
         Ok(begun)
     }

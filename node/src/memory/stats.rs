@@ -26,7 +26,8 @@ impl Services {
         if self.banks.view.bank.is_none() {
             counted.push(NO_BANK);
         }
-        let mut stats = usage.report(&counted, request.days.unwrap_or(DEFAULT_STATS_DAYS), sources)?;
+        let days = request.days.unwrap_or(DEFAULT_STATS_DAYS);
+        let mut stats = usage.report(&counted, days, request.agent.as_deref(), sources)?;
         for error in &mut stats.top_errors {
             let local = usage.fixes.get_or_search(only, error, || local_fix(catalogue, only, error));
             let offline = || banks.iter().find_map(|bank| offline_fix(catalogue, bank, error));

@@ -1,20 +1,19 @@
 //! Tells the agents of a fleet apart, although they share a gateway, a bank and a project.
 //!
-//! Similar words cannot do that: a bank's customers and a shop's both ask for refunds. So a run is tagged with
-//! sketches of its system prompt and its tools' names, and its lessons inherit the tag. The sketches are b-bit minwise
-//! hashes (Li and König, 2010), so they stay alike when a prompt is edited or a tool is added.
+//! Similar words cannot do that: a bank's customers and a shop's both ask for refunds. So a run gets work tags from
+//! [`Agents`](super::agents::Agents), and its lessons inherit them. They are its agent's name, if it has one, and a
+//! description: sketches of its system prompt and its tools' names. The sketches are b-bit minwise hashes (Li and
+//! König, 2010), so they stay alike when a prompt is edited or a tool is added.
 //!
 //! The tags are stored in lessons. Never change how they are computed.
 
 use std::collections::BTreeSet;
 
 use folklore_fixes::tags::Tags;
-use folklore_store::example::agent::{self, SKETCH_HASHES, WORK_PREFIX};
+use folklore_store::example::agent::{self, SKETCH_HASHES, UNDESCRIBED, WORK_PREFIX};
 pub(crate) use folklore_store::nearest::Fit;
 
-use crate::privacy::sanitize::OperatorText;
-
-/// The agents that one run or lesson names.
+/// The names of one run or lesson, and likewise its descriptions.
 pub(crate) const MAX_WORK_TAGS: usize = 3;
 
 const TOOL_PREFIX: &str = "for-tool:";
@@ -24,10 +23,9 @@ const PROMPT_WORDS: usize = 64;
 /// A shorter prompt, such as "You are a helpful assistant", says less about an agent than its tools do.
 const MIN_WORDS_BESIDE_TOOLS: usize = 12;
 
-/// The tag for the runs of an agent. `None` if nothing describes the agent.
-pub(crate) fn work_tag(operator: &OperatorText) -> Option<String> {
-    let tools = operator.tool_names();
-    let mut words: Vec<&str> = plain_words(operator.prompt()).take(PROMPT_WORDS).collect();
+/// The tag for an agent whose prompt has these [plain words](plain_words). `None` if nothing describes the agent.
+pub(crate) fn description<'a>(prompt: impl Iterator<Item = &'a str>, tools: &[String]) -> Option<String> {
+    let mut words: Vec<&str> = prompt.take(PROMPT_WORDS).collect();
     if !tools.is_empty() && words.len() < MIN_WORDS_BESIDE_TOOLS {
         words.clear();
     }
@@ -35,12 +33,38 @@ pub(crate) fn work_tag(operator: &OperatorText) -> Option<String> {
     if pairs.is_empty() && tools.is_empty() {
         return None;
     }
-    Some(format!("{WORK_PREFIX}{}:{}", sketch(&pairs), sketch(&tools)))
+    Some(format!("{WORK_PREFIX}{}:{}", sketch(&pairs), sketch(tools)))
 }
 
-/// The work tags among `tags`.
+/// The work tags among `tags`, with the names first.
 pub(crate) fn work_tags(tags: &[String]) -> impl Iterator<Item = &String> {
-    tags.iter().filter(|tag| agent::is_work_tag(tag)).take(MAX_WORK_TAGS)
+    names(tags).chain(descriptions(tags))
+}
+
+fn names(tags: &[String]) -> impl Iterator<Item = &String> {
+    tags.iter().filter(|tag| is_name(tag)).take(MAX_WORK_TAGS)
+}
+
+fn descriptions(tags: &[String]) -> impl Iterator<Item = &String> {
+    tags.iter().filter(|tag| agent::is_work_tag(tag) && !is_name(tag)).take(MAX_WORK_TAGS)
+}
+
+fn is_name(tag: &str) -> bool {
+    agent::name_in(tag).is_some()
+}
+
+pub(crate) fn has_name(tags: &[String]) -> bool {
+    names(tags).next().is_some()
+}
+
+/// The first name and the first description among `tags`.
+pub(crate) fn main_tags(tags: &[String]) -> Vec<String> {
+    names(tags).take(1).chain(descriptions(tags).take(1)).cloned().collect()
+}
+
+/// The one tag that a run's precedents have. Those of an undescribed agent have none, and so count for its project.
+pub(crate) fn precedents_tag(tags: &[String]) -> Option<String> {
+    if tags.iter().any(|tag| tag == UNDESCRIBED) { None } else { work_tags(tags).next().cloned() }
 }
 
 /// What tells a fleet's agents apart: the work tags among `work`, or without any the first project among `projects`.
@@ -49,20 +73,45 @@ pub(crate) fn agent_tags(work: &[String], projects: &[String]) -> Vec<String> {
     if tags.is_empty() { vec![projects.projects().next().map_or(WORK_PREFIX, String::as_str).to_owned()] } else { tags }
 }
 
-/// Whether `tag` describes an agent that `tags` lack and have room for.
-pub(crate) fn adds_work(tags: &[String], tag: &str) -> bool {
-    work_tags(tags).count() < MAX_WORK_TAGS && Fit::of(&[tag.to_owned()], tags) != Fit::Same
+/// Whether `tag` names or describes an agent that `tags` lack and have room for.
+pub(crate) fn adds_work(tags: &[String], tag: &String) -> bool {
+    let known = of_same_form(tags, tag);
+    known.len() < MAX_WORK_TAGS && !known.contains(tag) && Fit::of(std::slice::from_ref(tag), &known) != Fit::Same
 }
 
-/// Whether the agents with these work tags both have tools, and different ones.
+fn of_same_form(tags: &[String], tag: &str) -> Vec<String> {
+    work_tags(tags).filter(|other| is_name(other) == is_name(tag)).cloned().collect()
+}
+
+/// What a conversation with the tags `known` gains from an agent with the tags `work`.
+pub(crate) fn added_tags(known: &[String], work: &[String]) -> Vec<String> {
+    let mut added = Vec::new();
+    for main in main_tags(work).iter().filter(|main| adds_work(known, main)) {
+        let room = MAX_WORK_TAGS - of_same_form(known, main).len();
+        added.extend(of_same_form(work, main).into_iter().filter(|tag| !known.contains(tag)).take(room));
+    }
+    added
+}
+
+/// Whether a description has a sketch of a prompt.
+pub(super) fn has_prompt(tag: &str) -> bool {
+    tag.strip_prefix(WORK_PREFIX).is_some_and(|sketches| !sketches.starts_with(':'))
+}
+
+/// The part of a description that stands for the tools.
+pub(super) fn tools_sketch(tag: &str) -> &str {
+    tag.rsplit(':').next().unwrap_or_default()
+}
+
+/// Whether the agents with these descriptions both have tools, and different ones.
 pub(super) fn have_other_tools(one: &str, other: &str) -> bool {
-    let without_prompt = |tag: &str| [format!("{WORK_PREFIX}:{}", tag.rsplit(':').next().unwrap_or_default())];
+    let without_prompt = |tag: &str| [format!("{WORK_PREFIX}:{}", tools_sketch(tag))];
     agent::is_same(&without_prompt(one), &without_prompt(other)) == Some(false)
 }
 
 /// Whether `tags` describe an agent, and one that was offered no tools.
 pub(super) fn lacks_tools(tags: &[String]) -> bool {
-    work_tags(tags).next().is_some() && work_tags(tags).all(|tag| tag.ends_with(':'))
+    descriptions(tags).next().is_some() && descriptions(tags).all(|tag| tools_sketch(tag).is_empty())
 }
 
 /// The tags for those of `tools` that `advice` names. A name that is also a word, such as "refund", counts
@@ -87,7 +136,7 @@ pub(crate) fn tagged_tools(tags: &[String]) -> Vec<&str> {
 
 /// The words without capitals, digits or the signs of an address, so that a sketch confirms no guess about those. In
 /// a script without spaces, each character is a word.
-pub(super) fn plain_words(text: &str) -> impl Iterator<Item = &str> {
+pub(crate) fn plain_words(text: &str) -> impl Iterator<Item = &str> {
     let words = text
         .split_whitespace()
         .flat_map(|word| word.split_inclusive(is_unspaced))
@@ -128,16 +177,16 @@ mod tests {
     const HELPER: &str = "You are a helpful assistant.";
 
     fn agent(prompt: &str, tools: &str) -> Vec<String> {
-        let tools: Vec<String> = tools.split_whitespace().map(|name| format!(r#"{{"name":"{name}"}}"#)).collect();
-        let operator = OperatorText::new(prompt, tools.iter().map(String::as_str));
-        operator.as_ref().and_then(work_tag).into_iter().collect()
+        let tools: Vec<String> = tools.split_whitespace().map(str::to_owned).collect();
+        description(plain_words(prompt), &tools).into_iter().collect()
     }
 
     #[test]
     fn an_agent_is_recognised_by_its_prompt_or_its_tools() {
         for (one, other, expected) in [
             (agent(ROUTER, ""), agent(&format!("{ROUTER} Be very brief."), ""), Fit::Same),
-            (agent(ROUTER, "route"), agent(ROUTER, "escalate"), Fit::Same),
+            (agent(ROUTER, "route"), agent(ROUTER, "route escalate"), Fit::Same),
+            (agent(ROUTER, "route"), agent(ROUTER, "escalate"), Fit::Other),
             (agent(ROUTER, "find book cancel"), agent(HELPER, "find book cancel pay"), Fit::Same),
             (agent(ROUTER, ""), agent("You book refunds for a shop.", ""), Fit::Other),
             (agent(HELPER, "find book cancel"), agent(HELPER, "refund"), Fit::Other),

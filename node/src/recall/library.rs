@@ -11,17 +11,16 @@ use folklore_store::{
 };
 
 use super::{
+    agents::Agents,
     answer_scans::AnswerScans,
     decisions::{ChangeIndex, DecisionIndex, Decisions, has_decisions},
     exception_index::ExceptionCache,
     fallback_cache::FallbackCache,
-    kind_of_work::work_tag,
     local_pins::Pins,
     neighbor_cache::NeighborCache,
     package_banks::PackageBankIndex,
     path_index::{PathIndex, best_specificity},
     project_agents::ProjectAgents,
-    prompt_edits::PromptEdits,
     rule_versions::RecordCache,
     run_places::RunPlaces,
     sightings::LessonSightings,
@@ -67,7 +66,7 @@ pub(crate) struct Library {
     pub(super) exceptions: ExceptionCache,
     pub ledger: Arc<RunLedger>,
     pub templates: Arc<Templates>,
-    pub prompt_edits: Arc<PromptEdits>,
+    pub agents: Arc<Agents>,
     pub project_agents: Arc<ProjectAgents>,
     pub places: Arc<RunPlaces>,
     pub precedents: Arc<Precedents>,
@@ -104,7 +103,7 @@ impl Library {
             exceptions: ExceptionCache::default(),
             ledger: Arc::new(RunLedger::open(home.dir())),
             templates: Arc::new(Templates::open(home.dir().join("episodes").join("sentences.json"))),
-            prompt_edits: Arc::new(PromptEdits::open(home.dir().join("episodes").join("prompts.json"))),
+            agents: Arc::new(Agents::open(home.dir())),
             project_agents: Arc::new(ProjectAgents::open(home.dir().join("episodes").join("agents.json"))),
             places: Arc::default(),
             precedents,
@@ -120,16 +119,6 @@ impl Library {
     /// Whether `induction.window` is above 1.
     pub fn has_wide_window(&self) -> bool {
         self.extra_room > 0
-    }
-
-    /// The work tags for a run: its agent's own, and then those from before its system prompt was edited.
-    pub fn note_agent(&self, operator: &OperatorText) -> Vec<String> {
-        let Some(own) = work_tag(operator) else { return Vec::new() };
-        let mut tags = vec![own.clone()];
-        if self.has_wide_window() {
-            tags.extend(self.prompt_edits.note(&own, operator.prompt(), self.engine.clock.now().0));
-        }
-        tags
     }
 
     /// Whether any lesson belongs to tools or to a host.

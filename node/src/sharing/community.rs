@@ -4,7 +4,10 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use folklore_fixes::tags::{NEEDS_PREFIX, SUPERSEDES_PREFIX};
 use folklore_protocol::{BankId, Claim, Lesson, LessonDraft, LessonId, State};
-use folklore_store::{example::is_example, storage::bank::BankInfo};
+use folklore_store::{
+    example::{agent, is_example},
+    storage::bank::BankInfo,
+};
 
 use super::{
     joining::Joining,
@@ -241,10 +244,11 @@ pub(crate) fn checked_location(url: &str) -> ApiResult<Location> {
     Ok(Location { url: url.to_owned(), slot: PUBLIC_SLOT.into(), checkout: None })
 }
 
-/// A lesson without its projects' names, and without the tags that refer to a project's files or lessons.
+/// A lesson without its projects' and agents' names, and without the tags that refer to a project's files or lessons.
 fn public_copy(draft: LessonDraft, project: Option<&str>) -> LessonDraft {
     let mut draft = public::without_project(draft, project);
     draft.tags.retain(|tag| ![NEEDS_PREFIX, SUPERSEDES_PREFIX, NAME_PREFIX].iter().any(|it| tag.starts_with(it)));
+    draft.tags.retain(|tag| agent::name_in(tag).is_none());
     draft.tags.truncate(folklore_protocol::MAX_TAGS - 1);
     draft.tags.push(CONTRIBUTION_TAG.into());
     draft

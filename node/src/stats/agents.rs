@@ -1,4 +1,4 @@
-//! Tells agents apart in the statistics, names them, and keeps what the writer has spent on each.
+//! Tells agents apart in the statistics, and keeps what the writer has spent on each.
 
 use std::collections::{HashMap, VecDeque};
 
@@ -6,7 +6,7 @@ use folklore_protocol::BankId;
 use folklore_store::example::agent::may_be_same;
 use serde::{Deserialize, Serialize};
 
-use super::{counts_file::short_hash, days::Day, run_ledger::encoding};
+use super::{days::Day, run_ledger::encoding};
 use crate::{
     api::{TokenUsage, UsageByModel},
     privacy::sanitize::redacted,
@@ -23,7 +23,7 @@ const MAX_TOOL_NAME_BYTES: usize = 64;
 pub(crate) struct AgentKey {
     /// Empty if it has none.
     pub project: String,
-    /// In a fleet, the tag of its [kind of work](crate::recall::kind_of_work).
+    /// In a fleet, the first of its [work tags](crate::recall::kind_of_work).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub work: Option<String>,
 }
@@ -35,33 +35,59 @@ impl AgentKey {
             && self.work.is_some() == other.work.is_some()
             && may_be_same(self.work.as_slice(), other.work.as_slice())
     }
-
-    /// Tells it from another agent of the same name.
-    pub(super) fn short_id(&self) -> String {
-        short_hash(&format!("{}\0{}", self.project, self.work.as_deref().unwrap_or_default()))[..4].to_owned()
-    }
 }
 
-/// A value for each agent. The first key that was seen stands for those that resemble it.
-#[derive(Default)]
-pub(super) struct ByAgent<T> {
-    pub agents: Vec<(AgentKey, T)>,
+/// Gives the name of the agent with some work tags.
+pub(crate) type NameOf = Box<dyn Fn(&[String]) -> Option<String> + Send + Sync>;
+
+/// An agent in a report. The first key that was seen stands for the others.
+pub(super) struct NamedKey {
+    pub key: AgentKey,
+    pub name: String,
+}
+
+/// A value for each agent.
+pub(super) struct ByAgent<'n, T> {
+    pub agents: Vec<(NamedKey, T)>,
     positions: HashMap<AgentKey, Option<usize>>,
+    name_of: Option<&'n NameOf>,
 }
 
-impl<T: Default> ByAgent<T> {
+impl<'n, T: Default> ByAgent<'n, T> {
+    pub fn new(name_of: Option<&'n NameOf>) -> Self {
+        Self { agents: Vec::new(), positions: HashMap::new(), name_of }
+    }
+
     /// `None` for an agent beyond the limit.
     pub fn entry(&mut self, key: AgentKey) -> Option<&mut T> {
-        let agents = &mut self.agents;
-        let position = *self.positions.entry(key).or_insert_with_key(|key| {
-            let known = agents.iter().position(|(known, _)| known.is_same(key));
-            if known.is_some() || agents.len() >= MAX_AGENTS {
-                return known;
+        if !self.positions.contains_key(&key) {
+            let named = self.named(&key);
+            let mut position = self.position(&named);
+            if position.is_none() && self.agents.len() < MAX_AGENTS {
+                position = Some(self.agents.len());
+                self.agents.push((named, T::default()));
             }
-            agents.push((key.clone(), T::default()));
-            Some(agents.len() - 1)
-        });
-        Some(&mut agents[position?].1)
+            self.positions.insert(key.clone(), position);
+        }
+        self.get_mut(&key)
+    }
+
+    pub fn get_mut(&mut self, key: &AgentKey) -> Option<&mut T> {
+        let position = self.positions.get(key).copied().unwrap_or_else(|| self.position(&self.named(key)))?;
+        Some(&mut self.agents[position].1)
+    }
+
+    /// Runs that neither name nor describe their agent are called after their project.
+    fn named(&self, key: &AgentKey) -> NamedKey {
+        let project = if key.project.is_empty() { "no project" } else { &key.project };
+        let name = self.name_of.and_then(|name_of| name_of(key.work.as_slice()));
+        NamedKey { key: key.clone(), name: name.unwrap_or_else(|| project.to_owned()) }
+    }
+
+    fn position(&self, NamedKey { key, name }: &NamedKey) -> Option<usize> {
+        let has_name = |known: &NamedKey| known.key.project == key.project && known.name == *name;
+        let by_name = self.agents.iter().position(|(known, _)| has_name(known));
+        by_name.or_else(|| self.agents.iter().position(|(known, _)| known.key.is_same(key)))
     }
 }
 
@@ -69,7 +95,7 @@ impl<T: Default> ByAgent<T> {
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct AgentLedger {
-    /// A work tag and its agent's first tools, oldest first. A system prompt may hold customers' data, so it is no name.
+    /// A work tag and its agent's first tools, oldest first.
     tools: VecDeque<(String, String)>,
     /// Oldest first.
     pub writer: VecDeque<WriterRow>,
@@ -110,14 +136,6 @@ impl AgentLedger {
         self.tools.push_back((work, shown.join(", ")));
         if self.tools.len() > MAX_AGENTS {
             self.tools.pop_front();
-        }
-    }
-
-    pub fn name_of(&self, agent: &AgentKey) -> String {
-        let project = if agent.project.is_empty() { "no project" } else { &agent.project };
-        match agent.work.as_ref().and_then(|work| self.tools_of(work)) {
-            None | Some("") => project.to_owned(),
-            Some(tools) => format!("{project} ({tools})"),
         }
     }
 

@@ -20,7 +20,8 @@ use crate::{
 };
 
 pub(crate) struct CountsFile<T> {
-    path: PathBuf,
+    /// `None` for counts that are never saved.
+    path: Option<PathBuf>,
     counts: Mutex<T>,
     unsaved: AtomicBool,
     /// Orders writes of the file.
@@ -32,7 +33,11 @@ impl<T: Clone + Default + Serialize + DeserializeOwned> CountsFile<T> {
     pub fn open(path: PathBuf) -> Self {
         let counts = read_counts::<T>(&path);
         let unsaved = AtomicBool::new(counts.is_none());
-        Self { path, counts: Mutex::new(counts.unwrap_or_default()), unsaved, saving: Mutex::default() }
+        Self { path: Some(path), counts: Mutex::new(counts.unwrap_or_default()), unsaved, saving: Mutex::default() }
+    }
+
+    pub fn in_memory(counts: T) -> Self {
+        Self { path: None, counts: Mutex::new(counts), unsaved: AtomicBool::new(false), saving: Mutex::default() }
     }
 
     pub fn read<R>(&self, read: impl FnOnce(&T) -> R) -> R {
@@ -47,12 +52,13 @@ impl<T: Clone + Default + Serialize + DeserializeOwned> CountsFile<T> {
 
     /// Writes the counts if they have changed.
     pub fn save(&self) -> Result<(), FileError> {
+        let Some(path) = &self.path else { return Ok(()) };
         let _saving = self.saving.lock();
         if !self.unsaved.swap(false, Ordering::SeqCst) {
             return Ok(());
         }
         let counts = self.counts.lock().clone();
-        files::replace_json(&self.path, &counts).inspect_err(|_| self.unsaved.store(true, Ordering::SeqCst))
+        files::replace_json(path, &counts).inspect_err(|_| self.unsaved.store(true, Ordering::SeqCst))
     }
 }
 

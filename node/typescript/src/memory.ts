@@ -31,6 +31,8 @@ export interface MemoryOptions {
 }
 
 export interface RunOptions extends Pick<RequestOf<"/v1/begin">, "name" | "agent" | "domain" | "tags" | "tools"> {
+  /** Whose lessons the run gets and teaches. Without it, a fleet infers the agent from `systemPrompt` and `tools`. */
+  agentName?: string;
   /**
    * The agent's, so that lessons keep the labels and codes in it. A fleet's site stores the sentences that several
    * graded runs have in common, and sends them to the model that writes rules.
@@ -62,6 +64,7 @@ export class Memory {
       // With a name, the daemon can recognise a retry of this request.
       name: name ?? randomBytes(8).toString("hex"),
       bank,
+      agent_name: options.agentName,
       agent,
       domain,
       tags: project ? [...tags, `project:${project.toLowerCase()}`] : tags,

@@ -157,6 +157,7 @@ impl Fixture {
             "end" => vec![json!({"run": run, "outcome": "success"})],
             "resume" => vec![json!({"run": run}), json!({"task": "open", "k": 20})],
             "runs" => vec![json!({"all": true})],
+            "agents/rename" => vec![json!({"old": "clerk", "new": "billing"})],
             "state/read" | "state/delete" => in_bank(&[json!({"key": "thread"})]),
             "state/write" => in_bank(&[json!({"key": "thread", "data": "AAAA"})]),
             "threads/read" | "threads/delete" => in_bank(&[json!({"key": "thread"})]),

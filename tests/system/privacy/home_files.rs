@@ -178,6 +178,8 @@ fn serve_a_fleet(node: &Node) {
     post(node, "begin", json!({"name": "invoice", "task": "Book the invoice of Larkspur Holdings", "bank": "books"}));
     post(node, "step", json!({"run": "invoice@1", "n": 1, "action": "respond: Tipping"}));
     post(node, "end", json!({"run": "invoice@1", "outcome": "success"}));
+    post(node, "begin", json!({"task": "Sort the mail", "agent_name": "clerk"}));
+    node.json(["rename-agent", "clerk", "sorter"]);
     post(node, "hook/receipts/save", json!({"scope": {}, "keys": [1], "receipt": {"session": "s"}}));
     post(node, "threads/write", json!({"key": THREAD, "checkpoints": [{"id": "a"}]}));
     post(node, "threads/write", json!({"key": THREAD, "checkpoints": [{"id": "b", "parent": "a"}]}));

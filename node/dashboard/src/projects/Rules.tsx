@@ -29,10 +29,10 @@ export function Rules({ handbook }: { handbook: Handbook }) {
   const count = `${plural(given.length, "rule")} in bank ${bankName(banks, bank)}`;
   return (
     <div class="stack">
-      {playbooks.map((playbook, index) => (
+      {playbooks.map((playbook) => (
         <PlaybookCard
           key={playbook.agent}
-          title={playbooks.length > 1 ? `Playbook ${index + 1} of ${playbooks.length}` : "Playbook"}
+          title={playbook.agent_name ? `Playbook of ${playbook.agent_name}` : "Playbook"}
           playbook={playbook}
           handbook={handbook}
         />

@@ -30,6 +30,7 @@ export function RunFacts({ run, project, score, isBrief }: Props) {
       {run.control && <Badge state="control-group" />}
       {score !== undefined && <span>score {Number(score.toPrecision(6))}</span>}
       <span>{gatewayName(run) ?? run.agent}</span>
+      {run.agent_name && <span>agent {run.agent_name}</span>}
       {project && <a href={projectHref(project, run.bank)}>project {project}</a>}
       {run.copy_of && <span>on node {shortNode(run.copy_of)}</span>}
       <span>{plural(run.steps, "step")}</span>

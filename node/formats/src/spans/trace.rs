@@ -23,6 +23,10 @@ use crate::{
     usage::{CallSpans, ModelCall},
 };
 
+/// The attributes that name an agent, in OpenTelemetry's and OpenInference's conventions.
+const AGENT_NAMES: [&str; 2] = ["gen_ai.agent.name", "agent.name"];
+const MAX_AGENT_NAME_CHARS: usize = 200;
+
 /// What the spans of one trace have said so far.
 #[derive(Default, Serialize, Deserialize)]
 pub struct Trace {
@@ -40,6 +44,9 @@ pub struct Trace {
     tree: SpanTree,
     #[serde(default)]
     calls: CallSpans,
+    /// The start of each span that names an agent, and that name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    agents: BTreeMap<Key, (u64, String)>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -65,6 +72,10 @@ impl Trace {
             return;
         }
         self.is_gen_ai = true;
+        let agent: String = span.text(&AGENT_NAMES).trim().chars().take(MAX_AGENT_NAME_CHARS).collect();
+        if !agent.is_empty() {
+            self.agents.extend(span.key().map(|key| (key, (span.start, agent))));
+        }
         let response = response_name(&span.text(&[RESPONSE_ID])).map(|name| (span.start, name));
         self.responses.extend(span.key().zip(response.clone()));
         self.last_response = self.last_response.take().max(response);
@@ -101,6 +112,7 @@ impl Trace {
         self.responses.extend(other.responses);
         self.tree.merge(other.tree);
         self.calls.merge(other.calls);
+        self.agents.extend(other.agents);
     }
 
     fn insert(&mut self, turn_key: Key, entry: TraceItem) {
@@ -137,6 +149,18 @@ impl Trace {
             self.responses.iter().filter(|(span, _)| !evaluators.contains(span)).map(|(_, response)| response).max()
         };
         latest.map(|(_, name)| name.as_str())
+    }
+
+    /// The agent that the most spans name. Of several, it is the one that began last, as after a handoff.
+    pub fn agent_name(&self) -> Option<&str> {
+        let evaluators = self.tree.evaluator_spans();
+        let mut spans_and_start = BTreeMap::<&str, (usize, u64)>::new();
+        for (_, (start, name)) in self.agents.iter().filter(|(span, _)| !evaluators.contains(span)) {
+            let (spans, latest) = spans_and_start.entry(name).or_default();
+            *spans += 1;
+            *latest = (*latest).max(*start);
+        }
+        spans_and_start.into_iter().max_by_key(|(_, rank)| *rank).map(|(name, _)| name)
     }
 
     /// Whether any span was a model's, a tool's or an agent's.
@@ -207,8 +231,10 @@ impl Trace {
         self.entries.values().filter(move |entry| !entry.is_from(&evaluators))
     }
 
-    /// Passes every message to `edit_message`, and every action with its observation to `edit_call`. It has no other text.
+    /// Passes every message and agent's name to `edit_message`, and every action with its observation to `edit_call`.
+    /// It has no other text.
     pub fn edit_texts(&mut self, edit_message: impl Fn(&mut String), edit_call: impl Fn(&mut String, &mut String)) {
+        self.agents.values_mut().for_each(|(_, name)| edit_message(name));
         for entry in self.entries.values_mut() {
             match &mut entry.turn {
                 Turn::User(text) | Turn::Assistant(text) | Turn::Thought(text) => edit_message(text),

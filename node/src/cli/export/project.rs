@@ -67,6 +67,6 @@ pub(super) async fn select(text: &Path, among: LessonQuery, context: &mut Contex
     }
 }
 
-async fn fetch(query: &LessonQuery, context: &Context) -> ApiResult<LessonPage> {
+pub(super) async fn fetch(query: &LessonQuery, context: &Context) -> ApiResult<LessonPage> {
     typed(&context.client()?.post("lessons", query).await?)
 }

@@ -5,6 +5,11 @@ use clap::Command;
 /// By command. A line is a command line, or a comment on the next one. None may be so long that the help wraps it.
 const EXAMPLES: &[(&str, &str)] = &[
     (
+        "rename-agent",
+        "# Name an inferred agent, or join it with the agent that is called billing
+        folklore rename-agent brisk-heron-42 billing",
+    ),
+    (
         "backtest",
         "# Without a model or a key, also for ten sites that pool their cases
         folklore backtest tickets.csv --sites 10

@@ -16,12 +16,14 @@ pub(super) fn sections(agents: &[AgentStats], period: &str) -> Vec<String> {
         return Vec::new();
     }
     let mut rows = vec![header("agent", "writer's tokens")];
+    if agents.iter().any(|agent| !agent.tools.is_empty()) {
+        rows[0].push("tools".to_owned());
+    }
     for agent in &agents {
-        rows.push(row(
-            agent.name.clone(),
-            &agent.totals,
-            format!("{:.0}", agent.writer_tokens / agent.totals.runs as f64),
-        ));
+        let writer_tokens = format!("{:.0}", agent.writer_tokens / agent.totals.runs as f64);
+        let mut cells = row(agent.name.clone(), &agent.totals, writer_tokens);
+        cells.push(agent.tools.clone());
+        rows.push(cells);
     }
     let has_estimates = agents.iter().any(|agent| agent.totals.tokens.estimated);
     let text = with_lines(table(rows), has_estimates.then(|| "~ includes estimates".to_owned()));

@@ -12,15 +12,18 @@ pub(super) fn sections(overall: &ControlComparison, agents: &[AgentStats]) -> Ve
         overall.summary.clone(),
         format!("control group (this site, hooks.control_share = {}):\n{}", overall.share, indent(&figures, "  ")),
     ];
-    for agent in agents {
-        let Some(comparison) = agent.control.as_ref().filter(|it| ended(it) < ended(overall)) else { continue };
-        let mut text = comparison.summary.clone();
-        if comparison.steps.difference.is_some() {
-            text = with_lines(text, [self::figures(comparison)]);
-        }
-        sections.push(format!("control group of {}:\n{}", agent.name, indent(&text, "  ")));
-    }
+    let differs = |agent: &&AgentStats| agent.control.as_ref().is_some_and(|it| ended(it) < ended(overall));
+    sections.extend(agents.iter().filter(differs).filter_map(agent_section));
     sections
+}
+
+pub(super) fn agent_section(agent: &AgentStats) -> Option<String> {
+    let comparison = agent.control.as_ref()?;
+    let mut text = comparison.summary.clone();
+    if comparison.steps.difference.is_some() {
+        text = with_lines(text, [figures(comparison)]);
+    }
+    Some(format!("control group of {}:\n{}", agent.name, indent(&text, "  ")))
 }
 
 fn ended(comparison: &ControlComparison) -> u64 {

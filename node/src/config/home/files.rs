@@ -375,6 +375,8 @@ pub(crate) const FILES: &[HomeFile] = &[
         "unpublished counts of lessons; hashes of common sentences and of system prompts",
     )
     .expires("the oldest entries, when full"),
+    copied(&["episodes/agent-names.json"], Document, Absent, "the names that agents have sent, or that you gave them")
+        .expires("the oldest names that agents have sent, when full"),
     copied(&["episodes/sample.json"], Document, Absent, "how often the model reads the routine runs of each tool")
         .expires("some entries, when full"),
     copied(&["imports/*.runs"], Unchecked, Absent, "ids of the runs that an earlier release imported")

@@ -111,7 +111,7 @@ impl Injector {
             briefing = Some((Briefing::Whole, task));
         } else if event.has_new_agent {
             // The conversation's own tags may have no room for this agent's.
-            audience.work.extend(event.work.iter().chain(&event.earlier_work).cloned());
+            audience.work.extend(event.work.iter().cloned());
             briefing = Some((Briefing::Whole, if is_prompt { task.unwrap_or_default() } else { &session.task }));
         } else if let Some(team) = team
             && (is_prompt || is_sandbox)
@@ -125,7 +125,7 @@ impl Injector {
         let mut authors = Vec::new();
         // A program may wrap only the first prompt of each of its agents.
         if event.origin.unattended && briefing.is_some() {
-            authors.extend(event.work.clone().or_else(|| audience.agents().pop()));
+            authors.extend(event.work.first().cloned().or_else(|| audience.agents().pop()));
         }
         if !audience.is_fleet && event.subagent.is_none() {
             authors.push(String::new());

@@ -282,6 +282,8 @@ fn summary(session: &Session, library: &Library) -> RunSummary {
         bank: String::new(),
         shared: false,
         agent: origin.agent.clone(),
+        agent_tag: session.work.first().cloned(),
+        agent_name: None,
         steps: session.steps,
         state: String::new(),
         uncertain: 0,

@@ -32,10 +32,7 @@ use crate::{
         teaching::Teacher,
         writer::LessonWriter,
     },
-    recall::{
-        Audience,
-        kind_of_work::{MAX_WORK_TAGS, adds_work},
-    },
+    recall::{Audience, kind_of_work::added_tags},
     stats::errors::counted_causes,
 };
 
@@ -62,15 +59,9 @@ impl Recorder {
             self.begin(file, &event.origin, &follow_up.writes)?;
         }
         self.record_context(file, event)?;
-        if let Some(tag) = &event.work
-            && file.exists()
-            && adds_work(&file.session().work, tag)
-        {
-            let known = &file.session().work;
-            let tags = [tag].into_iter().chain(&event.earlier_work).filter(|tag| !known.contains(tag));
-            let room = MAX_WORK_TAGS.saturating_sub(known.len());
-            let entries = tags.take(room).map(|tag| LogEntry::Work { tag: tag.clone() }).collect();
-            append(file, event, entries)?;
+        let added = if file.exists() { added_tags(&file.session().work, &event.work) } else { Vec::new() };
+        if !added.is_empty() {
+            append(file, event, added.into_iter().map(|tag| LogEntry::Work { tag }).collect())?;
         }
         if let Some(outcome) = event.outcome
             && outcome != Outcome::Unknown

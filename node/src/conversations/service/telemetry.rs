@@ -38,6 +38,7 @@ use crate::{
             session::{LogEntry, Session},
         },
     },
+    privacy::sanitize::OperatorText,
     stats::cost::reported_turn,
     timing,
 };
@@ -150,6 +151,12 @@ impl Telemetry {
         let conversation = origin.run_id();
         let mut calls = self.traces.calls_set_aside(&origin.session);
         calls.extend(trace.model_calls());
+        let work = match OperatorText::with_agent_name(None, trace.agent_name()) {
+            Some(operator) => {
+                self.ingest.library().agents.identify_logged(&operator, &conversation, self.ingest.now_ms())
+            }
+            None => Vec::new(),
+        };
         let run = trace.into_run();
         // A run that is graded before its last call has a result has that call as its answer.
         let open_call = match run.steps.last() {
@@ -175,6 +182,7 @@ impl Telemetry {
             self.aliases.add(Alias { name, target: NameHash::of(&conversation), at_ms: self.ingest.now_ms() });
         }
         for mut event in events {
+            event.work.clone_from(&work);
             self.routing.prepare_for_examples(&mut event);
             event.redact();
             if event.kind == Kind::SessionEnd {

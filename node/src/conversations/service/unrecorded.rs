@@ -91,7 +91,7 @@ fn given_so_far(recorded: &Session, event: &Event) -> Session {
 
 /// What the event changes before its lessons are chosen. The agent has seen no earlier reply to it.
 fn preceding_entries(session: &Session, event: &Event) -> Vec<LogEntry> {
-    let tags = event.work.iter().chain(&event.earlier_work).filter(|tag| !session.work.contains(tag));
+    let tags = event.work.iter().filter(|tag| !session.work.contains(tag));
     let mut entries: Vec<_> = tags.map(|tag| LogEntry::Work { tag: tag.clone() }).collect();
     entries.push(LogEntry::ReplyLost { event: event.id.clone() });
     if event.kind == Kind::Compacted {

@@ -243,7 +243,8 @@ impl<'a> Call<'a> {
     pub fn agent_hash(&self) -> Mark {
         let prompt: String =
             self.request.system_text().chars().filter(|c| c.is_alphabetic()).take(AGENT_LETTERS).collect();
-        hash("agent", [prompt.as_str()].into_iter().chain(self.request.tools.definitions()))
+        let name = self.labels.agent.as_deref().unwrap_or_default();
+        hash("agent", [name, prompt.as_str()].into_iter().chain(self.request.tools.definitions()))
     }
 }
 

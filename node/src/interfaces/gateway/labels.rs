@@ -12,6 +12,8 @@ const MAX_NAME_BYTES: usize = 200;
 pub(super) struct Labels {
     pub run: Option<String>,
     pub project: Option<String>,
+    /// The daemon checks and repairs it, so that a framework's own name for an agent never fails a request.
+    pub agent: Option<String>,
     pub outcome: Option<Outcome>,
     /// Whether the call is an agent's task, if the caller says.
     pub is_task: Option<bool>,
@@ -28,6 +30,8 @@ pub(super) fn take_header(headers: &mut HeaderMap, name: &str) -> Option<HeaderV
 impl Labels {
     /// Removes the headers, so that they are not forwarded.
     pub fn take(headers: &mut HeaderMap, token: Option<&str>) -> Result<Self, GatewayError> {
+        let agent = take_header(headers, "Folklore-Agent");
+        let agent = agent.map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned());
         let mut text = |name: &'static str| {
             let value = take_header(headers, name);
             match value.map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned()) {
@@ -47,7 +51,7 @@ impl Labels {
             Some(_) => return Err(GatewayError::Header("Folklore-Task", "true or false")),
         };
         let caller = blake3::hash(token.unwrap_or_default().as_bytes());
-        Ok(Self { run: text("Folklore-Run")?, project: text("Folklore-Project")?, outcome, is_task, caller })
+        Ok(Self { run: text("Folklore-Run")?, project: text("Folklore-Project")?, agent, outcome, is_task, caller })
     }
 
     /// Whether a request with these labels can continue a conversation that began with `first`.

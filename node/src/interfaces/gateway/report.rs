@@ -151,6 +151,7 @@ pub(super) fn send(
         // A task is a caller's data, wherever it stands.
         let instructions = reader.system_task.map_or_else(|| call.request.system_text(), |it| it.instructions.clone());
         let operator = OperatorText::new(&instructions, call.request.tools.definitions());
+        let operator = OperatorText::with_agent_name(operator, call.labels.agent.as_deref());
         OperatorText::with_answer_schema(operator, call.request.answer_schema())
     };
     if (is_first || batch.events.iter().any(|(event, _)| is_prompt(event.kind())))

@@ -122,6 +122,9 @@ fn runs() -> Vec<Route> {
         post("/v1/resume", RecordRuns, "Resume or take over a run", |s, q| {
             s.runs.resume_listed(&s.conversations, &q, s.require(ReadConversations))
         }),
+        post("/v1/agents/rename", ManageNode, "Rename an agent, or join two", |s, q: api::RenameAgentRequest| {
+            s.ingest.library().agents.rename(&q.old, &q.new)
+        }),
         post("/v1/runs", ReadBank, "List runs", |s, q| s.history.list(&s.conversations, &q)),
         deletion("/v1/runs/drop", RecordRuns, "Erase a finished run, or a copy", |s, q| {
             crate::memory::erasure::drop_run(s, &s.conversations, &q, s.require(EraseRuns))

@@ -34,6 +34,7 @@ use crate::{
     },
     config::home::Home,
     learning::worker::Induction,
+    privacy::sanitize::OperatorText,
     recall::Library,
     stats::{metrics::Metrics, usage::Usage},
 };
@@ -75,6 +76,13 @@ pub(crate) struct Ingest {
 }
 
 impl Ingest {
+    /// The work tags of a live run. The statistics note its agent's tools.
+    pub fn identify_agent(&self, operator: &OperatorText, run: &str) -> Vec<String> {
+        let work = self.library.agents.identify(operator, run, self.now_ms());
+        self.usage().note_tools(work.first(), operator);
+        work
+    }
+
     pub fn new(
         home: &Home,
         key: Keypair,
@@ -86,6 +94,8 @@ impl Ingest {
     ) -> Self {
         let key = Arc::new(signer::accelerated(key));
         let library = Library::new(home, key.author(), store.clone(), catalogue.clone(), engine.clone());
+        let agents = library.agents.clone();
+        metrics.usage.name_agents_with(Box::new(move |tags| agents.name_of(tags)));
         // No task may get a count that a rollback has undone. The first round of pooling reports any error.
         if library.precedents.is_in_use()
             && let Ok(periods) = library.set_aside()

@@ -11,6 +11,7 @@ use crate::{
     learning::source_id::SourceId,
     precedents::Agent,
     privacy::run_policy::RunPolicy,
+    recall::kind_of_work::precedents_tag,
     scope::{Host, ToolFingerprints},
 };
 
@@ -126,7 +127,7 @@ impl Source {
     }
 
     pub fn precedents_agent(&self) -> Agent {
-        Agent { bank: self.bank, project: self.projects.first().cloned(), work: self.work.first().cloned() }
+        Agent { bank: self.bank, project: self.projects.first().cloned(), work: precedents_tag(&self.work) }
     }
 
     /// Whether it is one of many runs of a program, which may be read together.

@@ -169,7 +169,7 @@ impl Teacher {
     pub fn save(&self) -> ApiResult<()> {
         self.0.selection.lesson_use.save()?;
         self.0.ingest.library().templates.save()?;
-        self.0.ingest.library().prompt_edits.save()?;
+        self.0.ingest.library().agents.save()?;
         self.0.ingest.library().project_agents.save()?;
         self.0.ingest.library().precedents.save()?;
         Ok(self.0.history.save()?)

@@ -171,11 +171,11 @@ impl LessonWriter {
     }
 
     /// Remembers the system prompt and the tools of the run or conversation with this name, until it ends.
-    pub fn note_operator(&self, run: &str, operator: &OperatorText) {
+    pub fn note_operator(&self, run: &str, operator: &OperatorText, work: &[String]) {
         if self.has_wide_window() && self.models.author().is_some() {
             self.intake.system_prompts.note(run, operator.prompt());
             if self.queue.induction.has_playbooks() {
-                self.intake.offered_tools.note(run, operator);
+                self.intake.offered_tools.note(run, operator, work);
             }
         }
     }

@@ -66,10 +66,17 @@ impl Contexts {
 
     /// An agent that names its system prompt again has lost the precedents that it had.
     fn note_prompt(&self, name: &str, upcoming: &UpcomingRun, progress: &mut Progress) {
-        let Some(operator) = operator_of(upcoming) else { return };
-        self.ingest.library().note_listing(name, &operator);
-        progress.work = Some(self.ingest.library().note_agent(&operator));
-        progress.examples.clear();
+        if upcoming.system_prompt.is_some() {
+            self.ingest.library().note_listing(name, &operator_of(upcoming));
+            progress.work = Some(self.work_of(upcoming));
+            progress.examples.clear();
+        }
+    }
+
+    /// The work tags of a run that is not recorded yet.
+    pub(super) fn work_of(&self, upcoming: &UpcomingRun) -> Vec<String> {
+        let run = upcoming.begin.name.as_ref().unwrap_or(&upcoming.begin.task);
+        self.ingest.library().agents.identify(&operator_of(upcoming), run, self.ingest.now_ms())
     }
 
     /// `None` after a failed call, which leaves the situation as it was, and after the agent's final answer.
@@ -96,9 +103,8 @@ impl Contexts {
     }
 }
 
-/// `None` unless the run names its system prompt.
-pub(super) fn operator_of(upcoming: &UpcomingRun) -> Option<OperatorText> {
-    let prompt = upcoming.system_prompt.as_ref()?;
+pub(super) fn operator_of(upcoming: &UpcomingRun) -> OperatorText {
     let tools = Vec::from_iter(upcoming.tools.iter().map(|tool| serde_json::json!(tool).to_string()));
-    Some(OperatorText::new(prompt, tools.iter().map(String::as_str)).unwrap_or_default())
+    let text = upcoming.system_prompt.as_ref().and_then(|it| OperatorText::new(it, tools.iter().map(String::as_str)));
+    OperatorText::with_agent_name(text, upcoming.agent_name.as_deref()).unwrap_or_default()
 }

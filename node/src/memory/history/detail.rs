@@ -28,6 +28,17 @@ impl History {
         request: &api::ShowRunRequest,
         may_read_conversations: ApiResult<()>,
     ) -> ApiResult<RunDetail> {
+        let mut detail = self.find_detail(conversations, request, may_read_conversations)?;
+        self.name_agent(&mut detail.run);
+        Ok(detail)
+    }
+
+    fn find_detail(
+        &self,
+        conversations: &Conversations,
+        request: &api::ShowRunRequest,
+        may_read_conversations: ApiResult<()>,
+    ) -> ApiResult<RunDetail> {
         let store = &self.banks.store;
         if let Some(key) = archive::parse_digest(&request.id).filter(|key| store.run_outcome(key).is_some()) {
             return self.show_stored(key, request.offset, may_read_conversations);

@@ -9,7 +9,7 @@ use std::{
 };
 
 use folklore_protocol::BankId;
-use folklore_store::{example::agent::is_work_tag, storage::runs::log::RunInfo};
+use folklore_store::storage::runs::log::RunInfo;
 
 use self::listed::{Listed, needs_costs, sort};
 use super::{
@@ -17,7 +17,7 @@ use super::{
     search::{Readable, Words},
 };
 use crate::{
-    api::{self, ApiError, ApiResult, ErrorCode, RunCost, RunSummary, TimeMs},
+    api::{self, ApiResult, ErrorCode, RunCost, RunSummary, TimeMs},
     banks::{archive, shards::Shards},
     conversations::Conversations,
     memory::runs::to_summary,
@@ -41,9 +41,6 @@ impl History {
         readable: Readable,
     ) -> ApiResult<api::RecentRuns> {
         let words = Words::parse(&request.text)?;
-        if request.agent.as_deref().is_some_and(|agent| !is_work_tag(agent)) {
-            return Err(ApiError::bad_request("agent is the tag of a fleet's agent, as `handbook` gives it"));
-        }
         let only = self.banks.search_filter(request.bank.as_deref())?;
         self.runs.failover.delete_ended_copies()?;
         let mut all = if request.finished {
@@ -55,6 +52,9 @@ impl History {
         sort(&mut all, request.order);
         let mut matches: Vec<(usize, &Listed)> = all.iter().enumerate().collect();
         matches.retain(|(_, run)| run.passes(request, readable));
+        if let Some(agent) = &request.agent {
+            matches.retain(|(_, run)| run.is_of_agent(agent, &self.finder.ingest.library().agents));
+        }
         if let Some(words) = &words {
             response.partial = !self.search(conversations, &mut matches, words, readable)?;
         }
@@ -69,7 +69,8 @@ impl History {
             return Ok(response);
         }
         for (_, run) in matches.into_iter().skip(request.offset).take(api::RUN_PAGE) {
-            let Some(summary) = self.listed_summary(conversations, run)? else { continue };
+            let Some(mut summary) = self.listed_summary(conversations, run)? else { continue };
+            self.name_agent(&mut summary);
             if let Some(score) = run.score() {
                 response.scores.insert(summary.id.clone(), score);
             }

@@ -27,6 +27,7 @@ use crate::{
         runs::to_summary,
     },
     privacy::sanitize::{brief, redacted},
+    recall::kind_of_work::work_tags,
 };
 
 /// The lessons that came of a run.
@@ -198,6 +199,8 @@ impl History {
             bank: found.bank.id.to_string(),
             shared: self.finder.ingest.library().shared_imports(&found.bank.id).allow(&found.run),
             agent: redacted(&found.run.agent),
+            agent_tag: work_tags(&found.run.tags).next().cloned(),
+            agent_name: None,
             steps: u32::try_from(found.run.steps.len()).unwrap_or(u32::MAX),
             state: String::new(),
             uncertain: 0,

@@ -1,17 +1,17 @@
 //! Makes graded cases of an import's runs and table rows, and says what became of them.
 
-use std::{mem::take, slice, sync::Arc};
+use std::{mem::take, sync::Arc};
 
 use data_encoding::HEXLOWER;
 use folklore_formats::{RunDetails, table::CaseRow};
 use folklore_protocol::{BankId, Outcome, RunDigest};
-use folklore_store::{
-    example::agent::may_be_same,
-    run::{MAX_STEP_TEXT_BYTES, MAX_TASK_BYTES, Run, Step, elide, one_line, shorten},
-};
+use folklore_store::run::{MAX_STEP_TEXT_BYTES, MAX_TASK_BYTES, Run, Step, elide, one_line, shorten};
 use rayon::prelude::*;
 
-use super::precedents::Offered;
+use super::{
+    agents::{ImportedAgents, LoggedAgent},
+    precedents::Offered,
+};
 use crate::{
     api::{self, ApiResult, DEFAULT_PROJECT, Grade, ImportNotes, NoteKind, TimeMs},
     learning::{
@@ -24,13 +24,9 @@ use crate::{
     },
     memory::jobs::Jobs,
     privacy::sanitize::{OperatorText, Redactions, Strictness, brief},
-    recall::kind_of_work::work_tag,
     workspace::project,
 };
 
-/// Each agent's cases need calls of their own. Where the system prompts hardly resemble each other, the further cases
-/// are read together, as the project's.
-const MAX_AGENTS: usize = 16;
 const REPLACED: &str =
     "they were imported before with another task, answer, agent or model, and now have this import's";
 const MASKED: &str = "a word of it looks like a secret or an id, so the model may not see it and no rule may name it";
@@ -49,12 +45,9 @@ pub(super) struct ImportedCases<'a> {
     project: Option<&'a str>,
     /// The system prompt that the request gives.
     system_prompt: Option<Arc<str>>,
-    /// The latest system prompt and tools, with their work tag. Consecutive cases usually share them.
-    latest_agent: Option<(Arc<str>, Vec<String>, Option<String>)>,
     /// The tool definitions of the latest case, as its file has them and as they are kept.
     latest_tools: (Vec<String>, Arc<RunTools>),
-    /// The work tag of each agent so far.
-    agents: Vec<String>,
+    agents: ImportedAgents<'a>,
     has_shown_case: bool,
     offered: Offered,
     /// The graded runs that no model reads, which the next flush keeps for precedents.
@@ -80,9 +73,8 @@ impl<'a> ImportedCases<'a> {
             dry_run,
             project: options.project.as_deref(),
             system_prompt,
-            latest_agent: None,
             latest_tools: Default::default(),
-            agents: Vec::new(),
+            agents: ImportedAgents::new(ingest, bank, dry_run),
             has_shown_case: false,
             offered: Offered::default(),
             unread_runs: Vec::new(),
@@ -100,12 +92,12 @@ impl<'a> ImportedCases<'a> {
     }
 
     /// In a fleet's bank, or on request, gives a run's case the project and the agent that a gateway would have given it.
-    pub fn of_run(&mut self, case: CapturedRun, system_prompt: Option<&str>, tools: &[String]) -> ImportedCase {
+    pub fn of_run(&mut self, case: CapturedRun, details: &RunDetails) -> ImportedCase {
         let is_fleet = self.ingest.library().is_fleet_bank(&self.bank);
         if !is_fleet && self.project.is_none() && self.system_prompt.is_none() {
-            return self.with_agent(case, None, &[]);
+            return self.with_agent(case, LoggedAgent::default());
         }
-        self.like_gateway(case, system_prompt, tools)
+        self.like_gateway(case, details)
     }
 
     /// Takes a graded run that no model reads. If it may become a precedent, returns its digest as it is stored.
@@ -118,7 +110,7 @@ impl<'a> ImportedCases<'a> {
         let strictness = library.strictness(&self.bank);
         let (digest, mut case) = case_of_run(run, details, self.bank, self.log.stamp_ms, strictness);
         case.mask(strictness);
-        let case = self.like_gateway(case, details.system_prompt.as_deref(), &details.tools);
+        let case = self.like_gateway(case, details);
         self.unread_runs.push(case);
         Some(digest)
     }
@@ -133,12 +125,17 @@ impl<'a> ImportedCases<'a> {
         self.import.add_precedents(cases, || Ok(self.log.prepare(self.bank, Vec::new())?))
     }
 
-    fn like_gateway(&mut self, mut case: CapturedRun, system_prompt: Option<&str>, tools: &[String]) -> ImportedCase {
+    fn like_gateway(&mut self, mut case: CapturedRun, details: &RunDetails) -> ImportedCase {
         let is_fleet = self.ingest.library().is_fleet_bank(&self.bank);
         if self.project.is_some() || (is_fleet && case.input.source.projects.is_empty()) {
             case.input.source.projects = project::tags(self.project_of(None), &[]);
         }
-        self.with_agent(case, system_prompt.map(Arc::from), tools)
+        let agent = LoggedAgent {
+            name: details.agent_name.clone(),
+            system_prompt: details.system_prompt.as_deref().map(Arc::from),
+            tools: details.tools.clone(),
+        };
+        self.with_agent(case, agent)
     }
 
     /// The cases of some rows of the table with this `name`, without their secrets.
@@ -155,24 +152,25 @@ impl<'a> ImportedCases<'a> {
         for (row, (mut case, found)) in rows.iter().zip(converted) {
             case.input.source.table = Some(u32::from_le_bytes([a, b, c, d]));
             redactions.merge(found);
-            cases.push(self.with_agent(case, row.system_prompt.clone(), &[]));
+            let agent = LoggedAgent { system_prompt: row.system_prompt.clone(), ..LoggedAgent::default() };
+            cases.push(self.with_agent(case, agent));
         }
         cases
     }
 
-    fn with_agent(&mut self, mut case: CapturedRun, own_prompt: Option<Arc<str>>, tools: &[String]) -> ImportedCase {
-        let system_prompt = self.system_prompt.clone().or(own_prompt);
-        let work = self.work_tag(system_prompt.clone().unwrap_or_default(), tools);
+    fn with_agent(&mut self, mut case: CapturedRun, mut agent: LoggedAgent) -> ImportedCase {
+        agent.system_prompt = self.system_prompt.clone().or(agent.system_prompt);
+        let work = self.agents.work_tags(&agent, &case.identity);
         let source = &mut case.input.source;
         if source.work.is_empty() {
-            source.work.extend(work);
+            source.work = work;
         }
         source.import_stamp_ms = Some(self.log.stamp_ms);
         source.drops_personal = !self.ingest.keeps_personal();
         ImportedCase {
             case,
-            system_prompt,
-            tools: self.run_tools(tools),
+            system_prompt: agent.system_prompt,
+            tools: self.run_tools(&agent.tools),
             is_prompt_fixed: self.system_prompt.is_some(),
         }
     }
@@ -182,41 +180,11 @@ impl<'a> ImportedCases<'a> {
         if self.latest_tools.0 != definitions {
             let mut tools = RunTools::default();
             if let Some(operator) = OperatorText::new("", definitions.iter().map(String::as_str)) {
-                tools.add(&operator);
+                tools.add(&operator, &[]);
             }
             self.latest_tools = (definitions.to_vec(), Arc::new(tools));
         }
         self.latest_tools.1.clone()
-    }
-
-    /// Also tells redaction the prompt's words and labels, as a gateway's request does.
-    fn work_tag(&mut self, prompt: Arc<str>, tools: &[String]) -> Option<String> {
-        if let Some((latest_prompt, latest_tools, tag)) = &self.latest_agent
-            && *latest_prompt == prompt
-            && latest_tools == tools
-        {
-            return tag.clone();
-        }
-        let operator = OperatorText::new(&prompt, tools.iter().map(String::as_str))?;
-        if !self.dry_run {
-            self.ingest.redaction().note_operator(self.bank, &operator);
-        }
-        let mut tag = None;
-        if self.ingest.library().is_fleet_bank(&self.bank) {
-            tag = work_tag(&operator).and_then(|tag| self.agent_like(tag));
-        }
-        self.latest_agent = Some((prompt, tools.to_vec(), tag.clone()));
-        tag
-    }
-
-    /// The tag of the first agent that `tag` resembles. `None` for one beyond the limit.
-    fn agent_like(&mut self, tag: String) -> Option<String> {
-        let known = self.agents.iter().find(|known| may_be_same(slice::from_ref(known), slice::from_ref(&tag)));
-        if known.is_some() || self.agents.len() == MAX_AGENTS {
-            return known.cloned();
-        }
-        self.agents.push(tag.clone());
-        Some(tag)
     }
 
     /// Durably keeps some cases. `file` names their origin in the notes.
@@ -243,6 +211,14 @@ impl<'a> ImportedCases<'a> {
         let has_model = self.import.has_model();
         let reading = self.import.finish(|| Ok(self.log.prepare(self.bank, Vec::new())?))?;
         if let Some(remark) = self.offered.remark(self.ingest.library(), &self.bank, self.dry_run) {
+            notes.add(NoteKind::Remark, &remark, "");
+        }
+        let names = self.agents.names();
+        if !names.is_empty() {
+            let remark = format!(
+                "the runs name their agents: {}; an agent that sends one of these names gets only that one's lessons",
+                brief(&names.join(", "))
+            );
             notes.add(NoteKind::Remark, &remark, "");
         }
         if reading.dropped > 0 {

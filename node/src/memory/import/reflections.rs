@@ -152,7 +152,7 @@ impl<'a> ImportedConversations<'a> {
         if !self.file.opted_out {
             self.add_context(&mut case);
             case.mask(self.strictness());
-            self.cases.push(cases.of_run(case, details.system_prompt.as_deref(), &details.tools));
+            self.cases.push(cases.of_run(case, details));
         }
         digest
     }

@@ -59,7 +59,7 @@ impl Lessons {
                     format!("'folklore review' says why, and 'folklore approve {}' releases it", short_id(&id));
                 response.warnings.push(format!("{} waits for approval: {remedy}", change.file));
             } else {
-                change.stored = Some(text::exported(&lesson, Some(change.file.clone())));
+                change.stored = Some(text::exported(&lesson, Some(change.file.clone()), &self.ingest.library().agents));
             }
         }
         response.warnings.extend(self.banks.engine.sharing_warning(&self.banks.catalogue, &rules.bank));

@@ -9,7 +9,7 @@ use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Claim, Lesson, LessonId, Record, Standing, State};
 use folklore_store::{
     catalogue::{Listed, QueryOptions},
-    example::Example,
+    example::{Example, agent::may_be_same},
     sameness::Advice,
     storage::bank::BankInfo,
 };
@@ -312,6 +312,7 @@ impl Lessons {
                 .author
                 .as_deref()
                 .is_none_or(|wanted| is_called(&row.author, wanted) || self.has_author(row, wanted))
+            && query.agent.as_deref().is_none_or(|name| self.ingest.library().agents.is_called(&lesson.tags, name))
             && query.text.as_deref().is_none_or(has_words)
             && query.held.is_none_or(|held| held == self.held(lesson).is_some())
     }
@@ -353,7 +354,9 @@ impl Lessons {
         let mut by_advice = BTreeMap::<_, Vec<usize>>::new();
         for row in rows {
             let known = by_advice.entry((Advice::of(&row.listed.lesson), row.bank.is_public())).or_default();
-            match known.iter().find(|at| share_project(&groups[**at][0].listed.lesson, &row.listed.lesson)) {
+            let own = &row.listed.lesson;
+            let is_copy = |other: &Lesson| share_project(other, own) && may_be_same(&other.tags, &own.tags);
+            match known.iter().find(|at| is_copy(&groups[**at][0].listed.lesson)) {
                 Some(at) => groups[*at].push(row),
                 None => {
                     known.push(groups.len());
@@ -428,6 +431,7 @@ impl Lessons {
             author: author.clone(),
             writer: *writer,
             project: projects(&listed.lesson).next().map(redacted),
+            agent_name: self.ingest.library().agents.name_of(&listed.lesson.tags),
             given: self.given(group),
             given_elsewhere: self.given_elsewhere(group),
             helped,

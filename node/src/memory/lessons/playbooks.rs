@@ -11,7 +11,11 @@ use crate::{
     banks::shards::Shards,
     learning::ingest::WaitingLesson,
     privacy::sanitize::redacted,
-    recall::{Audience, Candidate, compact, kind_of_work::work_tags, rules::PLAYBOOK_TAG},
+    recall::{
+        Audience, Candidate, compact,
+        kind_of_work::{has_name, work_tags},
+        rules::PLAYBOOK_TAG,
+    },
 };
 
 const MAX_PLAYBOOKS: usize = 32;
@@ -42,9 +46,9 @@ impl Lessons {
 
         let tags = stored.iter().map(|it| &it.tags[..]).chain(waiting.iter().map(|it| &it.fields.tags[..]));
         let mut playbooks = Vec::new();
-        for agent in agents(tags) {
-            let is_agents = |tags: &[String]| may_be_same(agent.as_slice(), tags);
-            let given = self.given_playbook(project, agent.as_slice());
+        for work in agents(tags) {
+            let is_agents = |tags: &[String]| may_be_same(&work, tags);
+            let given = self.given_playbook(project, &work);
             let is_given = |id: &LessonId| given.iter().any(|it| it.lesson.id() == *id);
             let left_out = stored.iter().filter(|it| is_agents(&it.tags) && !is_given(&it.id()));
             let size: usize = given.iter().map(|it| compact::size(it.lesson.fields())).sum();
@@ -54,7 +58,8 @@ impl Lessons {
                 left_out: left_out.map(|it| it.id().to_string()).collect(),
                 waiting: waiting.iter().filter(|it| is_agents(&it.fields.tags)).map(waiting_lines).collect(),
                 given_whole: self.ingest.library().has_playbooks,
-                agent,
+                agent_name: self.ingest.library().agents.name_of(&work),
+                agent: work.first().cloned(),
             });
         }
         Ok(playbooks)
@@ -86,16 +91,15 @@ impl Project<'_> {
     }
 }
 
-/// One tag for each agent that lessons with these tags are for. Lessons that name none are for every agent.
-fn agents<'a>(lessons: impl Iterator<Item = &'a [String]>) -> Vec<Option<String>> {
-    let mut agents: Vec<Option<String>> = Vec::new();
-    for tags in lessons {
-        let agent = work_tags(tags).next().cloned();
-        if agent.is_some() {
-            agents.retain(Option::is_some);
-        }
-        if agents.len() < MAX_PLAYBOOKS && !agents.iter().any(|known| may_be_same(known.as_slice(), tags)) {
-            agents.push(agent);
+/// The work tags of each agent that lessons with these tags are for. Lessons without any are for every agent.
+fn agents<'a>(lessons: impl Iterator<Item = &'a [String]>) -> Vec<Vec<String>> {
+    let mut all = Vec::from_iter(lessons.map(|tags| Vec::from_iter(work_tags(tags).cloned())));
+    // A description may fit several named agents, so it must not stand for them.
+    all.sort_by_key(|work| (!has_name(work), work.is_empty()));
+    let mut agents: Vec<Vec<String>> = Vec::new();
+    for work in all {
+        if agents.len() < MAX_PLAYBOOKS && !agents.iter().any(|known| may_be_same(known, &work)) {
+            agents.push(work);
         }
     }
     agents

@@ -16,6 +16,7 @@ use folklore_store::{
 use crate::{
     api::{self, ApiError, ApiResult, TimeMs},
     privacy::sanitize::{Redactions, redacted},
+    recall::kind_of_work::work_tags,
 };
 
 const TASK_EXCERPT_BYTES: usize = 200;
@@ -141,6 +142,8 @@ pub(crate) fn to_summary(run: RunInfo) -> api::RunSummary {
         id: run.id.to_string(),
         copy_of: run.copy_of.map(|node| node.to_string()),
         control: false,
+        agent_tag: work_tags(&run.tags).next().cloned(),
+        agent_name: None,
         name: run.name,
         task_key: run.task_key,
         agent: run.agent,

@@ -31,11 +31,13 @@ use super::{
 const MAX_TEXT_BYTES: usize = 256 * 1024;
 /// The bytes that are remembered of a bank's system prompts, and of its tool definitions.
 const MAX_KEPT_BYTES: usize = 1024 * 1024;
+/// The bytes that are read of an agent's name. A valid name is shorter.
+const MAX_NAME_BYTES: usize = 200;
 const MAX_SECRETS: usize = 1_024;
 /// A definition that has stayed the same for this many conversations replaces the earlier ones.
 const SETTLED_CONVERSATIONS: u32 = 100;
 
-/// The system prompt and the tool definitions of a conversation.
+/// The system prompt, the tool definitions and the agent's name of a conversation.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub(crate) struct OperatorText {
@@ -46,6 +48,9 @@ pub(crate) struct OperatorText {
     /// The schema of the model's answer, as JSON.
     #[serde(skip_serializing_if = "Option::is_none")]
     answer_schema: Option<String>,
+    /// The name of the agent, if the caller has given one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    agent_name: Option<String>,
 }
 
 impl OperatorText {
@@ -54,7 +59,7 @@ impl OperatorText {
         let tools: Vec<String> = within_limit(tools).map(str::to_owned).collect();
         let is_empty = prompt.is_empty() && tools.is_empty();
         let prompt = head(prompt, MAX_TEXT_BYTES).to_owned();
-        if is_empty { None } else { Some(Self { prompt, tools, answer_schema: None }) }
+        if is_empty { None } else { Some(Self { prompt, tools, ..Self::default() }) }
     }
 
     /// Adds the schema of the model's answer to what [`Self::new`] has returned.
@@ -65,9 +70,24 @@ impl OperatorText {
         }
     }
 
+    /// Adds the agent's name, unless it is blank, to what [`Self::new`] has returned.
+    pub fn with_agent_name(text: Option<Self>, name: Option<&str>) -> Option<Self> {
+        match name.map(str::trim).filter(|name| !name.is_empty()) {
+            Some(name) => {
+                Some(Self { agent_name: Some(head(name, MAX_NAME_BYTES).into()), ..text.unwrap_or_default() })
+            }
+            None => text,
+        }
+    }
+
+    pub fn agent_name(&self) -> Option<&str> {
+        self.agent_name.as_deref()
+    }
+
     /// Removes what the patterns match, before the text goes to another machine.
     pub fn redact(&mut self) {
-        for text in self.tools.iter_mut().chain(&mut self.answer_schema).chain([&mut self.prompt]) {
+        let optional = self.answer_schema.iter_mut().chain(&mut self.agent_name);
+        for text in self.tools.iter_mut().chain(optional).chain([&mut self.prompt]) {
             *text = redact(text, Classes::ALL).text.into_owned();
         }
     }

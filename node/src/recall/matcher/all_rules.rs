@@ -6,13 +6,10 @@
 use folklore_fixes::tags::Tags;
 use folklore_store::example::agent::may_be_same;
 
-use crate::recall::{
-    Candidate, Selector, compact,
-    eligibility::Status,
-    kind_of_work::{Fit, work_tags},
-    rules::RULE_TAG,
+use crate::{
+    recall::{Candidate, Selector, compact, eligibility::Status, kind_of_work::Fit, rules::RULE_TAG},
+    scope::PLACED_TAG,
 };
-use crate::scope::PLACED_TAG;
 
 /// The rules that are read from one bank for all of a project's agents. With this many, a task gets only its nearest.
 const MAX_RULES: usize = 128;
@@ -148,7 +145,7 @@ impl Selector<'_> {
         let alone_until = self.note_project_agent();
         let is_adopted = |rule: &Candidate| {
             let Some(until_ms) = alone_until else { return false };
-            work_tags(&rule.lesson.tags).next().is_none()
+            Fit::of(&audience.work, &rule.lesson.tags) == Fit::Unknown
                 && self.eligibility.is_of_project(&rule.lesson)
                 && self.eligibility.teaching(rule).is_some_and(|record| record.fields().at_ms < until_ms)
         };

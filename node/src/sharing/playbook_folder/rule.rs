@@ -79,7 +79,8 @@ mod tests {
             not_when: "null".into(),
         };
         let checksum = text.checksum();
-        let rule = ExportedRule { file: None, version: "bafkr4iabc".into(), checksum, agent: None, text };
+        let rule =
+            ExportedRule { file: None, version: "bafkr4iabc".into(), checksum, agent: None, agent_name: None, text };
         let rendered = render(&rule);
         assert!(names_version(&rendered));
         assert_eq!(parse("a.md", &rendered).unwrap().text, rule.text);

@@ -17,7 +17,6 @@ const MANIFEST_HEADER: &str =
 const AGENT_HEADER: &str =
     "# The agent that gets new files in this folder. Without a tag, every agent does. You may rename the folder.";
 const ALL_AGENTS: &str = "all";
-const AGENT_NAME_DIGITS: usize = 6;
 const MAX_NAME_BYTES: usize = 60;
 
 impl PlaybookFolder {
@@ -32,7 +31,7 @@ impl PlaybookFolder {
             fs::remove_file(self.root.join(name))?;
         }
         if self.agents.is_empty() && export.rules.is_empty() {
-            self.folder_of(None)?;
+            self.folder_of(None, ALL_AGENTS)?;
         }
         for rule in &export.rules {
             let name = match &rule.file {
@@ -85,14 +84,15 @@ impl PlaybookFolder {
 
     /// Returns the new file's name, which is none of those `listed`.
     fn create(&mut self, rule: &ExportedRule, listed: &BTreeMap<String, String>) -> io::Result<String> {
-        let start = format!("{}/{}", self.folder_of(rule.agent.as_ref())?, file_stem(&rule.text.title));
+        let folder = self.folder_of(rule.agent.as_ref(), rule.agent_name.as_deref().unwrap_or(ALL_AGENTS))?;
+        let start = format!("{folder}/{}", file_stem(&rule.text.title));
         let name = self.free_name(&start, ".md", listed);
         self.write(&name, &rule::render(rule))?;
         Ok(name)
     }
 
     /// Creates the agent's folder if there is none.
-    fn folder_of(&mut self, tag: Option<&String>) -> io::Result<String> {
+    fn folder_of(&mut self, tag: Option<&String>, agent_name: &str) -> io::Result<String> {
         let is_same = |agent: &Agent| match (&agent.tag, tag) {
             (Some(one), Some(other)) => may_be_same(slice::from_ref(one), slice::from_ref(other)),
             (one, other) => one.is_none() && other.is_none(),
@@ -100,11 +100,7 @@ impl PlaybookFolder {
         if let Some((name, _)) = self.agents.iter().find(|(_, agent)| is_same(agent)) {
             return Ok(name.clone());
         }
-        let name = match tag {
-            Some(tag) => format!("agent-{}", &blake3::hash(tag.as_bytes()).to_hex()[..AGENT_NAME_DIGITS]),
-            None => ALL_AGENTS.to_owned(),
-        };
-        let name = self.free_name(&format!("{AGENTS_DIR}/{name}"), "", &BTreeMap::new());
+        let name = self.free_name(&format!("{AGENTS_DIR}/{}", file_stem(agent_name)), "", &BTreeMap::new());
         fs::create_dir_all(self.root.join(&name))?;
         let line = tag.map(|tag| format!("tag = {}\n", json!(tag))).unwrap_or_default();
         self.write(&format!("{name}/{AGENT_FILE}"), &format!("{AGENT_HEADER}\n{line}"))?;

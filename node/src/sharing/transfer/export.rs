@@ -131,7 +131,9 @@ impl Export<'_> {
 
     fn is_wanted(&self, lesson: &Lesson) -> bool {
         let is_general = !lesson.tags.has_project();
+        let agents = &self.ingest.library().agents;
         self.request.kind.is_none_or(|kind| kind == lesson.kind)
+            && self.request.agent.as_deref().is_none_or(|name| agents.is_called(&lesson.tags, name))
             && self.project.as_ref().is_none_or(|tags| is_general || tags.iter().any(|tag| lesson.tags.contains(tag)))
     }
 

@@ -22,7 +22,7 @@ impl Collector for Overview {
         let added = encoder.encode_descriptor("folklore_added_tokens", help, None, MetricType::Counter)?;
         ConstCounter::new(self.0.added_tokens_since_start()).encode(added)?;
         self.encode_grades(&mut encoder)?;
-        let report = self.0.agent_report(None, DEFAULT_STATS_DAYS);
+        let report = self.0.agent_report(None, DEFAULT_STATS_DAYS, None);
         Self::encode_gain(&report, &mut encoder)?;
         super::spending::encode(&self.0, report.money.as_ref(), &mut encoder)?;
         super::agents::encode(&report, &mut encoder)

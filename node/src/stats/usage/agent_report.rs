@@ -3,6 +3,7 @@
 use std::{cmp::Reverse, sync::Arc};
 
 use folklore_protocol::BankId;
+use folklore_store::example::agent::are_same_name;
 
 use super::{
     Usage,
@@ -13,7 +14,7 @@ use crate::{
     api::{AgentStats, ControlComparison, CostPoint, CostTotals, ModelRole, ModelSpending, Money, TimeMs},
     config::settings::Prices,
     stats::{
-        agents::{AgentKey, ByAgent, with_total},
+        agents::{AgentKey, ByAgent, NameOf, NamedKey, with_total},
         billing::Charge,
         days::{DAY_MS, Day, day_of, first_ms, step_for_runs},
         ended_runs::{EndedKind, EndedRun},
@@ -52,8 +53,8 @@ impl Activity<'_> {
 }
 
 impl Usage {
-    /// The last `days` days of `banks`, or else of all banks.
-    pub fn agent_report(&self, banks: Option<&[BankId]>, days: u64) -> AgentReport {
+    /// The last `days` days of `banks`, or else of all banks. `only` is the name of the one agent to list.
+    pub fn agent_report(&self, banks: Option<&[BankId]>, days: u64, only: Option<&str>) -> AgentReport {
         let now = TimeMs::now();
         let since_ms = first_ms(now, days);
         let bank_names: Option<Vec<String>> = banks.map(|banks| banks.iter().map(ToString::to_string).collect());
@@ -64,7 +65,7 @@ impl Usage {
         runs.retain(|run| run.at_ms >= since_ms && has_bank(&run.bank) && run.kind != EndedKind::Replaced);
         let experiment = self.control().and_then(|group| group.experiment(has_bank_name, days));
         let rows = experiment.as_ref().map_or(&[][..], |it| &it.rows);
-        let (mut by_agent, unknown) = sort_by_agent(&runs, rows);
+        let (mut by_agent, unknown) = sort_by_agent(&runs, rows, self.name_of.get());
 
         // The writer's tokens are divided by runs, so they count only for the days whose runs are all still known.
         let dropped_ms = self.ended.folded_through_ms().max(experiment.as_ref().map_or(0, |it| it.dropped_before_ms));
@@ -72,24 +73,26 @@ impl Usage {
         let prices = &self.prices();
         let ledger = self.ledger.lock();
         for row in ledger.agents.writer.iter().filter(|row| row.day >= first_day && has_bank(&row.bank)) {
-            if let Some((_, activity)) = by_agent.agents.iter_mut().find(|(key, _)| key.is_same(&row.agent)) {
+            if let Some(activity) = by_agent.get_mut(&row.agent) {
                 activity.writer = activity.writer + Charge::of(&with_total(row.usage.clone(), row.tokens), prices);
             }
         }
         let divided = ledger.writer_usage(first_day, has_bank_name);
         let writer_usage = ledger.writer_usage(day_of(TimeMs(since_ms)), has_bank_name);
-        let names: Vec<String> = by_agent.agents.iter().map(|(key, _)| ledger.agents.name_of(key)).collect();
+        let tools_of = |key: &AgentKey| Some(ledger.agents.tools_of(key.work.as_ref()?)?.to_owned());
+        let tools = Vec::from_iter(by_agent.agents.iter().map(|(it, _)| tools_of(&it.key).unwrap_or_default()));
         drop(ledger);
 
         let writer = divided.iter().fold(Charge::default(), |sum, usage| sum + Charge::of(usage, prices));
         let (shared, own) = writer_charge_per_run(writer, &by_agent, &unknown, first_day);
         let mut all_samples = samples(&unknown, shared, prices);
         let mut agents = Vec::new();
-        for (((key, activity), name), own) in by_agent.agents.iter().zip(names).zip(own) {
+        for (((agent, activity), tools), own) in by_agent.agents.iter().zip(tools).zip(own) {
             let samples = samples(activity, shared + own, prices);
             all_samples.extend(&samples);
-            let stats = agent_stats(key, name, activity, (shared + own).tokens, now);
-            if stats.totals.runs > 0 || !samples.is_empty() {
+            let stats = agent_stats(agent, tools, activity, (shared + own).tokens, now);
+            let is_wanted = only.is_none_or(|name| are_same_name(name.trim(), &agent.name));
+            if is_wanted && (stats.totals.runs > 0 || !samples.is_empty()) {
                 agents.push((stats, samples));
             }
         }
@@ -107,8 +110,12 @@ impl Usage {
 }
 
 /// Also returns the activity of no known agent. `runs` come newest first.
-fn sort_by_agent<'a>(runs: &'a [Arc<EndedRun>], rows: &'a [Row]) -> (ByAgent<Activity<'a>>, Activity<'a>) {
-    let mut by_agent = ByAgent::<Activity<'_>>::default();
+fn sort_by_agent<'a>(
+    runs: &'a [Arc<EndedRun>],
+    rows: &'a [Row],
+    name_of: Option<&'a NameOf>,
+) -> (ByAgent<'a, Activity<'a>>, Activity<'a>) {
+    let mut by_agent = ByAgent::<Activity<'_>>::new(name_of);
     let mut unknown = Activity::default();
     for run in runs.iter().rev() {
         // A run of an earlier release names no agent.
@@ -124,7 +131,7 @@ fn sort_by_agent<'a>(runs: &'a [Arc<EndedRun>], rows: &'a [Row]) -> (ByAgent<Act
 /// The part of `total` that each run bears whatever its agent, and what a run of each agent bears besides.
 fn writer_charge_per_run(
     total: Charge,
-    by_agent: &ByAgent<Activity<'_>>,
+    by_agent: &ByAgent<'_, Activity<'_>>,
     unknown: &Activity<'_>,
     first_day: Day,
 ) -> (Charge, Vec<Charge>) {
@@ -146,9 +153,16 @@ fn samples<'a>(activity: &Activity<'a>, writer: Charge, prices: &Prices) -> Vec<
     activity.rows.iter().map(|row| Sample::of(row, writer, prices)).collect()
 }
 
-fn agent_stats(key: &AgentKey, name: String, activity: &Activity<'_>, writer_tokens: f64, now: TimeMs) -> AgentStats {
+fn agent_stats(
+    NamedKey { key, name }: &NamedKey,
+    tools: String,
+    activity: &Activity<'_>,
+    writer_tokens: f64,
+    now: TimeMs,
+) -> AgentStats {
     let mut stats = AgentStats {
-        name,
+        name: name.clone(),
+        tools,
         project: key.project.clone(),
         work: key.work.clone(),
         totals: CostTotals::default(),
@@ -176,12 +190,12 @@ fn agent_stats(key: &AgentKey, name: String, activity: &Activity<'_>, writer_tok
     stats
 }
 
+/// One agent may work in several projects.
 fn make_names_unique(agents: &mut [AgentStats]) {
     let names: Vec<String> = agents.iter().map(|agent| agent.name.clone()).collect();
     for agent in agents {
         if names.iter().filter(|name| **name == agent.name).count() > 1 {
-            let key = AgentKey { project: agent.project.clone(), work: agent.work.clone() };
-            agent.name = format!("{} #{}", agent.name, key.short_id());
+            agent.name = format!("{} ({})", agent.name, agent.project);
         }
     }
 }

@@ -39,6 +39,7 @@ pub(crate) use self::{
 };
 use self::{context_sizes::ContextSizes, fix_cache::FixCache, ledger::Ledger};
 use super::{
+    agents::NameOf,
     counts_file::read_counts,
     ended_runs::EndedRuns,
     errors::{Occurrence, Place, Source, failed_tool},
@@ -89,6 +90,7 @@ pub(crate) struct Usage {
     /// Set by [`Self::load`], like `home`.
     control: OnceLock<ControlGroup>,
     home: OnceLock<Home>,
+    name_of: OnceLock<NameOf>,
 }
 
 impl fmt::Debug for Usage {
@@ -112,6 +114,10 @@ impl Usage {
         let share = home.config().hooks.control_share;
         self.control.get_or_init(|| ControlGroup::open(home.dir(), share));
         self.home.get_or_init(|| home.clone());
+    }
+
+    pub fn name_agents_with(&self, name_of: NameOf) {
+        self.name_of.get_or_init(|| name_of);
     }
 
     pub fn prices(&self) -> Prices {
@@ -230,10 +236,10 @@ impl Usage {
         self.added_tokens_since_start.load(Ordering::Relaxed)
     }
 
-    /// Remembers the tools of the agent with this work tag, by which reports name it.
-    pub fn note_agent(&self, work: Option<&String>, operator: &OperatorText) {
+    /// Remembers the tools of the agent with this work tag, which reports show beside its name.
+    pub fn note_tools(&self, work: Option<&String>, operator: &OperatorText) {
         let Some(work) = work else { return };
-        if self.ledger.lock().agents.tools_of(work).is_none() {
+        if operator.has_tools() && self.ledger.lock().agents.tools_of(work).is_none() {
             let names = operator.tool_names();
             self.update(|ledger| ledger.agents.add_tools(work.clone(), &names));
         }

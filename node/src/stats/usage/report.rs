@@ -20,11 +20,11 @@ impl Usage {
     }
 
     /// The last `days` days of `banks`, with the error lines of `sources`. It lacks what the catalogue knows.
-    pub fn report(&self, banks: &[BankId], days: u64, sources: &[Source]) -> ApiResult<Stats> {
+    pub fn report(&self, banks: &[BankId], days: u64, agent: Option<&str>, sources: &[Source]) -> ApiResult<Stats> {
         if !(1..=MAX_STATS_DAYS).contains(&days) {
             return Err(ApiError::bad_request(format!("days is 1 to {MAX_STATS_DAYS}")));
         }
-        let AgentReport { control, agents, models, money } = self.agent_report(Some(banks), days);
+        let AgentReport { control, agents, models, money } = self.agent_report(Some(banks), days, agent);
         let grades = self.ended.pass_rates(banks, TimeMs::now(), days);
         let banks: Vec<_> = banks.iter().map(ToString::to_string).collect();
         let period = period(TimeMs::now(), days);

@@ -19,7 +19,7 @@ use crate::{
         answer_key, has_phrase, labels_of,
     },
     privacy::sanitize::{altered, find_markers, mask_message, placeholder},
-    recall::{examples::shared_form, kind_of_work::work_tags},
+    recall::{examples::shared_form, kind_of_work::precedents_tag},
 };
 
 /// A longer run keeps its last decisions.
@@ -123,7 +123,7 @@ impl Examples<'_> {
         precedents.erase(&earlier).map_err(IngestError::Case)?;
 
         let policy = self.ingest.redaction().policy(bank, graded.run);
-        let work = work_tags(&graded.run.tags).next().cloned();
+        let work = precedents_tag(&graded.run.tags);
         let agent = Agent { bank: *bank, project: policy.projects.first().cloned(), work };
         let is_kept = self.ingest.library.keeps_cases(bank) && policy.is_comparable();
         if is_kept {

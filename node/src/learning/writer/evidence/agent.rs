@@ -13,6 +13,7 @@ use crate::{
     api::ApiResult,
     learning::run_log::source::Source,
     privacy::{run_policy::RunPolicy, sanitize::GATEWAY_AGENT},
+    recall::kind_of_work::{has_name, main_tags},
 };
 
 /// The latest runs whose files lose a sentence that is no longer fixed. It bounds the writes after an edit of the prompt.
@@ -37,13 +38,15 @@ impl Agent {
         shares_lessons(&self.source, source)
     }
 
-    /// Whether `source` is a run of this agent. Behind a gateway, an agent has no name of its own.
+    /// Whether `source` is a run of this agent. Runs without a name may be those of several named agents.
     pub fn has_done(&self, source: &Source) -> bool {
         let own = &self.source;
-        let is_unnamed = !own.work.is_empty() && (own.agent == GATEWAY_AGENT || source.agent == GATEWAY_AGENT);
+        let has_gateway = own.agent == GATEWAY_AGENT || source.agent == GATEWAY_AGENT;
+        let tags_decide = has_name(&own.work) || (!own.work.is_empty() && has_gateway);
         self.gets_lessons_of(source)
             && own.work.is_empty() == source.work.is_empty()
-            && (is_unnamed || own.agent == source.agent)
+            && has_name(&own.work) == has_name(&source.work)
+            && (tags_decide || own.agent == source.agent)
     }
 
     /// Notes a run's system prompt, and returns its fixed text. A sentence that is no longer fixed may have been a
@@ -116,7 +119,7 @@ impl Agent {
 pub(super) fn source_of(run: &Source) -> Source {
     let policy = RunPolicy::of_conversation(run.projects.clone(), false, true);
     Source {
-        work: Vec::from_iter(run.work.first().cloned()),
+        work: main_tags(&run.work),
         model: run.model.clone(),
         track: run.track.clone(),
         ..Source::new(String::new(), run.agent.clone(), run.bank, policy, 0)

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use parking_lot::Mutex;
 
-use crate::{privacy::sanitize::OperatorText, recall::kind_of_work::work_tag, scope::Host};
+use crate::{privacy::sanitize::OperatorText, scope::Host};
 
 const MAX_RUNS: usize = 4_096;
 const MAX_HIDDEN_HOSTS: usize = 16;
@@ -18,22 +18,26 @@ pub(crate) struct RunTools {
     pub successor: Option<Successor>,
     /// The internal hosts that their calls have visited.
     pub hidden_hosts: Vec<Host>,
+    /// The name that the run's latest agent has sent.
+    agent_name: Option<String>,
 }
 
 /// The latest agent that has taken a run over.
 #[derive(Debug, Clone)]
 pub(crate) struct Successor {
-    pub work_tag: String,
+    pub work: Vec<String>,
     pub tool_names: Vec<String>,
 }
 
 impl RunTools {
-    /// An agent that keeps all tools so far has only loaded further ones.
-    pub fn add(&mut self, operator: &OperatorText) {
+    /// An agent that keeps all tools so far has only loaded further ones, unless it has another name.
+    pub fn add(&mut self, operator: &OperatorText, work: &[String]) {
         let offered = operator.tool_definitions();
-        if self.definitions.keys().any(|name| !offered.contains_key(name)) {
+        let has_other_name = !self.definitions.is_empty() && self.agent_name.as_deref() != operator.agent_name();
+        self.agent_name = operator.agent_name().map(str::to_owned);
+        if has_other_name || self.definitions.keys().any(|name| !offered.contains_key(name)) {
             let tool_names = offered.keys().cloned().collect();
-            self.successor = work_tag(operator).map(|work_tag| Successor { work_tag, tool_names });
+            self.successor = (!work.is_empty()).then(|| Successor { work: work.to_vec(), tool_names });
         } else if let Some(successor) = &mut self.successor {
             successor.tool_names = offered.keys().cloned().collect();
         }
@@ -56,8 +60,8 @@ struct Latest {
 }
 
 impl OfferedTools {
-    pub fn note(&self, run: &str, operator: &OperatorText) {
-        self.update(run, |tools| tools.add(operator));
+    pub fn note(&self, run: &str, operator: &OperatorText, work: &[String]) {
+        self.update(run, |tools| tools.add(operator, work));
     }
 
     pub fn note_hidden_hosts(&self, run: &str, hosts: impl Iterator<Item = Host>) {
@@ -98,7 +102,8 @@ mod tests {
         let offered = OfferedTools::default();
         for names in agents {
             let tools = Vec::from_iter(names.split(' ').map(|name| format!(r#"{{"name": "{name}"}}"#)));
-            offered.note("run", &OperatorText::new("", tools.iter().map(String::as_str)).unwrap());
+            let operator = OperatorText::new("", tools.iter().map(String::as_str)).unwrap();
+            offered.note("run", &operator, &["for-agent:clerk".to_owned()]);
         }
         offered.of("run")
     }

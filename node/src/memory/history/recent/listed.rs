@@ -7,11 +7,16 @@ use std::{
 };
 
 use folklore_protocol::{Outcome, RunDigest};
-use folklore_store::{example::agent::may_be_same, run::digest_hex, storage::runs::log::RunInfo};
+use folklore_store::{
+    example::agent::{is_work_tag, may_be_same},
+    run::digest_hex,
+    storage::runs::log::RunInfo,
+};
 
 use crate::{
     api::{self, RunCost, RunOrder, RunSummary},
     memory::history::search::Readable,
+    recall::agents::Agents,
     stats::{
         cost::RunFigures,
         ended_runs::{EndedKind, EndedRun},
@@ -98,12 +103,17 @@ impl Listed {
         }
     }
 
-    fn is_of_agent(&self, agent: &String) -> bool {
+    /// `agent` is a name or a work tag.
+    pub fn is_of_agent(&self, agent: &String, agents: &Agents) -> bool {
         let work = match self {
             Self::Open { figures, .. } => &figures.work,
             Self::Conversation(row) | Self::Stored(row, ..) => &row.work,
         };
-        work.is_some() && may_be_same(work.as_slice(), std::slice::from_ref(agent))
+        if is_work_tag(agent) {
+            work.is_some() && may_be_same(work.as_slice(), std::slice::from_ref(agent))
+        } else {
+            agents.is_called(work.as_slice(), agent)
+        }
     }
 
     pub fn is_readable(&self, readable: Readable) -> bool {
@@ -114,7 +124,7 @@ impl Listed {
         if is_conversation { readable.conversations } else { readable.recorded_runs }
     }
 
-    /// Whether it passes the filters that need none of its text.
+    /// Whether it passes the filters that need none of its text, but for the agent.
     pub fn passes(&self, request: &api::RecentRunsRequest, readable: Readable) -> bool {
         let cost = self.cost().unwrap_or_default();
         request.outcome.is_none_or(|outcome| outcome == self.outcome())
@@ -123,7 +133,6 @@ impl Listed {
             && cost.turns >= request.min_turns
             && cost.tokens.total() >= request.min_tokens
             && cost.errors >= request.min_errors
-            && request.agent.as_ref().is_none_or(|agent| self.is_of_agent(agent))
             // A cause is a hash of the error's line, so a match would confirm a guess about the run's text.
             && request.error.as_ref().is_none_or(|cause| self.is_readable(readable) && self.has_error(cause))
     }

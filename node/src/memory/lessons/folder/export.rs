@@ -68,7 +68,8 @@ impl Lessons {
             unimported.push(name.to_owned());
         }
         let wanted = given.iter().filter(|it| names.contains_key(&it.id()) || !changed.contains(&it.id()));
-        let mut exported = Vec::from_iter(wanted.map(|it| text::exported(it, names.get(&it.id()).cloned())));
+        let agents = &self.ingest.library().agents;
+        let mut exported = Vec::from_iter(wanted.map(|it| text::exported(it, names.get(&it.id()).cloned(), agents)));
         // Every site then gives new files the same names.
         exported.sort_by(|one, other| (&one.text.title, &one.version).cmp(&(&other.text.title, &other.version)));
         Ok(api::FolderExport {

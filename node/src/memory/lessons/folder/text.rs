@@ -10,7 +10,7 @@ use folklore_store::phrases;
 use crate::{
     api::{ApiError, ApiResult, ExportedRule, RuleText},
     privacy::sanitize::redacted,
-    recall::{kind_of_work::work_tags, triggers},
+    recall::{agents::Agents, kind_of_work::work_tags, triggers},
     scope,
 };
 
@@ -42,10 +42,11 @@ pub(super) fn redact(text: &RuleText) -> RuleText {
     }
 }
 
-pub(super) fn exported(lesson: &Lesson, file: Option<String>) -> ExportedRule {
+pub(super) fn exported(lesson: &Lesson, file: Option<String>, agents: &Agents) -> ExportedRule {
     let text = of(lesson);
     let agent = work_tags(&lesson.tags).next().cloned();
-    ExportedRule { file, version: lesson.id().to_string(), checksum: text.checksum(), agent, text }
+    let agent_name = agents.name_of(&lesson.tags);
+    ExportedRule { file, version: lesson.id().to_string(), checksum: text.checksum(), agent, agent_name, text }
 }
 
 /// Replaces the phrases, the condition and the exceptions that a draft has inherited. Its scope stays.

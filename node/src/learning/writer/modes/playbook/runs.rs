@@ -76,7 +76,7 @@ impl RunSelection for Playbook {
         if let Some(successor) = tools.successor {
             let own = called.iter().filter(|tool| successor.tool_names.iter().any(|name| name == **tool));
             if 2 * own.count() >= called.len() {
-                run.source.work = vec![successor.work_tag];
+                run.source.work = successor.work;
             }
         }
         run.source.hidden_hosts = tools.hidden_hosts;

@@ -1,0 +1,308 @@
+//! Infers an agent from its system prompt and tools, and from the prompts that this site has seen before.
+//!
+//! A [description](crate::recall::kind_of_work) covers a prompt's first words. A new opening paragraph changes those,
+//! so a run with an edited prompt gets the earlier tag beside its own, and with it the agent's rules, evidence and
+//! cases. Notes on a customer change them too, so a prompt that goes on differently in every run is described by its
+//! fixed opening. Only hashes of clauses are kept, without any names.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::PathBuf,
+    slice,
+    sync::LazyLock,
+};
+
+use folklore_store::example::agent::may_be_same;
+use regex::Regex;
+use serde::{Deserialize, Serialize};
+
+use super::AgentName;
+use crate::{
+    config::private_files::FileError,
+    privacy::sanitize::OperatorText,
+    recall::kind_of_work::{MAX_WORK_TAGS, description, has_prompt, have_other_tools, plain_words, tools_sketch},
+    stats::counts_file::{CountsFile, short_hash},
+};
+
+const MAX_PROMPTS: usize = 128;
+const CLAUSES_PER_END: usize = 48;
+/// A shorter prompt, such as "You are a helpful assistant", is part of many agents' prompts.
+const MIN_WORDS: usize = 8;
+const MIN_KEPT_PERCENT: usize = 75;
+/// A prompt's fixed text ends where this many other prompts, each used by a single run, go on in different ways.
+/// Agents that share an opening go on differently too, but their prompts recur.
+const MIN_VARIANTS: usize = 3;
+/// A prompt's use is noted this seldom, so that most requests leave the file as it is.
+const USE_INTERVAL_MS: u64 = 3_600_000;
+
+static CLAUSE_END: LazyLock<Regex> =
+    LazyLock::new(|| Regex::new(r"[.!?:;,।]\s|[\n。，：；！？]").expect("the pattern is valid"));
+
+/// The hash of a clause's plain words, and their number.
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
+struct Clause(String, usize);
+
+/// The latest prompt that had a tag.
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+struct Prompt {
+    clauses: Vec<Clause>,
+    first_ms: u64,
+    /// When it or an edit of it was last used.
+    used_ms: u64,
+    /// The hash of its run, until a second run has it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    only_run: Option<String>,
+    /// The first tag of its agent, from which the agent's name is generated. `None` stands for its own.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    first_tag: Option<String>,
+    /// The tag of its fixed opening, if the rest varies between runs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    opening_tag: Option<String>,
+}
+
+/// The start that a prompt shares with other runs' prompts, which then go on in different ways.
+struct Opening {
+    clauses: usize,
+    /// The tags of those other prompts.
+    variants: Vec<String>,
+}
+
+type Prompts = BTreeMap<String, Prompt>;
+
+impl Prompt {
+    /// Agents that share a long paragraph differ before or after it, so both ends must be there.
+    fn is_largely_in(&self, hashes: &BTreeSet<&str>) -> bool {
+        let is_kept = |clause: &&Clause| hashes.contains(clause.0.as_str());
+        if !self.clauses.first().into_iter().chain(self.clauses.last()).all(|clause| is_kept(&clause)) {
+            return false;
+        }
+        let words: usize = self.clauses.iter().map(|clause| clause.1).sum();
+        let kept: usize = self.clauses.iter().filter(is_kept).map(|clause| clause.1).sum();
+        words >= MIN_WORDS && 100 * kept >= MIN_KEPT_PERCENT * words
+    }
+}
+
+/// The system prompts that this site has seen, by their descriptions.
+pub(super) struct KnownPrompts(CountsFile<Prompts>);
+
+impl KnownPrompts {
+    pub fn open(path: PathBuf) -> Self {
+        Self(CountsFile::open(path))
+    }
+
+    pub fn in_memory() -> Self {
+        Self(CountsFile::in_memory(Prompts::new()))
+    }
+
+    /// Notes a run's prompt, and returns the descriptions of its agent: its own, its first, and then its latest.
+    pub fn note(&self, operator: &OperatorText, run: &str, now_ms: u64) -> Vec<String> {
+        let tools = operator.tool_names();
+        let Some(tag) = description(plain_words(operator.prompt()), &tools) else { return Vec::new() };
+        let words = words_by_clause(operator.prompt());
+        let clauses = Vec::from_iter(words.iter().map(|words| Clause(short_hash(&words.join(" ")), words.len())));
+        let (opening, versions) =
+            self.0.read(|known| (fixed_opening(known, &tag, &clauses), earlier_versions(known, &tag, &clauses)));
+        let opening_tag =
+            opening.as_ref().and_then(|it| description(words[..it.clauses].iter().flatten().copied(), &tools));
+
+        let mut tags = Vec::from_iter(opening_tag.clone());
+        for further in [tag.clone()].into_iter().chain(versions) {
+            if tags.is_empty() || (tags.len() < MAX_WORK_TAGS && !may_be_same(&tags, slice::from_ref(&further))) {
+                tags.push(further);
+            }
+        }
+        let prompt = Prompt {
+            clauses: ends_of(&clauses),
+            first_ms: now_ms,
+            used_ms: now_ms,
+            only_run: Some(short_hash(run)),
+            first_tag: None,
+            opening_tag,
+        };
+        self.remember(tag, prompt, &tags, opening.map(|it| it.variants).unwrap_or_default());
+        tags
+    }
+
+    /// `related` are the descriptions of the prompt's run, and `variants` those of the others with its opening.
+    fn remember(&self, tag: String, mut prompt: Prompt, related: &[String], variants: Vec<String>) {
+        let now_ms = prompt.used_ms;
+        let is_current = |it: &Prompt| {
+            (&it.clauses, &it.opening_tag) == (&prompt.clauses, &prompt.opening_tag)
+                && (it.only_run.is_none() || it.only_run == prompt.only_run)
+                && now_ms.saturating_sub(it.used_ms) < USE_INTERVAL_MS
+        };
+        if self.0.read(|known| known.get(&tag).is_some_and(is_current)) {
+            return;
+        }
+        self.0.update(|known| {
+            if let Some(before) = known.get(&tag) {
+                prompt.first_ms = before.first_ms;
+                prompt.first_tag.clone_from(&before.first_tag);
+                if before.only_run != prompt.only_run {
+                    prompt.only_run = None;
+                }
+            } else if prompt.opening_tag.is_none() {
+                prompt.first_tag = first_tag(known, related).cloned();
+            }
+            for variant in variants {
+                known.entry(variant).and_modify(|it| it.opening_tag.clone_from(&prompt.opening_tag));
+            }
+            for version in related {
+                known.entry(version.clone()).and_modify(|it| it.used_ms = now_ms);
+            }
+            known.insert(tag, prompt);
+            if known.len() > MAX_PROMPTS
+                && let Some(unused) = known.iter().min_by_key(|(_, it)| it.used_ms).map(|(tag, _)| tag.clone())
+            {
+                known.remove(&unused);
+            }
+        });
+    }
+
+    /// The generated name of the agent with this description. It stays the same through edits of the prompt.
+    pub fn name_of(&self, tag: &String) -> String {
+        self.0.read(|known| {
+            let opening = known.get(tag).and_then(|it| it.opening_tag.as_ref());
+            let first = opening.or_else(|| first_tag(known, slice::from_ref(tag)));
+            AgentName::generated(first.unwrap_or(tag)).to_string()
+        })
+    }
+
+    /// The description of each known prompt, or of its fixed opening.
+    pub fn tags(&self) -> Vec<String> {
+        self.0.read(|known| known.iter().map(|(tag, it)| it.opening_tag.as_ref().unwrap_or(tag).clone()).collect())
+    }
+
+    pub fn save(&self) -> Result<(), FileError> {
+        self.0.save()
+    }
+}
+
+/// The first description that this site had of the agent with these `descriptions`.
+fn first_tag<'a>(known: &'a Prompts, descriptions: &[String]) -> Option<&'a String> {
+    let alike = known.iter().filter(|(tag, _)| may_be_same(slice::from_ref(*tag), descriptions));
+    let (tag, earliest) = alike.min_by_key(|(_, it)| it.first_ms)?;
+    Some(earliest.opening_tag.as_ref().or(earliest.first_tag.as_ref()).unwrap_or(tag))
+}
+
+fn fixed_opening(known: &Prompts, tag: &str, clauses: &[Clause]) -> Option<Opening> {
+    // By the number of clauses that they share with this prompt: the other prompts, each with its next clause.
+    let mut branches = BTreeMap::<usize, Vec<(&String, &Clause)>>::new();
+    for (other, prompt) in known {
+        if prompt.only_run.is_some() && other != tag && tools_sketch(other) == tools_sketch(tag) {
+            let shared = prompt.clauses.iter().zip(clauses).take_while(|(one, other)| one == other).count();
+            branches.entry(shared).or_default().extend(prompt.clauses.get(shared).map(|next| (other, next)));
+        }
+    }
+    let (shared, variants) = branches.into_iter().find(|(shared, variants)| {
+        let words: usize = clauses[..*shared].iter().map(|clause| clause.1).sum();
+        let continuations = BTreeSet::from_iter(variants.iter().map(|(_, next)| &next.0));
+        words >= MIN_WORDS && continuations.len() >= MIN_VARIANTS
+    })?;
+    Some(Opening { clauses: shared, variants: variants.into_iter().map(|(tag, _)| tag.clone()).collect() })
+}
+
+/// The tags of the prompts that this one is an edit of, or that are the same with other tools: the first, and then
+/// the latest.
+fn earlier_versions(known: &Prompts, tag: &str, clauses: &[Clause]) -> Vec<String> {
+    let hashes: BTreeSet<&str> = clauses.iter().map(|clause| clause.0.as_str()).collect();
+    let ends = ends_of(clauses);
+    let mut versions = Vec::new();
+    for (other, prompt) in known {
+        let is_edit = prompt.is_largely_in(&hashes) && !have_other_tools(tag, other);
+        if is_edit || (has_prompt(tag) && prompt.clauses == ends) {
+            versions.push((prompt.first_ms, other.clone()));
+        }
+    }
+    versions.sort();
+    if let Some(later) = versions.get_mut(1..) {
+        later.reverse();
+    }
+    versions.into_iter().map(|(_, tag)| tag).collect()
+}
+
+fn words_by_clause(prompt: &str) -> Vec<Vec<&str>> {
+    let words = CLAUSE_END.split(prompt).map(|clause| Vec::from_iter(plain_words(clause)));
+    words.filter(|words| !words.is_empty()).collect()
+}
+
+/// The clauses that are kept of a prompt.
+fn ends_of(clauses: &[Clause]) -> Vec<Clause> {
+    if clauses.len() <= 2 * CLAUSES_PER_END {
+        return clauses.to_vec();
+    }
+    [&clauses[..CLAUSES_PER_END], &clauses[clauses.len() - CLAUSES_PER_END..]].concat()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const CLAIMS: &str = "You decide warranty claims for an online shop. Read each claim, and reply with one word.";
+    const POEMS: &str = "Write short verses for greeting cards, and make every second line rhyme.";
+
+    /// Eighty words that no other paragraph has.
+    fn paragraph(name: &str) -> String {
+        ('a'..='t').map(|it| format!("{name}{it} {it}{name} {name}{it}s {it}{name}s. ")).collect()
+    }
+
+    fn note(known: &KnownPrompts, prompt: &str, tools: &str, run: &str) -> Vec<String> {
+        let tools = Vec::from_iter(tools.split_whitespace().map(|name| format!(r#"{{"name":"{name}"}}"#)));
+        known.note(&OperatorText::new(prompt, tools.iter().map(String::as_str)).unwrap(), run, 1)
+    }
+
+    /// Whether the second agent, a prompt and a tool, gets the first one's tag.
+    fn is_edit(agents: [(&str, &str); 2]) -> bool {
+        let known = KnownPrompts::in_memory();
+        let [old, new] = agents.map(|(prompt, tools)| note(&known, prompt, tools, prompt));
+        new[1..] == old[..]
+    }
+
+    #[test]
+    fn the_same_prompt_with_other_tools_is_an_edit() {
+        assert!(is_edit([(CLAIMS, "route"), (CLAIMS, "escalate")]));
+    }
+
+    #[test]
+    fn an_opening_stands_for_prompts_that_vary_but_not_for_those_that_recur() {
+        let known = KnownPrompts::in_memory();
+        let round = |round: &str| {
+            ["one", "two", "three", "four", "five"].map(|name| {
+                note(&known, &format!("{CLAIMS} {}", paragraph(name)), "find", &format!("{name} {round}")).remove(0)
+            })
+        };
+        let first = round("first");
+        assert_eq!(first[3], first[4]);
+        assert!(first.iter().all(|tag| known.name_of(tag) == known.name_of(&first[4])));
+
+        round("second");
+        assert_eq!(BTreeSet::from_iter(round("third")).len(), 5);
+    }
+
+    #[test]
+    fn a_prompt_with_added_text_is_an_edit() {
+        // With this paragraph the two tags differ. Tags that stay alike need no earlier one.
+        let added = paragraph("brief");
+        for new in [format!("{added}{CLAIMS}"), format!("{CLAIMS}\n{added}")] {
+            assert!(is_edit([(CLAIMS, ""), (&new, "")]), "{new}");
+            assert!(is_edit([(CLAIMS, "find"), (&new, "find")]), "{new}");
+            assert!(!is_edit([(CLAIMS, "find"), (&new, "print")]), "{new}");
+        }
+    }
+
+    #[test]
+    fn shared_tools_or_boilerplate_make_no_edit() {
+        let shared = paragraph("polite");
+        let other = paragraph("rhyme");
+        for (old, new) in [
+            (CLAIMS.to_owned(), POEMS.to_owned()),
+            (format!("{shared}{CLAIMS}"), format!("{other}{shared}{POEMS}")),
+            (format!("{CLAIMS} {shared}"), format!("{POEMS} {other}{shared}")),
+            ("You are a helpful assistant.".to_owned(), format!("You are a helpful assistant. {other}")),
+        ] {
+            assert!(!is_edit([(&old, ""), (&new, "")]), "{new}");
+            assert!(!is_edit([(&old, "find"), (&new, "find")]), "{new}");
+        }
+    }
+}
