@@ -191,9 +191,10 @@ impl<'a> Advisor<'a> {
     /// Like [`Self::gives_examples`], but false also while the run's agent has no cases.
     pub fn may_find_examples(&self) -> bool {
         let library = self.ingest.library();
-        let Audience { bank: Some(bank), projects, work, .. } = &self.audience else { return false };
-        let reader = Reader { bank: *bank, projects, work };
-        self.gives_examples() && (library.has_examples(bank) || library.precedents.may_find(reader))
+        let Audience { bank: Some(bank), work, .. } = &self.audience else { return false };
+        let has_cases = |projects: &[String]| library.precedents.may_find(Reader { bank: *bank, projects, work });
+        self.gives_examples()
+            && (library.has_examples(bank) || self.audience.projects_by_environment().into_iter().any(has_cases))
     }
 
     /// The examples for a situation, if the run [gets any](Self::gives_examples). They have no trials and no results.

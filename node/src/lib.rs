@@ -17,8 +17,8 @@
 //! | `precedents` | keeps graded cases, and counts their answers for a task |
 //! | `banks` | this node's banks, and their replication |
 //!
-//! All of them build on `stats`, `config`, [`embedding`], `scope`, `privacy`, `workspace`, `packages`, [`api`],
-//! `activity` and `timing`.
+//! All of them build on `stats`, `config`, [`embedding`], `scope`, `privacy`, `workspace`, `packages`,
+//! `environment`, [`api`], `activity` and `timing`.
 
 use folklore_store::integrity;
 
@@ -33,6 +33,7 @@ mod conversations;
 pub mod daemon;
 mod demo;
 pub mod embedding;
+mod environment;
 mod interfaces;
 pub mod learning;
 mod memory;

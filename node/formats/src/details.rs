@@ -18,6 +18,8 @@ pub struct RunDetails {
     pub agent_name: Option<String>,
     /// The system prompt of the run's first model call that has one.
     pub system_prompt: Option<String>,
+    /// Where the run took place, such as `staging`, as the file spells it.
+    pub environment: Option<String>,
     /// Each offered tool's definition, as JSON text with a `name`.
     pub tools: Vec<String>,
     /// The right answer, from the run's own row, its platform, or the label table, which wins.
@@ -55,6 +57,13 @@ pub(crate) struct DetailedRun {
 }
 
 impl DetailedRun {
+    /// Takes the run's environment from a field of its file, unless that is known or the field is blank.
+    pub(crate) fn read_environment(&mut self, field: &Value) {
+        if self.details.environment.is_none() {
+            self.details.environment = field.as_str().filter(|name| !name.is_empty()).map(String::from);
+        }
+    }
+
     /// Dates the run by a field of its file. A blank field changes nothing.
     pub(crate) fn read_date(&mut self, field: &Value) {
         match epoch_ms(field) {

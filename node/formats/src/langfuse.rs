@@ -100,6 +100,7 @@ fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Parsed {
     let mut read = to_run(trace, &observations)?;
     read.details.at_ms = observations.iter().filter_map(Observation::start_ms).min();
     read.read_date(&trace["timestamp"]);
+    read.read_environment(&trace["environment"]);
     for name in ["scores", "corrections"] {
         add_scores(list(trace.get(name).unwrap_or(&rest[name])), &observations, &mut read);
     }

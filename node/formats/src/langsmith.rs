@@ -78,6 +78,7 @@ fn to_run(mut spans: Vec<Value>) -> Parsed<DetailedRun> {
     let trace = json!({"name": root["name"], "input": root["inputs"], "output": output});
     let mut read = langfuse::to_run(&trace, &observations)?;
     read.read_date(&root["start_time"]);
+    read.read_environment(&root["extra"]["metadata"]["environment"]);
     for span in &spans {
         read.details.read_request(&json!({"tools": span["extra"]["invocation_params"]["tools"]}));
         let is_of_step = !std::ptr::eq(span, root);

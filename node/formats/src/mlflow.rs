@@ -47,6 +47,9 @@ fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Parsed {
         read.details.read_request(&json!({"tools": attribute(span, "mlflow.chat.tools")}));
     }
     read.read_date(field(info, &["request_time", "timestamp_ms"]));
+    for labels in ["trace_metadata", "request_metadata", "tags"] {
+        read.read_environment(&info[labels]["environment"]);
+    }
     add_assessments(&info["assessments"], root, &mut read);
     parts.detailed(langfuse::trace_name(field(info, &["trace_id", "request_id"])), read);
     Ok(())

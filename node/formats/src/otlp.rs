@@ -7,10 +7,12 @@
 mod export;
 mod json;
 mod protobuf;
+mod resource;
 
 pub use export::{Encoding, Export, ExportError, Signal, response};
 pub use protobuf::protobuf_status;
 
+use self::resource::ResourceRecord;
 pub use super::spans::{Evaluation, Trace};
 use super::{
     prelude::*,
@@ -38,13 +40,13 @@ impl Assembler for Requests {
         }
         // Nothing is added before all is decoded, because an item that fails may be repaired and read again.
         let mut decoded = Vec::new();
-        for raw in spans {
+        for ResourceRecord { record: raw, environment } in spans {
             let record = serde_json::from_str(raw.get())?;
-            decoded.push((decoded_bytes(&record), json::span(&record)));
+            decoded.push((decoded_bytes(&record), json::span(&record).in_environment(environment.as_deref())));
         }
-        for raw in logs {
+        for ResourceRecord { record: raw, environment } in logs {
             let record = serde_json::from_str(raw.get())?;
-            let span = json::log(&record);
+            let span = json::log(&record).in_environment(environment.as_deref());
             // An application's own log records belong to no run.
             if span.is_gen_ai() {
                 decoded.push((decoded_bytes(&record), span));

@@ -16,7 +16,7 @@ mod tree;
 mod turn;
 
 pub use evaluation::Evaluation;
-pub(super) use span::{Attributes, Span};
+pub(super) use span::{Attributes, Span, environment_in};
 pub use trace::Trace;
 pub(super) use turn::Key;
 
@@ -35,6 +35,7 @@ pub(super) fn run_of(mut spans: Vec<Span>) -> Parsed<DetailedRun> {
     let evaluators = trace.evaluator_spans();
     let usage = RunUsage::of_calls(trace.model_calls());
     let agent_name = trace.agent_name().map(str::to_owned);
+    let environment = trace.environment.take();
     let run = trace.into_run();
     if run.steps.is_empty() {
         return Err(ItemError::EmptySpans(spans.len()));
@@ -47,6 +48,7 @@ pub(super) fn run_of(mut spans: Vec<Span>) -> Parsed<DetailedRun> {
     let mut read = DetailedRun::from(Run { agent, outcome, ..run });
     read.details.agent_name = agent_name;
     read.details.usage = usage;
+    read.details.environment = environment;
     read.details.at_ms = spans.iter().find_map(|span| epoch_ms(&span.start.into()));
     for span in spans.iter().filter(|span| !span.key().is_some_and(|key| evaluators.contains(&key))) {
         read.details.read_request(&request::of(span));

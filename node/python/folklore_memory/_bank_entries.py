@@ -73,7 +73,7 @@ def teach_new(memory: Memory, entries: Sequence[Json], ledger: Path, *, shared: 
                     continue
                 try:
                     lesson = {"kind": kind, "domain": domain, "bank": memory.bank, "evidence": _EVIDENCE, **item}
-                    reply = memory.request("teach", lesson)
+                    reply = memory.request("teach", {**lesson, "environment": memory.environment})
                     taught[key] = reply["merged_into"] or reply["id"]
                 except BadRequestError as error:
                     logger.warning("Skipping a memory item of task %s: %s", entry.get("task_id"), error)

@@ -38,6 +38,7 @@ def report_outcome(
     *,
     expected: object = None,
     pass_mark: float | None = None,
+    environment: str | None = None,
     gateway: str | httpx.URL | None = None,
     token: str | None = None,
     timeout: float = 10,
@@ -54,6 +55,7 @@ def report_outcome(
         correction: What would have been right, in at most 16 KiB, or `None`. Other values are converted to text.
         expected: The right answer, which becomes an example if the bank has those on. Converted to text or JSON.
         pass_mark: The lowest score that is a success.
+        environment: What the model calls had in the header `Folklore-Environment`, if anything.
         gateway: The agent's base URL. Defaults to the first that is set of $FOLKLORE_GATEWAY, $OPENAI_BASE_URL,
             $ANTHROPIC_BASE_URL, $GOOGLE_GEMINI_BASE_URL and $AZURE_OPENAI_ENDPOINT.
         token: The token, if the model calls had it in the header `Folklore-Token` and not in their base URL.
@@ -69,6 +71,10 @@ def report_outcome(
     if grade not in ("success", "failure"):
         raise ValueError(f'the outcome must be "success" or "failure", or a Boolean, not {outcome!r}')
     headers = {"Folklore-Run": run, "Folklore-Outcome": grade}
+    if environment:
+        if not _RUN_NAME.fullmatch(environment):
+            raise ValueError("an environment's name has up to 200 printable ASCII characters")
+        headers["Folklore-Environment"] = environment
     if token:
         # httpx would quote a malformed token in its error.
         if not _TOKEN.fullmatch(token.strip()):

@@ -58,6 +58,8 @@ class Memory:
         home: A local daemon's directory. Defaults to that of the `folklore` command.
         bank: The bank to use. Naming one also copies open runs to its members, and leaves out followed banks.
         project: Tags what runs teach, and adds the project's corrections to their context.
+        environment: Where the runs take place, such as "staging". They get production's lessons too, and what they
+            teach stays there. Defaults to production.
         autostart: Whether to start the local daemon when none runs, and to restart an outdated one.
         timeout: Seconds for a call, including its retries.
         retries: How often to repeat a call while the daemon is unavailable.
@@ -72,6 +74,7 @@ class Memory:
         home: str | os.PathLike[str] | None = None,
         bank: str | None = None,
         project: str | None = None,
+        environment: str | None = None,
         autostart: bool = True,
         timeout: float = 30,
         retries: int = 3,
@@ -87,6 +90,7 @@ class Memory:
         connections = Connections(ca_file or os.environ.get("FOLKLORE_CA_FILE"), proxy_for(url) if url else None)
         self.bank = bank
         self.project = project
+        self.environment = environment
         self._transport = Transport(target, connections, timeout, retries)
 
     def run(
@@ -122,7 +126,9 @@ class Memory:
             tools: The definitions of the agent's tools as a model API takes them, for the same purpose.
             idempotency_key: Calls with this key and equal arguments begin one run. Defaults to a random one.
         """
-        locks = RunLocks(task_key or task, f"{agent}\0{agent_name}" if agent_name else agent, self.bank, self.project)
+        environments = [self.environment] if self.environment else []
+        owner = f"{agent}\0{agent_name}" if agent_name else agent
+        locks = RunLocks(task_key or task, owner, self.bank, self.project, *environments)
         task = clip(task, MAX_TASK_BYTES)
         opened, lock = self._resume_abandoned(locks) if resume and not name else (None, None)
         if not opened and resume and (name or take_over):
@@ -135,7 +141,13 @@ class Memory:
             opened = begin(self._transport, request, system_prompt, tools, idempotency_key)
         lock = lock or locks.create(opened["name"])
         run = Run(
-            self._transport, opened, self.project, lock, reads_followed=not self.bank, system_prompt=system_prompt
+            self._transport,
+            opened,
+            self.project,
+            lock,
+            environment=self.environment,
+            reads_followed=not self.bank,
+            system_prompt=system_prompt,
         )
         with ExitStack() as on_error:
             on_error.callback(lock.release)
@@ -158,6 +170,7 @@ class Memory:
         `expected` is the right answer, which becomes an example if the bank has those on.
         """
         request = {"run": str(run), "outcome": outcome_name(outcome, pass_mark), **score_field(outcome, pass_mark)}
+        request |= {"environment": self.environment}
         return end_run(self._transport, request, grader_text(correction), expected_text(expected))
 
     def correct(self, run: str, correction: object, *, outcome: Outcome | bool = "failure") -> RunResult:
@@ -311,7 +324,8 @@ class Memory:
 
     def rate(self, lesson: str, verdict: Verdict) -> Standing:
         """Record that a lesson helped or hurt."""
-        return decode(Standing, self.request("rate", {"id": lesson, "verdict": verdict})["standing"])
+        rating = {"id": lesson, "verdict": verdict, "environment": self.environment}
+        return decode(Standing, self.request("rate", rating)["standing"])
 
     def feedback(
         self, *, helped: Sequence[str] = (), irrelevant: Sequence[str] = (), wrong: Sequence[str] = ()
@@ -319,7 +333,7 @@ class Memory:
         """Report which of one conversation's lessons mattered, by their ids. That changes rank, but not trust."""
         lists = {"helped": helped, "irrelevant": irrelevant, "wrong": wrong}
         body = {verdict: [ids] if isinstance(ids, str) else list(ids) for verdict, ids in lists.items()}
-        reply = self.request("feedback", body)
+        reply = self.request("feedback", {**body, "environment": self.environment})
         return Reported(skipped=reply["skipped"], to_correct=reply["to_correct"])
 
     def withdraw(self, lesson: str, reason: str | None = None) -> Standing:
@@ -375,7 +389,7 @@ class Memory:
 
     def _teach(self, lesson: Json, when: str | Sequence[str], scope: Json) -> Taught:
         phrases = [when] if isinstance(when, str) else list(when)
-        given = {**lesson, "when": phrases or None, **scope}
+        given = {**lesson, "when": phrases or None, "environment": self.environment, **scope}
         fields = {name: value for name, value in given.items() if value is not None}
         reply = self.request("teach", fields)
         superseded = [reply["superseded"], *reply.get("also_superseded", [])] if reply.get("superseded") else []
@@ -391,7 +405,7 @@ class Memory:
         )
 
     def _context(self, **fields: object) -> Context:
-        request = {"bank": self.bank, "project": self.project, **fields}
+        request = {"bank": self.bank, "project": self.project, "environment": self.environment, **fields}
         return select(self._transport, request, with_followed=not self.bank)
 
     def _searched_banks(self) -> list[str | None]:
@@ -422,7 +436,10 @@ class Memory:
 
 def begin_request(memory: Memory, task: str, name: str, agent: str, tags: Sequence[str] = ()) -> Json:
     tags = [*tags, f"project:{memory.project.lower()}"] if memory.project else list(tags)
-    return {"name": name, "bank": memory.bank, "task": task, "agent": agent, "tags": tags}
+    request: Json = {"name": name, "bank": memory.bank, "task": task, "agent": agent, "tags": tags}
+    if memory.environment:
+        request["environment"] = memory.environment
+    return request
 
 
 def _scope(personal: bool, paths: str | Sequence[str], os: str | None, team: bool, package: str | None) -> Json:

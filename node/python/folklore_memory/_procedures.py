@@ -23,7 +23,7 @@ def nearest_procedures(memory: Memory, query: str, k: int) -> Procedures:
         if len(found) == k or any(lesson.id in block.lessons for _, block in found):
             continue
         request = {"query": "", "candidates": [lesson.id], "bank": hit["bank"], "project": memory.project}
-        if block := decode(Context, memory.request("context", request)):
+        if block := decode(Context, memory.request("context", {**request, "environment": memory.environment})):
             found.append((lesson, block))
     return Procedures(found, note)
 

@@ -45,6 +45,7 @@ class Run:
         project: str | None,
         file_lock: RunLock,
         *,
+        environment: str | None = None,
         reads_followed: bool = False,
         system_prompt: str = "",
     ) -> None:
@@ -74,6 +75,7 @@ class Run:
         self._unsent_usage: list[tuple[int, Json]] = []
         self._has_warned_of_usage = False
         self._file_lock = file_lock
+        self._environment = environment
         self._reads_followed = reads_followed
         self._system_prompt = system_prompt
         self._mutex = threading.RLock()
@@ -155,14 +157,15 @@ class Run:
         digest = self.result.digest if self.result else None
         for lesson in lessons or self.lessons:
             bank = self._scope["bank"] if lesson in self.lessons else None
+            rating = {"id": lesson, "verdict": verdict, "environment": self._environment}
             try:
-                self._transport.call("rate", {"id": lesson, "verdict": verdict, "run": digest, "bank": bank})
+                self._transport.call("rate", {**rating, "run": digest, "bank": bank})
             except NotFoundError:
                 if bank is None or not self._reads_followed:
                     raise
                 # The lesson is a followed bank's. Anyone can read a rating there, so the caller must name it.
                 if lessons:
-                    self._transport.call("rate", {"id": lesson, "verdict": verdict})
+                    self._transport.call("rate", rating)
 
     def review_prompt(self, round: int = 1) -> str:
         """A prompt that asks the agent to check its steps so far."""

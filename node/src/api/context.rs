@@ -53,6 +53,9 @@ pub struct ContextRequest {
     /// Up to four other names of the project, such as a fork's.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub project_aliases: Vec<String>,
+    /// Adds the lessons of this environment, such as `staging`, to production's. A `run` has its own.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub environment: Option<String>,
     /// Whether to leave out the project's briefing.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub matches_only: bool,

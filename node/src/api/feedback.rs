@@ -23,6 +23,9 @@ pub(crate) struct FeedbackRequest {
     /// Name or id of the bank. By default, each private bank that has a lesson gets the report on it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bank: Option<String>,
+    /// The reporter's environment, such as `staging`. The report then counts only for the lessons of that environment.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub environment: Option<String>,
 }
 
 /// Response of `feedback`.
@@ -30,7 +33,8 @@ pub(crate) struct FeedbackRequest {
 pub(crate) struct FeedbackResponse {
     /// The number of lessons that were counted, for each verdict.
     pub counted: ReportCounts,
-    /// Ids of the lessons that were not counted, because their bank is public or this node may not write to it.
+    /// Ids of the lessons that were not counted, because their bank is public, this node may not write to it, or they
+    /// are not of the reporter's environment.
     pub skipped: Vec<String>,
     /// Ids of the wrong lessons that agents still get. Correct each with `teach` and `supersedes`.
     pub to_correct: Vec<String>,

@@ -241,13 +241,16 @@ pub(crate) struct GradeRequest {
     /// The `Folklore-Project` of a gateway's run or of a trace, if several projects use the run's name.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub project: Option<String>,
+    /// Likewise, its environment, unless that is production.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub environment: Option<String>,
     #[serde(flatten)]
     pub grade: Grade,
 }
 
 impl GradeRequest {
     pub fn new(run: String, grade: Grade) -> Self {
-        Self { run, bank: None, project: None, grade }
+        Self { run, bank: None, project: None, environment: None, grade }
     }
 }
 
@@ -259,8 +262,9 @@ impl TryFrom<Map<String, Value>> for GradeRequest {
         let run: Option<String> = take_field(&mut fields, "run")?;
         let bank = take_field(&mut fields, "bank")?;
         let project = take_field(&mut fields, "project")?;
+        let environment = take_field(&mut fields, "environment")?;
         let grade = Grade::from_fields(fields)?;
-        Ok(Self { run: run.ok_or_else(|| serde_json::Error::missing_field("run"))?, bank, project, grade })
+        Ok(Self { run: run.ok_or_else(|| serde_json::Error::missing_field("run"))?, bank, project, environment, grade })
     }
 }
 
@@ -308,7 +312,7 @@ mod tests {
     fn every_field_is_listed_and_may_be_null() {
         let schema = schemars::schema_for!(Grade).to_value();
         assert_eq!(schema["properties"].as_object().unwrap().len(), Grade::FIELDS.len());
-        for field in Grade::FIELDS.into_iter().chain(["bank", "project"]) {
+        for field in Grade::FIELDS.into_iter().chain(["bank", "project", "environment"]) {
             assert_eq!(read(json!({field: null})), Ok(Outcome::Unknown.into()), "{field}");
         }
     }

@@ -292,6 +292,9 @@ pub struct RateRequest {
     /// Digest of the run that used the lesson, as 64 hex digits.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub run: Option<String>,
+    /// The rater's environment, such as `staging`. The rating then counts only for a lesson of that environment.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub environment: Option<String>,
 }
 
 /// Request body of `withdraw`.

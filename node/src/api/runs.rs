@@ -28,6 +28,9 @@ pub struct BeginRequest {
     /// The model or program that does the run. `agent_name` says whose lessons the run gets.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub agent: String,
+    /// Where the run takes place, such as `staging`. What it teaches stays there. The default is `production`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub environment: Option<String>,
     /// Tags for filtering.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tags: Vec<String>,

@@ -36,6 +36,9 @@ pub struct SupersedeRequest {
     /// Without `bank`, it goes to the bank of the project's team or of its latest conversation.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) project: Option<String>,
+    /// The only environment that the lesson is for, such as `staging`. It can then replace or confirm no other's.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) environment: Option<String>,
     /// Whether it records a decision, which only its phrases or a matching task bring up, and never the briefing.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) decision: bool,
@@ -83,6 +86,7 @@ impl SupersedeRequest {
             episode: None,
             when: Vec::new(),
             project: None,
+            environment: None,
             decision: false,
             personal: false,
             paths: Vec::new(),
@@ -115,6 +119,7 @@ impl TryFrom<Map<String, Value>> for SupersedeRequest {
         let episode: Option<String> = take_field(&mut fields, "episode")?;
         let when: Vec<String> = take_field(&mut fields, "when")?;
         let project: Option<String> = take_field(&mut fields, "project")?;
+        let environment: Option<String> = take_field(&mut fields, "environment")?;
         let decision: bool = take_field(&mut fields, "decision")?;
         let personal: bool = take_field(&mut fields, "personal")?;
         let paths: Vec<String> = take_field(&mut fields, "paths")?;
@@ -126,7 +131,21 @@ impl TryFrom<Map<String, Value>> for SupersedeRequest {
             fields.entry("title").or_insert("".into());
         }
         let lesson = serde_path_to_error::deserialize(Value::from(fields)).map_err(Error::custom)?;
-        Ok(Self { lesson, supersedes, same_as, episode, when, project, decision, personal, paths, os, package, team })
+        Ok(Self {
+            lesson,
+            supersedes,
+            same_as,
+            episode,
+            when,
+            project,
+            environment,
+            decision,
+            personal,
+            paths,
+            os,
+            package,
+            team,
+        })
     }
 }
 

@@ -58,9 +58,11 @@ pub(super) async fn withdraw(args: WithdrawArgs, context: &mut Context) -> ApiRe
 pub(super) async fn run(args: RateArgs, context: &mut Context) -> ApiResult<u8> {
     let RateArgs { id, verdict, helped, irrelevant, wrong, run, bank } = args;
     if let (Some(id), Some(verdict)) = (id, verdict) {
-        return context.post("rate", &ForBank { request: RateRequest { id, verdict, run }, bank }, text).await;
+        return context
+            .post("rate", &ForBank { request: RateRequest { id, verdict, run, environment: None }, bank }, text)
+            .await;
     }
-    let request = FeedbackRequest { helped, irrelevant, wrong, bank };
+    let request = FeedbackRequest { helped, irrelevant, wrong, bank, environment: None };
     context.post("feedback", &request, |response: &FeedbackResponse| response.text("--supersedes")).await
 }
 

@@ -19,7 +19,7 @@ use super::{
 };
 use crate::{
     banks::grade_questions::NameHash,
-    integrity,
+    environment, integrity,
     learning::run_log::{
         origin::{Origin, digest},
         session::MAX_TRACE_TURNS,
@@ -141,13 +141,14 @@ impl WaitingTraces {
 
     /// Adds spans to their trace. Returns its file, whose name the caller syncs, or `None` if the trace is no agent's.
     pub fn add(&self, origin: &Origin, trace_id: &str, mut spans: Trace) -> Result<Option<PathBuf>, StoreError> {
-        let origin = Origin { session: digest(&[&origin.project, trace_id]), ..origin.clone() };
+        let mut origin = Origin { session: digest(&[&origin.project, trace_id]), ..origin.clone() };
         let id = NameHash::of(trace_id);
         let name = format!("{id}-{}.json", origin.run_id());
         if spans.turn_count() > MAX_TRACE_TURNS {
             return Err(StoreError::TooLarge);
         }
         spans.edit_texts(redact_message, redact_call);
+        spans.environment = spans.environment.as_deref().and_then(environment::named);
 
         let _writing = self.writing.lock();
         let is_known = self.index.lock().files.contains_key(&name);
@@ -159,6 +160,8 @@ impl WaitingTraces {
         }
         let mut trace = self.read(&name)?.map(|waiting| waiting.trace).unwrap_or_default();
         trace.merge(spans);
+        // The file's name does not depend on the environment, which only some of a trace's batches may name.
+        origin.project = environment::join(&origin.project, trace.environment.as_deref());
         let turns = trace.turn_count();
         let path = self.dir.join(&name);
         let bytes =

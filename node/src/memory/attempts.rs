@@ -28,6 +28,7 @@ use crate::{
         remote_runs::{RemoteAttempt, RemoteRuns, RemoteTask, RemoteTasks},
         service::Banks,
     },
+    environment::{self, environment_of},
     learning::{
         episodes::Episodes,
         induction::prompt,
@@ -243,7 +244,9 @@ impl Attempts {
         let (mut run, bank, lease) = self.run_to_refine(&request.run)?;
         let Some(lease) = lease else { return Ok(api::LessonRequestResponse::default()) };
         self.finder.ingest.check_may_write(&bank)?;
-        run.tags = request.project.as_ref().map(|name| project::tags(name, &[])).unwrap_or(run.tags);
+        if let Some(name) = &request.project {
+            run.tags = project::tags(&environment::join(name, environment_of(&run.tags)), &[]);
+        }
         let found = self.episodes.request_for_run(bank, &lease.name, &run)?;
         Ok(found.map(|it| api::LessonRequestResponse { episode: Some(it.episode), text: it.note }).unwrap_or_default())
     }

@@ -21,6 +21,7 @@ use crate::{
     advisor::{Advice, Advisor, Briefing, CHARS_PER_TOKEN, Call, Occasion},
     api::{self, ApiError, ApiResult, ContextRequest, ContextResponse},
     banks::{engine::local_bank, service::Banks},
+    environment::{self, environment_of, names_project},
     learning::{ingest::Ingest, teaching::Teacher},
     privacy::{
         personal,
@@ -191,11 +192,9 @@ impl Contexts {
     }
 
     fn audience<'a>(&self, request: &'a ContextRequest, run: Option<&RunInfo>) -> ApiResult<Audience<'a>> {
-        let projects = match &request.project {
-            Some(name) => project::tags(name, &request.project_aliases),
-            None => run.iter().flat_map(|run| run.tags.projects()).cloned().collect(),
-        };
-        let team = if self.banks.view.bank.is_none() { self.mailboxes.of_project(&projects) } else { None };
+        let (projects, shared_projects) = projects_of(request, run);
+        let team_projects = if shared_projects.is_empty() { &projects } else { &shared_projects };
+        let team = if self.banks.view.bank.is_none() { self.mailboxes.of_project(team_projects) } else { None };
         if let Some(team) = &team {
             team.note_activity();
         }
@@ -216,7 +215,7 @@ impl Contexts {
         let kind = RunKind::new(run.map_or("", |run| &run.agent), false, domain.map_or("", String::as_str));
         let bank_use = || self.mailboxes.use_for_advice(&bank.id);
         // A caller without a project that asks for lessons, or names them, can read which versions they are for.
-        let is_for_any_package = projects.is_empty() && (request.explicit || request.candidates.is_some());
+        let is_for_any_package = !names_project(&projects) && (request.explicit || request.candidates.is_some());
         let is_fleet = kind.is_fleet(bank_use);
         let work = match (run, &request.upcoming_run) {
             (Some(run), _) => recall::kind_of_work::work_tags(&run.tags).cloned().collect(),
@@ -234,6 +233,7 @@ impl Contexts {
             // The steps of a shared run may quote an exception, and other sites can read them.
             gets_exceptions: is_fleet && run.is_none_or(|run| !run.shared),
             projects,
+            shared_projects,
             missing: &request.missing,
             matches: request.k.unwrap_or(api::DEFAULT_K),
             is_limited: request.k.is_some() || request.explicit || !(is_runs_task || request.action.is_some()),
@@ -264,6 +264,23 @@ impl Contexts {
         }
         Ok(seen)
     }
+}
+
+/// The tags of a request's project in its environment, and for one outside production also those in production.
+fn projects_of(request: &ContextRequest, run: Option<&RunInfo>) -> (Vec<String>, Vec<String>) {
+    let upcoming = request.upcoming_run.as_ref().and_then(|run| run.begin.environment.as_deref());
+    let environment = match run {
+        Some(run) => environment_of(&run.tags).map(String::from),
+        None => upcoming.or(request.environment.as_deref()).and_then(environment::named),
+    };
+    let run_tags = run.map_or(&[][..], |run| &run.tags);
+    let name = match (&request.project, &environment) {
+        (Some(name), _) => name.clone(),
+        (None, Some(_)) => project::main_name(run_tags),
+        (None, None) => return (run_tags.projects().cloned().collect(), Vec::new()),
+    };
+    let name = environment::join(&name, environment.as_deref());
+    (project::tags(&name, &request.project_aliases), project::shared_tags(&name, &request.project_aliases))
 }
 
 /// If the caller says that the call `has_failed`, it need not look like a failure, and its action may be empty.

@@ -30,6 +30,7 @@ use crate::{
         visibility::View,
     },
     conversations::{Conversations, Verdicts},
+    environment,
 };
 
 /// A grade on its way to its run.
@@ -51,7 +52,10 @@ pub(crate) struct Grades {
 impl Grades {
     /// Succeeds once the node that has the run has stored the grade.
     pub async fn grade(mut self, request: GradeRequest) -> ApiResult<Graded> {
-        let GradeRequest { run, bank, project, grade } = request;
+        let GradeRequest { run, bank, mut project, environment, grade } = request;
+        if let Some(name) = environment.as_deref().and_then(environment::named) {
+            project = Some(environment::join(&project.unwrap_or_default(), Some(&name)));
+        }
         let grade = grade.checked()?;
         if bank.is_some() {
             self = self.blocking(move |this| Ok(this.within(this.memory.bank(bank.as_deref())?.id))).await?;

@@ -40,6 +40,7 @@ use crate::{
     api::{self, ApiError, ApiResult, ImportEvent, ImportNotes, ImportedFile, NoteOrigin},
     banks::visibility::short_bank_id,
     config::induction::MIN_TOKENS,
+    environment,
     learning::{
         induce::check_client,
         ingest::{Backend, Bulk, Ingest, IngestError, MAX_REPORTED, Rejected, Report},
@@ -500,6 +501,11 @@ impl Reader<'_> {
         if !missing.is_empty() {
             // Prepend the import's tags, because `tidy` drops excess tags from the end.
             run.tags.splice(0..0, missing);
+            run.tidy();
+        }
+        let requested = self.options.project.as_deref().and_then(|name| environment::split(name).1);
+        if let Some(name) = requested.or(details.environment.as_deref()).and_then(environment::named) {
+            environment::enter(&mut run.tags, &name);
             run.tidy();
         }
         let is_corrected = !details.corrections.is_empty();

@@ -44,6 +44,7 @@ use crate::{
         views::{to_author, to_claim, to_standing, to_summary, to_view},
     },
     config::home::files::{self, Eraser},
+    environment,
     learning::{episodes::Episodes, ingest::Ingest, teaching::Teacher, writer::LessonWriter},
     privacy::sanitize::{Redactions, redacted},
     recall::{authorship, review::Review, rules::evidence_in},
@@ -119,10 +120,16 @@ impl Lessons {
         let rating = Claim::Rated { lesson_id: id, verdict: request.verdict, run };
         // A retry that goes unnoticed costs a record, but does not change the standing.
         let is_retry = run.is_some() && self.last_own_claim(&bank.id, &id)?.as_ref() == Some(&rating);
-        if !is_retry {
+        if !is_retry && self.may_judge(request.environment.as_deref(), &id) {
             self.ingest.claim(&bank.id, vec![rating])?;
         }
         self.standing_of(id, &bank)
+    }
+
+    /// A caller outside production judges only its own environment's lessons.
+    fn may_judge(&self, environment: Option<&str>, id: &LessonId) -> bool {
+        let name = environment.and_then(environment::named);
+        name.is_none() || self.ingest.library().is_of_environment(id, name.as_deref())
     }
 
     /// This node's latest claim among a lesson's last [`RECENT_CLAIMS`].

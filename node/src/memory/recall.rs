@@ -21,6 +21,7 @@ use crate::{
         shards::Shards,
         views::{to_standing, to_view},
     },
+    environment::environment_of,
     learning::teaching::Teacher,
     privacy::sanitize::redacted,
     recall::{
@@ -169,7 +170,9 @@ impl Recall {
         let catalogue = &self.banks.catalogue;
         let query = query.rerank_within(timing::wait(RERANK_EXPLICIT));
         let gathered = responses.judge(catalogue, &query);
-        let eligibility = self.eligibility(options.bank).with_remote(gathered.hits.clone());
+        let run = lease.as_ref().map(|lease| self.deliveries.leased_run(lease)).transpose()?;
+        let environment = run.as_ref().and_then(|run| environment_of(&run.tags));
+        let eligibility = self.eligibility(options.bank, environment).with_remote(gathered.hits.clone());
         let shards = options.bank.map(|bank| Shards::of(&self.banks.store, &bank));
         options.bank = shards.as_ref().map(Shards::whole_id);
         let shows_all = reader == Reader::Person && options.explain;
@@ -191,7 +194,6 @@ impl Recall {
         if options.explain || recalled.hits.is_empty() {
             withheld_note = withheld.first().map(Withheld::note);
         }
-        let run = lease.as_ref().map(|lease| self.deliveries.leased_run(lease)).transpose()?;
         if let Some(run) = run.as_ref().filter(|run| self.library.runs_trials(&run.bank)) {
             self.enter_trials(run, withheld.iter().filter(|it| it.is_stopped()).map(|it| it.id));
             let denied = self.enter_trials(run, recalled.hits.iter().map(|hit| hit.lesson.id()));
@@ -232,9 +234,10 @@ impl Recall {
     }
 
     /// The filter for an agent that asks for the lessons of one bank, or of all.
-    pub(super) fn eligibility(&self, only: Option<BankId>) -> Eligibility<'_> {
+    pub(super) fn eligibility(&self, only: Option<BankId>, environment: Option<&str>) -> Eligibility<'_> {
         let other_banks = if only.is_some() { api::OtherBanks::None } else { api::OtherBanks::All };
-        self.teacher.eligibility(Audience { is_explicit: true, ..Audience::new(only, other_banks) })
+        let audience = Audience::new(only, other_banks).of_any_project_in(environment);
+        self.teacher.eligibility(Audience { is_explicit: true, ..audience })
     }
 
     /// Enters a run in the trials of these lessons, and returns those that it is denied.
@@ -252,7 +255,9 @@ impl Recall {
             return Vec::new();
         }
         self.banks.catalogue.cache_used(remote, &ids);
-        self.eligibility(Some(bank)).with_remote(remote.clone()).describe_rivals(&lesson.id())
+        self.eligibility(Some(bank), environment_of(&lesson.tags))
+            .with_remote(remote.clone())
+            .describe_rivals(&lesson.id())
     }
 
     fn to_response(&self, recalled: Recalled, gathered: &Gathered, explain: bool) -> api::RecallResponse {

@@ -43,6 +43,7 @@ use crate::{
     api::{self, ApiError, ApiResult, TimeMs},
     banks::{service::Banks, views::to_view},
     config::home::refuse_secret,
+    environment::{self, environment_of},
     learning::{ingest::Ingest, writer::LessonWriter},
     privacy::sanitize::{OperatorText, Redactions, altered, brief, placeholder, redacted},
     recall::{deliveries::Deliveries, results::TrialRun},
@@ -100,12 +101,13 @@ impl Runs {
         let bank = self.banks.resolve(request.bank.as_deref())?;
         self.ingest.check_may_write(&bank.id)?;
         let id = key.map_or_else(run_id, |key| Ok(derived_run_id(self.banks.me, bank.id, key, &request)))?;
+        let tags = tags_of(&request)?;
         let mut run = Run {
             task_key: request.task_key.unwrap_or_default(),
             task: request.task,
             domain: request.domain,
             agent: request.agent,
-            tags: request.tags,
+            tags,
             ..Run::default()
         };
         run.tags.extend(work);
@@ -316,7 +318,7 @@ impl Runs {
         let in_answer: BTreeSet<&str> =
             hits.iter().flat_map(|hit| hit.also.iter().chain([&hit.lesson.id])).map(String::as_str).collect();
         let catalogue = &self.banks.catalogue;
-        let eligibility = self.recall.eligibility(Some(info.bank));
+        let eligibility = self.recall.eligibility(Some(info.bank), environment_of(&info.tags));
         let is_due = |id: &&LessonId| {
             !in_answer.contains(id.to_string().as_str())
                 && eligibility.allows(id)
@@ -379,10 +381,19 @@ impl Runs {
 /// The key that the run of this `begin` will have in trials.
 pub(super) fn upcoming_key(banks: &Banks, key: &str, request: &api::BeginRequest) -> ApiResult<RunKey> {
     let bank = banks.resolve(request.bank.as_deref())?.id;
-    let mut run = Run { agent: request.agent.clone(), tags: request.tags.clone(), ..Run::default() };
+    let mut run = Run { agent: request.agent.clone(), tags: tags_of(request)?, ..Run::default() };
     run.tidy();
     Redactions::default().sanitize_run(&mut run, run::MAX_STEP_TEXT_BYTES);
     Ok(TrialRun::key(derived_run_id(banks.me, bank, key, request), &bank, &run.agent, &run.tags))
+}
+
+/// The tags of a new run, in its environment.
+fn tags_of(request: &api::BeginRequest) -> ApiResult<Vec<String>> {
+    let mut tags = request.tags.clone();
+    if let Some(name) = request.environment.as_deref().and_then(environment::named) {
+        environment::enter_recorded(&mut tags, &name)?;
+    }
+    Ok(tags)
 }
 
 fn derived_run_id(node: AuthorId, bank: BankId, key: &str, request: &api::BeginRequest) -> RunId {

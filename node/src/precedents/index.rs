@@ -18,6 +18,7 @@ use super::{
     shelf::{Row, Shelf, View},
     words::{excerpt, words},
 };
+use crate::environment::{self, names_project};
 
 const MAX_PRECEDENTS: usize = 6;
 /// A precedent shows the rarest of its shared words, up to this size.
@@ -42,7 +43,7 @@ impl IndexedCase {
 #[derive(Clone, Copy)]
 pub(crate) struct Reader<'a> {
     pub bank: BankId,
-    /// Its project's tags. Without any, the cases of every project apply.
+    /// Its project's tags. Without any, the cases of every project apply. It gets those of only one environment.
     pub projects: &'a [String],
     /// Its work tags. Without any, the cases of every agent apply.
     pub work: &'a [String],
@@ -54,8 +55,13 @@ impl<'a> Reader<'a> {
     }
 
     pub(super) fn gets_cases_of(&self, agent: &Agent) -> bool {
-        let has_project = self.projects.is_empty() || agent.project.iter().all(|tag| self.projects.contains(tag));
-        self.bank == agent.bank && has_project && may_be_same(self.work, agent.work.as_slice())
+        let theirs = agent.project.as_slice();
+        let is_for_any = !names_project(self.projects) || !names_project(theirs);
+        let has_project = is_for_any || theirs.iter().all(|tag| self.projects.contains(tag));
+        self.bank == agent.bank
+            && has_project
+            && environment::is_same(self.projects, theirs)
+            && may_be_same(self.work, agent.work.as_slice())
     }
 }
 

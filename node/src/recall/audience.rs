@@ -11,6 +11,7 @@ pub(crate) use folklore_store::nearest::NEAREST_LESSONS;
 
 use crate::{
     api::OtherBanks,
+    environment::{self, environment_of},
     scope::{Os, ToolFingerprints},
 };
 
@@ -35,6 +36,8 @@ pub(crate) struct Audience<'a> {
     pub gets_exceptions: bool,
     /// The project's tags, the main one first. Without any, lessons of every project apply.
     pub projects: Vec<String>,
+    /// For a run outside production, the tags of its project there. It gets those lessons too, and teaches none.
+    pub shared_projects: Vec<String>,
     /// The files and scripts that the project is known to lack.
     pub missing: &'a [String],
     /// The packages that the project is confirmed to use, as lessons name them. `None` for a reader who gets the lessons
@@ -89,6 +92,7 @@ impl Audience<'_> {
             gets_personal: false,
             gets_exceptions: false,
             projects: Vec::new(),
+            shared_projects: Vec::new(),
             missing: &[],
             packages: None,
             uninvolved: Vec::new(),
@@ -110,6 +114,24 @@ impl Audience<'_> {
             has_fixed_part: false,
             work: Vec::new(),
             deadline: None,
+        }
+    }
+
+    /// Gets the lessons of every project, in production and in `environment`.
+    pub fn of_any_project_in(self, environment: Option<&str>) -> Self {
+        Self { projects: Vec::from_iter(environment.map(|name| environment::tag(None, name))), ..self }
+    }
+
+    /// The run's environment. `None` for the shared one.
+    pub fn environment(&self) -> Option<&str> {
+        environment_of(&self.projects)
+    }
+
+    /// The project's tags in each environment whose graded answers the run gets, its own first.
+    pub fn projects_by_environment(&self) -> Vec<&[String]> {
+        match self.environment() {
+            Some(_) => vec![&self.projects, &self.shared_projects],
+            None => vec![&self.projects],
         }
     }
 

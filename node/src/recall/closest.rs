@@ -15,7 +15,10 @@ use super::{
     network_recall::{Gathered, Plan, Policy},
     tag_cache::CANDIDATES,
 };
-use crate::banks::{blocking::wait, shards::all_shards};
+use crate::{
+    banks::{blocking::wait, shards::all_shards},
+    environment,
+};
 
 /// A lesson that shares less of its terms with the text is about something else.
 const MIN_OVERLAP: f32 = 0.3;
@@ -42,7 +45,8 @@ impl Library {
 }
 
 impl Selector<'_> {
-    /// Up to `limit` lessons that the audience may be given. `text` finds them, and those most like `wording` come first.
+    /// Up to `limit` lessons of the audience's own environment that it may be given. `text` finds them, and those most like
+    /// `wording` come first.
     pub fn closest(&self, text: &str, wording: &Wording, limit: usize) -> Vec<Candidate> {
         let mut found: Vec<Candidate> =
             self.triggered(text, Place::Prompt).into_iter().map(|it| it.candidate).collect();
@@ -56,6 +60,7 @@ impl Selector<'_> {
         }
         let mut ids = BTreeSet::new();
         found.retain(|it| ids.insert(it.lesson.id()) && self.eligibility.is_in_scope(&it.lesson));
+        found.retain(|it| environment::is_same(&it.lesson.tags, &self.eligibility.audience.projects));
         let mut scored = Vec::new();
         for candidate in found {
             let known = Wording::of(&candidate.lesson);

@@ -24,6 +24,7 @@ use folklore_protocol::{
 use super::triggers;
 use crate::{
     api::{Reliance, SHORT_ID_CHARS, short_id},
+    environment::environment_of,
     scope::{Scope, own_not_when},
 };
 
@@ -223,6 +224,9 @@ fn advice(lesson: &LessonDraft, context: bool) -> String {
     }
     if let Some(places) = Scope::of(lesson).places() {
         text = format!("Only {places}: {text}");
+    }
+    if let Some(environment) = environment_of(&lesson.tags) {
+        text = format!("For this environment ({environment}), where it outranks other lessons:\n{text}");
     }
     let not_when = own_not_when(lesson);
     if !not_when.is_empty() {

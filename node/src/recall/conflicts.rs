@@ -13,6 +13,7 @@ use super::{
 use crate::{
     api::{TimeMs, short_id},
     banks::views::to_author,
+    environment,
     scope::{Scope, exception_tag},
 };
 
@@ -100,10 +101,10 @@ pub(super) fn may_conflict(one: &Lesson, other: &Lesson) -> bool {
     Profile::of(one).may_contradict(&Profile::of(other)) && share_scope(one, other)
 }
 
-/// Whether two lessons can both be in force for one agent.
+/// Whether two lessons can both be in force for one agent. An environment's lesson outranks production's.
 pub(super) fn share_scope(one: &Lesson, other: &Lesson) -> bool {
     let is_exception = one.tags.contains(&exception_tag(&other.id())) || other.tags.contains(&exception_tag(&one.id()));
-    !is_exception && Scope::of(one).may_overlap(&Scope::of(other))
+    !is_exception && environment::is_same(&one.tags, &other.tags) && Scope::of(one).may_overlap(&Scope::of(other))
 }
 
 pub(super) fn has_same_advice(one: &Lesson, other: &Lesson) -> bool {

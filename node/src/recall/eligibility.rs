@@ -33,6 +33,7 @@ use super::{
 use crate::{
     api::OtherBanks,
     banks::shards::Shards,
+    environment::names_project,
     privacy::personal,
     scope::{PLACED_TAG, TEAM_TAG},
     workspace::project::ProjectHistory,
@@ -59,6 +60,8 @@ pub(crate) struct Eligibility<'a> {
     /// The project's tags, the main one first, and then those that it had before or has at other sites. The last
     /// may be [`TEAM_TAG`], which names all of a team's projects.
     pub(super) projects: Vec<String>,
+    /// Whether the lessons of every environment are valid, as they are in an operator's overview.
+    pub(super) spans_environments: bool,
     /// Those of `projects` that only the team vouches for. They count in the audience's bank alone.
     team_names: Vec<String>,
     /// The audience's bank, or all its shards.
@@ -122,10 +125,15 @@ impl<'a> Eligibility<'a> {
         }
         let personal = PersonalLessons::of(library, &audience);
         banks.extend(personal.as_ref().map(|it| it.bank));
+        let mut projects = Vec::new();
+        if names_project(&audience.projects) {
+            projects.extend(audience.projects.iter().chain(&audience.shared_projects).cloned());
+        }
         Self {
             library,
             approvals,
-            projects: audience.projects.clone(),
+            projects,
+            spans_environments: false,
             team_names: Vec::new(),
             audience,
             own,
@@ -144,8 +152,9 @@ impl<'a> Eligibility<'a> {
 
     /// Adds the project's other names, so that its lessons survive a rename.
     pub fn with_other_names(mut self, history: &ProjectHistory) -> Self {
-        let own = &self.audience.projects;
-        if !own.is_empty() {
+        let Audience { projects, shared_projects, .. } = &self.audience;
+        let own = if shared_projects.is_empty() { projects } else { shared_projects };
+        if !self.projects.is_empty() {
             self.projects.extend(history.former_tags(own));
             self.team_names = history.team_names(own).unwrap_or_default();
             self.team_names.retain(|tag| !self.projects.contains(tag));
@@ -157,6 +166,10 @@ impl<'a> Eligibility<'a> {
             self.projects.extend(self.team_names.iter().cloned());
         }
         self
+    }
+
+    pub fn in_any_environment(self) -> Self {
+        Self { spans_environments: true, ..self }
     }
 
     pub fn with_tag_cache(self, cache: &'a TagCache) -> Self {
@@ -214,7 +227,7 @@ impl<'a> Eligibility<'a> {
 
     /// The trusted lessons with a tag, apart from those of other projects. Those that a model wrote come first.
     pub fn in_project(&self, tag: &str) -> Vec<Candidate> {
-        let mut found: Vec<Candidate> = if self.audience.projects.is_empty() {
+        let mut found: Vec<Candidate> = if self.projects.is_empty() {
             self.tagged(&[tag])
         } else {
             self.projects.iter().flat_map(|project| self.tagged(&[project, tag])).collect()
@@ -308,12 +321,12 @@ impl<'a> Eligibility<'a> {
 
     /// Whether a lesson belongs to the audience's project, or to no project.
     pub(super) fn is_in_scope(&self, lesson: &Lesson) -> bool {
-        self.is_of_project(lesson) || !lesson.tags.has_project()
+        self.is_of_project(lesson) || !names_project(&lesson.tags)
     }
 
     /// Whether a lesson belongs to another project than the audience's.
     pub(super) fn is_foreign(&self, lesson: &Lesson) -> bool {
-        lesson.tags.has_project() && !self.audience.projects.is_empty() && !self.is_of_project(lesson)
+        names_project(&lesson.tags) && !self.projects.is_empty() && !self.is_of_project(lesson)
     }
 
     /// Whether a lesson is valid, and not another project's.

@@ -25,6 +25,7 @@ pub(super) use self::remote::serve;
 use super::{Danger, Eligibility, Library, kind_of_work::Fit};
 use crate::{
     banks::shards::all_shards,
+    environment::{self, environment_of},
     precedents::Precedent,
     privacy::sanitize::{placeholder, redacted, without_markers},
 };
@@ -122,14 +123,25 @@ impl Eligibility<'_> {
         if has_waited {
             within = within.min(SECOND_WAIT);
         }
-        let mut query = ExampleQuery::new(&self.own, self.projects(), &situation, RERANK_WITHIN);
-        query.template = self.library.templates.of(&self.audience.agents(), &situation.prompt);
-        query.work = &self.audience.work;
-        if !self.library.ask_for_examples(&self.banks_to_ask(&situation), &query, within, &mut remote) {
-            note = Some("no answer from a holder of the bank: examples may be missing".to_owned());
+        let mut nearest_in = |projects: &[String]| {
+            let is_of_environment = |tags: &[String]| environment::is_same(tags, projects);
+            let mut query = ExampleQuery::new(&self.own, projects, &situation, RERANK_WITHIN);
+            query.template = self.library.templates.of(&self.audience.agents(), &situation.prompt);
+            query.work = &self.audience.work;
+            query.admits = &is_of_environment;
+            if !self.library.ask_for_examples(&self.banks_to_ask(&situation), &query, within, &mut remote) {
+                note = Some("no answer from a holder of the bank: examples may be missing".to_owned());
+                within = within.min(SECOND_WAIT);
+            }
+            query.rerank_within = RERANK_WITHIN.min(self.audience.time_left() / 2);
+            self.library.catalogue.nearest_examples(&query, &remote)
+        };
+        let mut shared_projects = self.projects().to_vec();
+        shared_projects.retain(|tag| environment_of(std::slice::from_ref(tag)).is_none());
+        let NearestExamples { mut examples, template, .. } = nearest_in(&shared_projects);
+        if self.audience.environment().is_some() {
+            examples = outranking(nearest_in(&self.audience.projects).examples, examples);
         }
-        query.rerank_within = RERANK_WITHIN.min(self.audience.time_left() / 2);
-        let NearestExamples { examples, template, .. } = self.library.catalogue.nearest_examples(&query, &remote);
         let is_new = |it: &StoredExample| request.earlier.iter().all(|given| !given.ids.contains(&it.lesson.id()));
         let per_answer = if situation.actions.is_empty() { MAX_EXAMPLES } else { STEP_EXAMPLES_PER_ANSWER };
         let nearest = self.of_own_work(examples);
@@ -181,6 +193,17 @@ impl Eligibility<'_> {
         let is_safe = || danger_of(example).is_none() || self.approvals.holds(lesson).is_none();
         has_tool && is_whole(answer) && is_trusted() && is_safe()
     }
+}
+
+/// An environment's `own` examples, and production's for other situations, the nearest first.
+fn outranking(mut own: Vec<(StoredExample, f32)>, mut shared: Vec<(StoredExample, f32)>) -> Vec<(StoredExample, f32)> {
+    if own.is_empty() {
+        return shared;
+    }
+    shared.retain(|(it, _)| own.iter().all(|(other, _)| other.example.key != it.example.key));
+    own.append(&mut shared);
+    own.sort_by(|(_, one), (_, other)| other.total_cmp(one));
+    own
 }
 
 /// Release 0.1.3 stored answers with placeholders, and with the ids of one page's elements.

@@ -326,7 +326,9 @@ impl Selector<'_> {
             let takes_queries = |bank| catalogue.query_only(&bank).is_some_and(|settings| settings.hook_queries);
             banks.retain(|bank| own.contains(&bank.id) || takes_queries(bank.id));
         }
-        let project = if with_project { audience.projects.first() } else { None };
+        // An environment's own lessons come with the rankings.
+        let main_project = audience.shared_projects.first().or(audience.projects.first());
+        let project = if with_project { main_project } else { None };
         let policy = Policy::Injection { project, is_hook: audience.is_hook };
         let options = if audience.is_fleet && output.is_none() {
             QueryOptions { k: audience.nearest, min_score: Some(0.0), ..QueryOptions::default() }
@@ -335,7 +337,7 @@ impl Selector<'_> {
         };
         let mut plan = Plan::new(catalogue, banks, query, &options, policy);
         if let Some(output) = output {
-            plan.add_phrase_searches(output, audience.projects.first());
+            plan.add_phrase_searches(output, main_project);
         }
         if with_project {
             plan.add_ranking_searches(self.eligibility.projects());

@@ -21,6 +21,7 @@ pub(crate) use super::result_index::BankView;
 use super::{Candidate, Library, Selection, compact::GUESS_TAG, danger, triggers::ONE_SUBJECT_TAG};
 use crate::{
     api::{ApiResult, short_id},
+    environment::environment_of,
     privacy::sanitize::is_automatic,
     stats::run_ledger::{BankLesson, RunKey},
 };
@@ -134,12 +135,24 @@ impl Library {
         decisions.is_some_and(|decisions| decisions.trials.is_on) && self.shares_results(bank)
     }
 
+    /// Whether a run may count for a lesson, which takes that both are of one environment.
+    pub fn may_count(&self, run: &RunKey, id: &LessonId) -> bool {
+        self.is_of_environment(id, run.environment.as_deref())
+    }
+
+    /// A lesson that this node does not store is taken for production's.
+    pub fn is_of_environment(&self, id: &LessonId, environment: Option<&str>) -> bool {
+        let lesson = self.catalogue.lesson(id).ok().flatten();
+        lesson.as_ref().and_then(|it| environment_of(&it.tags)) == environment
+    }
+
     /// Enters a run in the trials of the lessons that were selected for it, and returns those that it is denied.
     ///
     /// The caller has checked that each may be withheld. If the ledger fails, nothing is.
     pub fn withhold(&self, run: &TrialRun<'_>, lessons: impl IntoIterator<Item = BankLesson>) -> BTreeSet<LessonId> {
         let mut draws = Vec::new();
-        for (bank, id) in lessons.into_iter().filter(|(bank, id)| !run.given.contains(id) && self.runs_trials(bank)) {
+        let is_new = |id: &LessonId| !run.given.contains(id) && self.may_count(&run.key, id);
+        for (bank, id) in lessons.into_iter().filter(|(bank, id)| is_new(id) && self.runs_trials(bank)) {
             let is_denied = is_withheld(run.key.id.as_bytes(), &id, &self.evaluation(&bank, &id));
             draws.push(((bank, id), if is_denied { Arm::Withheld } else { Arm::Given }));
         }

@@ -17,6 +17,7 @@ use super::{
 };
 use crate::{
     api::SetAsideReason,
+    environment::environment_of,
     packages::package_of,
     scope::{Place, Scope, TEAM_TAG, exception_tag, exception_tags, os_of},
 };
@@ -98,8 +99,12 @@ impl Eligibility<'_> {
             || ExtractedFix::of(lesson).is_none_or(|fix| fix.called_tools().iter().all(|tool| self.has_tool(tool)))
     }
 
-    /// The system or team that a lesson is for, if that is known not to be the audience's, or else its unconfirmed package.
+    /// The environment, system or team that a lesson is for, if that is known not to be the audience's, or else its
+    /// unconfirmed package.
     fn other_scope(&self, lesson: &Lesson) -> Option<String> {
+        if let Some(environment) = self.other_environment(lesson) {
+            return Some(format!("the environment {environment}"));
+        }
         if let (Some(os), Some(own)) = (os_of(lesson), self.audience.os)
             && os != own
         {
@@ -133,6 +138,12 @@ impl Eligibility<'_> {
             }
             place => audience.gets_places.then(|| place.to_string()),
         }
+    }
+
+    /// The environment that a lesson is for, unless that is the shared one or the audience's.
+    pub(super) fn other_environment<'l>(&self, lesson: &'l Lesson) -> Option<&'l str> {
+        let environment = environment_of(&lesson.tags)?;
+        (!self.spans_environments && self.audience.environment() != Some(environment)).then_some(environment)
     }
 
     /// The packages for which a lesson's banks are followed, if the project is not known to use any of them.

@@ -11,6 +11,7 @@ use folklore_store::sameness::wording_tag;
 use super::{eligibility::Eligibility, extracted_fix::mistaken_error};
 use crate::{
     api::{SetAsideReason, TimeMs},
+    environment::HIDING_TAG,
     workspace::notes,
 };
 
@@ -75,7 +76,8 @@ impl Eligibility<'_> {
     /// The last day of a temporary note, if that is over.
     pub(super) fn expired_on<'l>(&self, lesson: &'l Lesson) -> Option<&'l str> {
         let today = || day(TimeMs(self.library.engine.clock.now().0));
-        lesson.tags.last_days().find(|last_day| *last_day < today().as_str())
+        let last_days = lesson.tags.iter().filter(|tag| *tag != HIDING_TAG);
+        last_days.filter_map(|tag| tag.strip_prefix(EXPIRES_PREFIX)).find(|last_day| *last_day < today().as_str())
     }
 
     /// The current correction of a lesson, which inherits its pin, or else the lesson itself. Of rivals, the first.
@@ -96,7 +98,8 @@ impl Eligibility<'_> {
             return Some(exception.lesson.id());
         }
         let successors = self.tagged(&[&History::tag(id)]);
-        successors.iter().find(|it| !self.is_held(&it.lesson)).map(|it| it.lesson.id())
+        let is_given = |lesson: &Lesson| !self.is_held(lesson) && self.other_environment(lesson).is_none();
+        successors.iter().find(|it| is_given(&it.lesson)).map(|it| it.lesson.id())
     }
 
     /// Whether the client reads the same words in a note: the lesson's own file, or another one that has a copy.

@@ -1,4 +1,4 @@
-//! Which lessons each of this node's runs got or was denied, and how it ended. It holds ids and hashes, and no text.
+//! Which lessons each of this node's runs got or was denied, and how it ended. It holds ids and hashes, and no run's text.
 //!
 //! A run has one row, so it counts once however often it is ended or relabelled. The totals for each lesson follow from
 //! the rows. Old rows are folded into a base, after which their runs can no longer be relabelled.
@@ -22,7 +22,10 @@ use serde::{Deserialize, Serialize};
 pub(crate) use self::table::RunCounts;
 use self::table::{Line, Table};
 use super::line_log::LineLog;
-use crate::config::private_files::{self as files, FileError, HOOKS_DIR};
+use crate::{
+    config::private_files::{self as files, FileError, HOOKS_DIR},
+    environment,
+};
 
 const FILE: &str = "results.jsonl";
 /// The file is rewritten with the latest half of this many rows once as many lines were appended.
@@ -41,11 +44,15 @@ pub(crate) struct RunKey {
     /// A hash of the client's name for the conversation, by which an imported transcript finds it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     session: Option<String>,
+    /// `None` for production. The run counts only for the lessons of its own environment.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub environment: Option<String>,
 }
 
 impl RunKey {
     pub fn new(id: &str, bank: &BankId, agent: &str, project: &str) -> Self {
-        Self { id: hash(&[id]), agent: hash(&[&bank.to_string(), agent, project]), session: None }
+        let environment = environment::split(project).1.map(String::from);
+        Self { id: hash(&[id]), agent: hash(&[&bank.to_string(), agent, project]), session: None, environment }
     }
 
     pub fn in_session(self, session: &str) -> Self {

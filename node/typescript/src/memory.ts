@@ -24,6 +24,11 @@ export interface MemoryOptions {
   bank?: string;
   /** Tags what runs teach, and adds the project's lessons to their context. */
   project?: string;
+  /**
+   * Where the runs take place, such as "staging". They get production's lessons too, and what they teach stays there.
+   * Defaults to production.
+   */
+  environment?: string;
   /** The time for a call, including its retries. Defaults to 30 seconds. */
   timeoutMs?: number;
   /** How often to repeat a call while the daemon is unavailable. Defaults to 3. */
@@ -43,21 +48,21 @@ export interface RunOptions extends Pick<RequestOf<"/v1/begin">, "name" | "agent
 /** A client of one Folklore daemon, which must be running. */
 export class Memory {
   readonly #transport: Transport;
-  readonly #scope: Pick<RequestOf<"/v1/context">, "bank" | "project" | "other_banks">;
+  readonly #scope: Pick<RequestOf<"/v1/context">, "bank" | "project" | "environment" | "other_banks">;
 
   constructor(options: MemoryOptions = {}) {
-    const { bank, project, timeoutMs = 30_000, retries = 3 } = options;
+    const { bank, project, environment, timeoutMs = 30_000, retries = 3 } = options;
     if (project && Buffer.byteLength(project) > MAX_PROJECT_BYTES) {
       throw new TypeError(`a project name has at most ${MAX_PROJECT_BYTES} bytes`);
     }
     this.#transport = new Transport(endpointFinder(options), timeoutMs, retries);
-    this.#scope = { bank, project, other_banks: bank ? "none" : "followed" };
+    this.#scope = { bank, project, environment, other_banks: bank ? "none" : "followed" };
   }
 
   /** Begins a run, and gets the lessons for its task. */
   async run(task: string, options: RunOptions = {}): Promise<Run> {
     const { name, agent, domain, tags = [], tools } = options;
-    const { bank, project } = this.#scope;
+    const { bank, project, environment } = this.#scope;
     const systemPrompt = options.systemPrompt && clip(options.systemPrompt, MAX_PROMPT_BYTES);
     const begun = await this.#transport.call("/v1/begin", {
       task: clip(task, MAX_TASK_BYTES),
@@ -67,6 +72,7 @@ export class Memory {
       agent_name: options.agentName,
       agent,
       domain,
+      environment,
       tags: project ? [...tags, `project:${project.toLowerCase()}`] : tags,
       system_prompt: systemPrompt,
       tools,
@@ -93,7 +99,8 @@ export class Memory {
     const expected = expectedText(options.expected);
     const score = scoreOf(outcome, options.passMark);
     const grade = outcomeName(outcome, options.passMark);
-    return endRun(this.#transport, { run, outcome: grade, score, correction, expected });
+    const { environment } = this.#scope;
+    return endRun(this.#transport, { run, environment, outcome: grade, score, correction, expected });
   }
 
   /** Says what would have been right in an ended run, given by its name or its digest. */

@@ -22,6 +22,19 @@ after(async () => {
   model.stop();
 });
 
+test("an environment's lesson reaches only its own runs", async () => {
+  const options = { home: daemon.home, timeoutMs: TIMEOUT_MS, project: "depot" };
+  const staging = new Memory({ ...options, environment: "staging" });
+  const error = "exit 127\nbash: ./pack.sh: Permission denied";
+  const run = await staging.run("Pack the crates", { domain: "coding" });
+  await run.step("./pack.sh", error);
+  await run.step("chmod +x pack.sh", "exit 0");
+  await run.step("./pack.sh", "exit 0\npacked");
+  await run.end("success");
+  assert.match((await staging.context(error, { error: true })).text, /this environment \(staging\)/);
+  assert.equal((await new Memory(options).context(error, { error: true })).text, "");
+});
+
 /**
  * A model that calls these tools in turn, and then answers.
  * @param {string[]} toolNames

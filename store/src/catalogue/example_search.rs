@@ -58,6 +58,8 @@ pub struct ExampleQuery<'a> {
     pub template: Template,
     /// The reader's [agent](crate::example::agent) tags.
     pub work: &'a [String],
+    /// Whether the reader may get an example with these tags. No other example competes with those.
+    pub admits: &'a (dyn Fn(&[String]) -> bool + Sync),
 }
 
 impl<'a> ExampleQuery<'a> {
@@ -71,6 +73,7 @@ impl<'a> ExampleQuery<'a> {
             rerank_within,
             template: Template::default(),
             work: &[],
+            admits: &|_| true,
         }
     }
 }
@@ -221,9 +224,14 @@ impl<'a> Scope<'a> {
                 slots.extend(self.answers(bare_key));
                 sent.extend(remote.remove(&bare_key).unwrap_or_default());
             }
+            let is_admitted = |stored: &StoredExample| (query.admits)(&stored.lesson.tags);
             match slots[..] {
-                [only] if sent.is_empty() => self.read(only),
-                _ => self.rivals(key, &slots, sent).best_for(query.work),
+                [only] if sent.is_empty() => self.read(only).filter(is_admitted),
+                _ => {
+                    slots.retain(|slot| self.read(*slot).as_ref().is_some_and(is_admitted));
+                    sent.retain(|it| is_admitted(&it.stored));
+                    self.rivals(key, &slots, sent).best_for(query.work)
+                }
             }
         };
         keys.into_iter().filter_map(best).collect()

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value, value::RawValue};
 
-use super::{json, protobuf};
+use super::{json, protobuf, resource::ResourceRecord};
 use crate::{
     MAX_ITEM_VALUES,
     spans::{Evaluation, Key, Span, Trace},
@@ -105,9 +105,9 @@ impl Export {
             Signal::Traces => protobuf::span,
             Signal::Logs => protobuf::log,
         };
-        for record in protobuf::records(bytes).map_err(invalid)? {
+        for ResourceRecord { record, environment } in protobuf::records(bytes).map_err(invalid)? {
             if self.admits(protobuf::count_fields(&record) + count_json_values(&record)) {
-                self.add(decode(&record).map_err(invalid)?);
+                self.add(decode(&record).map_err(invalid)?.in_environment(environment.as_deref()));
             }
         }
         Ok(())
@@ -119,11 +119,16 @@ impl Export {
         self.read_json_records(&logs, json::log)
     }
 
-    fn read_json_records(&mut self, all: &[&RawValue], read: fn(&Value) -> Span) -> Result<(), ExportError> {
-        for record in all.iter().map(|record| record.get().as_bytes()) {
+    fn read_json_records(
+        &mut self,
+        all: &[ResourceRecord<&RawValue>],
+        read: fn(&Value) -> Span,
+    ) -> Result<(), ExportError> {
+        for ResourceRecord { record, environment } in all {
+            let record = record.get().as_bytes();
             if self.admits(count_json_values(record)) {
                 let record = crate::json::read::<Map<_, _>>(record).map_err(invalid)?;
-                self.add(read(&record.into()));
+                self.add(read(&record.into()).in_environment(environment.as_deref()));
             }
         }
         Ok(())

@@ -3,6 +3,7 @@
 use serde::{Deserialize, de::IgnoredAny};
 use serde_json::{Value, value::RawValue};
 
+use super::resource::ResourceRecord;
 use crate::{
     decode,
     error::Parsed,
@@ -12,6 +13,8 @@ use crate::{
 
 /// Nesting of attribute values that is followed.
 const MAX_DEPTH: usize = 16;
+/// Bounds the memory that a decoded resource takes.
+const MAX_RESOURCE_BYTES: usize = 1024 * 1024;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -27,6 +30,8 @@ struct Request<'a> {
 
 #[derive(Deserialize)]
 struct Resource<'a> {
+    #[serde(borrow, rename = "resource")]
+    description: Option<&'a RawValue>,
     #[serde(borrow, rename = "scopeSpans", alias = "instrumentationLibrarySpans", alias = "scopeLogs")]
     scopes: Option<Vec<Scope<'a>>>,
 }
@@ -39,8 +44,8 @@ struct Scope<'a> {
 
 /// The spans and log records of a request, not yet decoded.
 pub(super) struct Records<'a> {
-    pub spans: Vec<&'a RawValue>,
-    pub logs: Vec<&'a RawValue>,
+    pub spans: Vec<ResourceRecord<&'a RawValue>>,
+    pub logs: Vec<ResourceRecord<&'a RawValue>>,
 }
 
 pub(super) fn records(bytes: &[u8]) -> Parsed<Records<'_>> {
@@ -51,12 +56,21 @@ pub(super) fn records(bytes: &[u8]) -> Parsed<Records<'_>> {
     if request.misspelled.is_some() {
         return Err("OTLP/JSON spells its fields like resourceSpans, without underscores".into());
     }
-    Ok(Records { spans: flatten(request.resource_spans), logs: flatten(request.resource_logs) })
+    Ok(Records { spans: flatten(request.resource_spans)?, logs: flatten(request.resource_logs)? })
 }
 
-fn flatten(resources: Option<Vec<Resource<'_>>>) -> Vec<&RawValue> {
-    let scopes = resources.into_iter().flatten().flat_map(|resource| resource.scopes.unwrap_or_default());
-    scopes.flat_map(|scope| scope.records.unwrap_or_default()).collect()
+fn flatten(resources: Option<Vec<Resource<'_>>>) -> Parsed<Vec<ResourceRecord<&RawValue>>> {
+    let mut all = Vec::new();
+    for Resource { description, scopes } in resources.into_iter().flatten() {
+        let text = description.map_or("null", RawValue::get);
+        if text.len() > MAX_RESOURCE_BYTES {
+            return Err("a resource has more than 1 MiB of attributes".into());
+        }
+        let description: Value = serde_json::from_str(text)?;
+        let records = scopes.into_iter().flatten().flat_map(|scope| scope.records.unwrap_or_default());
+        all.extend(ResourceRecord::all(&attributes(&description["attributes"], 0), records));
+    }
+    Ok(all)
 }
 
 pub(super) fn span(span: &Value) -> Span {

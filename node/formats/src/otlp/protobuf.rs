@@ -8,6 +8,7 @@ use opentelemetry_proto::tonic::common::v1::{AnyValue, KeyValue, any_value};
 use prost::{DecodeError, Message};
 use serde_json::Value;
 
+use super::resource::ResourceRecord;
 use crate::spans::{Attributes, Span};
 
 const STATUS_CODE_ERROR: i32 = 2;
@@ -23,8 +24,16 @@ struct Request {
 
 #[derive(Message)]
 struct Resource {
+    #[prost(message, optional, tag = "1")]
+    description: Option<ResourceDescription>,
     #[prost(message, repeated, tag = "2")]
     scopes: Vec<Scope>,
+}
+
+#[derive(Message)]
+struct ResourceDescription {
+    #[prost(message, repeated, tag = "1")]
+    attributes: Vec<KeyValue>,
 }
 
 #[derive(Message)]
@@ -114,9 +123,13 @@ struct RpcStatus {
 }
 
 /// The spans or log records of a request, not yet decoded.
-pub(super) fn records(bytes: &[u8]) -> Result<Vec<Vec<u8>>, DecodeError> {
-    let scopes = Request::decode(bytes)?.resources.into_iter().flat_map(|resource| resource.scopes);
-    Ok(scopes.flat_map(|scope| scope.records).collect())
+pub(super) fn records(bytes: &[u8]) -> Result<Vec<ResourceRecord<Vec<u8>>>, DecodeError> {
+    let mut all = Vec::new();
+    for Resource { description, scopes } in Request::decode(bytes)?.resources {
+        let described = attributes(description.map(|it| it.attributes).unwrap_or_default());
+        all.extend(ResourceRecord::all(&described, scopes.into_iter().flat_map(|scope| scope.records)));
+    }
+    Ok(all)
 }
 
 pub(super) fn span(bytes: &[u8]) -> Result<Span, DecodeError> {

@@ -10,6 +10,15 @@ pub(crate) type Attributes = Map<String, Value>;
 /// Begins the trace id of a log record outside any span.
 const LONE_RECORD: &str = "log-";
 const MAX_TRACE_ID_BYTES: usize = 64;
+/// OpenTelemetry's attribute, its name before version 1.27 of the conventions, and Langfuse's.
+const ENVIRONMENT: [&str; 3] = ["deployment.environment.name", "deployment.environment", "langfuse.environment"];
+/// Each span gets a copy of its resource's environment, so its length must be bounded.
+const MAX_ENVIRONMENT_CHARS: usize = 200;
+
+/// The environment that some attributes name.
+pub(crate) fn environment_in(attributes: &Attributes) -> Option<&str> {
+    ENVIRONMENT.iter().find_map(|key| attributes.get(*key)?.as_str().filter(|name| !name.is_empty()))
+}
 
 /// A span. A log record is one without a duration, whose only event is the record.
 #[derive(Default)]
@@ -42,6 +51,19 @@ impl Span {
         let is_root = trace_id.bytes().all(|digit| digit == b'0');
         let trace_id = if is_root { format!("{LONE_RECORD}{time}") } else { trace_id };
         Self { trace_id, start: time, end: time, events: vec![(name, fields)], is_root, ..Self::default() }
+    }
+
+    /// Takes the environment of its resource, unless it names its own.
+    pub(crate) fn in_environment(mut self, environment: Option<&str>) -> Self {
+        if let (None, Some(name)) = (self.environment(), environment) {
+            let name: String = name.chars().take(MAX_ENVIRONMENT_CHARS).collect();
+            self.attributes.insert(ENVIRONMENT[0].to_owned(), name.into());
+        }
+        self
+    }
+
+    pub(crate) fn environment(&self) -> Option<&str> {
+        environment_in(&self.attributes).or_else(|| self.events.iter().find_map(|(_, fields)| environment_in(fields)))
     }
 
     /// Whether it came with a trace id of a plausible length.

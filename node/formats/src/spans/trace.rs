@@ -47,6 +47,9 @@ pub struct Trace {
     /// The start of each span that names an agent, and that name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     agents: BTreeMap<Key, (u64, String)>,
+    /// Where its model and its tools ran, such as `staging`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub environment: Option<String>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -75,6 +78,9 @@ impl Trace {
         let agent: String = span.text(&AGENT_NAMES).trim().chars().take(MAX_AGENT_NAME_CHARS).collect();
         if !agent.is_empty() {
             self.agents.extend(span.key().map(|key| (key, (span.start, agent))));
+        }
+        if self.environment.is_none() && !span.is_evaluator() {
+            self.environment = span.environment().map(String::from);
         }
         let response = response_name(&span.text(&[RESPONSE_ID])).map(|name| (span.start, name));
         self.responses.extend(span.key().zip(response.clone()));
@@ -113,6 +119,7 @@ impl Trace {
         self.tree.merge(other.tree);
         self.calls.merge(other.calls);
         self.agents.extend(other.agents);
+        self.environment = self.environment.take().or(other.environment);
     }
 
     fn insert(&mut self, turn_key: Key, entry: TraceItem) {

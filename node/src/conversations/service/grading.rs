@@ -105,7 +105,8 @@ impl Conversations {
         Ok(waiting.chain(recorded).filter_map(move |(origin, began_ms, unrecorded)| {
             let bank = self.routing.bank_of(&origin);
             let has_mark = |mark| matches!(self.run_log.read(&origin.run_id(), |it| it.has_mark(mark)), Ok(Some(true)));
-            let is_in_project = query.project.is_none_or(|it| it == NameHash::of(&origin.project) || has_mark(it));
+            let has_selector = |hash| origin.project_selectors().iter().any(|it| NameHash::of(it) == hash);
+            let is_in_project = query.project.is_none_or(|it| has_selector(it) || has_mark(it));
             let is_selected = is_in_project && is_visible(&origin, &bank);
             is_selected.then_some(NamedConversation { bank, began_ms, origin, unrecorded })
         }))

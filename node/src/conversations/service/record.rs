@@ -226,7 +226,8 @@ impl Recorder {
     }
 
     pub(super) fn new_session(&self, origin: &Origin) -> Session {
-        let control = self.ingest.usage().control();
+        // The control group measures production.
+        let control = if origin.environment().is_none() { self.ingest.usage().control() } else { None };
         let node = self.ingest.author().to_string();
         let counts = control.and_then(|group| group.assign(&node, &origin.agent, &origin.session));
         Session::new(origin.clone(), self.ingest.now_ms(), counts)
@@ -257,7 +258,9 @@ impl Recorder {
             )?;
             let offer = Offer { trial: Some(trial), ..offer.clone() };
             let Offer { bank, lesson, .. } = offer;
-            if let Some(verdict) = offer.verdict() {
+            if let Some(verdict) = offer.verdict()
+                && self.ingest.library().is_of_environment(&lesson, session.origin.environment())
+            {
                 let teacher = self.teacher.clone();
                 writes.push(move |_| teacher.rate(&bank, lesson, verdict));
             }

@@ -62,6 +62,7 @@ impl Routing {
         };
         Audience {
             projects: session.projects(),
+            shared_projects: project::shared_tags(&session.origin.project, &session.origin.aliases),
             missing: &session.missing,
             packages: Some(&session.uses),
             os: session.origin.os,

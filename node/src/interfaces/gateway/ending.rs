@@ -85,7 +85,7 @@ impl Tracker {
         let mut table = self.table.lock();
         if let Some(receipt) = latest {
             let is_known = table.open.values().rev().any(|it| it.is_named_in(receipt));
-            if !is_known && labels.project.as_ref().is_none_or(|project| *project == receipt.project) {
+            if !is_known && labels.project_or(&receipt.project) == receipt.project {
                 let id = table.next_id();
                 table.insert(id, Conversation::from_receipt(labels, &self.recorder.scope, receipt));
             }

@@ -61,7 +61,7 @@ impl Tracker {
                 }
                 stored
             }
-            None => self.grade_other_run(&run, labels.project, grade).await?,
+            None => self.grade_other_run(&run, labels.project_selector(), grade).await?,
         };
         let queued = is_corrected.then_some(queued);
         let mut reply = EndReply { run, conversations, queued, warning: None, stored: false, site };
@@ -79,7 +79,8 @@ impl Tracker {
         let queue = &self.recorder.queue;
         let deadline = Instant::now() + timing::wait(PATIENCE);
         timeout_at(deadline, queue.await_run(RunTag::of_name(run))).await.map_err(|_| GatewayError::NotRecorded)??;
-        let call = GatewayCall::Settle { run: run.into(), project: labels.project.clone(), teaches: grade.teaches() };
+        let call =
+            GatewayCall::Settle { run: run.into(), project: labels.project_selector(), teaches: grade.teaches() };
         loop {
             match queue.call(call.clone()).await {
                 Some(settled) => return Ok(settled?),
@@ -114,7 +115,7 @@ impl Tracker {
     /// Has the daemon find a run of another caller, route or node.
     async fn grade_other_run(&self, run: &str, project: Option<String>, grade: Grade) -> Result<Stored, GatewayError> {
         let bank = self.recorder.settings.bank.clone();
-        let request = GradeRequest { run: run.to_owned(), bank, project, grade };
+        let request = GradeRequest { run: run.to_owned(), bank, project, environment: None, grade };
         let Graded { ended, site } = match self.recorder.relay.grade(&request).await.ok_or(GatewayError::NotRecorded)? {
             Err(error) if error.code == ErrorCode::NotFound => return Err(GatewayError::UnknownRun(request.run)),
             graded => graded?,

@@ -19,7 +19,10 @@ pub(super) struct Keys<'a>(pub &'a Labels);
 impl Keys<'_> {
     /// Only the conversation's client knows a signature, so this key does not depend on the token, which may change.
     pub fn signature(&self, signature: Mark) -> u64 {
-        signature
+        match &self.0.environment {
+            Some(environment) => hash("signature", [environment.as_str(), &signature.to_string()]),
+            None => signature,
+        }
     }
 
     /// A call's id belongs to one reply, even if the client goes on under another run's name.

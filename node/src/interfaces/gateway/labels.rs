@@ -4,7 +4,7 @@ use axum::http::{HeaderMap, HeaderValue};
 use folklore_protocol::Outcome;
 
 use super::{error::GatewayError, history::hash};
-use crate::api::parse_outcome;
+use crate::{api::parse_outcome, environment};
 
 const MAX_NAME_BYTES: usize = 200;
 
@@ -14,10 +14,13 @@ pub(super) struct Labels {
     pub project: Option<String>,
     /// The daemon checks and repairs it, so that a framework's own name for an agent never fails a request.
     pub agent: Option<String>,
+    /// `None` for production.
+    pub environment: Option<String>,
     pub outcome: Option<Outcome>,
     /// Whether the call is an agent's task, if the caller says.
     pub is_task: Option<bool>,
-    /// The hash of the caller's Folklore token.
+    /// The hash of the caller's Folklore token and its environment. A history that is replayed in another environment
+    /// must not continue the original.
     caller: blake3::Hash,
 }
 
@@ -50,8 +53,27 @@ impl Labels {
             Some("false") => Some(false),
             Some(_) => return Err(GatewayError::Header("Folklore-Task", "true or false")),
         };
-        let caller = blake3::hash(token.unwrap_or_default().as_bytes());
-        Ok(Self { run: text("Folklore-Run")?, project: text("Folklore-Project")?, agent, outcome, is_task, caller })
+        let environment = text("Folklore-Environment")?.as_deref().and_then(environment::named);
+        let caller = blake3::hash(environment::join(token.unwrap_or_default(), environment.as_deref()).as_bytes());
+        Ok(Self {
+            run: text("Folklore-Run")?,
+            project: text("Folklore-Project")?,
+            agent,
+            environment,
+            outcome,
+            is_task,
+            caller,
+        })
+    }
+
+    /// The name of the run's project in its environment.
+    pub fn project_or(&self, default: &str) -> String {
+        environment::join(self.project.as_deref().unwrap_or(default), self.environment.as_deref())
+    }
+
+    /// What the labels say of the project and the environment of a run that they grade.
+    pub fn project_selector(&self) -> Option<String> {
+        Some(self.project_or("")).filter(|name| !name.is_empty())
     }
 
     /// Whether a request with these labels can continue a conversation that began with `first`.

@@ -86,7 +86,7 @@ impl Recorder {
     /// Begins a session.
     pub fn open(&self, labels: &Labels, number: u64) -> Channel {
         let run = labels.run.as_ref().map(|run| format!("{run}.")).unwrap_or_default();
-        let project = labels.project.clone().unwrap_or_else(|| self.settings.project.clone());
+        let project = labels.project_or(&self.settings.project);
         Channel::new(&self.scope, format!("{run}{}", self.unique_name(number)), None, project)
     }
 

@@ -34,6 +34,7 @@ const JSON: &str = "application/json";
 const MAX_RESERVED_BYTES: usize = 32 * 1024 * 1024;
 const PROJECT_HEADER: &str = "Folklore-Project";
 const MAX_PROJECT_BYTES: usize = 200;
+const ENVIRONMENT_HEADER: &str = "Folklore-Environment";
 const PASS_MARK_HEADER: &str = "Folklore-Pass-Mark";
 
 /// A small request can expand to `hooks.otlp_request_bytes`, so only this many are decoded at once.
@@ -48,10 +49,12 @@ pub(super) fn routes() -> Vec<Route> {
         streamed(LOGS_PATH, RecordRuns, logs, message, |s, call| receive(s, call, Signal::Logs).boxed()),
     ];
     let project = "The project that the lessons belong to. The default is `gateway`.";
+    let environment = "The runs' environment, in place of their attribute `deployment.environment.name`.";
     let pass_mark = "The lowest score that is a success, for evaluations whose label does not say.";
     let default_limit = HookSettings::default().otlp_request_bytes as usize;
     let routes = routes.map(|route| route.request(message).body_limit(default_limit));
-    routes.map(|route| route.header(PROJECT_HEADER, project).header(PASS_MARK_HEADER, pass_mark)).into()
+    let routes = routes.map(|route| route.header(PROJECT_HEADER, project).header(ENVIRONMENT_HEADER, environment));
+    routes.map(|route| route.header(PASS_MARK_HEADER, pass_mark)).into()
 }
 
 async fn receive(s: Authorized, call: Call, signal: Signal) -> Reply {
@@ -89,6 +92,11 @@ async fn store_export(s: Authorized, Call { headers, mut body, calls }: Call, si
         })?;
         let mut export =
             Export::decode(&body, encoding, signal).map_err(|error| ApiError::bad_request(error.to_string()))?;
+        if let Some(environment) = environment(&headers) {
+            for (trace, _) in export.traces.values_mut() {
+                trace.environment = Some(environment.clone());
+            }
+        }
         s.grades().receive_evaluations(&mut export, pass_mark)?;
         s.conversations.telemetry.receive_traces(&origin, &mut export)?;
         Ok(otlp::response(&export, encoding, signal))
@@ -128,6 +136,12 @@ fn project(headers: &HeaderMap) -> ApiResult<String> {
         Some(value) if value.len() <= MAX_PROJECT_BYTES => Ok(String::from_utf8_lossy(value.as_bytes()).into_owned()),
         Some(_) => Err(ApiError::bad_request(format!("{PROJECT_HEADER} may have at most {MAX_PROJECT_BYTES} bytes"))),
     }
+}
+
+fn environment(headers: &HeaderMap) -> Option<String> {
+    let values = [headers.get(ENVIRONMENT_HEADER), headers.get(format!("x-{ENVIRONMENT_HEADER}"))];
+    let value = values.into_iter().flatten().find(|value| !value.is_empty())?;
+    Some(String::from_utf8_lossy(value.as_bytes()).into_owned())
 }
 
 fn pass_mark(headers: &HeaderMap) -> ApiResult<Option<f64>> {

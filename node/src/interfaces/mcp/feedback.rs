@@ -36,11 +36,11 @@ impl Tool for Feedback {
         match (id, verdict) {
             // A model that fills in every argument can leave the id empty, but not the verdict.
             (None, _) if has_lists => {
-                let request = FeedbackRequest { helped, irrelevant, wrong, bank: None };
+                let request = FeedbackRequest { helped, irrelevant, wrong, bank: None, environment: None };
                 Ok(target.backend.execute(request).await?.text("supersedes"))
             }
             (Some(id), Some(verdict)) if !has_lists => {
-                let rated = target.backend.execute(RateRequest { id, verdict, run: None }).await?;
+                let rated = target.backend.execute(RateRequest { id, verdict, run: None, environment: None }).await?;
                 let standing = rated.standing;
                 Ok(format!("Rated [{}]: helped {}, hurt {}.", short_id(&rated.id), standing.helped, standing.hurt))
             }

@@ -10,6 +10,7 @@ use super::{
 };
 use crate::{
     api::{ApiResult, Reason},
+    environment,
     stats::errors::Recurrence,
 };
 
@@ -153,6 +154,9 @@ impl Episodes {
     }
 
     fn needs_revision(&self, step_context: &StepContext<'_>, watch: &Watch, found: &Found, lesson: &Lesson) -> bool {
+        if !environment::is_same(&lesson.tags, &step_context.audience.projects) {
+            return false;
+        }
         let project = step_context.project();
         let error = found.cause.id();
         match fix_result(watch, found, lesson) {

@@ -24,7 +24,7 @@ use folklore_store::{
 };
 
 use super::{extract::is_label_free, relabel, writer::Ingest};
-use crate::{banks::shards::Shards, scope::Place};
+use crate::{banks::shards::Shards, environment, scope::Place};
 
 /// Bounds the memory of a dry run, in which every lesson stays pending.
 const MAX_PENDING_EQUAL: usize = 16_384;
@@ -96,8 +96,10 @@ impl<'a> Deduplicator<'a> {
             return None;
         }
         let gist = Gist::of(lesson.fields());
-        let pending = self.pending_similar.iter().find(|(other, _)| gist.same(other)).map(|(_, it)| it.clone());
-        let stored = |shard| catalogue.same_as(shard, lesson).filter(|it| !is_label_free(it));
+        let is_peer = |other: &Lesson| environment::is_same(&other.tags, &lesson.tags);
+        let pending = self.pending_similar.iter().find(|(other, it)| gist.same(other) && is_peer(it));
+        let pending = pending.map(|(_, it)| it.clone());
+        let stored = |shard| catalogue.same_as(shard, lesson).filter(|it| !is_label_free(it) && is_peer(it));
         let found = pending.or_else(|| self.shards.ids().iter().find_map(stored));
         let found = found.filter(|other| has_same_place(lesson, other));
         if found.is_none() {
@@ -108,7 +110,7 @@ impl<'a> Deduplicator<'a> {
 
     /// Classifies a recovery or correction lesson.
     pub fn same_finding(&self, lesson: &Lesson) -> Repeat {
-        let pending = self.pending_label_free.iter().find(|other| is_same_finding(lesson, other));
+        let pending = self.pending_label_free.iter().find(|other| repeats(lesson, other));
         pending.map_or_else(|| self.stored_repeat(lesson), |pending| Repeat::Of(pending.clone()))
     }
 
@@ -116,7 +118,11 @@ impl<'a> Deduplicator<'a> {
     pub fn is_explained(&self, recovery: &LessonDraft, runs: &[&Run]) -> bool {
         let Some(FixKey { error: error_tag, .. }) = FixKey::of(recovery) else { return false };
         let project: Vec<&str> = recovery.tags.projects().map(String::as_str).collect();
-        let answers = |tag: &str| self.in_use(&[&project[..], &[EPISODE, tag]].concat());
+        let answers = |tag: &str| {
+            let mut found = self.in_use(&[&project[..], &[EPISODE, tag]].concat());
+            found.retain(|it| environment::is_same(&it.tags, &recovery.tags));
+            found
+        };
         if !answers(error_tag).is_empty() {
             return true;
         }
@@ -187,7 +193,7 @@ impl<'a> Deduplicator<'a> {
         for id in catalogue.tagged_ids(&tags) {
             let bank = &self.shard_of(&id);
             let Some((_, state, standing)) = catalogue.standing(&id, Some(bank)) else { continue };
-            let Some(stored) = store.lesson(&id).ok().flatten().filter(|it| is_same_finding(lesson, it)) else {
+            let Some(stored) = store.lesson(&id).ok().flatten().filter(|it| repeats(lesson, it)) else {
                 continue;
             };
             if standing.withdrawn && relabel::was_undone(self.ingest, bank, &id) {
@@ -209,6 +215,11 @@ impl<'a> Deduplicator<'a> {
         }
         if withdrawn { Repeat::Withdrawn } else { of_peer.unwrap_or(Repeat::New) }
     }
+}
+
+/// Each environment has its own copy of a finding, so that none confirms or suppresses another's.
+fn repeats(found: &LessonDraft, known: &LessonDraft) -> bool {
+    is_same_finding(found, known) && environment::is_same(&found.tags, &known.tags)
 }
 
 fn texts(lesson: &LessonDraft) -> [&str; 6] {

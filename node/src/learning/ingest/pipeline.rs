@@ -40,6 +40,7 @@ use crate::{
         archive::{self, MAX_GROUP},
         shards::Shards,
     },
+    environment::{self, environment_of},
     learning::{
         induction::trace,
         job_plan::JobPlan,
@@ -199,6 +200,13 @@ impl<'a> Pipeline<'a> {
 
     /// Stages everything that the rules extract from each run by itself.
     pub fn extract(&mut self, runs: &[Run]) {
+        // One draft may stand for several runs, which must then be of one environment.
+        for same in runs.chunk_by(|one, other| environment::is_same(&one.tags, &other.tags)) {
+            self.extract_in_environment(same);
+        }
+    }
+
+    fn extract_in_environment(&mut self, runs: &[Run]) {
         let (mut drafts, no_lesson) = learn::with_sources(runs, &|id| self.ingest.injected_lesson(id));
         // An uncertain fix needs no confirmation if another of these runs establishes it.
         drafts.sort_by_key(|(draft, _)| is_unconfirmed(&draft.fields));
@@ -287,7 +295,8 @@ impl<'a> Pipeline<'a> {
         let identity = |run: &Run| session.map_or_else(|| transcripts::sighting_id(run), Vec::from);
         let mut confirms = |run: &&Run| {
             let task = if run.task.is_empty() { identity(run) } else { run.task.clone().into_bytes() };
-            FixKey::of(&lesson).is_some_and(|fix| sightings.confirm(&self.bank, fix.tags(), &task))
+            let Some(FixKey { error, fix, .. }) = FixKey::of(&lesson) else { return false };
+            sightings.confirm(&self.bank, [error, &environment::join(fix, environment_of(&lesson.tags))], &task)
         };
         let dedup = match &mut self.rules {
             Some(rules) if is_rule => &mut rules.dedup,
@@ -356,13 +365,29 @@ impl<'a> Pipeline<'a> {
     fn contrast_group(&self, task: &str, limit: usize) -> Vec<RunDigest> {
         let staged = self.rows.iter().filter(|row| row.task_key == task).map(|row| (row.digest, row.outcome));
         let pending = self.dry.iter().flat_map(|dry| dry.outcomes_of_task(task)).chain(staged);
-        archive::contrast_group(&self.ingest.store, task, limit, pending, None)
+        let mut group = archive::contrast_group(&self.ingest.store, task, limit, pending, None);
+        // Between environments, a different outcome says nothing about the work.
+        group.retain(|run| !self.is_outside_production(run));
+        let has = |outcome| group.iter().any(|run| self.outcome(run) == Some(outcome));
+        if has(Outcome::Success) && has(Outcome::Failure) { group } else { Vec::new() }
+    }
+
+    /// False also for a run that cannot be read, which [`Self::load_runs`] reports.
+    fn is_outside_production(&self, digest: &RunDigest) -> bool {
+        let is_outside = |row: &RunRow| archive::decode(row).is_ok_and(|run| environment_of(&run.tags).is_some());
+        match self.pending_row(digest) {
+            Some(row) => is_outside(row),
+            None => self.ingest.store.run(digest).is_ok_and(|row| row.as_ref().is_some_and(is_outside)),
+        }
+    }
+
+    fn pending_row(&self, run: &RunDigest) -> Option<&RunRow> {
+        self.rows.iter().find(|row| row.digest == *run).or_else(|| self.dry.as_ref()?.runs.get(run))
     }
 
     /// The outcome of a staged or stored run.
     pub(super) fn outcome(&self, run: &RunDigest) -> Option<Outcome> {
-        let pending = self.rows.iter().find(|row| row.digest == *run).or_else(|| self.dry.as_ref()?.runs.get(run));
-        pending.map(|row| row.outcome).or_else(|| self.ingest.store.run_outcome(run))
+        self.pending_row(run).map(|row| row.outcome).or_else(|| self.ingest.store.run_outcome(run))
     }
 
     /// Loads runs, reporting corrupt ones. Empty if a dry run had no room to buffer one of them.
@@ -466,6 +491,10 @@ impl<'a> Pipeline<'a> {
         runs: &[&Run],
         session: Option<&str>,
     ) -> Option<(Lesson, Evidence)> {
+        if let Some(environment) = runs.iter().find_map(|run| environment_of(&run.tags)) {
+            environment::enter(&mut draft.fields.tags, environment);
+            environment::hide_from_old_releases(&mut draft.fields.tags);
+        }
         if !personal::is_personal(&draft.fields) {
             draft.fields = self.ingest.redaction().for_readers(&self.bank, draft.fields, &draft.evidence);
         }

@@ -42,6 +42,7 @@ impl Results<'_> {
             given.retain(|(bank, _)| Some(*bank) == local);
             self.ingest.library.ledger.leave_trials(run).map_err(IngestError::Ledger)?;
         }
+        given.retain(|(_, id)| self.ingest.library.may_count(run, id));
         let counted =
             self.ingest.library.ledger.end(run, &given, outcome, digest, published).map_err(IngestError::Ledger)?;
         self.publish_due(&counted);

@@ -4,6 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
+    environment,
     privacy::run_policy::{CODING, RunKind},
     scope::Os,
     workspace::project,
@@ -23,6 +24,7 @@ pub(crate) struct Origin {
     /// lesson counts the whole session once.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub branch: Option<String>,
+    /// Outside production, the name ends with the environment, as in `shop [env:staging]`.
     pub project: String,
     /// Other names of the project, such as a fork's. Lessons under these apply too.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -85,6 +87,19 @@ impl Origin {
     /// The second part of the ids of this session's visits.
     pub fn session_key(&self) -> String {
         digest(&[&self.agent, &self.session])[..KEY_CHARS].to_owned()
+    }
+
+    /// `None` for production.
+    pub fn environment(&self) -> Option<&str> {
+        environment::split(&self.project).1
+    }
+
+    /// The names by which a grade may select it: its project, its environment, or both.
+    pub fn project_selectors(&self) -> Vec<String> {
+        match environment::split(&self.project) {
+            (project, None) => vec![project.to_owned()],
+            (project, name) => vec![project.to_owned(), environment::join("", name), self.project.clone()],
+        }
     }
 
     /// Whether its steps were made from one project in another.

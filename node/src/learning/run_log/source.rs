@@ -8,6 +8,7 @@ use folklore_store::example::agent::may_be_same;
 use serde::{Deserialize, Serialize};
 
 use crate::{
+    environment::{self, environment_of, names_project},
     learning::source_id::SourceId,
     precedents::Agent,
     privacy::run_policy::RunPolicy,
@@ -144,6 +145,29 @@ impl Source {
     pub fn shares_project(&self, tags: &[String]) -> bool {
         tags.projects().any(|project| self.projects.contains(project))
             || (!tags.has_project() && self.projects.is_empty())
+    }
+
+    /// `None` for production.
+    pub fn environment(&self) -> Option<&str> {
+        environment_of(&self.projects)
+    }
+
+    /// Whether a lesson with these tags is of its own environment. Its writer may change or confirm no other.
+    pub fn shares_environment(&self, tags: &[String]) -> bool {
+        environment::is_same(&self.projects, tags)
+    }
+
+    /// Whether its writer may see a lesson with these tags: one of its own environment, or production's.
+    pub fn sees_environment(&self, tags: &[String]) -> bool {
+        environment_of(tags).is_none() || self.shares_environment(tags)
+    }
+
+    /// Whether it is outside production, and a rule with these tags is for its project and its agent there.
+    pub fn inherits_rule(&self, tags: &[String]) -> bool {
+        let Some(environment) = self.environment() else { return false };
+        let is_own = |project: &String| self.projects.contains(&environment::tag(Some(project), environment));
+        let has_project = tags.projects().any(is_own) || (!tags.has_project() && !names_project(&self.projects));
+        environment_of(tags).is_none() && has_project && may_be_same(&self.work, tags)
     }
 
     pub fn is_history(&self) -> bool {

@@ -18,6 +18,7 @@ use super::{
 use crate::{
     api::{ApiError, ApiResult, ClosestLesson, SupersedeResponse, TeachResponse},
     banks::shards::Shards,
+    environment,
     privacy::sanitize::{Supplied, is_automatic},
     recall::{
         Candidate, Selector, kind_of_work::Fit, redacted, results::rests_on_right_answer, rules::RULE_TAG, triggers,
@@ -333,7 +334,10 @@ impl ClosestLesson {
 }
 
 /// Whether `lesson` gives the advice of `known` word for word. Any other word may change the meaning.
-fn repeats(ProjectLesson { fields, .. }: &ProjectLesson, known: &Lesson) -> bool {
+fn repeats(ProjectLesson { fields, projects, .. }: &ProjectLesson, known: &Lesson) -> bool {
+    if !environment::is_same(projects, &known.tags) {
+        return false;
+    }
     // A personal lesson and a project's have other readers, so neither stands in for the other. So have those of two places.
     let [own, other] = [Scope::of(fields), Scope::of(known)];
     if own.is_personal != other.is_personal || own.place != other.place {

@@ -21,7 +21,8 @@ use folklore_store::{
 
 use super::{Teacher, title};
 use crate::{
-    api::{ApiError, ApiResult},
+    api::{ApiError, ApiResult, short_id},
+    environment::{self, environment_of},
     packages::package_of,
     privacy::{
         personal::{self, PERSONAL_TAG},
@@ -122,6 +123,7 @@ impl Teacher {
             lessons.extend(catalogue.lesson(id)?);
         }
         let fields = &mut draft.fields;
+        check_environment(fields, &lessons)?;
         if bank == ingest.local_bank_id() && lessons.iter().any(|old| stated.keeps_personal(old)) {
             fields.tags.push(PERSONAL_TAG.into());
         }
@@ -142,6 +144,7 @@ impl Teacher {
         if !ingest.is_public(&bank) {
             inherit_projects(fields, stated.project, &readable);
         }
+        environment::hide_from_old_releases(&mut fields.tags);
         if !old.is_empty() {
             inherit_role(fields, stated.role, &lessons, &readable);
         }
@@ -296,6 +299,20 @@ fn inherit_place(fields: &mut LessonDraft, old: &[&Lesson]) {
     }
 }
 
+/// A lesson replaces those of only one environment: its own, if it names one.
+fn check_environment(fields: &LessonDraft, old: &[Lesson]) -> ApiResult<()> {
+    let own = environment_of(&fields.tags).or_else(|| environment_of(&old.first()?.tags));
+    match old.iter().find(|old| environment_of(&old.tags) != own) {
+        None => Ok(()),
+        Some(other) => Err(ApiError::refused(format!(
+            "a lesson for {} cannot replace {}, which is for {}: teach it without naming that one",
+            own.unwrap_or("production"),
+            short_id(&other.id().to_string()),
+            environment_of(&other.tags).unwrap_or("production"),
+        ))),
+    }
+}
+
 /// Reaches every project that an old lesson reached, because those lose the old one.
 fn inherit_projects(fields: &mut LessonDraft, source: ProjectSource, old: &[&Lesson]) {
     let own: Vec<String> = fields.tags.projects().cloned().collect();
@@ -322,7 +339,8 @@ fn inherit_projects(fields: &mut LessonDraft, source: ProjectSource, old: &[&Les
     let mut projects: BTreeSet<String> = old.iter().flat_map(|old| old.tags.projects()).cloned().collect();
     // A fork's checkout has the old lesson's project, and a second tag that records the source.
     let is_elsewhere = source == ProjectSource::Checkout && !own.iter().any(|tag| projects.contains(tag));
-    if !is_elsewhere && projects.len() < MAX_PROJECTS {
+    let is_same_environment = old.iter().all(|old| environment::is_same(&old.tags, &own));
+    if !is_elsewhere && is_same_environment && projects.len() < MAX_PROJECTS {
         projects.extend(own.into_iter().take(2));
     }
     fields.tags.extend(projects);

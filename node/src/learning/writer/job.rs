@@ -193,7 +193,7 @@ impl LessonWriter {
     pub fn preview(&self, mut input: JobInput) -> Reflection {
         let mode = self.mode_of(&input);
         self.committer(mode).note_redaction(&mut input);
-        let known = mode.lessons.choose(&self.known, &input, &RemoteHits::default());
+        let known = self.known.choose(mode.lessons, &input, &RemoteHits::default());
         let removed = mode.lessons.removed(&self.known, &input).unwrap_or_else(|error| {
             tracing::warn!(%error, "the preview lacks the rules that people have removed");
             Vec::new()

@@ -5,6 +5,7 @@ mod discarded;
 mod places;
 mod removed;
 mod rules;
+mod shared;
 
 use std::{cmp::Reverse, sync::Arc};
 
@@ -77,10 +78,19 @@ impl KnownLessons {
         if let Some(note) = gathered.note() {
             tracing::warn!("a reflection got {note}");
         }
-        let known = mode.choose(self, input, &gathered.hits);
+        let known = self.choose(mode, input, &gathered.hits);
         // The model's answer names lessons by their ids.
         let shown: Vec<LessonId> = known.iter().map(|lesson| lesson.id).collect();
         self.ingest.catalogue().cache_used(&gathered.hits, &shown);
+        known
+    }
+
+    /// The lessons that `mode` chooses, and for a job outside production also its agent's rules there.
+    pub fn choose(&self, mode: &dyn LessonSelection, input: &JobInput, remote: &RemoteHits) -> Vec<KnownLesson> {
+        let mut known = mode.choose(self, input, remote);
+        let mut shared = self.shared_rules(input);
+        shared.retain(|rule| known.iter().all(|it| it.id != rule.lesson.id()));
+        known.extend(shared.iter().map(|rule| self.describe(input, rule, Replaceable::No)));
         known
     }
 
@@ -150,12 +160,14 @@ impl KnownLessons {
         // This site's graders follow its exception, also in the runs from before it was taught.
         let has_exception = self.ingest.library().has_exception_to(&lesson.id());
         let LessonDraft { title, content, .. } = redacted(lesson);
+        let is_inherited = !input.source.shares_environment(&lesson.tags);
         KnownLesson {
             id: lesson.id(),
             title,
             content,
-            replaceable: if has_exception { Replaceable::No } else { replaceable },
-            awaits_report: self.awaits_report(&input.source, &lesson.id()),
+            replaceable: if has_exception || is_inherited { Replaceable::No } else { replaceable },
+            is_inherited,
+            awaits_report: !is_inherited && self.awaits_report(&input.source, &lesson.id()),
             record: self.record_to_show(&input.source, candidate),
             is_shown: true,
             is_own: standing.authors.contains(&self.ingest.author()),
@@ -163,7 +175,7 @@ impl KnownLessons {
             is_disputed: self.ingest.library().is_in_disagreement(bank, &lesson.id()),
             is_unconfirmed_fix: self.ingest.library().is_unconfirmed_fix(bank, lesson, standing),
             is_kept_by_person: standing.endorsed_by_curator && self.was_proposed_for_removal(bank, &lesson.id()),
-            track: track_of(&lesson.tags),
+            track: if is_inherited { None } else { track_of(&lesson.tags) },
             place: Place::of(&lesson.tags),
             place_label: String::new(),
             is_usual_host: lesson.tags.has(USUAL_HOST_TAG),
@@ -187,7 +199,7 @@ impl KnownLessons {
             self.ingest.store().banks().iter().any(|bank| bank.id == source.bank && local_bank::is_local(bank));
         let origin = readers::Source::of_stored(lesson, &Readers::ThisNode);
         let is_projects = Readers::Team(vec![source.projects.clone()]).admit(&origin).is_ok();
-        is_projects || source.is_private || !is_local
+        source.sees_environment(&lesson.tags) && (is_projects || source.is_private || !is_local)
     }
 
     /// The best match of each query, then the second best of each, and so on.

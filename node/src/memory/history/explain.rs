@@ -24,6 +24,7 @@ use crate::{
             wording::{bank_argument, is_plain_argument},
         },
     },
+    workspace::project,
 };
 
 /// The characters of an id that a command is given.
@@ -185,7 +186,8 @@ impl History {
         let no_precedents =
             if given_precedents.is_empty() { self.why_no_precedents(info.bank, tags, false) } else { None };
         let projects = tags.projects().cloned().collect();
-        let audience = Audience { projects, ..Audience::new(Some(info.bank), api::OtherBanks::None) };
+        let shared_projects = project::shared_tags(&project::main_name(tags), &[]);
+        let audience = Audience { projects, shared_projects, ..Audience::new(Some(info.bank), api::OtherBanks::None) };
         let listed = given.iter().chain(&withheld).copied().collect();
         let set_aside = conversations.explainer.stopped_for_run(audience, task, steps, listed);
         let given = self.in_banks(conversations, given, &summary.bank);

@@ -14,6 +14,7 @@ use super::{
 };
 use crate::{
     api::{self, ApiResult, DEFAULT_PROJECT, Grade, ImportNotes, NoteKind, TimeMs},
+    environment::{self, names_project},
     learning::{
         ingest::{ImportLog, Ingest},
         worker::Plan,
@@ -127,8 +128,9 @@ impl<'a> ImportedCases<'a> {
 
     fn like_gateway(&mut self, mut case: CapturedRun, details: &RunDetails) -> ImportedCase {
         let is_fleet = self.ingest.library().is_fleet_bank(&self.bank);
-        if self.project.is_some() || (is_fleet && case.input.source.projects.is_empty()) {
-            case.input.source.projects = project::tags(self.project_of(None), &[]);
+        let source = &mut case.input.source;
+        if self.project.is_some() || (is_fleet && !names_project(&source.projects)) {
+            source.projects = project::tags(&environment::join(self.project_of(None), source.environment()), &[]);
         }
         let agent = LoggedAgent {
             name: details.agent_name.clone(),

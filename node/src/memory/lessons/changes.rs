@@ -51,7 +51,7 @@ impl Lessons {
             library: self.ingest.library(),
             timeline: &timeline,
             names: &SiteNames::new(&self.banks, &bank),
-            eligibility: &self.teacher.eligibility(Audience::new(Some(bank.id), OtherBanks::None)),
+            eligibility: &self.teacher.eligibility(Audience::new(Some(bank.id), OtherBanks::None)).in_any_environment(),
         };
         let events = timeline.events();
         let from = request.from.as_deref().map(|from| self.resolve(from)).transpose()?;

@@ -50,7 +50,8 @@ impl Lessons {
             if !is_wanted || !listed.insert(shards.whole_id()) {
                 continue;
             }
-            let eligibility = self.teacher.eligibility(Audience::new(Some(bank.id), OtherBanks::None));
+            let eligibility =
+                self.teacher.eligibility(Audience::new(Some(bank.id), OtherBanks::None)).in_any_environment();
             let grades = self.ingest.usage().ended.totals_in(shards.ids(), TimeMs(self.ingest.now_ms()));
             let names = self.past_rules(&shards)?.into_keys().chain(grades.keys().cloned());
             let mut rules: BTreeMap<String, usize> = names.map(|name| (name, 0)).collect();

@@ -9,6 +9,7 @@ use crate::{
     api::{ApiError, ApiResult, MCP_AGENT, SupersedeRequest},
     banks::engine::local_bank,
     conversations::Conversations,
+    environment,
     learning::teaching::{ProjectSource, Role, Sharing, Stated},
     privacy::personal::{self, PERSONAL_TAG},
     scope::{Reach, Scope, StatedScope},
@@ -39,6 +40,10 @@ impl Lessons {
             let tag = project::tags(name, &[]).into_iter().next().filter(|tag| !tags.has(tag));
             tags.extend(tag);
         }
+        if let Some(name) = request.environment.as_deref().and_then(environment::named) {
+            environment::enter(tags, &name);
+        }
+        environment::hide_from_old_releases(tags);
         if request.decision {
             tags.push(DECISION.into());
         } else if !tags.has(CORRECTION) && (request.project.is_some() || !request.when.is_empty()) {

@@ -145,6 +145,9 @@ impl Lessons {
             return Err(supersede::implicit_public_bank(&bank.name));
         }
         self.ingest.check_may_write(&bank.id)?;
+        if !self.may_judge(request.environment.as_deref(), &known) {
+            return Err(ApiError::refused("that lesson is of another environment: teach your text without same_as"));
+        }
         self.conclude(self.teacher.teach_same(&bank.id, &known, request.lesson.content.trim())?, bank)
     }
 

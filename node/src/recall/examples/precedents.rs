@@ -5,6 +5,7 @@ use folklore_store::example::Situation;
 
 use super::{ExampleRequest, GivenExamples};
 use crate::{
+    environment::environment_of,
     precedents::{Agent, Precedent, Query, Reader},
     privacy::sanitize::OperatorText,
     recall::{
@@ -50,9 +51,17 @@ impl Eligibility<'_> {
         limit: usize,
     ) -> Option<(String, GivenExamples)> {
         let site = &self.library.precedents;
-        let reader = Reader { bank: self.audience.bank?, projects: &self.audience.projects, work: &self.audience.work };
-        let query = Query { reader, situation, listing: &site.listings.of(request.run), is_safe: &is_safe_label };
-        let mut found = site.find(&query);
+        let listing = site.listings.of(request.run);
+        let mut found = Vec::new();
+        for projects in self.audience.projects_by_environment() {
+            let reader = Reader { bank: self.audience.bank?, projects, work: &self.audience.work };
+            for mut precedent in site.find(&Query { reader, situation, listing: &listing, is_safe: &is_safe_label }) {
+                if let Some(environment) = environment_of(projects) {
+                    precedent.text = format!("In this environment ({environment}): {}", precedent.text);
+                }
+                found.push(precedent);
+            }
+        }
         found.retain(|new| request.earlier.iter().flat_map(|given| &given.precedents).all(|it| it.text != new.text));
         let (text, count) = block(&found, limit)?;
         found.truncate(count);

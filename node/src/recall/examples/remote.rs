@@ -13,6 +13,7 @@ use folklore_store::{
 use futures::future::join_all;
 
 use crate::{
+    environment,
     recall::{Library, decisions::is_about_examples, kind_of_work::work_tags},
     timing,
 };
@@ -78,8 +79,10 @@ pub(in crate::recall) fn serve(library: &Library, bank: &BankId, search: &Search
         return Some(SearchHits::default());
     }
     let situation = Situation::after(actions.split_terminator('\t'), prompt);
+    let is_of_environment = |tags: &[String]| environment::is_same(tags, search.project.as_slice());
     let mut query = ExampleQuery::new(std::slice::from_ref(bank), search.project.as_slice(), &situation, RERANK_WITHIN);
     query.key = key;
+    query.admits = &is_of_environment;
     query.work = &search.error_tags;
     let nearest = library.catalogue.nearest_examples(&query, &RemoteHits::default()).examples;
     let ids: Vec<LessonId> = nearest.iter().take(search.hits as usize).map(|(it, _)| it.lesson.id()).collect();

@@ -13,6 +13,7 @@ use super::cannot;
 use crate::{
     api::{ApiError, ApiResult, ExportLine, ExportRequest, LessonLine, LineEvidence, OtherBanks},
     banks::engine::local_bank,
+    environment::environment_of,
     learning::ingest::Ingest,
     privacy::{
         readers::{Readers, Source},
@@ -141,7 +142,8 @@ impl Export<'_> {
     fn is_injectable(&self, id: LessonId) -> bool {
         let spans_banks = self.request.bank.is_none() && self.banks.len() > 1;
         let other_banks = if spans_banks { OtherBanks::Own } else { OtherBanks::None };
-        let audience = Audience::new(Some(self.trusted), other_banks);
+        let environment = self.project.as_deref().and_then(environment_of);
+        let audience = Audience::new(Some(self.trusted), other_banks).of_any_project_in(environment);
         Eligibility::new(self.ingest.library(), self.approvals, audience).allows_in_advance(&id)
     }
 }

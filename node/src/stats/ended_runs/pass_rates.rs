@@ -7,6 +7,7 @@ use folklore_protocol::BankId;
 use super::{EndedRuns, OTHER_PROJECTS, Table};
 use crate::{
     api::{GradeCounts, GradeStats, MAX_STATS_DAYS, PassRateTrend, ProjectGrades, TimeMs, TrendPoint},
+    environment,
     stats::days::{DAY_MS, first_ms, step_for_runs},
 };
 
@@ -40,7 +41,7 @@ impl Table {
 }
 
 impl EndedRuns {
-    /// The graded runs of `banks` in the last `days` days.
+    /// The graded runs of `banks` in the last `days` days. The totals are production's, if it has any.
     pub fn pass_rates(&self, banks: &[BankId], now: TimeMs, days: u64) -> GradeStats {
         let since_ms = first_ms(now, days);
         let table = self.table.lock();
@@ -60,12 +61,16 @@ impl EndedRuns {
             projects.push(ProjectGrades { project, counts, trend: trend.clone() });
         }
         let mut stats = GradeStats { counts: GradeCounts::default(), step_seconds: step_ms / 1000, trend, projects };
+        let is_production = |sample: &Sample<'_>| environment::split(sample.project).1.is_none();
+        let has_production = samples.iter().any(is_production);
         for sample in samples {
             let step = (sample.at_ms / step_ms - first_step) as usize;
             let named = stats.projects.iter().position(|it| it.project == sample.project);
             let project = named.unwrap_or(stats.projects.len() - 1);
-            stats.counts += sample.counts;
-            stats.trend[step].counts += sample.counts;
+            if is_production(&sample) || !has_production {
+                stats.counts += sample.counts;
+                stats.trend[step].counts += sample.counts;
+            }
             stats.projects[project].trend[step].counts += sample.counts;
         }
         stats

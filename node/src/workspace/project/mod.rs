@@ -45,6 +45,7 @@ pub(crate) use self::{
     source::{read_git, tracked_lines},
     team_file::TeamFile,
 };
+use crate::environment;
 
 /// A file that turns hooks off for its folder and everything below.
 pub(crate) const OPT_OUT_FILE: &str = ".folklore-ignore";
@@ -106,16 +107,30 @@ impl Project {
     }
 }
 
-/// The distinct tags for a project's name and aliases, the main one first. A name may be a remote's URL.
+/// The distinct tags for a project's name and aliases, the main one first. A name may be a remote's URL, and may
+/// name an [environment].
 pub(crate) fn tags(name: &str, aliases: &[String]) -> Vec<String> {
+    let (name, environment) = environment::split(name);
     let names = [remote::normalise(name), name.to_owned()].into_iter().chain(aliases.iter().take(MAX_ALIASES).cloned());
-    distinct(names.map(|name| tag(&name)))
+    distinct(names.map(|name| tag(&environment::join(&name, environment))))
+}
+
+/// If `name` names an environment, the tags of its project in the shared one.
+pub(crate) fn shared_tags(name: &str, aliases: &[String]) -> Vec<String> {
+    match environment::split(name) {
+        (plain, Some(_)) if !plain.is_empty() => tags(plain, aliases),
+        _ => Vec::new(),
+    }
 }
 
 /// The tag for a project name. A name that would be cut or redacted is hashed, so that projects stay distinct.
 pub(crate) fn tag(name: &str) -> String {
     // Every event asks for its project's tag many times.
     static IS_HARMLESS: LazyLock<Memo<String, bool>> = LazyLock::new(|| Memo::new(256));
+    if let (project, Some(environment)) = environment::split(name) {
+        let shared = (!project.is_empty()).then(|| tag(project));
+        return environment::tag(shared.as_deref(), &environment.to_lowercase());
+    }
     let plain = normalise(&format!("{PROJECT_PREFIX}{name}").to_lowercase(), Lines::One);
     if plain.len() <= MAX_TAG_BYTES
         && IS_HARMLESS.get_or_compute(plain.clone(), || fires(&plain, Classes::ALL).is_none())

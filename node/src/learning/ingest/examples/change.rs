@@ -18,6 +18,7 @@ use super::{
 use crate::{
     api::NoExample,
     banks::shards::Shards,
+    environment,
     learning::ingest::{
         error::Result,
         import_history::ImportLog,
@@ -178,6 +179,7 @@ impl<'a> Change<'a> {
         versions.retain(|(it, _)| {
             (example.project.is_none() || covers(&it.example)) && agent::may_be_same(&self.tags, &it.lesson.tags)
         });
+        versions.retain(|(it, _)| environment::is_same(&it.lesson.tags, example.project.as_slice()));
         versions.sort_by_key(|(stored, it)| (Grades::of(&it.standing).precedence(), stored.lesson.id()));
         let is_same = |(it, _): &Version| it.example.answer_text() == example.answer_text() && covers(&it.example);
         versions.into_iter().partition(is_same)

@@ -10,13 +10,14 @@ use folklore_protocol::Claim;
 
 use crate::{
     api::ApiResult,
+    environment::environment_of,
     learning::ingest::{
         pool_state::{Follower, Publisher, Sent},
         retraction::CORRECTED,
         writer::Ingest,
     },
     precedents::{
-        CaseId,
+        Agent, CaseId,
         pooled::{self, Version},
     },
     timing,
@@ -41,7 +42,9 @@ impl Publisher {
         self.compared = None;
         let mut unsent: HashMap<Version, CaseId> = HashMap::new();
         if follower.is_pooling {
-            unsent.extend(precedents.versions(|agent| agent.bank == follower.bank));
+            // Only production pools its cases.
+            let is_shared = |agent: &Agent| environment_of(agent.project.as_slice()).is_none();
+            unsent.extend(precedents.versions(|agent| agent.bank == follower.bank && is_shared(agent)));
         }
         // Such a case would otherwise count at this site alone, or be sent again.
         let removed = follower.own.values().filter(|it| it.state == Sent::RemovedByCurator);

@@ -185,6 +185,7 @@ impl KnownLessons {
             let was_removed =
                 |id| catalogue.claims(shard, &id).is_ok_and(|all| all.iter().any(|it| is_removal(it.claim())));
             gone.filter_map(|id| catalogue.lesson(&id).ok().flatten())
+                .filter(|rule| source.shares_environment(&rule.tags))
                 .any(|rule| is_same_rule(&rule.content, text) && was_removed(rule.id()))
         })
     }

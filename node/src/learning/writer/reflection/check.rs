@@ -32,6 +32,7 @@ const MAX_PATHS: usize = 4;
 /// The operations beyond the limit that are counted as lost. Each costs a write.
 const MAX_COUNTED_EXCESS: usize = 16;
 
+const INHERITED: &str = "that lesson is production's: add a lesson that says what holds in this environment instead";
 const ONLY_MERGE: &str = "only merge: name further lessons under \"merges\"";
 pub(crate) const NOT_DISPUTABLE: &str = "dispute only a single lesson that has replaced this site's version";
 pub(crate) const NOT_RETIRABLE: &str = "that lesson cannot be retired here: replace it with what holds now";
@@ -201,6 +202,8 @@ impl Reflection {
                 Ok(Operation::Confirm(_)) if self.input.source.inquiry.is_some() => {}
                 // Neither does the assistant's repetition of a lesson.
                 Ok(Operation::Confirm(_)) if checker.quotes_only_assistant(value) => {}
+                // Nor does a run of another environment than the lesson's.
+                Ok(Operation::Confirm(id)) if self.known.iter().any(|it| it.id == id && it.is_inherited) => {}
                 Ok(operation) if checked.operations.iter().any(|earlier| overlap(earlier, &operation)) => {
                     checked.problems.push(format!("operation {number}: an earlier one is about the same lesson"));
                     checked.lose(value);
@@ -284,6 +287,7 @@ impl Checker<'_> {
         for label in labels {
             let old = self.known(Some(label))?;
             match old.replaceable {
+                _ if old.is_inherited => return Err(INHERITED.into()),
                 Replaceable::Yes => {}
                 Replaceable::ByUser if voices.contains(&Voice::User) => {}
                 Replaceable::ByUser => return Err("only a quote of the user can replace that lesson".into()),

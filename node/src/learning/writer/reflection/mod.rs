@@ -71,6 +71,8 @@ pub(crate) struct KnownLesson {
     pub title: String,
     pub content: String,
     pub replaceable: Replaceable,
+    /// It is production's, and the job is another environment's. The model can only read it.
+    pub is_inherited: bool,
     /// The agent was given it, and the model is asked whether it mattered.
     pub awaits_report: bool,
     /// Its results, if they bear on the question.

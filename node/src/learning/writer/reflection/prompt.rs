@@ -116,12 +116,21 @@ impl Reflection {
             user += &format!("{}\n{}\n", sections.instructions_heading, quoted(&instructions, WHOLE));
         }
         user += &sections.background;
+        if let Some(environment) = self.input.source.environment() {
+            user += &format!("ENVIRONMENT\nThe runs took place in \"{environment}\", not in production. ");
+            user += prompt!("environment");
+            user += "\n";
+        }
         user += "EXISTING LESSONS\n";
         if self.known.is_empty() {
             user += "none\n";
         }
         for (known, number) in self.known.iter().zip(1..).filter(|(known, _)| known.is_shown) {
-            user += &self.render_lesson(known, number, &(sections.about_lesson)(known));
+            user += &if known.is_inherited {
+                format!("L{number} (production's):\n{}", quoted(&known.content, WHOLE))
+            } else {
+                self.render_lesson(known, number, &(sections.about_lesson)(known))
+            };
         }
         user += &format!("\nCONVERSATION\n{}{}", sections.new_runs, sections.question);
         Prompt { system: self.system_prompt(sections.role), user }

@@ -13,7 +13,6 @@ use folklore_protocol::{
 use folklore_store::phrases::{add_phrase, condition, phrases};
 
 use super::Supplied;
-use crate::privacy::personal::SCOPE_PREFIX;
 use crate::privacy::sanitize::{
     audit::{TRACKED_TAG, private_values_of},
     marker::{self, Fingerprint},
@@ -23,6 +22,7 @@ use crate::privacy::sanitize::{
     shape::Shape,
     span::{Reason, Span, disjoint, is_within},
 };
+use crate::{environment::HIDING_TAG, privacy::personal::SCOPE_PREFIX};
 
 /// Marks a rule that is part of its agent's playbook. A run may have the same word as a value, and the tag still stays.
 pub(crate) const PLAYBOOK_TAG: &str = "playbook";
@@ -79,7 +79,9 @@ impl Supplied {
         let is_structural =
             |tag: &str| [ERROR_PREFIX, FIX_PREFIX, PROJECT_PREFIX, SCOPE_PREFIX].iter().any(|it| tag.starts_with(it));
         draft.tags.retain(|tag| {
-            is_structural(tag) || tag == PLAYBOOK_TAG || all.withhold_from_label(&mut tag.clone(), MAX_TAG_BYTES) == 0
+            is_structural(tag)
+                || [PLAYBOOK_TAG, HIDING_TAG].contains(&tag.as_str())
+                || all.withhold_from_label(&mut tag.clone(), MAX_TAG_BYTES) == 0
         });
         // The hash of the original fix would let a reader test guesses, and would differ with each user's value.
         let fix = reference::without_references(fix_clause(&draft.content)).into_owned();

@@ -1,0 +1,153 @@
+//! The environment of a run, such as staging. See `docs/concepts/environments.md`.
+//!
+//! Each environment of a project is a project of its own, named like `shop [env:staging]`, or `[env:staging]` for runs
+//! without a project. Whatever is kept by project therefore stays apart: evidence, rules, merges, cases and statistics.
+//! The shared environment, production, has the plain name. Its lessons reach the others only through
+//! [`Audience::shared_projects`](crate::recall::Audience::shared_projects), which nothing is written to.
+//!
+//! The names are stored in signed lessons, so their spelling is fixed.
+
+use folklore_fixes::tags::{PROJECT_PREFIX, Tags};
+use folklore_protocol::{
+    MAX_TAG_BYTES,
+    canonical::{Lines, normalise},
+};
+use folklore_store::redact::{Classes, fires};
+
+use crate::api::{ApiError, ApiResult};
+
+/// Releases up to 0.1.7 give some runs the lessons of every project, but no run an expired lesson. To them, this tag
+/// names a day in the past.
+pub(crate) const HIDING_TAG: &str = "expires:0:outside-its-environment";
+/// Langfuse calls an unnamed environment `default`.
+const SHARED_NAMES: [&str; 5] = ["production", "prod", "prd", "live", "default"];
+const OPENING: &str = "[env:";
+const MAX_NAME_BYTES: usize = 24;
+const NAME_HASH_DIGITS: usize = 8;
+const PROJECT_HASH_DIGITS: usize = 16;
+
+/// The stored form of a name that a client has given. `None` for the shared environment.
+pub(crate) fn named(given: &str) -> Option<String> {
+    let lower = normalise(&given.to_lowercase(), Lines::One);
+    if lower.is_empty() || SHARED_NAMES.contains(&lower.as_str()) {
+        return None;
+    }
+    let mut name: String = lower.chars().map(|c| if is_name_char(c) { c } else { '-' }).collect();
+    let is_secret = fires(given, Classes::CREDENTIAL).is_some() || fires(&name, Classes::ALL).is_some();
+    if is_secret {
+        name.clear();
+    } else if name.len() <= MAX_NAME_BYTES {
+        return Some(name);
+    }
+    while name.len() > MAX_NAME_BYTES - NAME_HASH_DIGITS {
+        name.pop();
+    }
+    Some(name + &blake3::hash(lower.as_bytes()).to_hex()[..NAME_HASH_DIGITS])
+}
+
+fn is_name_char(c: char) -> bool {
+    c.is_alphanumeric() || c == '-' || c == '_'
+}
+
+/// The environment of a lesson or a run with these tags. `None` for the shared one.
+pub(crate) fn environment_of(tags: &[String]) -> Option<&str> {
+    tags.iter().filter_map(|tag| tag.strip_prefix(PROJECT_PREFIX)).find_map(|name| split(name).1)
+}
+
+/// Whether lessons or runs with these tags are of one environment.
+pub(crate) fn is_same(one: &[String], other: &[String]) -> bool {
+    environment_of(one) == environment_of(other)
+}
+
+/// Whether the tags name a project, and not only an environment.
+pub(crate) fn names_project(tags: &[String]) -> bool {
+    tags.project_names().any(|name| !matches!(split(name), ("", Some(_))))
+}
+
+/// The name of a project, which may be empty, in an environment that is already [`named`].
+pub(crate) fn join(project: &str, environment: Option<&str>) -> String {
+    let Some(environment) = environment else { return project.to_owned() };
+    match split(project).0 {
+        "" => format!("{OPENING}{environment}]"),
+        plain => format!("{plain} {OPENING}{environment}]"),
+    }
+}
+
+/// The reverse of [`join`].
+pub(crate) fn split(project: &str) -> (&str, Option<&str>) {
+    match project.strip_suffix(']').and_then(|rest| rest.rsplit_once(OPENING)) {
+        Some((plain, name)) if (1..=MAX_NAME_BYTES).contains(&name.len()) && name.chars().all(is_name_char) => {
+            (plain.trim_end(), Some(name))
+        }
+        _ => (project, None),
+    }
+}
+
+/// The tag that stands for `project_tag`, or for no project, in an environment. A project's name that leaves no room is
+/// hashed.
+pub(crate) fn tag(project_tag: Option<&str>, environment: &str) -> String {
+    let name = project_tag.and_then(|tag| tag.strip_prefix(PROJECT_PREFIX)).unwrap_or_default();
+    let tag_of = |name: &str| format!("{PROJECT_PREFIX}{}", join(name, Some(environment)));
+    let readable = tag_of(name);
+    if readable.len() <= MAX_TAG_BYTES {
+        return readable;
+    }
+    tag_of(&blake3::hash(name.as_bytes()).to_hex()[..PROJECT_HASH_DIGITS])
+}
+
+/// Moves a run or a lesson into an environment. It keeps only its main project.
+pub(crate) fn enter(tags: &mut Vec<String>, environment: &str) {
+    let own = tag(tags.projects().next().map(String::as_str), environment);
+    tags.retain(|tag| !tag.starts_with(PROJECT_PREFIX));
+    // A run loses its excess tags from the end.
+    tags.insert(0, own);
+}
+
+/// Like [`enter`], for a run whose tags must still tell which project's shared lessons it gets.
+pub(crate) fn enter_recorded(tags: &mut Vec<String>, environment: &str) -> ApiResult<()> {
+    let name = join(tags.project_names().next().unwrap_or_default(), Some(environment));
+    match (PROJECT_PREFIX.len() + name.len()).saturating_sub(MAX_TAG_BYTES) {
+        0 => {
+            enter(tags, environment);
+            Ok(())
+        }
+        excess => Err(ApiError::bad_request(format!(
+            "the names of the project and the environment are {excess} bytes too long together: shorten one"
+        ))),
+    }
+}
+
+/// Gives a new lesson the [`HIDING_TAG`] if it is an environment's, and removes that otherwise.
+pub(crate) fn hide_from_old_releases(tags: &mut Vec<String>) {
+    tags.retain(|tag| tag != HIDING_TAG);
+    if environment_of(tags).is_some() {
+        tags.push(HIDING_TAG.into());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_stored_form_never_changes() {
+        assert_eq!(tag(Some("project:shop"), "staging"), "project:shop [env:staging]");
+        assert_eq!(tag(None, "staging"), "project:[env:staging]");
+    }
+
+    #[test]
+    fn every_name_gives_a_tag_that_fits_and_is_read_back() {
+        let long_project = format!("{PROJECT_PREFIX}{}", "p".repeat(56));
+        for given in ["Staging", "QA 1", "a] [env:b", "测试", "preview-of-pull-request-1234", "ann@example.com"] {
+            let name = named(given).unwrap();
+            assert_eq!(named(&name).as_ref(), Some(&name));
+            for project in [None, Some("project:shop"), Some(long_project.as_str())] {
+                let tags = [tag(project, &name)];
+                assert!(tags[0].len() <= MAX_TAG_BYTES, "{tags:?}");
+                assert_eq!(environment_of(&tags), Some(name.as_str()));
+                assert_eq!(names_project(&tags), project.is_some());
+            }
+        }
+        assert_ne!(named("preview-of-pull-request-1234"), named("preview-of-pull-request-1235"));
+    }
+}
