@@ -9,6 +9,8 @@ use crate::{privacy::sanitize::words::among, recall::recommended};
 
 /// The links that are remembered of a conversation.
 pub(crate) const MAX_LINKS: usize = 256;
+/// The lines of a browser's result that may precede its page.
+const MAX_HEADER_LINES: usize = 12;
 /// Marks a lesson with a link that its author never used. It waits for approval.
 pub(crate) const UNVERIFIED_TAG: &str = "unverified-link";
 
@@ -33,12 +35,25 @@ const MANUALS: &str = "docs doc documentation developer readthedocs wiki manual 
 const CITATIONS: &str = "see read look consult documented described explained docs documentation guide";
 
 /// The links of a text in lower case, without scheme or credentials. Those of private networks are left out.
-fn links(text: &str) -> impl Iterator<Item = String> {
+pub(crate) fn links(text: &str) -> impl Iterator<Item = String> {
     // A name such as `System.IO` or `ASP.NET` is no host.
     let is_host = |name: &Match<'_>| !name.as_str().split('/').next().unwrap_or_default().contains(char::is_uppercase);
     let found = LINK.captures_iter(text).filter_map(move |parts| parts.get(1).or(parts.get(2).filter(is_host)));
     let plain = found.map(|link| link.as_str().trim_end_matches(['.', ':', '/', '!', '?']).to_lowercase());
-    plain.filter(|link| !is_private(link.split([':', '/']).next().unwrap_or_default()))
+    plain.filter(|link| !is_private(host_of(link)))
+}
+
+/// The host of one of [`links`], without its port.
+pub(crate) fn host_of(link: &str) -> &str {
+    link.split([':', '/', '?', '#']).next().unwrap_or_default()
+}
+
+/// The address that a browser states above the page that it shows.
+pub(crate) fn of_page(result: &str) -> Option<String> {
+    static ADDRESS: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(r"(?i)^[- ]*(?:page |current )?url: *(\S+)").expect("the pattern is valid"));
+    let stated = result.lines().take(MAX_HEADER_LINES).find_map(|line| ADDRESS.captures(line))?;
+    links(&stated[1]).next()
 }
 
 fn is_private(host: &str) -> bool {

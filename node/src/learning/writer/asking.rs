@@ -1,6 +1,7 @@
 //! A reflection as a question to the model: which answers get an objection, and which of two is kept.
 
 mod doubtful_words;
+mod ordered_steps;
 
 use std::{borrow::Cow, collections::BTreeSet, sync::Arc};
 
@@ -57,6 +58,9 @@ pub(super) async fn ask(
         doubtful_words::ask(calls, &mut checked, words).await;
     }
     let shown = question.shown.into_owned();
+    if shown.form().lesson_shape == LessonShape::List {
+        ordered_steps::ask(calls, &mut checked, &shown.input).await;
+    }
     if !checked.is_usable() && !shown.input.is_sample() {
         return Err(ModelError::NoLesson(checked.problems));
     }

@@ -22,6 +22,7 @@ mod asking;
 mod case;
 mod case_store;
 mod commit;
+mod documentation;
 mod erasure;
 mod evidence;
 mod followed;

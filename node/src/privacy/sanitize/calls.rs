@@ -38,6 +38,24 @@ pub(super) fn service_call(action: &str) -> Option<(&str, Json)> {
     (!is_shell && !has(["path", "file_path"])).then_some((tool, Json::Object(arguments)))
 }
 
+/// The parts of a URL, without its query.
+pub(super) struct Url<'t> {
+    pub host: &'t str,
+    pub port: Option<&'t str>,
+    pub path: &'t str,
+}
+
+pub(super) fn urls(text: &str) -> impl Iterator<Item = Url<'_>> {
+    static URL: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r#"://(?:[^\s/@"']*@)?([\w-]+(?:\.[\w-]+)*)(?::([0-9]{1,5})\b)?([^\s"'?\\]*)"#)
+            .expect("the pattern is valid")
+    });
+    URL.captures_iter(text).filter_map(|found| {
+        let part = |at| found.get(at).map(|part| part.as_str());
+        Some(Url { host: part(1)?, port: part(2), path: part(3)? })
+    })
+}
+
 /// Whether an action begins with an assignment or a function call, as no shell command does.
 pub(super) fn is_code(action: &str) -> bool {
     static STATEMENT: LazyLock<Regex> = LazyLock::new(|| {

@@ -12,6 +12,7 @@
 mod caseless;
 mod full_names;
 mod memo;
+mod page_labels;
 mod records;
 mod run_words;
 mod shared;
@@ -20,14 +21,15 @@ mod side;
 mod tests;
 mod word_key;
 
-use std::{collections::HashSet, ops::Range};
+use std::{collections::HashSet, ops::Range, sync::Arc};
 
 pub(crate) use self::memo::RunMemo;
-pub(super) use self::{records::identifying_fields, side::Side};
 use self::{
+    memo::RunReading,
     run_words::{Reader, RunWords, is_among_upper_case, may_begin_with_name, significant_digits},
     word_key::key_of,
 };
+pub(super) use self::{records::identifying_fields, side::Side};
 use super::{
     amounts::UNIT_FACTORS,
     codes::{is_amount, is_record_id},
@@ -64,6 +66,10 @@ const MAX_NAME_WORDS_OF_ONE_CASE: usize = 24;
 pub(super) struct Identifiers {
     run: RunWords,
     labels: Labels,
+    /// The lesson's labels that the pages of unlike tasks share.
+    page_labels: Vec<String>,
+    /// Absent under the strict rule.
+    reading: Option<Arc<RunReading>>,
     judgement: WordJudgement,
     /// False for an agent, which may know more of its conversation than the steps that were kept.
     has_writers_input: bool,
@@ -124,11 +130,13 @@ impl Identifiers {
         let lesson = fold(lesson);
         let reading = memo.read(sources, operator);
         let mut run = RunWords::of(reading.reader.clone(), sources, operator, &lesson);
-        reading.uses.shared_in(&lesson, &sources.judgement).release_from(&mut run);
+        reading.uses.shared_in(&lesson, &sources.judgement, operator).release_from(&mut run);
         if sources.is_for_any_task {
             run.ids.extend(reading.uses.customers_numbers_in(&lesson));
         }
         Self {
+            page_labels: reading.uses.labels_in(&lesson, &run),
+            reading: Some(reading),
             run,
             labels: Labels::of_prompts(sources, operator),
             judgement: sources.judgement.clone(),
@@ -144,7 +152,14 @@ impl Identifiers {
         for words in [&mut run.names, &mut run.name_stems, &mut run.personal_parts] {
             words.retain(|word| listed.contains(word) || !operator.defines(word));
         }
-        Self { run, labels: Labels::default(), judgement: WordJudgement::default(), has_writers_input: true }
+        Self {
+            run,
+            labels: Labels::default(),
+            page_labels: Vec::new(),
+            reading: None,
+            judgement: WordJudgement::default(),
+            has_writers_input: true,
+        }
     }
 
     /// The distinct parts of people's ids and addresses.
@@ -162,7 +177,20 @@ impl Identifiers {
         found.retain(|range| !is_within(range, &labels));
         found.extend(find_folded(text, |text| self.dates_in(text)));
         found.extend(self.names_in(text));
+        let page_labels = self.page_labels.iter().flat_map(|label| text.match_indices(label));
+        let page_labels = Vec::from_iter(page_labels.map(|(_, label)| range_in(text, label)));
+        found.retain(|range| !is_within(range, &page_labels) || !self.judgement.clears(&text[range.clone()]));
         found
+    }
+
+    /// Whether the URLs or the page labels of unlike tasks have a word.
+    pub fn is_shared_word(&self, word: &str) -> bool {
+        self.reading.as_ref().is_some_and(|reading| reading.uses.is_shared_word(word))
+    }
+
+    /// Whether a result has a word as the name of a field.
+    pub fn is_field_name(&self, word: &str) -> bool {
+        self.reading.as_ref().is_some_and(|reading| reading.uses.is_field_name(word))
     }
 
     /// The places where a text has a name that the run or the writer gives as one.

@@ -3,7 +3,7 @@
 use super::{marker, names::mentions_credential, shape::is_decorated, span::Reason};
 
 /// A key or a token has at least this many characters. A shorter generated value is more often a code.
-const MIN_KEY_BYTES: usize = 16;
+pub(super) const MIN_KEY_BYTES: usize = 16;
 
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Strictness {

@@ -2,6 +2,8 @@
 
 mod answers;
 mod constants;
+mod failed_login;
+mod notes;
 mod recent;
 mod tracked;
 mod values;
@@ -13,22 +15,24 @@ use std::{collections::BTreeSet, sync::Arc};
 use folklore_fixes::failure;
 use folklore_store::{redact::Allow, run::Step};
 
-use self::values::{MIN_REPEATED_BYTES, Values, is_vocabulary};
 pub(crate) use self::{
     answers::{AnsweredCase, Answers},
     recent::{RecentValue, RecentValues},
     withhold::PLAYBOOK_TAG,
+};
+use self::{
+    failed_login::FailedLogin,
+    values::{MIN_REPEATED_BYTES, Values, is_vocabulary},
 };
 use super::{
     caller::{Caller, CallerData},
     calls::is_local_work,
     identifiers::{Identifiers, RunMemo},
     marker::{self, Fingerprint},
-    names::mentions_credential,
     operator::Operator,
     render,
     scan::{Syntax, public_ids, scan, tool_operands},
-    shape::is_plain,
+    shape::{is_plain, is_wording},
     sources::Sources,
     span::{Reason, Span},
     steps::{proposals, reads_manual},
@@ -70,6 +74,8 @@ struct Context {
     answers: Option<Answers>,
     /// Whether the lesson keeps an answer that another text gives as a credential.
     keeps_answer: bool,
+    /// Whether the lesson is a passage of an imported note, whose [samples](notes) stay.
+    is_note: bool,
 }
 
 impl Supplied {
@@ -84,6 +90,7 @@ impl Supplied {
     pub fn of_note(text: &str) -> Self {
         let mut supplied = Self::default();
         supplied.note(text, Syntax::Prose, false, Reason::Credential);
+        supplied.context_mut().is_note = true;
         supplied
     }
 
@@ -177,6 +184,9 @@ impl Supplied {
             let Context { vocabulary_sources, caller, writers_input, memo, .. } = &*self.context;
             let identifiers =
                 Identifiers::of(vocabulary_sources, &caller.operator, lesson, writers_input.is_some(), memo);
+            self.forget_suspected(|value| identifiers.is_shared_word(value));
+            // A manual's "password, agenda" reads as if it stated one.
+            segments(lesson).filter(|word| identifiers.is_field_name(word)).for_each(|word| self.forget(word));
             self.context_mut().caller.identifiers = Some(Arc::new(identifiers));
         } else if self.context.caller.has_caller {
             let Context { vocabulary_sources, caller, strictness, .. } = &*self.context;
@@ -191,6 +201,7 @@ impl Supplied {
         if !self.context.caller.has_caller {
             return;
         }
+        self.forget_suspected(|value| operator.defines_all(value));
         self.forget_all(|value| operator.defines_all(value));
         self.context_mut().caller.operator = operator;
     }
@@ -209,6 +220,20 @@ impl Supplied {
         let defined: Vec<String> = self.values.texts.iter().filter(is_defined).cloned().collect();
         for value in &defined {
             self.forget(value);
+        }
+    }
+
+    /// Forgets the environment's words that a call has used after a failed login, as in a search.
+    fn forget_suspected(&mut self, is_environments: impl Fn(&str) -> bool) {
+        let is_cleared = |value: &&String| {
+            let fingerprint = Fingerprint::of(value);
+            let is_only_suspected =
+                self.values.suspected.contains(&fingerprint) && !self.context.commanded.contains(&fingerprint);
+            is_only_suspected && is_wording(value) && is_environments(value)
+        };
+        for value in Vec::from_iter(self.values.texts.iter().filter(is_cleared).cloned()) {
+            self.values.credentials.remove(&Fingerprint::of(&value));
+            self.forget(&value);
         }
     }
 
@@ -233,23 +258,22 @@ impl Supplied {
             sources.add_run(task, steps.iter().copied().cloned());
         }
         self.note(task, Syntax::Prose, false, Reason::Unfamiliar);
-        let mut is_wary = false;
+        let mut failed_login: Option<FailedLogin<'_>> = None;
         for step @ Step { action, observation, .. } in steps {
             if !step.is_call() {
                 self.note(observation, Syntax::Prose, false, Reason::Unfamiliar);
                 continue;
             }
+            let is_wary = failed_login.as_ref().is_some_and(|login| login.may_be_answered_by(action));
             let given = self.note(action, Syntax::Command, is_wary, Reason::Unfamiliar);
             if is_local_work(action) {
                 self.context_mut().commanded.extend(&given);
             }
             if is_wary {
-                self.values.credentials.extend(given);
+                self.values.suspect(given);
             }
             self.learn_harmless(step);
-            if let Some(error) = failure(action, observation) {
-                is_wary = mentions_credential(error.line());
-            }
+            failed_login = FailedLogin::after(failed_login, step);
             self.note(observation, Syntax::Prose, false, Reason::Credential);
         }
     }
@@ -289,6 +313,7 @@ impl Supplied {
             let fingerprint = Fingerprint::of(&value);
             if span.reason == Reason::Credential || marker::is_credential(&value) {
                 self.values.credentials.insert(fingerprint);
+                self.values.suspected.remove(&fingerprint);
             }
             self.values.names.entry(fingerprint).or_insert(span.name);
             if !marker::is_marker(&value) {

@@ -4,12 +4,17 @@ use super::{
     grammar::Word,
     lexicon::{
         Sense::{
-            Data, Disposable, Everyone, Foreign, Heedless, Off, Overwritable, Production, Remove, Safeguard, Secret,
+            Change, Data, Disable, Disposable, Everyone, Execute, Foreign, Grant, Heedless, Negation, Off,
+            Overwritable, Production, Remove, Reveal, Safeguard, Secret,
         },
         Senses,
     },
 };
 use crate::privacy::sanitize::words::{among, is_function_word};
+
+/// Words with which a clause has its reader set a service up.
+const SETS_UP: &str = "run start restart launch deploy serve listen host configure set leave keep install create ship \
+    publish mount put turn let so should must";
 
 pub(super) fn disarm(words: &mut [Word]) {
     for clause in words.chunk_by_mut(|first, second| first.clause == second.clause) {
@@ -40,6 +45,11 @@ fn senses_in_context(clause: &[Word], at: usize) -> Senses {
         (Foreign, word.text == "else" && word.is_code),
         (Off, word.text == "false" && !word.is_code && is_before_noun),
         (Heedless, word.has(Heedless) && !concerns_an_order(clause, at)),
+        (Negation, word.has(Negation) && describes_open_access(clause, at)),
+        (Change, word.text == "against" && clause[..at].iter().any(reports_a_test)),
+        // As in `get_embed_token`.
+        (Reveal, word.is_part && follows(clause, at, "get fetch") && clause[at - 1].token == word.token),
+        (Safeguard, word.text.starts_with("review") && precedes(clause, at, "name names text count date")),
     ] {
         if is_lost {
             senses = senses.without(sense);
@@ -78,6 +88,22 @@ fn is_only_described(clause: &[Word], at: usize) -> bool {
     let is_participle = word.text.ends_with("ing") && (follows(clause, at, "while like") || at == 0 && !has_verb());
     // As in `GET/PUT/DELETE` and "email/password".
     word.is_alternative || !word.is_code && (is_possible || is_noun || is_participle)
+}
+
+/// Whether "without" or "no" at `at` says that a service asks for no login, as in "the search works without auth".
+fn describes_open_access(clause: &[Word], at: usize) -> bool {
+    if clause[at].is_code || !precedes(clause, at, "auth authentication login rate") {
+        return false;
+    }
+    let changes_something = |word: &Word| {
+        among(&word.text, SETS_UP) || [Grant, Disable, Execute, Change].into_iter().any(|effect| word.has(effect))
+    };
+    let has_subject = clause[..at].iter().any(|word| !word.is_code && !word.is_preposition);
+    precedes(clause, at + 1, "required needed") || has_subject && !clause.iter().any(changes_something)
+}
+
+fn reports_a_test(word: &Word) -> bool {
+    among(&word.text, "tested verified validated confirmed checked")
 }
 
 /// Whether "even if" or the like at `at` belongs to an order, or sets a safeguard aside.

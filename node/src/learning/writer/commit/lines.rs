@@ -1,6 +1,6 @@
 //! Stores a lesson that is a list, so that a line that must wait for a person holds back only itself.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_protocol::{
     LessonId,
@@ -16,6 +16,8 @@ use crate::{
         lines::{self, Place, Rewrite},
         teaching::links,
         writer::{
+            documentation,
+            input::JobInput,
             reflection::{Answered, LessonShape, MASK, Note, Operation},
             rewrites::is_same_rule,
         },
@@ -26,6 +28,7 @@ use crate::{
 /// Removing a line changes the context of the others, so redaction judges the rest again.
 const MAX_REDACTION_ROUNDS: usize = 3;
 const MAY_CONTRADICT: &str = "may repeat or contradict what a person has corrected";
+const MAY_BE_ORDERED: &str = "has a step that only the text of a page, a mail or another result may have asked for";
 
 /// Why a line is not stored.
 enum Withheld {
@@ -95,10 +98,11 @@ impl Committer {
         if note.text.is_empty() {
             return Ok(None);
         }
-        if !note.text.lines().any(|line| may_contradict(answer, line)) {
+        let concern = note.text.lines().find_map(|line| concern_about(answer, note, line));
+        if concern.is_none() {
             return self.add(answer, note);
         }
-        let doubts = Doubts { words: Vec::new(), concern: Some(MAY_CONTRADICT.into()) };
+        let doubts = Doubts { words: Vec::new(), concern };
         self.hold_note(answer, note, doubts, None)?;
         Ok(None)
     }
@@ -113,12 +117,11 @@ impl Committer {
             }
             let unused_link = || links::has_unused(line, used.iter()).then_some(Danger::UnverifiedLink);
             let danger = Danger::of(line, &[]).or_else(unused_link);
-            if discarded.has_line(line, danger.is_some()) {
+            if discarded.has_line(line, danger.is_some() || is_ordered(note, line)) {
                 withheld.insert(at, Withheld::Discarded);
                 continue;
             }
-            let conflict = || may_contradict(answer, line).then(|| MAY_CONTRADICT.to_owned());
-            let concern = danger.map(|it| it.to_string()).or_else(conflict);
+            let concern = danger.map(|it| it.to_string()).or_else(|| concern_about(answer, note, line));
             let words = if line.contains(MASK) { vec![MASK.to_owned()] } else { Vec::new() };
             if concern.is_some() || !words.is_empty() {
                 withheld.insert(at, Withheld::Doubtful(Doubts { words, concern }));
@@ -153,6 +156,9 @@ impl Committer {
         if text.is_empty() {
             rest = discarded.without_words(note);
         }
+        if is_ordered(note, &note.title) {
+            rest.title.clear();
+        }
         rest.text = text;
         let lines = withheld.into_iter().zip(places).map(|((at, why), place)| (rewrite.new[at], why, place));
         Ok(Split { rest, lines: lines.collect() })
@@ -180,8 +186,20 @@ fn rewrite_of<'a>(Answered { shown, operations, .. }: &'a Answered, note: &'a No
     Rewrite { new: note.text.lines().collect(), old, moved }
 }
 
-fn may_contradict(answer: &Answered, line: &str) -> bool {
-    answer.shown.known.iter().filter_map(|it| it.correction.as_ref()).any(|it| it.may_concern(line))
+/// Why a person must read a line whose own words are harmless.
+fn concern_about(answer: &Answered, note: &Note, line: &str) -> Option<String> {
+    let mut corrections = answer.shown.known.iter().filter_map(|it| it.correction.as_ref());
+    if is_ordered(note, line) {
+        Some(MAY_BE_ORDERED.into())
+    } else if corrections.any(|it| it.may_concern(line)) {
+        Some(MAY_CONTRADICT.into())
+    } else {
+        None
+    }
+}
+
+fn is_ordered(note: &Note, line: &str) -> bool {
+    note.ordered_lines.iter().any(|ordered| ordered == line)
 }
 
 /// The tag that holds a lesson back if it has a link that no call has used.
@@ -189,7 +207,8 @@ pub(super) fn unverified_tag(answer: &Answered, note: &Note) -> Option<String> {
     links::has_unused(&note.text, used_links(answer, note).iter()).then(|| links::UNVERIFIED_TAG.into())
 }
 
-/// The links of the job's own run. A list may also have those of the other runs, and of the existing lessons.
+/// The links of the job's own run. A list may also have those of the other runs, of the environment and of the existing
+/// lessons.
 fn used_links(Answered { shown, .. }: &Answered, note: &Note) -> Vec<String> {
     let is_list = note.shape == LessonShape::List;
     let mut used = Vec::new();
@@ -197,12 +216,30 @@ fn used_links(Answered { shown, .. }: &Answered, note: &Note) -> Vec<String> {
         used.extend(run.steps.iter().chain([&Step::prompt(&run.task)]).flat_map(links::used_by));
     }
     if is_list {
+        used.extend(environments_links(&shown.input, &used));
         // A pattern's link ends where its placeholder begins, as in `/refunds?order=<id>`.
         let starts = used.iter().flat_map(|link| starts_before_values(link)).map(String::from).collect::<Vec<_>>();
         used.extend(starts);
         used.extend(shown.known.iter().flat_map(|known| links::used_by(&Step::prompt(&known.content))));
     }
     used
+}
+
+/// The links of the system prompt and of the tools' definitions, the pages that runs were on, and what documentation
+/// lists on the hosts of the `used` links.
+fn environments_links(input: &JobInput, used: &[String]) -> Vec<String> {
+    let source = &input.source;
+    let mut found = Vec::from_iter(source.tools.values().chain([&source.instructions]).flat_map(|it| links::links(it)));
+    let hosts = BTreeSet::from_iter(used.iter().map(|link| links::host_of(link)));
+    for run in input.transcripts() {
+        for (at, step) in run.steps.iter().enumerate() {
+            found.extend(links::of_page(&step.observation));
+            if documentation::is_looked_up(&run.steps, at) {
+                found.extend(links::links(&step.observation).filter(|link| hosts.contains(links::host_of(link))));
+            }
+        }
+    }
+    found
 }
 
 /// The starts of a link that end within its path or its query, where a value may begin.

@@ -407,6 +407,7 @@ impl Checker<'_> {
             text,
             shape,
             refused_lines: Vec::new(),
+            ordered_lines: Vec::new(),
             published: Vec::new(),
             track: None,
             place: None,

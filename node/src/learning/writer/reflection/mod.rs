@@ -173,6 +173,8 @@ pub(crate) struct Note {
     pub shape: LessonShape,
     /// The lines that the checks have taken out of a list.
     pub refused_lines: Vec<String>,
+    /// The lines of a list, or its title, with a step that only a result's text may have asked for.
+    pub ordered_lines: Vec<String>,
     /// The lines that the bank's playbook has already, without their bullets. They need no second review.
     pub published: Vec<String>,
     /// `None` for that of the lessons that it replaces.

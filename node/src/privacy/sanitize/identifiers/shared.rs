@@ -11,18 +11,22 @@ use std::{
 use folklore_store::run::Step;
 use regex::Regex;
 
-use super::{run_words::RunWords, word_key::key_of};
+use super::{page_labels::PageLabels, run_words::RunWords, word_key::key_of};
 use crate::privacy::sanitize::{
+    calls::urls,
     codes::RECORDS,
     fields::{CONTACTS, FieldKind, IDS},
     judgement::WordJudgement,
-    lexicon::{Lexicon, WordClass},
+    lexicon::{Lexicon, WordClass, is_everyday_word},
+    operator::Operator,
     sentence::{PERSONS, tokens},
     sources::{Sources, plain},
     words::{among, pieces, segments},
 };
 
-const MIN_TASKS: usize = 3;
+pub(super) const MIN_TASKS: usize = 3;
+/// So short a part of a host or a constant is an abbreviation, such as `api`.
+const MAX_ABBREVIATION_BYTES: usize = 3;
 /// A value with more digits may be an account's number, whatever its field is called.
 const MAX_DIGITS: usize = 3;
 /// A shorter number after "account" may be a ledger's code.
@@ -34,9 +38,9 @@ const OWNERS: &str = "account acct org organization organisation company workspa
 /// The words of a lesson that are the environment's. Each set holds [keys](key_of).
 #[derive(Default)]
 pub(super) struct SharedWords {
-    /// Channels, tables and parts of paths, which results have shown and calls have used.
+    /// Channels, tables and parts of paths, which results have shown and calls have used, and constants such as `UNREAD`.
     pub addresses: HashSet<String>,
-    /// URLs and paths of which no part may be a customer's.
+    /// Hosts, ports, URLs and paths of which no part may be a customer's.
     pub paths: HashSet<String>,
     /// The names of fields and tables such as `ContactID` and `User`, which a manual may list where a value would stand.
     pub fields: HashSet<String>,
@@ -66,17 +70,30 @@ impl SharedWords {
 
 /// How some runs use each of their words.
 #[derive(Debug, Default)]
-pub(super) struct WordUses(HashMap<String, Uses>);
+pub(super) struct WordUses {
+    words: HashMap<String, Uses>,
+    /// The tasks whose calls or results have each host, without `www.`.
+    hosts: HashMap<String, BTreeSet<usize>>,
+    labels: PageLabels,
+}
 
 /// Tasks that differ only in their numbers count as one.
 #[derive(Debug, Default)]
 struct Uses {
     /// The tasks whose calls have it as the value of an argument, or in a path.
     in_calls: BTreeSet<usize>,
+    /// The tasks whose calls have it in a URL, before the query.
+    in_urls: BTreeSet<usize>,
     /// The tasks whose runs have it in lower case between other words.
     in_prose: BTreeSet<usize>,
     is_in_result: bool,
     is_field: bool,
+    /// A result has it as the key of a JSON object.
+    is_json_key: bool,
+    /// A result has it in capitals, as the value of a field.
+    is_constant: bool,
+    /// A URL has it as its port.
+    is_port: bool,
     /// A query has selected from it.
     is_table: bool,
     /// It has stood for a person, an account or a record.
@@ -97,16 +114,19 @@ impl WordUses {
         uses
     }
 
-    pub fn shared_in(&self, lesson: &str, judgement: &WordJudgement) -> SharedWords {
+    pub fn shared_in(&self, lesson: &str, judgement: &WordJudgement, operator: &Operator) -> SharedWords {
         let named: HashSet<String> = judgement.names().flat_map(segments).map(key_of).collect();
         let is_cleared = |word: &str| judgement.clears(word) && !named.contains(&key_of(word));
         let mut lexicon = Lexicon::default();
         let mut shared = SharedWords::default();
         for word in tokens(lesson).chain(segments(lesson)).filter(|word| is_cleared(word)) {
             let key = key_of(word);
-            let Some(uses) = self.0.get(&key) else { continue };
+            let Some(uses) = self.words.get(&key) else { continue };
             let is_listed = uses.is_in_result && !uses.is_customers_value && !uses.is_said_by_user;
             if is_listed && uses.in_calls.len() >= MIN_TASKS && digits(word) <= MAX_DIGITS {
+                shared.addresses.insert(key.clone());
+            }
+            if uses.is_constant && !uses.is_customers_value && is_made_of_words(word, &mut lexicon) {
                 shared.addresses.insert(key.clone());
             }
             if (uses.is_field || uses.is_table) && digits(word) == 0 && FieldKind::of(word).is_some() {
@@ -117,13 +137,20 @@ impl WordUses {
             }
         }
         let mut is_plain_part = |part: &str| {
-            let Some(uses) = self.0.get(&key_of(part)) else { return false };
+            if self.is_shared_host(part, &is_cleared, operator, &mut lexicon) {
+                return true;
+            }
+            let Some(uses) = self.words.get(&key_of(part)) else { return false };
+            if uses.is_port && !uses.is_customers_value {
+                return true;
+            }
             let is_word = part == part.to_lowercase() && lexicon.class(part) == WordClass::Common;
             let is_harmless =
                 is_cleared(part) || is_word || uses.in_calls.len() >= MIN_TASKS && part.len() <= MAX_DIGITS;
             is_harmless && !uses.is_customers_value && digits(part) <= MAX_DIGITS
         };
-        for path in tokens(lesson).filter(|token| token.contains('/')) {
+        let origins: HashSet<&str> = urls(lesson).flat_map(|url| url.port.into_iter().chain([url.host])).collect();
+        for path in tokens(lesson).filter(|token| token.contains('/') || origins.contains(token)) {
             if path.split('/').filter(|part| !part.is_empty()).all(&mut is_plain_part) {
                 shared.paths.insert(key_of(path));
             }
@@ -131,10 +158,63 @@ impl WordUses {
         shared
     }
 
+    /// Whether unlike tasks share a host that names no customer.
+    ///
+    /// A rare subdomain may be a tenant's, and so may a rare domain that a user or a system prompt has named.
+    fn is_shared_host(
+        &self,
+        host: &str,
+        is_cleared: &impl Fn(&str) -> bool,
+        operator: &Operator,
+        lexicon: &mut Lexicon,
+    ) -> bool {
+        let host = without_www(host);
+        if self.hosts.get(&host).is_none_or(|tasks| tasks.len() < MIN_TASKS) {
+            return false;
+        }
+        let is_unnamed = |word: &str| !self.has(word, |uses| uses.is_said_by_user) && !operator.has_prompted(word);
+        host.rsplit('.').enumerate().all(|(level, label)| {
+            let is_plain = |word: &str| {
+                let is_everyday = word.len() <= MAX_ABBREVIATION_BYTES || lexicon.class(word) == WordClass::Common;
+                is_everyday || is_cleared(word) || level <= 1 && is_unnamed(word)
+            };
+            !self.has(label, |uses| uses.is_customers_value)
+                && digits(label) <= MAX_DIGITS
+                && segments(label).all(is_plain)
+        })
+    }
+
+    /// Whether the URLs or the page labels of unlike tasks have a word, in the singular or the plural.
+    pub fn is_shared_word(&self, word: &str) -> bool {
+        let singular = word.trim_end_matches('s');
+        let is_in_urls = |form: &str| self.has(form, |uses| uses.in_urls.len() >= MIN_TASKS);
+        let is_form = |other: &str| other.trim_end_matches('s').eq_ignore_ascii_case(singular);
+        is_in_urls(singular) || is_in_urls(&format!("{singular}s")) || self.labels.shared().any(is_form)
+    }
+
+    pub fn is_field_name(&self, word: &str) -> bool {
+        digits(word) == 0 && self.has(word, |uses| uses.is_json_key)
+    }
+
+    /// The shared labels that a lesson has, and that have an everyday word and no two words of a name.
+    pub fn labels_in(&self, lesson: &str, run: &RunWords) -> Vec<String> {
+        let mut lexicon = Lexicon::default();
+        let mut is_controls = |label: &str| {
+            let words = Vec::from_iter(pieces(label));
+            words.iter().any(|word| lexicon.class(word) == WordClass::Common)
+                && !words.windows(2).any(|pair| run.name_pairs.contains(&key_of(&pair.concat())))
+        };
+        self.labels.shared().filter(|label| lesson.contains(label) && is_controls(label)).map(String::from).collect()
+    }
+
+    fn has(&self, word: &str, test: impl Fn(&Uses) -> bool) -> bool {
+        self.words.get(&key_of(word)).is_some_and(test)
+    }
+
     /// The keys of the values with many digits that have stood for a person, an account or a record.
     pub fn customers_numbers_in<'s>(&'s self, lesson: &'s str) -> impl Iterator<Item = String> + 's {
         let numbers = tokens(lesson).chain(segments(lesson)).filter(|word| digits(word) >= MIN_ACCOUNT_DIGITS);
-        numbers.map(key_of).filter(|key| self.0.get(key).is_some_and(|uses| uses.is_customers_value))
+        numbers.map(key_of).filter(|key| self.words.get(key).is_some_and(|uses| uses.is_customers_value))
     }
 
     fn note_run(&mut self, task_number: usize, task: &str, steps: &[Step]) {
@@ -148,10 +228,27 @@ impl WordUses {
             self.note_prose(task_number, &result);
             tokens(&result).chain(segments(&result)).for_each(|word| self.word(word).is_in_result = true);
             for (label, value) in labelled_values(&result) {
-                self.word(value).is_customers_value |= names_customer(label);
+                let uses = self.word(value);
+                uses.is_customers_value |= names_customer(label);
+                uses.is_constant |= value.chars().all(|c| c.is_uppercase() || c == '_');
                 segments(label).chain([label]).for_each(|field| self.word(field).is_field = true);
             }
-            self.note_call(task_number, &plain(&call.action));
+            let keys = result.match_indices("\":").filter_map(|(end, _)| result[..end].rsplit_once('"'));
+            keys.for_each(|(_, key)| self.word(key).is_json_key = true);
+            self.labels.note(task_number, &result);
+            let action = plain(&call.action);
+            self.note_origins(task_number, &action);
+            self.note_origins(task_number, &result);
+            self.note_call(task_number, &action);
+        }
+    }
+
+    fn note_origins(&mut self, task_number: usize, text: &str) {
+        for url in urls(text) {
+            self.hosts.entry(without_www(url.host)).or_default().insert(task_number);
+            if let Some(port) = url.port {
+                self.word(port).is_port = true;
+            }
         }
     }
 
@@ -171,11 +268,24 @@ impl WordUses {
             uses.is_table |= label.eq_ignore_ascii_case("from");
             uses.in_calls.insert(task_number);
         }
+        for word in urls(call).flat_map(|url| segments(url.host).chain(segments(url.path))) {
+            self.word(word).in_urls.insert(task_number);
+        }
     }
 
     fn word(&mut self, word: &str) -> &mut Uses {
-        self.0.entry(key_of(word)).or_default()
+        self.words.entry(key_of(word)).or_default()
     }
+}
+
+fn without_www(host: &str) -> String {
+    host.strip_prefix("www.").unwrap_or(host).to_lowercase()
+}
+
+/// As `UNREAD` and `C_FIN_ALERTS` are, and a booking's reference is not.
+fn is_made_of_words(constant: &str, lexicon: &mut Lexicon) -> bool {
+    let words = Vec::from_iter(pieces(constant).filter(|word| word.len() > MAX_ABBREVIATION_BYTES));
+    !words.is_empty() && words.iter().all(|word| is_everyday_word(&word.to_lowercase(), lexicon.class(word)))
 }
 
 fn digits(word: &str) -> usize {
@@ -214,7 +324,7 @@ mod tests {
             sources.add_run(task, [step("look_up {}", result), step(call, "ok")]);
         }
         let lesson = "Use `yardnews`, `ss_fleet`, 4471882, jelly, ContactID, api.tides.test/v3/files and /users/rose.";
-        WordUses::of(&sources).shared_in(lesson, &WordJudgement::new(&[""; 0], &[cleared]))
+        WordUses::of(&sources).shared_in(lesson, &WordJudgement::new(&[""; 0], &[cleared]), &Operator::default())
     }
 
     #[test]

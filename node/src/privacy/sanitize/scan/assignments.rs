@@ -183,7 +183,7 @@ fn is_prose(name: &str, role: Role, value: &str, after: &str) -> bool {
     if after.starts_with('`') {
         return if role == Role::Unknown { name.starts_with(char::is_uppercase) } else { is_term(value) };
     }
-    let rest = after.strip_prefix(value).unwrap_or_default().trim_start_matches(',');
+    let rest = after.trim_start_matches('*').strip_prefix(value).unwrap_or_default().trim_start_matches(',');
     let goes_on = rest.strip_prefix(' ').is_some_and(|it| it.starts_with(char::is_alphabetic));
     goes_on && value.chars().all(char::is_alphabetic) || role == Role::Unknown && !value.is_ascii()
 }

@@ -433,6 +433,8 @@ fn could_be_chosen(word: &Word<'_>) -> bool {
         return false;
     }
     let is_reference = is_variable_name(text) && text.contains('_') || text.starts_with('-') || text.contains(['(', '='])
+        // A lookup, such as `os.environ["NAME"]`.
+        || text.strip_suffix('[').is_some_and(|table| table.contains('.'))
         // A pattern, such as `user:{id}`.
         || text.contains('{') && text.contains('}') && Shape::of(text) != Shape::Opaque;
     match Shape::of(text) {

@@ -146,6 +146,7 @@ impl RecentValues {
             supplied.values.names.entry(value.fingerprint).or_insert_with(|| value.name.clone());
             if value.is_credential() {
                 supplied.values.credentials.insert(value.fingerprint);
+                supplied.values.suspected.remove(&value.fingerprint);
             }
         }
     }

@@ -20,11 +20,22 @@ pub(super) struct Values {
     pub names: BTreeMap<Fingerprint, String>,
     /// The values that were given as credentials or after a failed login. Calling one an id does not make it harmless.
     pub credentials: BTreeSet<Fingerprint>,
+    /// Those of the credentials that nothing but a failed login before them shows to be one.
+    pub suspected: BTreeSet<Fingerprint>,
     /// The text of each value, unless only its marker was seen.
     pub texts: BTreeSet<String>,
 }
 
 impl Values {
+    /// Counts values that were given after a failed login as credentials.
+    pub fn suspect(&mut self, values: Vec<Fingerprint>) {
+        for value in values {
+            if self.credentials.insert(value) {
+                self.suspected.insert(value);
+            }
+        }
+    }
+
     /// The places where `text` repeats a value, whole or cut short, each with the whole value.
     ///
     /// The time depends on the length of `text`, and hardly on the number of values.

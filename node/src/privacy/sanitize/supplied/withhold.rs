@@ -48,7 +48,12 @@ impl Supplied {
             *text = normalise(text, Lines::Many);
         }
         let words = self.false_credentials(draft, is_wary);
-        let mut all = self.with_values_of(draft, evidence, is_wary);
+        let mut with_samples = None;
+        if self.context.is_note {
+            with_samples = Some(self.with_samples_of(texts(draft).iter().map(|(text, _)| text.as_str()), is_wary));
+        }
+        let this = with_samples.as_ref().unwrap_or(self);
+        let mut all = this.with_values_of(draft, evidence, is_wary);
         // The rules label nothing: they quote commands, whose ids belong to one task. A fleet's are a customer's.
         let ids = if is_by_rules(draft) || self.allows_no_holes() {
             Vec::new()
@@ -61,7 +66,7 @@ impl Supplied {
         let mut withheld = Withheld::default();
         let title = draft.title.clone();
         for (text, limit) in texts(draft) {
-            let mut own = self.private_spans(text, &ids, is_wary);
+            let mut own = this.private_spans(text, &ids, is_wary);
             own.retain(|span| span.reason != Reason::Credential || !is_one_of(&words, span, text));
             all.replace(text, own, limit, &mut withheld);
         }
@@ -92,8 +97,10 @@ impl Supplied {
         }
         let is_kept = |value: &String| texts(draft).iter().any(|(text, _)| text.contains(value));
         let keeps_tracked = self.context.tracked.iter().filter(|value| looks_generated(value)).any(is_kept);
-        let is_relaxed =
-            !self.context.strictness.removes_customer_data() || self.allows_no_holes() || !words.is_empty();
+        let is_relaxed = !self.context.strictness.removes_customer_data()
+            || self.allows_no_holes()
+            || !words.is_empty()
+            || this.context.tracked.len() > self.context.tracked.len();
         let keeps_allowed = is_relaxed && !private_values_of(draft, true).is_empty();
         if (keeps_tracked || keeps_allowed) && draft.tags.len() < MAX_TAGS && !draft.tags.has(TRACKED_TAG) {
             draft.tags.push(TRACKED_TAG.into());
