@@ -74,6 +74,11 @@ def first_request_with(text: str, yard: Yard, task: str, turns: list[Turn], agen
     return next((number for number, request in enumerate(requests) if text in request), None)
 
 
+def last_objection(upstream: Upstream) -> str:
+    conversations = [request.json["messages"] for request in upstream.received if request.method == "POST"]
+    return [messages[-1]["content"] for messages in conversations if len(messages) > 2][-1]
+
+
 def stored(site: Site) -> list[Json]:
     return [json.loads(line) for line in site.daemon.text("export").splitlines() if line.startswith("{")]
 
@@ -90,7 +95,7 @@ def test_a_hosts_part_comes_when_the_task_names_it_or_any_agent_gets_there(fleet
 def test_the_host_of_most_runs_comes_at_the_start_until_the_agent_divides_its_work(fleet: Fleet, yard: Yard) -> None:
     learn(fleet, yard, ["shop.example"] * 3, part(SHOP, "host shop.example"))
     with yard_at(fleet.add_site(speedup=1)) as new_site:
-        wait_for(lambda: SHOP in new_site.briefing(BROWSER))
+        wait_for(lambda: SHOP in new_site.briefing(BROWSER), "the part at the new site")
         assert SHOP not in new_site.briefing(BUYER)
     assert first_request_with(SHOP, yard, "Book a pickup at https://carrier.example.", []) is None
     for host in ["shop.example", "carrier.example"] * 2:
@@ -106,11 +111,11 @@ def test_a_part_without_a_place_belongs_to_the_one_visited_host_that_it_names(fl
     assert first_request_with(one, yard, "Look.", visiting("shop.example")) == 1
 
 
-def test_a_place_where_no_run_was_is_refused(fleet: Fleet, yard: Yard) -> None:
+def test_a_place_where_no_run_was_is_refused(fleet: Fleet, yard: Yard, upstream: Upstream) -> None:
     parts = part(SHOP, "host bank.example"), part(PITFALL, "tools pay"), part(CARRIER, "host carrier.example")
     learn(fleet, yard, ["carrier.example"] * 2, *parts)
     assert [it["content"] for it in stored(yard.site)] == [CARRIER]
-    assert any('no run was at the place "host bank.example"' in prompt for prompt in yard.site.prompts)
+    assert 'no run was at the place "host bank.example"' in last_objection(upstream)
 
 
 def test_the_same_words_are_kept_for_two_hosts(fleet: Fleet, yard: Yard) -> None:
@@ -137,12 +142,12 @@ def test_an_internal_or_a_customers_host_matches_but_is_never_named(
     [kept] = stored(yard.site)
     assert host.split(".")[0] not in json.dumps(kept)
     with yard_at(fleet.add_site(speedup=1)) as other:
-        wait_for(lambda: stored(other.site))
+        wait_for(lambda: stored(other.site), "the part at the other site")
         assert first_request_with(SHOP, other, "Look.", visiting(host), BUYER) == 1
         assert first_request_with(SHOP, other, "Look.", visiting("files.yard.corp"), BUYER) is None
 
 
-def test_the_writer_sees_and_rewrites_only_the_visited_hosts_parts_whoever_wrote_them(fleet: Fleet, yard: Yard) -> None:
+def test_the_writer_sees_and_rewrites_only_the_visited_hosts_parts_of_any_agent(fleet: Fleet, yard: Yard) -> None:
     learn_two_sites(fleet, yard)
     rewritten = f"{SHOP}\nPrices are without tax."
 
@@ -167,7 +172,7 @@ def test_a_persons_edit_keeps_the_place(fleet: Fleet, yard: Yard) -> None:
     assert first_request_with("Show more", yard, "Look.", visiting("carrier.example", "shop.example")) == 3
 
 
-def test_each_place_has_its_own_room(fleet: Fleet, yard: Yard) -> None:
+def test_each_place_has_its_own_room(fleet: Fleet, yard: Yard, upstream: Upstream) -> None:
     def long_part(host: str, number: int) -> Json:
         lines = [f"{'Step ' * number}{'again ' * line}needs the second button, and not the first." for line in range(20)]
         return part("\n".join(lines), f"host {host}", f"Part {number} of {host[:4]}")
@@ -175,7 +180,7 @@ def test_each_place_has_its_own_room(fleet: Fleet, yard: Yard) -> None:
     hosts = ["shop.example", "carrier.example"]
     learn(fleet, yard, hosts * 2, *(long_part(host, number) for host in hosts for number in range(1, 5)))
     assert len(stored(yard.site)) == 6
-    assert any("the playbook for host shop.example would have" in prompt for prompt in yard.site.prompts)
+    assert "the playbook for host shop.example would have" in last_objection(upstream)
 
 
 def test_a_tools_part_goes_to_every_agent_with_that_very_tool_and_a_procedure_to_no_other(
@@ -223,5 +228,5 @@ def test_sites_merge_a_hosts_parts_and_no_other_hosts(fleet: Fleet, yard: Yard) 
 
         fleet.write = merge
         fleet.heal()
-        wait_for(lambda: sorted(it["content"] for it in stored(other.site)) == sorted([merged, CARRIER]))
+        wait_for(lambda: sorted(it["content"] for it in stored(other.site)) == sorted([merged, CARRIER]), "the merge")
         assert first_request_with("without tax", other, "Look.", visiting("shop.example")) == 1
