@@ -100,7 +100,7 @@ mod tests {
     fn the_stored_form_never_changes() {
         let definitions = BTreeMap::from([("read_query".to_owned(), r#"{"description": "Reads."}"#.to_owned())]);
         let tools = Place::Tools(ToolFingerprints::of(&definitions).set_of(&["read_query".into()]).unwrap());
-        assert_eq!(tools.tags(), ["scope:placed", "scope:definitions:FINGERPRINT", "scope:tool:read_query"]);
+        assert_eq!(tools.tags(), ["scope:placed", "scope:definitions:32b98137ae0deb27", "scope:tool:read_query"]);
         let host = Place::Host(Host::parse("https://www.shop.example/").unwrap());
         assert_eq!(host.tags(), ["scope:placed", "scope:host:shop.example"]);
         for place in [Place::Agent, tools, host] {
