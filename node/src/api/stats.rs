@@ -219,7 +219,7 @@ pub(crate) struct RepeatedError {
     pub count: u64,
     /// The time of the latest one.
     pub last_seen: TimeMs,
-    /// The undisputed lesson that recall now finds for it, if any.
+    /// The undisputed lesson that recall now finds for it, or else a playbook's part that quotes it.
     pub fix: Option<KnownFix>,
     /// Whether agents get `fix` only after `folklore approve`.
     #[serde(default)]

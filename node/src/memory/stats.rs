@@ -1,9 +1,12 @@
 //! The statistics service: the usage counters, with the lesson that recall finds for each frequent error.
 
+mod playbook_fixes;
+
 use folklore_fixes::tags::PROJECT_PREFIX;
 use folklore_protocol::{BankId, Lesson, LessonId, State};
 use folklore_store::catalogue::{Catalogue, Hit, Query, QueryOptions, RemoteHits};
 
+use self::playbook_fixes::PlaybookFixes;
 use super::Services;
 use crate::{
     api::{ApiResult, DEFAULT_STATS_DAYS, KnownFix, RepeatedError, Stats, StatsRequest},
@@ -28,8 +31,10 @@ impl Services {
         }
         let days = request.days.unwrap_or(DEFAULT_STATS_DAYS);
         let mut stats = usage.report(&counted, days, request.agent.as_deref(), sources)?;
+        let playbooks = PlaybookFixes::new(catalogue, &banks);
         for error in &mut stats.top_errors {
-            let local = usage.fixes.get_or_search(only, error, || local_fix(catalogue, only, error));
+            let search = || local_fix(catalogue, only, error).or_else(|| playbooks.find(error));
+            let local = usage.fixes.get_or_search(only, error, search);
             let offline = || banks.iter().find_map(|bank| offline_fix(catalogue, bank, error));
             let Some(id) = local.or_else(offline) else { continue };
             let Some(lesson) = catalogue.lesson(&id)? else { continue };
