@@ -1,5 +1,5 @@
 //! Decides what a run is given at each of its events. Every route asks [`Advisor::advise`] for lessons, and then
-//! [`Advisor::examples`].
+//! [`Advisor::examples`]. So do previews.
 //!
 //! The advisor chooses the searches of [`crate::recall`], enters the run in trials, renders the blocks and counts them.
 //! A route says what has happened and what the run has had, and keeps the result with the run's steps.
@@ -45,10 +45,22 @@ pub(crate) struct Occasion<'a> {
 #[derive(PartialEq, Eq)]
 pub(crate) enum Briefing {
     Whole,
+    /// Only the playbook and the task's matches, because the client has had the rest.
+    Matches,
     /// Only those of its lessons that have arrived since the run was briefed.
     Arrivals(HashSet<LessonId>),
     /// Only its project's own lessons, because the run was briefed in another project.
     Project,
+}
+
+impl<'a> Occasion<'a> {
+    /// The task, if an agent begins its work now.
+    fn opening_task(&self) -> Option<&'a str> {
+        match &self.briefing {
+            Some((Briefing::Whole | Briefing::Matches, task)) => Some(task),
+            _ => None,
+        }
+    }
 }
 
 /// A finished tool call.
@@ -97,7 +109,7 @@ pub(crate) struct Advisor<'a> {
     pub search_room: usize,
     /// False if the project is only a name.
     pub has_repository: bool,
-    /// False for lessons that were counted when the agent got them.
+    /// False for a preview, and for lessons that were counted when the agent got them.
     pub counts_usage: bool,
     /// Whether the agent has just written a lesson itself, and so need not be told it.
     pub is_own: &'a dyn Fn(&Lesson) -> bool,
@@ -113,6 +125,7 @@ impl<'a> Advisor<'a> {
         Self {
             teacher,
             ingest,
+            counts_usage: !audience.is_preview,
             audience,
             run: None,
             budget,
@@ -120,7 +133,6 @@ impl<'a> Advisor<'a> {
             total_budget: None,
             search_room: 0,
             has_repository: true,
-            counts_usage: true,
             is_own: &|_| false,
             is_holder_silent: false,
         }
@@ -138,7 +150,7 @@ impl<'a> Advisor<'a> {
                 advice.push(self.give_unless_own(self.selector().for_step(action, observation)));
             }
         }
-        if let Some((Briefing::Whole, task)) = occasion.briefing {
+        if let Some(task) = occasion.opening_task() {
             advice.extend(self.playbook(task));
         }
         advice.extend(self.hosts(occasion));
@@ -146,7 +158,7 @@ impl<'a> Advisor<'a> {
             advice.push(self.brief(briefing, task));
         }
         if let Some(prompt) = occasion.prompt
-            && !matches!(occasion.briefing, Some((Briefing::Whole, _)))
+            && occasion.opening_task().is_none()
         {
             advice.push(self.give_unless_own(self.selector().for_later_prompt(prompt)));
         }
@@ -200,7 +212,9 @@ impl<'a> Advisor<'a> {
     /// The examples for a situation, if the run [gets any](Self::gives_examples). They have no trials and no results.
     pub fn examples(&self, request: ExampleRequest<'_>) -> ExampleAdvice {
         let advice = self.selector().eligibility.examples(request, self.is_holder_silent);
-        if let (Some(bank), Some((text, given))) = (self.audience.bank, &advice.block) {
+        if self.counts_usage
+            && let (Some(bank), Some((text, given))) = (self.audience.bank, &advice.block)
+        {
             self.ingest.usage().gave_examples(bank, given.ids.len(), text);
         }
         advice
@@ -252,6 +266,7 @@ impl<'a> Advisor<'a> {
     fn brief(&mut self, briefing: &Briefing, task: &str) -> Advice {
         match briefing {
             Briefing::Whole => self.give(self.selector().for_task(task)),
+            Briefing::Matches => self.give(self.selector().for_query(task)),
             Briefing::Project => {
                 // This briefing is due again at each call, until the project has a lesson.
                 let selector = self.selector();

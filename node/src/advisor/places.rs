@@ -1,8 +1,9 @@
 //! Gives a run its playbook at the start, and a host's parts when the task names the host or the run gets there.
 
 use folklore_fixes::tags::Tags;
+use folklore_protocol::LessonId;
 
-use super::{Advice, Advisor, Briefing, Occasion};
+use super::{Advice, Advisor, Occasion};
 use crate::{
     recall::{BUDGET, Seen, Selection, UsualHosts, compact, rules::PLAYBOOK_TAG},
     scope::{Host, HostDigest},
@@ -30,13 +31,11 @@ impl Advisor<'_> {
     }
 
     /// What the run lacks of the parts of the hosts that its prompt names, or its call has visited.
-    pub fn hosts(&mut self, occasion: &Occasion<'_>) -> Option<Advice> {
+    pub(super) fn hosts(&mut self, occasion: &Occasion<'_>) -> Option<Advice> {
         if !self.gets_places() {
             return None;
         }
-        let task =
-            occasion.briefing.as_ref().filter(|(briefing, _)| *briefing == Briefing::Whole).map(|(_, task)| *task);
-        let mut hosts = occasion.prompt.or(task).map(Host::named_in).unwrap_or_default();
+        let mut hosts = occasion.prompt.or(occasion.opening_task()).map(Host::named_in).unwrap_or_default();
         if let Some(call) = occasion.call {
             let visited = Host::visited_by(call.action, call.observation);
             if let Some(run) = self.run.as_ref().filter(|_| self.audience.is_fleet) {
@@ -45,11 +44,15 @@ impl Advisor<'_> {
             }
             hosts.extend(visited);
         }
-        let forms = self.forms_of(&hosts, occasion.hidden_hosts);
+        self.at_hosts(&self.forms_of(&hosts, occasion.hidden_hosts))
+    }
+
+    /// What the run lacks of the parts of hosts, which are given in the `forms` that lessons have.
+    pub fn at_hosts(&mut self, forms: &[Host]) -> Option<Advice> {
         if forms.is_empty() {
             return None;
         }
-        let selection = self.selector().for_hosts(&forms);
+        let selection = self.selector().for_hosts(forms);
         if selection.injected.is_empty() && selection.held.is_empty() {
             return None;
         }
@@ -62,6 +65,12 @@ impl Advisor<'_> {
             advice.selection.note.get_or_insert(note);
         }
         Some(advice)
+    }
+
+    /// Those of these parts that a run at their place gets.
+    pub fn parts_among(&mut self, ids: Vec<LessonId>) -> Advice {
+        self.omit_playbook();
+        self.give_parts(self.selector().among(ids.into_iter()), PLAYBOOK_BUDGET)
     }
 
     fn gets_places(&self) -> bool {

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{BankLabel, TimeMs};
+use super::{BankLabel, PlaceLabel, TimeMs};
 
 /// Response of `projects`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
@@ -32,6 +32,9 @@ pub(crate) struct BriefingRequest {
     /// The conversation's first prompt, which adds its best match.
     #[serde(default)]
     pub task: String,
+    /// The agent's name. Defaults to the first of the response's `agents`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub agent: Option<String>,
 }
 
 /// Request body of `briefing/pin`.
@@ -50,13 +53,25 @@ pub(crate) struct PinRequest {
     pub local: bool,
 }
 
-/// Response of `briefing` and `briefing/pin`: what hooks give the project's next conversation.
+/// Response of `briefing` and `briefing/pin`: what hooks or a gateway give the project's next conversation.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct Briefing {
     /// The project's name.
     pub project: String,
-    /// The block for the model. Empty if no lesson applies.
+    /// The agent that it is for.
+    #[serde(default)]
+    pub agent: String,
+    /// The project's agents by name. An empty name stands for coding agents, and for others that have none.
+    #[serde(default)]
+    pub agents: Vec<String>,
+    /// The text for the model. Empty if no lesson applies.
     pub text: String,
+    /// The start of `text` that a gateway puts before the task. The rest follows the task.
+    #[serde(default)]
+    pub before_task: String,
+    /// What the preview does not know of the agent, and how a real run may therefore differ.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub caveat: Option<String>,
     /// Id of the bank whose members' lessons are given. Null if only this node's own are.
     pub bank: Option<String>,
     /// Whether `bank` is a guess, because the project has neither a team nor a conversation on this node.
@@ -75,6 +90,12 @@ pub(crate) struct BriefedLesson {
     pub id: String,
     /// Its title. Empty if its text was erased.
     pub title: String,
+    /// Whether it is a part of a playbook.
+    #[serde(default)]
+    pub playbook: bool,
+    /// The tools or the host that it belongs to, if any.
+    #[serde(default)]
+    pub place: Option<PlaceLabel>,
     /// Whether it is pinned in this project.
     pub pinned: bool,
     /// The bank for whose members a curator pinned it. Null if it is pinned on this node only, or not at all.

@@ -4,7 +4,9 @@ use folklore_protocol::Outcome;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Author, GradeCounts, GradedRuns, Span, TimeMs, TrendPoint, schema};
+use super::{
+    Author, BankLabel, GradeCounts, GradedRuns, PlaceLabel, PlaceRoom, PlaceSummary, Span, TimeMs, TrendPoint, schema,
+};
 
 /// The runs that can be requested for each version. No version is linked to as many.
 pub(crate) const MAX_SOURCE_RUNS: usize = 1_000;
@@ -33,6 +35,10 @@ pub(crate) struct HandbookList {
 pub(crate) struct HandbookSummary {
     /// Empty for the lessons and runs without a project.
     pub name: String,
+    /// Its name in production.
+    pub shared_name: String,
+    /// The environment that `name` ends with. Null for production.
+    pub environment: Option<String>,
     /// Bank id.
     pub bank: String,
     /// Its own lessons that agents can get.
@@ -52,6 +58,8 @@ pub(crate) struct HandbookRequest {
     /// Number of changes to skip.
     #[serde(default)]
     pub offset: usize,
+    /// The id of one of the response's `places`, whose parts are wanted.
+    pub place: Option<String>,
 }
 
 /// Response of `handbook`.
@@ -59,16 +67,23 @@ pub(crate) struct HandbookRequest {
 pub(crate) struct Handbook {
     /// The project's name.
     pub project: String,
+    /// The environment that its name ends with. Null for production.
+    pub environment: Option<String>,
     /// Bank id.
     pub bank: String,
     /// Whether the bank is a fleet's.
     pub fleet: bool,
     /// Up to 500 current lessons: the project's, those for all projects, and then those that are left out.
+    /// Of the parts for tools and hosts, only those of `place` are among them.
     pub rules: Vec<HandbookRule>,
     /// The number of all of them.
     pub total_rules: usize,
-    /// The playbooks of up to 32 of the project's agents. Their lessons are also among `rules`.
+    /// The playbooks of up to 32 of the project's agents, in the order of their names.
     pub playbooks: Vec<Playbook>,
+    /// The tools and then the hosts that have parts, by name. Every agent of the bank gets those when it is there.
+    pub places: Vec<PlaceSummary>,
+    /// The parts of the requested place. Null if it has none.
+    pub place: Option<PlaceParts>,
     /// The project's graded runs on this node in the last 90 days.
     pub grades: PassRateTrend,
     /// The latest 200 steps with changes since the start of `grades`, oldest first. Unapproved ones are left out.
@@ -88,16 +103,33 @@ pub(crate) struct Playbook {
     pub agent: Option<String>,
     /// The agent's name, given or generated.
     pub agent_name: Option<String>,
-    /// The lessons that its next run gets, in that order.
+    /// The lessons that its next run begins with, in that order: its own, its tools' and its usual hosts'.
     pub sections: Vec<PlaybookSection>,
     /// Their size as they are given, at four characters a token.
     pub tokens: usize,
+    /// The room of its own parts.
+    pub room: PlaceRoom,
     /// Ids of its other lessons among `rules`, such as lines that are held.
     pub left_out: Vec<String>,
     /// The lines that are in no bank yet. Only a caller who may approve lessons gets them.
     pub waiting: Vec<WaitingLines>,
     /// False if `induction.playbook` is off at this site, whose agents then get only what a search finds.
     pub given_whole: bool,
+    /// False if the agent has not run at this site, so that `sections` lacks the parts of its tools.
+    pub tools_known: bool,
+}
+
+/// The parts of a playbook that belong to some tools or to a host.
+#[derive(Debug, Serialize, JsonSchema)]
+pub(crate) struct PlaceParts {
+    /// The place's id.
+    pub id: String,
+    /// The lessons that a run gets there, in that order.
+    pub sections: Vec<PlaybookSection>,
+    /// Ids of its other lessons among `rules`.
+    pub left_out: Vec<String>,
+    /// The lines that are in no bank yet. Only a caller who may approve lessons gets them.
+    pub waiting: Vec<WaitingLines>,
 }
 
 /// One lesson of a playbook.
@@ -115,6 +147,12 @@ pub(crate) struct PlaybookSection {
     pub not_when: String,
     /// Whether it is this site's exception to a shared lesson.
     pub site_exception: bool,
+    /// The followed bank that it comes from, if any.
+    pub public_bank: Option<BankLabel>,
+    /// The tools or the host that it belongs to. Null if it is the agent's.
+    pub place: Option<PlaceLabel>,
+    /// The environment that it is limited to. Null if it holds in all.
+    pub environment: Option<String>,
 }
 
 /// Lines of a playbook that wait in `review`, because they have words that may be private.

@@ -294,6 +294,9 @@ pub(crate) struct ShowResponse {
     /// Its cause, its arrival and its results.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trail: Option<super::LessonTrail>,
+    /// The projects in which it is pinned.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub pinned_in: Vec<String>,
 }
 
 /// Why a lesson has its state on this node.

@@ -32,7 +32,7 @@ pub(super) async fn run(PinArgs { id, project, remove, local }: PinArgs, context
     let project = project.map_err(unknown)?;
     match id {
         Some(id) => context.post("briefing/pin", &PinRequest { project, id, remove, local }, text).await,
-        None => context.post("briefing", &BriefingRequest { project, task: String::new() }, text).await,
+        None => context.post("briefing", &BriefingRequest { project, task: String::new(), agent: None }, text).await,
     }
 }
 

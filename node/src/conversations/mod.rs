@@ -26,6 +26,7 @@ pub(crate) use service::{
     finish::Handover,
     grading::{NamedConversation, RunPart},
     listing::{ShownConversation, gateway_run_name},
+    preview::NextConversation,
     receipts::redacted_action,
 };
 pub(crate) use spool::{Spool, Spooled};

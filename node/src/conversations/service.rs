@@ -15,6 +15,7 @@ mod invitation;
 mod learner;
 pub(super) mod listing;
 mod notices;
+pub(super) mod preview;
 pub(super) mod receipts;
 mod record;
 mod routing;
@@ -237,6 +238,7 @@ impl Conversations {
             self.ingest.library().note_tools(&conversation, &operator);
             event.has_tools = operator.has_tools();
             self.ingest.redaction().note_operator(self.routing.bank_of(&event.origin), &operator);
+            self.note_setup(&event, operator);
         }
         if let Some(events) = event.dropped.take() {
             self.recorder.losses.add_dropped(DropCause::Remote, events);

@@ -1,20 +1,26 @@
-//! The briefing service: previews what hooks give a project's next conversation, and pins lessons to its briefing.
+//! The briefing service: previews what hooks or a gateway give a project's next conversation, and pins lessons to its briefing.
 //!
 //! A preview records and counts nothing.
 
 use std::{cmp::Reverse, collections::BTreeMap, sync::Arc};
 
+use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, LessonId, State};
-use folklore_store::storage::bank::BankInfo;
+use folklore_store::{example::agent::are_same_name, storage::bank::BankInfo};
 
-use super::{curation::Curation, lessons::Lessons};
+use super::{
+    agents::{Agent, ProjectAgents},
+    curation::Curation,
+    lessons::{Lessons, places::place_label},
+};
 use crate::{
     api::{self, ApiError, ApiResult},
     banks::service::Banks,
-    conversations::{Conversations, Origin},
+    conversations::{Conversations, NextConversation, Origin},
     learning::teaching::Teacher,
     privacy::sanitize::{brief, redacted},
-    recall::{Approvals, Audience, BUDGET, Pin, compact, decisions::Decision},
+    recall::{Approvals, Audience, BUDGET, Pin, compact, decisions::Decision, rules::PLAYBOOK_TAG},
+    scope::Place,
     sharing::mailbox::Mailboxes,
     workspace::project,
 };
@@ -55,11 +61,45 @@ impl Briefings {
         Ok(api::ProjectList { projects })
     }
 
-    pub fn preview(&self, conversations: &Conversations, request: &api::BriefingRequest) -> ApiResult<api::Briefing> {
-        let next = self.next_conversation(conversations, &request.project)?;
-        conversations.listing.with_audience(next.origin, next.previous.as_deref(), |audience| {
-            self.brief(&audience, &request.task, next.bank_assumed)
-        })
+    /// Only a caller who `reads_conversations` may see words of the agent's system prompt.
+    pub fn preview(
+        &self,
+        conversations: &Conversations,
+        request: &api::BriefingRequest,
+        reads_conversations: bool,
+    ) -> ApiResult<api::Briefing> {
+        let (mut agents, bank_assumed) = self.agents(conversations, &request.project)?;
+        let names = Vec::from_iter(agents.iter().map(|it| it.name.clone()));
+        let wanted = request.agent.as_deref().map(str::trim);
+        let Some(at) = names.iter().position(|name| wanted.is_none_or(|wanted| are_same_name(name, wanted))) else {
+            let wanted = brief(wanted.unwrap_or_default());
+            return Err(ApiError::not_found(format!(
+                "this project has no agent called '{wanted}': see 'folklore stats'"
+            )));
+        };
+        let Agent { name, mut next } = agents.swap_remove(at);
+        if !reads_conversations {
+            next.operator = None;
+        }
+        let briefing = self.brief(conversations, &next, &request.task)?;
+        let caveat = caveat(&name, &next, reads_conversations);
+        Ok(api::Briefing { agent: name, agents: names, bank_assumed, caveat, ..briefing })
+    }
+
+    /// The project's agents in the order of their names, at least one, and whether that one's bank is a guess.
+    fn agents(&self, conversations: &Conversations, project: &str) -> ApiResult<(Vec<Agent>, bool)> {
+        let private = Vec::from_iter(self.banks.all().iter().filter(|it| !it.is_public()).map(|it| it.id));
+        let mut agents = ProjectAgents::find(&self.curation.ingest, project, &private)?.into_sorted();
+        let unnamed =
+            self.next_conversation(conversations, project, |run| agents.is_empty() || run.agent_tag.is_none())?;
+        let bank_assumed = agents.is_empty() && unnamed.bank_assumed;
+        let has_unnamed = agents.iter().any(|it| it.name.is_empty());
+        let has_hooks = unnamed.next.previous.is_some() && !unnamed.next.origin.unattended;
+        if has_hooks || (!has_unnamed && (agents.is_empty() || unnamed.next.previous.is_some())) {
+            agents.retain(|it| !it.name.is_empty());
+            agents.insert(0, Agent { name: String::new(), next: unnamed.next });
+        }
+        Ok((agents, bank_assumed))
     }
 
     /// The bank whose members a project's hooks trust. Without a project, the default bank is assumed.
@@ -67,9 +107,8 @@ impl Briefings {
         let Some(name) = project.filter(|name| !name.trim().is_empty()) else {
             return Ok(self.banks.default_bank().ok());
         };
-        conversations
-            .listing
-            .with_audience(self.next_conversation(conversations, name)?.origin, None, |audience| Ok(audience.bank))
+        let latest = self.next_conversation(conversations, name, |_| true)?;
+        conversations.with_advisor(&latest.next, |advisor| Ok(advisor.audience.bank))
     }
 
     /// Pins or unpins a lesson, and returns the resulting briefing. Idempotent.
@@ -79,8 +118,10 @@ impl Briefings {
         lessons: &Lessons,
         request: &api::PinRequest,
     ) -> ApiResult<api::Briefing> {
-        let next = self.next_conversation(conversations, &request.project)?;
-        conversations.listing.with_audience(next.origin, next.previous.as_deref(), |audience| {
+        let latest = self.next_conversation(conversations, &request.project, |_| true)?;
+        conversations.with_advisor(&latest.next, |advisor| {
+            // A pin brings a part of a playbook wherever the agent is.
+            let audience = Audience { gets_places: false, ..advisor.audience };
             let selector = self.teacher.selector(audience.clone());
             // A pin can outlast its lesson, whose prefix then no longer resolves.
             let id = match request.id.parse::<LessonId>() {
@@ -97,9 +138,10 @@ impl Briefings {
                     self.add_pin(&audience, id, request.local, &mut local, &shared)?;
                 }
                 ApiResult::Ok(local)
-            })?;
-            self.brief(&audience, "", next.bank_assumed)
-        })
+            })
+        })?;
+        let request = api::BriefingRequest { project: request.project.clone(), task: String::new(), agent: None };
+        self.preview(conversations, &request, false)
     }
 
     /// Pins a lesson for its bank if this node may, and otherwise adds it to the `local` pins.
@@ -187,22 +229,44 @@ impl Briefings {
         Ok(())
     }
 
-    fn brief(&self, audience: &Audience<'_>, task: &str, bank_assumed: bool) -> ApiResult<api::Briefing> {
-        let selector = self.teacher.selector(audience.clone());
-        let pins = selector.pins()?;
-        let mut selection = selector.for_task(task);
-        let text = selection.render(BUDGET).unwrap_or_default();
-        let mut ids: Vec<_> = selection.injected.iter().map(|it| it.lesson.id()).collect();
+    fn brief(&self, conversations: &Conversations, next: &NextConversation, task: &str) -> ApiResult<api::Briefing> {
+        let preview = conversations.preview(next, task)?;
+        conversations.with_advisor(next, |advisor| {
+            let audience = &advisor.audience;
+            Ok(api::Briefing {
+                project: project::main_name(&audience.projects),
+                agent: String::new(),
+                agents: Vec::new(),
+                bank: audience.bank.map(|bank| bank.to_string()),
+                bank_assumed: false,
+                lessons: self.describe(audience, &preview.given, &preview.held)?,
+                text: preview.text,
+                before_task: preview.before_task,
+                caveat: None,
+                note: preview.note,
+            })
+        })
+    }
+
+    /// The `given` lessons, and then the pins, the `held` lessons and the rules that are left out.
+    fn describe(
+        &self,
+        audience: &Audience<'_>,
+        given: &[LessonId],
+        held: &[LessonId],
+    ) -> ApiResult<Vec<api::BriefedLesson>> {
+        let pins = self.teacher.selector(audience.clone()).pins()?;
+        let mut ids = given.to_vec();
         let rules = self.teacher.selector(audience.clone()).rules_left_out();
         let without_room: Vec<_> = rules.iter().map(|rule| rule.lesson.id()).collect();
-        for id in pins.iter().map(|pin| pin.lesson).chain(selection.held_ids()).chain(without_room.iter().copied()) {
+        for id in pins.iter().map(|pin| pin.lesson).chain(held.iter().chain(&without_room).copied()) {
             if !ids.contains(&id) {
                 ids.push(id);
             }
         }
         let describe = |(position, id): (usize, &LessonId)| {
             let lesson = self.banks.catalogue.lesson(id)?;
-            let left_out = if position < selection.injected.len() {
+            let left_out = if position < given.len() {
                 None
             } else if without_room.contains(id) {
                 Some("the briefing has no room for this standing instruction".to_owned())
@@ -213,20 +277,15 @@ impl Briefings {
             Ok(api::BriefedLesson {
                 id: id.to_string(),
                 title: lesson.as_ref().map(|it| redacted(&it.title)).unwrap_or_default(),
+                playbook: lesson.as_ref().is_some_and(|it| it.tags.has(PLAYBOOK_TAG)),
+                place: lesson.as_ref().and_then(|it| place_label(&Place::of(&it.tags))),
                 pinned: pin.is_some(),
                 pinned_for: pin.and_then(|pin| pin.shared.as_ref()).map(|(bank, _)| bank.into()),
                 held: lesson.is_some_and(|it| self.approvals.holds(&it).is_some()),
                 left_out,
             })
         };
-        Ok(api::Briefing {
-            project: audience.projects.first().map(|tag| project::name_in(tag).to_owned()).unwrap_or_default(),
-            text,
-            bank: audience.bank.map(|bank| bank.to_string()),
-            bank_assumed,
-            lessons: ids.iter().enumerate().map(describe).collect::<ApiResult<_>>()?,
-            note: selection.note.clone(),
-        })
+        ids.iter().enumerate().map(describe).collect()
     }
 
     /// Why a lesson is left out of a briefing.
@@ -245,22 +304,31 @@ impl Briefings {
         })
     }
 
-    /// The project's latest conversation tells how its hooks are installed. Without one, the default bank is assumed.
-    fn next_conversation(&self, conversations: &Conversations, name: &str) -> ApiResult<NextConversation> {
+    /// The project's latest wanted conversation tells how its hooks are installed. Without one, the default bank is assumed.
+    fn next_conversation(
+        &self,
+        conversations: &Conversations,
+        name: &str,
+        is_wanted: impl Fn(&api::RunSummary) -> bool,
+    ) -> ApiResult<LikeLatest> {
         if name.trim().is_empty() {
             return Err(ApiError::bad_request("the project is empty: give its name or git remote"));
         }
         let tag = project::tags(name, &[]).swap_remove(0);
         let mut earlier = conversations.listing.all(None)?;
-        earlier.retain(|(origin, _)| main_tag(origin) == tag);
+        earlier.retain(|(origin, run)| main_tag(origin) == tag && is_wanted(run));
         if let Some((origin, run)) = earlier.into_iter().max_by_key(|(origin, run)| (!origin.confined, run.touched)) {
-            return Ok(NextConversation { origin, previous: Some(run.id), bank_assumed: false });
+            let next = NextConversation { origin, previous: Some(run.id), ..NextConversation::default() };
+            return Ok(LikeLatest { next, bank_assumed: false });
         }
         let team = self.team_projects().into_iter().find(|tags| tags.first() == Some(&tag));
         let aliases = team.iter().flatten().skip(1).map(|tag| project::name_in(tag).to_owned()).collect();
         let bank = Some(self.banks.default_bank()?.to_string());
         let origin = Origin { project: project::name_in(&tag).to_owned(), aliases, bank, ..Origin::default() };
-        Ok(NextConversation { origin, previous: None, bank_assumed: team.is_none() })
+        Ok(LikeLatest {
+            next: NextConversation { origin, ..NextConversation::default() },
+            bank_assumed: team.is_none(),
+        })
     }
 
     /// The tags of each project that has a team.
@@ -269,9 +337,22 @@ impl Briefings {
     }
 }
 
-struct NextConversation {
-    origin: Origin,
-    /// The id of the project's latest conversation.
-    previous: Option<String>,
+/// A conversation like a project's latest.
+struct LikeLatest {
+    next: NextConversation,
     bank_assumed: bool,
+}
+
+/// What a preview lacks of an agent's setup.
+fn caveat(agent: &str, next: &NextConversation, reads_conversations: bool) -> Option<String> {
+    const NEEDS_PROMPT: &str = "so precedents, and lessons that quote the system prompt, may differ";
+    if next.offered.is_none() && !agent.is_empty() {
+        Some("this agent has not run at this site, so the parts for its tools are missing".into())
+    } else if next.offered.is_none() || next.operator.is_some() {
+        None
+    } else if reads_conversations {
+        Some(format!("this agent has not run since the daemon started, {NEEDS_PROMPT}"))
+    } else {
+        Some(format!("only an admin of all banks may read this agent's system prompt, {NEEDS_PROMPT}"))
+    }
 }

@@ -154,10 +154,7 @@ impl Contexts {
             Some(_) if query.trim().is_empty() => Vec::new(),
             Some(_) => advisor.advise(&Occasion { prompt: Some(query), ..Occasion::default() }),
             None if request.matches_only => {
-                let mut advice = Vec::from_iter(advisor.playbook(query));
-                advice.extend(advisor.hosts(&Occasion { prompt: Some(query), ..Occasion::default() }));
-                advice.push(advisor.give(advisor.selector().for_query(query)));
-                advice
+                advisor.advise(&Occasion { briefing: Some((Briefing::Matches, query)), ..Occasion::default() })
             }
             None => {
                 let task = folklore_formats::task::unescaped(query);

@@ -7,6 +7,7 @@ mod feedback;
 pub(super) mod folder;
 mod handbook;
 mod listing;
+pub(super) mod places;
 mod playbook_changes;
 mod playbooks;
 mod ranking;
@@ -55,6 +56,7 @@ use crate::{
             replaced,
         },
     },
+    workspace::project,
 };
 
 /// Claims that are searched for an earlier rating.
@@ -338,7 +340,24 @@ impl Lessons {
         let reports = self.ingest.library().reports(&bank.id)?.total(id, &roster);
         // A caller that wants no claims wants no runs either, and finding those lists all conversations.
         let trail = Some(self.trail(&bank, &id, if request.limit > 0 { runs } else { None })?);
-        Ok(api::ShowResponse { members, reports, held, replaced_by, why, anchors, trail, ..shown })
+        let pinned_in = self.pinned_in(&id, &bank)?;
+        Ok(api::ShowResponse { members, reports, held, replaced_by, why, anchors, trail, pinned_in, ..shown })
+    }
+
+    /// The projects in which a lesson is pinned. A token for one bank does not see this node's own pins.
+    fn pinned_in(&self, id: &LessonId, bank: &BankInfo) -> ApiResult<Vec<String>> {
+        let decisions = self.ingest.library().decisions(bank)?;
+        let mut pins = Vec::from_iter(decisions.pins.iter().map(|pin| (pin.project.clone(), pin.lesson)));
+        if self.banks.view.bank.is_none() {
+            let local = self.teacher.approvals().pins();
+            // A damaged file of pins is reported by `pin` and `doctor`, and must not hide the lesson.
+            for tag in local.projects().unwrap_or_default() {
+                pins.extend(local.of(std::slice::from_ref(&tag))?.into_iter().map(|pin| (tag.clone(), pin)));
+            }
+        }
+        pins.retain(|(_, pin)| pin == id || self.banks.catalogue.current_versions(&bank.id, pin).contains(id));
+        let names = BTreeSet::from_iter(pins.iter().map(|(tag, _)| redacted(project::name_in(tag))));
+        Ok(names.into_iter().collect())
     }
 
     fn anchors_by_project(&self, id: &LessonId, bank: &BankInfo) -> ApiResult<BTreeMap<String, Vec<String>>> {
@@ -406,6 +425,7 @@ impl Lessons {
             replaced_by: None,
             anchors: BTreeMap::new(),
             trail: None,
+            pinned_in: Vec::new(),
         })
     }
 

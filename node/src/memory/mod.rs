@@ -5,6 +5,7 @@
 //! disk access runs on blocking threads.
 
 mod admin;
+mod agents;
 mod agents_md;
 mod attempts;
 mod backlog;

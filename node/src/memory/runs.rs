@@ -46,9 +46,10 @@ use crate::{
     environment::{self, environment_of},
     learning::{ingest::Ingest, writer::LessonWriter},
     privacy::sanitize::{OperatorText, Redactions, altered, brief, placeholder, redacted},
-    recall::{deliveries::Deliveries, results::TrialRun},
+    recall::{agent_setups::Setup, deliveries::Deliveries, results::TrialRun},
     scope::{Host, HostDigest},
     stats::{errors::Source, run_ledger::RunKey},
+    workspace::project,
 };
 
 /// Earlier lessons that `resume` delivers again.
@@ -80,12 +81,18 @@ impl Runs {
             }
             _ => Vec::new(),
         };
+        let project = project::main_name(&tags_of(&begin)?);
         let begun = self.begin_tagged(begin, key, work.clone())?;
         if let Some(text) = operator {
             self.ingest.redaction().note_operator(bank.id, &text);
             self.ingest.library().note_listing(&begun.name, &text);
             self.ingest.library().note_tools(&begun.name, &text);
             self.lesson_writer.note_operator(&begun.name, &text, &work);
+            if !work.is_empty() {
+                let confined = self.banks.view.bank.is_some();
+                let setup = Setup { bank: Some(bank.id.to_string()), confined, work, tools: Vec::new() };
+                self.ingest.library().setups.note(&project, setup, text, self.ingest.now_ms());
+            }
         }
         Ok(begun)
     }

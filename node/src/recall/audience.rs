@@ -77,6 +77,8 @@ pub(crate) struct Audience<'a> {
     pub gets_places: bool,
     /// Its playbook and its rules form a [fixed part](super::fixed_part), which no task changes.
     pub has_fixed_part: bool,
+    /// No agent gets the lessons, so nothing is counted or remembered.
+    pub is_preview: bool,
     /// The tags of the agent's [kind of work](super::kind_of_work). Empty if that is unknown.
     pub work: Vec<String>,
     /// When the caller goes on without the lessons, if it has said so.
@@ -112,6 +114,7 @@ impl Audience<'_> {
             gets_playbook: false,
             gets_places: false,
             has_fixed_part: false,
+            is_preview: false,
             work: Vec::new(),
             deadline: None,
         }

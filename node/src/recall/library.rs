@@ -11,6 +11,7 @@ use folklore_store::{
 };
 
 use super::{
+    agent_setups::AgentSetups,
     agents::Agents,
     answer_scans::AnswerScans,
     decisions::{ChangeIndex, DecisionIndex, Decisions, has_decisions},
@@ -68,6 +69,7 @@ pub(crate) struct Library {
     pub templates: Arc<Templates>,
     pub agents: Arc<Agents>,
     pub project_agents: Arc<ProjectAgents>,
+    pub setups: Arc<AgentSetups>,
     pub places: Arc<RunPlaces>,
     pub precedents: Arc<Precedents>,
     /// The setting `bank.share_results`.
@@ -105,6 +107,7 @@ impl Library {
             templates: Arc::new(Templates::open(home.dir().join("episodes").join("sentences.json"))),
             agents: Arc::new(Agents::open(home.dir())),
             project_agents: Arc::new(ProjectAgents::open(home.dir().join("episodes").join("agents.json"))),
+            setups: Arc::new(AgentSetups::open(home.dir().join("episodes").join("setups.json"))),
             places: Arc::default(),
             precedents,
             shares_public_results: home.config().bank.share_results,

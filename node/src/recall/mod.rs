@@ -21,6 +21,7 @@
 //! 4. Unless a trial withholds that lesson from this run, [`compact`] renders it as a quoted block for the prompt.
 //! 5. The advisor marks it as [`Seen`], so the run's next search does not give it again.
 
+pub(crate) mod agent_setups;
 pub(crate) mod agents;
 mod answer_scans;
 mod approval;

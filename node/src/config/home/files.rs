@@ -369,10 +369,10 @@ pub(crate) const FILES: &[HomeFile] = &[
     .erased_by("`runs drop`, `import --undo`")
     .expires("the oldest, when full"),
     copied(
-        &["episodes/lesson-use.json", "episodes/sentences.json", "episodes/prompts.json", "episodes/agents.json"],
+        &["episodes/lesson-use.json", "episodes/sentences.json", "episodes/prompts.json", "episodes/agents.json", "episodes/setups.json"],
         Document,
         Absent,
-        "unpublished counts of lessons; hashes of common sentences and of system prompts",
+        "unpublished counts of lessons; hashes of common sentences and of system prompts; the names of each agent's tools",
     )
     .expires("the oldest entries, when full"),
     copied(&["episodes/agent-names.json"], Document, Absent, "the names that agents have sent, or that you gave them")

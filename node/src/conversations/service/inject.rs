@@ -6,7 +6,7 @@ use std::sync::Arc;
 use folklore_protocol::{BankId, Lesson};
 use folklore_store::{example::Situation, sameness::identity};
 
-use super::{Routing, invitation, notice, read_lesson};
+use super::{Routing, invitation, notice, preview::Preview, read_lesson};
 use crate::{
     advisor::{Advice, Advisor, Briefing, CHARS_PER_TOKEN, Call, Occasion, own_calls},
     api::{TimeMs, short_id},
@@ -46,6 +46,8 @@ struct Draft<'a> {
     fixed: FixedPart,
     reply: Reply,
     entries: Vec<LogEntry>,
+    /// Says that lessons may be missing.
+    note: Option<String>,
 }
 
 pub(super) struct Injector {
@@ -64,21 +66,9 @@ impl Injector {
         event: &Event,
         call: Option<&ToolCall<'_>>,
     ) -> (Reply, Vec<LogEntry>) {
-        let mut draft =
-            Draft { session, event, call, fixed: FixedPart::default(), reply: Reply::default(), entries: Vec::new() };
+        let mut draft = Draft::new(session, event, call);
         let context = session.context(event.subagent.as_deref());
-        let mut audience = Audience {
-            seen: context.seen(session.steps),
-            missing: &event.missing,
-            packages: Some(&event.uses),
-            uninvolved: event.uninvolved.clone(),
-            os: event.origin.os,
-            tools: &event.tools,
-            loaded: &event.loaded,
-            deadline: event.deadline,
-            ..self.routing.audience(session)
-        };
-        audience.has_fixed_part = audience.is_fleet && event.origin.kind() == RunKind::Gateway;
+        let mut audience = self.audience(session, event);
         self.allow_reminders(&draft, &mut audience);
         // A sandbox may have one prompt, which can come before its hooks start or its first fetch ends.
         let team = audience.bank.and_then(|bank| self.mailboxes.of_bank(&bank));
@@ -130,6 +120,9 @@ impl Injector {
         if !audience.is_fleet && event.subagent.is_none() {
             authors.push(String::new());
         }
+        if briefing.is_some() && self.ingest.library().has_places() {
+            audience.offered = self.ingest.library().places.tools(&event.origin.run_id());
+        }
         if !session.is_control() {
             self.advise(&mut draft, audience, briefing);
         }
@@ -142,6 +135,57 @@ impl Injector {
             self.ask(&mut draft);
         }
         draft.finish()
+    }
+
+    /// The advice for the first prompt of a session that is not recorded. The `audience` must be a preview's.
+    pub(super) fn preview(&self, session: &Session, event: &Event, audience: Audience<'_>) -> Preview {
+        let mut draft = Draft::new(session, event, None);
+        self.advise(&mut draft, audience, Some((Briefing::Whole, &session.task)));
+        let note = draft.note.take();
+        let (reply, entries) = draft.finish();
+        let mut given = Vec::new();
+        let mut held = Vec::new();
+        for entry in entries {
+            match entry {
+                LogEntry::Offer { offer, .. } if offer.was_injected() => given.push(offer.lesson),
+                LogEntry::Offer { offer, .. } => held.push(offer.lesson),
+                _ => {}
+            }
+        }
+        let before_task = reply.leading_text().unwrap_or_default().to_owned();
+        let text = reply.context.unwrap_or_default();
+        // The fixed parts of all blocks come first.
+        given.sort_by_cached_key(|id| !before_task.contains(&format!("[{}]", short_id(&id.to_string()))));
+        Preview { text, before_task, given, held, note }
+    }
+
+    /// The agent that an event's lessons are chosen for.
+    pub(super) fn audience<'a>(&self, session: &'a Session, event: &'a Event) -> Audience<'a> {
+        let mut audience = Audience {
+            seen: session.context(event.subagent.as_deref()).seen(session.steps),
+            missing: &event.missing,
+            packages: Some(&event.uses),
+            uninvolved: event.uninvolved.clone(),
+            os: event.origin.os,
+            tools: &event.tools,
+            loaded: &event.loaded,
+            deadline: event.deadline,
+            ..self.routing.audience(session)
+        };
+        audience.has_fixed_part = audience.is_fleet && event.origin.kind() == RunKind::Gateway;
+        audience
+    }
+
+    /// An advisor with the room that the event's reply has.
+    pub(super) fn advisor<'a>(&'a self, session: &Session, event: &Event, audience: Audience<'a>) -> Advisor<'a> {
+        let search_chars = self.settings.search_tokens.saturating_mul(CHARS_PER_TOKEN);
+        let mut advisor = Advisor::new(&self.teacher, &self.ingest, audience);
+        advisor.search_room = search_chars.saturating_sub(session.context(event.subagent.as_deref()).searched_chars());
+        advisor.has_repository = !event.origin.unattended;
+        if !event.origin.unattended {
+            advisor.host_budget = HOOK_HOST_BUDGET;
+        }
+        advisor
     }
 
     /// Lets the lessons that [await their error](Offer::awaits_error) come again, if this call has failed with it.
@@ -221,18 +265,11 @@ impl Injector {
         let context = session.context(subagent);
         let given: Vec<_> = session.given().into_iter().map(|(_, lesson)| lesson).collect();
         let is_own = |lesson: &Lesson| !context.compacted && own_calls::has_taught(&session.steps_of(subagent), lesson);
-        let search_chars = self.settings.search_tokens.saturating_mul(CHARS_PER_TOKEN);
-        let mut advisor = Advisor::new(&self.teacher, &self.ingest, audience);
-        advisor.run = Some(TrialRun { key: self.routing.run_key(session), given: &given });
-        advisor.search_room = search_chars.saturating_sub(context.searched_chars());
-        advisor.has_repository = !event.origin.unattended;
+        let mut advisor = self.advisor(session, event, audience);
+        if !advisor.audience.is_preview {
+            advisor.run = Some(TrialRun { key: self.routing.run_key(session), given: &given });
+        }
         advisor.is_own = &is_own;
-        if !event.origin.unattended {
-            advisor.host_budget = HOOK_HOST_BUDGET;
-        }
-        if briefing.is_some() && self.ingest.library().has_places() {
-            advisor.audience.offered = self.ingest.library().places.tools(&event.origin.run_id());
-        }
         let prompt = match &event.kind {
             Kind::Prompt { text } | Kind::SubagentStart { text } => Some(text.as_str()),
             _ => None,
@@ -266,19 +303,22 @@ impl Injector {
             }
         }
         for advice in advisor.advise(occasion) {
-            self.add_advice(draft, advice);
+            self.add_advice(draft, &advice);
+            if !advisor.audience.is_preview {
+                self.announce_held(draft, &advice);
+            }
         }
     }
 
-    fn add_advice(&self, draft: &mut Draft<'_>, Advice { fixed, text, selection, is_for_failure, .. }: Advice) {
-        draft.fixed.append(&fixed);
+    fn add_advice(&self, draft: &mut Draft<'_>, Advice { fixed, text, selection, is_for_failure, .. }: &Advice) {
+        draft.fixed.append(fixed);
         if let Some(standby) = &mut draft.reply.standby {
             let given = selection.injected.iter().map(|it| it.lesson.id()).filter(|id| selection.fixed.contains(id));
             standby.lessons.extend(given.map(|id| id.to_string()));
         }
-        let failure = if is_for_failure { draft.call } else { None };
+        let failure = if *is_for_failure { draft.call } else { None };
         if let Some(block) = text {
-            draft.say(&block);
+            draft.say(block);
             // Mixed steps get the lessons of two projects, and the hook searches only one checkout.
             if !draft.event.origin.is_mixed() {
                 draft.reply.anchors.extend(selection.anchors());
@@ -297,15 +337,21 @@ impl Injector {
         draft.reply.packages.extend(selection.unconfirmed_packages.iter().cloned());
         if let Some(note) = &selection.note {
             draft.reply.notices.push(format!("Folklore got {note}"));
+            draft.note.get_or_insert(note.clone());
         }
-        for (candidate, danger) in &selection.held {
+        for (candidate, _) in &selection.held {
+            draft.offer(candidate, draft.new_offer(candidate, None));
+        }
+    }
+
+    fn announce_held(&self, draft: &mut Draft<'_>, advice: &Advice) {
+        for (candidate, danger) in &advice.selection.held {
             if self.is_news(draft, candidate) {
                 // Without the title, which states the fix: some agents can read these lines.
                 let id = candidate.lesson.id().to_string();
                 let line = format!("Folklore held [{}]: it {danger}; review it with `folklore approve`", short_id(&id));
                 draft.reply.notices.push(line);
             }
-            draft.offer(candidate, draft.new_offer(candidate, None));
         }
     }
 
@@ -357,7 +403,19 @@ impl Injector {
     }
 }
 
-impl Draft<'_> {
+impl<'a> Draft<'a> {
+    fn new(session: &'a Session, event: &'a Event, call: Option<&'a ToolCall<'a>>) -> Self {
+        Self {
+            session,
+            event,
+            call,
+            fixed: FixedPart::default(),
+            reply: Reply::default(),
+            entries: Vec::new(),
+            note: None,
+        }
+    }
+
     fn finish(self) -> (Reply, Vec<LogEntry>) {
         let Self { fixed, mut reply, entries, .. } = self;
         if !fixed.is_empty() {

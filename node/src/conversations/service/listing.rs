@@ -24,7 +24,7 @@ use crate::{
     },
     precedents::Precedent,
     privacy::run_policy::RunKind,
-    recall::{Audience, Library},
+    recall::Library,
     stats::cost::{CostMeter, RunFigures},
     workspace::project,
 };
@@ -143,26 +143,6 @@ impl Listing {
     /// The unparsed file of a conversation that [`Self::states`] lists as ended.
     pub(crate) fn unparsed(&self, id: &str) -> ApiResult<String> {
         Ok(self.run_log.text(id)?)
-    }
-
-    /// Runs `work` with the audience of a new conversation, which has the missing files and loaded notes of `previous`.
-    pub(crate) fn with_audience<T>(
-        &self,
-        mut origin: Origin,
-        previous: Option<&str>,
-        work: impl FnOnce(Audience<'_>) -> ApiResult<T>,
-    ) -> ApiResult<T> {
-        self.routing.route_to_team(&mut origin);
-        let mut session = Session::new(origin, self.ingest.now_ms(), None);
-        if let Some(id) = previous {
-            self.run_log.with(id, |file| {
-                session.missing = file.session().missing.clone();
-                session.uses = file.session().uses.clone();
-                session.loaded = file.session().loaded.clone();
-                Ok(())
-            })?;
-        }
-        work(Audience { loaded: &session.loaded, ..self.routing.audience(&session) })
     }
 
     /// A conversation with its recent steps. Only a well-formed id reaches the file system.

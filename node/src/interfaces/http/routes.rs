@@ -335,11 +335,11 @@ fn dashboard() -> Vec<Route> {
         }),
         post("/v1/handbook", ReadBank, "Show a project's rules, changes and pass rate", |s, q| {
             s.history.backfill_index(&s.conversations)?;
-            s.lessons.handbook(&q, s.require(Approve).is_ok())
+            s.lessons.handbook(&s.conversations, &q, s.require(Approve).is_ok())
         }),
         get("/v1/projects", InspectNode, "List the projects of this node", |s| s.briefings.projects(&s.conversations)),
         post("/v1/briefing", InspectNode, "Preview a project's briefing", |s, q| {
-            s.briefings.preview(&s.conversations, &q)
+            s.briefings.preview(&s.conversations, &q, s.require(ReadConversations).is_ok())
         })
         .watch_reads(true),
         post("/v1/briefing/pin", Pin, "Pin or unpin a lesson", |s, q| {

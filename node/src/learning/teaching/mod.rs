@@ -171,6 +171,7 @@ impl Teacher {
         self.0.ingest.library().templates.save()?;
         self.0.ingest.library().agents.save()?;
         self.0.ingest.library().project_agents.save()?;
+        self.0.ingest.library().setups.save()?;
         self.0.ingest.library().precedents.save()?;
         Ok(self.0.history.save()?)
     }

@@ -67,6 +67,7 @@ pub(crate) use self::{
     interest::is_trivial,
     loader::Loader,
     merges::Merges,
+    modes::PLACE_CHARS,
     modes::conversation::estimated_tokens,
     queue::DIR as INPUTS_DIR,
     reading_plan::MAX_SAMPLE_CALLS,

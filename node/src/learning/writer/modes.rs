@@ -17,6 +17,7 @@ pub(super) mod induction;
 mod playbook;
 pub(super) mod rules;
 
+pub(crate) use self::playbook::MAX_CHARS as PLACE_CHARS;
 use super::{
     commit::Commits,
     input::JobInput,

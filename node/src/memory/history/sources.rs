@@ -41,7 +41,11 @@ impl History {
     pub fn sources(&self, conversations: &Conversations, id: &LessonId) -> ApiResult<api::LessonSources> {
         let mut episodes = self.episodes.all()?;
         episodes.retain(|it| it.state == State::Answered(*id));
-        let sources = self.source_ids(id)?;
+        let versions = self.with_originals(id)?;
+        let mut sources = Vec::new();
+        for version in &versions {
+            sources.extend(self.source_ids(version)?);
+        }
         let is_named = |conversation: &str| {
             let source = SourceId::conversation(conversation);
             sources.iter().any(|ids| ids.contains(&source)) || episodes.iter().any(|it| it.conversation == conversation)
@@ -56,7 +60,9 @@ impl History {
         let episodes = episodes.iter().take(api::RUN_PAGE).map(|it| to_view(&self.teacher, it, &live)).collect();
         let mut only_read = Vec::new();
         for bank in self.banks.all() {
-            only_read.extend(self.finder.ingest.sources().only_read(&bank.id, id)?);
+            for version in &versions {
+                only_read.extend(self.finder.ingest.sources().only_read(&bank.id, version)?);
+            }
         }
         let only_read = self.origins(only_read, &live)?.into_iter().map(|run| run.id);
         let only_read = only_read.filter(|id| runs.iter().any(|run| run.id == *id)).collect();
@@ -70,6 +76,21 @@ impl History {
             runs.retain(|run| !only_read.contains(&run.id));
         }
         Ok(runs)
+    }
+
+    /// A lesson, and the versions that it restores, whose runs are its own.
+    fn with_originals(&self, id: &LessonId) -> ApiResult<Vec<LessonId>> {
+        let mut versions = vec![*id];
+        for bank in self.banks.all() {
+            let mut version = *id;
+            while let Some(original) = self.finder.ingest.library().original_of(&bank.id, &version)?
+                && !versions.contains(&original)
+            {
+                versions.push(original);
+                version = original;
+            }
+        }
+        Ok(versions)
     }
 
     /// The rules cite a conversation as it was at that moment, which is not stored, but they count its session.

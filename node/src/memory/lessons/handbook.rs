@@ -12,15 +12,17 @@ use folklore_store::{catalogue::QueryOptions, phrases};
 use super::{
     Lessons,
     changes::ChangeReader,
-    playbooks::Project,
+    playbooks::PlaybookReader,
     timeline::{Event, Timeline},
 };
 use crate::{
     api::{self, ApiResult, MAX_TRAIL_SITES, OtherBanks, SetAsideReason, TimeMs},
     banks::{names::SiteNames, shards::Shards},
+    conversations::Conversations,
+    environment,
     privacy::sanitize::redacted,
     recall::{Audience, Recipients, review::Parties, rules::RULE_TAG},
-    scope::TEAM_TAG,
+    scope::{PLACED_TAG, TEAM_TAG},
     workspace::project,
 };
 
@@ -69,8 +71,11 @@ impl Lessons {
             }
             for (name, rules) in rules {
                 let counts = grades.get(&name).copied().unwrap_or_default();
+                let (shared_name, environment) = environment::split(&name);
                 list.projects.push(api::HandbookSummary {
                     name: redacted(&name),
+                    shared_name: redacted(shared_name),
+                    environment: environment.map(String::from),
                     bank: bank.id.to_string(),
                     rules,
                     counts,
@@ -81,7 +86,12 @@ impl Lessons {
     }
 
     /// `may_approve` shows the playbooks' lines that wait in `review`.
-    pub fn handbook(&self, request: &api::HandbookRequest, may_approve: bool) -> ApiResult<api::Handbook> {
+    pub fn handbook(
+        &self,
+        conversations: &Conversations,
+        request: &api::HandbookRequest,
+        may_approve: bool,
+    ) -> ApiResult<api::Handbook> {
         let catalogue = &*self.banks.catalogue;
         let bank = self.banks.resolve(request.bank.as_deref())?;
         let shards = Shards::of(&self.banks.store, &bank.id);
@@ -93,7 +103,7 @@ impl Lessons {
         let (surveyed, is_partial) = self.survey(&shards);
         let is_general = |lesson: &&Lesson| !lesson.tags.has_project() || lesson.tags.has(TEAM_TAG);
         let mut general = Vec::from_iter(surveyed.iter().rev().filter(is_general).map(Lesson::id));
-        let own = if tags.is_empty() {
+        let mut own = if tags.is_empty() {
             Contents { current: general.clone(), past: self.past_rules(&shards)?.remove("").unwrap_or_default() }
         } else {
             self.contents(&shards, tags)
@@ -105,6 +115,23 @@ impl Lessons {
         let timeline = &self.timelines.get(&self.banks.store, catalogue, &shards, seeds)?;
         let reader = ChangeReader { catalogue, library: self.ingest.library(), timeline, names, eligibility };
         let conflicts = self.banks.within(Some(bank.id)).iter().flat_map(|it| self.review.in_conflict(it)).collect();
+
+        let playbook_reader = PlaybookReader {
+            lessons: self,
+            conversations,
+            bank: bank.id,
+            shards: &shards,
+            project: &request.project,
+            tags: &projects,
+            waiting: if may_approve { self.waiting_lines(&shards)? } else { Vec::new() },
+        };
+        // The parts of tools and hosts are listed by place, so that any number of them leaves room for the others.
+        let placed = catalogue.tagged_ids(&[PLACED_TAG]);
+        let places = playbook_reader.places(&placed)?;
+        let placed = HashSet::<LessonId>::from_iter(placed);
+        own.current.retain(|id| !placed.contains(id));
+        general.retain(|id| !placed.contains(id));
+
         let mut rules = self.rules(reader, newest(&own.current, MAX_RULES), &conflicts)?;
         let listed = newest(&general, MAX_RULES.saturating_sub(own.current.len()));
         let of_general = &Timeline::of_lessons(catalogue, &shards, listed.to_vec())?;
@@ -115,8 +142,13 @@ impl Lessons {
             (it.left_out.is_some(), it.general, !it.pinned, Reverse(it.runs), it.title.clone())
         });
 
-        let of_project = Project { bank: bank.id, shards: &shards, tags: &projects };
-        let playbooks = self.playbooks(of_project, newest(&own.current, MAX_RULES), may_approve)?;
+        let mut place = None;
+        if let Some(id) = &request.place {
+            place = playbook_reader.parts_of(&places, id)?;
+            let parts = places.own_parts(id);
+            let timeline = &Timeline::of_lessons(catalogue, &shards, parts.clone())?;
+            rules.extend(self.rules(ChangeReader { timeline, ..reader }, &parts, &conflicts)?);
+        }
 
         let is_project = |name: &str| name == request.project || tags.iter().any(|tag| project::name_in(tag) == name);
         let grades = self.ingest.usage().ended.trend_of(shards.ids(), is_project, TimeMs(self.ingest.now_ms()));
@@ -124,16 +156,19 @@ impl Lessons {
         let page = events.iter().skip(request.offset).take(CHANGES_PER_PAGE);
         Ok(api::Handbook {
             project: project::main_name(tags),
+            environment: playbook_reader.environment().map(String::from),
             bank: bank.id.to_string(),
             fleet: self.mailboxes.is_fleet(&bank.id),
             total_rules: rules.len() + (own.current.len() + general.len()).saturating_sub(MAX_RULES),
             rules,
-            playbooks,
+            playbooks: playbook_reader.playbooks(newest(&own.current, MAX_RULES))?,
+            places: playbook_reader.summaries(&places),
+            place,
             marks: marks(&self.times_in_force(&shards, &events)?, &grades),
             grades,
             changes: page.map(|event| reader.change(event)).collect::<ApiResult<_>>()?,
             total_changes: events.len(),
-            partial: is_partial || own.past.len() > MAX_PAST_VERSIONS,
+            partial: is_partial || places.is_partial || own.past.len() > MAX_PAST_VERSIONS,
         })
     }
 

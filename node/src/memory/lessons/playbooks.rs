@@ -4,119 +4,165 @@ use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Lesson, LessonId};
 use folklore_store::{example::agent::may_be_same, phrases};
 
-use super::Lessons;
+use super::{Lessons, places::place_label};
 use crate::{
-    advisor::{Advisor, CHARS_PER_TOKEN},
+    advisor::{Advice, Advisor, CHARS_PER_TOKEN},
     api::{self, ApiResult, OtherBanks},
     banks::shards::Shards,
-    learning::ingest::WaitingLesson,
+    conversations::{Conversations, NextConversation},
+    environment::{self, environment_of},
+    learning::{ingest::WaitingLesson, writer::PLACE_CHARS},
+    memory::agents::{Agent, ProjectAgents},
     privacy::sanitize::redacted,
-    recall::{
-        Audience, Candidate, compact,
-        kind_of_work::{has_name, work_tags},
-        rules::PLAYBOOK_TAG,
-    },
+    recall::{Candidate, compact, results::may_be_persons_word, rules::PLAYBOOK_TAG},
+    scope::{PLACED_TAG, Place},
 };
 
 const MAX_PLAYBOOKS: usize = 32;
 
-/// The project whose playbooks are read.
-#[derive(Clone, Copy)]
-pub(super) struct Project<'a> {
+/// Reads the playbooks of one project, in one environment and bank.
+pub(super) struct PlaybookReader<'a> {
+    pub lessons: &'a Lessons,
+    pub conversations: &'a Conversations,
     pub bank: BankId,
     pub shards: &'a Shards,
+    /// The project's name, which may name an environment.
+    pub project: &'a str,
     /// The project's tags. Empty for the lessons without one.
     pub tags: &'a [String],
+    /// The bank's lines that the caller may see.
+    pub waiting: Vec<WaitingLesson>,
 }
 
 impl Lessons {
-    /// `current` are the project's current lessons, oldest first. Waiting lines may have a customer's words.
-    pub(super) fn playbooks(
-        &self,
-        project: Project<'_>,
-        current: &[LessonId],
-        shows_waiting: bool,
-    ) -> ApiResult<Vec<api::Playbook>> {
+    /// The lines of a bank's playbooks that wait in `review`. They may have a customer's words.
+    pub(super) fn waiting_lines(&self, shards: &Shards) -> ApiResult<Vec<WaitingLesson>> {
+        let mut waiting = self.ingest.waiting().all()?;
+        waiting.retain(|it| it.fields.tags.has(PLAYBOOK_TAG) && shards.contains(&it.bank));
+        Ok(waiting)
+    }
+}
+
+impl PlaybookReader<'_> {
+    /// In the order of their agents' names. `current` are the project's current lessons that have no place.
+    pub fn playbooks(&self, current: &[LessonId]) -> ApiResult<Vec<api::Playbook>> {
         let mut stored: Vec<Lesson> = Vec::new();
         for id in current {
-            stored.extend(self.banks.catalogue.lesson(id)?.filter(|lesson| lesson.tags.has(PLAYBOOK_TAG)));
+            stored.extend(self.lessons.banks.catalogue.lesson(id)?.filter(|lesson| lesson.tags.has(PLAYBOOK_TAG)));
         }
-        let mut waiting = if shows_waiting { self.ingest.waiting().all()? } else { Vec::new() };
-        waiting.retain(|it| it.fields.tags.has(PLAYBOOK_TAG) && project.has(it));
-
-        let tags = stored.iter().map(|it| &it.tags[..]).chain(waiting.iter().map(|it| &it.fields.tags[..]));
+        let waiting = Vec::from_iter(self.waiting.iter().filter(|it| !it.fields.tags.has(PLACED_TAG) && self.has(it)));
+        let mut agents = ProjectAgents::find(&self.lessons.ingest, self.project, self.shards.ids())?;
+        for lines in &waiting {
+            agents.add_author_of(&lines.fields.tags, self.bank);
+        }
         let mut playbooks = Vec::new();
-        for work in agents(tags) {
-            let is_agents = |tags: &[String]| may_be_same(&work, tags);
-            let given = self.given_playbook(project, &work);
-            let is_given = |id: &LessonId| given.iter().any(|it| it.lesson.id() == *id);
-            let left_out = stored.iter().filter(|it| is_agents(&it.tags) && !is_given(&it.id()));
-            let size: usize = given.iter().map(|it| compact::size(it.lesson.fields())).sum();
-            playbooks.push(api::Playbook {
-                sections: given.iter().map(|it| section(it, project.shards)).collect(),
-                tokens: size.div_ceil(CHARS_PER_TOKEN),
-                left_out: left_out.map(|it| it.id().to_string()).collect(),
-                waiting: waiting.iter().filter(|it| is_agents(&it.fields.tags)).map(waiting_lines).collect(),
-                given_whole: self.ingest.library().has_playbooks,
-                agent_name: self.ingest.library().agents.name_of(&work),
-                agent: work.first().cloned(),
-            });
+        for agent in agents.into_sorted() {
+            let playbook = self.playbook(agent, &stored, &waiting)?;
+            if !playbook.sections.is_empty() || !playbook.left_out.is_empty() || !playbook.waiting.is_empty() {
+                playbooks.push(playbook);
+            }
+            if playbooks.len() == MAX_PLAYBOOKS {
+                break;
+            }
         }
         Ok(playbooks)
     }
 
-    /// Asks the advisor as the gateway does, so that the order and the size limit are those of real runs.
-    fn given_playbook(&self, project: Project<'_>, work: &[String]) -> Vec<Candidate> {
-        let audience = Audience {
-            projects: project.tags.to_vec(),
-            work: work.to_vec(),
-            is_fleet: true,
-            has_fixed_part: true,
-            // Exceptions are in the local bank, which a token for one bank may not read.
-            gets_exceptions: self.banks.view.bank.is_none(),
-            ..Audience::new(Some(project.bank), OtherBanks::None)
+    fn playbook(&self, agent: Agent, stored: &[Lesson], waiting: &[&WaitingLesson]) -> ApiResult<api::Playbook> {
+        let Agent { name, next } = agent;
+        let given = self.given(&next, |advisor| {
+            advisor.audience.gets_playbook = true;
+            advisor.playbook("")
+        })?;
+        let is_agents = |tags: &[String]| may_be_same(&next.work, tags);
+        let own = Vec::from_iter(stored.iter().filter(|it| is_agents(&it.tags)));
+        let size: usize = given.iter().map(|it| compact::size(it.lesson.fields())).sum();
+        Ok(api::Playbook {
+            sections: given.iter().map(|it| self.section(it)).collect(),
+            tokens: size.div_ceil(CHARS_PER_TOKEN),
+            room: self.room(&Place::Agent, own.iter().copied()),
+            left_out: left_out(own.iter().copied(), &given),
+            waiting: waiting.iter().filter(|it| is_agents(&it.fields.tags)).map(|it| waiting_lines(it)).collect(),
+            given_whole: self.lessons.ingest.library().has_playbooks,
+            tools_known: next.offered.is_some(),
+            agent_name: if name.is_empty() { None } else { Some(name) },
+            agent: next.work.first().cloned(),
+        })
+    }
+
+    /// The parts that a conversation's advisor gives, in their order.
+    pub(super) fn given(
+        &self,
+        next: &NextConversation,
+        ask: impl FnOnce(&mut Advisor<'_>) -> Option<Advice>,
+    ) -> ApiResult<Vec<Candidate>> {
+        self.conversations.with_advisor(next, |mut advisor| {
+            // No conversation has a public bank, but its playbooks can be read too.
+            advisor.audience.bank = Some(self.bank);
+            if self.lessons.banks.view.bank.is_some() {
+                // A token for one bank reads neither the followed banks nor the local one, which has the exceptions.
+                advisor.audience.other_banks = OtherBanks::None;
+                advisor.audience.gets_exceptions = false;
+            }
+            if self.tags.is_empty() {
+                advisor.audience.projects.clear();
+            }
+            Ok(ask(&mut advisor).map(|advice| advice.selection.injected).unwrap_or_default())
+        })
+    }
+
+    pub(super) fn environment(&self) -> Option<&str> {
+        environment::split(self.project).1
+    }
+
+    /// What a place's parts take of the writer's room in this environment. A person's notes on a tool or a host take none.
+    pub(super) fn room<'l>(&self, place: &Place, parts: impl Iterator<Item = &'l Lesson>) -> api::PlaceRoom {
+        let library = self.lessons.ingest.library();
+        let takes_room = |part: &&Lesson| {
+            let Some(Candidate { lesson, standing, .. }) = library.current(&self.bank, &part.id()) else {
+                return false;
+            };
+            environment_of(&lesson.tags) == self.environment()
+                && (*place == Place::Agent || !may_be_persons_word(&lesson, &standing))
         };
-        let mut advisor = Advisor::new(&self.teacher, &self.ingest, audience);
-        advisor.counts_usage = false;
-        advisor.audience.gets_playbook = true;
-        advisor.playbook("").map(|advice| advice.selection.injected).unwrap_or_default()
+        let used_chars = parts.filter(takes_room).map(|it| it.content.chars().count()).sum();
+        api::PlaceRoom { used_chars, limit_chars: PLACE_CHARS }
     }
-}
 
-impl Project<'_> {
-    fn has(&self, lesson: &WaitingLesson) -> bool {
-        let tags = lesson.placement.as_ref().map_or(&lesson.fields.tags, |it| &it.projects);
-        let is_named = tags.iter().any(|tag| self.tags.contains(tag));
-        self.shards.contains(&lesson.bank) && if self.tags.is_empty() { !tags.has_project() } else { is_named }
-    }
-}
-
-/// The work tags of each agent that lessons with these tags are for. Lessons without any are for every agent.
-fn agents<'a>(lessons: impl Iterator<Item = &'a [String]>) -> Vec<Vec<String>> {
-    let mut all = Vec::from_iter(lessons.map(|tags| Vec::from_iter(work_tags(tags).cloned())));
-    // A description may fit several named agents, so it must not stand for them.
-    all.sort_by_key(|work| (!has_name(work), work.is_empty()));
-    let mut agents: Vec<Vec<String>> = Vec::new();
-    for work in all {
-        if agents.len() < MAX_PLAYBOOKS && !agents.iter().any(|known| may_be_same(known, &work)) {
-            agents.push(work);
+    pub(super) fn section(&self, Candidate { lesson, bank, .. }: &Candidate) -> api::PlaybookSection {
+        let info = self.lessons.ingest.library().bank_info(bank);
+        let public_bank = info.filter(|it| it.is_public() && !self.shards.contains(bank));
+        api::PlaybookSection {
+            id: lesson.id().to_string(),
+            title: redacted(&lesson.title),
+            text: redacted(&lesson.content),
+            applies_when: redacted(&phrases::condition(lesson)),
+            not_when: redacted(&lesson.not_when),
+            site_exception: !self.shards.contains(bank) && public_bank.is_none(),
+            public_bank: public_bank.as_ref().map(Into::into),
+            place: place_label(&Place::of(&lesson.tags)),
+            environment: environment_of(&lesson.tags).map(String::from),
         }
     }
-    agents
-}
 
-fn section(Candidate { lesson, bank, .. }: &Candidate, shards: &Shards) -> api::PlaybookSection {
-    api::PlaybookSection {
-        id: lesson.id().to_string(),
-        title: redacted(&lesson.title),
-        text: redacted(&lesson.content),
-        applies_when: redacted(&phrases::condition(lesson)),
-        not_when: redacted(&lesson.not_when),
-        site_exception: !shards.contains(bank),
+    fn has(&self, lines: &WaitingLesson) -> bool {
+        let tags = projects_of(lines);
+        if self.tags.is_empty() { !tags.has_project() } else { tags.iter().any(|tag| self.tags.contains(tag)) }
     }
 }
 
-fn waiting_lines(lesson: &WaitingLesson) -> api::WaitingLines {
+/// Tags that have the projects of the lesson which these lines would join.
+pub(super) fn projects_of(lines: &WaitingLesson) -> &[String] {
+    lines.placement.as_ref().map_or(&lines.fields.tags, |it| &it.projects)
+}
+
+/// The ids of the `stored` parts that are not `given`.
+pub(super) fn left_out<'a>(stored: impl Iterator<Item = &'a Lesson>, given: &[Candidate]) -> Vec<String> {
+    let missing = stored.filter(|part| given.iter().all(|it| it.lesson.id() != part.id()));
+    missing.map(|it| it.id().to_string()).collect()
+}
+
+pub(super) fn waiting_lines(lesson: &WaitingLesson) -> api::WaitingLines {
     api::WaitingLines {
         id: lesson.id().to_string(),
         title: lesson.fields.title.clone(),

@@ -160,7 +160,9 @@ impl Selector<'_> {
         }
         let project = audience.projects.first()?;
         let now_ms = self.library.engine.clock.now().0;
-        self.library.project_agents.note(project, &audience.work, now_ms);
+        if !audience.is_preview {
+            self.library.project_agents.note(project, &audience.work, now_ms);
+        }
         self.library.project_agents.alone_until(project, &audience.work, now_ms)
     }
 }

@@ -15,7 +15,7 @@ mod signals;
 use super::{Mode, rules};
 
 /// The characters of all lessons of one [place](crate::scope::Place). An agent pays for them in each request.
-const MAX_CHARS: usize = 6_000;
+pub(crate) const MAX_CHARS: usize = 6_000;
 /// The new runs that a call reads if they are long, and the bytes that it then has for each.
 const RUNS_OF_CALL: usize = 8;
 const RUN_BYTES: usize = 8 * 1024;
