@@ -1,4 +1,4 @@
-import type { Author, Draft, GradeCounts, ListedLesson } from "./api/types";
+import type { Author, Draft, GradeCounts, ListedLesson, PlaceLabel } from "./api/types";
 
 // With options, `toLocaleDateString` would build a formatter at each call.
 const SHORT_DATE = new Intl.DateTimeFormat("en", { month: "short", day: "numeric", timeZone: "UTC" });
@@ -62,6 +62,10 @@ export function writerName({ author, writer }: Pick<ListedLesson, "author" | "wr
 }
 
 /** Drops the host from the name of a git remote. */
+export function placeName({ kind, name }: PlaceLabel): string {
+  return kind === "hidden-host" ? `hidden host ${name.slice(0, 9)}` : name;
+}
+
 export function shortProject(name: string): string {
   return name.replace(/^[^/]+\.[^/]+\/(?=.)/, "");
 }

@@ -30,7 +30,24 @@ test("a briefing is what the next agent gets, and a pin leads it until it is rem
   await expect(items).toHaveCount(2);
   await ui.getByRole("combobox", { name: "Project" }).selectOption("blog");
   await expect(items).toHaveText([/tabs/]);
-  await ui.getByLabel("First prompt").fill("Ship on Tuesdays");
+  await ui.getByLabel("Task").fill("Ship on Tuesdays");
   await button(ui, "Preview").click();
   await expect(card(ui, "As the agent gets it")).toContainText("after the review");
+
+  await daemon.teach("Ship on Tuesdays only", "Nothing leaves before noon.", { tags: ["project:blog"] });
+  await button(ui, "Preview").click();
+  await expect(card(ui, "As the agent gets it")).toContainText("before noon");
+});
+
+test("a pinned lesson offers Unpin in place of Pin", async ({ ui, daemon }) => {
+  await daemon.teach("Ship on Tuesdays", "Releases leave on Tuesdays.", { tags: [`project:${project}`] });
+  await open(ui, "Lessons");
+  await ui.getByRole("link", { name: "Ship on Tuesdays" }).click();
+  await button(ui, "Pin").click();
+  await submit(ui, "Pin");
+  await expect(ui.getByRole("main")).toContainText(`pinned in ${project}`);
+  await expect(button(ui, "Pin")).toBeHidden();
+  await button(ui, "Unpin").click();
+  await expect(button(ui, "Pin")).toBeVisible();
+  await expect(ui.getByRole("main")).not.toContainText("pinned in");
 });

@@ -101,6 +101,8 @@ test("an operator takes back what a broken grader taught, and a site that was aw
   await submit(page, "Go back");
   await expect(card(page, "Advice")).toContainText("kettle: repair");
   await expect(versions.first()).toContainText(/restored.*current.*by a person/);
+  await expect(card(page, "Learned from")).not.toContainText("no longer stored");
+  await expect(card(page, "Learned from").getByRole("listitem").first()).toBeVisible();
   expect(await ask(gateway)).toBe("refuse");
 
   await here.post("block", { peer, blocked: false });

@@ -35,7 +35,7 @@ test("lessons are listed newest first, paged, filtered and searched with reasons
   await search(ui, task);
   await expect(card(ui, "Matches")).toContainText(/Score \d.*meaning \d.*words \d.*reputation ×\d.*threshold \d/);
   await search(ui, "Tune the violin before the concert");
-  await expect(card(ui, "Matches")).toContainText("given nothing");
+  await expect(card(ui, "Matches")).toContainText("No lesson matches");
   await expect(card(ui, "Next closest")).toContainText("gift card");
 });
 

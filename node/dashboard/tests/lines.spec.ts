@@ -166,7 +166,10 @@ test("a discarded line returns neither to Review nor to the agent", async ({ pag
 test("the writer sees a person's correction, and cannot add its subject again", async ({ page, shop }) => {
   await shop.write([DOLLARS], { title: "Amounts" });
   await open(page, "Projects");
-  await page.getByRole("region", { name: /^Playbook/ }).getByRole("link", { name: "Details" }).click();
+  await page
+    .getByRole("region", { name: /^Playbook/ })
+    .getByRole("link", { name: "Details" })
+    .click();
   await button(page, "Write a correction").click();
   await submit(page, "Save", { Advice: CENTS });
   await expect.poll(() => shop.given()).toContain(CENTS);

@@ -1,11 +1,13 @@
 import { useLayoutEffect } from "preact/hooks";
 import { may } from "../api/session";
-import { href } from "../router";
+import { useQuery } from "../api/useQuery";
+import { href, replaceRoute } from "../router";
 import { HowToConnect } from "../shell/HowToConnect";
 import { Card } from "../ui/Card";
 import { Empty } from "../ui/Empty";
 import { Loaded } from "../ui/Loaded";
 import { Page } from "../ui/Page";
+import { BriefingForm, type Choice } from "./BriefingForm";
 import { BriefingView } from "./BriefingView";
 import { useProjects } from "./useProjects";
 
@@ -13,10 +15,10 @@ export function BriefingsPage({ params }: { params: URLSearchParams }) {
   return (
     <Page
       title="What are agents told?"
-      lead="The briefing that a project's next conversation on this machine starts with."
+      lead="The text that an agent's next run at this site begins with. A preview is not counted as a use."
     >
       {may("read", "node") ? (
-        <Projects chosen={params.get("project")} task={params.get("task") ?? ""} />
+        <Projects project={params.get("project")} agent={params.get("agent") ?? ""} task={params.get("task") ?? ""} />
       ) : (
         <p class="notice info">A briefing draws on several banks, so it needs a token for all banks.</p>
       )}
@@ -24,45 +26,32 @@ export function BriefingsPage({ params }: { params: URLSearchParams }) {
   );
 }
 
-function Projects({ chosen, task }: { chosen: string | null; task: string }) {
+function Projects({ project: chosen, agent, task }: Omit<Choice, "project"> & { project: string | null }) {
   const query = useProjects();
   const latest = query.data?.[0];
   // Activity in another project must not switch the view.
   useLayoutEffect(() => {
-    if (latest && !chosen) location.replace(href("briefings", { project: latest }));
-  }, [latest, chosen]);
+    if (latest && !chosen) replaceRoute(href("briefings", { project: latest, task }));
+  }, [latest, chosen, task]);
   return (
     <Loaded query={query}>
       {(projects) => {
         const project = chosen ?? projects[0];
-        if (!project) return <NoProjects />;
-        const submit = (event: Event) => {
-          event.preventDefault();
-          const fields = Object.fromEntries(new FormData(event.currentTarget as HTMLFormElement));
-          location.replace(href("briefings", fields as Record<string, string>));
-        };
-        return (
-          <>
-            <form class="filters wide" onSubmit={submit}>
-              <label>
-                Project
-                <select name="project" value={project} onChange={(event) => event.currentTarget.form?.requestSubmit()}>
-                  {[...new Set([...projects, project])].map((name) => (
-                    <option key={name}>{name}</option>
-                  ))}
-                </select>
-              </label>
-              <label>
-                First prompt (optional)
-                <input name="task" defaultValue={task} placeholder="Adds its best match" />
-              </label>
-              <button>Preview</button>
-            </form>
-            <BriefingView key={project} project={project} task={task} />
-          </>
-        );
+        return project ? <Preview choice={{ project, agent, task }} projects={projects} /> : <NoProjects />;
       }}
     </Loaded>
+  );
+}
+
+function Preview({ choice, projects }: { choice: Choice; projects: string[] }) {
+  const { project, agent, task } = choice;
+  // A task is not polled, because an embedding service may charge for each query.
+  const query = useQuery("briefing", { project, agent: agent || undefined, task }, { live: !task });
+  return (
+    <>
+      <BriefingForm choice={choice} projects={projects} briefing={query.data} />
+      <Loaded query={query}>{(briefing) => <BriefingView briefing={briefing} project={project} task={task} />}</Loaded>
+    </>
   );
 }
 

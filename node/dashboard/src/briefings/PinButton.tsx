@@ -3,6 +3,7 @@ import { call } from "../api/client";
 import { may } from "../api/session";
 import { plural } from "../format";
 import { type BulkProps, changeEach, Titles } from "../lessons/BulkActions";
+import { ActionButton } from "../ui/ActionButton";
 import { dialog } from "../ui/Dialog";
 import { useProjects } from "./useProjects";
 
@@ -28,6 +29,15 @@ export function PinButton(props: BulkProps) {
         changeEach("Pinned", props, ({ id }) => call("briefing/pin", { id, project: field("project") })),
     });
   return <button onClick={open}>Pin</button>;
+}
+
+export function UnpinButton({ id, projects }: { id: string; projects: string[] }) {
+  if (!may("admin", "node")) return null;
+  const unpin = async () => {
+    for (const project of projects) await call("briefing/pin", { id, project, remove: true });
+    return "Unpinned.";
+  };
+  return <ActionButton label="Unpin" action={unpin} />;
 }
 
 function ProjectField({ initial }: { initial: string }) {

@@ -2,7 +2,7 @@ import { call } from "../api/client";
 import { useNode } from "../api/node";
 import { may } from "../api/session";
 import type { ShownLesson } from "../api/types";
-import { PinButton } from "../briefings/PinButton";
+import { PinButton, UnpinButton } from "../briefings/PinButton";
 import { projectOf } from "../format";
 import { ActionButton } from "../ui/ActionButton";
 import { RemoveButton } from "./BulkActions";
@@ -11,7 +11,7 @@ import { TeachButton } from "./TeachButton";
 
 /** The actions that change what agents are given. */
 export function LessonActions({ shown, isProposal }: { shown: ShownLesson; isProposal: boolean }) {
-  const { lesson, bank, why } = shown;
+  const { lesson, bank, why, pinned_in = [] } = shown;
   if (!isChangeable(shown)) return null;
   const lessons = [{ id: lesson.id, bank, title: lesson.title, project: projectOf(lesson) }];
   return (
@@ -20,8 +20,9 @@ export function LessonActions({ shown, isProposal }: { shown: ShownLesson; isPro
       {why.held ? (
         <DecisionButton decision={isProposal ? "accept" : "approve"} {...targetOf(shown)} />
       ) : (
-        <PinButton lessons={lessons} />
+        pinned_in.length === 0 && <PinButton lessons={lessons} />
       )}
+      {pinned_in.length > 0 && <UnpinButton id={lesson.id} projects={pinned_in} />}
       <RemoveButton lessons={lessons} />
     </div>
   );

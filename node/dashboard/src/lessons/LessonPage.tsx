@@ -32,6 +32,9 @@ export function LessonPage({ id, bank }: { id: string; bank?: string }) {
     <>
       <Badge state={query.data.lesson.kind} />
       {query.data.trail.finding !== "untried" && <FindingBadge {...query.data.trail} />}
+      {query.data.pinned_in?.map((name) => (
+        <Badge key={name} state={`pinned in ${name}`} like="pinned" verbatim />
+      ))}
       {version && <Byline {...version} />}
       <span>in bank {bankName(banks, query.data.bank)}</span>
       {project && <a href={projectHref(project, query.data.bank)}>project {project}</a>}

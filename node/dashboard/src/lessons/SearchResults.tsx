@@ -3,6 +3,7 @@ import { may } from "../api/session";
 import { KINDS, type LessonKind } from "../api/types";
 import { useQuery } from "../api/useQuery";
 import { sentence } from "../format";
+import { href } from "../router";
 import { Card } from "../ui/Card";
 import { Empty } from "../ui/Empty";
 import { Loaded } from "../ui/Loaded";
@@ -34,7 +35,7 @@ export function SearchResults({ query, kind }: { query: string; kind?: string })
             <>
               {note && <p class="notice warn">{sentence(note)}</p>}
               {hits.length === 0 && (
-                <Empty title="An agent would be given nothing">
+                <Empty title="No lesson matches">
                   Try the whole task or the exact error line, or teach the lesson that is missing.
                 </Empty>
               )}
@@ -43,12 +44,18 @@ export function SearchResults({ query, kind }: { query: string; kind?: string })
                   <SearchHit key={hit.lesson.id} hit={hit} rank={index + 1} />
                 ))}
               </ol>
+              {may("read", "node") && (
+                <p class="aside">
+                  An agent also gets its playbook and the pinned lessons, whatever its task.{" "}
+                  <a href={href("briefings", { task: query })}>Preview all that it gets</a>
+                </p>
+              )}
             </>
           )}
         </Loaded>
       </Card>
       {misses.length > 0 && (
-        <Card title="Next closest" aside={<span class="meta">Not relevant enough to give to an agent</span>}>
+        <Card title="Next closest" aside={<span class="meta">Not relevant enough to match</span>}>
           <ol class="rows">
             {misses.slice(0, NEAR_MISSES).map((hit) => (
               <SearchHit key={hit.lesson.id} hit={hit} />

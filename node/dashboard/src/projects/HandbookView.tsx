@@ -6,7 +6,7 @@ import { ChangeItem, ChangeSummary } from "../history/ChangeItem";
 import { RestoreProjectButton } from "../history/RestoreButtons";
 import { NO_PROJECT } from "../lessons/filters";
 import { TrendChart } from "../overview/TrendChart";
-import { href } from "../router";
+import { href, useParam } from "../router";
 import { Card } from "../ui/Card";
 import { Loaded } from "../ui/Loaded";
 import { Pager, useOffset } from "../ui/Pager";
@@ -15,9 +15,11 @@ import { Rules } from "./Rules";
 export function HandbookView({ project, bank }: { project: string; bank?: string }) {
   const [offset, setOffset] = useOffset("offset");
   const changes = useRef<HTMLDivElement>(null);
-  const query = useQuery("handbook", { project, bank, offset });
+  const [place] = useParam("place");
+  const query = useQuery("handbook", { project, bank, offset, place: place || undefined });
   // Several rules push the list of changes off the screen.
-  const latest = offset === 0 && query.data && query.data.rules.length > 1 && query.data.changes[0];
+  const isLong = query.data && (query.data.rules.length > 1 || query.data.places.length > 0);
+  const latest = offset === 0 && isLong && query.data?.changes[0];
   const showChanges = () => {
     changes.current?.focus();
     changes.current?.scrollIntoView();

@@ -1,47 +1,37 @@
-import type { ComponentChildren } from "preact";
-import type { Handbook, Playbook, PlaybookSection, Rule } from "../api/types";
-import { number, plural, sentence } from "../format";
+import { Fragment } from "preact";
+import { may } from "../api/session";
+import type { Handbook, PlaceLabel, Playbook } from "../api/types";
+import { number, placeName } from "../format";
 import { NO_PROJECT } from "../lessons/filters";
-import { markPassages } from "../lessons/QueueItem";
-import { href, lessonHref } from "../router";
-import { Ago } from "../ui/Ago";
-import { Badge } from "../ui/Badge";
+import { href } from "../router";
 import { Card } from "../ui/Card";
-import { Facts } from "../ui/Facts";
-import { Prose } from "../ui/Prose";
-import { RichText } from "../ui/RichText";
-import { RuleNotices } from "./RuleNotices";
+import { Parts } from "./Parts";
+import { useOpenPlace } from "./PlacesCard";
+import { Room } from "./Room";
 
-const NO_PLACE = "Another part takes its place, or the playbook has no room for it";
-
-interface Props {
-  title: string;
-  playbook: Playbook;
-  handbook: Handbook;
-}
-
-/** Lines that the agent does not get, and the heading under which they were written. */
-interface Withheld {
-  title: string;
-  view: ComponentChildren;
-}
-
-/** A playbook in the order in which its agent gets it. Lines that it does not get follow those with their heading. */
-export function PlaybookCard({ title, playbook, handbook }: Props) {
-  const { agent, sections, tokens, given_whole } = playbook;
-  const withheld = withheldLines(playbook, handbook);
-  const under = (heading: string) => withheld.filter((it) => it.title === heading).map((it) => it.view);
-  const firstWith = (heading: string) => sections.find((it) => it.title === heading);
-  const otherHeadings = [...new Set(withheld.map((it) => it.title))].filter((heading) => !firstWith(heading));
-  const runs = href("runs", { project: handbook.project || NO_PROJECT, agent });
+/** An agent's own parts, and the tools and hosts whose parts its runs begin with too. */
+export function PlaybookCard({ playbook, handbook }: { playbook: Playbook; handbook: Handbook }) {
+  const { agent, agent_name, sections, left_out, waiting, tokens, room, given_whole, tools_known } = playbook;
+  const { project } = handbook;
+  const own = sections.filter((it) => !it.place);
+  const places = new Map(sections.flatMap(({ place }) => (place ? [[place.id, place] as const] : [])));
+  const links = (
+    <p class="meta">
+      {project && may("read", "node") && <a href={href("briefings", { project, agent: agent_name })}>Preview a task</a>}
+      <a href={href("runs", { project: project || NO_PROJECT, agent })}>This agent's runs</a>
+    </p>
+  );
   return (
-    <Card title={title} aside={<a href={runs}>This agent's runs</a>}>
+    <Card title={agent_name ? `Playbook of ${agent_name}` : "Playbook"} aside={links}>
       {given_whole ? (
         <p class="meta">
-          {sections.length > 0
-            ? `Each run gets this text, about ${number(tokens)} tokens.`
-            : "This agent gets none of it so far."}
-          {sections.length > 0 && withheld.length > 0 && " Shaded lines are left out."}
+          <span>
+            {sections.length > 0
+              ? `Each run begins with about ${number(tokens)} tokens.`
+              : "This agent gets none of it so far."}
+            {sections.length > 0 && left_out.length + waiting.length > 0 && " Shaded lines are left out."}
+          </span>
+          {room.used_chars > 0 && <Room room={room} label={`Its own parts${handbook.environment ? " here" : ""}:`} />}
         </p>
       ) : (
         <p class="notice info">
@@ -49,85 +39,30 @@ export function PlaybookCard({ title, playbook, handbook }: Props) {
           <code>induction.playbook</code>.
         </p>
       )}
-      {sections.map((section) => (
-        <Section key={section.id} section={section} handbook={handbook}>
-          {firstWith(section.title) === section && under(section.title)}
-        </Section>
-      ))}
-      {otherHeadings.map((heading) => (
-        <article key={heading} class="rule playbook stack tight">
-          <h3>
-            <Prose text={heading} />
-          </h3>
-          {under(heading)}
-        </article>
-      ))}
+      {places.size > 0 && <PlaceLinks places={[...places.values()]} />}
+      {!tools_known && handbook.places.some(({ kind }) => kind === "tools") && (
+        <p class="aside">It has not run at this site, so it is not known which tools' parts it gets.</p>
+      )}
+      <Parts parts={{ ...playbook, sections: own }} handbook={handbook} />
     </Card>
   );
 }
 
-interface SectionProps {
-  section: PlaybookSection;
-  handbook: Handbook;
-  children: ComponentChildren;
-}
-
-function Section({ section, handbook, children }: SectionProps) {
-  const { id, title, text, applies_when, not_when, site_exception } = section;
-  const rule = handbook.rules.find((it) => it.id === id);
+function PlaceLinks({ places }: { places: PlaceLabel[] }) {
+  const open = useOpenPlace();
   return (
-    <article class="rule playbook stack tight">
-      <div class="heading">
-        <h3>
-          <Prose text={title} />
-        </h3>
-        {rule?.pinned && <Badge state="pinned" />}
-        {site_exception && <Badge state="this site's exception" like="pinned" />}
-        <p class="meta">
-          {rule && rule.runs > 0 && <span>from {plural(rule.runs, "run")}</span>}
-          {rule && <Ago time={rule.at} />}
-          <a href={lessonHref(id, site_exception ? null : handbook.bank)}>{versionsLabel(rule)}</a>
-        </p>
-      </div>
-      {rule && <RuleNotices rule={rule} handbook={handbook} />}
-      {text !== title && <RichText text={text} byLine />}
-      {(applies_when || not_when) && <Facts facts={{ "Applies when": applies_when, "Not when": not_when }} />}
-      {children}
-    </article>
+    <p class="aside">
+      That includes the parts for{" "}
+      {places
+        .toSorted((a, b) => a.name.localeCompare(b.name))
+        .map((place, index) => (
+          <Fragment key={place.id}>
+            {index > 0 && ", "}
+            <button class="link" onClick={() => open(place)}>
+              {placeName(place)}
+            </button>
+          </Fragment>
+        ))}
+    </p>
   );
-}
-
-function versionsLabel(rule?: Rule): string {
-  return rule && rule.versions > 1 ? plural(rule.versions, "version") : "Details";
-}
-
-function withheldLines({ left_out, waiting }: Playbook, { rules, bank }: Handbook): Withheld[] {
-  const stored = rules.filter((rule) => left_out.includes(rule.id));
-  const ofRule = (rule: Rule) => (
-    <div key={rule.id} class="withheld stack tight">
-      <RichText text={rule.text} byLine />
-      <p class="meta">
-        <Badge state="not given" like="held" />
-        <span>
-          <Prose text={sentence(rule.left_out ?? NO_PLACE)} />
-        </span>
-        <a href={lessonHref(rule.id, bank)}>{versionsLabel(rule)}</a>
-      </p>
-    </div>
-  );
-  const ofWaiting = ({ id, text, private_words, concern }: Playbook["waiting"][number]) => (
-    <div key={id} class="withheld stack tight">
-      <p class="verbatim">{markPassages(text, private_words)}</p>
-      <p class="meta">
-        <Badge state="waiting" like="held" />
-        {concern && <span>It {concern}.</span>}
-        {private_words.length > 0 && <span>The marked words may be private.</span>}
-        <a href={href("review")}>Decide in Review</a>
-      </p>
-    </div>
-  );
-  return [
-    ...stored.map((rule) => ({ title: rule.title, view: ofRule(rule) })),
-    ...waiting.map((lines) => ({ title: lines.title, view: ofWaiting(lines) })),
-  ];
 }

@@ -39,6 +39,7 @@ export function ProjectPage({ params }: { params: URLSearchParams }) {
       lead="The rules that agents are given, and how they came about."
       actions={<ProjectSelect projects={projects} current={linkTo({ name, bank })} />}
     >
+      <Environments projects={projects.filter((it) => it.bank === bank)} name={name} />
       {bank ? view : <Loaded query={query}>{() => view}</Loaded>}
     </Page>
   );
@@ -46,6 +47,31 @@ export function ProjectPage({ params }: { params: URLSearchParams }) {
 
 function linkTo({ name, bank }: { name: string; bank?: string }): string {
   return projectHref(name || NO_PROJECT, bank);
+}
+
+/** Each environment of a project has a page of its own. */
+function Environments({ projects, name }: { projects: ProjectSummary[]; name: string }) {
+  const current = projects.find((it) => it.name === name);
+  const shared = current?.shared_name ?? name;
+  const others = projects.filter((it) => it.environment && it.shared_name === shared);
+  if (others.length === 0) return null;
+  const production = { name: shared, bank: others[0]?.bank, environment: "production" };
+  return (
+    <div class="stack tight">
+      <div class="environments" role="group" aria-label="Environment">
+        {[production, ...others].map((it) => (
+          <a key={it.name} href={linkTo(it)} aria-current={it.name === name ? "page" : undefined}>
+            {it.environment}
+          </a>
+        ))}
+      </div>
+      <p class="meta">
+        {current?.environment
+          ? "Runs here get production's playbook, and what they have taught. That stays in this environment."
+          : "What the other environments have taught does not reach production."}
+      </p>
+    </div>
+  );
 }
 
 function ProjectSelect({ projects, current }: { projects: ProjectSummary[]; current: string }) {

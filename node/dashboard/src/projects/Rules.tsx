@@ -13,15 +13,17 @@ import { Empty } from "../ui/Empty";
 import { Facts } from "../ui/Facts";
 import { Prose } from "../ui/Prose";
 import { RichText } from "../ui/RichText";
+import { PlacesCard } from "./PlacesCard";
 import { PlaybookCard } from "./PlaybookCard";
 import { RuleNotices } from "./RuleNotices";
 
 const LISTED_SITES = 5;
 
 export function Rules({ handbook }: { handbook: Handbook }) {
-  const { project, bank, rules, total_rules, playbooks } = handbook;
+  const { project, bank, rules, total_rules, playbooks, places, place } = handbook;
   const { banks } = useNode();
-  const inPlaybooks = new Set(playbooks.flatMap((it) => [...it.sections.map(({ id }) => id), ...it.left_out]));
+  const shownParts = [...playbooks, ...(place ? [place] : [])];
+  const inPlaybooks = new Set(shownParts.flatMap((it) => [...it.sections.map(({ id }) => id), ...it.left_out]));
   const others = rules.filter(({ id }) => !inPlaybooks.has(id));
   const given = others.filter(({ left_out }) => !left_out);
   const leftOut = others.filter(({ left_out }) => left_out);
@@ -30,14 +32,10 @@ export function Rules({ handbook }: { handbook: Handbook }) {
   return (
     <div class="stack">
       {playbooks.map((playbook) => (
-        <PlaybookCard
-          key={playbook.agent}
-          title={playbook.agent_name ? `Playbook of ${playbook.agent_name}` : "Playbook"}
-          playbook={playbook}
-          handbook={handbook}
-        />
+        <PlaybookCard key={playbook.agent_name} playbook={playbook} handbook={handbook} />
       ))}
-      {(playbooks.length === 0 || given.length > 0 || total_rules > rules.length) && (
+      {places.length > 0 && <PlacesCard handbook={handbook} />}
+      {(playbooks.length + places.length === 0 || given.length > 0 || total_rules > rules.length) && (
         <Card title="Current rules" aside={<span class="meta">{count}</span>}>
           {given.length === 0 && (
             <Empty title="No rules in use">

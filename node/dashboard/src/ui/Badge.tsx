@@ -10,7 +10,14 @@ export function tone(state: string): string {
   return Object.entries(TONES).find(([, states]) => states.includes(state))?.[0] ?? "";
 }
 
-/** `like` names the state whose colour it takes. */
-export function Badge({ state, like = state }: { state: string; like?: string }) {
-  return <span class={`badge ${tone(like)}`}>{state.replace("-", " ")}</span>;
+interface Props {
+  state: string;
+  /** The state whose colour it takes. */
+  like?: string;
+  /** Keeps the hyphens of a name. */
+  verbatim?: boolean;
+}
+
+export function Badge({ state, like = state, verbatim }: Props) {
+  return <span class={`badge ${tone(like)}`}>{verbatim ? state : state.replace("-", " ")}</span>;
 }
