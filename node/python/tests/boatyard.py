@@ -89,6 +89,12 @@ class Yard:
         self.model = model
         self.headers: dict[str, str] = {}
 
+    def labelled(self, **labels: str) -> "Yard":
+        """The same gateway with further headers, such as `Folklore-Agent` for `agent`."""
+        other = Yard(self.site, self.url, self.model)
+        other.headers = self.headers | {f"Folklore-{name.title()}": value for name, value in labels.items()}
+        return other
+
     def work(self, task: str, turns: Sequence[Turn] = (), agent: Agent = CLERK, **grade: Any) -> Run:
         run = Run(f"run-{uuid.uuid4().hex[:8]}")
         messages: list[Json] = [{"role": "user", "content": task}]

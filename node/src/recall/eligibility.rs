@@ -33,7 +33,7 @@ use super::{
 use crate::{
     api::OtherBanks,
     banks::shards::Shards,
-    environment::names_project,
+    environment::{HIDING_TAG, names_project},
     privacy::personal,
     scope::{PLACED_TAG, TEAM_TAG},
     workspace::project::ProjectHistory,
@@ -243,9 +243,24 @@ impl<'a> Eligibility<'a> {
 
     /// Like [`Self::tagged`], with up to `count` lessons of each bank.
     pub(super) fn best_tagged(&self, tags: &[&str], count: usize) -> Vec<Candidate> {
+        self.best_without(tags, self.excluded_tag().filter(|tag| !tags.contains(tag)), count)
+    }
+
+    /// Like [`Self::best_tagged`], with `count` for production and again for the audience's own environment. However
+    /// many lessons other environments have, those take no place of production's.
+    pub(super) fn best_of_environments(&self, tags: &[&str], count: usize) -> Vec<Candidate> {
+        let mut found = self.best_without(tags, Some(HIDING_TAG), count);
+        if let Some(project) = self.audience.projects.first().filter(|_| self.audience.environment().is_some()) {
+            // Only the tag of a project says which environment a lesson is of.
+            found.extend(self.best_without(&[tags, &[project.as_str()]].concat(), None, count));
+            found.extend(self.best_without(&[tags, &[HIDING_TAG]].concat(), None, count));
+        }
+        found
+    }
+
+    fn best_without(&self, tags: &[&str], excluded: Option<&'static str>, count: usize) -> Vec<Candidate> {
         let mut found = Vec::new();
         let banks = if self.library.catalogue.has_tagged(tags) { &self.banks[..] } else { &[] };
-        let excluded = self.excluded_tag().filter(|tag| !tags.contains(tag));
         for &bank in banks {
             let listed = match self.tag_cache {
                 Some(cache) => cache.get(self.library, bank, tags, count, excluded),

@@ -68,7 +68,7 @@ impl Place {
     }
 
     /// The words that follow "Only" before a lesson's text. `None` if there is nothing that a reader could check.
-    pub(super) fn condition(&self) -> Option<String> {
+    pub fn condition(&self) -> Option<String> {
         match self {
             Self::Agent => None,
             Self::Tools(_) => Some(format!("with {self}")),

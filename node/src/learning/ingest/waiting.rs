@@ -10,7 +10,7 @@ use std::{
 };
 
 use folklore_protocol::{BankId, Evidence, LessonDraft, LessonId};
-use folklore_store::learn::Draft;
+use folklore_store::{example::agent::name_in, learn::Draft};
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -18,8 +18,13 @@ use super::{
     error::{IngestError, Result},
 };
 use crate::{
-    activity, config::private_files as files, integrity, learning::lines::Place, recall::kind_of_work::work_tags,
-    scope::StatedScope,
+    activity,
+    config::private_files as files,
+    environment::environment_of,
+    integrity,
+    learning::lines::Place,
+    recall::kind_of_work::work_tags,
+    scope::{self, StatedScope},
 };
 
 /// The directory in a home.
@@ -95,6 +100,13 @@ impl WaitingLesson {
             for tag in placement.projects.iter().chain(work_tags(&self.fields.tags)) {
                 hasher.update(b"\0").update(tag.as_bytes());
             }
+        }
+        // So may any text for several environments, places or named agents.
+        let tags = self.all_tags();
+        let place = scope::Place::of(&tags).tags();
+        let readers = tags.iter().filter_map(|tag| name_in(tag)).take(1).chain(environment_of(&tags));
+        for reader in readers.chain(place.iter().map(String::as_str)) {
+            hasher.update(b"\0").update(reader.as_bytes());
         }
         LessonId(*hasher.finalize().as_bytes())
     }

@@ -89,8 +89,8 @@ impl KnownLessons {
     pub fn choose(&self, mode: &dyn LessonSelection, input: &JobInput, remote: &RemoteHits) -> Vec<KnownLesson> {
         let mut known = mode.choose(self, input, remote);
         let mut shared = self.shared_rules(input);
-        shared.retain(|rule| known.iter().all(|it| it.id != rule.lesson.id()));
-        known.extend(shared.iter().map(|rule| self.describe(input, rule, Replaceable::No)));
+        shared.retain(|rule| known.iter().all(|it| it.id != rule.id));
+        known.extend(shared);
         known
     }
 

@@ -22,6 +22,7 @@ use super::{
 };
 use crate::{
     api::ApiResult,
+    environment::environment_of,
     learning::run_log::source::Inquiry,
     recall::{
         Candidate,
@@ -45,8 +46,21 @@ const MAX_MERGED_BYTES: usize = 20_000;
 /// The rules that one call verifies. Each is shown with this site's former version.
 const MAX_VERIFIED: usize = 6;
 
-/// A bank, and the tag of a project or of a [place](Place) other than an agent.
-type Project = (BankId, Option<String>);
+/// The rules that may be merged with each other.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Group {
+    bank: BankId,
+    /// The tag of their project, or of their [place](Place) if that is no agent.
+    tag: Option<String>,
+    environment: Option<String>,
+}
+
+impl Group {
+    fn of(bank: BankId, tags: &[String]) -> Self {
+        let tag = Place::of(tags).tags().pop().or_else(|| tags.projects().next().cloned());
+        Self { bank, tag, environment: environment_of(tags).map(String::from) }
+    }
+}
 
 /// Two rules that may be about one subject, in the order of their ids.
 struct Pair {
@@ -63,10 +77,10 @@ impl Pair {
 
 pub(crate) struct Merges {
     lesson_writer: LessonWriter,
-    open: BTreeMap<Project, Vec<Pair>>,
+    open: BTreeMap<Group, Vec<Pair>>,
     /// How often in a row this site has merged rivals out of turn. Sites whose records travel slowly, as through a
     /// mailbox, would otherwise go on merging at once.
-    collisions: BTreeMap<Project, u32>,
+    collisions: BTreeMap<Group, u32>,
 }
 
 impl Merges {
@@ -78,40 +92,38 @@ impl Merges {
         !self.open.is_empty()
     }
 
-    /// Finds the open pairs, and queues the verifications of projects that have none. A public bank is left out,
+    /// Finds the open pairs, and queues the verifications of groups that have none. A public bank is left out,
     /// because only its curators may replace a lesson.
     pub fn scan(&mut self) -> ApiResult<()> {
         let LessonWriter { ingest, known, .. } = &self.lesson_writer;
-        let mut projects = BTreeMap::<Project, Vec<Candidate>>::new();
+        let mut groups = BTreeMap::<Group, Vec<Candidate>>::new();
         for bank in ingest.store().banks().iter().filter(|it| !it.is_public() && ingest.check_may_write(&it.id).is_ok())
         {
             for rule in known.rules(&bank.id, &[]).into_iter().filter(|rule| known.is_mergeable(rule)) {
-                let tags = &rule.lesson.tags;
-                let project = Place::of(tags).tags().pop().or_else(|| tags.projects().next().cloned());
-                projects.entry((bank.id, project)).or_default().push(rule);
+                groups.entry(Group::of(bank.id, &rule.lesson.tags)).or_default().push(rule);
             }
         }
         let since = BTreeMap::from_iter(self.open.values().flatten().map(|pair| (pair.ids(), pair.open_since)));
         self.open.clear();
-        for (project, rules) in projects {
+        for (group, rules) in groups {
             let mut pairs = self.open_pairs(&rules[rules.len().saturating_sub(MAX_RULES)..]);
             for pair in &mut pairs {
                 pair.open_since = since.get(&pair.ids()).copied().unwrap_or(pair.open_since);
             }
             if pairs.is_empty() {
-                self.queue_verifications(&project, &rules)?;
+                self.queue_verifications(&group, &rules)?;
             } else {
-                self.open.insert(project, pairs);
+                self.open.insert(group, pairs);
             }
         }
         Ok(())
     }
 
-    fn queue_verifications(&self, (bank, project): &Project, rules: &[Candidate]) -> ApiResult<()> {
+    fn queue_verifications(&self, group: &Group, rules: &[Candidate]) -> ApiResult<()> {
         let LessonWriter { ingest, known, intake, .. } = &self.lesson_writer;
         let catalogue = ingest.catalogue();
         let is_merge = |id: LessonId| catalogue.lesson(&id).ok().flatten().is_some_and(|it| it.tags.has(MERGED_TAG));
-        let former = known.former_versions(bank, project.as_ref());
+        let former = known.former_versions(&group.bank, group.tag.as_ref());
         let mut due = Vec::new();
         for rule in rules.iter().filter(|rule| !rule.standing.authors.contains(&ingest.author())) {
             if let Some(own) = former.get(&rule.lesson.id())
@@ -163,18 +175,18 @@ impl Merges {
     /// Queues the merges for which it is this site's turn. `present` has the sites that it is connected to.
     pub fn queue_due(&mut self, present: &[AuthorId]) -> ApiResult<()> {
         let me = self.lesson_writer.ingest.author();
-        for (project, mut pairs) in std::mem::take(&mut self.open) {
+        for (group, mut pairs) in std::mem::take(&mut self.open) {
             let authors =
                 BTreeSet::from_iter(pairs.iter().flat_map(|it| &it.rules).flat_map(|it| it.standing.authors.clone()));
             let has_rivals = pairs.iter().any(|pair| pair.are_rivals);
-            let collisions = if has_rivals { self.collisions.get(&project).copied().unwrap_or(0) } else { 0 };
+            let collisions = if has_rivals { self.collisions.get(&group).copied().unwrap_or(0) } else { 0 };
             let wait = wait_for_turn(me, &authors, present, collisions);
             if pairs.iter().all(|pair| pair.open_since.elapsed() < wait) {
-                self.open.insert(project, pairs);
+                self.open.insert(group, pairs);
                 continue;
             }
             let is_first = authors.first() == Some(&me);
-            self.collisions.insert(project, if is_first { 0 } else { (collisions + 1).min(MAX_DOUBLINGS) });
+            self.collisions.insert(group, if is_first { 0 } else { (collisions + 1).min(MAX_DOUBLINGS) });
             // Each shard of a bank lists the same pairs.
             pairs.retain(|pair| !self.was_queued(pair));
             while let Some(rule) = pairs.first().map(|pair| pair.rules[0].clone()) {

@@ -132,7 +132,7 @@ impl Selector<'_> {
 
     /// The parts with a place's tag, in any project.
     fn placed(&self, tag: &str) -> Vec<Candidate> {
-        self.eligibility.best_tagged(&[tag, PLACED_TAG], MAX_OF_PLACE)
+        self.eligibility.best_of_environments(&[tag, PLACED_TAG], MAX_OF_PLACE)
     }
 
     /// The lessons with these tags in the audience's projects, apart from those of public banks.
@@ -146,6 +146,7 @@ impl Selector<'_> {
             lessons = eligibility.best_tagged(tags, count);
         }
         lessons.retain(|it| !eligibility.public.contains(&it.bank));
+        lessons.retain(|it| eligibility.other_environment(&it.lesson).is_none());
         lessons
     }
 }

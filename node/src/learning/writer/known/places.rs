@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::KnownLessons;
 use crate::{
+    environment::environment_of,
     learning::{
         run_log::source::{Inquiry, Source},
         writer::{input::JobInput, visits::Visits},
@@ -43,15 +44,26 @@ impl JobPlaces<'_> {
         hosts.chain(tools).chain(self.asked.iter().filter_map(|place| place.tags().pop())).collect()
     }
 
-    /// Whether the job's runs would get a rule with these tags. A merge is about one place.
+    /// Whether a rule with these tags is of the job's environment, and its runs would get it.
     pub fn has(&self, tags: &[String]) -> bool {
+        self.source.shares_environment(tags) && self.reaches_runs(tags, self.source.gets_rule(tags))
+    }
+
+    /// Whether a rule with these tags is production's, and the job's runs get it in another environment.
+    pub fn inherits(&self, tags: &[String]) -> bool {
+        let is_inherited = self.source.environment().is_some() && environment_of(tags).is_none();
+        is_inherited && self.reaches_runs(tags, self.source.inherits_rule(tags))
+    }
+
+    /// `is_from_agent` says whether the rule was learned from the job's agent. A merge is about one place.
+    fn reaches_runs(&self, tags: &[String], is_from_agent: bool) -> bool {
         let place = Place::of(tags);
         let offered = &self.source.tool_fingerprints;
         match &place {
             Place::Agent if self.source.is_merge() && self.asked.iter().any(|it| *it != Place::Agent) => false,
-            Place::Agent => self.source.gets_rule(tags),
+            Place::Agent => is_from_agent,
             _ if self.asked.contains(&place) => true,
-            Place::Tools(tools) => offered.has(tools) || (offered.has_names_of(tools) && self.source.gets_rule(tags)),
+            Place::Tools(tools) => offered.has(tools) || (offered.has_names_of(tools) && is_from_agent),
             Place::Host(host) => self.visited_form(host).is_some(),
         }
     }

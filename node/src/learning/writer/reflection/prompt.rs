@@ -127,7 +127,8 @@ impl Reflection {
         }
         for (known, number) in self.known.iter().zip(1..).filter(|(known, _)| known.is_shown) {
             user += &if known.is_inherited {
-                format!("L{number} (production's):\n{}", quoted(&known.content, WHOLE))
+                let place = known.place.condition().map_or_else(String::new, |it| format!("Only {it}: "));
+                format!("L{number} (production's):\n{}", quoted(&(place + &known.content), WHOLE))
             } else {
                 self.render_lesson(known, number, &(sections.about_lesson)(known))
             };
