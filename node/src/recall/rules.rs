@@ -5,13 +5,14 @@
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonId, Record, State};
+use folklore_store::example::agent::may_be_same;
 
 use super::{
     Candidate, Library, Recipients,
     results::{TIDY_AUTHOR, may_be_persons_word},
 };
 pub(crate) use crate::privacy::sanitize::PLAYBOOK_TAG;
-use crate::{banks::shards::Shards, privacy::sanitize::is_automatic};
+use crate::{banks::shards::Shards, privacy::sanitize::is_automatic, scope::PLACED_TAG};
 
 pub(crate) const RULE_TAG: &str = "from-runs";
 /// Marks a rule that replaces several.
@@ -33,6 +34,11 @@ pub(crate) const COPY_PREFIX: &str = "restored:";
 /// The writer's track that the rule with these tags is on. Rules on different tracks are never merged.
 pub(crate) fn track_of(tags: &[String]) -> Option<&'static str> {
     tags.has(PLAYBOOK_TAG).then_some(PLAYBOOK_TAG)
+}
+
+/// Whether a lesson with these tags is one of an agent's own parts, which the agent with the tags `work` never gets.
+pub(crate) fn is_in_other_playbook(tags: &[String], work: &[String]) -> bool {
+    tags.has(PLAYBOOK_TAG) && !tags.has(PLACED_TAG) && !may_be_same(work, tags)
 }
 
 /// A list's line without its indentation, and without its bullet or number.

@@ -7,13 +7,13 @@ use folklore_fixes::{
     tags::{RECOVERY, Tags},
 };
 use folklore_protocol::Lesson;
-use folklore_store::{example::agent::may_be_same, sameness::identity};
+use folklore_store::sameness::identity;
 
 use super::{
     Candidate, Eligibility, Seen,
     extracted_fix::ExtractedFix,
     kind_of_work::{Fit, tagged_tools, tool_tags, work_tags},
-    rules::PLAYBOOK_TAG,
+    rules::{PLAYBOOK_TAG, is_in_other_playbook},
 };
 use crate::{
     api::SetAsideReason,
@@ -132,10 +132,7 @@ impl Eligibility<'_> {
             return None;
         }
         match Place::of(&lesson.tags) {
-            Place::Agent => {
-                let is_others = lesson.tags.has(PLAYBOOK_TAG) && !may_be_same(&audience.work, &lesson.tags);
-                is_others.then(|| "another agent".to_owned())
-            }
+            Place::Agent => is_in_other_playbook(&lesson.tags, &audience.work).then(|| "another agent".to_owned()),
             place => audience.gets_places.then(|| place.to_string()),
         }
     }

@@ -21,7 +21,12 @@ use crate::{
     environment,
     privacy::sanitize::{Supplied, is_automatic},
     recall::{
-        Candidate, Selector, kind_of_work::Fit, redacted, results::rests_on_right_answer, rules::RULE_TAG, triggers,
+        Candidate, Selector,
+        kind_of_work::Fit,
+        redacted,
+        results::rests_on_right_answer,
+        rules::{RULE_TAG, is_in_other_playbook},
+        triggers,
     },
     scope::{Scope, TEAM_TAG},
 };
@@ -341,6 +346,9 @@ fn repeats(ProjectLesson { fields, projects, .. }: &ProjectLesson, known: &Lesso
     // A personal lesson and a project's have other readers, so neither stands in for the other. So have those of two places.
     let [own, other] = [Scope::of(fields), Scope::of(known)];
     if own.is_personal != other.is_personal || own.place != other.place {
+        return false;
+    }
+    if is_in_other_playbook(&known.tags, &fields.tags) {
         return false;
     }
     // A mark that the known lesson lacks must not get lost.

@@ -19,7 +19,7 @@ use crate::{
         supersede,
     },
     privacy::personal::PERSONAL_TAG,
-    recall::{folds_tag, proposals::proposal_tag, triggers},
+    recall::{folds_tag, proposals::proposal_tag, rules::is_in_other_playbook, triggers},
     scope::Scope,
 };
 
@@ -297,6 +297,8 @@ impl Teacher {
                 self.selector(audience(*bank, &projects)).closest(&text, &Wording::of(lesson), MAX_COMPARED);
             found.retain(|it| self.0.ingest.is_same_bank(bank, &it.bank) && !old_texts.contains(&it.lesson));
             found.retain(|it| it.lesson.tags.has_project() == lesson.tags.has_project());
+            // Another agent may have the same words in its own playbook, and would get nothing in their place.
+            found.retain(|it| !is_in_other_playbook(&it.lesson.tags, &lesson.tags));
             found
         };
         let mut related = Related::default();

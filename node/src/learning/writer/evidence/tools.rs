@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use folklore_store::example::agent::may_be_same;
 use parking_lot::Mutex;
 
-use crate::{privacy::sanitize::OperatorText, scope::Host};
+use crate::{privacy::sanitize::OperatorText, recall::kind_of_work::has_name, scope::Host};
 
 const MAX_RUNS: usize = 4_096;
 const MAX_HIDDEN_HOSTS: usize = 16;
@@ -15,11 +16,11 @@ const MAX_BYTES: usize = 32 * 1024 * 1024;
 pub(crate) struct RunTools {
     /// By their names, as JSON.
     pub definitions: BTreeMap<String, String>,
+    /// The work tags of the agent that began the run.
+    pub first_work: Vec<String>,
     pub successor: Option<Successor>,
     /// The internal hosts that their calls have visited.
     pub hidden_hosts: Vec<Host>,
-    /// The name that the run's latest agent has sent.
-    agent_name: Option<String>,
 }
 
 /// The latest agent that has taken a run over.
@@ -33,8 +34,11 @@ impl RunTools {
     /// An agent that keeps all tools so far has only loaded further ones, unless it has another name.
     pub fn add(&mut self, operator: &OperatorText, work: &[String]) {
         let offered = operator.tool_definitions();
-        let has_other_name = !self.definitions.is_empty() && self.agent_name.as_deref() != operator.agent_name();
-        self.agent_name = operator.agent_name().map(str::to_owned);
+        if self.first_work.is_empty() {
+            self.first_work = work.to_vec();
+        }
+        let latest = self.successor.as_ref().map_or(&self.first_work, |it| &it.work);
+        let has_other_name = has_name(work) && !may_be_same(latest, work);
         if has_other_name || self.definitions.keys().any(|name| !offered.contains_key(name)) {
             let tool_names = offered.keys().cloned().collect();
             self.successor = (!work.is_empty()).then(|| Successor { work: work.to_vec(), tool_names });

@@ -75,9 +75,7 @@ impl RunSelection for Playbook {
         let called = Vec::from_iter(run.transcript.steps.iter().filter_map(tool_of));
         if let Some(successor) = tools.successor {
             let own = called.iter().filter(|tool| successor.tool_names.iter().any(|name| name == **tool));
-            if 2 * own.count() >= called.len() {
-                run.source.work = successor.work;
-            }
+            run.source.work = if 2 * own.count() >= called.len() { successor.work } else { tools.first_work };
         }
         run.source.hidden_hosts = tools.hidden_hosts;
         run.source.tool_fingerprints = ToolFingerprints::of(&tools.definitions);
