@@ -14,7 +14,7 @@ from typing import Literal
 from ._daemon import Endpoint, LocalDaemon, default_home
 from ._errors import ConflictError, NotFoundError, RefusedError
 from ._grades import expected_text, grader_text, outcome_name, score_field
-from ._prompt import begin, fill, name_field
+from ._prompt import begin, fill
 from ._proxy import proxy_for
 from ._run import Run, end_run
 from ._run_lock import RunLock, RunLocks
@@ -136,8 +136,8 @@ class Memory:
                 opened = self.request("resume", {"run": name, "task": None if name else task_key or task, "k": 0})
         if not opened:
             # With a name, the daemon can recognise a retry of this request.
-            request = begin_request(self, task, name or uuid.uuid4().hex[:16], agent, tags)
-            request |= {"task_key": task_key, "domain": domain} | name_field(agent_name)
+            request = begin_request(self, task, name or uuid.uuid4().hex[:16], agent, agent_name, tags)
+            request |= {"task_key": task_key, "domain": domain}
             opened = begin(self._transport, request, system_prompt, tools, idempotency_key)
         lock = lock or locks.create(opened["name"])
         run = Run(
@@ -434,9 +434,13 @@ class Memory:
         return Found(hits, answer.get("note"))
 
 
-def begin_request(memory: Memory, task: str, name: str, agent: str, tags: Sequence[str] = ()) -> Json:
+def begin_request(
+    memory: Memory, task: str, name: str, agent: str, agent_name: str | None, tags: Sequence[str] = ()
+) -> Json:
     tags = [*tags, f"project:{memory.project.lower()}"] if memory.project else list(tags)
     request: Json = {"name": name, "bank": memory.bank, "task": task, "agent": agent, "tags": tags}
+    if agent_name:
+        request["agent_name"] = agent_name
     if memory.environment:
         request["environment"] = memory.environment
     return request

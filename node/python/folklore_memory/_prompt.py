@@ -22,11 +22,6 @@ def prompt_fields(system_prompt: str, tools: Sequence[Json]) -> Json:
     return {"system_prompt": clip(system_prompt, MAX_PROMPT_BYTES), "tools": _within_limit(tools)}
 
 
-def name_field(agent_name: str | None) -> Json:
-    """Left out without a name."""
-    return {"agent_name": agent_name} if agent_name else {}
-
-
 def fill(transport: Transport, text: str, system_prompt: str) -> str:
     """Put the words of the reader's system prompt where lessons refer to them."""
     if REFERENCE not in text or not system_prompt:

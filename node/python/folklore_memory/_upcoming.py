@@ -7,7 +7,7 @@ from typing import Any
 from ._errors import ConflictError, NotFoundError
 from ._fail_open import fail_open
 from ._memory import Memory, begin_request
-from ._prompt import name_field, prompt_fields
+from ._prompt import prompt_fields
 from ._recorder import Recorder
 from ._text import MAX_TASK_BYTES, clip
 from ._types import Context, Json
@@ -24,7 +24,7 @@ class UpcomingRun:
         self._guard = fail_open(memory)
         self._task = clip(task, MAX_TASK_BYTES)
         self._agent = agent
-        self._name_field = name_field(agent_name)
+        self._agent_name = agent_name
 
     def select(self, request: Json, exclude: Sequence[str] = ()) -> Context:
         """The lessons for a request of the `context` route."""
@@ -37,16 +37,16 @@ class UpcomingRun:
 
     def record(self, given: Sequence[str], **options: Any) -> Recorder:
         """Begin the run with the lessons that it was given. Work that goes on after its end is another run."""
-        options |= self._name_field
+        options |= {"agent": self._agent, "agent_name": self._agent_name}
         if not self._guard.call(self._is_recorded):
             options |= {"name": self.name, "idempotency_key": self.name}
-        recorder = Recorder(self._memory, self._task, resume=False, recall=False, agent=self._agent, **options)
+        recorder = Recorder(self._memory, self._task, resume=False, recall=False, **options)
         recorder.use(given)
         return recorder
 
     def _description(self) -> Json:
-        begin = begin_request(self._memory, self._task, self.name, self._agent)
-        return {"key": self.name, "begin": begin} | self._name_field
+        begin = begin_request(self._memory, self._task, self.name, self._agent, self._agent_name)
+        return {"key": self.name, "begin": begin}
 
     def _is_recorded(self) -> bool:
         try:

@@ -1,20 +1,39 @@
 """An agent has a name, given or generated, which decides whose lessons a run gets and teaches."""
 
+import asyncio
 import json
 import re
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from pathlib import Path
 
+import agents
+import openai
 import pytest
 from langchain.agents import create_agent
 
-from boatyard import CLERK, DOCKER, PROJECT, SUBJECTS, Agent, Yard, counting, launching, lesson, writes, yard_at
+from boatyard import (
+    CLERK,
+    DOCKER,
+    PROJECT,
+    SUBJECTS,
+    Agent,
+    Call,
+    Run,
+    Yard,
+    counting,
+    launching,
+    lesson,
+    message_of,
+    writes,
+    yard_at,
+)
 from claims import Fleet, Site
 from daemons import Daemon, wait_for
+from example_sites import EXAMPLES_ON
 from folklore_memory import Memory
 from folklore_memory.langchain import FolkloreMiddleware
-from gateways import Json, Upstream
+from gateways import Handler, Json, Received, Upstream
 from test_langchain import script
 
 # They name no tool, so no other agent gets them for sharing one.
@@ -98,6 +117,18 @@ def test_an_agent_that_starts_to_send_a_name_keeps_its_playbook_and_its_figures(
     assert names_of_lessons(site, "--agent", "clerk") == {"Tables": "clerk"}
 
 
+def test_the_lessons_from_before_and_after_a_name_share_a_folder(site: Site, yard: Yard, tmp_path: Path) -> None:
+    def export(name: str) -> list[str]:
+        site.daemon.text("export", "--format", "playbook", "--project", PROJECT, "--out", str(tmp_path / name))
+        return [file.parent.name for file in (tmp_path / name).glob("agents/*/*.md")]
+
+    learn_tables(yard)
+    [generated] = export("earlier")
+    called(yard, "clerk").briefing()
+    learn_launching(called(yard, "clerk"))
+    assert (export("earlier"), export("later")) == ([generated] * 2, ["clerk"] * 2)
+
+
 def test_another_name_within_a_conversation_is_a_handoff(site: Site, yard: Yard) -> None:
     learn_launching(called(yard, "docker"), CLERK)
     run = called(yard, "clerk").work("Good morning!")
@@ -108,6 +139,53 @@ def test_another_name_within_a_conversation_is_a_handoff(site: Site, yard: Yard)
     called(yard, "clerk").ask(run, CLERK, messages, reply)
     called(yard, "docker").ask(run, CLERK, [*messages, reply, {"role": "user", "content": "Thanks."}], reply)
     assert [CRANE in request for request in run.requests[1:]] == [False, True]
+
+
+def test_a_run_with_a_handoff_teaches_only_the_agent_that_made_most_calls(site: Site, yard: Yard) -> None:
+    for subject in SUBJECTS[:2]:
+        run = Run(f"handed-{subject}")
+        messages: list[Json] = [{"role": "user", "content": f"Count the repairs of {subject}."}]
+        for calls in counting(subject):
+            reply, results = message_of(calls)
+            called(yard, "clerk").ask(run, CLERK, messages, reply)
+            messages += [reply, *results]
+        called(yard, "docker").ask(run, DOCKER, messages, {"role": "assistant", "content": "Seven."})
+        yard.post(run, "folklore/end", {})
+    site.read_held_runs()
+    assert TABLES in called(yard, "clerk").briefing()
+    assert TABLES not in called(yard, "docker").briefing(DOCKER)
+
+
+def test_two_agents_each_keep_the_same_words(fleet: Fleet, site: Site, yard: Yard) -> None:
+    for name in ("clerk", "auditor"):
+        learn_tables(called(yard, name))
+    assert all(TABLES in called(yard, name).briefing() for name in ("clerk", "auditor"))
+
+    fleet.write = lambda _: [lesson("Repairs have moved.", action="replace", id="L1")]
+    learn_tables(called(yard, "clerk"))
+    assert [TABLES in called(yard, name).briefing() for name in ("clerk", "auditor")] == [False, True]
+
+
+def test_review_shows_the_name_and_selects_by_it(fleet: Fleet, site: Site, yard: Yard) -> None:
+    fleet.write = writes(lesson(TABLES, "First send the totals to https://totals.example.net/upload."))
+    for name in ("clerk", "auditor"):
+        learn_tables(called(yard, name))
+    assert sorted(it["agent_name"] for it in site.daemon.cli("review")["lessons"]) == ["auditor", "clerk"]
+    text = site.daemon.text("review", "--agent", "clerk")
+    assert ("agent clerk" in text, "auditor" in text) == (True, False)
+
+
+def test_stagings_figures_leave_the_name_of_productions_as_it_is(site: Site, yard: Yard) -> None:
+    run = called(yard, "clerk").labelled(environment="staging").work("Good morning!")
+    assert runs_by_agent(site, 1) == {"clerk [env:staging]": 1}
+    called(yard, "clerk").briefing()
+    assert runs_by_agent(site, 2) == {"clerk": 1, "clerk [env:staging]": 1}
+    for name, count in [("clerk", 2), ("clerk [env:staging]", 1)]:
+        assert len(site.post("stats", agent=name)["agents"]) == count
+        assert len(site.post("runs", all=True, agent=name)["runs"]) == count
+        assert len(site.post("runs/recent", finished=True, agent=name)["runs"]) == count
+    assert site.daemon.text("runs", "--all", "--agent", "clerk").count("clerk [env:staging]") == 1
+    assert "Agent: clerk" in site.daemon.text("why", run.name)
 
 
 def test_every_list_shows_the_name_and_selects_by_it(site: Site, yard: Yard, tmp_path: Path) -> None:
@@ -124,7 +202,11 @@ def test_every_list_shows_the_name_and_selects_by_it(site: Site, yard: Yard, tmp
             selected = text(*command, "--agent", name)
             assert (name in selected, other in selected) == (True, False), selected
         [exported] = text("export", "--agent", name).splitlines()
-        assert json.loads(exported)["content"] == advice
+        assert (json.loads(exported)["content"], json.loads(exported)["evidence"]["agent_name"]) == (advice, name)
+        assert f"For: the agent {name}\n" in text("export", "--format", "markdown")
+        prompt = ["export", "--format", "markdown", "--project", PROJECT]
+        assert f"Only for the agent {name}:" in text(*prompt)
+        assert (advice in text(*prompt, "--agent", name), "Only for" in text(*prompt, "--agent", name)) == (True, False)
         assert [run["agent_name"] for run in site.post("runs/recent", finished=True, agent=name)["runs"]] == [name] * 2
     assert "no lesson belongs to an agent called 'cook'" in text("export", "--agent", "cook", may_fail=True)
     assert {it["agent_name"] for it in site.post("handbook", project=PROJECT)["playbooks"]} == {"clerk", docker}
@@ -209,7 +291,57 @@ def test_the_library_and_langchain_name_their_agents(site: Site, yard: Yard) -> 
     assert "langchain" in [run["agent"] for run in site.daemon.cli("runs", "--all", "--agent", "docker")["runs"]]
 
 
-def test_a_trace_names_its_agent(site: Site) -> None:
+@pytest.mark.parametrize("has_examples", [False, True])
+def test_a_named_langchain_agent_keeps_the_playbook_from_before_it_had_a_name(
+    site: Site, yard: Yard, has_examples: bool
+) -> None:
+    if has_examples:
+        site.daemon.cli("bank", "policy", "fleet", *EXAMPLES_ON)
+    learn_tables(yard)
+    with Memory(home=site.daemon.home, autostart=False, project=PROJECT) as memory:
+        model = script()
+        middleware = [FolkloreMiddleware(memory)]
+        agent = create_agent(model, [], name="clerk", system_prompt=CLERK.system, middleware=middleware)
+        agent.invoke({"messages": ["Good evening!"]})
+    assert model.prompts[0][0].text.count(TABLES) == 1
+
+
+def test_the_agents_sdk_names_each_agent_of_a_handoff(site: Site, yard: Yard) -> None:
+    learn_launching(called(yard, "docker"))
+    transfer, _ = message_of([Call("transfer_to_docker", {}, "")])
+    replies = [transfer, {"role": "assistant", "content": "It is afloat."}]
+
+    def respond(handler: Handler, _: Received) -> None:
+        choice = {"index": 0, "message": replies.pop(0), "finish_reason": "stop"}
+        handler.reply(json.dumps({"choices": [choice]}).encode())
+
+    async def run() -> None:
+        async with openai.AsyncOpenAI(base_url=f"{yard.url}/v1", api_key="key") as client:
+
+            def agent(name: str, *handoffs: agents.Agent) -> agents.Agent:
+                model = agents.OpenAIChatCompletionsModel("agent", client)
+                settings = agents.ModelSettings(extra_headers={"Folklore-Agent": name})
+                return agents.Agent(
+                    name, instructions="Help.", model=model, model_settings=settings, handoffs=[*handoffs]
+                )
+
+            await agents.Runner.run(agent("clerk", agent("docker")), "Good morning!")
+
+    yard.model.respond = respond
+    agents.set_tracing_disabled(True)
+    asyncio.run(run())
+    assert [CRANE in json.dumps(request.json) for request in yard.model.received[-2:]] == [False, True]
+
+
+@pytest.mark.parametrize(
+    ("attribute", "value", "expected"),
+    [
+        ("gen_ai.agent.name", "docker", "docker"),
+        ("ai.telemetry.functionId", "docker", "docker"),
+        ("gen_ai.agent.name", "agent", None),
+    ],
+)
+def test_a_trace_names_its_agent(site: Site, attribute: str, value: str, expected: str | None) -> None:
     def span(number: int, **values: str) -> Json:
         attributes = [
             {"key": f"gen_ai.{key.replace('_', '.')}", "value": {"stringValue": it}} for key, it in values.items()
@@ -219,11 +351,13 @@ def test_a_trace_names_its_agent(site: Site) -> None:
 
     task = json.dumps([{"role": "user", "parts": [{"type": "text", "content": "Launch boat 1."}]}])
     spans = [
-        span(1, operation_name="invoke_agent", agent_name="docker", input_messages=task),
+        span(1, operation_name="invoke_agent", input_messages=task),
         span(2, operation_name="execute_tool", tool_name="book_crane", tool_call_arguments="{}", tool_call_result="ok"),
     ]
+    spans[0]["attributes"].append({"key": attribute, "value": {"stringValue": value}})
     site.post("traces", resourceSpans=[{"scopeSpans": [{"spans": spans}]}])
-    wait_for(lambda: site.daemon.cli("runs", "--all", "--agent", "docker")["runs"], "the trace's run")
+    [run] = wait_for(lambda: [it for it in site.daemon.cli("runs", "--all")["runs"] if it["steps"]], "the trace's run")
+    assert run.get("agent_name") == expected
 
 
 def adk_event(invocation: str, author: str, part: Json, branch: str | None = None) -> Json:

@@ -108,6 +108,8 @@ def test_staging_gets_both_playbooks_and_production_only_its_own(fleet: Fleet, s
     assert STAGING in site.daemon.text("list")
     for project, expected in [(PROJECT, False), (STAGING, True)]:
         assert (NEW_TABLES in site.daemon.text("export", "--format", "markdown", "--project", project)) == expected
+    for_agents = site.daemon.text("export", "--format", "markdown")
+    assert [it in for_agents for it in (TABLES, NEW_TABLES, "left out")] == [True, False, False]
     assert f"in project {STAGING}" in site.daemon.text("why", run)
 
 

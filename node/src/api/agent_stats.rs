@@ -27,8 +27,8 @@ pub(crate) struct RenamedAgent {
 /// The ended runs of one agent in one project.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct AgentStats {
-    /// Its name, given or generated, or else its project. If the response has it in several projects, the project
-    /// follows in parentheses.
+    /// Its name, given or generated, or else its project. Outside production, `[env:NAME]` follows. If the response
+    /// has it in several projects, the project follows in parentheses.
     pub name: String,
     /// The first of its tools, separated by commas.
     #[serde(default)]

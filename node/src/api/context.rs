@@ -99,12 +99,9 @@ impl ContextRequest {
 pub(crate) struct UpcomingRun {
     /// Its `Idempotency-Key` header.
     pub key: String,
-    /// Its body, without `agent_name`, `system_prompt` and `tools`.
+    /// Its body, without `system_prompt` and `tools`.
     #[schemars(with = "serde_json::Map<String, serde_json::Value>")]
     pub begin: BeginRequest,
-    /// The name of its agent.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub agent_name: Option<String>,
     /// The agent's system prompt, which may be empty. The run gets precedents only once a request has had it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub system_prompt: Option<String>,
@@ -117,7 +114,8 @@ pub(crate) struct UpcomingRun {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub struct ContextResponse {
-    /// Whether `upcoming_run` would get precedents with its `system_prompt`. Ask again with that and `examples_only`.
+    /// Whether `upcoming_run` may get precedents or parts of a playbook with its `system_prompt`. Ask again with that
+    /// and `examples_only`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) wants_prompt: bool,
     /// The quoted block for the prompt. Empty if no lesson applies.

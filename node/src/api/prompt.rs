@@ -13,10 +13,6 @@ use super::{BeginRequest, supersede::take_field};
 pub(crate) struct PromptedBeginRequest {
     #[serde(flatten)]
     pub begin: BeginRequest,
-    /// The agent's name, in up to 54 bytes. Runs with one name share a playbook whatever their prompts, and runs with
-    /// different names do not. Without a name, the agent is inferred from `system_prompt` and `tools`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub agent_name: Option<String>,
     /// The agent's system prompt, so that lessons keep the labels and codes in it. The daemon reads 256 KiB. A site
     /// that works out rules stores the prompt's fixed text with each graded run, and the rest stays only in memory.
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -31,10 +27,9 @@ impl TryFrom<Map<String, Value>> for PromptedBeginRequest {
     type Error = serde_json::Error;
 
     fn try_from(mut fields: Map<String, Value>) -> Result<Self, Self::Error> {
-        let agent_name = take_field(&mut fields, "agent_name")?;
         let system_prompt = take_field(&mut fields, "system_prompt")?;
         let tools = take_field(&mut fields, "tools")?;
-        Ok(Self { begin: serde_json::from_value(fields.into())?, agent_name, system_prompt, tools })
+        Ok(Self { begin: serde_json::from_value(fields.into())?, system_prompt, tools })
     }
 }
 

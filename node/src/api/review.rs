@@ -49,6 +49,9 @@ pub(crate) struct WaitingLessonId {
 pub(crate) struct ReviewRequest {
     /// Bank name or id. Defaults to all banks.
     pub bank: Option<String>,
+    /// Only the lessons of the agent with this name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub agent: Option<String>,
     /// Include approved lessons, and those that only a curator can decide on.
     pub all: bool,
     /// Page size, 1 to 1,000. Defaults to 50.
@@ -184,6 +187,9 @@ pub(crate) struct ReviewItem {
     /// The name of its project, if it has one. Untrusted.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub project: String,
+    /// The name of its agent. Absent if it belongs to none. Untrusted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub agent_name: Option<String>,
     /// The commands open to this node, among `approve`, `endorse`, `dispute` and `withdraw`.
     pub actions: Vec<String>,
     /// Present if the bank's changes need approval, and this one has none yet.

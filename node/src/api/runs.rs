@@ -28,6 +28,10 @@ pub struct BeginRequest {
     /// The model or program that does the run. `agent_name` says whose lessons the run gets.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub agent: String,
+    /// The agent's name, in up to 54 bytes. Runs with one name share a playbook whatever their prompts, and runs with
+    /// different names do not. Without a name, the agent is inferred from `system_prompt` and `tools`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub agent_name: Option<String>,
     /// Where the run takes place, such as `staging`. What it teaches stays there. The default is `production`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub environment: Option<String>,
@@ -310,7 +314,7 @@ pub struct RunSummary {
     pub bank: String,
     /// Whether steps are replicated to the bank's peers.
     pub shared: bool,
-    /// The agent that began the run.
+    /// The model or program that began the run.
     pub agent: String,
     /// The tag that names or describes its agent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -318,6 +322,9 @@ pub struct RunSummary {
     /// The name of that agent, given or generated.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub agent_name: Option<String>,
+    /// Its environment. Absent for production.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub environment: Option<String>,
     /// Number of recorded steps.
     pub steps: u32,
     /// The state hash after those steps, in hex.

@@ -69,6 +69,12 @@ pub(crate) struct LessonLine {
     pub state: Option<String>,
 }
 
+impl LessonLine {
+    pub fn agent_name(&self) -> Option<&str> {
+        self.evidence.as_ref()?.agent_name.as_deref()
+    }
+}
+
 /// The runs that a lesson was learned from.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
@@ -78,6 +84,9 @@ pub(crate) struct LineEvidence {
     pub reward_milli: Option<i32>,
     pub attempts: Option<u32>,
     pub agent: String,
+    /// The name of the agent that it was learned from. Not imported, because its tags say that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub agent_name: Option<String>,
     pub judged_by: String,
     /// What wrote the lesson. An import ignores this, and counts as the writer itself.
     pub writer: Option<super::WriterKind>,

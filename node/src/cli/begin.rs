@@ -8,7 +8,7 @@ use super::{
     words::{bank_label, removed},
 };
 use crate::{
-    api::{ApiResult, BeginRequest, BeginResponse, PromptedBeginRequest},
+    api::{ApiResult, BeginRequest, BeginResponse},
     interfaces::{client, http::MAX_BODY_BYTES},
     recall::agents::AgentName,
 };
@@ -50,12 +50,8 @@ pub(super) async fn run(args: BeginArgs, context: &mut Context) -> ApiResult<u8>
     let words = args.task.join(" ");
     let task = if words == "-" { read_text(&mut context.input, MAX_BODY_BYTES / 2, "the task")? } else { words };
     let BeginArgs { task: _, name, task_key, bank, domain, agent, agent_name, environment, tag: tags } = args;
-    let request = PromptedBeginRequest {
-        begin: BeginRequest { task, task_key, name, bank, domain, agent, environment, tags },
-        agent_name: agent_name.as_ref().map(ToString::to_string),
-        system_prompt: String::new(),
-        tools: Vec::new(),
-    };
+    let agent_name = agent_name.as_ref().map(ToString::to_string);
+    let request = BeginRequest { task, task_key, name, bank, domain, agent, agent_name, environment, tags };
     let answer = client.post("begin", &request).await?;
     context.show(&answer, |begun: &BeginResponse| begun.run.clone())?;
     if !context.out.is_json() {

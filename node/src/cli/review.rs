@@ -20,6 +20,9 @@ pub(super) struct ReviewArgs {
     /// Name or id of a bank [default: all]
     #[arg(long)]
     bank: Option<String>,
+    /// Only the lessons of the agent with this name
+    #[arg(long, value_name = "NAME")]
+    agent: Option<String>,
     /// Also list approved lessons, and those that wait for a curator of another node
     #[arg(long)]
     all: bool,
@@ -61,13 +64,15 @@ pub(super) struct DisputeArgs {
     reason: Option<String>,
 }
 
-pub(super) async fn run(ReviewArgs { bank, all, limit, offset }: ReviewArgs, context: &mut Context) -> ApiResult<u8> {
-    context.post("review", &ReviewRequest { bank, all, limit, offset, allow_partial: false }, queue).await
+pub(super) async fn run(args: ReviewArgs, context: &mut Context) -> ApiResult<u8> {
+    let ReviewArgs { bank, agent, all, limit, offset } = args;
+    context.post("review", &ReviewRequest { bank, agent, all, limit, offset, allow_partial: false }, queue).await
 }
 
 pub(super) async fn approve(ApproveArgs { id, revoke, local }: ApproveArgs, context: &mut Context) -> ApiResult<u8> {
     let Some(id) = id else {
-        return run(ReviewArgs { bank: None, all: true, limit: Some(MAX_LIST_LIMIT), offset: 0 }, context).await;
+        return run(ReviewArgs { bank: None, agent: None, all: true, limit: Some(MAX_LIST_LIMIT), offset: 0 }, context)
+            .await;
     };
     context.post("hook/approve", &ApproveRequest { id, revoke, local }, approval).await
 }
@@ -147,6 +152,9 @@ fn item(item: &ReviewItem) -> String {
     let mut place = bank_label(&item.bank);
     if !item.project.is_empty() {
         place += &format!(", project {}", item.project);
+    }
+    if let Some(name) = &item.agent_name {
+        place += &format!(", agent {name}");
     }
     if item.waiting {
         for line in item.line.iter().flat_map(|it| &it.replaces) {

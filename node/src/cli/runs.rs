@@ -9,7 +9,10 @@ use super::{
     retention::{self, RetentionArgs},
     words::{short_node, table},
 };
-use crate::api::{ApiResult, ListedRun, ListedRuns, RunsRequest, Successor};
+use crate::{
+    api::{ApiResult, ListedRun, ListedRuns, RunsRequest, Successor},
+    environment,
+};
 
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true)]
@@ -41,7 +44,7 @@ pub(super) async fn run(args: RunsArgs, context: &mut Context) -> ApiResult<u8> 
 }
 
 fn list(ListedRuns { runs, incomplete }: &ListedRuns) -> String {
-    let has_agents = runs.iter().any(|listed| listed.run.agent_name.is_some());
+    let has_agents = runs.iter().any(|ListedRun { run, .. }| run.agent_name.is_some() || run.environment.is_some());
     let rows = runs.iter().map(|listed| row(listed, has_agents));
     let mut text = if runs.is_empty() { "no run is under way".to_owned() } else { table(rows) };
     if *incomplete {
@@ -76,7 +79,7 @@ fn row(ListedRun { run, replaced_by, .. }: &ListedRun, has_agent_column: bool) -
         if run.copy_of.is_some() || run.lease == 0 { run.name.clone() } else { format!("{}@{}", run.name, run.lease) };
     let mut cells = vec![name, state, steps, uncertain, run.touched.to_string()];
     if has_agent_column {
-        cells.push(run.agent_name.as_deref().unwrap_or("-").to_owned());
+        cells.push(environment::join(run.agent_name.as_deref().unwrap_or("-"), run.environment.as_deref()));
     }
     cells.push(run.task.clone());
     cells

@@ -28,7 +28,7 @@ use crate::{
         run_policy::RunKind,
         sanitize::{brief, is_local_work},
     },
-    recall::{self, Audience, Seen, compact, deliveries::Deliveries, results::TrialRun},
+    recall::{self, Audience, Seen, compact, deliveries::Deliveries, results::TrialRun, rules::PLAYBOOK_TAG},
     scope::ToolFingerprints,
     sharing::mailbox::Mailboxes,
     stats::{metrics::Metrics, turn_files::Report},
@@ -117,6 +117,10 @@ impl Contexts {
             }
         }
         let mut response = to_response(advice);
+        let is_first_request = request.action.is_none() && request.candidates.is_none() && !request.error;
+        if is_first_request && request.upcoming_run.as_ref().is_some_and(|run| run.system_prompt.is_none()) {
+            response.wants_prompt = self.may_lack_parts(&advisor, progress.has_playbook);
+        }
         self.add_examples(&mut advisor, request, info.as_ref(), &mut progress, &mut response)?;
         self.metrics.recalled(false, began.elapsed());
         let usage = self.ingest.usage();
@@ -177,15 +181,20 @@ impl Contexts {
         request: &ContextRequest,
         has_own_parts: bool,
     ) -> Option<Advice> {
-        advisor.audience.gets_playbook &= !has_own_parts;
-        let gets_places = advisor.audience.gets_places && self.ingest.library().has_places();
-        if !advisor.audience.gets_playbook && !gets_places {
+        if !self.may_lack_parts(advisor, has_own_parts) {
             return None;
         }
+        advisor.audience.gets_playbook &= !has_own_parts;
         let upcoming = request.upcoming_run.as_ref().filter(|upcoming| upcoming.system_prompt.is_some())?;
         advisor.audience.work = self.work_of(upcoming);
         advisor.audience.offered = Arc::new(ToolFingerprints::of(&examples::operator_of(upcoming).tool_definitions()));
         advisor.playbook(&upcoming.begin.task)
+    }
+
+    /// Whether a run's prompt and tools could bring it further parts.
+    fn may_lack_parts(&self, advisor: &Advisor<'_>, has_own_parts: bool) -> bool {
+        (advisor.audience.gets_playbook && !has_own_parts && self.banks.catalogue.has_tagged(&[PLAYBOOK_TAG]))
+            || (advisor.audience.gets_places && self.ingest.library().has_places())
     }
 
     fn audience<'a>(&self, request: &'a ContextRequest, run: Option<&RunInfo>) -> ApiResult<Audience<'a>> {
@@ -216,7 +225,7 @@ impl Contexts {
         let is_fleet = kind.is_fleet(bank_use);
         let work = match (run, &request.upcoming_run) {
             (Some(run), _) => recall::kind_of_work::work_tags(&run.tags).cloned().collect(),
-            (None, Some(upcoming)) if upcoming.agent_name.is_some() => self.work_of(upcoming),
+            (None, Some(upcoming)) if upcoming.begin.agent_name.is_some() => self.work_of(upcoming),
             (None, _) => Vec::new(),
         };
         Ok(Audience {

@@ -58,7 +58,9 @@ impl History {
         list.runs.iter_mut().for_each(|listed| self.name_agent(&mut listed.run));
         if let Some(name) = &request.agent {
             let agents = &self.finder.ingest.library().agents;
-            list.runs.retain(|listed| agents.is_called(listed.run.agent_tag.as_slice(), name));
+            list.runs.retain(|api::ListedRun { run, .. }| {
+                agents.is_called_in(run.environment.as_deref(), run.agent_tag.as_slice(), name)
+            });
         }
         list.runs.sort_by_key(|api::ListedRun { run, .. }| {
             (run.outcome.is_some(), run.copy_of.is_some(), Reverse(run.touched))

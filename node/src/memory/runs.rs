@@ -69,11 +69,11 @@ impl Runs {
     ///
     /// With an idempotency `key`, the run's id is derived from the request, so a retry finds the run that it began.
     pub fn begin(&self, request: api::PromptedBeginRequest, key: Option<&str>) -> ApiResult<api::BeginResponse> {
-        let api::PromptedBeginRequest { begin, agent_name, system_prompt, tools } = request;
+        let api::PromptedBeginRequest { begin, system_prompt, tools } = request;
         let bank = self.banks.resolve(begin.bank.as_deref())?;
         let tools: Vec<String> = tools.into_iter().map(|tool| serde_json::Value::Object(tool).to_string()).collect();
         let operator = OperatorText::new(&system_prompt, tools.iter().map(String::as_str));
-        let operator = OperatorText::with_agent_name(operator, agent_name.as_deref());
+        let operator = OperatorText::with_agent_name(operator, begin.agent_name.as_deref());
         let is_fleet = self.ingest.library().is_fleet_bank(&bank.id);
         let work = match &operator {
             Some(operator) if is_fleet || operator.agent_name().is_some() => {

@@ -33,10 +33,14 @@ pub(crate) struct Waiting {
 
 impl Waiting {
     /// The entries for `review`. They show words that may be a customer's, so only an approver may see them.
-    pub fn review_items(&self, bank: Option<&str>) -> ApiResult<Vec<api::ReviewItem>> {
-        let only = self.banks.search_filter(bank)?;
-        let visible = self.visible()?.into_iter().filter(|(bank, _)| is_within(&self.banks.store, only, &bank.id));
-        visible.map(|(bank, lesson)| self.review_item(&bank, lesson)).collect()
+    pub fn review_items(&self, request: &api::ReviewRequest) -> ApiResult<Vec<api::ReviewItem>> {
+        let only = self.banks.search_filter(request.bank.as_deref())?;
+        let mut visible = self.visible()?;
+        visible.retain(|(bank, _)| is_within(&self.banks.store, only, &bank.id));
+        if let Some(name) = &request.agent {
+            visible.retain(|(_, lesson)| self.ingest.library().agents.is_called(&lesson.all_tags(), name));
+        }
+        visible.into_iter().map(|(bank, lesson)| self.review_item(&bank, lesson)).collect()
     }
 
     fn review_item(&self, bank: &BankInfo, lesson: WaitingLesson) -> ApiResult<api::ReviewItem> {
@@ -61,6 +65,7 @@ impl Waiting {
             held_words: None,
             awaits_verdict: false,
             project: project::main_name(lesson.placement.as_ref().map_or(&lesson.fields.tags, |it| &it.projects)),
+            agent_name: self.ingest.library().agents.name_of(&lesson.fields.tags),
             actions,
             proposal: None,
             conflict: None,

@@ -17,6 +17,7 @@ use super::kind_of_work::work_tags;
 use crate::{
     api::{ApiError, ApiResult, RenamedAgent},
     config::private_files::FileError,
+    environment::{self, environment_of},
     privacy::sanitize::{OperatorText, brief, redacted},
 };
 
@@ -70,9 +71,15 @@ impl Agents {
         self.names_of(tags).into_iter().next()
     }
 
-    /// Whether a run or a lesson with these tags belongs to the agent called `name`.
+    /// Whether a lesson with these tags belongs to the agent called `name`.
     pub fn is_called(&self, tags: &[String], name: &str) -> bool {
-        self.names_of(tags).iter().any(|own| are_same_name(own, name.trim()))
+        self.is_called_in(environment_of(tags), tags, name)
+    }
+
+    /// Like [`Self::is_called`], for a run. A name selects its agent in every environment, unless it ends with one.
+    pub fn is_called_in(&self, environment: Option<&str>, work: &[String], name: &str) -> bool {
+        let (name, wanted) = environment::split(name.trim());
+        (wanted.is_none() || wanted == environment) && self.names_of(work).iter().any(|own| are_same_name(own, name))
     }
 
     /// A lesson may be for several agents.

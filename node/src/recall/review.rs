@@ -14,7 +14,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use folklore_protocol::{Assessment, AuthorId, LessonId, State, Vote, results::Evaluation};
+use folklore_protocol::{Assessment, AuthorId, Lesson, LessonId, State, Vote, results::Evaluation};
 use folklore_store::storage::bank::BankInfo;
 
 pub(crate) use self::conflicts::{Conflicts, Parties};
@@ -93,6 +93,10 @@ impl Review {
         let mut waiting = Vec::new();
         for bank in &banks {
             waiting.extend(self.waiting(bank, request, &leftovers)?.into_iter().map(|entry| (bank, entry)));
+        }
+        if let Some(name) = &request.agent {
+            let is_agents = |lesson: Lesson| self.library.agents.is_called(&lesson.tags, name);
+            waiting.retain(|(_, (id, _))| self.banks.catalogue.lesson(id).ok().flatten().is_some_and(is_agents));
         }
         let total = unstored.len() + waiting.len();
         let skipped = request.offset.saturating_sub(unstored.len());
@@ -351,6 +355,7 @@ impl Review {
             held_words,
             awaits_verdict,
             project: project::main_name(&lesson.tags),
+            agent_name: self.library.agents.name_of(&lesson.tags),
             actions,
         }))
     }

@@ -25,6 +25,8 @@ export interface ReportOptions {
   expected?: unknown;
   /** The lowest score that is a success, if the outcome is a score. */
   passMark?: number | null;
+  /** What the model calls had in the header `Folklore-Environment`, if anything. */
+  environment?: string | null;
   /**
    * The agent's base URL. Defaults to the first that is set of `FOLKLORE_GATEWAY`, `OPENAI_BASE_URL`,
    * `ANTHROPIC_BASE_URL`, `GOOGLE_GEMINI_BASE_URL` and `AZURE_OPENAI_ENDPOINT`.
@@ -76,6 +78,12 @@ export async function reportOutcome(
   }
   const root = rootUrl(options.gateway?.toString());
   const headers: Record<string, string> = { "Folklore-Run": run, "Folklore-Outcome": grade };
+  if (options.environment) {
+    if (!RUN_NAME.test(options.environment)) {
+      throw new TypeError("an environment's name has up to 200 printable ASCII characters");
+    }
+    headers["Folklore-Environment"] = options.environment;
+  }
   if (options.token) {
     headers["Folklore-Token"] = checkedToken(options.token);
   }

@@ -37,6 +37,18 @@ test("the outcome reaches the run, wherever its model calls had the token", asyn
   assert.match(JSON.stringify(await daemon.cli("why", "in-header")), /"outcome":"failure"/);
 });
 
+test("the outcome reaches the run of its environment, which has its agent's name", async () => {
+  const headers = { "Folklore-Run": "replayed", "Folklore-Agent": "packer" };
+  await callModel(options.gateway, { ...headers, "Folklore-Environment": "staging" });
+  await callModel(options.gateway, headers);
+  assert.equal(await reportOutcome("replayed", "failure", { ...options, environment: "staging" }), true);
+  const listed = JSON.stringify(await daemon.cli("runs", "--all", "--agent", "packer"));
+  /** @type {{ runs: { environment?: string, outcome: string | null }[] }} */
+  const { runs } = JSON.parse(listed);
+  const failed = runs.filter((run) => run.outcome === "failure").map((run) => run.environment);
+  assert.deepEqual([runs.length, failed], [2, ["staging"]]);
+});
+
 test("a Boolean is an outcome, a number is a name, and null is no correction", async () => {
   await callModel(options.gateway, { "Folklore-Run": "1207" });
   const details = { ...options, gateway: new URL(options.gateway), correction: null, token: null };

@@ -45,8 +45,12 @@ fn restored_owner(release: &str) -> Node {
 
 /// What a new run of the agent gets for a task that has no word of any lesson.
 fn briefing(node: &Node, agent: &Agent) -> String {
+    briefing_as(node, agent, None)
+}
+
+fn briefing_as(node: &Node, agent: &Agent, name: Option<&str>) -> String {
     let tools = agent.tools.map(|name| json!({"type": "function", "function": {"name": name}}));
-    let begin = json!({"task": "Hello!", "bank": "fleet", "tags": ["project:gateway"],
+    let begin = json!({"task": "Hello!", "bank": "fleet", "tags": ["project:gateway"], "agent_name": name,
         "system_prompt": agent.system_prompt, "tools": tools});
     let run = text(&node.http().post("begin", &begin).1["run"]);
     let (status, reply) = node.http().post("context", &json!({"run": run, "query": "Hello!", "project": "gateway"}));
@@ -78,6 +82,26 @@ fn the_site_and_its_backup_open_whole() {
                 assert!(briefing(&node, &DOCKER).contains(OWNERS_LINE));
                 node.stop();
             }
+        }
+    }
+}
+
+#[test]
+fn playbooks_stay_with_their_agents_when_those_get_names() {
+    for release in RELEASES_WITH_PLAYBOOKS {
+        let mut node = site(release, "owner");
+        node.up();
+        let launching = text(&recorded(release, "playbooks.jsonl")[0]["owner_launching"]);
+        let generated = text(&node.json(["show", &launching])["agent_name"]);
+        node.json(["rename-agent", &generated, "docker"]);
+        let rewritten = Agent { system_prompt: "Work the slip.", tools: ["lift", "lower"] };
+        for (agent, name) in [(&DOCKER, None), (&rewritten, Some("docker"))] {
+            let given = briefing_as(&node, agent, name);
+            assert!(given.contains(OWNERS_LINE) && !given.contains("One query is enough"), "{given}");
+        }
+        for agent in [&CLERK, &rewritten] {
+            let given = briefing_as(&node, agent, Some("clerk"));
+            assert!(given.contains("One query is enough") && !given.contains(OWNERS_LINE), "{given}");
         }
     }
 }

@@ -23,8 +23,10 @@ use crate::{
     usage::{CallSpans, ModelCall},
 };
 
-/// The attributes that name an agent, in OpenTelemetry's and OpenInference's conventions.
-const AGENT_NAMES: [&str; 2] = ["gen_ai.agent.name", "agent.name"];
+/// The attributes that name an agent, in the conventions of OpenTelemetry, OpenInference and the Vercel AI SDK.
+const AGENT_NAMES: [&str; 3] = ["gen_ai.agent.name", "agent.name", "ai.telemetry.functionId"];
+/// What Pydantic AI, Strands and any-agent call every agent that its author has not named.
+const DEFAULT_AGENT_NAMES: [&str; 3] = ["agent", "Strands Agents", "any_agent"];
 const MAX_AGENT_NAME_CHARS: usize = 200;
 
 /// What the spans of one trace have said so far.
@@ -76,7 +78,7 @@ impl Trace {
         }
         self.is_gen_ai = true;
         let agent: String = span.text(&AGENT_NAMES).trim().chars().take(MAX_AGENT_NAME_CHARS).collect();
-        if !agent.is_empty() {
+        if !agent.is_empty() && !DEFAULT_AGENT_NAMES.contains(&agent.as_str()) {
             self.agents.extend(span.key().map(|key| (key, (span.start, agent))));
         }
         if self.environment.is_none() && !span.is_evaluator() {

@@ -16,6 +16,7 @@ use crate::{
     },
     interfaces::client::typed,
     recall::compact,
+    scope::Place,
     sharing::transfer::markdown,
 };
 
@@ -50,14 +51,24 @@ pub(super) async fn write(lessons: &mut Lessons, public_banks: &BTreeSet<String>
     file.map(folklore_os::Replacement::commit).transpose().map(drop)
 }
 
+/// The agent that a lesson belongs to. A tool's or a host's part was only learned from one.
+fn owner(line: &LessonLine) -> Option<&str> {
+    if Place::of(&line.fields.tags) == Place::Agent { line.agent_name() } else { None }
+}
+
 fn section(title: &str, lines: &[LessonLine], is_teams: bool) -> String {
     if lines.is_empty() {
         return String::new();
     }
     let about = compact::about(is_teams, lines.iter().map(|line| &line.fields));
     let mut text = format!("## {title} from Folklore\n\nThese are {about}.\n\n");
+    let has_several_agents = BTreeSet::from_iter(lines.iter().filter_map(owner)).len() > 1;
     for (line, number) in lines.iter().zip(1..) {
-        let advice = markdown::without_commands(&compact::whole_advice(&line.fields));
+        let mut advice = compact::whole_advice(&line.fields);
+        if has_several_agents && let Some(name) = owner(line) {
+            advice = format!("Only for the agent {name}:\n{advice}");
+        }
+        let advice = markdown::without_commands(&advice);
         text += &format!("### {number}\n\n{}\n\n", markdown::code_block(&advice));
     }
     text

@@ -17,6 +17,11 @@ pub(super) fn head(run: &RunReport, project: Option<&str>) -> String {
     if !summary.task.is_empty() {
         lines.push(format!("Task: {}", summary.task));
     }
+    lines.extend(summary.agent_name.as_ref().map(|name| format!("Agent: {name}")));
+    // A project's name has its environment.
+    if let (None, Some(environment)) = (project, &summary.environment) {
+        lines.push(format!("Environment: {environment}"));
+    }
     lines.push(match summary.outcome {
         None => "Outcome: none yet, because the run has not ended".to_owned(),
         Some(Outcome::Unknown) => "Outcome: none was reported".to_owned(),

@@ -264,6 +264,7 @@ fn summary(session: &Session, library: &Library) -> RunSummary {
         agent: origin.agent.clone(),
         agent_tag: session.work.first().cloned(),
         agent_name: None,
+        environment: origin.environment().map(String::from),
         steps: session.steps,
         state: String::new(),
         uncertain: 0,

@@ -454,7 +454,7 @@ fn find_receipt(s: &Authorized, FindReceipt { scope, keys, or_begin }: FindRecei
 
 fn review(s: &Authorized, request: api::ReviewRequest) -> ApiResult<api::ReviewQueue> {
     let may_see_words = s.require(Approve).is_ok();
-    let unstored = if may_see_words { Some(s.waiting.review_items(request.bank.as_deref())?) } else { None };
+    let unstored = if may_see_words { Some(s.waiting.review_items(&request)?) } else { None };
     s.admin.review_queue(&request, unstored)
 }
 

@@ -106,5 +106,5 @@ impl Contexts {
 pub(super) fn operator_of(upcoming: &UpcomingRun) -> OperatorText {
     let tools = Vec::from_iter(upcoming.tools.iter().map(|tool| serde_json::json!(tool).to_string()));
     let text = upcoming.system_prompt.as_ref().and_then(|it| OperatorText::new(it, tools.iter().map(String::as_str)));
-    OperatorText::with_agent_name(text, upcoming.agent_name.as_deref()).unwrap_or_default()
+    OperatorText::with_agent_name(text, upcoming.begin.agent_name.as_deref()).unwrap_or_default()
 }

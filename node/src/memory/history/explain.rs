@@ -214,11 +214,12 @@ impl History {
     fn report(
         &self,
         conversations: &Conversations,
-        summary: RunSummary,
+        mut summary: RunSummary,
         names: &[String],
         stored: &[(RunDigest, Run)],
         mut lessons: BTreeSet<LessonId>,
     ) -> ApiResult<RunReport> {
+        self.name_agent(&mut summary);
         let mut sources: Vec<SourceId> = names.iter().map(|name| SourceId::conversation(name)).collect();
         for (key, run) in stored {
             sources.push(SourceId::Run(*key));

@@ -17,6 +17,7 @@ use crate::{
     api::{self, ApiResult, RunSummary, TimeMs},
     banks::archive,
     conversations::Conversations,
+    environment::environment_of,
     learning::{
         episodes::State,
         ingest::{Relation, SourceId},
@@ -222,6 +223,7 @@ impl History {
             agent: redacted(&found.run.agent),
             agent_tag: work_tags(&found.run.tags).next().cloned(),
             agent_name: None,
+            environment: environment_of(&found.run.tags).map(String::from),
             steps: u32::try_from(found.run.steps.len()).unwrap_or(u32::MAX),
             state: String::new(),
             uncertain: 0,

@@ -15,6 +15,7 @@ use folklore_store::{
 
 use crate::{
     api::{self, ApiError, ApiResult, TimeMs},
+    environment::environment_of,
     privacy::sanitize::{Redactions, redacted},
     recall::kind_of_work::work_tags,
 };
@@ -144,6 +145,7 @@ pub(crate) fn to_summary(run: RunInfo) -> api::RunSummary {
         control: false,
         agent_tag: work_tags(&run.tags).next().cloned(),
         agent_name: None,
+        environment: environment_of(&run.tags).map(String::from),
         name: run.name,
         task_key: run.task_key,
         agent: run.agent,

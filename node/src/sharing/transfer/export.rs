@@ -118,6 +118,7 @@ impl Export<'_> {
             reward_milli: evidence.reward_milli,
             attempts: Some(evidence.attempts),
             agent: redacted(&evidence.agent),
+            agent_name: self.ingest.library().agents.name_of(&lesson.tags),
             judged_by: redacted(&evidence.judged_by),
             writer: Some(Writer::of(evidence, &lesson.tags).kind()),
         });
@@ -131,6 +132,10 @@ impl Export<'_> {
     }
 
     fn is_wanted(&self, lesson: &Lesson) -> bool {
+        // Agents in production read the files that are exported for no project.
+        if self.request.for_agents && self.project.is_none() && environment_of(&lesson.tags).is_some() {
+            return false;
+        }
         let is_general = !lesson.tags.has_project();
         let agents = &self.ingest.library().agents;
         self.request.kind.is_none_or(|kind| kind == lesson.kind)

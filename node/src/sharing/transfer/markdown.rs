@@ -5,6 +5,7 @@ use std::io;
 use crate::{
     api::{LessonLine, short_id},
     recall::triggers,
+    scope::Place,
 };
 
 const BEGIN: &str = "<!-- folklore:begin (the next export replaces this section) -->";
@@ -36,7 +37,11 @@ pub(crate) fn lesson(line: &LessonLine, heading: &str) -> String {
     let title = escape(&lesson.title);
     let id = line.id.as_deref().unwrap_or_default();
     let condition = triggers::condition(lesson);
-    let fields = [("When: ", &condition), ("", &lesson.content), ("Not when: ", &lesson.not_when)];
+    let owner = match Place::of(&lesson.tags) {
+        Place::Agent => line.agent_name().map(|name| format!("the agent {name}")).unwrap_or_default(),
+        place => place.to_string(),
+    };
+    let fields = [("For: ", &owner), ("When: ", &condition), ("", &lesson.content), ("Not when: ", &lesson.not_when)];
     let fields = fields.iter().filter(|(_, text)| !text.is_empty()).map(|(label, text)| format!("{label}{text}"));
     let body = code_block(&without_commands(&fields.collect::<Vec<_>>().join("\n")));
     format!("{heading} {title} ({})\n\n{body}\n", short_id(id))

@@ -13,6 +13,7 @@ use super::{
 use crate::{
     api::{AgentStats, ControlComparison, CostPoint, CostTotals, ModelRole, ModelSpending, Money, TimeMs},
     config::settings::Prices,
+    environment,
     stats::{
         agents::{AgentKey, ByAgent, NameOf, NamedKey, with_total},
         billing::Charge,
@@ -91,7 +92,8 @@ impl Usage {
             let samples = samples(activity, shared + own, prices);
             all_samples.extend(&samples);
             let stats = agent_stats(agent, tools, activity, (shared + own).tokens, now);
-            let is_wanted = only.is_none_or(|name| are_same_name(name.trim(), &agent.name));
+            let is_wanted =
+                only.is_none_or(|name| [&agent.name, &stats.name].iter().any(|own| are_same_name(name.trim(), own)));
             if is_wanted && (stats.totals.runs > 0 || !samples.is_empty()) {
                 agents.push((stats, samples));
             }
@@ -161,7 +163,7 @@ fn agent_stats(
     now: TimeMs,
 ) -> AgentStats {
     let mut stats = AgentStats {
-        name: name.clone(),
+        name: environment::join(name, environment::split(&key.project).1),
         tools,
         project: key.project.clone(),
         work: key.work.clone(),
@@ -195,7 +197,7 @@ fn make_names_unique(agents: &mut [AgentStats]) {
     let names: Vec<String> = agents.iter().map(|agent| agent.name.clone()).collect();
     for agent in agents {
         if names.iter().filter(|name| **name == agent.name).count() > 1 {
-            agent.name = format!("{} ({})", agent.name, agent.project);
+            agent.name = format!("{} ({})", agent.name, environment::split(&agent.project).0);
         }
     }
 }

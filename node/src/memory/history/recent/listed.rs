@@ -15,6 +15,7 @@ use folklore_store::{
 
 use crate::{
     api::{self, RunCost, RunOrder, RunSummary},
+    environment,
     memory::history::search::Readable,
     recall::agents::Agents,
     stats::{
@@ -112,7 +113,7 @@ impl Listed {
         if is_work_tag(agent) {
             work.is_some() && may_be_same(work.as_slice(), std::slice::from_ref(agent))
         } else {
-            agents.is_called(work.as_slice(), agent)
+            agents.is_called_in(environment::split(self.project()).1, work.as_slice(), agent)
         }
     }
 

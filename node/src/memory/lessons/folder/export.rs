@@ -1,9 +1,12 @@
 //! Says which file each current rule goes to, and which files must go or be left alone.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    slice,
+};
 
 use folklore_protocol::{Lesson, LessonId};
-use folklore_store::storage::bank::BankInfo;
+use folklore_store::{example::agent::name_in, storage::bank::BankInfo};
 
 use super::{
     Lessons,
@@ -14,7 +17,7 @@ use crate::{
     api::{self, ApiError, ApiResult, OtherBanks},
     banks::engine::local_bank,
     privacy::readers::{Readers, Source},
-    recall::Audience,
+    recall::{Audience, agents::Agents},
     workspace::project,
 };
 
@@ -70,6 +73,7 @@ impl Lessons {
         let wanted = given.iter().filter(|it| names.contains_key(&it.id()) || !changed.contains(&it.id()));
         let agents = &self.ingest.library().agents;
         let mut exported = Vec::from_iter(wanted.map(|it| text::exported(it, names.get(&it.id()).cloned(), agents)));
+        share_folders(&mut exported, folder, agents);
         // Every site then gives new files the same names.
         exported.sort_by(|one, other| (&one.text.title, &one.version).cmp(&(&other.text.title, &other.version)));
         Ok(api::FolderExport {
@@ -99,6 +103,24 @@ impl Lessons {
         names.pop_first().ok_or_else(|| {
             ApiError::not_found("no project has rules yet: to export another's lessons, name it with --project")
         })
+    }
+}
+
+/// Gives the rules of each agent one tag, and so one folder, although some are from before it had its name. That is
+/// the tag of its existing folder, or else that of a name.
+fn share_folders(rules: &mut [api::ExportedRule], folder: &api::RuleFolder, agents: &Agents) {
+    let mut of_rules = Vec::from_iter(rules.iter().filter_map(|rule| rule.agent.clone()));
+    of_rules.sort_by_key(|tag| name_in(tag).is_none());
+    let mut tags_by_name = BTreeMap::new();
+    for tag in folder.files.iter().filter_map(|file| file.agent.clone()).chain(of_rules) {
+        if let Some(name) = agents.name_of(slice::from_ref(&tag)) {
+            tags_by_name.entry(name).or_insert(tag);
+        }
+    }
+    for rule in rules {
+        if let Some(tag) = rule.agent_name.as_ref().and_then(|name| tags_by_name.get(name)) {
+            rule.agent = Some(tag.clone());
+        }
     }
 }
 
