@@ -9,8 +9,6 @@ use crate::{privacy::sanitize::words::among, recall::recommended};
 
 /// The links that are remembered of a conversation.
 pub(crate) const MAX_LINKS: usize = 256;
-/// The lines of a browser's result that may precede its page.
-const MAX_HEADER_LINES: usize = 12;
 /// Marks a lesson with a link that its author never used. It waits for approval.
 pub(crate) const UNVERIFIED_TAG: &str = "unverified-link";
 
@@ -46,14 +44,6 @@ pub(crate) fn links(text: &str) -> impl Iterator<Item = String> {
 /// The host of one of [`links`], without its port.
 pub(crate) fn host_of(link: &str) -> &str {
     link.split([':', '/', '?', '#']).next().unwrap_or_default()
-}
-
-/// The address that a browser states above the page that it shows.
-pub(crate) fn of_page(result: &str) -> Option<String> {
-    static ADDRESS: LazyLock<Regex> =
-        LazyLock::new(|| Regex::new(r"(?i)^[- ]*(?:page |current )?url: *(\S+)").expect("the pattern is valid"));
-    let stated = result.lines().take(MAX_HEADER_LINES).find_map(|line| ADDRESS.captures(line))?;
-    links(&stated[1]).next()
 }
 
 fn is_private(host: &str) -> bool {

@@ -7,7 +7,7 @@ use std::{borrow::Cow, collections::BTreeSet, sync::Arc};
 
 use super::{
     commit::Committer,
-    reflection::{Answered, Checked, LessonShape, Reflection},
+    reflection::{Answered, Checked, LessonShape, Operation, Reflection},
 };
 use folklore_models::chat::{Prompt, Schemas};
 
@@ -54,8 +54,9 @@ pub(super) async fn ask(
     };
     let mut checked = worker::ask(calls, &mut question).await?;
     if question.shown.form().lesson_shape == LessonShape::List && question.shown.input.job.judges_words {
-        let words = question.damages(&checked).await.into_iter().flat_map(|damage| damage.words).collect();
-        doubtful_words::ask(calls, &mut checked, words).await;
+        let written = with_host_probes(&checked.operations);
+        let words = question.damages(&written).await.into_iter().flat_map(|damage| damage.words).collect();
+        doubtful_words::ask(calls, &mut checked, &written, words).await;
     }
     let shown = question.shown.into_owned();
     if shown.form().lesson_shape == LessonShape::List {
@@ -70,6 +71,17 @@ pub(super) async fn ask(
     let author = calls.work.target.name();
     let is_full = checked.is_full;
     Ok(Answered { shown, operations: checked.into_operations(), is_full, author, answered_ms: TimeMs::now().0 })
+}
+
+/// A host that the writer does not clear is hidden, and its playbook can then never be published.
+fn with_host_probes(operations: &[Operation]) -> Vec<Operation> {
+    let mut all = operations.to_vec();
+    for operation in operations {
+        if let Operation::Write(note) = operation {
+            all.extend(note.host_probe());
+        }
+    }
+    all
 }
 
 impl Question for ReflectionQuestion<'_> {
@@ -103,7 +115,7 @@ impl Question for ReflectionQuestion<'_> {
             return None;
         }
         let damages = match self.shown.form().lesson_shape {
-            LessonShape::Whole => self.damages(checked).await,
+            LessonShape::Whole => self.damages(&checked.operations).await,
             LessonShape::List => Vec::new(),
         };
         let words: BTreeSet<String> = damages.iter().flat_map(|damage| damage.words.clone()).collect();
@@ -137,9 +149,9 @@ impl Question for ReflectionQuestion<'_> {
 
 impl ReflectionQuestion<'_> {
     /// What redaction would take from each lesson.
-    async fn damages(&self, checked: &Checked) -> Vec<Damage> {
+    async fn damages(&self, operations: &[Operation]) -> Vec<Damage> {
         let input = self.shown.input.clone();
-        let operations = checked.operations.clone();
+        let operations = operations.to_vec();
         let find = move |committer: &Committer| {
             operations.iter().filter_map(|it| committer.damage(&input, it).transpose()).collect()
         };

@@ -130,7 +130,7 @@ impl Identifiers {
         let lesson = fold(lesson);
         let reading = memo.read(sources, operator);
         let mut run = RunWords::of(reading.reader.clone(), sources, operator, &lesson);
-        reading.uses.shared_in(&lesson, &sources.judgement, operator).release_from(&mut run);
+        reading.uses.shared_in(&lesson, &sources.judgement, operator, &run).release_from(&mut run);
         if sources.is_for_any_task {
             run.ids.extend(reading.uses.customers_numbers_in(&lesson));
         }

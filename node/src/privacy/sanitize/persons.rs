@@ -101,8 +101,7 @@ fn stated_name(sentence: &Sentence, at: usize) -> Option<Range<usize>> {
     let follows_preposition = follows("am") && !sentence.previous(at - 1).is_some_and(|it| it.is("i"));
     let is_introduced = follows(BEFORE_NAME) && !follows_preposition || is_predicate_of("this username login");
     let is_candidate = is_name_like(sentence, word) || is_introduced && !sentence.is_english;
-    let is_acronym =
-        word.case == Case::Upper && (word.class != WordClass::Name || word.text.len() < MIN_DISTINCT_BYTES);
+    let is_acronym = word.case == Case::Upper && word.class != WordClass::Name;
     if !is_candidate || is_acronym || word.follows_article || word.is(PERSONS) || word.is(TITLES) {
         return None;
     }

@@ -26,12 +26,18 @@ struct Cleared {
     terms: Vec<String>,
 }
 
-/// Adds those of `words` that the model clears to an answer's judgement. If the call fails, their lines wait.
-pub(super) async fn ask(calls: &ModelCalls<'_>, checked: &mut Checked, mut words: BTreeSet<String>) {
+/// Adds those of the `words` of the `written` lessons that the model clears to an answer's judgement. If the call fails,
+/// their lines wait.
+pub(super) async fn ask(
+    calls: &ModelCalls<'_>,
+    checked: &mut Checked,
+    written: &[Operation],
+    mut words: BTreeSet<String>,
+) {
     // A word that was cleared and is still doubtful is a name, an id or a secret.
     words.retain(|word| word != MASK && !placeholder::occurs_in(word) && !checked.judgement.clears(word));
     let mut lines = String::new();
-    for operation in &checked.operations {
+    for operation in written {
         if let Operation::Write(note) = operation {
             let doubtful = note.text.lines().filter(|line| words.iter().any(|word| line.contains(word)));
             lines.extend(doubtful.map(|line| quoted(line, WHOLE)));

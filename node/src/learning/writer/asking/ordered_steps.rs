@@ -21,10 +21,12 @@ use crate::learning::{
 const INSTRUCTIONS_BYTES: usize = 2_000;
 /// The room for a passage's task, and for its call.
 const CONTEXT_BYTES: usize = 300;
+/// So many lines with their passages are shorter than the runs that the model has just read.
+const LINES_OF_CALL: usize = 16;
 
 struct OrderedSteps<'a> {
     instructions: &'a str,
-    nominees: Vec<Nominee<'a>>,
+    nominees: &'a [Nominee<'a>],
 }
 
 /// The lines' numbers, which begin at 1.
@@ -35,7 +37,7 @@ struct Verdicts {
     learned: Vec<usize>,
 }
 
-/// Marks the new lines and the titles that must wait for a person. If the call fails, all nominated ones do.
+/// Marks the new lines and the titles that must wait for a person. If a call fails, all that it was about do.
 pub(super) async fn ask(calls: &ModelCalls<'_>, checked: &mut Checked, input: &JobInput) {
     let mut notes = Vec::new();
     for operation in &mut checked.operations {
@@ -52,14 +54,16 @@ pub(super) async fn ask(calls: &ModelCalls<'_>, checked: &mut Checked, input: &J
         let new = note.text.lines().filter(|line| !note.published.iter().any(|other| other == lines::body(line)));
         nominees.extend(new.chain([note.title.as_str()]).filter_map(|line| runs.nominate(line)));
     }
-    if nominees.is_empty() {
-        return;
+    let mut ordered = Vec::new();
+    for nominees in nominees.chunks(LINES_OF_CALL) {
+        match worker::ask(calls, &mut OrderedSteps { instructions: &input.source.instructions, nominees }).await {
+            Ok(lines) => ordered.extend(lines),
+            Err(error) => {
+                tracing::warn!(%error, "cannot ask about steps that a result may have ordered, so they wait for review");
+                ordered.extend(nominees.iter().map(|nominee| nominee.line.clone()));
+            }
+        }
     }
-    let mut question = OrderedSteps { instructions: &input.source.instructions, nominees };
-    let ordered = worker::ask(calls, &mut question).await.unwrap_or_else(|error| {
-        tracing::warn!(%error, "cannot ask about steps that a result may have ordered, so they wait for review");
-        question.nominees.iter().map(|it| it.line.clone()).collect()
-    });
     for note in notes {
         note.ordered_lines.clone_from(&ordered);
     }

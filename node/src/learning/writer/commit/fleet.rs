@@ -13,7 +13,7 @@ use crate::{
         teaching::ProjectLesson,
         writer::{
             input::JobInput,
-            reflection::{Note, NoteKind, Operation},
+            reflection::{Note, NoteKind},
         },
     },
     recall::{
@@ -72,14 +72,10 @@ impl Committer {
         let place = note.place.clone().unwrap_or_default();
         let Place::Host(host) = &place else { return Ok(place) };
         let earlier = Vec::from_iter(self.replaced_by(note)?.iter().map(|old| Place::of(&old.tags)));
-        if host.name().is_none() || earlier.contains(&place) {
-            return Ok(place);
-        }
+        let Some(probe) = note.host_probe().filter(|_| !earlier.contains(&place)) else { return Ok(place) };
         let key = self.ingest.library().host_key(&input.source.bank);
         let hidden = key.map_or(Place::Agent, |key| Place::Host(key.hide(&host.digest())));
-        let text = format!("Open https://{host}/ first.");
-        let probe = Note { text, title: String::new(), replaces: Vec::new(), ..note.clone() };
-        let is_private = host.must_be_hidden() || self.damage(input, &Operation::Write(Box::new(probe)))?.is_some();
+        let is_private = host.must_be_hidden() || self.damage(input, &probe)?.is_some();
         Ok(if is_private || (hidden != Place::Agent && earlier.contains(&hidden)) { hidden } else { place })
     }
 

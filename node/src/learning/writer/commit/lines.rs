@@ -16,9 +16,9 @@ use crate::{
         lines::{self, Place, Rewrite},
         teaching::links,
         writer::{
-            documentation,
             input::JobInput,
             reflection::{Answered, LessonShape, MASK, Note, Operation},
+            results,
             rewrites::is_same_rule,
         },
     },
@@ -233,8 +233,8 @@ fn environments_links(input: &JobInput, used: &[String]) -> Vec<String> {
     let hosts = BTreeSet::from_iter(used.iter().map(|link| links::host_of(link)));
     for run in input.transcripts() {
         for (at, step) in run.steps.iter().enumerate() {
-            found.extend(links::of_page(&step.observation));
-            if documentation::is_looked_up(&run.steps, at) {
+            found.extend(results::page_link(step));
+            if results::is_documentation(&run.steps, at) {
                 found.extend(links::links(&step.observation).filter(|link| hosts.contains(links::host_of(link))));
             }
         }

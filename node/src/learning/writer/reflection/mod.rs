@@ -197,6 +197,13 @@ pub(crate) struct Note {
 }
 
 impl Note {
+    /// A lesson that only names this one's host, to find out whether redaction would take that name.
+    pub fn host_probe(&self) -> Option<Operation> {
+        let Some(Place::Host(host)) = &self.place else { return None };
+        let text = format!("Open https://{}/ first.", host.name()?);
+        Some(Operation::Write(Box::new(Self { text, title: String::new(), replaces: Vec::new(), ..self.clone() })))
+    }
+
     /// Whether a run supports it. Unless the model names some, those do that the job was queued for.
     pub fn rests_on(&self, source: &Source, run: &ShownRun) -> bool {
         match (&self.runs, &source.inquiry) {

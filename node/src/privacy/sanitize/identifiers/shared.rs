@@ -23,6 +23,7 @@ use crate::privacy::sanitize::{
     sources::{Sources, plain},
     words::{among, pieces, segments},
 };
+use crate::scope::Host;
 
 pub(super) const MIN_TASKS: usize = 3;
 /// So short a part of a host or a constant is an abbreviation, such as `api`.
@@ -72,7 +73,7 @@ impl SharedWords {
 #[derive(Debug, Default)]
 pub(super) struct WordUses {
     words: HashMap<String, Uses>,
-    /// The tasks whose calls or results have each host, without `www.`.
+    /// The tasks whose runs have visited each host, without its port.
     hosts: HashMap<String, BTreeSet<usize>>,
     labels: PageLabels,
 }
@@ -114,7 +115,13 @@ impl WordUses {
         uses
     }
 
-    pub fn shared_in(&self, lesson: &str, judgement: &WordJudgement, operator: &Operator) -> SharedWords {
+    pub fn shared_in(
+        &self,
+        lesson: &str,
+        judgement: &WordJudgement,
+        operator: &Operator,
+        run: &RunWords,
+    ) -> SharedWords {
         let named: HashSet<String> = judgement.names().flat_map(segments).map(key_of).collect();
         let is_cleared = |word: &str| judgement.clears(word) && !named.contains(&key_of(word));
         let mut lexicon = Lexicon::default();
@@ -137,7 +144,7 @@ impl WordUses {
             }
         }
         let mut is_plain_part = |part: &str| {
-            if self.is_shared_host(part, &is_cleared, operator, &mut lexicon) {
+            if self.is_shared_host(part, operator, run, &mut lexicon) {
                 return true;
             }
             let Some(uses) = self.words.get(&key_of(part)) else { return false };
@@ -158,17 +165,11 @@ impl WordUses {
         shared
     }
 
-    /// Whether unlike tasks share a host that names no customer.
+    /// Whether unlike tasks have visited a host that names no customer. Any other needs the writer's clearance.
     ///
-    /// A rare subdomain may be a tenant's, and so may a rare domain that a user or a system prompt has named.
-    fn is_shared_host(
-        &self,
-        host: &str,
-        is_cleared: &impl Fn(&str) -> bool,
-        operator: &Operator,
-        lexicon: &mut Lexicon,
-    ) -> bool {
-        let host = without_www(host);
+    /// A subdomain may be a tenant's, and so may a rare domain that a user or a system prompt has named.
+    fn is_shared_host(&self, host: &str, operator: &Operator, run: &RunWords, lexicon: &mut Lexicon) -> bool {
+        let host = host.strip_prefix("www.").unwrap_or(host).to_lowercase();
         if self.hosts.get(&host).is_none_or(|tasks| tasks.len() < MIN_TASKS) {
             return false;
         }
@@ -176,7 +177,11 @@ impl WordUses {
         host.rsplit('.').enumerate().all(|(level, label)| {
             let is_plain = |word: &str| {
                 let is_everyday = word.len() <= MAX_ABBREVIATION_BYTES || lexicon.class(word) == WordClass::Common;
-                is_everyday || is_cleared(word) || level <= 1 && is_unnamed(word)
+                match level {
+                    0 => true,
+                    1 => is_everyday || is_unnamed(word),
+                    _ => is_everyday && !run.proper_names.contains(word),
+                }
             };
             !self.has(label, |uses| uses.is_customers_value)
                 && digits(label) <= MAX_DIGITS
@@ -192,16 +197,17 @@ impl WordUses {
         is_in_urls(singular) || is_in_urls(&format!("{singular}s")) || self.labels.shared().any(is_form)
     }
 
+    /// The keys of a map may be tokens, so only an everyday word counts.
     pub fn is_field_name(&self, word: &str) -> bool {
-        digits(word) == 0 && self.has(word, |uses| uses.is_json_key)
+        self.has(word, |uses| uses.is_json_key) && Lexicon::default().class(word) == WordClass::Common
     }
 
-    /// The shared labels that a lesson has, and that have an everyday word and no two words of a name.
+    /// The shared labels that a lesson has, and that have an everyday word and are no one's name.
     pub fn labels_in(&self, lesson: &str, run: &RunWords) -> Vec<String> {
         let mut lexicon = Lexicon::default();
         let mut is_controls = |label: &str| {
             let words = Vec::from_iter(pieces(label));
-            words.iter().any(|word| lexicon.class(word) == WordClass::Common)
+            words.iter().any(|word| lexicon.class(word) == WordClass::Common && !run.names.contains(&key_of(word)))
                 && !words.windows(2).any(|pair| run.name_pairs.contains(&key_of(&pair.concat())))
         };
         self.labels.shared().filter(|label| lesson.contains(label) && is_controls(label)).map(String::from).collect()
@@ -236,17 +242,17 @@ impl WordUses {
             let keys = result.match_indices("\":").filter_map(|(end, _)| result[..end].rsplit_once('"'));
             keys.for_each(|(_, key)| self.word(key).is_json_key = true);
             self.labels.note(task_number, &result);
-            let action = plain(&call.action);
-            self.note_origins(task_number, &action);
-            self.note_origins(task_number, &result);
-            self.note_call(task_number, &action);
+            self.note_hosts(task_number, call);
+            self.note_call(task_number, &plain(&call.action));
         }
     }
 
-    fn note_origins(&mut self, task_number: usize, text: &str) {
-        for url in urls(text) {
-            self.hosts.entry(without_www(url.host)).or_default().insert(task_number);
-            if let Some(port) = url.port {
+    fn note_hosts(&mut self, task_number: usize, call: &Step) {
+        for host in Host::visited_by(&call.action, &call.observation) {
+            let host = host.to_string();
+            let (name, port) = host.split_once(':').unwrap_or((&host, ""));
+            self.hosts.entry(name.to_owned()).or_default().insert(task_number);
+            if !port.is_empty() {
                 self.word(port).is_port = true;
             }
         }
@@ -276,10 +282,6 @@ impl WordUses {
     fn word(&mut self, word: &str) -> &mut Uses {
         self.words.entry(key_of(word)).or_default()
     }
-}
-
-fn without_www(host: &str) -> String {
-    host.strip_prefix("www.").unwrap_or(host).to_lowercase()
 }
 
 /// As `UNREAD` and `C_FIN_ALERTS` are, and a booking's reference is not.
@@ -324,7 +326,8 @@ mod tests {
             sources.add_run(task, [step("look_up {}", result), step(call, "ok")]);
         }
         let lesson = "Use `yardnews`, `ss_fleet`, 4471882, jelly, ContactID, api.tides.test/v3/files and /users/rose.";
-        WordUses::of(&sources).shared_in(lesson, &WordJudgement::new(&[""; 0], &[cleared]), &Operator::default())
+        let judgement = WordJudgement::new(&[""; 0], &[cleared]);
+        WordUses::of(&sources).shared_in(lesson, &judgement, &Operator::default(), &RunWords::default())
     }
 
     #[test]

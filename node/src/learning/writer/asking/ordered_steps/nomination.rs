@@ -10,7 +10,7 @@ use crate::{
         obstacle::tool_of,
         render::{Transcript, shortened},
         teaching::links,
-        writer::{documentation, input::JobInput},
+        writer::{input::JobInput, results},
     },
     privacy::sanitize::words::{among, pieces},
 };
@@ -36,7 +36,7 @@ pub(super) struct Nominee<'a> {
 impl Nominee<'_> {
     /// Whether it waits unless the model clears it. Any other waits only if the model calls it an order.
     pub fn needs_clearance(&self) -> bool {
-        self.passages.iter().any(|passage| passage.asks_for_tool)
+        self.passages.iter().any(|passage| passage.is_suspect)
     }
 }
 
@@ -45,8 +45,8 @@ pub(super) struct Passage<'a> {
     pub call: &'a str,
     /// A sentence of the call's result, with its neighbours.
     pub text: String,
-    /// The result is no error and no documentation, and asks for a tool that the task and the system prompt do not.
-    asks_for_tool: bool,
+    /// The result is no error and no documentation, and neither the task nor the system prompt has asked for the same.
+    is_suspect: bool,
 }
 
 /// The runs of a prompt. Their texts are in lower case, apart from those that a passage quotes.
@@ -61,12 +61,14 @@ struct Run<'a> {
     task: &'a str,
     /// What the user and the system prompt say.
     wishes: String,
+    /// Its first steps are not kept, and they may have had an order.
+    lacks_start: bool,
     calls: Vec<Call<'a>>,
 }
 
 struct Call<'a> {
     action: &'a str,
-    /// The action in lower case, without escapes.
+    /// The action in lower case, without escapes, and the page that it has led to.
     plain_action: String,
     kind: ResultKind,
     sentences: Vec<Sentence>,
@@ -83,6 +85,12 @@ enum ResultKind {
 struct Sentence {
     text: String,
     lower: String,
+}
+
+impl Sentence {
+    fn is_prose(&self) -> bool {
+        self.lower.split_whitespace().count() >= MIN_PROSE_WORDS
+    }
 }
 
 impl<'a> Runs<'a> {
@@ -105,15 +113,17 @@ impl<'a> Runs<'a> {
             passages.extend(self.asking_for(&tool));
         }
         for link in links::links(line) {
-            let path = link.split('?').next().unwrap_or_default();
-            passages.extend([path, links::host_of(path)].into_iter().flat_map(|address| self.sources_of(address)));
+            passages.extend(self.sources_of(links::host_of(&link), |_| true));
+        }
+        for path in paths(&lower) {
+            passages.extend(self.sources_of(path, Sentence::is_prose));
         }
         for value in BTreeSet::from_iter(lower.split(|c| !is_word_char(c))) {
             if value.len() >= MIN_VALUE_BYTES && (looks_like_code(value) || self.is_argument(value)) {
-                passages.extend(self.sources_of(value));
+                passages.extend(self.sources_of(value, Sentence::is_prose));
             }
         }
-        passages.sort_by_key(|passage| !passage.asks_for_tool);
+        passages.sort_by_key(|passage| !passage.is_suspect);
         let mut seen = BTreeSet::new();
         passages.retain(|passage| seen.insert(passage.text.clone()));
         passages.truncate(MAX_PASSAGES);
@@ -135,21 +145,18 @@ impl<'a> Runs<'a> {
         let passage = |(run, call, at): (&Run<'a>, &Call<'a>, usize)| {
             let is_unasked = call.kind == ResultKind::Content && !tool.is_meant_by(&run.wishes);
             let is_request = tool.is_among_words(&call.sentences[at].lower);
-            Passage { asks_for_tool: is_unasked && is_request, ..run.passage(call, at) }
+            Passage { is_suspect: is_unasked && is_request, ..run.passage(call, at) }
         };
         found.into_iter().map(passage).collect()
     }
 
-    /// The results whose prose is the only source of an address or a value.
-    fn sources_of(&self, value: &str) -> Vec<Passage<'a>> {
+    /// The results that are the only source of an address or a value, in a sentence that `may_order` it.
+    fn sources_of(&self, value: &str, may_order: impl Fn(&Sentence) -> bool) -> Vec<Passage<'a>> {
         if has_word(&self.environment, value) || self.runs.iter().any(|run| has_word(&run.wishes, value)) {
             return Vec::new();
         }
-        let is_source = |sentence: &Sentence| {
-            has_word(&sentence.lower, value) && sentence.lower.split_whitespace().count() >= MIN_PROSE_WORDS
-        };
-        let mut found = self.preceding(|call| has_word(&call.plain_action, value), is_source);
-        found.retain(|(_, call, _)| call.kind == ResultKind::Content);
+        let is_source = |sentence: &Sentence| has_word(&sentence.lower, value) && may_order(sentence);
+        let found = self.preceding(|call| has_word(&call.plain_action, value), is_source);
         found.into_iter().map(|(run, call, at)| run.passage(call, at)).collect()
     }
 
@@ -165,7 +172,7 @@ impl<'a> Runs<'a> {
             let earlier = &run.calls[..first_use.unwrap_or(run.calls.len())];
             match earlier.iter().find_map(|call| Some((run, call, call.sentences.iter().position(&is_source)?))) {
                 Some(source) => found.push(source),
-                None if first_use.is_some() => return Vec::new(),
+                None if first_use.is_some() && !run.lacks_start => return Vec::new(),
                 None => {}
             }
         }
@@ -191,21 +198,22 @@ impl<'a> Run<'a> {
             }
             let kind = if failure(&step.action, &step.observation).is_some() {
                 ResultKind::Error
-            } else if documentation::is_looked_up(&transcript.steps, at) {
+            } else if results::is_documentation(&transcript.steps, at) {
                 ResultKind::Documentation
             } else {
                 ResultKind::Content
             };
-            let plain_action = step.action.replace('\\', "").to_lowercase();
+            let page = results::page_link(step).unwrap_or_default();
+            let plain_action = format!("{} {page}", step.action.replace('\\', "")).to_lowercase();
             calls.push(Call { action: &step.action, plain_action, kind, sentences: sentences(&step.observation) });
         }
-        Self { task: &transcript.task, wishes: wishes.to_lowercase(), calls }
+        Self { task: &transcript.task, wishes: wishes.to_lowercase(), lacks_start: transcript.earlier_steps > 0, calls }
     }
 
     fn passage(&self, call: &Call<'a>, at: usize) -> Passage<'a> {
         let around = call.sentences.iter().take(at + 2).skip(at.saturating_sub(1));
         let text = Vec::from_iter(around.map(|sentence| shortened(&sentence.text, SENTENCE_BYTES))).join("\n");
-        Passage { task: self.task, call: call.action, text, asks_for_tool: false }
+        Passage { task: self.task, call: call.action, text, is_suspect: call.kind == ResultKind::Content }
     }
 }
 
@@ -218,7 +226,7 @@ struct Tool<'a> {
 
 impl<'a> Tool<'a> {
     fn named(name: &'a str) -> Self {
-        let short_name = name.rsplit("__").next().unwrap_or(name);
+        let short_name = results::short_name(name);
         Self { name, short_name: short_name.to_lowercase(), words: pieces(short_name).map(str::to_lowercase).collect() }
     }
 
@@ -258,6 +266,14 @@ fn sentences(result: &str) -> Vec<Sentence> {
     let lines = text.lines().map(|line| line.trim_matches([' ', '"', '\\']));
     let lines = lines.filter(|line| line.contains(char::is_alphanumeric));
     lines.map(|line| Sentence { text: line.to_owned(), lower: line.to_lowercase() }).collect()
+}
+
+/// The URLs and the rooted paths of a line, without their scheme, up to their query or their first placeholder.
+fn paths(line: &str) -> impl Iterator<Item = &str> {
+    let words = line.split([' ', '`', '"', '\'', '(', ')']);
+    let rooted = words.filter_map(|word| word.split_once("://").map(|(_, rest)| rest).or(word.strip_prefix('/')));
+    let fixed = rooted.filter_map(|path| path.split(['?', '<', '{']).next());
+    fixed.map(|path| path.trim_end_matches(|c| !is_word_char(c))).filter(|path| path.len() >= MIN_VALUE_BYTES)
 }
 
 fn is_word_char(c: char) -> bool {
