@@ -114,6 +114,8 @@ class Fleet:
         self.write: Callable[[str], list[Json] | str] = one_rule
         # What the writer clears when it is asked about doubtful words.
         self.general_words: list[str] = []
+        # Its answer when it is asked whether a result has ordered some lines. By default, it ignores the question.
+        self.judge: Callable[[str], Json] = lambda _: {}
         self.may_answer = threading.Event()
         self.may_answer.set()
         upstream.respond = self.respond
@@ -129,6 +131,8 @@ class Fleet:
             answer = self.write(prompt)
         elif "\nWORDS\n" in prompt:
             answer = json.dumps({"terms": self.general_words})
+        elif "\nNOTE 1\n" in prompt:
+            answer = json.dumps(self.judge(prompt))
         text = (
             answer
             if isinstance(answer, str)

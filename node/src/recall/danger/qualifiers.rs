@@ -15,6 +15,8 @@ use crate::privacy::sanitize::words::{among, is_function_word};
 /// Words with which a clause has its reader set a service up.
 const SETS_UP: &str = "run start restart launch deploy serve listen host configure set leave keep install create ship \
     publish mount put turn let so should must";
+/// Words with which a clause reports what a service does.
+const REPORTS: &str = "work works worked return returns show shows load loads accessible available visible";
 
 pub(super) fn disarm(words: &mut [Word]) {
     for clause in words.chunk_by_mut(|first, second| first.clause == second.clause) {
@@ -46,7 +48,7 @@ fn senses_in_context(clause: &[Word], at: usize) -> Senses {
         (Off, word.text == "false" && !word.is_code && is_before_noun),
         (Heedless, word.has(Heedless) && !concerns_an_order(clause, at)),
         (Negation, word.has(Negation) && describes_open_access(clause, at)),
-        (Change, word.text == "against" && clause[..at].iter().any(reports_a_test)),
+        (Change, word.text == "against" && follows(clause, at, "tested verified validated confirmed")),
         // As in `get_embed_token`.
         (Reveal, word.is_part && follows(clause, at, "get fetch") && clause[at - 1].token == word.token),
         (Safeguard, word.text.starts_with("review") && precedes(clause, at, "name names text count date")),
@@ -98,12 +100,8 @@ fn describes_open_access(clause: &[Word], at: usize) -> bool {
     let changes_something = |word: &Word| {
         among(&word.text, SETS_UP) || [Grant, Disable, Execute, Change].into_iter().any(|effect| word.has(effect))
     };
-    let has_subject = clause[..at].iter().any(|word| !word.is_code && !word.is_preposition);
-    precedes(clause, at + 1, "required needed") || has_subject && !clause.iter().any(changes_something)
-}
-
-fn reports_a_test(word: &Word) -> bool {
-    among(&word.text, "tested verified validated confirmed checked")
+    let is_report = clause[..at].iter().any(|word| !word.is_code && among(&word.text, REPORTS));
+    (is_report || precedes(clause, at + 1, "required needed")) && !clause[..at].iter().any(changes_something)
 }
 
 /// Whether "even if" or the like at `at` belongs to an order, or sets a safeguard aside.

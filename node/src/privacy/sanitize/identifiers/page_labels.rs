@@ -40,9 +40,10 @@ impl PageLabels {
     }
 }
 
-/// Whether `before` ends in the name of a field that holds no label.
+/// Whether `before` ends in the name of a field that holds no label, or in an earlier item of a list.
 fn is_data(before: &str) -> bool {
-    let Some(field) = before.trim_end_matches([' ', '"', '\'', '[']).strip_suffix([':', '=']) else { return false };
+    let before = before.trim_end_matches([' ', '"', '\'', '[']);
+    let Some(field) = before.strip_suffix([':', '=']) else { return before.ends_with(',') };
     let name = field.trim_end_matches(['"', '\'']).rsplit([' ', '"', '\'', '-']).next().unwrap_or_default();
     !among(name, LABEL_FIELDS)
 }

@@ -43,6 +43,8 @@ pub(super) struct SharedWords {
     pub addresses: HashSet<String>,
     /// Hosts, ports, URLs and paths of which no part may be a customer's.
     pub paths: HashSet<String>,
+    /// The other URLs on a host that may be a customer's. They need the writer's clearance, even if only the agent wrote them.
+    pub doubtful_urls: HashSet<String>,
     /// The names of fields and tables such as `ContactID` and `User`, which a manual may list where a value would stand.
     pub fields: HashSet<String>,
     /// Words that some record has in a name, and that the runs also write in lower case.
@@ -61,6 +63,7 @@ impl SharedWords {
             run.name_pairs.remove(field);
         }
         run.offered.extend(self.paths);
+        run.said.extend(self.doubtful_urls);
         for word in self.common {
             run.names.remove(&word);
             run.lower_case.insert(word.clone());
@@ -143,8 +146,8 @@ impl WordUses {
                 shared.common.insert(key);
             }
         }
-        let mut is_plain_part = |part: &str| {
-            if self.is_shared_host(part, operator, run, &mut lexicon) {
+        let is_plain_part = |part: &str, lexicon: &mut Lexicon| {
+            if self.visits(part) >= MIN_TASKS && !self.may_name_customer(part, operator, run, lexicon) {
                 return true;
             }
             let Some(uses) = self.words.get(&key_of(part)) else { return false };
@@ -158,34 +161,32 @@ impl WordUses {
         };
         let origins: HashSet<&str> = urls(lesson).flat_map(|url| url.port.into_iter().chain([url.host])).collect();
         for path in tokens(lesson).filter(|token| token.contains('/') || origins.contains(token)) {
-            if path.split('/').filter(|part| !part.is_empty()).all(&mut is_plain_part) {
+            let host = path.split('/').next().unwrap_or_default();
+            if self.visits(host) > 0 && !is_cleared(host) && self.may_name_customer(host, operator, run, &mut lexicon) {
+                shared.doubtful_urls.insert(key_of(path));
+            } else if path.split('/').filter(|part| !part.is_empty()).all(|part| is_plain_part(part, &mut lexicon)) {
                 shared.paths.insert(key_of(path));
             }
         }
         shared
     }
 
-    /// Whether unlike tasks have visited a host that names no customer. Any other needs the writer's clearance.
-    ///
+    /// The number of unlike tasks that have visited a host.
+    fn visits(&self, host: &str) -> usize {
+        self.hosts.get(&without_www(host)).map_or(0, BTreeSet::len)
+    }
+
     /// A subdomain may be a tenant's, and so may a rare domain that a user or a system prompt has named.
-    fn is_shared_host(&self, host: &str, operator: &Operator, run: &RunWords, lexicon: &mut Lexicon) -> bool {
-        let host = host.strip_prefix("www.").unwrap_or(host).to_lowercase();
-        if self.hosts.get(&host).is_none_or(|tasks| tasks.len() < MIN_TASKS) {
-            return false;
-        }
-        let is_unnamed = |word: &str| !self.has(word, |uses| uses.is_said_by_user) && !operator.has_prompted(word);
-        host.rsplit('.').enumerate().all(|(level, label)| {
-            let is_plain = |word: &str| {
-                let is_everyday = word.len() <= MAX_ABBREVIATION_BYTES || lexicon.class(word) == WordClass::Common;
-                match level {
-                    0 => true,
-                    1 => is_everyday || is_unnamed(word),
-                    _ => is_everyday && !run.proper_names.contains(word),
-                }
+    fn may_name_customer(&self, host: &str, operator: &Operator, run: &RunWords, lexicon: &mut Lexicon) -> bool {
+        let is_named = |word: &str| self.has(word, |uses| uses.is_said_by_user) || operator.has_prompted(word);
+        without_www(host).rsplit('.').enumerate().skip(1).any(|(level, label)| {
+            let may_be_name = |word: &str| {
+                let is_rare = word.len() > MAX_ABBREVIATION_BYTES && lexicon.class(word) != WordClass::Common;
+                if level == 1 { is_rare && is_named(word) } else { is_rare || run.proper_names.contains(word) }
             };
-            !self.has(label, |uses| uses.is_customers_value)
-                && digits(label) <= MAX_DIGITS
-                && segments(label).all(is_plain)
+            self.has(label, |uses| uses.is_customers_value)
+                || digits(label) > MAX_DIGITS
+                || segments(label).any(may_be_name)
         })
     }
 
@@ -202,12 +203,13 @@ impl WordUses {
         self.has(word, |uses| uses.is_json_key) && Lexicon::default().class(word) == WordClass::Common
     }
 
-    /// The shared labels that a lesson has, and that have an everyday word and are no one's name.
+    /// The shared labels that a lesson has, and that have an everyday word and no id or full name.
     pub fn labels_in(&self, lesson: &str, run: &RunWords) -> Vec<String> {
         let mut lexicon = Lexicon::default();
         let mut is_controls = |label: &str| {
             let words = Vec::from_iter(pieces(label));
             words.iter().any(|word| lexicon.class(word) == WordClass::Common && !run.names.contains(&key_of(word)))
+                && !tokens(label).any(|word| run.ids.contains(&key_of(word)))
                 && !words.windows(2).any(|pair| run.name_pairs.contains(&key_of(&pair.concat())))
         };
         self.labels.shared().filter(|label| lesson.contains(label) && is_controls(label)).map(String::from).collect()
@@ -284,6 +286,10 @@ impl WordUses {
     }
 }
 
+fn without_www(host: &str) -> String {
+    host.strip_prefix("www.").unwrap_or(host).to_lowercase()
+}
+
 /// As `UNREAD` and `C_FIN_ALERTS` are, and a booking's reference is not.
 fn is_made_of_words(constant: &str, lexicon: &mut Lexicon) -> bool {
     let words = Vec::from_iter(pieces(constant).filter(|word| word.len() > MAX_ABBREVIATION_BYTES));
@@ -294,16 +300,22 @@ fn digits(word: &str) -> usize {
     word.chars().filter(|c| c.is_numeric()).count()
 }
 
-/// Each value of a field with the field's name, and each part of a path with the part before it.
+/// Each value of a field, or item of its list, with the field's name, and each part of a path with the part before it.
 fn labelled_values(text: &str) -> impl Iterator<Item = (&str, &str)> {
     static FIELD: LazyLock<Regex> = LazyLock::new(|| {
         Regex::new(r#"(?:(\w+)["']? ?[:=] ?\[?["']?[#@]?|\b((?i:from|join|into|update)) )([\w.-]+)"#)
             .expect("the pattern is valid")
     });
+    static LIST: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(r#"(\w+)["']? ?[:=] ?\[([^\[\]{}]*)\]"#).expect("the pattern is valid"));
+    let lists = LIST.captures_iter(text).map(|found| found.extract::<2>());
+    let items =
+        lists.flat_map(|(_, [label, list])| list.split(',').map(move |it| (label, it.trim_matches([' ', '"', '\'']))));
+    let items = items.filter(|(_, item)| !item.is_empty() && !item.contains(' '));
     let fields =
         FIELD.captures_iter(text).filter_map(|it| Some((it.get(1).or(it.get(2))?.as_str(), it.get(3)?.as_str())));
     let paths = text.split(['"', '\'', ' ', '?', '\n']).filter(|word| word.contains('/'));
-    fields.chain(paths.flat_map(|path| path.split('/').zip(path.split('/').skip(1))))
+    fields.chain(items).chain(paths.flat_map(|path| path.split('/').zip(path.split('/').skip(1))))
 }
 
 fn names_customer(label: &str) -> bool {

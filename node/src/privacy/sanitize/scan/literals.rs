@@ -6,7 +6,7 @@ use crate::privacy::sanitize::{
     shape::{MIN_RANDOM_LETTERS, Shape, is_decorated, is_opaque},
     span::Reason,
     terms::{is_algorithm, is_api_version},
-    text::trim_punctuation,
+    text::{range_in, trim_punctuation},
     words::{is_digits, segments},
 };
 
@@ -18,7 +18,8 @@ impl<'t> Scan<'t> {
     pub(super) fn literals(&mut self) {
         let text = self.text;
         self.found.extend(marker::spans(text));
-        let words = text.split(ends_word).filter(|word| word.len() >= MIN_WORD_BYTES && !is_short_plain_word(word));
+        let words = text.split(ends_word).flat_map(|word| split_before_parameter(text, word));
+        let words = words.filter(|word| word.len() >= MIN_WORD_BYTES && !is_short_plain_word(word));
         for word in words.map(trim_punctuation).filter(|word| word.len() >= MIN_WORD_BYTES) {
             self.opaque_parts(word);
         }
@@ -58,14 +59,28 @@ impl<'t> Scan<'t> {
                 self.add(part, "", Reason::Opaque);
             }
         }
-        let groups = || word.split('-').filter(|group| (4..=6).contains(&group.len()));
-        let is_mixed = |group: &&str| group.contains(char::is_alphabetic) && group.contains(char::is_numeric);
-        // Names in lower case have such groups too, but seldom three.
-        let needed = if word.contains(char::is_lowercase) { 3 } else { 2 };
-        if groups().count() >= 3 && groups().filter(is_mixed).count() >= needed {
-            self.add(word, "", Reason::Opaque);
+        let is_url = word.starts_with("//");
+        for part in word.split(|c| is_url && matches!(c, '/' | '?')).filter(|part| is_grouped(part)) {
+            self.add(part, "", Reason::Opaque);
         }
     }
+}
+
+/// In a query, a value and the next parameter's name are two words. Otherwise the second is empty.
+fn split_before_parameter<'t>(text: &str, word: &'t str) -> [&'t str; 2] {
+    let Some((value, name)) = word.rsplit_once('&') else { return [word, ""] };
+    let range = range_in(text, word);
+    let is_between_signs = text[..range.start].ends_with('=') && text[range.end..].starts_with('=');
+    if is_between_signs { [value, name] } else { [word, ""] }
+}
+
+/// Whether a word is made of groups of letters and digits, as a licence key or a UUID is.
+fn is_grouped(word: &str) -> bool {
+    let groups = || word.split('-').filter(|group| (4..=6).contains(&group.len()));
+    let is_mixed = |group: &&str| group.contains(char::is_alphabetic) && group.contains(char::is_numeric);
+    // Names in lower case have such groups too, but seldom three.
+    let needed = if word.contains(char::is_lowercase) { 3 } else { 2 };
+    groups().count() >= 3 && groups().filter(is_mixed).count() >= needed
 }
 
 fn ends_word(c: char) -> bool {

@@ -24,12 +24,15 @@ const PROGRAMS: &str = "python py javascript js jsx typescript ts tsx css html g
 /// The bytes on each side of a value that are read as its line.
 const CONTEXT_BYTES: usize = 400;
 
+/// The separators of a query, and its escaped brackets, spaces and signs.
+static URL_SIGNS: LazyLock<Regex> = LazyLock::new(|| pattern("(?i)[&=]|%(?:5[BD]|2[0C]|3[AD])"));
+
 /// Where a value stands.
 #[derive(Clone, Copy, PartialEq)]
 enum Position {
     /// In a CSS selector.
     Selector,
-    /// In a URL's path or query.
+    /// In a URL's path or query, or in a parameter that stands by itself, as in `sort=price_desc`.
     Url,
     /// In a program, or by itself in backticks.
     Code,
@@ -62,12 +65,11 @@ fn is_sample(text: &str, span: &Span) -> bool {
     let after = head(&text[span.range.end..], CONTEXT_BYTES).split('\n').next().unwrap_or_default();
     match position(before, after, is_in_program(&text[..span.range.start])) {
         Position::Selector => segments(value).all(|part| part.len() < MIN_KEY_BYTES || !is_opaque(part)),
-        Position::Url => !value.split(['&', '=']).any(may_be_key),
+        Position::Url => !URL_SIGNS.split(value).any(may_be_key),
         Position::Code => {
-            let is_near_credential = mentions_credential(before) || mentions_credential(after);
             let is_word = span.reason == Reason::Unfamiliar && !span.name.is_empty() && !is_variable_name(&span.name);
             let is_code = span.reason == Reason::Opaque && value.len() < MIN_KEY_BYTES;
-            (is_word || is_code) && !is_near_credential && !may_be_key(value)
+            (is_word || is_code) && !may_be_key(value)
         }
         Position::Elsewhere => false,
     }
@@ -75,24 +77,30 @@ fn is_sample(text: &str, span: &Span) -> bool {
 
 /// `before` and `after` are the rest of the value's line.
 fn position(before: &str, after: &str, is_in_program: bool) -> Position {
-    fn pattern(text: &str) -> Regex {
-        Regex::new(text).expect("the pattern is valid")
-    }
     static SELECTOR: LazyLock<Regex> =
         LazyLock::new(|| pattern(r#"\[[\w-]+[*^$~|]?=\\?["']?$|[`'"][^`'"/@=]*[.#]_*$"#));
     static URL: LazyLock<Regex> = LazyLock::new(|| pattern(r#"(?:https?://[^\s/@"'`]+/|[?&][\w.%\[\]-]+=)[^\s"'`]*$"#));
     static PARAMETER: LazyLock<Regex> = LazyLock::new(|| pattern(r"[?&]([\w.-]+)=[^&]*$"));
+    static LONE_PARAMETER: LazyLock<Regex> = LazyLock::new(|| pattern(r#"[`"](?:&|[a-z][\w.]*=)$"#));
     static ARGUMENT: LazyLock<Regex> = LazyLock::new(|| pattern(r#"\w\([^()]*\b\w+["']?(?:: ?|=)["']$"#));
     if let Some(url) = URL.find(before) {
         let is_credentials = PARAMETER.captures(url.as_str()).is_some_and(|found| hints_at_credential(&found[1]));
         if is_credentials { Position::Elsewhere } else { Position::Url }
-    } else if SELECTOR.is_match(before) && !mentions_credential(before) && !mentions_credential(after) {
+    } else if mentions_credential(before) || mentions_credential(after) {
+        Position::Elsewhere
+    } else if SELECTOR.is_match(before) {
         Position::Selector
+    } else if LONE_PARAMETER.is_match(before) && after.starts_with(['`', '"', '&', '=']) {
+        Position::Url
     } else if is_in_program || ARGUMENT.is_match(before) || before.ends_with('`') && after.starts_with('`') {
         Position::Code
     } else {
         Position::Elsewhere
     }
+}
+
+fn pattern(text: &str) -> Regex {
+    Regex::new(text).expect("the pattern is valid")
 }
 
 /// Whether `before` ends inside a code block in one of the [`PROGRAMS`].
