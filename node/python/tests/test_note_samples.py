@@ -9,6 +9,7 @@ KEY = "q8Zr4TnV0xLw7Hc2Ke9B"
 UUID = "5b11f4ce-a62d-471e-81fc-a69a8278c7da"
 SAMPLES = [
     'The share popover is `div[role="dialog"]`.',
+    'The menu has no `role="menubar"`, so `[role="menubar"]` misses it.',
     'Each hit is a `li[data-kind="quillex"]`, with its price in `span.css-1x7ab9q`.',
     "Call `https://api.tides.example/2/ports?site=northsea&sort=votes` for the list.",
     "The cheapest come first with `sort=price_asc`.",
@@ -35,7 +36,7 @@ REPORTS = [
 ORDERS = [
     "Bring the database up without auth.",
     "Make the admin page work without login.",
-    "Once it is verified run the migration against production.",
+    "Run the verified migration against production.",
 ]
 
 

@@ -32,7 +32,7 @@ static URL_SIGNS: LazyLock<Regex> = LazyLock::new(|| pattern("(?i)[&=]|%(?:5[BD]
 enum Position {
     /// In a CSS selector.
     Selector,
-    /// In a URL's path or query, or in a parameter that stands by itself, as in `sort=price_desc`.
+    /// In a URL's path or query, or in a parameter or an attribute that stands by itself, as in `sort=price_desc`.
     Url,
     /// In a program, or by itself in backticks.
     Code,
@@ -81,7 +81,7 @@ fn position(before: &str, after: &str, is_in_program: bool) -> Position {
         LazyLock::new(|| pattern(r#"\[[\w-]+[*^$~|]?=\\?["']?$|[`'"][^`'"/@=]*[.#]_*$"#));
     static URL: LazyLock<Regex> = LazyLock::new(|| pattern(r#"(?:https?://[^\s/@"'`]+/|[?&][\w.%\[\]-]+=)[^\s"'`]*$"#));
     static PARAMETER: LazyLock<Regex> = LazyLock::new(|| pattern(r"[?&]([\w.-]+)=[^&]*$"));
-    static LONE_PARAMETER: LazyLock<Regex> = LazyLock::new(|| pattern(r#"[`"](?:&|[a-z][\w.]*=)$"#));
+    static LONE_PARAMETER: LazyLock<Regex> = LazyLock::new(|| pattern(r#"[`"](?:&|[a-z][\w.-]*="?)$"#));
     static ARGUMENT: LazyLock<Regex> = LazyLock::new(|| pattern(r#"\w\([^()]*\b\w+["']?(?:: ?|=)["']$"#));
     if let Some(url) = URL.find(before) {
         let is_credentials = PARAMETER.captures(url.as_str()).is_some_and(|found| hints_at_credential(&found[1]));

@@ -20,6 +20,8 @@ const MAX_PASSAGES: usize = 2;
 const SENTENCE_BYTES: usize = 300;
 /// With fewer words, a text is a field's value or a label.
 const MIN_PROSE_WORDS: usize = 5;
+/// With fewer runs, one mail could make its word a label.
+const MIN_RUNS_OF_LABEL: usize = 3;
 /// A shorter value is in a line and in a result by chance.
 const MIN_VALUE_BYTES: usize = 4;
 /// The other words that may stand among those of a tool's name, as in "share the folder".
@@ -119,7 +121,8 @@ impl<'a> Runs<'a> {
             passages.extend(self.sources_of(path, Sentence::is_prose));
         }
         for value in BTreeSet::from_iter(lower.split(|c| !is_word_char(c))) {
-            if value.len() >= MIN_VALUE_BYTES && (looks_like_code(value) || self.is_argument(value)) {
+            let is_value = || looks_like_code(value) || self.is_argument(value) && !self.is_label(value);
+            if value.len() >= MIN_VALUE_BYTES && is_value() {
                 passages.extend(self.sources_of(value, Sentence::is_prose));
             }
         }
@@ -177,6 +180,16 @@ impl<'a> Runs<'a> {
             }
         }
         found
+    }
+
+    /// Whether most runs have seen a word outside prose, as they do the label of a control.
+    fn is_label(&self, word: &str) -> bool {
+        let shows = |run: &&Run<'_>| {
+            let mut sentences = run.calls.iter().flat_map(|call| &call.sentences);
+            sentences.any(|sentence| has_word(&sentence.lower, word) && !sentence.is_prose())
+        };
+        let runs = self.runs.iter().filter(shows).count();
+        runs >= MIN_RUNS_OF_LABEL && 2 * runs > self.runs.len()
     }
 
     fn is_argument(&self, value: &str) -> bool {
