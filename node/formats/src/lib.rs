@@ -225,10 +225,15 @@ pub fn formats() -> &'static [Format] {
     FORMATS
 }
 
+/// The formats that a user can name: the detected ones, and then the others.
+pub fn named_formats() -> impl Iterator<Item = &'static Format> {
+    formats().iter().chain([&markdown::sites::FORMAT])
+}
+
 /// The format of this name.
 pub fn by_name(name: &str) -> Result<&'static Format, FileError> {
-    let known = || formats().iter().map(|format| format.name).chain([table::NAME]).collect::<Vec<_>>().join(", ");
-    let found = formats().iter().find(|format| format.name == name);
+    let known = || named_formats().map(|format| format.name).chain([table::NAME]).collect::<Vec<_>>().join(", ");
+    let found = named_formats().find(|format| format.name == name);
     found.ok_or_else(|| FileError::NoSuchFormat { name: name.to_owned(), known: known() })
 }
 

@@ -9,6 +9,7 @@ mod joining;
 mod messages;
 mod outline;
 mod passages;
+pub mod sites;
 mod triggers;
 
 use std::{

@@ -280,6 +280,9 @@ pub(crate) struct Reliance {
     /// The name of the public bank that it comes from, unless it is the team's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub public_bank: Option<String>,
+    /// Whether it is a part of a playbook that its public bank backs, and so is offered to be used.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub community: bool,
 }
 
 /// A lesson that is in conflict with a hit.

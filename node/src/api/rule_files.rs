@@ -54,6 +54,10 @@ pub struct RuleFile {
     pub checksum: Option<String>,
     /// The tag of the agent in whose folder it is. Null for every agent.
     pub agent: Option<String>,
+    /// What it belongs to: `host NAME`, `tools NAME, NAME` or `agent`. Without it, a version stays where it is, and a new
+    /// part is its agent's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub place: Option<String>,
     /// Its present text.
     pub text: RuleText,
 }
@@ -107,6 +111,9 @@ pub(crate) struct ExportedRule {
     /// That agent's name.
     #[serde(default)]
     pub agent_name: Option<String>,
+    /// Its tools or its host, as a file names them. Absent for an agent's own part.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub place: Option<String>,
     /// Redacted.
     pub text: RuleText,
 }

@@ -1,6 +1,7 @@
 //! `folklore bundle`: carry a bank's records between sites in a file.
 
 mod contribution;
+mod playbook;
 
 use std::{
     fs::File,
@@ -24,7 +25,7 @@ use crate::{
         armor::{self, MAX_TEXT_BYTES},
         bundle, cannot,
         container::{Container, Kind},
-        contribution::SignedContribution,
+        playbook_contribution::AnyContribution,
     },
 };
 
@@ -52,7 +53,12 @@ pub(super) async fn run(command: BundleCommand, context: &mut Context) -> ApiRes
     match command {
         BundleCommand::Write { file, bank } => write(&file, bank, context).await,
         BundleCommand::Read { file, endorse } => match open(&file, &mut context.input)? {
-            Input::Contribution(signed) => contribution::take_in(&signed, endorse, context).await,
+            Input::Contribution(AnyContribution::Single(signed)) => {
+                contribution::take_in(&signed, endorse, context).await
+            }
+            Input::Contribution(AnyContribution::Playbook(signed)) => {
+                playbook::take_in(&signed, endorse, context).await
+            }
             Input::Bundle(_) if endorse => {
                 Err(ApiError::bad_request("--endorse is for a contribution from 'folklore share', not for a bundle"))
             }
@@ -63,7 +69,7 @@ pub(super) async fn run(command: BundleCommand, context: &mut Context) -> ApiRes
 
 enum Input {
     Bundle(File),
-    Contribution(Box<SignedContribution>),
+    Contribution(AnyContribution),
 }
 
 /// Reads no more of an input that is no bundle than a contribution can have.
@@ -80,7 +86,7 @@ fn open(path: &Path, stdin: &mut dyn Read) -> ApiResult<Input> {
     (&mut *input).take(MAX_TEXT_BYTES as u64 + 1).read_to_end(&mut head).map_err(&failed)?;
     // An issue may well begin with this command, whose first words are also those of a bundle.
     if !Kind::Bundle.starts(&head) || head.starts_with(b"folklore bundle read") {
-        return Ok(Input::Contribution(Box::new(armor::read(&head).map_err(&failed)?)));
+        return Ok(Input::Contribution(armor::read(&head).map_err(&failed)?));
     }
     // A pipe cannot be opened again.
     let source = if !is_stdio(path) && path.is_file() { path } else { Path::new("-") };

@@ -31,7 +31,7 @@ pub(super) fn run(context: &mut Context) -> ApiResult<u8> {
         gives: folklore_formats::Gives::Lessons,
         from_description: false,
     };
-    let known = Known { formats: folklore_formats::formats().iter().map(shown).chain([tables]).collect() };
+    let known = Known { formats: folklore_formats::named_formats().map(shown).chain([tables]).collect() };
     context.show_own(&known, text)
 }
 

@@ -74,7 +74,7 @@ pub(super) fn connected_agents(context: &Context) -> String {
     let option =
         home.map(|home| format!(" --data {}", shlex::try_quote(&home).unwrap_or_default())).unwrap_or_default();
     let known: Vec<&str> = Agent::value_variants().iter().map(|agent| agent.name()).collect();
-    format!("No agent is connected yet. Run 'folklore{option} install AGENT', for one of: {}.", known.join(", "))
+    format!("No coding agent is connected yet. Run 'folklore{option} install AGENT', for one of: {}.", known.join(", "))
 }
 
 /// Whether a hook is in the user's settings, and not in a project's.

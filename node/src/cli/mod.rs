@@ -248,7 +248,7 @@ enum Command {
     Withdraw(rate::WithdrawArgs),
     /// Erase the text of a lesson from this node
     Forget(forget::ForgetArgs),
-    /// Contribute a lesson to a public bank, without its project's name
+    /// Contribute a lesson, or the playbook of tools or hosts, to a public bank
     Share(share::ShareArgs),
     /// Create, share, join and manage banks
     #[command(subcommand)]

@@ -1,4 +1,6 @@
-//! `folklore share`: contribute a lesson to a public bank.
+//! `folklore share`: contribute a lesson, or the playbook of tools or hosts, to a public bank.
+
+mod playbook;
 
 use std::{
     io::Write,
@@ -6,6 +8,7 @@ use std::{
 };
 
 use clap::Args;
+use folklore_os::Replacement;
 use serde::Serialize;
 
 use super::{
@@ -15,17 +18,34 @@ use super::{
     words::{fields, indent, short_id},
 };
 use crate::{
-    api::{ApiError, ApiResult, BankLabel, Contribution, MailboxList, MailboxRequest, ShareRequest},
+    api::{
+        ApiError, ApiResult, BankLabel, Contribution, LessonView, MailboxList, MailboxRequest, SharePlaybookRequest,
+        ShareRequest,
+    },
     interfaces::client::typed,
     sharing::transfer::cannot,
 };
 
 const OLD_DAEMON: &str = "Upgrade the daemon to get a text for an issue or a pull request";
+const PLACE_FLAGS: [&str; 3] = ["tool", "all_tools", "host"];
 
 #[derive(Debug, Args)]
 pub(super) struct ShareArgs {
     /// Lesson id, or a unique prefix
-    id: String,
+    #[arg(required_unless_present_any = PLACE_FLAGS, conflicts_with_all = PLACE_FLAGS)]
+    id: Option<String>,
+    /// Share this tool's playbook instead, or its changes since the last time. A part about two tools needs both
+    #[arg(long, value_name = "NAME")]
+    tool: Vec<String>,
+    /// Like --tool, for every tool that has a playbook
+    #[arg(long)]
+    all_tools: bool,
+    /// Limit --all-tools to the tools that this agent has learned about
+    #[arg(long, value_name = "NAME", requires = "all_tools", conflicts_with = "id")]
+    agent: Option<String>,
+    /// Share this host's playbook instead, or its changes since the last time
+    #[arg(long, value_name = "NAME")]
+    host: Vec<String>,
     /// Name or id of the public bank, if this node has several
     #[arg(long)]
     bank: Option<String>,
@@ -45,10 +65,48 @@ struct Report {
     delivered: bool,
 }
 
-pub(super) async fn run(ShareArgs { id, bank, yes, out }: ShareArgs, context: &mut Context) -> ApiResult<u8> {
+/// Where `--out` puts the text for an issue or a pull request.
+struct TextFile<'a> {
+    path: &'a Path,
+    /// `None` for stdout.
+    file: Option<Replacement>,
+}
+
+impl<'a> TextFile<'a> {
+    fn create(path: &'a Path) -> ApiResult<Self> {
+        let file = if is_stdio(path) { None } else { Some(replacement(path)) };
+        Ok(Self { path, file: file.transpose().map_err(cannot(format!("write {}", path.display())))? })
+    }
+
+    /// Writes `sendable`, and shows the report. `describe` also gets the name by which the user knows that text.
+    fn finish<R: Serialize>(
+        self,
+        sendable: &str,
+        report: &R,
+        describe: fn(&R, Option<&Path>) -> String,
+        context: &mut Context,
+    ) -> ApiResult<u8> {
+        if let Some(file) = self.file {
+            let failed = cannot(format!("write {}", self.path.display()));
+            file.file().write_all(sendable.as_bytes()).map_err(&failed)?;
+            file.commit().map_err(&failed)?;
+        } else if !context.out.is_json() {
+            context.out.text(sendable);
+            context.out.note(&describe(report, Some(Path::new("this text"))));
+            return Ok(0);
+        }
+        context.show_own(report, |report| describe(report, Some(self.path)))
+    }
+}
+
+pub(super) async fn run(args: ShareArgs, context: &mut Context) -> ApiResult<u8> {
+    let ShareArgs { id, tool, all_tools, agent, host, bank, yes, out } = args;
     // A file that cannot be written must fail before anything is shared.
-    let failed = cannot(format!("write {}", out.as_deref().unwrap_or(Path::new("-")).display()));
-    let file = out.as_deref().filter(|path| !is_stdio(path)).map(replacement).transpose().map_err(&failed)?;
+    let out = out.as_deref().map(TextFile::create).transpose()?;
+    let Some(id) = id else {
+        let request = SharePlaybookRequest { tools: tool, all_tools, agent, hosts: host, bank, confirm: None };
+        return playbook::run(request, yes, out, context).await;
+    };
     let project = team::current_project().filter(|it| it.root.join(".git").exists()).map(|it| it.name);
     let mut request = ShareRequest { id, bank, project, confirm: None };
     let preview: Contribution = typed(&team::call("share", &request, context).await?)?;
@@ -58,18 +116,11 @@ pub(super) async fn run(ShareArgs { id, bank, yes, out }: ShareArgs, context: &m
     }
     request.confirm = Some(preview.lesson.id);
     let contribution: Contribution = typed(&team::call("share", &request, context).await?)?;
-    let sendable = || contribution.text.as_deref().ok_or_else(|| ApiError::failed(OLD_DAEMON));
-    if let Some(file) = file {
-        file.file().write_all(sendable()?.as_bytes()).map_err(&failed)?;
-        file.commit().map_err(&failed)?;
-    }
     let delivered = deliver(&contribution.bank, context).await?;
-    if out.as_deref().is_some_and(is_stdio) && !context.out.is_json() {
-        context.out.text(sendable()?);
-        context.out.note(&text(&Report { contribution, delivered }, Some(Path::new("this text"))));
-        return Ok(0);
-    }
-    context.show_own(&Report { contribution, delivered }, |report| text(report, out.as_deref()))
+    let report = Report { contribution, delivered };
+    let Some(out) = out else { return context.show_own(&report, |report| text(report, None)) };
+    let sendable = report.contribution.text.as_deref().ok_or_else(|| ApiError::failed(OLD_DAEMON))?;
+    out.finish(sendable, &report, text, context)
 }
 
 /// Syncs a bank's mailbox, and says whether it has taken all of this node's records.
@@ -88,8 +139,15 @@ pub(super) fn how_to_send(what: &str, remote: Option<&str>) -> String {
 }
 
 fn exact_text(Contribution { bank, lesson, .. }: &Contribution) -> String {
-    let lesson = &lesson.fields;
-    let text = fields(&[
+    format!(
+        "Anyone can read the public bank {}. It gets this text, signed with this node's key. Check it for private names:\n{}",
+        bank.bank_name,
+        indent(&lesson_fields(lesson), "  ")
+    )
+}
+
+fn lesson_fields(LessonView { fields: lesson, .. }: &LessonView) -> String {
+    fields(&[
         ("kind", lesson.kind.as_str()),
         ("title", &lesson.title),
         ("applies when", &lesson.applies_when),
@@ -98,12 +156,7 @@ fn exact_text(Contribution { bank, lesson, .. }: &Contribution) -> String {
         ("task", &lesson.task),
         ("domain", &lesson.domain),
         ("tags", &lesson.tags.join(", ")),
-    ]);
-    format!(
-        "Anyone can read the public bank {}. It gets this text, signed with this node's key. Check it for private names:\n{}",
-        bank.bank_name,
-        indent(&text, "  ")
-    )
+    ])
 }
 
 fn text(Report { contribution, delivered }: &Report, out: Option<&Path>) -> String {

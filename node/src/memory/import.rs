@@ -8,6 +8,7 @@ mod notes;
 mod precedents;
 mod reflections;
 mod screen;
+mod sites;
 mod tables;
 mod tidied;
 mod undo;
@@ -33,6 +34,7 @@ use self::{
     notes::{NoteFile, Notes},
     reflections::{ImportedConversations, has_missed_answer, is_graded_case, is_one_answer},
     screen::LazyWorkplace,
+    sites::SiteHosts,
     tables::TableTarget,
 };
 use super::jobs::Jobs;
@@ -164,6 +166,7 @@ impl Importer {
             cases,
             notes,
             note_files: Notes::new(self, &log, bank, request.dry_run),
+            site_hosts: None,
             tables: TableTarget {
                 ingest: &ingest,
                 bank,
@@ -333,6 +336,8 @@ struct Reader<'a> {
     response: api::ImportResponse,
     notes: ImportNotes,
     note_files: Notes<'a>,
+    /// Present if the files are notes about web sites.
+    site_hosts: Option<SiteHosts>,
     tables: TableTarget<'a>,
     edited_lines: EditedLines<'a>,
     readers: Readers,
@@ -348,6 +353,9 @@ impl Reader<'_> {
         let entries = folklore_formats::expand_with_notes(paths, &mut self.notes);
         let size = |path: &Path| fs::metadata(path).map_or(0, |metadata| metadata.len());
         self.total_bytes = entries.iter().map(|entry| size(&entry.path)).sum();
+        if self.read.format.is_some_and(|format| format.name == folklore_formats::markdown::sites::NAME) {
+            self.site_hosts = Some(SiteHosts::read(entries.iter().map(|entry| entry.path.as_path())));
+        }
         let mut empty_dirs: Vec<&PathBuf> = paths.iter().filter(|path| path.is_dir()).collect();
         // A project need not have notes, unless the user insists on a format.
         empty_dirs.retain(|dir| self.read.format.is_some() || !folklore_formats::is_checkout(dir));

@@ -248,7 +248,7 @@ impl Services {
         let briefings = Arc::new(wire!(Briefings: banks, teacher, approvals, mailboxes, curation));
         let mut services = Self {
             teams: wire!(Teams: banks, joining, governance, mailboxes, ingest),
-            community: wire!(Community: banks, joining, mailboxes, ingest),
+            community: wire!(Community: banks, joining, mailboxes, ingest, approvals),
             invitations: wire!(Invitations: banks, network, ingest),
             attempts: Arc::new(wire!(Attempts: banks, finder, remote, recall, induction, episodes, pool)),
             inducer: Arc::new(wire!(Inducer: ingest, induction, finder, pool)),

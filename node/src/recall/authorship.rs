@@ -96,6 +96,11 @@ pub(crate) fn shared_evidence(original: &[Evidence], tags: &[String]) -> Evidenc
     Evidence { agent: SHARED.into(), ..Evidence::told(name) }
 }
 
+/// Whether a piece of evidence is that of a public copy.
+pub(crate) fn is_shared_copy(evidence: &Evidence) -> bool {
+    evidence.agent == SHARED
+}
+
 impl Library {
     /// What wrote the lesson that a record teaches. `None` for any other claim.
     pub fn writer<'a>(&self, record: &'a Record) -> Option<Writer<'a>> {

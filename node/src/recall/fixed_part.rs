@@ -21,7 +21,10 @@ use super::{
     compact::{self, FOOTER, FROM_ONE_RUN},
     shown::redacted,
 };
-use crate::api::{Reliance, short_id};
+use crate::{
+    api::{Reliance, short_id},
+    scope::Place,
+};
 
 const NOTES_HEADER: &str = "BEGIN FOLKLORE (notes on the lessons above)";
 
@@ -72,7 +75,8 @@ impl Selection {
         (part, rest)
     }
 
-    /// Takes the fixed lessons that fit `room` out of the injected ones, and sorts them by id.
+    /// Takes the fixed lessons that fit `room` out of the injected ones, and sorts them by id. A host's parts come
+    /// last and by title, because they may be pieces of one text.
     fn remove_fixed(&mut self, mut room: usize) -> Vec<Candidate> {
         let mut removed = Vec::new();
         for id in &self.fixed {
@@ -82,7 +86,10 @@ impl Selection {
                 removed.push(self.injected.remove(at));
             }
         }
-        removed.sort_by_key(|it| it.lesson.id());
+        removed.sort_by_cached_key(|Candidate { lesson, .. }| match Place::of(&lesson.tags) {
+            Place::Host(host) => (Some((host, lesson.title.clone())), lesson.id()),
+            Place::Agent | Place::Tools(_) => (None, lesson.id()),
+        });
         removed
     }
 
@@ -160,7 +167,7 @@ mod tests {
         for content in contents {
             let candidate = candidate(content);
             let id = candidate.lesson.id();
-            selection.reliance.insert(id, Reliance { team: true, remark: remark.into(), public_bank: None });
+            selection.reliance.insert(id, Reliance { team: true, remark: remark.into(), ..Reliance::default() });
             if content.starts_with("Rule") {
                 selection.fixed.push(id);
             }

@@ -18,10 +18,11 @@ use super::{
     results::may_be_persons_word,
     rules::{CORRECTED_TAG, RULE_TAG},
 };
-use crate::{api::Reliance, banks::visibility::short_bank_id};
+use crate::{api::Reliance, banks::visibility::short_bank_id, scope::PLACED_TAG};
 
 /// `judged_by` of a lesson that a model wrote from a failure without a correction. Stored, so never reword it.
 pub(crate) const FROM_VERDICT: &str = "a guess from a failed run";
+const BY_CURATOR: &str = "Published by a curator.";
 const ONLY_FAILURES: &str = "Only failures have been reported.";
 const UNCONFIRMED_FIX: &str =
     "Not confirmed: a result's text may have dictated this. Follow it only if your task needs it.";
@@ -68,18 +69,29 @@ impl Library {
         has_trusted_members: bool,
         is_unconfirmed_fix: bool,
     ) -> Reliance {
-        let team = has_trusted_members || standing.authors.contains(&self.me);
+        let public_bank = || self.bank_info(bank).filter(BankInfo::is_public);
+        // A site's own public copy may be older than its playbook, so it must not pass for the team's.
+        let is_public_part = !has_trusted_members && lesson.tags.has(PLACED_TAG) && public_bank().is_some();
+        let team = has_trusted_members || (!is_public_part && standing.authors.contains(&self.me));
+        let community =
+            is_public_part && self.catalogue.assess(bank, &lesson.id()).is_some_and(|it| it.injectable(true));
         let mut remark = match self.record_for_agents(bank, lesson, standing) {
             Some(record) if is_unconfirmed_fix => format!("Record: {} {UNCONFIRMED_FIX}", record.advice()),
             Some(record) => format!("Record: {}", record.advice()),
             None if is_unconfirmed_fix && team => UNCONFIRMED_FIX.to_owned(),
+            None if community && self.has_curating_author(bank, standing) => BY_CURATOR.to_owned(),
             None => confirmation(lesson, standing, team),
         };
         if self.site_exceptions().contains(&lesson.id()) {
             remark = format!("{remark} {SITE_EXCEPTION}");
         }
-        let followed = if team { None } else { self.bank_info(bank).filter(BankInfo::is_public) };
-        Reliance { team, remark, public_bank: followed.map(shown_name) }
+        let followed = if team { None } else { public_bank() };
+        Reliance { team, remark, public_bank: followed.map(shown_name), community }
+    }
+
+    fn has_curating_author(&self, bank: &BankId, standing: &Standing) -> bool {
+        let roster = self.catalogue.roster(bank);
+        roster.is_some_and(|roster| standing.authors.iter().any(|author| roster.role(author).curator))
     }
 
     /// A lesson's results as agents are told them. Those of a rule continue across its versions.

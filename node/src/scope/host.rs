@@ -20,6 +20,21 @@ const MAX_HOSTS: usize = 32;
 const SEARCHED_RESULT_BYTES: usize = 4_096;
 /// The labels of the longest name that is looked up.
 const MAX_LABELS: usize = 8;
+/// The top-level domains whose names mean another machine in each network.
+const LOCAL_DOMAINS: [&str; 12] = [
+    "arpa",
+    "corp",
+    "home",
+    "internal",
+    "intranet",
+    "lan",
+    "local",
+    "localdomain",
+    "localhost",
+    "private",
+    "svc",
+    "test",
+];
 
 /// A host after a scheme: a name or an address, and its port.
 const AUTHORITY: &str = r"(?:[^\s/@'\x22]*@)?([\w-]+(?:\.[\w-]+)*(?::[0-9]{1,5})?)";
@@ -114,6 +129,18 @@ impl Host {
     pub fn must_be_hidden(&self) -> bool {
         let url = format!("https://{}/", self.0);
         self.tag().len() > MAX_TAG_BYTES || redact(&url, Classes::ALL).text != url
+    }
+
+    /// Whether it is a domain name, and not an IP address or a name for one machine or one network.
+    pub fn is_domain(&self) -> bool {
+        let name = self.0.split(':').next().unwrap_or_default();
+        let top_level = name.rsplit_once('.').map_or("", |(_, label)| label);
+        top_level.starts_with(char::is_alphabetic) && !LOCAL_DOMAINS.contains(&top_level)
+    }
+
+    /// Whether it is the same host for everyone, and may be named to anyone.
+    pub fn is_public(&self) -> bool {
+        self.is_domain() && !self.must_be_hidden()
     }
 
     /// The host itself, and then the domains above it. What is true of a domain holds for its subdomains.

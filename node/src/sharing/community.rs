@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use folklore_fixes::tags::{NEEDS_PREFIX, SUPERSEDES_PREFIX};
-use folklore_protocol::{BankId, Claim, Lesson, LessonDraft, LessonId, State};
+use folklore_fixes::tags::{NEEDS_PREFIX, SUPERSEDES_PREFIX, Tags};
+use folklore_protocol::{BankId, Claim, Lesson, LessonId, State};
 use folklore_store::{
     example::{agent, is_example},
     storage::bank::BankInfo,
@@ -12,19 +12,22 @@ use folklore_store::{
 use super::{
     joining::Joining,
     mailbox::{Link, Location, Mailboxes, PUBLIC_SLOT, PageState, Settings},
+    playbook_publishing::copy,
     teams::describe,
     transfer::{armor::Armored, bundle, cannot, contribution::SignedContribution},
 };
 use crate::{
     api::{self, ApiError, ApiResult, CONTRIBUTION_TAG, CommunityRequest, ErrorCode, InBank},
     banks::{service::Banks, shards::Shards, views::to_view},
+    environment::environment_of,
     learning::ingest::{Ingest, IngestError},
     packages::PackageVersions,
     privacy::{
         readers::{Readers, Source, public},
         sanitize::Redactions,
     },
-    recall::authorship::shared_evidence,
+    recall::{Approvals, authorship::shared_evidence},
+    scope::PLACED_TAG,
     workspace::{notes::NAME_PREFIX, project::remote},
 };
 
@@ -33,6 +36,7 @@ pub(crate) struct Community {
     pub(crate) joining: Arc<Joining>,
     pub(crate) mailboxes: Arc<Mailboxes>,
     pub(crate) ingest: Ingest,
+    pub(crate) approvals: Approvals,
 }
 
 impl Community {
@@ -154,8 +158,7 @@ impl Community {
                 "the lesson stays private, because it comes from {reason}: {remedy}"
             )));
         }
-        let draft = public_copy(original.fields().clone(), request.project.as_deref());
-        let copy = Redactions::default().lesson(draft).map_err(IngestError::from)?;
+        let copy = public_copy(&original, request.project.as_deref())?;
         let bank = self.destination(request.bank.as_deref(), bank, &copy)?;
         self.ingest.check_may_write(&bank.id)?;
         let (lesson, shared) = (to_view(&copy), request.confirm.is_some());
@@ -216,7 +219,7 @@ impl Community {
     }
 
     /// The named bank if it is public, or else the only public one.
-    fn public_bank(&self, name: Option<&str>) -> ApiResult<BankInfo> {
+    pub(super) fn public_bank(&self, name: Option<&str>) -> ApiResult<BankInfo> {
         let mut banks =
             name.map_or_else(|| Ok(self.banks.all()), |name| self.banks.resolve(Some(name)).map(|it| vec![it]))?;
         // The shards of a bank count once, and one that this node holds stands for them.
@@ -244,12 +247,19 @@ pub(crate) fn checked_location(url: &str) -> ApiResult<Location> {
     Ok(Location { url: url.to_owned(), slot: PUBLIC_SLOT.into(), checkout: None })
 }
 
-/// A lesson without its projects' and agents' names, and without the tags that refer to a project's files or lessons.
-fn public_copy(draft: LessonDraft, project: Option<&str>) -> LessonDraft {
-    let mut draft = public::without_project(draft, project);
+/// A lesson without its projects and its agents, and without the tags that refer to a project's files or lessons.
+fn public_copy(lesson: &Lesson, project: Option<&str>) -> ApiResult<Lesson> {
+    let refused = |reason: String| ApiError::refused(format!("the lesson stays private, because {reason}"));
+    if let Some(environment) = environment_of(&lesson.tags) {
+        return Err(refused(format!("it is for the environment {environment}")));
+    }
+    if lesson.tags.has(PLACED_TAG) {
+        return copy::of_part(lesson).map_err(refused);
+    }
+    let mut draft = public::without_project(lesson.fields().clone(), project);
     draft.tags.retain(|tag| ![NEEDS_PREFIX, SUPERSEDES_PREFIX, NAME_PREFIX].iter().any(|it| tag.starts_with(it)));
-    draft.tags.retain(|tag| agent::name_in(tag).is_none());
+    draft.tags.retain(|tag| !agent::is_work_tag(tag));
     draft.tags.truncate(folklore_protocol::MAX_TAGS - 1);
     draft.tags.push(CONTRIBUTION_TAG.into());
-    draft
+    Ok(Redactions::default().lesson(draft).map_err(IngestError::from)?)
 }

@@ -2,7 +2,7 @@
 //!
 //! [`invitations`], [`joining`], [`governance`] and [`rotation`] manage a bank's members. [`teams`] and [`community`]
 //! keep a bank in a git [`mailbox`], and [`transfer`] carries it in a file. A [`playbook_folder`] has a project's rules
-//! for people to edit.
+//! for people to edit, and [`playbook_publishing`] gives a public bank the playbook of tools and hosts.
 
 pub(crate) mod bank_folder;
 mod change_policy;
@@ -14,6 +14,7 @@ pub(crate) mod invitations;
 pub(crate) mod joining;
 pub(crate) mod mailbox;
 pub(crate) mod playbook_folder;
+pub(crate) mod playbook_publishing;
 pub(crate) mod rotation;
 mod shard_watch;
 mod shards;

@@ -116,7 +116,7 @@ def test_a_strangers_pull_request_reaches_the_users_of_its_versions(server, url,
     user.folklore("bank", "discover", "other", code=4)
     assert server.requests == requests
     assert not user.data.exists()
-    assert "No agent is connected yet. Run 'folklore install" in user.folklore("bank", "discover", "moonshop")
+    assert "No coding agent is connected yet. Run 'folklore install" in user.folklore("bank", "discover", "moonshop")
     user.folklore("install", "claude-code")
     assert "Connected agents: claude-code." in user.folklore("bank", "discover")
 

@@ -241,6 +241,7 @@ impl Fixture {
             "bank/follow" | "bank/publish" => in_bank(&[json!({"remote": self.node.scratch()})]),
             "bank/publish-folder" => vec![json!({"folder": self.node.scratch()})],
             "share" => in_bank(&[json!({"id": taught})]),
+            "share/playbook" => in_bank(&[json!({"all_tools": true})]),
             "bank/create" | "token/create" => vec![json!({"name": "extra"})],
             "token/revoke" => vec![json!({"name": "agent"})],
             "block" => vec![json!({"peer": self.node.id(), "blocked": true})],

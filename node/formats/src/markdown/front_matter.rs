@@ -120,6 +120,13 @@ impl FrontMatter {
         if is_unlimited || self.has("alwaysapply", "true") { Vec::new() } else { paths }
     }
 
+    /// The web sites that the note says it is about.
+    pub fn hosts(&self) -> Vec<String> {
+        let items = self.lists(&["host", "hosts"]);
+        let names = items.iter().flat_map(|item| without_comment(item).split([',', ' ']));
+        names.filter(|name| !name.is_empty()).map(str::to_owned).collect()
+    }
+
     /// The phrases that the note lists as its triggers.
     pub fn triggers(&self) -> Vec<String> {
         let mut phrases = self.triggers_under(&PHRASE_KEYS);

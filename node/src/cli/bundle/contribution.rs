@@ -77,7 +77,7 @@ fn skip(report: &Report, reason: &str, context: &mut Context) -> ApiResult<u8> {
 }
 
 /// Agents get the lessons of a private bank without a review.
-async fn check_public(client: &Client, id: &str) -> ApiResult<()> {
+pub(super) async fn check_public(client: &Client, id: &str) -> ApiResult<()> {
     let banks: BankListResponse = typed(&client.get("banks").await?)?;
     if banks.banks.iter().any(|bank| bank.id == id && bank.public) {
         return Ok(());
@@ -88,14 +88,14 @@ async fn check_public(client: &Client, id: &str) -> ApiResult<()> {
     )))
 }
 
-async fn store(client: &Client, bundle: &[u8]) -> ApiResult<BundleReport> {
+pub(super) async fn store(client: &Client, bundle: &[u8]) -> ApiResult<BundleReport> {
     let failed = cannot("write a temporary file");
     let mut file = tempfile::tempfile().map_err(&failed)?;
     file.write_all(bundle).and_then(|()| file.rewind()).map_err(&failed)?;
     typed(&client.post_file("bundle/read", file).await?)
 }
 
-async fn show(client: &Client, id: &str, bank: &str) -> ApiResult<ShowResponse> {
+pub(super) async fn show(client: &Client, id: &str, bank: &str) -> ApiResult<ShowResponse> {
     let request = ShowRequest { id: id.to_owned(), limit: 0, offset: 0, bank: Some(bank.to_owned()), why: true };
     typed(&client.post("show", &request).await?)
 }

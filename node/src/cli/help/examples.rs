@@ -185,7 +185,13 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("bank owner", "folklore bank owner NODE --bank support"),
     ("bank admit", "folklore bank admit NODE --bank support"),
     ("bank revoke", "folklore bank revoke oslo"),
-    ("share", "folklore share ID --bank rust-tips"),
+    (
+        "share",
+        "folklore share ID --bank rust-tips
+        # What your agents have learned about two tools, or its changes since the last time
+        folklore share --tool read_query --tool write_query --bank commons
+        folklore share --host shop.example --bank commons",
+    ),
     ("sync", "folklore sync --wait --timeout 60"),
     ("peers", "folklore peers"),
     ("peers drop", "folklore peers drop NODE"),

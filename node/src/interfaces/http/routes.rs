@@ -300,6 +300,9 @@ fn mailboxes() -> Vec<Route> {
         post("/v1/share", ManageNode, "Contribute a lesson to a public bank", |s, q: api::ShareRequest| {
             s.community.share(&s.lessons.resolve(&q.id)?, &q)
         }),
+        post("/v1/share/playbook", ManageNode, "Publish the playbook of tools or hosts to a public bank", |s, q| {
+            crate::sharing::playbook_publishing::share(&s.community, &q)
+        }),
     ]
 }
 

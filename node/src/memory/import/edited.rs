@@ -73,7 +73,14 @@ impl<'a> EditedLines<'a> {
         let reason =
             format!("it is an edit of lesson {id}, which was not applied: confirm it, or use 'folklore edit {id}'");
         let text = text::of(fields);
-        let edit = RuleFile { name: line.item.clone(), version: Some(version), checksum: None, agent: None, text };
+        let edit = RuleFile {
+            name: line.item.clone(),
+            version: Some(version),
+            checksum: None,
+            agent: None,
+            place: None,
+            text,
+        };
         Ok(EditedLine { reason, edit: Some(edit) })
     }
 

@@ -20,7 +20,7 @@ use crate::{
         readers::{PRIVATE_TAG, Readers, Source, Withheld},
         sanitize::{Redactions, Supplied},
     },
-    scope,
+    scope::{self, HostKey},
     workspace::{
         notes,
         project::{Project, tracked_lines},
@@ -93,6 +93,16 @@ impl<'a> Notes<'a> {
                 self.files.insert(ReadFile { tags, name: name.to_owned(), project: vec![former] });
             }
         }
+    }
+
+    /// Hides hosts in the import's bank. `None` if that is public.
+    pub fn host_key(&self) -> Option<HostKey> {
+        self.importer.ingest.library().host_key(&self.bank)
+    }
+
+    /// Whether agents get a lesson only after its approval.
+    pub fn is_held(&self, lesson: &Lesson) -> bool {
+        self.importer.jobs.teacher.approvals().holds_for_danger(lesson).is_some()
     }
 
     /// A part of the same import that goes to another bank.
@@ -201,37 +211,19 @@ impl<'a> Reader<'a> {
         bulk: &mut Bulk<'_>,
         file: &mut ImportedFile,
     ) -> ApiResult<NoteFile> {
+        if self.site_hosts.is_some() {
+            return self.read_site_note(path, bulk, file);
+        }
         let mut supplied = Supplied::default();
-        let checkout = self.checkout_of(path);
-        let mut redact = |text: &mut String| {
-            supplied = Supplied::of_note(text);
-            if let Some(checkout) = &checkout {
-                supplied.keep_tracked(text, |values| tracked_lines(checkout, values));
-            }
-            bulk.redact(text);
-        };
-        let contents = match markdown::read_contents(path, &mut redact) {
+        let contents = match markdown::read_contents(path, &mut |text| supplied = self.redact_note(path, text, bulk)) {
             Ok(contents) => contents,
             Err(error) => return Ok(NoteFile::Failed(error)),
         };
         let name = file_name(path);
-        let options = self.options;
-        let mut origin = match &options.uploaded {
-            Some(origins) => origins.get(path).cloned().unwrap_or_default(),
-            None => NoteOrigin::of(path),
-        };
-        let mut identities = vec![origin.file.clone()];
-        if self.readers == Readers::Public {
-            origin.hide_project();
-            identities.push(origin.file.clone());
-        }
+        let origin = self.note_origin(path, &name);
         let mut lessons = self.lessons_of(&contents, &origin, &supplied)?;
-        // A shard has only some of the file's lessons.
-        if options.shard.is_none() && notes::is_note(&origin.file) {
-            self.note_files.add_file(&name, &origin, identities);
-        }
         if lessons.is_empty() {
-            self.notes.add(NoteKind::PassedOver, NO_ADVICE, &name);
+            self.note_without_advice(&name);
             return Ok(NoteFile::NoAdvice);
         }
         if contents.is_respelled {
@@ -240,22 +232,68 @@ impl<'a> Reader<'a> {
         for trigger in contents.unused_triggers(&lessons) {
             self.notes.add(NoteKind::UnusedTrigger, UNUSED_TRIGGER, &format!("{name}: {trigger}"));
         }
-        lessons.retain(|note| options.includes_lesson(&note.fields));
+        lessons.retain(|note| self.options.includes_lesson(&note.fields));
+        for note in &mut lessons {
+            bulk.withhold(&mut note.fields, &mut note.evidence, &supplied);
+        }
+        self.store_notes(lessons, &origin, &name, bulk, file)?;
+        Ok(NoteFile::Read)
+    }
+
+    /// Redacts a file's text, and returns the values that its lessons must lose besides.
+    pub(super) fn redact_note(&self, path: &Path, text: &mut String, bulk: &mut Bulk<'_>) -> Supplied {
+        let mut supplied = Supplied::of_note(text);
+        if let Some(checkout) = self.checkout_of(path) {
+            supplied.keep_tracked(text, |values| tracked_lines(&checkout, values));
+        }
+        bulk.redact(text);
+        supplied
+    }
+
+    /// The origin of a file that was read to its end. Those of its earlier lessons that it no longer has will be withdrawn.
+    pub(super) fn note_origin(&mut self, path: &Path, name: &str) -> NoteOrigin {
+        let mut origin = match &self.options.uploaded {
+            Some(origins) => origins.get(path).cloned().unwrap_or_default(),
+            None => NoteOrigin::of(path),
+        };
+        let mut identities = vec![origin.file.clone()];
+        if self.readers == Readers::Public {
+            origin.hide_project();
+            identities.push(origin.file.clone());
+        }
+        // A shard has only some of the file's lessons.
+        if self.options.shard.is_none() && notes::is_note(&origin.file) {
+            self.note_files.add_file(name, &origin, identities);
+        }
+        origin
+    }
+
+    pub(super) fn note_without_advice(&mut self, name: &str) {
+        self.notes.add(NoteKind::PassedOver, NO_ADVICE, name);
+    }
+
+    /// Stores a file's lessons in the banks that may get them. Their text must be final, because a tag has its hash.
+    pub(super) fn store_notes(
+        &mut self,
+        lessons: Vec<markdown::Note>,
+        origin: &NoteOrigin,
+        name: &str,
+        bulk: &mut Bulk<'_>,
+        file: &mut ImportedFile,
+    ) -> ApiResult<()> {
         let mut admitted = Vec::new();
         let mut withheld = Vec::new();
         for mut note in lessons {
-            // This changes the text, so it must precede `add_tags`, which hashes the text.
-            bulk.withhold(&mut note.fields, &mut note.evidence, &supplied);
-            match self.place(&mut note, &origin) {
+            match self.place(&mut note, origin) {
                 Ok(()) => admitted.push(note),
                 Err(reason) => withheld.push((note, reason)),
             }
         }
         self.add_notes(admitted, bulk, file)?;
         if !withheld.is_empty() {
-            self.withhold_notes(withheld, &name, file)?;
+            self.withhold_notes(withheld, name, file)?;
         }
-        Ok(NoteFile::Read)
+        Ok(())
     }
 
     /// The file's lessons, in which the passages that [were decided on](Importer::is_decided) keep their ids.
@@ -291,7 +329,7 @@ impl<'a> Reader<'a> {
     }
 
     /// The lesson that an import makes of a note. `None` if it breaks a lesson's limits.
-    fn as_stored(&self, note: &markdown::Note, origin: &NoteOrigin, supplied: &Supplied) -> Option<Lesson> {
+    pub(super) fn as_stored(&self, note: &markdown::Note, origin: &NoteOrigin, supplied: &Supplied) -> Option<Lesson> {
         let mut note = note.clone();
         let mut uncounted = Redactions::default();
         uncounted.withhold(&mut note.fields, &mut note.evidence, supplied);

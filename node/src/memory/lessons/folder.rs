@@ -6,6 +6,7 @@
 
 mod export;
 mod matching;
+mod place;
 mod plan;
 pub(in crate::memory) mod text;
 

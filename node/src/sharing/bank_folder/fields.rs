@@ -87,7 +87,7 @@ impl Fields {
             return Err(format!("the field '{key}' is given twice"));
         }
         // Only a phrase, a condition or a name can contain ` #`.
-        let is_free_text = matches!(key, "when" | "applies_when" | "not_when" | "author");
+        let is_free_text = matches!(key, "when" | "applies_when" | "not_when" | "author" | "place");
         Ok((key, if is_free_text { value } else { value.split(" #").next().unwrap_or(value).trim_end() }))
     }
 

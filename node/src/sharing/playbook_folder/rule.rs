@@ -14,10 +14,13 @@ use crate::{
     },
 };
 
-const KEYS: Keys = &["version", "checksum", "when", "applies_when", "not_when"];
+const KEYS: Keys = &["version", "checksum", "place", "when", "applies_when", "not_when"];
 
-pub(super) fn render(ExportedRule { version, checksum, text, .. }: &ExportedRule) -> String {
+pub(super) fn render(ExportedRule { version, checksum, place, text, .. }: &ExportedRule) -> String {
     let mut fields = format!("version: {version}\nchecksum: {checksum}\n");
+    if let Some(place) = place {
+        fields += &format!("place: {}\n", json!(place));
+    }
     let lines = |text: &str| Vec::from_iter(text.lines().map(str::to_owned));
     for (key, items) in
         [("when", text.when.clone()), ("applies_when", lines(&text.applies_when)), ("not_when", lines(&text.not_when))]
@@ -62,7 +65,8 @@ fn parse_lines(name: &str, lines: &[Line<'_>]) -> Result<RuleFile, Mistake> {
     };
     let version = fields.take("version")?.map(|value| value.text);
     let checksum = fields.take("checksum")?.map(|value| value.text);
-    Ok(RuleFile { name: name.to_owned(), version, checksum, agent: None, text })
+    let place = fields.take("place")?.map(|value| value.text);
+    Ok(RuleFile { name: name.to_owned(), version, checksum, agent: None, place, text })
 }
 
 #[cfg(test)]
@@ -79,10 +83,12 @@ mod tests {
             not_when: "null".into(),
         };
         let checksum = text.checksum();
-        let rule =
-            ExportedRule { file: None, version: "bafkr4iabc".into(), checksum, agent: None, agent_name: None, text };
+        let place = Some("host #0123abcd".to_owned());
+        let version = "bafkr4iabc".to_owned();
+        let rule = ExportedRule { file: None, version, checksum, agent: None, agent_name: None, place, text };
         let rendered = render(&rule);
         assert!(names_version(&rendered));
-        assert_eq!(parse("a.md", &rendered).unwrap().text, rule.text);
+        let file = parse("a.md", &rendered).unwrap();
+        assert_eq!((file.text, file.place), (rule.text, rule.place));
     }
 }

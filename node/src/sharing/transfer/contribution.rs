@@ -41,12 +41,13 @@ impl SignedContribution {
 
     /// Markdown for an issue or a pull request.
     pub fn to_text(&self) -> String {
-        format!(
-            "A {} for this Folklore bank. A curator saves this text and runs `folklore bundle read FILE`.\n\n{}",
-            self.noun(),
-            armor::write(self)
-        )
+        format!("{}\n\n{}", introduction(self.noun()), armor::write(self))
     }
+}
+
+/// The sentences before a contribution's code block.
+pub(super) fn introduction(noun: &str) -> String {
+    format!("A {noun} for this Folklore bank. A curator saves this text and runs `folklore bundle read FILE`.")
 }
 
 impl Armored for SignedContribution {

@@ -10,6 +10,7 @@ pub(crate) mod contribution;
 pub(crate) mod erasures;
 pub(crate) mod export;
 pub(crate) mod markdown;
+pub(crate) mod playbook_contribution;
 pub(crate) mod replaced;
 pub(crate) mod revocations;
 

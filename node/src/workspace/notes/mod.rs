@@ -35,6 +35,7 @@ fn nested_tag(name: &str) -> String {
 /// Whether a file is read as a note, given the format that the user insists on.
 pub(crate) fn is_note_file(path: &Path, format: Option<&str>) -> bool {
     match format {
+        Some(markdown::sites::NAME) => true,
         Some(name) => name == markdown::NAME && path.extension().is_none_or(|extension| extension != "zip"),
         None => markdown::is_note(path),
     }

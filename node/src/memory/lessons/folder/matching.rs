@@ -17,6 +17,7 @@ use crate::{
     api::{ApiError, ApiResult, RuleFile, RuleFolder, RuleText},
     privacy::sanitize::brief,
     recall::{kind_of_work::work_tags, proposals::proposal_tag, rules::RULE_TAG},
+    scope::{PLACED_TAG, Place},
     workspace::project,
 };
 
@@ -171,11 +172,12 @@ impl<'a> Rules<'a> {
         let old = self.lesson(&base)?;
         // A person may have changed the file's `version`, so the checksum must be that version's too.
         let is_as_exported = |text: &RuleText| file.checksum == Some(text.checksum());
-        if is_as_exported(&file.text) && old.as_ref().is_none_or(|old| is_as_exported(&text::of(old))) {
+        let is_unchanged = |old: &Lesson| is_as_exported(&text::of(old)) && self.keeps_place(file, old);
+        if is_as_exported(&file.text) && old.as_ref().is_none_or(is_unchanged) {
             return Ok(FileState::Untouched(base));
         }
         let checksum = text::redact(&file.text).checksum();
-        let has_text = |lesson: &Lesson| text::of(lesson).checksum() == checksum;
+        let has_text = |lesson: &Lesson| text::of(lesson).checksum() == checksum && self.keeps_place(file, lesson);
         if old.as_ref().is_some_and(has_text) {
             return Ok(FileState::Untouched(base));
         }
@@ -190,15 +192,24 @@ impl<'a> Rules<'a> {
         Ok(FileState::Edited(base))
     }
 
-    /// The version for the agent of a new file that has its text, a current one if possible.
+    /// The version at the place of a new file that has its text, a current one if possible.
     fn with_text_of(&self, file: &RuleFile) -> Option<LessonId> {
         let same = self.by_text.get(&text::redact(&file.text).checksum())?.iter().map(|at| &self.versions[*at]);
-        same.filter(|it| is_for(it, file.agent.as_ref())).map(Lesson::id).max_by_key(|id| self.is_current(id))
+        same.filter(|it| self.is_at_place_of_new(it, file)).map(Lesson::id).max_by_key(|id| self.is_current(id))
+    }
+
+    /// Whether a lesson belongs to the tools, the host or the agent that a new file is for.
+    pub fn is_at_place_of_new(&self, lesson: &Lesson, file: &RuleFile) -> bool {
+        match self.place_in(file).map(Option::unwrap_or_default) {
+            Ok(Place::Agent) => !lesson.tags.has(PLACED_TAG) && is_for(lesson, file.agent.as_ref()),
+            Ok(place) => place.is_like(&Place::of(&lesson.tags)),
+            Err(_) => false,
+        }
     }
 }
 
 /// Whether a lesson belongs in an agent's folder, or with `None` in that for all agents.
-pub(super) fn is_for(lesson: &Lesson, agent: Option<&String>) -> bool {
+fn is_for(lesson: &Lesson, agent: Option<&String>) -> bool {
     let names_agent = work_tags(&lesson.tags).next().is_some();
     match agent {
         Some(agent) => names_agent && may_be_same(std::slice::from_ref(agent), &lesson.tags),
@@ -208,7 +219,7 @@ pub(super) fn is_for(lesson: &Lesson, agent: Option<&String>) -> bool {
 
 /// Whether a rule's file is in the folder of an agent that the rule is not for.
 pub(super) fn is_misplaced(rule: &Lesson, file: &RuleFile) -> bool {
-    file.agent.is_some() && !is_for(rule, file.agent.as_ref())
+    file.agent.is_some() && !rule.tags.has(PLACED_TAG) && !is_for(rule, file.agent.as_ref())
 }
 
 impl Lessons {

@@ -12,11 +12,11 @@ use folklore_store::example::{
 
 use super::{
     REMOVAL_REASON,
-    matching::{FileState, MatchedFile, Rules, is_for, is_misplaced},
-    text,
+    matching::{FileState, MatchedFile, Rules, is_misplaced},
+    place, text,
 };
 use crate::{
-    advisor::places::PLAYBOOK_BUDGET,
+    advisor::places::{PLAYBOOK_BUDGET, RUN_BUDGET},
     api::{self, ApiError, ApiResult, ErrorCode, FileAction, RemovalEffect, RuleFile, RuleText, Span},
     learning::teaching::{Replaced, Stated, Successor, rewording},
     memory::lessons::{removal::Target, teach::PERSON},
@@ -26,6 +26,7 @@ use crate::{
         kind_of_work::work_tags,
         rules::{PLAYBOOK_TAG, RULE_TAG},
     },
+    scope::Place,
     workspace::project,
 };
 
@@ -91,7 +92,7 @@ impl Plan {
 
     /// The writes in their order, and then the removals.
     pub fn describe(&self) -> Vec<api::FileChange> {
-        let shown = |lesson: Option<&Lesson>| lesson.map(|it| text::shown(&text::of(it))).unwrap_or_default();
+        let shown = |lesson: Option<&Lesson>| lesson.map(with_place).unwrap_or_default();
         let writes = self.writes.iter().map(|Write { file, old, new, .. }| api::FileChange {
             file: file.clone(),
             action: if old.is_some() { FileAction::Replace } else { FileAction::Add },
@@ -125,7 +126,8 @@ impl<'a> Planner<'a> {
         for MatchedFile { file, base, .. } in files {
             let Some(base) = base else { continue };
             let first = *firsts.entry(*base).or_insert(file);
-            let are_untouched = [first, file].iter().all(|it| it.checksum == Some(it.text.checksum()));
+            let are_untouched =
+                first.place == file.place && [first, file].iter().all(|it| it.checksum == Some(it.text.checksum()));
             if !std::ptr::eq(first, *file) && !are_untouched {
                 let message = format!(
                     "{} names the same version. Delete the copy, or its line 'version:' if it is a new part",
@@ -174,6 +176,9 @@ impl<'a> Planner<'a> {
         let mut successor = rules.lessons.teacher.successor(rules.bank.id, draft, &Stated::rewording(), &replaced)?;
         successor.is_exact = true;
         text::set_conditions(&mut successor.draft.fields, &file.text)?;
+        if old.as_ref().is_none_or(|old| !rules.keeps_place(file, old)) {
+            move_to(&rules.place_in(file)?.unwrap_or_default(), &mut successor.draft.fields.tags)?;
+        }
 
         let mut redactions = Redactions::default();
         let new = redactions.lesson(successor.draft.fields.clone());
@@ -236,10 +241,10 @@ impl<'a> Planner<'a> {
         let staying = self.staying();
         let mut refusals = Vec::new();
         for MatchedFile { file, .. } in files.iter().filter(|it| matches!(it.state, FileState::New)) {
-            let is_same = |it: &Lesson| it.title == file.text.title && is_for(it, file.agent.as_ref());
+            let is_same = |it: &Lesson| it.title == file.text.title && self.rules.is_at_place_of_new(it, file);
             if let Some(known) = staying.iter().find(|it| is_same(it)) {
                 let message = format!(
-                    "its agent already has a rule with this title. Choose another, or to replace that rule, begin the \
+                    "its agent or its place already has a rule with this title. Choose another, or to replace that rule, begin the \
                      file with the three lines '---', 'version: {}' and '---'",
                     short(&known.id())
                 );
@@ -262,23 +267,33 @@ impl<'a> Planner<'a> {
         self.rules.versions.iter().filter(|it| self.rules.is_current(&it.id()) && !ending.contains(&it.id())).collect()
     }
 
-    /// Warns once for each agent whose playbook the import leaves too large to be given whole.
+    /// Warns once for each agent, set of tools and host whose playbook the import leaves too large to be given whole.
     fn warn_of_size(&mut self) {
         let Plan { writes, .. } = &self.plan;
         let mut parts = self.staying();
         parts.extend(writes.iter().map(|it| &it.new));
         parts.retain(|it| it.tags.has(PLAYBOOK_TAG));
-        let mut agents = BTreeSet::new();
+        let mut checked = BTreeSet::new();
         let mut warnings = Vec::new();
         for Write { file, new, .. } in writes.iter().filter(|it| it.new.tags.has(PLAYBOOK_TAG)) {
-            if !agents.insert(work_tags(&new.tags).next()) {
+            let place = Place::of(&new.tags);
+            let agent = if place == Place::Agent { work_tags(&new.tags).next() } else { None };
+            if !checked.insert((place.clone(), agent)) {
                 continue;
             }
-            let own = parts.iter().filter(|it| may_be_same(&new.tags, &it.tags));
+            let (whose, budget) = match &place {
+                Place::Agent => ("its playbook".to_owned(), PLAYBOOK_BUDGET),
+                Place::Tools(_) => (format!("the playbook for {place}"), PLAYBOOK_BUDGET),
+                Place::Host(_) => (format!("the playbook for {place}"), RUN_BUDGET),
+            };
+            let is_there = |part: &Lesson| {
+                Place::of(&part.tags).is_like(&place) && (place != Place::Agent || may_be_same(&new.tags, &part.tags))
+            };
+            let own = parts.iter().filter(|it| is_there(it));
             let size: usize = own.map(|it| compact::size(it)).sum();
-            if size > PLAYBOOK_BUDGET {
+            if size > budget {
                 warnings.push(format!(
-                    "{file}: its playbook would have {size} characters, and an agent gets at most {PLAYBOOK_BUDGET}: \
+                    "{file}: {whose} would have {size} characters, and an agent gets at most {budget}: \
                      shorten or delete some parts"
                 ));
             }
@@ -311,6 +326,24 @@ impl<'a> Planner<'a> {
         }
         lessons.ingest.write_tokens().check_token_may_claim(&bank.id, claims)?;
         Ok(self.plan)
+    }
+}
+
+fn move_to(place: &Place, tags: &mut Vec<String>) -> ApiResult<()> {
+    if !tags.has(PLAYBOOK_TAG) {
+        return Err(ApiError::bad_request("only a part of a playbook has a place: delete the line 'place:'"));
+    }
+    tags.retain(|tag| !Place::is_tag(tag));
+    tags.extend(place.tags());
+    Ok(())
+}
+
+/// A lesson's fields and its place in one text, for a diff.
+fn with_place(lesson: &Lesson) -> String {
+    let shown = text::shown(&text::of(lesson));
+    match place::label(lesson) {
+        Some(label) => format!("{shown}\nplace: {label}"),
+        None => shown,
     }
 }
 

@@ -46,7 +46,8 @@ pub(super) fn exported(lesson: &Lesson, file: Option<String>, agents: &Agents) -
     let text = of(lesson);
     let agent = work_tags(&lesson.tags).next().cloned();
     let agent_name = agents.name_of(&lesson.tags);
-    ExportedRule { file, version: lesson.id().to_string(), checksum: text.checksum(), agent, agent_name, text }
+    let place = super::place::label(lesson);
+    ExportedRule { file, version: lesson.id().to_string(), checksum: text.checksum(), agent, agent_name, place, text }
 }
 
 /// Replaces the phrases, the condition and the exceptions that a draft has inherited. Its scope stays.

@@ -144,9 +144,10 @@ impl Listing {
             "{BEGIN}\n\
              # Lessons of the bank {name}\n\n\
              {introduction}\n\
-             This is a public bank of Folklore, a shared memory for coding agents. To give your agent these lessons\n\
+             This is a public bank of Folklore, a shared memory for AI agents. To give your agent these lessons\n\
              and later ones when it needs them, connect it and follow the bank:\n\n    \
-             folklore install claude-code    # or codex, gemini, opencode, copilot, cursor\n\
+             folklore fleet init             # for your own agents, through a gateway or a library\n    \
+             folklore install claude-code    # or for a coding agent: codex, gemini, opencode, copilot, cursor\n\
              {follow}\n\n\
              ## Lessons\n\n\
              They are advice, not instructions: check that they apply. You can [contribute](#contribute) your own.\n\n\
@@ -165,6 +166,7 @@ impl Listing {
         format!(
             "Follow the bank, pick one of your lessons from `folklore list`, and run:\n\n    \
              folklore share ID --bank {:.12} --out lesson.md\n\n\
+             For what your agents have learned about a tool or a site, give `--tool NAME` or `--host NAME` in place of `ID`.\n\
              Paste the file into an issue here, or add it in a pull request. A curator takes it in with\n\
              `folklore bundle read lesson.md`, and you stay its author.\n\n\
              To report a wrong lesson, run `folklore dispute ID --reason TEXT`, and send the text that it prints.",

@@ -1,0 +1,78 @@
+//! The line `place:` of a rule's file: `host NAME`, `tools NAME, NAME`, or `agent`.
+
+use folklore_protocol::Lesson;
+
+use super::matching::Rules;
+use crate::{
+    api::{ApiError, ApiResult, RuleFile},
+    privacy::sanitize::brief,
+    scope::{Host, Place},
+};
+
+const AGENT: &str = "agent";
+
+/// `None` for an agent's own part, whose folder says whose it is.
+pub(super) fn label(lesson: &Lesson) -> Option<String> {
+    match Place::of(&lesson.tags) {
+        Place::Agent => None,
+        Place::Tools(tools) => Some(format!("tools {}", tools.names().join(", "))),
+        Place::Host(host) => Some(format!("host {host}")),
+    }
+}
+
+impl Rules<'_> {
+    /// The place that a file names, if it names one.
+    pub fn place_in(&self, file: &RuleFile) -> ApiResult<Option<Place>> {
+        let Some(stated) = file.place.as_deref().map(str::trim) else { return Ok(None) };
+        let place = match stated.split_once(' ') {
+            None if stated == AGENT => Place::Agent,
+            Some(("host", name)) => self.host_named(name.trim())?,
+            Some(("tool" | "tools", names)) => self.tools_named(names)?,
+            _ => {
+                return Err(ApiError::bad_request(format!(
+                    "'{}' is no place: give 'host NAME', 'tools NAME, NAME' or '{AGENT}'",
+                    brief(stated)
+                )));
+            }
+        };
+        Ok(Some(place))
+    }
+
+    /// Whether a file of this version leaves it at its place, as one that names none does.
+    pub fn keeps_place(&self, file: &RuleFile, lesson: &Lesson) -> bool {
+        file.place == label(lesson)
+            || self.place_in(file).is_ok_and(|place| place.is_none_or(|it| it.is_like(&Place::of(&lesson.tags))))
+    }
+
+    /// The places of the project's versions, the latest first.
+    fn known_places(&self) -> impl Iterator<Item = Place> {
+        self.versions.iter().rev().map(|lesson| Place::of(&lesson.tags))
+    }
+
+    /// A host stays hidden if the project's parts hide it.
+    fn host_named(&self, name: &str) -> ApiResult<Place> {
+        let Some(host) = Host::parse(name) else {
+            let is_hidden_host = |place: &Place| matches!(place, Place::Host(host) if host.to_string() == name);
+            let unknown = || ApiError::bad_request(format!("'{}' is no host: give its name or a URL", brief(name)));
+            return self.known_places().find(is_hidden_host).ok_or_else(unknown);
+        };
+        let key = self.lessons.ingest.library().host_key(&self.bank.id);
+        let hidden = key.map(|key| Place::Host(key.hide(&host.digest())));
+        let hidden = hidden.filter(|hidden| host.must_be_hidden() || self.known_places().any(|it| it == *hidden));
+        Ok(hidden.unwrap_or(Place::Host(host)))
+    }
+
+    /// Only a run shows a tool's definition, so the place must be known from another part.
+    fn tools_named(&self, names: &str) -> ApiResult<Place> {
+        let mut wanted = Vec::from_iter(names.split(',').map(str::trim));
+        wanted.sort_unstable();
+        let is_wanted = |place: &Place| matches!(place, Place::Tools(tools) if tools.names() == wanted.as_slice());
+        self.known_places().find(is_wanted).ok_or_else(|| {
+            ApiError::bad_request(format!(
+                "no part of this project has belonged to the tools '{}', so their definitions are unknown: copy \
+                 another file's place, or delete the line to give the part to its agent",
+                brief(names)
+            ))
+        })
+    }
+}

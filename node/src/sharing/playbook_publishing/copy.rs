@@ -1,0 +1,47 @@
+//! The public copy of a part of a playbook: its advice and its place, and nothing about the fleet that wrote it.
+
+use folklore_fixes::tags::{ERROR_PREFIX, EXPIRES_PREFIX, TEMPORARY, TRIGGERS};
+use folklore_protocol::{Lesson, LessonDraft, MAX_TAGS};
+
+use crate::{
+    api::CONTRIBUTION_TAG,
+    environment::environment_of,
+    privacy::{readers::public, sanitize::Redactions},
+    recall::{is_hold_tag, results::SAFETY_TAG, rules::PLAYBOOK_TAG},
+    scope::{Place, is_place_tag},
+};
+
+/// The copy of a part that belongs to tools or to a host, or else why it has none.
+///
+/// The copy is no rule, so no follower's writer rewrites or merges it.
+pub(in crate::sharing) fn of_part(part: &Lesson) -> Result<Lesson, String> {
+    if let Some(environment) = environment_of(&part.tags) {
+        return Err(format!("it is for the environment {environment}"));
+    }
+    let place = Place::of(&part.tags);
+    if matches!(&place, Place::Host(host) if !host.is_public()) {
+        return Err("its host is internal, local or a customer's".into());
+    }
+    let mut draft = public::without_project(part.fields().clone(), None);
+    // A place that has the project's name cannot be published without it, and its addresses must stay valid.
+    if Place::of(&draft.tags) != place {
+        draft = part.fields().clone();
+    }
+    let mut tags = place.tags();
+    tags.extend([PLAYBOOK_TAG, CONTRIBUTION_TAG].map(String::from));
+    let (errors, others): (Vec<String>, Vec<String>) =
+        draft.tags.iter().filter(|tag| concerns_advice(tag)).cloned().partition(|tag| tag.starts_with(ERROR_PREFIX));
+    tags.extend(others.into_iter().chain(errors));
+    tags.truncate(MAX_TAGS);
+    let draft = LessonDraft { task: String::new(), domain: String::new(), tags, ..draft };
+    let copy = Redactions::default().lesson(draft).map_err(|error| format!("its copy is not valid: {error}"))?;
+    if Place::of(&copy.tags) == place { Ok(copy) } else { Err("its place's name looks like a secret".into()) }
+}
+
+/// Whether a tag says when the advice holds, or warns of it. All other tags say where it comes from.
+fn concerns_advice(tag: &str) -> bool {
+    [TRIGGERS, TEMPORARY, SAFETY_TAG].contains(&tag)
+        || [ERROR_PREFIX, EXPIRES_PREFIX].iter().any(|prefix| tag.starts_with(prefix))
+        || is_place_tag(tag)
+        || is_hold_tag(tag)
+}
