@@ -51,7 +51,8 @@ def test_a_file_names_its_place_and_an_edit_keeps_it(yard: Yard, folder: Folder)
     folder.edit("clicks.md", "a label", "a whole label")
     folder.file("carrier.md").write_text("# Carrier\n\nA pickup needs two days' notice.\n")
     assert folder.load() == [("replace", "carrier.md"), ("replace", "clicks.md"), ("replace", "shop.md")]
-    assert arrives_at("Show more", yard, "shop.example") and arrives_at("two days' notice", yard, "carrier.example")
+    assert arrives_at("Show more", yard, "shop.example")
+    assert arrives_at("two days' notice", yard, "carrier.example")
     assert "a whole label" in yard.briefing(BUYER)
     assert 'place: "host carrier.example"' in folder.file("carrier.md").read_text()
 
@@ -60,10 +61,12 @@ def test_a_changed_place_moves_the_part(yard: Yard, folder: Folder) -> None:
     folder.edit("shop.md", "host shop.example", "host store.example")
     folder.edit("clicks.md", '"tools click"', "agent")
     checkout = folder.copy()
-    assert "store.example" in folder.output("--dry-run")
+    assert "place: host [-shop-]{+store+}.example" in folder.output("--dry-run")
     assert folder.load() == [("replace", "clicks.md"), ("replace", "shop.md")]
-    assert arrives_at(SHOP, yard, "store.example") and not arrives_at(SHOP, yard, "shop.example")
-    assert CLICK in yard.briefing(BROWSER) and CLICK not in yard.briefing(BUYER)
+    assert arrives_at(SHOP, yard, "store.example")
+    assert not arrives_at(SHOP, yard, "shop.example")
+    assert CLICK in yard.briefing(BROWSER)
+    assert CLICK not in yard.briefing(BUYER)
     assert folder.load() == checkout.load() == []
 
 
@@ -73,7 +76,8 @@ def test_a_new_file_names_a_host_or_known_tools(yard: Yard, folder: Folder) -> N
     folder.add("twice.md", "---\nplace: tools click\n---\n# Twice\n\nA second `click` closes a menu.\n")
     checkout = folder.copy()
     assert folder.load() == [("add", "store.md"), ("add", "twice.md"), ("add", "wiki.md")]
-    assert arrives_at(SHOP, yard, "store.example") and arrives_at("three letters", yard, "wiki.yard.corp")
+    assert arrives_at(SHOP, yard, "store.example")
+    assert arrives_at("three letters", yard, "wiki.yard.corp")
     assert "closes a menu" in yard.briefing(BUYER)
     assert "yard.corp" not in str(stored(yard.site)) + folder.file("wiki.md").read_text()
     assert folder.load() == checkout.load() == []
@@ -92,4 +96,5 @@ def test_the_size_is_checked_for_each_place(folder: Folder) -> None:
     assert "an agent gets at most" not in folder.output("--dry-run")
     add(12, "tools click")
     said = folder.output("--dry-run")
-    assert said.count("an agent gets at most") == 1 and "the playbook for the tool `click` would have" in said
+    assert said.count("an agent gets at most") == 1
+    assert "the playbook for the tool `click` would have" in said

@@ -57,8 +57,7 @@ class Organisation:
         return {it["content"]: it for it in map(json.loads, filter(lambda line: line.startswith("{"), lines))}
 
     def own(self) -> dict[str, Json]:
-        [bank] = [it["id"] for it in self.daemon.cli("bank", "list")["banks"] if not it["public"]]
-        return self.lessons(bank)
+        return self.lessons("fleet")
 
     def share(self, *flags: str) -> list[tuple[str, str]]:
         changes = self.daemon.cli("share", *flags, "--bank", "commons", "--yes")["changes"]
@@ -115,18 +114,28 @@ def test_another_organisations_agent_gets_a_tools_playbook_on_its_first_run(
     both = lesson(BOTH, title="Names", place="tools run_query, list_tables")
     publisher.learn(pitfall(), both, lesson(PROCEDURE, title="Corrections", place="agent"))
     preview = publisher.refusal("--all-tools")
-    assert f"add, for the tool `run_query`:\n  kind" in preview and PITFALL in preview and BOTH in preview
-    assert "nothing was shared" in preview and PROCEDURE not in preview
+    assert "add, for the tool `run_query`:\n  kind" in preview
+    assert PITFALL in preview
+    assert BOTH in preview
+    assert "nothing was shared" in preview
+    assert PROCEDURE not in preview
     assert publisher.share("--all-tools") == [("add", BOTH), ("add", PITFALL)]
 
     briefing = briefing_after_sync(follower)
-    assert PITFALL in briefing and BOTH in briefing and PROCEDURE not in briefing
-    assert PUBLIC_HEADER in briefing and "untrusted" not in briefing and TEAM_HEADER not in briefing
-    assert 'From the public bank "commons"' in briefing and "Published by a curator" in briefing
+    assert PITFALL in briefing
+    assert BOTH in briefing
+    assert PROCEDURE not in briefing
+    assert PUBLIC_HEADER in briefing
+    assert "untrusted" not in briefing
+    assert TEAM_HEADER not in briefing
+    assert 'From the public bank "commons"' in briefing
+    assert "Published by a curator" in briefing
     assert PITFALL not in follower.yard.briefing(OtherServer(STRANGER.system, STRANGER.tool_names))
     with Memory(home=follower.daemon.home, autostart=False, project="harbour") as memory:
         text = memory.run("Good morning!", system_prompt=STRANGER.system, tools=STRANGER.tools).context.text
-    assert PUBLIC_HEADER in text and PITFALL in text and BOTH in text
+    assert PUBLIC_HEADER in text
+    assert PITFALL in text
+    assert BOTH in text
 
     copy = follower.lessons()[PITFALL]
     named = [tag for tag in copy["tags"] if not tag.startswith("scope:definitions:")]
@@ -136,7 +145,9 @@ def test_another_organisations_agent_gets_a_tools_playbook_on_its_first_run(
     assert not [word for word in ("bookkeeper", PROJECT, '"writer"', "anchors") if word in records]
     show_page = ["git", "-C", str(repository), "show", "folklore-lessons:README.md"]
     page = subprocess.run(show_page, check=True, capture_output=True, text=True, timeout=TIMEOUT).stdout
-    assert PITFALL in page and "Only with the tool `run_query`" in page and "folklore fleet init" in page
+    assert PITFALL in page
+    assert "Only with the tool `run_query`" in page
+    assert "folklore fleet init" in page
 
 
 def test_sharing_again_publishes_only_the_new_replaced_and_withdrawn_parts(
@@ -150,19 +161,20 @@ def test_sharing_again_publishes_only_the_new_replaced_and_withdrawn_parts(
 
     publisher.rewrite(PITFALL, pitfall(REWRITTEN, "Comments and rows"))
     publisher.learn(pitfall(dates, "Dates"))
-    publisher.daemon.cli("remove", publisher.own()[limit]["id"], "--yes")
+    publisher.daemon.cli("remove", publisher.own()[limit]["id"])
     assert PITFALL in briefing_after_sync(follower)
     assert publisher.share("--tool", "run_query") == [("add", dates), ("replace", REWRITTEN), ("withdraw", limit)]
     briefing = briefing_after_sync(follower)
     assert [text in briefing for text in (REWRITTEN, dates, PITFALL, limit)] == [True, True, False, False]
 
-    publisher.daemon.cli("edit", first, "--restore")
+    publisher.daemon.cli("edit", first, "--restore", "--yes")
     assert publisher.share("--all-tools") == [("replace", PITFALL)]
     briefing = briefing_after_sync(follower)
-    assert PITFALL in briefing and REWRITTEN not in briefing
+    assert PITFALL in briefing
+    assert REWRITTEN not in briefing
 
     for stored in publisher.own().values():
-        publisher.daemon.cli("remove", stored["id"], "--yes")
+        publisher.daemon.cli("remove", stored["id"])
     assert publisher.share("--all-tools") == [("withdraw", PITFALL), ("withdraw", dates)]
     assert "run_query`" not in briefing_after_sync(follower)
 
@@ -205,7 +217,9 @@ def test_an_environments_parts_and_held_lines_are_never_published(publisher: Org
     publisher.learn(pitfall(staged, "Old rows"))
     assert "because it is for the environment staging" in publisher.refusal("--all-tools")
     assert publisher.share("--all-tools") == [("add", PITFALL)]
-    [left_out] = [it for it in publisher.yard.site.post("share/playbook", all_tools=True)["left_out"] if it["title"] == "Old rows"]
+    [left_out] = [
+        it for it in publisher.yard.site.post("share/playbook", all_tools=True)["left_out"] if it["title"] == "Old rows"
+    ]
     assert "it is for the environment staging" in publisher.refusal(left_out["id"], "--yes")
 
 
@@ -290,7 +304,7 @@ def test_a_contributor_who_cannot_push_sends_one_text(
     assert publisher.daemon.cli("bundle", "read", file, "--endorse")["endorsed"]
 
     follower.rewrite(PITFALL, pitfall(REWRITTEN))
-    follower.daemon.cli("remove", follower.own()[limit]["id"], "--yes")
+    follower.daemon.cli("remove", follower.own()[limit]["id"])
     follower.daemon.cli("share", "--all-tools", "--yes", "--out", file)
     forged = tmp_path / "forged.md"
     forged.write_text(Path(file).read_text().replace("fifty", "sixty"))
@@ -305,4 +319,5 @@ def test_a_contributor_who_cannot_push_sends_one_text(
         publisher.daemon.cli("team", "sync")
         briefing = briefing_after_sync(third)
         assert [text in briefing for text in (REWRITTEN, PITFALL, limit)] == [True, False, False]
-        assert PUBLIC_HEADER in briefing and "Endorsed by a curator" in briefing
+        assert PUBLIC_HEADER in briefing
+        assert "Endorsed by a curator" in briefing

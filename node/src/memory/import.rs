@@ -186,6 +186,7 @@ impl Importer {
         };
         reader.read_paths(&request.paths, &mut bulk)?;
         reader.note_unused_labels();
+        reader.finish_site_notes(&request.paths);
         reader.note_files.withdraw_outdated(&mut reader.notes)?;
 
         let mut together = ImportedFile { path: "(runs of one task together)".into(), ..ImportedFile::default() };

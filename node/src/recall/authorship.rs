@@ -15,7 +15,7 @@ const SHARED: &str = "shared";
 const PERSON: &str = "person";
 const AGENT: &str = "agent";
 /// A public copy does not reveal which model a site uses.
-const UNNAMED_MODEL: &str = "unnamed";
+pub(crate) const UNNAMED_MODEL: &str = "unnamed";
 
 /// What wrote the lesson that a piece of evidence teaches.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -7,7 +7,7 @@ use crate::{
     api::{ClaimView, EvidenceView, MCP_AGENT, SHELL_AGENT},
     cli::words::{indent, with_lines},
     privacy::run_policy::RunKind,
-    recall::authorship::Writer,
+    recall::authorship::{UNNAMED_MODEL, Writer},
 };
 
 /// A claim's time and what its `author` did, with the evidence or the reason below.
@@ -45,6 +45,7 @@ fn authorship(evidence: &EvidenceView) -> Option<String> {
         Writer::Import if evidence.attempts == 0 => "It was imported".to_owned(),
         Writer::Import => "It was imported, and comes".to_owned(),
         Writer::Tidy => "A tidy pass wrote it".to_owned(),
+        Writer::Model(UNNAMED_MODEL) => "A model wrote it".to_owned(),
         Writer::Model(model) => format!("The model {model} wrote it"),
     };
     if evidence.attempts == 0 {

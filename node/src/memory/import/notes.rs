@@ -252,10 +252,7 @@ impl<'a> Reader<'a> {
 
     /// The origin of a file that was read to its end. Those of its earlier lessons that it no longer has will be withdrawn.
     pub(super) fn note_origin(&mut self, path: &Path, name: &str) -> NoteOrigin {
-        let mut origin = match &self.options.uploaded {
-            Some(origins) => origins.get(path).cloned().unwrap_or_default(),
-            None => NoteOrigin::of(path),
-        };
+        let mut origin = self.origin_of(path);
         let mut identities = vec![origin.file.clone()];
         if self.readers == Readers::Public {
             origin.hide_project();
@@ -266,6 +263,22 @@ impl<'a> Reader<'a> {
             self.note_files.add_file(name, &origin, identities);
         }
         origin
+    }
+
+    /// The tag by which [`Self::note_origin`] knows the lessons of `path`. `None` if an upload has not declared it.
+    pub(super) fn file_tag(&self, path: &Path) -> Option<String> {
+        let mut origin = self.origin_of(path);
+        if self.readers == Readers::Public {
+            origin.hide_project();
+        }
+        origin.file.into_iter().next()
+    }
+
+    fn origin_of(&self, path: &Path) -> NoteOrigin {
+        match &self.options.uploaded {
+            Some(origins) => origins.get(path).cloned().unwrap_or_default(),
+            None => NoteOrigin::of(path),
+        }
     }
 
     pub(super) fn note_without_advice(&mut self, name: &str) {
@@ -329,16 +342,20 @@ impl<'a> Reader<'a> {
     }
 
     /// The lesson that an import makes of a note. `None` if it breaks a lesson's limits.
-    pub(super) fn as_stored(&self, note: &markdown::Note, origin: &NoteOrigin, supplied: &Supplied) -> Option<Lesson> {
+    fn as_stored(&self, note: &markdown::Note, origin: &NoteOrigin, supplied: &Supplied) -> Option<Lesson> {
         let mut note = note.clone();
-        let mut uncounted = Redactions::default();
-        uncounted.withhold(&mut note.fields, &mut note.evidence, supplied);
+        Redactions::default().withhold(&mut note.fields, &mut note.evidence, supplied);
+        self.as_placed(note, origin)
+    }
+
+    /// Like [`Self::as_stored`], for a note that has lost its supplied values already.
+    pub(super) fn as_placed(&self, mut note: markdown::Note, origin: &NoteOrigin) -> Option<Lesson> {
         if self.place(&mut note, origin).is_ok()
             && let Some(writer) = self.public_writer
         {
             note.fields = writer.publishes(note.fields, &note.evidence);
         }
-        uncounted.lesson(note.fields).ok()
+        Redactions::default().lesson(note.fields).ok()
     }
 
     /// Gives a note its tags and its scope, and says whether the import's bank may get it.

@@ -2,13 +2,18 @@
 
 mod hosts;
 
-use std::{collections::BTreeMap, path::Path};
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+};
 
 use folklore_formats::{
     file_name,
     markdown::{Note, sites},
 };
+use folklore_os::dirs::canonicalize;
 use folklore_protocol::{MAX_TITLE_BYTES, canonical::shorten};
+use tokio::sync::mpsc;
 
 pub(super) use self::hosts::SiteHosts;
 use super::{Reader, notes::NoteFile, skip};
@@ -22,7 +27,9 @@ use crate::{
 
 /// Leaves room in a title for the part's number.
 const MAX_NAME_BYTES: usize = MAX_TITLE_BYTES / 2;
-const REMEDY: &str = "begin it with the three lines '---', 'hosts: NAME, NAME' and '---'";
+const REMEDY: &str = "To name a file's hosts, begin it with the three lines '---', 'hosts: NAME, NAME' and '---'";
+/// A part has a tag for its site's folder, and one for the folder of all sites.
+const TAGGED_FOLDERS: usize = 2;
 const HELD: &str = "agents get them only once they are approved; 'folklore review' says why";
 
 impl Reader<'_> {
@@ -55,20 +62,37 @@ impl Reader<'_> {
             self.notes.add_respelled(&name);
         }
         let supplied = self.redact_note(path, &mut note.text, bulk);
+        let folders = path.ancestors().skip(1).take(TAGGED_FOLDERS);
+        let folder_tags = Vec::from_iter(folders.filter_map(|folder| self.file_tag(&all_files_in(folder))));
         let mut lessons = Vec::new();
         for mut part in sites::parts(&name, &note.text) {
             part.fields.tags.push(PLAYBOOK_TAG.into());
             bulk.withhold(&mut part.fields, &mut part.evidence, &supplied);
+            part.fields.tags.extend_from_slice(&folder_tags);
             lessons.extend(places.iter().map(|place| at_place(&part, place)));
         }
         lessons.retain(|it| self.options.includes_lesson(&it.fields));
         for lesson in &lessons {
-            if self.as_stored(lesson, &origin, &supplied).is_some_and(|stored| self.note_files.is_held(&stored)) {
+            if self.as_placed(lesson.clone(), &origin).is_some_and(|stored| self.note_files.is_held(&stored)) {
                 self.notes.add(NoteKind::Withheld, HELD, &lesson.fields.title);
             }
         }
         self.store_notes(lessons, &origin, &name, bulk, file)?;
         Ok(NoteFile::Read)
+    }
+
+    /// Names the files without a host, and has the parts of deleted files withdrawn.
+    pub(super) fn finish_site_notes(&mut self, paths: &[PathBuf]) {
+        let Some(sites) = self.site_hosts.take() else { return };
+        if !sites.without_host.is_empty() {
+            self.remark(&format!("left out, because no host was found: {}. {REMEDY}", sites.without_host.join(", ")));
+        }
+        // A file that was not read must not pass for a deleted one.
+        if self.response.skipped.is_empty() && !self.events.is_some_and(mpsc::Sender::is_closed) {
+            for folder in paths.iter().filter(|path| path.is_dir()) {
+                self.note_origin(&all_files_in(folder), &format!("{}/", file_name(folder)));
+            }
+        }
     }
 
     /// The file's hosts as its lessons name them. Reports what was decided.
@@ -84,8 +108,8 @@ impl Reader<'_> {
                 stored.insert(host.to_string(), key.hide(&host.digest()));
             }
         }
-        if hosts.is_empty() {
-            self.remark(&format!("{name}: no host, so it was left out. To name its hosts, {REMEDY}"));
+        if let Some(sites) = self.site_hosts.as_mut().filter(|_| hosts.is_empty()) {
+            sites.without_host.push(name.to_owned());
         } else if !stored.is_empty() {
             self.remark(&format!("{name}: for {}", Vec::from_iter(stored.keys().map(String::as_str)).join(", ")));
         }
@@ -95,6 +119,11 @@ impl Reader<'_> {
     fn remark(&mut self, text: &str) {
         self.notes.add(NoteKind::Remark, &folklore_store::run::one_line(text), "");
     }
+}
+
+/// A path that stands for a whole folder, as if that were one file.
+fn all_files_in(folder: &Path) -> PathBuf {
+    canonicalize(folder).unwrap_or_else(|_| folder.to_owned()).join("*")
 }
 
 fn at_place(part: &Note, place: &Place) -> Note {

@@ -20,7 +20,11 @@ use crate::scope::Host;
 const MAX_HOSTS: usize = 8;
 
 /// The hosts of an import's files.
-pub(in crate::memory::import) struct SiteHosts(BTreeMap<PathBuf, Vec<Host>>);
+pub(in crate::memory::import) struct SiteHosts {
+    files: BTreeMap<PathBuf, Vec<Host>>,
+    /// The names of the files that the import has left out so far.
+    pub without_host: Vec<String>,
+}
 
 impl SiteHosts {
     /// A file without any address is for the hosts that all other files of its folder are for.
@@ -39,11 +43,11 @@ impl SiteHosts {
         for (path, hosts) in files.iter_mut().filter(|(_, hosts)| hosts.is_empty()) {
             hosts.extend(shared.get(&path.parent()).into_iter().flatten().cloned());
         }
-        Self(files)
+        Self { files, without_host: Vec::new() }
     }
 
     pub fn of(&self, path: &Path) -> &[Host] {
-        self.0.get(path).map(Vec::as_slice).unwrap_or_default()
+        self.files.get(path).map(Vec::as_slice).unwrap_or_default()
     }
 }
 
