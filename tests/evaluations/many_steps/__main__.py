@@ -13,7 +13,7 @@ from ..common.models import choose_models
 from ..common.writer import desk_writers
 from . import planted, report
 from .agent import Arm, Route, awaited_terminals, through_site
-from .environment import Environments
+from .environment import Environments, with_system_prompt
 from .helpdesk import helpdesk_run
 from .learning import PLAYBOOK, SUMMARY, home_of, learn
 from .long_run import constant_writer, in_rotation, long_run
@@ -26,9 +26,13 @@ SETS = ("office", *APPS)
 
 
 def numbers(text: str) -> list[int]:
-    """Parses a list such as `3,24-47`."""
-    spans = [part.split("-") for part in text.split(",")]
-    return [number for span in spans for number in range(int(span[0]), int(span[-1]) + 1)]
+    """Parses a list such as `3,24-47`. `25-47/2` is every second number from 25."""
+    parsed: list[int] = []
+    for part in text.split(","):
+        span, _, step = part.partition("/")
+        first, _, last = span.partition("-")
+        parsed += range(int(first), int(last or first) + 1, int(step or 1))
+    return parsed
 
 
 def open_writer(arguments: argparse.Namespace) -> AbstractContextManager[Chat]:
@@ -44,7 +48,7 @@ def environments(task_set: str, benchmarks: Path) -> Environments:
 
 
 def run_learn(arguments: argparse.Namespace) -> None:
-    runs = read_runs(arguments.runs, arguments.set)
+    runs = read_runs(arguments.runs, arguments.set, arguments.tasks)
     with open_writer(arguments) as writer:
         summary = learn(
             arguments.program, arguments.output, runs, writer, graded=arguments.graded, after=arguments.after
@@ -57,7 +61,10 @@ def run_test(arguments: argparse.Namespace) -> None:
     if arguments.memory:
         route = through_site(arguments.program, home_of(arguments.memory, arguments.site).resolve(strict=True))
     models = awaited_terminals(arguments.terminals.resolve()) if arguments.terminals else choose_models(arguments)
-    arm = Arm(arguments.output, environments(arguments.set, arguments.benchmarks), models, route)
+    tasks = environments(arguments.set, arguments.benchmarks)
+    if arguments.system:
+        tasks = with_system_prompt(tasks, arguments.system.read_text().strip())
+    arm = Arm(arguments.output, tasks, models, route)
     arm.run({run_name(arguments.set, number): number for number in arguments.tasks}, arguments.at_once)
 
 
@@ -103,6 +110,7 @@ def parse_arguments() -> argparse.Namespace:
     step.set_defaults(run=run_learn)
     step.add_argument("set", choices=SETS)
     step.add_argument("--runs", type=Path, required=True, metavar="DIR", help="the recorded runs")
+    step.add_argument("--tasks", type=numbers, default=[], help="learn only from the runs of these tasks [all]")
     step.add_argument("--graded", action="store_true", help="send outcomes, and the checker's words")
     step.add_argument("--after", type=Path, metavar="DIR", help="go on with the sites of this earlier output")
 
@@ -111,6 +119,7 @@ def parse_arguments() -> argparse.Namespace:
     step.add_argument("set", choices=SETS)
     step.add_argument("--benchmarks", type=Path, required=True, metavar="DIR")
     step.add_argument("--tasks", type=numbers, default="24-47", help="[%(default)s]")
+    step.add_argument("--system", type=Path, metavar="FILE", help="the agent's system prompt [the set's own]")
     step.add_argument("--memory", type=Path, metavar="DIR", help="the output of `learn` [no memory]")
     step.add_argument("--site", choices=list("abc"), default="c", help="[%(default)s]")
     step.add_argument("--at-once", type=command.positive, default=8, metavar="N", help="[%(default)s]")

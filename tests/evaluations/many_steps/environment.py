@@ -1,8 +1,8 @@
 """What the benchmarks have in common."""
 
 import random
-from collections.abc import Callable, Sequence
-from contextlib import AbstractContextManager
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import AbstractContextManager, contextmanager
 from typing import NamedTuple, Protocol
 
 from ..common.chat import Json
@@ -34,6 +34,19 @@ class Environment(Protocol):
 
 Environments = Callable[[int], AbstractContextManager[Environment]]
 """Opens the task with a given number."""
+
+
+def with_system_prompt(environments: Environments, prompt: str) -> Environments:
+    """The same tasks and tools, for another agent."""
+
+    @contextmanager
+    def open_task(number: int) -> Iterator[Environment]:
+        with environments(number) as environment:
+            others = [message for message in environment.messages if message["role"] != "system"]
+            environment.messages = [{"role": "system", "content": prompt}, *others]
+            yield environment
+
+    return open_task
 
 
 def tool(name: str, description: str | None, optional: Sequence[str] = (), /, **types: str) -> Json:

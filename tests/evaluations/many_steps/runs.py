@@ -1,7 +1,7 @@
 """Recorded runs, and their replay through a gateway."""
 
 import json
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -40,9 +40,10 @@ def run_name(task_set: str, number: int) -> str:
     return f"{task_set}-{number:03}"
 
 
-def read_runs(folder: Path, task_set: str) -> dict[str, Run]:
-    """The runs by their names, in order."""
-    paths = sorted(folder.glob(f"{task_set}-[0-9]*.json"))
+def read_runs(folder: Path, task_set: str, tasks: Sequence[int] = ()) -> dict[str, Run]:
+    """The runs of these tasks, or else of all, by their names and in order."""
+    paths = [folder / f"{run_name(task_set, number)}.json" for number in tasks]
+    paths = paths or sorted(folder.glob(f"{task_set}-[0-9]*.json"))
     if not paths:
         raise FileNotFoundError(f"{folder} has no runs such as {run_name(task_set, 0)}.json")
     return {path.stem: Run(**json.loads(path.read_text())) for path in paths}
