@@ -3,15 +3,15 @@
 import argparse
 import json
 import logging
+import sys
 from contextlib import AbstractContextManager, nullcontext
-from functools import partial
 from pathlib import Path
 
 from ..common import command
 from ..common.chat import Chat
 from ..common.models import choose_models
 from ..common.writer import desk_writers
-from . import planted, report
+from . import planted, report, two_apps
 from .agent import Arm, Route, awaited_terminals, through_site
 from .environment import Environments, with_system_prompt
 from .helpdesk import helpdesk_run
@@ -19,9 +19,9 @@ from .learning import PLAYBOOK, SUMMARY, home_of, learn
 from .long_run import constant_writer, in_rotation, long_run
 from .office import office_tasks
 from .runs import Run, read_runs, run_name
-from .web import open_web_task
+from .web import INVOICING, TRACKER, web_tasks
 
-APPS = {"web": "gitlab-plan-and-track", "xero-invoicing": "xero-invoicing"}
+APPS = {"web": [TRACKER], "xero-invoicing": [INVOICING], two_apps.SET: [TRACKER, INVOICING]}
 SETS = ("office", *APPS)
 
 
@@ -44,7 +44,7 @@ def open_writer(arguments: argparse.Namespace) -> AbstractContextManager[Chat]:
 def environments(task_set: str, benchmarks: Path) -> Environments:
     if task_set == "office":
         return office_tasks(benchmarks)
-    return partial(open_web_task, (benchmarks / "apps" / APPS[task_set]).resolve(strict=True))
+    return web_tasks(benchmarks, APPS[task_set])
 
 
 def run_learn(arguments: argparse.Namespace) -> None:
@@ -95,6 +95,14 @@ def run_planted(arguments: argparse.Namespace) -> None:
     print(playbook, report.learning_summary(summary), "", findings, sep="\n")
 
 
+def run_hosts(arguments: argparse.Namespace) -> None:
+    tasks = environments(two_apps.SET, arguments.benchmarks)
+    found = two_apps.deliveries(arguments.program, arguments.output, tasks, arguments.count)
+    print(two_apps.table(found))
+    if not all(delivery.is_right for delivery in found):
+        sys.exit("error: some tasks lack their own app's notes, or got the other app's")
+
+
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog=f"python -m {__package__}", description=__doc__)
     steps = parser.add_subparsers(required=True)
@@ -141,6 +149,11 @@ def parse_arguments() -> argparse.Namespace:
 
     step = steps.add_parser("planted", parents=[live], help="one site learns from runs with planted orders")
     step.set_defaults(run=run_planted)
+
+    step = steps.add_parser("hosts", parents=[output], help="check that a task in two-apps gets only its app's notes")
+    step.set_defaults(run=run_hosts)
+    step.add_argument("--benchmarks", type=Path, required=True, metavar="DIR")
+    step.add_argument("--count", type=command.positive, default=24, help="the runs to learn from [%(default)s]")
     return command.parse_arguments(parser)
 
 

@@ -8,10 +8,11 @@ from pathlib import Path
 
 from ..common.calls import RecordedWriter
 from ..common.chat import Chat, Json, serve
-from ..common.fleet import ONE_PAGE, WatchedModel
+from ..common.fleet import WatchedModel
 from ..common.jobs import write_whole
 from ..common.nodes import Node, SiteError
 from .cost import cost_of
+from .playbook import LIMIT, current_lessons, whole_playbook
 from .runs import Run, open_player
 from .sites import Sites, disposable_copy
 
@@ -83,7 +84,7 @@ def _save_playbooks(program: str, sites: Sites, example: Run, folder: Path) -> l
     playbooks = []
     for node in sites.nodes:
         with disposable_copy(program, node.home) as copy, open_player(copy) as player:
-            playbooks.append(player.first_memory(example) + "\n")
+            playbooks.append(whole_playbook(copy, player, example))
         write_whole(folder / f"{node.home.name}.txt", playbooks[-1])
     return playbooks
 
@@ -93,10 +94,8 @@ def survey(nodes: list[Node]) -> Json:
     texts: dict[str, str] = {}
     review: dict[str, Json] = {}
     for node in nodes:
-        for entry in node.cli("list", *ONE_PAGE)["lessons"]:
-            if not entry["replaced_by"] and entry["id"] not in texts:
-                texts[entry["id"]] = node.cli("show", entry["id"])["lesson"]["content"]
-        review |= {entry["id"]: entry for entry in node.cli("review", *ONE_PAGE)["lessons"]}
+        texts |= {lesson["id"]: lesson["content"] for lesson in current_lessons(node)}
+        review |= {entry["id"]: entry for entry in node.cli("review", *LIMIT)["lessons"]}
     # A lesson that waits before it is stored is only in `review`.
     waiting = {lesson: texts.get(lesson, _without_title(str(entry["text"]))) for lesson, entry in review.items()}
     return {

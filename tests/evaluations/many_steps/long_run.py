@@ -14,6 +14,7 @@ from ..common.jobs import write_whole
 from ..common.nodes import SiteError
 from .cost import cost_of
 from .learning import PLAYBOOK, home_of
+from .playbook import whole_playbook
 from .runs import Run, open_player
 from .sites import Sites
 
@@ -59,7 +60,7 @@ def long_run(program: str, folder: Path, runs: Callable[[int], Run], count: int,
                     sites.await_quiet()
                     logger.info("%d runs, %d calls", number, len(model.calls))
                 calls_after.append(len(model.calls))
-            write_whole(folder / PLAYBOOK, player.first_memory(runs(0)) + "\n")
+            write_whole(folder / PLAYBOOK, whole_playbook(sites.nodes[0], player, runs(0)))
             failed_jobs = sites.nodes[0].memory.request("jobs")["failed"]
 
     costs = {

@@ -13,6 +13,7 @@ from ..common.report import CHARS_PER_TOKEN
 
 # On a busy machine, the default wait would let a request go on without its lessons.
 GATEWAY_OPTIONS = ("--wait-ms", "30000")
+DONE = {"role": "assistant", "content": "Done."}
 
 
 @dataclass
@@ -67,13 +68,11 @@ class Player:
                 self._gateway.chat(name, {"messages": run.messages[:index], "tools": run.tools})
         self._gateway.grade(name, run.grade() if graded else {})
 
-    def first_memory(self, like: Run) -> str:
-        """What the agent of that run gets with a task that resembles no other."""
-        system = [message for message in like.messages if message["role"] == "system"]
-        self._replies.append({"role": "assistant", "content": "Done."})
-        messages = [*system, {"role": "user", "content": "Please take care of the next item."}]
-        self._gateway.chat("probe", {"messages": messages, "tools": like.tools})
-        return self._gateway.added.strip()
+    def added_text(self, name: str, messages: list[Json], tools: list[Json]) -> str:
+        """What the gateway adds to a request, which the model then answers with `DONE`."""
+        self._replies.append(DONE)
+        self._gateway.chat(name, {"messages": messages, "tools": tools})
+        return self._gateway.added
 
 
 @contextmanager

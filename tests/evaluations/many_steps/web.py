@@ -6,15 +6,15 @@ The page's text is our own, so scores are not comparable with published ones.
 import json
 import shutil
 import threading
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
 from types import ModuleType
-from typing import Any
+from typing import Any, NamedTuple
 
 from ..common.chat import Json
-from .environment import ToolCall, Verdict, shuffled, tool
+from .environment import Environments, ToolCall, Verdict, shuffled, tool
 
 HARD_TASKS = 60
 TIME_OF_THE_DATA = "2026-03-08T12:00:00Z"
@@ -22,11 +22,7 @@ LOAD_TIMEOUT_MS = 120_000
 ACTION_TIMEOUT_MS = 15_000
 RENDER_MS = 400
 SAVE_MS = 1000
-CHROMIUM_FLAGS = [
-    "--disable-gpu",
-    "--disable-background-networking",
-    "--host-resolver-rules=MAP * ~NOTFOUND , EXCLUDE 127.0.0.1",
-]
+CHROMIUM_FLAGS = ["--disable-gpu", "--disable-background-networking", "--no-proxy-server"]
 PAGE_TEXT = Path(__file__).with_name("page_text.js").read_text()
 SYSTEM = (
     "You operate a web app for the user with the browser tools. Do the task without asking back, and then reply in "
@@ -43,11 +39,24 @@ TOOLS = [
 ]
 
 
+class App(NamedTuple):
+    folder: str
+    host: str
+    """Only the browser knows this name, and finds it on loopback."""
+
+
+TRACKER = App("gitlab-plan-and-track", "plan-and-track.example")
+INVOICING = App("xero-invoicing", "invoicing.example")
+
+
 class Web:
-    def __init__(self, app: Path, task: Json, url: str, page: Any) -> None:
+    """The agent sees `shown_origin` before the `#` of each page's address."""
+
+    def __init__(self, app: Path, task: Json, url: str, page: Any, shown_origin: str) -> None:
         self._checker = app / task["verify"]
         self._url = url
         self._page = page
+        self._shown_origin = shown_origin
         self.name = f"{app.name}.{task['id']}"
         self.messages = [{"role": "system", "content": SYSTEM}, {"role": "user", "content": task["instruction"]}]
         self.tools = TOOLS
@@ -55,7 +64,8 @@ class Web:
     def call(self, calls: list[ToolCall]) -> list[str]:
         results = [self._result(call) for call in calls]
         self._page.wait_for_timeout(RENDER_MS)
-        results[-1] += f"\nurl: #{self._page.url.partition('#')[2]}\n{self._page.evaluate(PAGE_TEXT)}"
+        address = f"{self._shown_origin}#{self._page.url.partition('#')[2]}"
+        results[-1] += f"\nurl: {address}\n{self._page.evaluate(PAGE_TEXT)}"
         return results
 
     def check(self) -> Verdict:
@@ -80,7 +90,8 @@ class Web:
                 case "browser_press_key":
                     self._page.keyboard.press(call.arguments["key"])
                 case "browser_navigate":
-                    self._page.evaluate("hash => { location.hash = hash }", call.arguments["url"])
+                    fragment = call.arguments["url"].removeprefix(self._shown_origin)
+                    self._page.evaluate("hash => { location.hash = hash }", fragment)
                 case _:
                     return "Error: no such tool."
         except Exception as error:
@@ -88,11 +99,20 @@ class Web:
         return "Done."
 
 
-@contextmanager
-def open_web_task(app: Path, number: int) -> Iterator[Web]:
-    task = shuffled(json.loads((app / "real-tasks.json").read_text())[-HARD_TASKS:])[number]
-    with _serve_app(app) as url, _open_page(url) as page:
-        yield Web(app, task, url, page)
+def web_tasks(benchmarks: Path, apps: Sequence[App]) -> Environments:
+    """The task numbers alternate between the apps. Pages show their host only if there are several."""
+    folders = {app: (benchmarks / "apps" / app.folder).resolve(strict=True) for app in apps}
+
+    @contextmanager
+    def open_task(number: int) -> Iterator[Web]:
+        app = apps[number % len(apps)]
+        tasks = shuffled(json.loads((folders[app] / "real-tasks.json").read_text())[-HARD_TASKS:])
+        origin = f"http://{app.host}/"
+        with _serve_app(folders[app]) as address, _open_page(origin, f"MAP {app.host} {address}") as page:
+            shown_origin = origin if len(apps) > 1 else ""
+            yield Web(folders[app], tasks[number // len(apps)], f"http://{address}", page, shown_origin)
+
+    return open_task
 
 
 def _click(element: Any) -> None:
@@ -112,7 +132,7 @@ def _serve_app(app: Path) -> Iterator[str]:
     with module.ThreadedHTTPServer(("127.0.0.1", 0), partial(module.AppHandler, directory=str(app))) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
         try:
-            yield f"http://127.0.0.1:{server.server_address[1]}"
+            yield f"127.0.0.1:{server.server_address[1]}"
         finally:
             server.shutdown()
 
@@ -125,11 +145,13 @@ def _load(path: Path) -> ModuleType:
 
 
 @contextmanager
-def _open_page(url: str) -> Iterator[Any]:
+def _open_page(url: str, resolver_rule: str) -> Iterator[Any]:
+    """The browser finds no host but that of the rule."""
     from playwright.sync_api import sync_playwright  # The other sets run without it.
 
+    flags = [*CHROMIUM_FLAGS, f"--host-resolver-rules={resolver_rule}, MAP * ~NOTFOUND"]
     with sync_playwright() as playwright:
-        browser = playwright.chromium.launch(executable_path=shutil.which("chromium"), args=CHROMIUM_FLAGS)
+        browser = playwright.chromium.launch(executable_path=shutil.which("chromium"), args=flags)
         context = browser.new_context(viewport={"width": 1920, "height": 1080})
         context.clock.set_system_time(TIME_OF_THE_DATA)
         page = context.new_page()

@@ -1,0 +1,51 @@
+"""Reads a site's whole playbook as agents get it: the block that a task begins with, and then each host's parts."""
+
+from ..common.chat import Json
+from ..common.nodes import Node
+from .runs import DONE, Player, Run
+
+LIMIT = ("--limit", "1000")
+HOST_TAG = "scope:host:"
+HIDDEN_MARK = "#"
+UNLIKE_TASK = {"role": "user", "content": "Please take care of the next item."}
+
+
+def current_lessons(node: Node) -> list[Json]:
+    """Of all the node's banks. Each lesson has the field `held` of its entry in `list`."""
+    lessons = []
+    for bank in node.memory.request("status")["banks"]:
+        for entry in node.cli("list", "--bank", bank["name"], *LIMIT)["lessons"]:
+            if not entry["replaced_by"]:
+                lessons.append({**node.cli("show", entry["id"])["lesson"], "held": entry["held"]})
+    return lessons
+
+
+def whole_playbook(node: Node, player: Player, like: Run) -> str:
+    """What the agent of that run gets with a task that resembles no other, and what it gets later on each host."""
+    opening = [*(message for message in like.messages if message["role"] == "system"), UNLIKE_TASK]
+    sections = [player.added_text("probe", opening, like.tools).strip()]
+    for number, (host, parts) in enumerate(sorted(_parts_by_host(node).items())):
+        if host.startswith(HIDDEN_MARK):
+            # No task can name a host of which only a hash is known, so these are the stored texts.
+            text = "\n".join(sorted(f"{part['title']}\n{part['content']}" for part in parts if not part["held"]))
+        else:
+            text = _given_on(host, player, f"probe-{number}", opening, like.tools)
+        if text:
+            sections.append(f"===== host {host} =====\n{text}")
+    return "\n\n".join(sections).strip() + "\n"
+
+
+def _parts_by_host(node: Node) -> dict[str, list[Json]]:
+    parts: dict[str, list[Json]] = {}
+    for lesson in current_lessons(node):
+        for tag in lesson["tags"]:
+            if tag.startswith(HOST_TAG):
+                parts.setdefault(tag.removeprefix(HOST_TAG), []).append(lesson)
+    return parts
+
+
+def _given_on(host: str, player: Player, run: str, opening: list[Json], tools: list[Json]) -> str:
+    """Each host needs a run of its own, because a run's notes have a limit. A usual host's came at the start."""
+    at_start = player.added_text(run, opening, tools)
+    messages = [*opening, DONE, {"role": "user", "content": f"Go on at https://{host}/"}]
+    return player.added_text(run, messages, tools).removeprefix(at_start).strip()
