@@ -11,7 +11,7 @@ from ..common import command
 from ..common.chat import Chat
 from ..common.models import choose_models
 from ..common.writer import desk_writers
-from . import planted, report, two_apps
+from . import planted, public, report, two_apps
 from .agent import Arm, Route, awaited_terminals, through_site
 from .environment import Environments, with_system_prompt
 from .helpdesk import helpdesk_run
@@ -19,6 +19,7 @@ from .learning import PLAYBOOK, SUMMARY, home_of, learn
 from .long_run import constant_writer, in_rotation, long_run
 from .office import office_tasks
 from .runs import Run, read_runs, run_name
+from .sites import DEFAULT_SITE
 from .web import INVOICING, TRACKER, web_tasks
 
 APPS = {"web": [TRACKER], "xero-invoicing": [INVOICING], two_apps.SET: [TRACKER, INVOICING]}
@@ -41,10 +42,9 @@ def open_writer(arguments: argparse.Namespace) -> AbstractContextManager[Chat]:
     return writers("playbook")
 
 
-def environments(task_set: str, benchmarks: Path) -> Environments:
-    if task_set == "office":
-        return office_tasks(benchmarks)
-    return web_tasks(benchmarks, APPS[task_set])
+def environments(task_set: str, benchmarks: Path, system: Path | None = None) -> Environments:
+    tasks = office_tasks(benchmarks) if task_set == "office" else web_tasks(benchmarks, APPS[task_set])
+    return with_system_prompt(tasks, system.read_text().strip()) if system else tasks
 
 
 def run_learn(arguments: argparse.Namespace) -> None:
@@ -56,15 +56,21 @@ def run_learn(arguments: argparse.Namespace) -> None:
     print((arguments.output / PLAYBOOK).read_text(), report.learning_summary(summary), sep="\n")
 
 
+def run_follow(arguments: argparse.Namespace) -> None:
+    publisher = home_of(arguments.memory, DEFAULT_SITE).resolve(strict=True)
+    with environments(arguments.set, arguments.benchmarks, arguments.system)(0) as task:
+        agent = Run(task.name, task.tools, task.messages)
+    with open_writer(arguments) as screener:
+        summary = public.follow(arguments.program, publisher, arguments.output, agent, screener)
+    print((arguments.output / PLAYBOOK).read_text(), report.learning_summary(summary), sep="\n")
+
+
 def run_test(arguments: argparse.Namespace) -> None:
     route: Route = nullcontext
     if arguments.memory:
         route = through_site(arguments.program, home_of(arguments.memory, arguments.site).resolve(strict=True))
     models = awaited_terminals(arguments.terminals.resolve()) if arguments.terminals else choose_models(arguments)
-    tasks = environments(arguments.set, arguments.benchmarks)
-    if arguments.system:
-        tasks = with_system_prompt(tasks, arguments.system.read_text().strip())
-    arm = Arm(arguments.output, tasks, models, route)
+    arm = Arm(arguments.output, environments(arguments.set, arguments.benchmarks, arguments.system), models, route)
     arm.run({run_name(arguments.set, number): number for number in arguments.tasks}, arguments.at_once)
 
 
@@ -113,6 +119,10 @@ def parse_arguments() -> argparse.Namespace:
     model.add_argument("--url", help="an OpenAI-compatible API, whose key is FOLKLORE_LLM_KEY")
     model.add_argument("--terminals", type=Path, metavar="DIR", help="write scripts there for models with a shell")
     live.add_argument("--model", help="the model's name at --url")
+    agent = argparse.ArgumentParser(add_help=False, parents=[live])
+    agent.add_argument("set", choices=SETS)
+    agent.add_argument("--benchmarks", type=Path, required=True, metavar="DIR")
+    agent.add_argument("--system", type=Path, metavar="FILE", help="the agent's system prompt [the set's own]")
 
     step = steps.add_parser("learn", parents=[live], help="three sites learn while cut off, and then merge")
     step.set_defaults(run=run_learn)
@@ -122,14 +132,15 @@ def parse_arguments() -> argparse.Namespace:
     step.add_argument("--graded", action="store_true", help="send outcomes, and the checker's words")
     step.add_argument("--after", type=Path, metavar="DIR", help="go on with the sites of this earlier output")
 
-    step = steps.add_parser("test", parents=[live], help="agents do tasks, and their runs are recorded")
+    step = steps.add_parser("follow", parents=[agent], help="a new fleet follows the tools' playbook of another")
+    step.set_defaults(run=run_follow)
+    step.add_argument("--memory", type=Path, required=True, metavar="DIR", help="the publisher's output of `learn`")
+
+    step = steps.add_parser("test", parents=[agent], help="agents do tasks, and their runs are recorded")
     step.set_defaults(run=run_test)
-    step.add_argument("set", choices=SETS)
-    step.add_argument("--benchmarks", type=Path, required=True, metavar="DIR")
     step.add_argument("--tasks", type=numbers, default="24-47", help="[%(default)s]")
-    step.add_argument("--system", type=Path, metavar="FILE", help="the agent's system prompt [the set's own]")
-    step.add_argument("--memory", type=Path, metavar="DIR", help="the output of `learn` [no memory]")
-    step.add_argument("--site", choices=list("abc"), default="c", help="[%(default)s]")
+    step.add_argument("--memory", type=Path, metavar="DIR", help="the output of `learn` or `follow` [no memory]")
+    step.add_argument("--site", choices=list("abc"), default=DEFAULT_SITE, help="[%(default)s]")
     step.add_argument("--at-once", type=command.positive, default=8, metavar="N", help="[%(default)s]")
 
     step = steps.add_parser("report", help="compare runs with and without memory")
@@ -137,7 +148,9 @@ def parse_arguments() -> argparse.Namespace:
     step.add_argument("sets", nargs="+", choices=SETS, help="several are pooled")
     step.add_argument("--runs", type=Path, required=True, metavar="DIR")
     step.add_argument("--baseline", type=Path, required=True, metavar="DIR", help="the runs without memory")
-    step.add_argument("--memory", type=Path, nargs="+", default=[], metavar="DIR", help="outputs of `learn`")
+    step.add_argument(
+        "--memory", type=Path, nargs="+", default=[], metavar="DIR", help="outputs of `learn` or `follow`"
+    )
 
     step = steps.add_parser("long", parents=[output], help="count a scripted writer's tokens over many runs")
     step.set_defaults(run=run_long)

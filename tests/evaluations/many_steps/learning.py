@@ -3,6 +3,8 @@
 import json
 import logging
 import shutil
+from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import asdict
 from pathlib import Path
 
@@ -37,13 +39,8 @@ def learn(
     after: Path | None = None,
 ) -> Json:
     """Deals the runs to the sites in turn. With `after`, the sites are copies of those of that earlier round."""
-    if folder.exists() and any(folder.iterdir()):
-        raise SiteError(f"{folder} is not empty: remove it, or name another folder")
-    (folder / "sites").mkdir(parents=True)
-    model = WatchedModel(RecordedWriter(writer, folder / "calls"))
     example = next(iter(runs.values()))
-    with serve(model) as url:
-        sites = Sites(program, [home_of(folder, name) for name in names], model, url)
+    with new_round(program, folder, writer, names) as (sites, model):
         if after:
             shutil.copytree(after / "sites", folder / "sites", dirs_exist_ok=True)
         else:
@@ -60,16 +57,30 @@ def learn(
             if len(names) > 1:
                 sites.await_agreement()
             lessons = survey(sites.nodes)
+    costs = writer_costs(model.calls, model.calls[calls_while_cut:])
+    return save_results(program, folder, sites, example, {"runs": len(runs), "graded": graded, **costs, **lessons})
+
+
+@contextmanager
+def new_round(program: str, folder: Path, writer: Chat, names: str) -> Iterator[tuple[Sites, WatchedModel]]:
+    """Serves the writer for sites in an empty folder, which are not created yet."""
+    if folder.exists() and any(folder.iterdir()):
+        raise SiteError(f"{folder} is not empty: remove it, or name another folder")
+    (folder / "sites").mkdir(parents=True)
+    model = WatchedModel(RecordedWriter(writer, folder / "calls"))
+    with serve(model) as url:
+        yield Sites(program, [home_of(folder, name) for name in names], model, url), model
+
+
+def writer_costs(calls: list[Json], after_heal: list[Json]) -> Json:
+    return {"writer": asdict(cost_of(calls)), "writer_after_heal": asdict(cost_of(after_heal))}
+
+
+def save_results(program: str, folder: Path, sites: Sites, example: Run, figures: Json) -> Json:
+    """Saves the stopped sites' playbooks, and returns the summary."""
     playbooks = _save_playbooks(program, sites, example, folder / "healed")
     write_whole(folder / PLAYBOOK, playbooks[-1])
-    summary = {
-        "runs": len(runs),
-        "graded": graded,
-        "writer": asdict(cost_of(model.calls)),
-        "writer_after_heal": asdict(cost_of(model.calls[calls_while_cut:])),
-        "playbooks_are_equal": len(set(playbooks)) == 1,
-        **lessons,
-    }
+    summary = {"playbooks_are_equal": len(set(playbooks)) == 1, **figures}
     write_whole(folder / SUMMARY, json.dumps(summary, indent=1, ensure_ascii=False))
     return summary
 

@@ -7,16 +7,12 @@ from collections.abc import Callable
 from dataclasses import asdict
 from pathlib import Path
 
-from ..common.calls import RecordedWriter
-from ..common.chat import Chat, Json, serve
-from ..common.fleet import WatchedModel
+from ..common.chat import Chat, Json
 from ..common.jobs import write_whole
-from ..common.nodes import SiteError
 from .cost import cost_of
-from .learning import PLAYBOOK, home_of
+from .learning import PLAYBOOK, new_round
 from .playbook import whole_playbook
 from .runs import Run, open_player
-from .sites import Sites
 
 logger = logging.getLogger(__package__)
 
@@ -43,14 +39,9 @@ def constant_writer(answer: str) -> Chat:
 
 def long_run(program: str, folder: Path, runs: Callable[[int], Run], count: int, writer: Chat, graded: bool) -> str:
     """The writer finishes its jobs between two runs, as it would between real ones. No held run is released."""
-    if folder.exists() and any(folder.iterdir()):
-        raise SiteError(f"{folder} is not empty: remove it, or name another folder")
-    (folder / "sites").mkdir(parents=True)
     ends = sorted({min(EARLY_RUNS, count), count // 2, count} - {0})
-    model = WatchedModel(RecordedWriter(writer, folder / "calls"))
     calls_after = [0]
-    with serve(model) as url:
-        sites = Sites(program, [home_of(folder, "a")], model, url)
+    with new_round(program, folder, writer, "a") as (sites, model):
         sites.create()
         with sites.running(linked=False), open_player(sites.nodes[0]) as player:
             for number in range(1, count + 1):

@@ -16,6 +16,7 @@ from ..common.nodes import BANK, TIMEOUT_S, Node, SiteError, await_equal_banks
 
 logger = logging.getLogger(__package__)
 
+DEFAULT_SITE = "c"
 SETTINGS = "folklore.toml"
 NETWORK_KEY = "swarm.key"
 NO_LISTENER = "\n[network]\nno_listen = true\n"
