@@ -103,6 +103,14 @@ def test_the_host_of_most_runs_comes_at_the_start_until_the_agent_divides_its_wo
     assert SHOP not in yard.briefing(BROWSER)
 
 
+def test_a_new_site_begins_with_no_host_once_the_agent_has_learned_a_second_one(fleet: Fleet, yard: Yard) -> None:
+    learn(fleet, yard, ["shop.example"] * 3, part(SHOP, "host shop.example"))
+    learn(fleet, yard, ["shop.example", "carrier.example"] * 2, part(CARRIER, "host carrier.example"))
+    with yard_at(fleet.add_site(speedup=1)) as other:
+        wait_for(lambda: len(stored(other.site)) == 2, "both parts at the new site")
+        assert first_request_with(SHOP, other, "Book a pickup.", visiting("carrier.example")) is None
+
+
 def test_a_part_without_a_place_belongs_to_the_one_visited_host_that_it_names(fleet: Fleet, yard: Yard) -> None:
     one, both = f"On shop.example: {SHOP}", "Look at shop.example before carrier.example."
     learn(fleet, yard, ["shop.example", "carrier.example"] * 2, part(one, ""), part(both, ""))
@@ -174,7 +182,8 @@ def test_a_persons_edit_keeps_the_place(fleet: Fleet, yard: Yard) -> None:
 
 def test_each_place_has_its_own_room(fleet: Fleet, yard: Yard, upstream: Upstream) -> None:
     def long_part(host: str, number: int) -> Json:
-        lines = [f"{'Step ' * number}{'again ' * line}needs the second button, and not the first." for line in range(20)]
+        start = "Step " * number
+        lines = [f"{start}{'again ' * line}needs the second button, and not the first." for line in range(20)]
         return part("\n".join(lines), f"host {host}", f"Part {number} of {host[:4]}")
 
     hosts = ["shop.example", "carrier.example"]

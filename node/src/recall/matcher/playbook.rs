@@ -112,15 +112,23 @@ impl Selector<'_> {
     fn usual_hosts_parts(&self, UsualHosts { counted, linked }: UsualHosts<'_>) -> Vec<Candidate> {
         let mut parts = match counted {
             Some(hosts) => hosts.iter().flat_map(|host| self.placed(&host.tag())).collect(),
-            None if self.eligibility.audience.gets_playbook => {
-                let mut marked = self.in_projects(&[PLACED_TAG, USUAL_HOST_TAG], MAX_OF_PLACE);
-                marked.retain(|it| self.is_from_agent(it));
-                marked
-            }
+            None if self.eligibility.audience.gets_playbook => self.parts_of_only_host(),
             None => Vec::new(),
         };
         parts.retain(|it| linked.is_empty() || linked.iter().any(|host| it.lesson.tags.has(&host.tag())));
         parts
+    }
+
+    /// A part keeps its mark after its agent has turned to other hosts, so the mark counts only while there is no other.
+    fn parts_of_only_host(&self) -> Vec<Candidate> {
+        let mut marked = self.in_projects(&[PLACED_TAG, USUAL_HOST_TAG], MAX_OF_PLACE);
+        marked.retain(|it| self.is_from_agent(it));
+        let Some(host) = marked.first().map(|it| Place::of(&it.lesson.tags)) else { return marked };
+        let is_of_other_host = |part: &Candidate| {
+            let place = Place::of(&part.lesson.tags);
+            matches!(place, Place::Host(_)) && place != host && self.is_from_agent(part)
+        };
+        if self.in_projects(&[PLACED_TAG], MAX_OF_PLACE).iter().any(is_of_other_host) { Vec::new() } else { marked }
     }
 
     fn is_from_agent(&self, Candidate { lesson, bank, .. }: &Candidate) -> bool {
