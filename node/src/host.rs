@@ -11,7 +11,7 @@ use regex::Regex;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-pub(super) const HOST_PREFIX: &str = "scope:host:";
+pub(crate) const HOST_PREFIX: &str = "scope:host:";
 /// Begins the keyed hash that stands for a host's name.
 const HIDDEN_MARK: char = '#';
 /// The hosts that are taken from one text.
@@ -111,7 +111,7 @@ impl Host {
         Self(name.strip_prefix("www.").filter(|rest| rest.contains('.')).unwrap_or(name).to_owned())
     }
 
-    pub(super) fn of_tag(tag: &str) -> Option<Self> {
+    pub fn of_tag(tag: &str) -> Option<Self> {
         tag.strip_prefix(HOST_PREFIX).map(|name| Self(name.to_owned()))
     }
 

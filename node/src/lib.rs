@@ -18,7 +18,7 @@
 //! | `banks` | this node's banks, and their replication |
 //!
 //! All of them build on `stats`, `config`, [`embedding`], `scope`, `privacy`, `workspace`, `packages`,
-//! `environment`, [`api`], `activity` and `timing`.
+//! `environment`, `host`, [`api`], `activity` and `timing`.
 
 use folklore_store::integrity;
 
@@ -34,6 +34,7 @@ pub mod daemon;
 mod demo;
 pub mod embedding;
 mod environment;
+mod host;
 mod interfaces;
 pub mod learning;
 mod memory;

@@ -13,7 +13,6 @@
 //! Released nodes ignore these tags, but show `not_when` with every kind of lesson, and never merge lessons that differ
 //! in it. The tags and lines are stored in signed lessons, so their spelling is fixed.
 
-mod host;
 mod os;
 mod pattern;
 mod place;
@@ -24,13 +23,13 @@ use folklore_fixes::tags::{SUPERSEDES_PREFIX, Tags};
 use folklore_protocol::{Lesson, LessonDraft, LessonId, MAX_CONDITION_BYTES};
 
 pub(crate) use self::{
-    host::{Host, HostDigest, HostKey},
     os::Os,
     pattern::{PathPattern, split_patterns},
     place::{PLACED_TAG, Place, USUAL_HOST_TAG},
     stated::StatedScope,
     tools::{ToolFingerprints, ToolSet},
 };
+pub(crate) use crate::host::{Host, HostDigest, HostKey};
 use crate::{
     api::{ApiError, ApiResult, short_id},
     packages::{PACKAGE_LINE, PACKAGE_TAG, PackageVersions, package_of},

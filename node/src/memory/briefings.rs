@@ -11,7 +11,7 @@ use folklore_store::{example::agent::are_same_name, storage::bank::BankInfo};
 use super::{
     agents::{Agent, ProjectAgents},
     curation::Curation,
-    lessons::{Lessons, places::place_label},
+    lessons::{Lessons, place_label::place_label},
 };
 use crate::{
     api::{self, ApiError, ApiResult},

@@ -4,10 +4,8 @@ use std::fmt;
 
 use folklore_fixes::tags::Tags;
 
-use super::{
-    host::{HOST_PREFIX, Host},
-    tools::{DEFINITIONS_PREFIX, TOOL_PREFIX, ToolSet},
-};
+use super::tools::{DEFINITIONS_PREFIX, TOOL_PREFIX, ToolSet};
+use crate::host::{HOST_PREFIX, Host};
 
 /// Marks a part that belongs to tools or to a host, so that a search can leave all of them out at once.
 pub(crate) const PLACED_TAG: &str = "scope:placed";

@@ -12,7 +12,7 @@ use folklore_store::{
 use super::{
     joining::Joining,
     mailbox::{Link, Location, Mailboxes, PUBLIC_SLOT, PageState, Settings},
-    playbook_publishing::copy,
+    public_copy,
     teams::describe,
     transfer::{armor::Armored, bundle, cannot, contribution::SignedContribution},
 };
@@ -254,7 +254,7 @@ fn public_copy(lesson: &Lesson, project: Option<&str>) -> ApiResult<Lesson> {
         return Err(refused(format!("it is for the environment {environment}")));
     }
     if lesson.tags.has(PLACED_TAG) {
-        return copy::of_part(lesson).map_err(refused);
+        return public_copy::of_part(lesson).map_err(refused);
     }
     let mut draft = public::without_project(lesson.fields().clone(), project);
     draft.tags.retain(|tag| ![NEEDS_PREFIX, SUPERSEDES_PREFIX, NAME_PREFIX].iter().any(|it| tag.starts_with(it)));

@@ -15,6 +15,7 @@ pub(crate) mod joining;
 pub(crate) mod mailbox;
 pub(crate) mod playbook_folder;
 pub(crate) mod playbook_publishing;
+mod public_copy;
 pub(crate) mod rotation;
 mod shard_watch;
 mod shards;

@@ -1,9 +1,8 @@
 //! Makes a public bank agree with this node's playbooks for some tools and hosts.
 //!
-//! No state is kept. A part's [public copy](copy::of_part) depends only on the part, so the bank's own records show what this
+//! No state is kept. A part's [public copy](public_copy::of_part) depends only on the part, so the bank's own records show what this
 //! node has published, and what has changed since.
 
-pub(super) mod copy;
 mod places;
 mod published;
 
@@ -15,6 +14,7 @@ use folklore_store::storage::bank::BankInfo;
 use self::{places::ChosenPlaces, published::Published};
 use super::{
     community::Community,
+    public_copy,
     transfer::{bundle, cannot, playbook_contribution},
 };
 use crate::{
@@ -158,7 +158,7 @@ impl Plan {
             let Some(lesson) = banks.catalogue.lesson(&id)? else { continue };
             let copy = check_source(&lesson, &readers)
                 .and_then(|()| places.check(&Place::of(&lesson.tags)))
-                .and_then(|()| copy::of_part(&lesson))
+                .and_then(|()| public_copy::of_part(&lesson))
                 .and_then(|copy| check_in_use(&eligibility, &lesson, bank.id).map(|()| copy))
                 .and_then(|copy| published.check(&copy.id()).map(|()| copy));
             match copy {
@@ -209,7 +209,7 @@ impl Part {
         let catalogue = &community.banks.catalogue;
         let mut earlier = BTreeSet::new();
         for id in catalogue.earlier_versions(&self.bank, &self.original) {
-            earlier.extend(catalogue.lesson(&id)?.and_then(|it| copy::of_part(&it).ok()).map(|copy| copy.id()));
+            earlier.extend(catalogue.lesson(&id)?.and_then(|it| public_copy::of_part(&it).ok()).map(|copy| copy.id()));
         }
         let place = Place::of(&self.copy.tags);
         let of_place = || outdated.values().filter(|old| Place::of(&old.tags).is_like(&place));

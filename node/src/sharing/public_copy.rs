@@ -14,7 +14,7 @@ use crate::{
 /// The copy of a part that belongs to tools or to a host, or else why it has none.
 ///
 /// The copy is no rule, so no follower's writer rewrites or merges it.
-pub(in crate::sharing) fn of_part(part: &Lesson) -> Result<Lesson, String> {
+pub(super) fn of_part(part: &Lesson) -> Result<Lesson, String> {
     if let Some(environment) = environment_of(&part.tags) {
         return Err(format!("it is for the environment {environment}"));
     }

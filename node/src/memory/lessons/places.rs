@@ -4,20 +4,21 @@ use std::collections::BTreeMap;
 
 use folklore_protocol::{Lesson, LessonId};
 
-use super::playbooks::{PlaybookReader, left_out, projects_of, waiting_lines};
+use super::{
+    place_label::place_label,
+    playbooks::{PlaybookReader, left_out, projects_of, waiting_lines},
+};
 use crate::{
     api::{self, ApiResult, OtherBanks},
     conversations::NextConversation,
     environment::environment_of,
     learning::ingest::WaitingLesson,
-    privacy::sanitize::redacted,
     recall::{Audience, agent_setups::Setup},
     scope::Place,
 };
 
 /// The newest parts that are read.
 const MAX_PLACED_PARTS: usize = 10_000;
-const ID_DIGITS: usize = 16;
 
 #[derive(Default)]
 pub(super) struct Places<'a> {
@@ -124,16 +125,4 @@ impl Places<'_> {
     fn find(&self, id: &str) -> Option<(&Place, &Parts<'_>)> {
         self.by_place.iter().find(|(place, _)| place_label(place).is_some_and(|it| it.id == id))
     }
-}
-
-/// `None` for the agent.
-pub(in crate::memory) fn place_label(place: &Place) -> Option<api::PlaceLabel> {
-    let (kind, name) = match place {
-        Place::Agent => return None,
-        Place::Tools(tools) => (api::PlaceKind::Tools, tools.names().join(" and ")),
-        Place::Host(host) if host.name().is_some() => (api::PlaceKind::Host, host.to_string()),
-        Place::Host(host) => (api::PlaceKind::HiddenHost, host.to_string()),
-    };
-    let id = blake3::hash(place.tags().join(" ").as_bytes()).to_hex()[..ID_DIGITS].to_owned();
-    Some(api::PlaceLabel { id, kind, name: redacted(&name) })
 }

@@ -4,7 +4,7 @@ use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Lesson, LessonId};
 use folklore_store::{example::agent::may_be_same, phrases};
 
-use super::{Lessons, places::place_label};
+use super::{Lessons, place_label::place_label};
 use crate::{
     advisor::{Advice, Advisor, CHARS_PER_TOKEN},
     api::{self, ApiResult, OtherBanks},

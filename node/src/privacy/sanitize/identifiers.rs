@@ -58,6 +58,8 @@ const MAX_ID_PARTS: usize = 8;
 /// The digits of a phone number that is written in one piece, and of one in groups.
 const MIN_PHONE_DIGITS: usize = 9;
 const MIN_GROUPED_PHONE_DIGITS: usize = 7;
+/// A word that so many unlike tasks share is the environment's.
+const MIN_TASKS: usize = 3;
 const MAX_PARTICLE_BYTES: usize = 2;
 /// A run with more words in its names has listed many records. A lesson shares everyday words with those by chance.
 const MAX_NAME_WORDS_OF_ONE_CASE: usize = 24;

@@ -2,7 +2,7 @@
 
 use folklore_protocol::Lesson;
 
-use super::matching::Rules;
+use super::{matching::Rules, text::place_line};
 use crate::{
     api::{ApiError, ApiResult, RuleFile},
     privacy::sanitize::brief,
@@ -10,15 +10,6 @@ use crate::{
 };
 
 const AGENT: &str = "agent";
-
-/// `None` for an agent's own part, whose folder says whose it is.
-pub(super) fn label(lesson: &Lesson) -> Option<String> {
-    match Place::of(&lesson.tags) {
-        Place::Agent => None,
-        Place::Tools(tools) => Some(format!("tools {}", tools.names().join(", "))),
-        Place::Host(host) => Some(format!("host {host}")),
-    }
-}
 
 impl Rules<'_> {
     /// The place that a file names, if it names one.
@@ -40,7 +31,7 @@ impl Rules<'_> {
 
     /// Whether a file of this version leaves it at its place, as one that names none does.
     pub fn keeps_place(&self, file: &RuleFile, lesson: &Lesson) -> bool {
-        file.place == label(lesson)
+        file.place == place_line(lesson)
             || self.place_in(file).is_ok_and(|place| place.is_none_or(|it| it.is_like(&Place::of(&lesson.tags))))
     }
 

@@ -13,7 +13,7 @@ use folklore_store::example::{
 use super::{
     REMOVAL_REASON,
     matching::{FileState, MatchedFile, Rules, is_misplaced},
-    place, text,
+    text,
 };
 use crate::{
     advisor::places::{PLAYBOOK_BUDGET, RUN_BUDGET},
@@ -341,7 +341,7 @@ fn move_to(place: &Place, tags: &mut Vec<String>) -> ApiResult<()> {
 /// A lesson's fields and its place in one text, for a diff.
 fn with_place(lesson: &Lesson) -> String {
     let shown = text::shown(&text::of(lesson));
-    match place::label(lesson) {
+    match text::place_line(lesson) {
         Some(label) => format!("{shown}\nplace: {label}"),
         None => shown,
     }

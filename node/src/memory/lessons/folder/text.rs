@@ -11,7 +11,7 @@ use crate::{
     api::{ApiError, ApiResult, ExportedRule, RuleText},
     privacy::sanitize::redacted,
     recall::{agents::Agents, kind_of_work::work_tags, triggers},
-    scope,
+    scope::{self, Place},
 };
 
 /// The text as it is stored, which may have what a file must not.
@@ -46,7 +46,7 @@ pub(super) fn exported(lesson: &Lesson, file: Option<String>, agents: &Agents) -
     let text = of(lesson);
     let agent = work_tags(&lesson.tags).next().cloned();
     let agent_name = agents.name_of(&lesson.tags);
-    let place = super::place::label(lesson);
+    let place = place_line(lesson);
     ExportedRule { file, version: lesson.id().to_string(), checksum: text.checksum(), agent, agent_name, place, text }
 }
 
@@ -75,4 +75,13 @@ pub(super) fn shown(text: &RuleText) -> String {
         }
     }
     shown
+}
+
+/// `None` for an agent's own part, whose folder says whose it is.
+pub(super) fn place_line(lesson: &Lesson) -> Option<String> {
+    match Place::of(&lesson.tags) {
+        Place::Agent => None,
+        Place::Tools(tools) => Some(format!("tools {}", tools.names().join(", "))),
+        Place::Host(host) => Some(format!("host {host}")),
+    }
 }

@@ -11,7 +11,8 @@ use std::{
 use folklore_store::run::Step;
 use regex::Regex;
 
-use super::{page_labels::PageLabels, run_words::RunWords, word_key::key_of};
+use super::{MIN_TASKS, page_labels::PageLabels, run_words::RunWords, word_key::key_of};
+use crate::host::Host;
 use crate::privacy::sanitize::{
     calls::urls,
     codes::RECORDS,
@@ -23,9 +24,7 @@ use crate::privacy::sanitize::{
     sources::{Sources, plain},
     words::{among, pieces, segments},
 };
-use crate::scope::Host;
 
-pub(super) const MIN_TASKS: usize = 3;
 /// So short a part of a host or a constant is an abbreviation, such as `api`.
 const MAX_ABBREVIATION_BYTES: usize = 3;
 /// A value with more digits may be an account's number, whatever its field is called.
