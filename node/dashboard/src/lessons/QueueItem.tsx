@@ -22,6 +22,7 @@ export function QueueItem({ item }: { item: ReviewItem }) {
         )}
         <p class="meta">
           {project && <a href={projectHref(project, bank)}>project {project}</a>}
+          {item.agent_name && <span>agent {item.agent_name}</span>}
           <span>in bank {bank_name}</span>
         </p>
       </div>

@@ -31,6 +31,7 @@ export function RunFacts({ run, project, score, isBrief }: Props) {
       {score !== undefined && <span>score {Number(score.toPrecision(6))}</span>}
       <span>{gatewayName(run) ?? run.agent}</span>
       {run.agent_name && <span>agent {run.agent_name}</span>}
+      {run.environment && <span>environment {run.environment}</span>}
       {project && <a href={projectHref(project, run.bank)}>project {project}</a>}
       {run.copy_of && <span>on node {shortNode(run.copy_of)}</span>}
       <span>{plural(run.steps, "step")}</span>
