@@ -115,7 +115,8 @@ def test_a_part_without_a_place_belongs_to_the_one_visited_host_that_it_names(fl
     one, both = f"On shop.example: {SHOP}", "Look at shop.example before carrier.example."
     learn(fleet, yard, ["shop.example", "carrier.example"] * 2, part(one, ""), part(both, ""))
     briefing = yard.briefing(BROWSER)
-    assert both in briefing and one not in briefing
+    assert both in briefing
+    assert one not in briefing
     assert first_request_with(one, yard, "Look.", visiting("shop.example")) == 1
 
 
@@ -160,7 +161,9 @@ def test_the_writer_sees_and_rewrites_only_the_visited_hosts_parts_of_any_agent(
     rewritten = f"{SHOP}\nPrices are without tax."
 
     def write(prompt: str) -> str:
-        assert is_about_playbook(prompt) and CARRIER not in prompt and "Place: host shop.example." in prompt
+        assert is_about_playbook(prompt)
+        assert CARRIER not in prompt
+        assert "Place: host shop.example." in prompt
         [label] = lessons_in(prompt)
         return json.dumps({"operations": [part(rewritten, "") | {"action": "replace", "id": label}]})
 
@@ -200,12 +203,14 @@ def test_a_tools_part_goes_to_every_agent_with_that_very_tool_and_a_procedure_to
     yard.count()
     yard.site.read_held_runs()
     own = yard.briefing()
-    assert own.index(PROCEDURE) >= 0 and f"Only with the tool `run_query`: Queries\n| {PITFALL}" in own
+    assert own.index(PROCEDURE) >= 0
+    assert f"Only with the tool `run_query`: Queries\n| {PITFALL}" in own
     yard.headers["Folklore-Project"] = "audit"
     assert PITFALL in yard.briefing(AUDITOR)
     del yard.headers["Folklore-Project"]
     auditors = yard.work("Count the wrong rows, and then correct them.", counting("keels"), AUDITOR).requests[-1]
-    assert PITFALL in auditors and PROCEDURE not in auditors
+    assert PITFALL in auditors
+    assert PROCEDURE not in auditors
     assert PITFALL not in yard.briefing(OtherServer(AUDITOR.system, AUDITOR.tool_names))
     assert PITFALL not in yard.briefing(Agent(CLERK.system, ("list_tables",)))
     # The agent that it comes from keeps it when the tool's description is edited.
@@ -217,7 +222,8 @@ def test_a_library_run_gets_its_tools_and_its_hosts_parts(fleet: Fleet, yard: Ya
     learn(fleet, yard, ["shop.example", "carrier.example"], part(SHOP, "host shop.example"), part(hint, "tools click"))
     with Memory(home=yard.site.daemon.home, autostart=False, project=PROJECT) as memory:
         run = memory.run("Find a cheap rope.", system_prompt=BUYER.system, tools=BUYER.tools)
-        assert hint in run.context.text and SHOP not in run.context.text
+        assert hint in run.context.text
+        assert SHOP not in run.context.text
         assert SHOP in run.step('navigate {"url": "https://shop.example/"}', "A page.").text
         assert SHOP not in run.step('navigate {"url": "https://shop.example/rope"}', "Another page.").text
 

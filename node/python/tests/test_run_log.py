@@ -55,7 +55,9 @@ def set_hooks(site: Site, line: str) -> None:
     site.daemon.restart_with_edit("[hooks]\n", f"[hooks]\n{line}\n")
 
 
-def test_a_conversation_that_waits_for_the_writer_has_its_steps_in_one_file(fleet, site, yard):
+def test_a_conversation_that_waits_for_the_writer_has_its_steps_in_one_file(
+    fleet: Fleet, site: Site, yard: Yard
+) -> None:
     keep_writer_busy(fleet, site)
     yard.work("Count the repairs of keels.", counting("keels", RESULT))
     site.post("jobs/retry", id="attempts")
@@ -68,7 +70,7 @@ def test_a_conversation_that_waits_for_the_writer_has_its_steps_in_one_file(flee
     assert RESULT in site.prompts[-1]
 
 
-def test_a_corrected_recorded_run_has_its_steps_only_in_the_bank(fleet, site):
+def test_a_corrected_recorded_run_has_its_steps_only_in_the_bank(fleet: Fleet, site: Site) -> None:
     keep_writer_busy(fleet, site)
     run = site.begin("mast", "mast", project="project:gateway")
     site.post("step", run=run, n=1, action="look_up mast", observation=RESULT)
@@ -82,7 +84,7 @@ def test_a_corrected_recorded_run_has_its_steps_only_in_the_bank(fleet, site):
     assert any(RESULT in prompt and "A bent mast is straightened." in prompt for prompt in site.prompts)
 
 
-def test_a_job_reads_a_conversation_as_it_was_when_it_was_queued(fleet, site):
+def test_a_job_reads_a_conversation_as_it_was_when_it_was_queued(fleet: Fleet, site: Site) -> None:
     origin = {"agent": "editor", "session": "one", "project": "gateway", "bank": "fleet"}
 
     def send(event: str, **kind: str) -> None:
@@ -99,10 +101,11 @@ def test_a_job_reads_a_conversation_as_it_was_when_it_was_queued(fleet, site):
     assert len(files_with(site, RESULT)) == 1
     fleet.may_answer.set()
     site.settle()
-    assert RESULT in site.prompts[-1] and "mooring plan" not in site.prompts[-1]
+    assert RESULT in site.prompts[-1]
+    assert "mooring plan" not in site.prompts[-1]
 
 
-def test_a_job_outlasts_its_conversation(fleet, site):
+def test_a_job_outlasts_its_conversation(fleet: Fleet, site: Site) -> None:
     keep_writer_busy(fleet, site)
     with yard_at(site) as yard:
         yard.work("Count the repairs of keels.", counting("keels", RESULT))
@@ -117,7 +120,7 @@ def test_a_job_outlasts_its_conversation(fleet, site):
     assert files_with(site, RESULT) == []
 
 
-def test_a_job_outlasts_a_run_that_retention_erases(fleet, site):
+def test_a_job_outlasts_a_run_that_retention_erases(fleet: Fleet, site: Site) -> None:
     keep_writer_busy(fleet, site)
     run = site.begin("mast", "mast", project="project:gateway")
     site.post("step", run=run, n=1, action="look_up mast", observation=RESULT)
@@ -128,10 +131,11 @@ def test_a_job_outlasts_a_run_that_retention_erases(fleet, site):
     fleet.may_answer.set()
     site.settle()
     assert any(RESULT in prompt for prompt in site.prompts)
-    assert site.jobs()["failed"] == 0 and files_with(site, RESULT) == []
+    assert site.jobs()["failed"] == 0
+    assert files_with(site, RESULT) == []
 
 
-def test_words_of_a_tools_definition_erase_the_case_and_leave_the_conversation(site, yard):
+def test_words_of_a_tools_definition_erase_the_case_and_leave_the_conversation(site: Site, yard: Yard) -> None:
     yard.work("Launch the ketch.", [[Call("list_tables", {}, RESULT)], [Call("run_query", {"sql": "select 1"}, "1")]])
     words = "The yard's own run_query."
     assert files_with(site, words)
@@ -141,7 +145,7 @@ def test_words_of_a_tools_definition_erase_the_case_and_leave_the_conversation(s
     assert len(site.daemon.cli("runs", "--all")["runs"]) == len(files_with(site, RESULT)) == 1
 
 
-def test_an_erased_run_leaves_no_induction_waiting_for_it(new_daemon, upstream):
+def test_an_erased_run_leaves_no_induction_waiting_for_it(new_daemon: Callable[[], Daemon], upstream: Upstream) -> None:
     """The model never answers, so each job waits."""
     upstream.respond = lambda handler, _: handler.reply(json.dumps({"error": "overloaded"}).encode(), status=503)
     daemon = new_daemon()
