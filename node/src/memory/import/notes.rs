@@ -18,7 +18,7 @@ use crate::{
     learning::ingest::{Backend, Bulk, ImportLog, OUTDATED},
     privacy::{
         readers::{PRIVATE_TAG, Readers, Source, Withheld},
-        sanitize::{Redactions, Supplied},
+        sanitize::{NoteSubject, Redactions, Supplied},
     },
     scope::{self, HostKey},
     workspace::{
@@ -215,7 +215,9 @@ impl<'a> Reader<'a> {
             return self.read_site_note(path, bulk, file);
         }
         let mut supplied = Supplied::default();
-        let contents = match markdown::read_contents(path, &mut |text| supplied = self.redact_note(path, text, bulk)) {
+        let contents = match markdown::read_contents(path, &mut |text| {
+            supplied = self.redact_note(path, text, NoteSubject::Any, bulk)
+        }) {
             Ok(contents) => contents,
             Err(error) => return Ok(NoteFile::Failed(error)),
         };
@@ -241,8 +243,14 @@ impl<'a> Reader<'a> {
     }
 
     /// Redacts a file's text, and returns the values that its lessons must lose besides.
-    pub(super) fn redact_note(&self, path: &Path, text: &mut String, bulk: &mut Bulk<'_>) -> Supplied {
-        let mut supplied = Supplied::of_note(text);
+    pub(super) fn redact_note(
+        &self,
+        path: &Path,
+        text: &mut String,
+        subject: NoteSubject,
+        bulk: &mut Bulk<'_>,
+    ) -> Supplied {
+        let mut supplied = Supplied::of_note(text, subject);
         if let Some(checkout) = self.checkout_of(path) {
             supplied.keep_tracked(text, |values| tracked_lines(&checkout, values));
         }

@@ -20,7 +20,10 @@ use super::{Reader, notes::NoteFile, skip};
 use crate::{
     api::{ApiResult, ImportedFile, NoteKind},
     learning::ingest::Bulk,
-    privacy::{readers::Readers, sanitize::brief},
+    privacy::{
+        readers::Readers,
+        sanitize::{NoteSubject, brief},
+    },
     recall::rules::PLAYBOOK_TAG,
     scope::{Host, Place},
 };
@@ -30,7 +33,8 @@ const MAX_NAME_BYTES: usize = MAX_TITLE_BYTES / 2;
 const REMEDY: &str = "To name a file's hosts, begin it with the three lines '---', 'hosts: NAME, NAME' and '---'";
 /// A part has a tag for its site's folder, and one for the folder of all sites.
 const TAGGED_FOLDERS: usize = 2;
-const HELD: &str = "agents get them only once they are approved; 'folklore review' says why";
+const HELD: &str =
+    "agents get them only once a model has cleared them or a person has approved them; 'folklore review' says why";
 
 impl Reader<'_> {
     /// Each of the file's hosts gets its own copy of every part.
@@ -61,7 +65,7 @@ impl Reader<'_> {
         if note.is_respelled {
             self.notes.add_respelled(&name);
         }
-        let supplied = self.redact_note(path, &mut note.text, bulk);
+        let supplied = self.redact_note(path, &mut note.text, NoteSubject::WebSite, bulk);
         let folders = path.ancestors().skip(1).take(TAGGED_FOLDERS);
         let folder_tags = Vec::from_iter(folders.filter_map(|folder| self.file_tag(&all_files_in(folder))));
         let mut lessons = Vec::new();

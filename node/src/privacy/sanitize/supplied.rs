@@ -17,6 +17,7 @@ use folklore_store::{redact::Allow, run::Step};
 
 pub(crate) use self::{
     answers::{AnsweredCase, Answers},
+    notes::NoteSubject,
     recent::{RecentValue, RecentValues},
     withhold::PLAYBOOK_TAG,
 };
@@ -74,8 +75,8 @@ struct Context {
     answers: Option<Answers>,
     /// Whether the lesson keeps an answer that another text gives as a credential.
     keeps_answer: bool,
-    /// Whether the lesson is a passage of an imported note, whose [samples](notes) stay.
-    is_note: bool,
+    /// Present if the lesson is a passage of an imported note, whose [samples](notes) stay.
+    note: Option<NoteSubject>,
 }
 
 impl Supplied {
@@ -87,10 +88,10 @@ impl Supplied {
     }
 
     /// The credentials that an imported note states. Another passage may repeat one without its context.
-    pub fn of_note(text: &str) -> Self {
+    pub fn of_note(text: &str, subject: NoteSubject) -> Self {
         let mut supplied = Self::default();
         supplied.note(text, Syntax::Prose, false, Reason::Credential);
-        supplied.context_mut().is_note = true;
+        supplied.context_mut().note = Some(subject);
         supplied
     }
 

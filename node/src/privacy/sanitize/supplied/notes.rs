@@ -27,6 +27,14 @@ const CONTEXT_BYTES: usize = 400;
 /// The separators of a query, and its escaped brackets, spaces and signs.
 static URL_SIGNS: LazyLock<Regex> = LazyLock::new(|| pattern("(?i)[&=]|%(?:5[BD]|2[0C]|3[AD])"));
 
+/// What an imported note is about.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(crate) enum NoteSubject {
+    Any,
+    /// Its ids, codes and numbers are the site's own, wherever they stand.
+    WebSite,
+}
+
 /// Where a value stands.
 #[derive(Clone, Copy, PartialEq)]
 enum Position {
@@ -41,12 +49,17 @@ enum Position {
 
 impl Supplied {
     /// A copy that keeps the values which some `texts` of a note have only as samples.
-    pub(super) fn with_samples_of<'t>(&self, texts: impl Iterator<Item = &'t str>, is_wary: bool) -> Self {
+    pub(super) fn with_samples_of<'t>(
+        &self,
+        texts: impl Iterator<Item = &'t str>,
+        subject: NoteSubject,
+        is_wary: bool,
+    ) -> Self {
         let mut samples = BTreeSet::new();
         let mut others = BTreeSet::new();
         for text in texts {
             for span in scan(text, Syntax::Prose, is_wary) {
-                let values = if is_sample(text, &span) { &mut samples } else { &mut others };
+                let values = if is_sample(text, &span, subject) { &mut samples } else { &mut others };
                 values.insert(span.value(text));
             }
         }
@@ -56,15 +69,22 @@ impl Supplied {
     }
 }
 
-fn is_sample(text: &str, span: &Span) -> bool {
+fn is_sample(text: &str, span: &Span, subject: NoteSubject) -> bool {
     let value = span.value(text);
     if span.reason == Reason::Credential || hints_at_credential(&span.name) || marker::find(value).next().is_some() {
         return false;
     }
     let before = tail(&text[..span.range.start], CONTEXT_BYTES).rsplit('\n').next().unwrap_or_default();
     let after = head(&text[span.range.end..], CONTEXT_BYTES).split('\n').next().unwrap_or_default();
+    let is_short = segments(value).all(|part| part.len() < MIN_KEY_BYTES || !is_opaque(part));
+    if subject == NoteSubject::WebSite && !mentions_credential(before) && !mentions_credential(after) {
+        let is_grouped_key = value.len() >= MIN_KEY_BYTES && span.reason != Reason::Unfamiliar && may_be_key(value);
+        if is_short && !is_grouped_key && !is_decorated(value) {
+            return true;
+        }
+    }
     match position(before, after, is_in_program(&text[..span.range.start])) {
-        Position::Selector => segments(value).all(|part| part.len() < MIN_KEY_BYTES || !is_opaque(part)),
+        Position::Selector => is_short,
         Position::Url => !URL_SIGNS.split(value).any(may_be_key),
         Position::Code => {
             let is_word = span.reason == Reason::Unfamiliar && !span.name.is_empty() && !is_variable_name(&span.name);

@@ -49,8 +49,9 @@ impl Supplied {
         }
         let words = self.false_credentials(draft, is_wary);
         let mut with_samples = None;
-        if self.context.is_note {
-            with_samples = Some(self.with_samples_of(texts(draft).iter().map(|(text, _)| text.as_str()), is_wary));
+        if let Some(subject) = self.context.note {
+            let texts = texts(draft);
+            with_samples = Some(self.with_samples_of(texts.iter().map(|(text, _)| text.as_str()), subject, is_wary));
         }
         let this = with_samples.as_ref().unwrap_or(self);
         let mut all = this.with_values_of(draft, evidence, is_wary);
