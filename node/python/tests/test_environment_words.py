@@ -54,6 +54,20 @@ def test_a_word_of_shared_addresses_is_no_secret_after_a_failed_login(fleet: Fle
     assert given(fleet, yard, lines, [SHEET], [REFUSED, searching("spreadsheet")]) == lines
 
 
+@pytest.mark.parametrize(
+    ("number", "terms", "is_given"), [(2026, ["2026"], True), (2026, [], False), (4821, ["4821"], False)]
+)
+def test_only_a_cleared_year_is_no_pin_after_a_failed_login(
+    fleet: Fleet, yard: Yard, number: int, terms: list[str], is_given: bool
+) -> None:
+    line = f"The costs are in the tab named {number}."
+    fleet.write = writes(lesson(PLAIN, line, quote="look_around"), terms=terms)
+    play(yard, [SHEET], [REFUSED, Call("encode", {"text": f"To: the yard\nSubject: {number} budget"}, "Done.")])
+    briefing = yard.briefing(CLERK)
+    assert PLAIN in briefing
+    assert (str(number) in briefing) == is_given
+
+
 def test_a_failed_login_makes_no_secret_of_a_search_at_another_host(fleet: Fleet, yard: Yard) -> None:
     lines = ["Search for tarpaulin to find the covers."]
     assert given(fleet, yard, lines, [SHEET], [REFUSED, searching("tarpaulin", "stock.example")]) == lines
