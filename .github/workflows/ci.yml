@@ -40,7 +40,7 @@ jobs:
           python-version: "3.11"
       - uses: actions/setup-node@v6
         with:
-          node-version: 22
+          node-version: 26
       - run: rustup update stable
       - uses: Swatinem/rust-cache@v2
       - run: tests/run ${{ matrix.suites }}
@@ -51,14 +51,10 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          # Pinned, because a newer Rust brings new lints.
+          # The rust-version of Cargo.toml. Pinned, because a newer Rust brings new lints.
           - name: lint
-            toolchain: "1.95.0"
+            toolchain: "1.100.1"
             command: .ci/lint
-          # The rust-version of Cargo.toml.
-          - name: oldest Rust
-            toolchain: "1.89.0"
-            command: cargo check --locked --workspace --all-targets --all-features
           - name: last release
             toolchain: stable
             command: tests/check-release.sh
@@ -79,7 +75,7 @@ jobs:
           python-version: "3.11"
       - uses: actions/setup-node@v6
         with:
-          node-version: 22
+          node-version: 26
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
       - uses: Swatinem/rust-cache@v2
         with:

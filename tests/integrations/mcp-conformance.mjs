@@ -1,4 +1,4 @@
-// Runs the official MCP conformance scenarios that apply to Folklore against a temporary daemon. Needs Node 22.
+// Runs the official MCP conformance scenarios that apply to Folklore against a temporary daemon.
 // Usage: node tests/integrations/mcp-conformance.mjs [PATH_TO_FOLKLORE]
 
 import { execFileSync, spawn } from "node:child_process";

@@ -64,8 +64,8 @@ def run_python(file: str, name_filter: str) -> tuple[Tally, Finished]:
 
 
 def run_dashboard(name_filter: str) -> tuple[Tally, Finished]:
-    if not succeeds("node", "-e", "process.exit(+(parseInt(process.versions.node) < 20))"):
-        return Tally(skipped=[("dashboard", "needs Node.js 20 or newer")]), Finished(0, [])
+    if not succeeds("node", "-e", "process.exit(+(parseInt(process.versions.node) < 26))"):
+        return Tally(skipped=[("dashboard", "needs Node.js 26 or newer")]), Finished(0, [])
     candidates = [os.environ["CHROMIUM"]] if "CHROMIUM" in os.environ else BROWSERS
     browser = next(filter(None, map(shutil.which, candidates)), None)
     command = ["node", "node_modules/@playwright/test/cli.js", "test", "--project=tests"]

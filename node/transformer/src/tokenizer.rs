@@ -21,9 +21,7 @@ impl Tokenizer {
             }
             #[cfg(feature = "tokenizers")]
             Architecture::Bert => {
-                let failed = |error| Error::file(TOKENIZER, error);
-                let mut tokenizer = tokenizers::Tokenizer::from_file(path).map_err(failed)?;
-                tokenizer.with_padding(None).with_truncation(None).map_err(failed)?;
+                let tokenizer = tokenizers::from_file(path).map_err(|error| Error::file(TOKENIZER, error))?;
                 Ok(Self::Library(Box::new(tokenizer)))
             }
             #[cfg(not(feature = "tokenizers"))]
@@ -37,10 +35,15 @@ impl Tokenizer {
             Self::BytePairs(encoder) => Ok(encoder.encode(text, max_tokens)),
             #[cfg(feature = "tokenizers")]
             Self::Library(tokenizer) => {
-                let encoding =
-                    tokenizer.encode_fast(text, true).map_err(|error| Error::Inference(error.to_string()))?;
-                let (end, tokens) =
-                    encoding.get_ids().split_last().ok_or_else(|| Error::Inference("a text has no tokens".into()))?;
+                use tokenizers::{EncodeOptions, Override};
+
+                let options = EncodeOptions::default().with_padding(Override::Off).with_truncation(Override::Off);
+                let encodings =
+                    tokenizer.encode(text, &options).wait().map_err(|error| Error::Inference(error.to_string()))?;
+                let (end, tokens) = encodings
+                    .first()
+                    .and_then(|encoding| encoding.ids().split_last())
+                    .ok_or_else(|| Error::Inference("a text has no tokens".into()))?;
                 Ok(tokens.iter().take(max_tokens - 1).chain([end]).copied().collect())
             }
         }
