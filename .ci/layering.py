@@ -15,6 +15,7 @@ RULES = {
     "node/.+": "node/",
     "node/formats/": ASYNC_IO,
     "node/models/": "libp2p.*",
+    "node/script/": f"{ASYNC_IO}|(protocol|store)/.*",
     "node/net/": "axum|reqwest|store/",
 }
 # The simulator's tests must be deterministic too.

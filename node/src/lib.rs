@@ -15,6 +15,7 @@
 //! | `learning` | turns runs and conversations into lessons |
 //! | `recall` | chooses the lessons that an agent gets |
 //! | `precedents` | keeps graded cases, and counts their answers for a task |
+//! | `scripts` | runs an agent's script, and the routines that it calls |
 //! | `banks` | this node's banks, and their replication |
 //!
 //! All of them build on `stats`, `config`, [`embedding`], `scope`, `privacy`, `workspace`, `packages`,
@@ -45,6 +46,7 @@ mod privacy;
 mod prompts;
 mod recall;
 mod scope;
+mod scripts;
 mod sharing;
 mod stats;
 mod tables;

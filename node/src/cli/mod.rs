@@ -317,6 +317,9 @@ pub fn main(launch: impl Launch) -> ExitCode {
 /// none of the daemon again.
 #[inline(never)]
 pub fn program() -> ExitCode {
+    if std::env::args_os().skip(1).eq([crate::scripts::ENGINE_ARGUMENT]) {
+        return folklore_script::serve();
+    }
     main(crate::daemon::run)
 }
 

@@ -28,6 +28,7 @@ mod rule_upkeep;
 mod run_erasure;
 mod run_names;
 mod runs;
+mod scripts;
 mod services;
 mod stats;
 mod threads;

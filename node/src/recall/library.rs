@@ -38,6 +38,7 @@ use crate::{
     },
     prompts::Templates,
     scope::{HostKey, PATHS_TAG, PLACED_TAG, ToolFingerprints},
+    scripts::Scripts,
     stats::run_ledger::RunLedger,
 };
 
@@ -71,6 +72,7 @@ pub(crate) struct Library {
     pub project_agents: Arc<ProjectAgents>,
     pub setups: Arc<AgentSetups>,
     pub places: Arc<RunPlaces>,
+    pub scripts: Arc<Scripts>,
     pub precedents: Arc<Precedents>,
     /// The setting `bank.share_results`.
     pub(super) shares_public_results: bool,
@@ -109,6 +111,7 @@ impl Library {
             project_agents: Arc::new(ProjectAgents::open(home.dir().join("episodes").join("agents.json"))),
             setups: Arc::new(AgentSetups::open(home.dir().join("episodes").join("setups.json"))),
             places: Arc::default(),
+            scripts: Arc::default(),
             precedents,
             shares_public_results: home.config().bank.share_results,
             extra_room: if has_wide_window { RULES_EXTRA_CHARS } else { 0 },

@@ -118,6 +118,8 @@ fn runs() -> Vec<Route> {
             .body_limit(MAX_PROMPT_BODY_BYTES)
             .header("Idempotency-Key", "Random text. Repeating a request with the same key returns the same run."),
         post("/v1/step", RecordRuns, "Record a step", |s, q| s.runs.metered_step(q)).body_limit(MAX_STEP_BODY_BYTES),
+        post("/v1/script", RecordRuns, "Start a script, or give it a round's results", |s, q| s.run_script(q))
+            .body_limit(api::MAX_SCRIPT_BODY_BYTES),
         post_async("/v1/end", GradeRuns, "End or grade a run, and learn from it", |s, q| s.grades().grade(q)),
         post("/v1/resume", RecordRuns, "Resume or take over a run", |s, q| {
             s.runs.resume_listed(&s.conversations, &q, s.require(ReadConversations))

@@ -1,0 +1,26 @@
+//! Runs a script: the body of a JavaScript generator function that yields tool calls.
+//!
+//! QuickJS is written in C, and a routine may come from another site. So each script has a process of its own, which
+//! calls [`serve`]. An [`Engine`] is the parent's handle on that process. The script makes no call itself, and has no
+//! files, network, clock or randomness.
+
+mod engine;
+mod messages;
+mod sandbox;
+
+use std::time::Duration;
+
+pub use self::{
+    engine::{Engine, RoutineUse, UseOutcome},
+    messages::{Call, Program, Progress, Routine},
+    sandbox::serve,
+};
+
+/// How long a script may compute between two rounds.
+pub const MAX_ROUND_TIME: Duration = Duration::from_secs(2);
+/// The size of a script's heap, which holds the results that it keeps.
+pub const MAX_MEMORY_BYTES: usize = 128 << 20;
+/// The calls of one script, in all its rounds.
+pub const MAX_CALLS: usize = 200;
+/// The size of what a script returns, or of one round's calls as JSON.
+pub const MAX_OUTPUT_BYTES: usize = 256 << 10;

@@ -1,0 +1,40 @@
+// Evaluates to the functions by which `sandbox.rs` drives a script.
+(began, returned, threw) => {
+  const GeneratorFunction = function* () {}.constructor;
+  const { stringify } = JSON;
+  const textOf = (value) => (typeof value === "string" ? value : (stringify(value) ?? "")).toWellFormed();
+  Math.random = () => {
+    throw new Error("a script has no randomness");
+  };
+  let script;
+
+  return {
+    define(position, callName, name, code) {
+      const routine = new Function(`${code}\n;return ${name};`)();
+      if (!(routine instanceof GeneratorFunction)) {
+        throw new TypeError(`${name} is not a generator function`);
+      }
+      globalThis[callName] = function* (options = {}) {
+        began(position);
+        try {
+          const value = yield* routine(options);
+          returned(position);
+          return value;
+        } catch (error) {
+          threw(position, String(error).toWellFormed());
+          throw error;
+        }
+      };
+    },
+    start(code) {
+      script = new GeneratorFunction(code)();
+    },
+    next(results) {
+      const { done, value } = script.next(results);
+      if (value?.[Symbol.toStringTag] === "Generator") {
+        throw new TypeError("call a routine with yield*");
+      }
+      return { done, text: done ? textOf(value) : (stringify(value) ?? "null") };
+    },
+  };
+};

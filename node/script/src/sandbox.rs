@@ -1,0 +1,125 @@
+//! The inside of a script's process.
+
+use std::{
+    io,
+    process::{self, ExitCode},
+    sync::{Arc, Mutex},
+    thread,
+    time::{Duration, Instant},
+};
+
+use rquickjs::{
+    CatchResultExt, CaughtError, Coerced, Context, Ctx, Function, Object, Runtime,
+    context::intrinsic::{Eval, Json, MapSet, RegExp, RegExpCompiler, TypedArrays},
+};
+
+use crate::{
+    MAX_MEMORY_BYTES, MAX_OUTPUT_BYTES, MAX_ROUND_TIME,
+    messages::{self, Program, Report},
+};
+
+const MAX_STACK_BYTES: usize = 512 << 10;
+const MAX_ERROR_CHARS: usize = 4_000;
+const WATCH_INTERVAL: Duration = Duration::from_millis(250);
+
+/// When the current round must end, or `None` while the script waits for results.
+type Deadline = Arc<Mutex<Option<Instant>>>;
+
+/// Runs the one script that an [`Engine`](crate::Engine) sends to the standard input.
+pub fn serve() -> ExitCode {
+    let deadline = Deadline::default();
+    let watched = deadline.clone();
+    thread::spawn(move || watch(&watched));
+    let ending = run(&deadline).unwrap_or_else(|reason| Report::Failed(shortened(&reason)));
+    report(&ending);
+    ExitCode::SUCCESS
+}
+
+/// Ends the process when a round is overdue. QuickJS's own interrupt would miss a slow built-in function.
+fn watch(deadline: &Deadline) {
+    loop {
+        thread::sleep(WATCH_INTERVAL);
+        if deadline.lock().is_ok_and(|deadline| deadline.is_some_and(|it| Instant::now() > it)) {
+            report(&Report::Failed(format!("it computed for more than {} s without a call", MAX_ROUND_TIME.as_secs())));
+            process::exit(0);
+        }
+    }
+}
+
+fn report(report: &Report) {
+    if messages::send(&mut io::stdout().lock(), report).is_err() {
+        // The parent has gone.
+        process::exit(1);
+    }
+}
+
+fn shortened(text: &str) -> String {
+    text.chars().take(MAX_ERROR_CHARS).collect()
+}
+
+/// Waits for the parent's next message, and starts the clock of a round.
+fn receive<T: serde::de::DeserializeOwned>(deadline: &Deadline) -> Result<T, String> {
+    let set = |value| *deadline.lock().expect("no holder panics") = value;
+    set(None);
+    let message = messages::receive(&mut io::stdin().lock(), MAX_MEMORY_BYTES).map_err(|error| error.to_string())?;
+    set(Some(Instant::now() + MAX_ROUND_TIME));
+    Ok(message)
+}
+
+fn run(deadline: &Deadline) -> Result<Report, String> {
+    let runtime = Runtime::new().map_err(|error| error.to_string())?;
+    runtime.set_memory_limit(MAX_MEMORY_BYTES);
+    runtime.set_max_stack_size(MAX_STACK_BYTES);
+    let context = Context::custom::<(Eval, RegExpCompiler, RegExp, Json, MapSet, TypedArrays)>(&runtime)
+        .map_err(|error| error.to_string())?;
+    context.with(|ctx| {
+        let driver = load_prelude(&ctx).catch(&ctx).map_err(describe)?;
+        let program: Program = receive(deadline)?;
+        for (position, routine) in program.routines.into_iter().enumerate() {
+            let arguments = (position, routine.call_name.as_str(), routine.name, routine.code);
+            let defined = driver.get::<_, Function>("define").and_then(|define| define.call::<_, ()>(arguments));
+            defined.catch(&ctx).map_err(|error| format!("{} does not load: {}", routine.call_name, describe(error)))?;
+        }
+        let started = driver.get::<_, Function>("start").and_then(|start| start.call::<_, ()>((program.code,)));
+        started.catch(&ctx).map_err(describe)?;
+
+        let mut results = Vec::new();
+        loop {
+            let (is_done, text) = step(&driver, results).catch(&ctx).map_err(describe)?;
+            if text.len() > MAX_OUTPUT_BYTES {
+                return Err(format!("its output has {} bytes, and the limit is {MAX_OUTPUT_BYTES}", text.len()));
+            }
+            if is_done {
+                return Ok(Report::Returned(text));
+            }
+            report(&Report::Yielded(text));
+            results = receive(deadline)?;
+        }
+    })
+}
+
+fn load_prelude<'js>(ctx: &Ctx<'js>) -> rquickjs::Result<Object<'js>> {
+    let began = Function::new(ctx.clone(), |position| report(&Report::RoutineBegan(position)))?;
+    let returned = Function::new(ctx.clone(), |position| report(&Report::RoutineReturned(position)))?;
+    let threw = Function::new(ctx.clone(), |position, error: String| {
+        report(&Report::RoutineThrew(position, shortened(&error)));
+    })?;
+    ctx.eval::<Function, _>(include_str!("prelude.js"))?.call((began, returned, threw))
+}
+
+/// Runs the script to its next `yield` or its end. Returns whether it has ended, and its value as text.
+fn step(driver: &Object<'_>, results: Vec<String>) -> rquickjs::Result<(bool, String)> {
+    let step: Object = driver.get::<_, Function>("next")?.call((results,))?;
+    Ok((step.get("done")?, step.get("text")?))
+}
+
+fn describe(error: CaughtError<'_>) -> String {
+    let thrown = match error {
+        CaughtError::Error(error) => return error.to_string(),
+        CaughtError::Exception(exception) => exception.into_value(),
+        // QuickJS throws null if it has no memory left for an error.
+        CaughtError::Value(value) if value.is_null() => return "InternalError: out of memory".into(),
+        CaughtError::Value(value) => value,
+    };
+    thrown.get::<Coerced<String>>().map_or_else(|_| "it threw a value that is no text".into(), |text| text.0)
+}

@@ -1,0 +1,66 @@
+//! Types for running a script, whose tool calls the client makes. Results pass unredacted, and are not stored so.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+
+/// The size of one round's results.
+pub(crate) const MAX_SCRIPT_BODY_BYTES: usize = 16 << 20;
+
+/// Starts a script with `code` and `tools`, or continues one with `script`, `round` and `results`.
+#[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct ScriptRequest {
+    /// The body of a JavaScript generator function.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub code: Option<String>,
+    /// The names of the tools that the script may call.
+    pub tools: Vec<String>,
+    /// The bank whose routines it may call. Without one, any bank that the token can read.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub bank: Option<String>,
+    /// The id from the last response.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub script: Option<String>,
+    /// The round from the last response.
+    pub round: usize,
+    /// The results of that round's calls, in their order.
+    pub results: Vec<ScriptResult>,
+    /// Ends the script, and tells the model why. `results` then has only the calls that were made.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stop: Option<String>,
+}
+
+/// What a tool has answered.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ScriptResult {
+    /// The text that the model would have read.
+    pub text: String,
+    /// Whether the call has failed.
+    #[serde(default)]
+    pub is_error: bool,
+}
+
+/// A script's next calls, or its end.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct ScriptResponse {
+    /// The script's id.
+    pub script: String,
+    /// The number of this round, from 1.
+    pub round: usize,
+    /// The calls to make, one after the other. Empty once the script has ended.
+    pub calls: Vec<ScriptCall>,
+    /// The result of the `script` tool, once the script has ended. It begins with an account of the calls.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub text: Option<String>,
+}
+
+/// A tool call that a script asks for.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct ScriptCall {
+    /// One of the request's `tools`.
+    pub tool: String,
+    /// Validate them as you do a model's.
+    pub arguments: Map<String, Value>,
+}

@@ -1,0 +1,70 @@
+//! The text that a model gets at a script's end. Its first line is made by code, so no routine can hide a call.
+
+use std::fmt::Write;
+
+use folklore_script::Call;
+
+use super::InnerCall;
+
+const MAX_ARGUMENT_CHARS: usize = 300;
+const MAX_LAST_RESULTS_CHARS: usize = 40_000;
+
+pub(super) fn of_return(id: &str, made: &[InnerCall], text: &str) -> String {
+    format!("{}\n{text}", summary(id, made))
+}
+
+/// Says all that the model needs to go on without repeating a call.
+pub(super) fn of_stop(id: &str, made: &[InnerCall], not_made: &[Call], reason: &str) -> String {
+    let mut text = format!("{}\nThe script stopped: {reason}", summary(id, made));
+    if !made.is_empty() {
+        text.push_str("\nThese calls were made, and have taken effect unless they failed:");
+    }
+    for inner in made {
+        let failure = if inner.result.is_error { " (failed)" } else { "" };
+        let _ = write!(text, "\n- {}{failure}", describe(&inner.call));
+    }
+    if !not_made.is_empty() {
+        text.push_str("\nThese were next, and were not made:");
+    }
+    for call in not_made {
+        let _ = write!(text, "\n- {}", describe(call));
+    }
+    if let Some(last_round) = made.chunk_by(|one, next| one.round == next.round).next_back() {
+        text.push_str("\nThe results of the last round:");
+        for inner in last_round {
+            let _ = write!(text, "\n{}", shortened(&inner.result.text, MAX_LAST_RESULTS_CHARS / last_round.len()));
+        }
+    }
+    text
+}
+
+/// Such as `[script abcdefghij called: search 1, fetch 4 (1 failed)]`.
+fn summary(id: &str, made: &[InnerCall]) -> String {
+    let mut tools: Vec<&str> = Vec::new();
+    for inner in made {
+        if !tools.contains(&inner.call.tool.as_str()) {
+            tools.push(&inner.call.tool);
+        }
+    }
+    let count = |tool: &str| {
+        let calls = Vec::from_iter(made.iter().filter(|it| it.call.tool == tool));
+        match calls.iter().filter(|it| it.result.is_error).count() {
+            0 => format!("{tool} {}", calls.len()),
+            failed => format!("{tool} {} ({failed} failed)", calls.len()),
+        }
+    };
+    let counts = Vec::from_iter(tools.into_iter().map(count));
+    format!("[script {id} called: {}]", if counts.is_empty() { "nothing".into() } else { counts.join(", ") })
+}
+
+fn describe(call: &Call) -> String {
+    let arguments = serde_json::to_string(&call.arguments).expect("JSON can be serialised");
+    format!("{} {}", call.tool, shortened(&arguments, MAX_ARGUMENT_CHARS))
+}
+
+fn shortened(text: &str, max_chars: usize) -> String {
+    match text.char_indices().nth(max_chars) {
+        Some((end, _)) => format!("{} [cut]", &text[..end]),
+        None => text.to_owned(),
+    }
+}

@@ -1,0 +1,30 @@
+//! Starts the processes of scripts. None is used twice, so a script that corrupts its process harms no other.
+
+use std::{env, io, process::Command};
+
+use folklore_script::Engine;
+use parking_lot::Mutex;
+
+use crate::api::{ApiError, ApiResult};
+
+/// The only argument of the program as a script's process.
+pub(crate) const ENGINE_ARGUMENT: &str = "script-engine";
+
+/// Once a script has run, one process is kept ready for the next.
+#[derive(Default)]
+pub(crate) struct Processes {
+    spare: Mutex<Option<Engine>>,
+}
+
+impl Processes {
+    pub fn take(&self) -> ApiResult<Engine> {
+        let failed = |error| ApiError::failed(format!("cannot start a process for the script: {error}"));
+        let next = spawn().map_err(failed)?;
+        let spare = self.spare.lock().replace(next);
+        spare.map_or_else(|| spawn().map_err(failed), Ok)
+    }
+}
+
+fn spawn() -> io::Result<Engine> {
+    Engine::spawn(Command::new(env::current_exe()?).arg(ENGINE_ARGUMENT))
+}
