@@ -17,6 +17,7 @@ from ._memory import Memory
 from ._model import ModelServer
 from ._recorder import Recorder
 from ._run import Run
+from ._script_tool import ScriptTool
 from ._text import tool_action
 from ._types import (
     ClosestLesson,
@@ -61,6 +62,7 @@ __all__ = [
     "Rival",
     "Run",
     "RunResult",
+    "ScriptTool",
     "Standing",
     "StateError",
     "Step",

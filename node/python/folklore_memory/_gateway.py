@@ -1,4 +1,4 @@
-"""Reports the outcome of a run whose model calls went through the gateway."""
+"""Calls a gateway's own routes, such as the one that takes the outcome of a run."""
 
 import logging
 import os
@@ -29,6 +29,36 @@ _TOKEN = re.compile(r"[!-~]+")
 _MAX_BACKOFF_S = 2
 
 logger = logging.getLogger("folklore_memory")
+
+
+class Gateway:
+    """The address and token of a gateway. See `report_outcome` for the arguments."""
+
+    def __init__(self, base_url: str | httpx.URL | None, token: str | None) -> None:
+        self._headers = {"Content-Type": "application/json"}
+        if token:
+            # httpx would quote a malformed token in its error.
+            if not _TOKEN.fullmatch(token.strip()):
+                raise ValueError("a token from `folklore token create` has printable ASCII characters only")
+            self._headers["Folklore-Token"] = token.strip()
+        self._root = _root_url(str(base_url) if base_url else None)
+        self.address = httpx.URL(self._root).netloc.decode()
+        """The host and port, for messages. The URL's path may hold a token."""
+
+    def connect(self) -> Connections:
+        return Connections(os.environ.get("FOLKLORE_CA_FILE"), proxy_for(self._root))
+
+    def verify(self, connections: Connections, timeout: float) -> None:
+        """The base URL may be a model provider's own, which must not get what is meant for Folklore."""
+        if not _is_gateway(connections.client().get(f"{self._root}/folklore/health", timeout=timeout)):
+            raise FolkloreError("that is no Folklore gateway: use the base URL of `folklore gateway`")
+
+    def post(self, connections: Connections, route: str, fields: Json, headers: dict[str, str], timeout: float) -> Json:
+        url = f"{self._root}/folklore/{route}"
+        response = connections.client().post(
+            url, content=encode_body(fields), headers=self._headers | headers, timeout=timeout
+        )
+        return decode_response(response, source="the gateway")
 
 
 def report_outcome(
@@ -75,22 +105,15 @@ def report_outcome(
         if not _RUN_NAME.fullmatch(environment):
             raise ValueError("an environment's name has up to 200 printable ASCII characters")
         headers["Folklore-Environment"] = environment
-    if token:
-        # httpx would quote a malformed token in its error.
-        if not _TOKEN.fullmatch(token.strip()):
-            raise ValueError("a token from `folklore token create` has printable ASCII characters only")
-        headers["Folklore-Token"] = token.strip()
-    root = _root_url(str(gateway) if gateway else None)
+    target = Gateway(gateway, token)
     texts = {"correction": grader_text(correction) or None}
     if answer := expected_text(expected):
         texts["expected"] = answer
     deadline = time.monotonic() + (min(6 * timeout, 60) if retry_for is None else retry_for)
     try:
-        ended = _end_with_retries(root, headers, texts | score_field(outcome, pass_mark), timeout, deadline)
+        ended = _end_with_retries(target, headers, texts | score_field(outcome, pass_mark), timeout, deadline)
     except (FolkloreError, httpx.HTTPError, OSError) as error:
-        # The URL's path may hold a token.
-        address = httpx.URL(root).netloc.decode()
-        logger.warning("The outcome of run %s may not have been stored at %s: %s", run, address, error)
+        logger.warning("The outcome of run %s may not have been stored at %s: %s", run, target.address, error)
         return False
     if warning := ended.get("warning"):
         logger.warning("Run %s: %s", run, warning)
@@ -113,29 +136,19 @@ def _root_url(gateway: str | None) -> str:
     return re.sub(r"(/v1(beta)?)?/*$", "", base_url)
 
 
-def _end_with_retries(root: str, headers: dict[str, str], fields: Json, timeout: float, deadline: float) -> Json:
+def _end_with_retries(gateway: Gateway, headers: dict[str, str], fields: Json, timeout: float, deadline: float) -> Json:
     """A run counts once, however often its grade arrives."""
     backoff = FIRST_BACKOFF_S
     while True:
         try:
-            return _end(root, headers, fields, timeout)
+            with closing(gateway.connect()) as connections:
+                gateway.verify(connections, timeout)
+                return gateway.post(connections, "end", fields, headers, timeout)
         except (UnavailableError, httpx.TimeoutException, httpx.NetworkError, httpx.RemoteProtocolError) as error:
             if "CERTIFICATE_VERIFY_FAILED" in str(error) or time.monotonic() + backoff >= deadline:
                 raise
         time.sleep(backoff)
         backoff = min(2 * backoff, _MAX_BACKOFF_S)
-
-
-def _end(root: str, headers: dict[str, str], fields: Json, timeout: float) -> Json:
-    with closing(Connections(os.environ.get("FOLKLORE_CA_FILE"), proxy_for(root))) as connections:
-        client = connections.client()
-        # The base URL may be a model provider's own, which must not get the correction.
-        if not _is_gateway(client.get(f"{root}/folklore/health", timeout=timeout)):
-            raise FolkloreError("that is no Folklore gateway: use the base URL of `folklore gateway`")
-        body = encode_body(fields)
-        headers = {**headers, "Content-Type": "application/json"}
-        response = client.post(f"{root}/folklore/end", content=body, headers=headers, timeout=timeout)
-    return decode_response(response, source="the gateway")
 
 
 def _is_gateway(health: httpx.Response) -> bool:

@@ -1,0 +1,211 @@
+"""The loop behind every `script` tool. Folklore runs the code, and the loop makes the calls that it asks for."""
+
+import asyncio
+import functools
+import json
+import logging
+import threading
+from collections.abc import Awaitable, Callable, Collection, Generator, Iterable
+from contextlib import suppress
+from dataclasses import asdict, dataclass
+from typing import Any
+
+import httpx
+
+from ._errors import FolkloreError
+from ._memory import Memory
+from ._script_route import ScriptRoute
+from ._text import clip
+from ._types import Json
+
+NAME = "script"
+DESCRIPTION = (
+    "Run the body of a JavaScript generator function, to do several turns' work in one. "
+    "`const results = yield [[TOOL, ARGUMENTS], ...]` calls your other tools in order, and gives their results as "
+    "strings. You see only the string that it returns, or its error and last results."
+)
+TIMEOUT_S = 10.0
+
+_MAX_ARGUMENT_BYTES = 300
+_MAX_LAST_RESULTS_BYTES = 40_000
+# The last two come from a server that answers with JSON of another shape.
+_ROUTE_ERRORS = (FolkloreError, OSError, LookupError, TypeError)
+
+logger = logging.getLogger("folklore_memory")
+
+
+def parameters() -> Json:
+    """The JSON schema of the tool's arguments. It is valid in strict mode."""
+    properties = {"code": {"type": "string"}}
+    return {"type": "object", "properties": properties, "required": ["code"], "additionalProperties": False}
+
+
+def refuse_namesake(tool_names: Iterable[str]) -> None:
+    if NAME in tool_names:
+        raise ValueError(f"the agent already has a tool named `{NAME}`: rename it, since Folklore's needs that name")
+
+
+@dataclass(frozen=True)
+class Call:
+    id: str
+    """Unique among all scripts' calls."""
+    tool: str
+    arguments: Json
+
+
+@dataclass(frozen=True)
+class Result:
+    text: str
+    """What the model would have read."""
+    is_error: bool = False
+
+
+@dataclass(frozen=True)
+class HandBack:
+    """Ends the script at a call, and lets the model go on."""
+
+    reason: str
+    result: Result | None = None
+    """The call's result, if it was made."""
+
+    @classmethod
+    def for_approval(cls, call: Call) -> "HandBack":
+        return cls(f"{call.tool} needs approval, which a script cannot ask for. Make that call yourself.")
+
+
+# A blocking request, which is answered with its response, or a call, which is answered with its outcome.
+_Step = Callable[[], Json] | Call
+
+
+class _Script:
+    """One script's loop, without I/O, so that the blocking and the async driver share it."""
+
+    def __init__(self, route: ScriptRoute, code: str, tools: Collection[str]) -> None:
+        self._route = route
+        self._code = code
+        self._tools = [tool for tool in tools if tool != NAME]
+        self._made: list[tuple[Call, Result]] = []
+        # The results of this round, and of the latest round that has any.
+        self._results: list[Result] = []
+        self._last_results: list[Result] = []
+        # The script and round whose results Folklore waits for.
+        self._waiting: Json | None = None
+
+    def steps(self) -> Generator[_Step, Any, str]:
+        """Returns the text for the model. Throw a request's error into it."""
+        request = functools.partial(self._route.start, self._code, self._tools)
+        hand_back = None
+        while True:
+            try:
+                response = yield request
+                if response.get("text") is not None:
+                    return str(response["text"])
+                calls = self._calls_in(response)
+            except _ROUTE_ERRORS as error:
+                logger.warning("A script stopped, and the agent continues without it: %s", error)
+                return self._account_of_failure(error, hand_back)
+            self._waiting = {"script": response["script"], "round": response["round"]}
+            hand_back = yield from self._make(calls)
+            request = self._continuation(hand_back.reason if hand_back else None)
+
+    def abandon(self) -> None:
+        """Frees the script's process after an exception, without delaying the exception."""
+        if self._waiting:
+            request = self._continuation("the agent's run was interrupted")
+
+            def send() -> None:
+                with suppress(*_ROUTE_ERRORS):
+                    request()
+
+            threading.Thread(target=send, name="folklore-script-stop", daemon=True).start()
+
+    def _calls_in(self, response: Json) -> list[Call]:
+        prefix = f"script_{response['script']}_{response['round']}"
+        calls = [Call(f"{prefix}_{n}", call["tool"], call["arguments"]) for n, call in enumerate(response["calls"])]
+        if not calls or not all(call.tool in self._tools and isinstance(call.arguments, dict) for call in calls):
+            raise FolkloreError("its response has no valid calls of the tools that were offered")
+        return calls
+
+    def _make(self, calls: list[Call]) -> Generator[_Step, Any, HandBack | None]:
+        self._results = []
+        for call in calls:
+            outcome: Result | HandBack = yield call
+            result = outcome.result if isinstance(outcome, HandBack) else outcome
+            if result:
+                self._made.append((call, result))
+                self._results.append(result)
+                self._last_results = self._results
+            if isinstance(outcome, HandBack):
+                return outcome
+        return None
+
+    def _continuation(self, stop: str | None) -> functools.partial[Json]:
+        body = {**(self._waiting or {}), "results": [asdict(result) for result in self._results], "stop": stop}
+        self._waiting = None
+        return functools.partial(self._route.post, body)
+
+    def _account_of_failure(self, error: Exception, hand_back: HandBack | None) -> str:
+        lines = [f"The script stopped, because Folklore could not run it: {error}"]
+        if hand_back:
+            lines.append(hand_back.reason)
+        if self._made:
+            lines.append("These calls were made, and have taken effect unless they failed:")
+            for call, result in self._made:
+                arguments = clip(json.dumps(call.arguments, ensure_ascii=False), _MAX_ARGUMENT_BYTES)
+                lines.append(f"- {call.tool} {arguments}{' (failed)' if result.is_error else ''}")
+            lines.append("The results of the last round:")
+            share = _MAX_LAST_RESULTS_BYTES // len(self._last_results)
+            lines += [clip(result.text, share) for result in self._last_results]
+        else:
+            lines.append("No call was made.")
+        lines.append("Go on with your other tools, and do not repeat a call that has taken effect.")
+        return "\n".join(lines)
+
+
+class ScriptRunner:
+    """Runs scripts. Only an exception of `make_call` is raised: Folklore's failures become the model's text."""
+
+    def __init__(
+        self, memory: Memory | None, gateway: str | httpx.URL | None, token: str | None, timeout: float
+    ) -> None:
+        self._route = ScriptRoute(memory, gateway, token, timeout)
+
+    def run(self, code: str, tools: Collection[str], make_call: Callable[[Call], Result | HandBack]) -> str:
+        script = _Script(self._route, code, tools)
+        steps = script.steps()
+        step: _Step | str = next(steps)
+        try:
+            while not isinstance(step, str):
+                step = _advance(steps, make_call(step) if isinstance(step, Call) else _attempt(step))
+            return step
+        finally:
+            script.abandon()
+
+    async def arun(
+        self, code: str, tools: Collection[str], make_call: Callable[[Call], Awaitable[Result | HandBack]]
+    ) -> str:
+        script = _Script(self._route, code, tools)
+        steps = script.steps()
+        step: _Step | str = next(steps)
+        try:
+            while not isinstance(step, str):
+                answer = make_call(step) if isinstance(step, Call) else asyncio.to_thread(_attempt, step)
+                step = _advance(steps, await answer)
+            return step
+        finally:
+            script.abandon()
+
+
+def _attempt(request: Callable[[], Json]) -> Json | Exception:
+    try:
+        return request()
+    except _ROUTE_ERRORS as error:
+        return error
+
+
+def _advance(steps: Generator[_Step, Any, str], answer: object) -> _Step | str:
+    """The next step, or the final text."""
+    try:
+        return steps.throw(answer) if isinstance(answer, Exception) else steps.send(answer)
+    except StopIteration as end:
+        return str(end.value)

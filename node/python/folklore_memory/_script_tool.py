@@ -1,0 +1,103 @@
+"""The `script` tool for an agent loop of your own."""
+
+import inspect
+import json
+from collections.abc import Callable, Collection, Mapping
+from typing import Any
+
+import httpx
+
+from ._memory import Memory
+from ._script import DESCRIPTION, NAME, TIMEOUT_S, Call, HandBack, Result, ScriptRunner, parameters, refuse_namesake
+from ._text import describe, reports_failure
+from ._types import Json
+
+
+class ScriptTool:
+    """Lets a model call a table of functions from a script, and run the routines that its fleet has learned.
+
+    Offer `definition` with the other tools. When the model calls it, answer with `script(code)` or
+    `await script.acall(code)`. If Folklore fails, that text says so, and lists the calls that were made.
+
+    Args:
+        functions: The tools that the model is offered, by name. Each gets a call's arguments as keywords. A result
+            that is no string becomes JSON, and an `Exception` becomes the text of a failed call.
+        needs_approval: The names of the functions before which a script stops, so that the model calls them itself.
+        memory: The client whose daemon runs the scripts. Without it, a gateway does.
+        gateway: The agent's base URL, with the same default as in `report_outcome`.
+        token: The gateway's token, if it is not in the base URL.
+        timeout: Seconds to wait for each answer of Folklore.
+    """
+
+    name = NAME
+    description = DESCRIPTION
+
+    def __init__(
+        self,
+        functions: Mapping[str, Callable[..., Any]],
+        *,
+        needs_approval: Collection[str] = (),
+        memory: Memory | None = None,
+        gateway: str | httpx.URL | None = None,
+        token: str | None = None,
+        timeout: float = TIMEOUT_S,
+    ) -> None:
+        refuse_namesake(functions)
+        self._functions = dict(functions)
+        self._needs_approval = {needs_approval} if isinstance(needs_approval, str) else set(needs_approval)
+        if unknown := self._needs_approval - self._functions.keys():
+            raise ValueError(f"needs_approval names no function of the table: {', '.join(sorted(unknown))}")
+        self._runner = ScriptRunner(memory, gateway, token, timeout)
+        self.parameters: Json = parameters()
+        """The JSON schema of the arguments. With `name` and `description`, it defines the tool for any API."""
+        self.definition: Json = {
+            "type": "function",
+            "function": {"name": NAME, "description": DESCRIPTION, "parameters": self.parameters},
+        }
+        """The tool as Chat Completions and `Memory.run` take it."""
+
+    def __call__(self, code: str) -> str:
+        """Run a script, and return the text for the model. The functions run on the caller's thread."""
+        for name, function in self._functions.items():
+            if inspect.iscoroutinefunction(function):
+                raise _needs_acall(name)
+        return self._runner.run(code, self._functions, self._call)
+
+    async def acall(self, code: str) -> str:
+        """Like calling the tool, but the functions may be async."""
+        return await self._runner.arun(code, self._functions, self._acall)
+
+    def _call(self, call: Call) -> Result | HandBack:
+        if call.tool in self._needs_approval:
+            return HandBack.for_approval(call)
+        try:
+            value = self._functions[call.tool](**call.arguments)
+        except Exception as error:
+            return Result(describe(error), is_error=True)
+        if inspect.iscoroutine(value):
+            value.close()
+            raise _needs_acall(call.tool)
+        return _result_of(value)
+
+    async def _acall(self, call: Call) -> Result | HandBack:
+        if call.tool in self._needs_approval:
+            return HandBack.for_approval(call)
+        try:
+            value = self._functions[call.tool](**call.arguments)
+            if inspect.isawaitable(value):
+                value = await value
+        except Exception as error:
+            return Result(describe(error), is_error=True)
+        return _result_of(value)
+
+
+def _needs_acall(name: str) -> TypeError:
+    return TypeError(f"{name} is async: use `await script.acall(code)`")
+
+
+def _result_of(value: object) -> Result:
+    try:
+        text = value if isinstance(value, str) else json.dumps(value, ensure_ascii=False, default=str)
+    except (TypeError, ValueError):  # Keys that JSON cannot have, or a cycle.
+        text = str(value)
+    return Result(text, reports_failure(text))
