@@ -51,6 +51,7 @@ mod swarm;
 #[cfg(test)]
 mod tests;
 mod traffic;
+#[expect(unreachable_code, reason = "libp2p's derive forwards the events of behaviours that have none")]
 mod transport;
 mod write_timeout;
 

@@ -64,14 +64,14 @@ mod system {
     use sysinfo::{ProcessRefreshKind, ProcessesToUpdate, System};
 
     pub fn total_bytes() -> Option<u64> {
-        let mut system = System::new();
+        let mut system = System::new().ok()?;
         system.refresh_memory();
         Some(system.total_memory())
     }
 
     /// All resident memory.
     pub fn used_bytes() -> Option<u64> {
-        let (mut system, pid) = (System::new(), sysinfo::get_current_pid().ok()?);
+        let (mut system, pid) = (System::new().ok()?, sysinfo::get_current_pid().ok()?);
         let fields = ProcessRefreshKind::nothing().with_memory();
         system.refresh_processes_specifics(ProcessesToUpdate::Some(&[pid]), false, fields);
         Some(system.process(pid)?.memory())

@@ -3,7 +3,7 @@
 mod gateway;
 pub(super) mod hooks;
 
-use std::{convert::Infallible, path::Path, time::Duration};
+use std::{path::Path, time::Duration};
 
 use clap::Args;
 use folklore_store::storage::bank::VerifyProgress;
@@ -101,12 +101,12 @@ fn look_at_home(dir: &Path, checks: &mut Vec<Check>) -> Option<Home> {
 async fn ask(client: &Client, request: &DoctorRequest, bar: Option<&ProgressBar>) -> ApiResult<Vec<Check>> {
     tokio::select! {
         answer = client.post_long("doctor", request, VERIFY_TIMEOUT) => Ok(client::typed::<DoctorResponse>(&answer?)?.checks),
-        Some(never) = async { Some(watch(client, bar?).await) } => match never {},
+        Some(never) = async { Some(watch(client, bar?).await) } => never,
     }
 }
 
-/// Updates the progress bar until the future is dropped.
-async fn watch(client: &Client, bar: &ProgressBar) -> Infallible {
+/// Updates the progress bar until the future is dropped. It never returns.
+async fn watch<T>(client: &Client, bar: &ProgressBar) -> T {
     loop {
         tokio::time::sleep(LOOK_EVERY).await;
         let status = client.get("status").await.and_then(|answer| client::typed::<Status>(&answer));

@@ -97,7 +97,7 @@ fn invocation_of(pid: u32) -> Option<Invocation> {
 
 /// How the process `pid` was started, with its whole command line as the flags.
 pub(super) fn process_of(pid: u32) -> Option<Invocation> {
-    let (mut system, pid) = (System::new(), Pid::from_u32(pid));
+    let (mut system, pid) = (System::new().ok()?, Pid::from_u32(pid));
     let fields = ProcessRefreshKind::nothing().with_cmd(UpdateKind::Always).with_environ(UpdateKind::Always);
     system.refresh_processes_specifics(ProcessesToUpdate::Some(&[pid]), false, fields);
     let process = system.process(pid)?;

@@ -41,7 +41,7 @@ mod words;
 use std::{collections::BTreeSet, path::Path, time::Duration};
 
 use folklore_store::storage::bank::Store;
-use parking_lot::{Mutex, RwLock};
+use parking_lot::{Mutex, RecursiveRwLock};
 use rayon::prelude::*;
 
 pub(crate) use self::{
@@ -80,7 +80,7 @@ pub(crate) struct Precedents {
     /// Held during a whole change, and taken before `pool` and `index`. No search waits for the disk.
     store: Mutex<CaseStore>,
     pool: Mutex<Pool>,
-    index: RwLock<CaseIndex>,
+    index: RecursiveRwLock<CaseIndex>,
     /// Has the texts of the other sites' cases.
     lessons: Option<Store>,
 }
@@ -102,7 +102,7 @@ impl Precedents {
             replies: Replies::open(home.join("episodes").join("prose.json")),
             store: Mutex::new(store),
             pool: Mutex::default(),
-            index: RwLock::new(index),
+            index: RecursiveRwLock::new(index),
             lessons: None,
         }
     }
@@ -123,12 +123,12 @@ impl Precedents {
             return Vec::new();
         }
         // A change that waits for a measurement must not hold up the searches behind it.
-        self.index.read_recursive().precedents(query)
+        self.index.read().precedents(query)
     }
 
     /// False if [`Self::find`] finds nothing for the reader, whatever its situation.
     pub fn may_find(&self, reader: Reader<'_>) -> bool {
-        !self.is_withheld_from(reader) && self.index.read_recursive().has_cases_for(reader)
+        !self.is_withheld_from(reader) && self.index.read().has_cases_for(reader)
     }
 
     /// Notes a message that an agent has written.
@@ -251,7 +251,7 @@ impl Precedents {
 
     /// Stops or resumes the precedents of the agents whose cases have changed enough.
     pub fn refresh(&self) {
-        let measured = self.index.read_recursive().measure();
+        let measured = self.index.read().measure();
         if !measured.is_empty() {
             self.index.write().apply(measured);
         }
@@ -259,7 +259,7 @@ impl Precedents {
 
     /// The agents whose precedents predict no better than the commonest answer, with the fields concerned.
     pub fn stopped(&self) -> Vec<(Agent, BTreeSet<String>)> {
-        self.index.read_recursive().stopped()
+        self.index.read().stopped()
     }
 
     /// Whether that holds for any cases that the reader would get.

@@ -78,7 +78,7 @@ impl CatalogueFile {
     pub fn save_if_far_behind(&self) {
         let items = self.index.read().item_count();
         let claim = |attempted| (items.saturating_sub(attempted) > unsaved_limit(items)).then_some(items);
-        if self.attempted.fetch_update(Relaxed, Relaxed, claim).is_ok() {
+        if self.attempted.try_update(Relaxed, Relaxed, claim).is_ok() {
             self.save_or_warn();
         }
     }

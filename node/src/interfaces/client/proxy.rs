@@ -129,7 +129,7 @@ fn is_listed(url: &Url, list: &str) -> bool {
     let mut entries = list.split([',', ' ']);
     entries.any(|entry| {
         let host = entry.strip_suffix(&port).unwrap_or(entry).trim_matches(['*', '[', ']']);
-        let matcher = Matcher::builder().all("http://proxy").no(host).build();
+        let matcher = Matcher::builder().all("http://proxy").no(host).build_lossy();
         entry == "*" || url.as_str().parse().is_ok_and(|uri| matcher.intercept(&uri).is_none())
     })
 }
