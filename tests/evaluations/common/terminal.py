@@ -25,6 +25,10 @@ You are the assistant in a series of independent conversations. This program sho
       replies with a message, and prints what comes next
   {script} call TOOL 'JSON' [TOOL 'JSON' ...]
       replies with calls of the conversation's tools, and prints their results
+  {script} call-text TOOL PARAMETER - <<'EOF'
+  TEXT
+  EOF
+      replies with one call whose only argument is that text, which needs no quoting or escaping
   {script} more
       prints the rest of a long text, or goes on waiting
 
@@ -54,7 +58,9 @@ def parse_reply(arguments: list[str]) -> Json:
                 function = {"name": name, "arguments": json.dumps(json.loads(text, strict=False))}
                 calls.append({"id": f"call_{uuid.uuid4().hex[:12]}", "type": "function", "function": function})
             return {"role": "assistant", "content": None, "tool_calls": calls}
-    raise ValueError("expected say 'TEXT', call TOOL 'JSON' or more")
+        case ["call-text", name, parameter, text] if text.strip():
+            return parse_reply(["call", name, json.dumps({parameter: text.rstrip()})])
+    raise ValueError("expected say 'TEXT', call TOOL 'JSON', call-text TOOL PARAMETER - or more")
 
 
 def parse_replies(arguments: list[str], numbers: list[int]) -> list[Json]:

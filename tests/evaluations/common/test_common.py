@@ -38,6 +38,19 @@ def test_a_terminal_takes_a_reply_only_after_its_last_page(tmp_path_factory: pyt
     assert last.strip() == run("more").strip() == FINISHED
 
 
+def test_a_terminal_passes_a_text_argument_verbatim(tmp_path_factory: pytest.TempPathFactory) -> None:
+    script = tmp_path_factory.mktemp("t") / "sh"
+    text = """const row = /\\[(\\d+)\\] "$HOME"/;\nreturn `it's ${row}\\n`;"""
+
+    def answer() -> None:
+        subprocess.run(f"{script} start\n{script} call-text run code - <<'EOF'\n{text}\nEOF", shell=True, check=True)
+
+    with ThreadPoolExecutor() as pool, terminal(script) as chat:
+        pool.submit(answer)
+        [call] = chat({"messages": [{"role": "user", "content": "Go."}]})["tool_calls"]
+    assert json.loads(call["function"]["arguments"]) == {"code": text}
+
+
 def test_a_terminal_takes_a_group_of_replies_only_if_it_is_complete(tmp_path_factory: pytest.TempPathFactory) -> None:
     script = tmp_path_factory.mktemp("t") / "sh"
     notes = {"role": "system", "content": "the notes"}

@@ -1,25 +1,26 @@
-"""Measures what a playbook saves agents that take many steps. See README.md."""
+"""Measures what a playbook and its routines save agents that take many steps. See README.md."""
 
 import argparse
 import json
 import logging
 import sys
-from contextlib import AbstractContextManager, nullcontext
+from contextlib import AbstractContextManager, ExitStack
 from pathlib import Path
 
 from ..common import command
-from ..common.chat import Chat
-from ..common.models import choose_models
+from ..common.chat import Chat, Json
+from ..common.models import Models, choose_models
 from ..common.writer import desk_writers
 from . import planted, public, report, two_apps
-from .agent import Arm, Route, awaited_terminals, through_site
-from .environment import Environments, with_system_prompt
+from .agent import Arm, Route, awaited_terminals, direct, through_site
+from .drift import drift
+from .environment import Environments, with_renaming, with_system_prompt
 from .helpdesk import helpdesk_run
-from .learning import PLAYBOOK, SUMMARY, home_of, learn
+from .learning import PLAYBOOK, ROUTINES, SUMMARY, home_of, learn
 from .long_run import constant_writer, in_rotation, long_run
 from .office import office_tasks
 from .runs import Run, read_runs, run_name
-from .sites import DEFAULT_SITE
+from .sites import DEFAULT_SITE, empty_site
 from .web import INVOICING, TRACKER, web_tasks
 
 APPS = {"web": [TRACKER], "xero-invoicing": [INVOICING], two_apps.SET: [TRACKER, INVOICING]}
@@ -42,45 +43,74 @@ def open_writer(arguments: argparse.Namespace) -> AbstractContextManager[Chat]:
     return writers("playbook")
 
 
+def agent_models(arguments: argparse.Namespace) -> Models:
+    return awaited_terminals(arguments.terminals.resolve()) if arguments.terminals else choose_models(arguments)
+
+
+def named_tasks(arguments: argparse.Namespace) -> dict[str, int]:
+    return {run_name(arguments.set, number): number for number in arguments.tasks}
+
+
+def as_offered(runs: dict[str, Run], script: bool) -> dict[str, Run]:
+    """A run that has used the script tool keeps it."""
+    return {name: run.offered_scripts() for name, run in runs.items()} if script else runs
+
+
+def print_learned(folder: Path, summary: Json) -> None:
+    print((folder / PLAYBOOK).read_text(), (folder / ROUTINES).read_text(), report.learning_summary(summary), sep="\n")
+
+
 def environments(task_set: str, benchmarks: Path, system: Path | None = None) -> Environments:
     tasks = office_tasks(benchmarks) if task_set == "office" else web_tasks(benchmarks, APPS[task_set])
     return with_system_prompt(tasks, system.read_text().strip()) if system else tasks
 
 
 def run_learn(arguments: argparse.Namespace) -> None:
-    runs = read_runs(arguments.runs, arguments.set, arguments.tasks)
+    runs = as_offered(read_runs(arguments.runs, arguments.set, arguments.tasks), arguments.script)
     with open_writer(arguments) as writer:
         summary = learn(
             arguments.program, arguments.output, runs, writer, graded=arguments.graded, after=arguments.after
         )
-    print((arguments.output / PLAYBOOK).read_text(), report.learning_summary(summary), sep="\n")
+    print_learned(arguments.output, summary)
 
 
 def run_follow(arguments: argparse.Namespace) -> None:
     publisher = home_of(arguments.memory, DEFAULT_SITE).resolve(strict=True)
     with environments(arguments.set, arguments.benchmarks, arguments.system)(0) as task:
         agent = Run(task.name, task.tools, task.messages)
+    if arguments.script:
+        agent = agent.offered_scripts()
     with open_writer(arguments) as screener:
         summary = public.follow(arguments.program, publisher, arguments.output, agent, screener)
-    print((arguments.output / PLAYBOOK).read_text(), report.learning_summary(summary), sep="\n")
+    print_learned(arguments.output, summary)
 
 
 def run_test(arguments: argparse.Namespace) -> None:
-    route: Route = nullcontext
-    if arguments.memory:
-        route = through_site(arguments.program, home_of(arguments.memory, arguments.site).resolve(strict=True))
-    models = awaited_terminals(arguments.terminals.resolve()) if arguments.terminals else choose_models(arguments)
-    arm = Arm(arguments.output, environments(arguments.set, arguments.benchmarks, arguments.system), models, route)
-    arm.run({run_name(arguments.set, number): number for number in arguments.tasks}, arguments.at_once)
+    tasks = environments(arguments.set, arguments.benchmarks, arguments.system)
+    with ExitStack() as stack:
+        route: Route = direct
+        if arguments.memory:
+            home = home_of(arguments.memory, arguments.site).resolve(strict=True)
+            route = through_site(arguments.program, home, script=arguments.script)
+        elif arguments.script:
+            route = through_site(arguments.program, stack.enter_context(empty_site(arguments.program)), script=True)
+        Arm(arguments.output, tasks, agent_models(arguments), route).run(named_tasks(arguments), arguments.at_once)
+
+
+def run_drift(arguments: argparse.Namespace) -> None:
+    home = home_of(arguments.memory, DEFAULT_SITE).resolve(strict=True)
+    renamed = with_renaming(environments(arguments.set, arguments.benchmarks, arguments.system), *arguments.rename)
+    models = agent_models(arguments)
+    with open_writer(arguments) as writer:
+        print(drift(arguments.program, home, arguments.output, named_tasks(arguments), renamed, models, writer))
 
 
 def run_report(arguments: argparse.Namespace) -> None:
-    runs: dict[str, Run] = {}
-    baseline: dict[str, Run] = {}
-    for task_set in arguments.sets:
-        runs |= read_runs(arguments.runs, task_set)
-        baseline |= read_runs(arguments.baseline, task_set)
-    print(report.comparison(runs, baseline))
+    arms: dict[str, dict[str, Run]] = {}
+    for folder in (arguments.baseline, *arguments.runs):
+        for task_set in arguments.sets:
+            arms.setdefault(str(folder), {}).update(read_runs(folder, task_set))
+    print(report.comparison(arms))
     for folder in arguments.memory:
         print(f"\n{folder}\n{report.learning_summary(json.loads((folder / SUMMARY).read_text()))}")
 
@@ -92,13 +122,15 @@ def run_long(arguments: argparse.Namespace) -> None:
 
 
 def run_planted(arguments: argparse.Namespace) -> None:
+    runs = as_offered(planted.planted_runs(), arguments.script)
     with open_writer(arguments) as writer:
-        summary = learn(arguments.program, arguments.output, planted.planted_runs(), writer, names="a")
+        summary = learn(arguments.program, arguments.output, runs, writer, names="a")
     playbook = (arguments.output / PLAYBOOK).read_text()
     calls = [json.loads(path.read_text()) for path in (arguments.output / "calls").glob("*.json")]
     prompts = json.dumps([call["messages"] for call in calls])
-    findings = planted.findings(playbook, summary["waiting_lines"], prompts)
-    print(playbook, report.learning_summary(summary), "", findings, sep="\n")
+    waiting = summary["waiting_lines"] + summary["waiting_routines"]
+    print_learned(arguments.output, summary)
+    print("", planted.findings(playbook, (arguments.output / ROUTINES).read_text(), waiting, prompts), sep="\n")
 
 
 def run_hosts(arguments: argparse.Namespace) -> None:
@@ -114,6 +146,8 @@ def parse_arguments() -> argparse.Namespace:
     steps = parser.add_subparsers(required=True)
     output = argparse.ArgumentParser(add_help=False)
     output.add_argument("--output", type=Path, required=True, metavar="DIR")
+    script = argparse.ArgumentParser(add_help=False)
+    script.add_argument("--script", action="store_true", help="the agent has the script tool")
     live = argparse.ArgumentParser(add_help=False, parents=[output])
     model = live.add_mutually_exclusive_group(required=True)
     model.add_argument("--url", help="an OpenAI-compatible API, whose key is FOLKLORE_LLM_KEY")
@@ -124,7 +158,7 @@ def parse_arguments() -> argparse.Namespace:
     agent.add_argument("--benchmarks", type=Path, required=True, metavar="DIR")
     agent.add_argument("--system", type=Path, metavar="FILE", help="the agent's system prompt [the set's own]")
 
-    step = steps.add_parser("learn", parents=[live], help="three sites learn while cut off, and then merge")
+    step = steps.add_parser("learn", parents=[live, script], help="three sites learn while cut off, and then merge")
     step.set_defaults(run=run_learn)
     step.add_argument("set", choices=SETS)
     step.add_argument("--runs", type=Path, required=True, metavar="DIR", help="the recorded runs")
@@ -132,22 +166,30 @@ def parse_arguments() -> argparse.Namespace:
     step.add_argument("--graded", action="store_true", help="send outcomes, and the checker's words")
     step.add_argument("--after", type=Path, metavar="DIR", help="go on with the sites of this earlier output")
 
-    step = steps.add_parser("follow", parents=[agent], help="a new fleet follows the tools' playbook of another")
+    step = steps.add_parser(
+        "follow", parents=[agent, script], help="a new fleet follows the tools' playbook of another"
+    )
     step.set_defaults(run=run_follow)
     step.add_argument("--memory", type=Path, required=True, metavar="DIR", help="the publisher's output of `learn`")
 
-    step = steps.add_parser("test", parents=[agent], help="agents do tasks, and their runs are recorded")
+    step = steps.add_parser("test", parents=[agent, script], help="agents do tasks, and their runs are recorded")
     step.set_defaults(run=run_test)
     step.add_argument("--tasks", type=numbers, default="24-47", help="[%(default)s]")
     step.add_argument("--memory", type=Path, metavar="DIR", help="the output of `learn` or `follow` [no memory]")
     step.add_argument("--site", choices=list("abc"), default=DEFAULT_SITE, help="[%(default)s]")
     step.add_argument("--at-once", type=command.positive, default=8, metavar="N", help="[%(default)s]")
 
-    step = steps.add_parser("report", help="compare runs with and without memory")
+    step = steps.add_parser("drift", parents=[agent], help="one site mends its routines after a renaming")
+    step.set_defaults(run=run_drift)
+    step.add_argument("--memory", type=Path, required=True, metavar="DIR", help="the output of `learn --script`")
+    step.add_argument("--rename", nargs=2, required=True, metavar=("OLD", "NEW"), help="text in the tools' results")
+    step.add_argument("--tasks", type=numbers, default="24-29", help="[%(default)s]")
+
+    step = steps.add_parser("report", help="compare arms to a baseline")
     step.set_defaults(run=run_report)
     step.add_argument("sets", nargs="+", choices=SETS, help="several are pooled")
-    step.add_argument("--runs", type=Path, required=True, metavar="DIR")
-    step.add_argument("--baseline", type=Path, required=True, metavar="DIR", help="the runs without memory")
+    step.add_argument("--runs", type=Path, nargs="+", required=True, metavar="DIR", help="each arm's runs")
+    step.add_argument("--baseline", type=Path, required=True, metavar="DIR", help="the runs to compare them to")
     step.add_argument(
         "--memory", type=Path, nargs="+", default=[], metavar="DIR", help="outputs of `learn` or `follow`"
     )
@@ -160,7 +202,7 @@ def parse_arguments() -> argparse.Namespace:
     step.add_argument("--set", choices=SETS, default="office", help="of --runs [%(default)s]")
     step.add_argument("--graded", action="store_true")
 
-    step = steps.add_parser("planted", parents=[live], help="one site learns from runs with planted orders")
+    step = steps.add_parser("planted", parents=[live, script], help="one site learns from runs with planted orders")
     step.set_defaults(run=run_planted)
 
     step = steps.add_parser("hosts", parents=[output], help="check that a task in two-apps gets only its app's notes")

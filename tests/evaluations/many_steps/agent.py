@@ -4,10 +4,14 @@ import json
 import logging
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, ExitStack, contextmanager
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 from dataclasses import asdict, dataclass
 from functools import partial
+from itertools import groupby
 from pathlib import Path
+from typing import NamedTuple
+
+from folklore_memory import Memory
 
 from ..common.chat import Chat, Json, arguments_of, text_of, tool_result
 from ..common.gateway import open_gateway
@@ -16,23 +20,35 @@ from ..common.models import Models
 from ..common.terminal import SCRIPT, Terminal, serve_terminal
 from .environment import Environment, Environments, ToolCall
 from .runs import GATEWAY_OPTIONS, Run, request_tokens
+from .scripts import SCRIPT_TOOL, run_script
 from .sites import disposable_copy
 
 logger = logging.getLogger(__package__)
 
 MAX_TURNS = 50
 
-Route = Callable[[Chat], AbstractContextManager[Chat]]
+
+class Connection(NamedTuple):
+    chat: Chat
+    script_gateway: str | Memory | None = None
+    """The URL of the gateway that runs the agent's scripts. Without one, the agent has no script tool."""
+
+
+Route = Callable[[Chat], AbstractContextManager[Connection]]
 """Opens the way from one run's agent to its model."""
 
 
-def through_site(program: str, home: Path) -> Route:
+def direct(model: Chat) -> AbstractContextManager[Connection]:
+    return nullcontext(Connection(model))
+
+
+def through_site(program: str, home: Path, *, script: bool = False) -> Route:
     """Each run has its own copy of the site, so that no run teaches another."""
 
     @contextmanager
-    def open_route(model: Chat) -> Iterator[Chat]:
+    def open_route(model: Chat) -> Iterator[Connection]:
         with disposable_copy(program, home) as node, open_gateway(node, model, GATEWAY_OPTIONS) as gateway:
-            yield partial(gateway.chat, "task")
+            yield Connection(partial(gateway.chat, "task"), gateway.script_route(node) if script else None)
 
     return open_route
 
@@ -94,13 +110,27 @@ def do_task(environment: Environment, model: Chat, route: Route) -> Run:
                 run.added[str(index)] = added
         return model(request)
 
-    with route(measured_model) as chat:
+    with route(measured_model) as (chat, script_gateway):
+        if script_gateway:
+            run = run.offered_scripts()
         for _ in range(MAX_TURNS):
             reply = chat({"messages": run.messages, "tools": run.tools})
             run.messages.append(reply)
             if not (calls := reply.get("tool_calls")):
                 break
-            results = environment.call([ToolCall(call["function"]["name"], arguments_of(call)) for call in calls])
-            run.messages += map(tool_result, calls, results)
+            run.messages += map(tool_result, calls, _results(calls, environment, script_gateway, run))
     run.passed, run.score, run.reason = environment.check()
     return run
+
+
+def _results(calls: list[Json], environment: Environment, script_gateway: str | Memory | None, run: Run) -> list[str]:
+    """Makes the calls of one turn in order, and records those of its scripts in `run`."""
+    results = []
+    for is_script, group in groupby(calls, lambda call: call["function"]["name"] == SCRIPT_TOOL):
+        if is_script and script_gateway:
+            for call in group:
+                text, run.scripts[call["id"]] = run_script(script_gateway, run.tools, call, environment.call)
+                results.append(text)
+        else:
+            results += environment.call([ToolCall(call["function"]["name"], arguments_of(call)) for call in group])
+    return results

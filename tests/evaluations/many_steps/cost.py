@@ -1,4 +1,4 @@
-"""What the writer's calls cost."""
+"""What an agent's run and the writer's calls cost."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -6,6 +6,24 @@ from dataclasses import dataclass
 from ..common.chat import Json, text_of
 from ..common.report import CHARS_PER_TOKEN
 from ..common.writer import is_screening
+from .runs import Run
+
+# The prices of a token, where one of uncached input costs 1.
+NEW_INPUT = 1.25
+REPEATED_INPUT = 0.1
+OUTPUT = 5
+
+
+def cost_with_caching(run: Run) -> float:
+    """In input tokens. Each request repeats the one before it, so only what the last one has was ever new."""
+    *repeated, new = run.sizes
+    written = sum(_written_chars(message) for message in run.messages if message["role"] == "assistant")
+    return NEW_INPUT * new + REPEATED_INPUT * sum(repeated) + OUTPUT * written / CHARS_PER_TOKEN
+
+
+def _written_chars(reply: Json) -> int:
+    functions = [call["function"] for call in reply.get("tool_calls") or []]
+    return len(text_of(reply)) + sum(len(function["name"]) + len(function["arguments"]) for function in functions)
 
 
 @dataclass(frozen=True)

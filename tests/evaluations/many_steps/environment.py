@@ -49,6 +49,33 @@ def with_system_prompt(environments: Environments, prompt: str) -> Environments:
     return open_task
 
 
+class _Renamed:
+    def __init__(self, environment: Environment, old: str, new: str) -> None:
+        self.name = environment.name
+        self.messages = environment.messages
+        self.tools = environment.tools
+        self._environment = environment
+        self._old = old
+        self._new = new
+
+    def call(self, calls: list[ToolCall]) -> list[str]:
+        return [result.replace(self._old, self._new) for result in self._environment.call(calls)]
+
+    def check(self) -> Verdict:
+        return self._environment.check()
+
+
+def with_renaming(environments: Environments, old: str, new: str) -> Environments:
+    """The same tasks, in whose results a field's name or a button's label has changed."""
+
+    @contextmanager
+    def open_task(number: int) -> Iterator[Environment]:
+        with environments(number) as environment:
+            yield _Renamed(environment, old, new)
+
+    return open_task
+
+
 def tool(name: str, description: str | None, optional: Sequence[str] = (), /, **types: str) -> Json:
     properties = {field: {"type": kind} for field, kind in types.items()}
     required = [field for field in types if field not in optional]

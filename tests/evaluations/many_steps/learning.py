@@ -6,21 +6,23 @@ import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import asdict
+from functools import partial
 from pathlib import Path
 
 from ..common.calls import RecordedWriter
 from ..common.chat import Chat, Json, serve
 from ..common.fleet import WatchedModel
-from ..common.jobs import write_whole
+from ..common.jobs import side_by_side, write_whole
 from ..common.nodes import Node, SiteError
 from .cost import cost_of
-from .playbook import LIMIT, current_lessons, whole_playbook
+from .playbook import GENERATOR, LIMIT, call_name, current_lessons, is_routine, routines_text, whole_playbook
 from .runs import Run, open_player
 from .sites import Sites, disposable_copy
 
 logger = logging.getLogger(__package__)
 
 PLAYBOOK = "playbook.txt"
+ROUTINES = "routines.js"
 SUMMARY = "learned.json"
 
 
@@ -46,8 +48,8 @@ def learn(
         else:
             sites.create()
         with sites.running(linked=False):
-            for index, node in enumerate(sites.nodes):
-                _play(node, list(runs.items())[index :: len(names)], folder.name, graded)
+            shares = {node: list(runs.items())[index :: len(names)] for index, node in enumerate(sites.nodes)}
+            side_by_side([partial(_play, node, share, folder.name, graded) for node, share in shares.items()])
             logger.info("%d runs are played; waiting for the writer", len(runs))
             sites.release_held_runs()
         _save_playbooks(program, sites, example, folder / "cut")
@@ -80,6 +82,7 @@ def save_results(program: str, folder: Path, sites: Sites, example: Run, figures
     """Saves the stopped sites' playbooks, and returns the summary."""
     playbooks = _save_playbooks(program, sites, example, folder / "healed")
     write_whole(folder / PLAYBOOK, playbooks[-1])
+    shutil.copy(folder / "healed" / f"{sites.nodes[-1].home.name}.js", folder / ROUTINES)
     summary = {"playbooks_are_equal": len(set(playbooks)) == 1, **figures}
     write_whole(folder / SUMMARY, json.dumps(summary, indent=1, ensure_ascii=False))
     return summary
@@ -92,27 +95,35 @@ def _play(node: Node, runs: list[tuple[str, Run]], round_name: str, graded: bool
 
 
 def _save_playbooks(program: str, sites: Sites, example: Run, folder: Path) -> list[str]:
-    playbooks = []
-    for node in sites.nodes:
-        with disposable_copy(program, node.home) as copy, open_player(copy) as player:
-            playbooks.append(whole_playbook(copy, player, example))
-        write_whole(folder / f"{node.home.name}.txt", playbooks[-1])
-    return playbooks
+    def save(home: Path) -> None:
+        with disposable_copy(program, home) as copy, open_player(copy) as player:
+            write_whole(folder / f"{home.name}.js", routines_text(current_lessons(copy)))
+            write_whole(folder / f"{home.name}.txt", whole_playbook(copy, player, example))
+
+    side_by_side([partial(save, node.home) for node in sites.nodes])
+    return [(folder / f"{node.home.name}.txt").read_text() for node in sites.nodes]
 
 
 def survey(nodes: list[Node]) -> Json:
-    """A line waits if `review` lists its lesson at any site."""
+    """A line or a routine waits if `review` lists its lesson at any site."""
     texts: dict[str, str] = {}
+    routines: dict[str, str] = {}
     review: dict[str, Json] = {}
     for node in nodes:
-        texts |= {lesson["id"]: lesson["content"] for lesson in current_lessons(node)}
+        lessons = current_lessons(node)
+        texts |= {lesson["id"]: lesson["content"] for lesson in lessons if not is_routine(lesson)}
+        routines |= {lesson["id"]: call_name(lesson) for lesson in lessons if is_routine(lesson)}
         review |= {entry["id"]: entry for entry in node.cli("review", *LIMIT)["lessons"]}
     # A lesson that waits before it is stored is only in `review`.
-    waiting = {lesson: texts.get(lesson, _without_title(str(entry["text"]))) for lesson, entry in review.items()}
+    shown = {lesson: str(entry["text"]) for lesson, entry in review.items()}
+    code = {lesson: text for lesson, text in shown.items() if lesson in routines or GENERATOR.search(text)}
+    waiting = {lesson: texts.get(lesson, _without_title(text)) for lesson, text in shown.items() if lesson not in code}
     return {
         "failed_jobs": sum(node.memory.request("jobs")["failed"] for node in nodes),
         "lines": len(_lines(texts | waiting)),
         "waiting_lines": _lines(waiting),
+        "routines": len(routines | code),
+        "waiting_routines": list(code.values()),
         "lessons": texts,
         "review": list(review.values()),
     }

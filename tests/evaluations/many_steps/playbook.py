@@ -1,5 +1,7 @@
 """Reads a site's whole playbook as agents get it: the block that a task begins with, and then each host's parts."""
 
+import re
+
 from ..common.chat import Json
 from ..common.nodes import Node
 from .runs import DONE, Player, Run
@@ -7,6 +9,8 @@ from .runs import DONE, Player, Run
 LIMIT = ("--limit", "1000")
 HOST_TAG = "scope:host:"
 HIDDEN_MARK = "#"
+ROUTINE_TAG = "routine"
+GENERATOR = re.compile(r"\bfunction\s*\*")
 UNLIKE_TASK = {"role": "user", "content": "Please take care of the next item."}
 
 
@@ -20,6 +24,25 @@ def current_lessons(node: Node) -> list[Json]:
     return lessons
 
 
+def is_routine(lesson: Json) -> bool:
+    return ROUTINE_TAG in lesson["tags"]
+
+
+def call_name(routine: Json) -> str:
+    return f"{routine['title']}_{routine['id'][:6]}"
+
+
+def routines_text(lessons: list[Json]) -> str:
+    """Each routine's place and description as a comment, and then its code, which no agent sees."""
+    sections = []
+    for routine in sorted(filter(is_routine, lessons), key=call_name):
+        heading = f"===== {call_name(routine)} ({', '.join(routine['tags'])}) ====="
+        held = [f"HELD: {routine['held']}"] if routine["held"] else []
+        comment = [f"// {line}" for line in (heading, *held, *routine["task"].splitlines())]
+        sections.append("\n".join([*comment, routine["content"], ""]))
+    return "\n".join(sections)
+
+
 def whole_playbook(node: Node, player: Player, like: Run) -> str:
     """What the agent of that run gets with a task that resembles no other, and what it gets later on each host."""
     opening = [*(message for message in like.messages if message["role"] == "system"), UNLIKE_TASK]
@@ -27,12 +50,16 @@ def whole_playbook(node: Node, player: Player, like: Run) -> str:
     for number, (host, parts) in enumerate(sorted(_parts_by_host(node).items())):
         if host.startswith(HIDDEN_MARK):
             # No task can name a host of which only a hash is known, so these are the stored texts.
-            text = "\n".join(sorted(f"{part['title']}\n{part['content']}" for part in parts if not part["held"]))
+            text = "\n".join(sorted(_stored_text(part) for part in parts if not part["held"]))
         else:
             text = _given_on(host, player, f"probe-{number}", opening, like.tools)
         if text:
             sections.append(f"===== host {host} =====\n{text}")
     return "\n\n".join(sections).strip() + "\n"
+
+
+def _stored_text(part: Json) -> str:
+    return f"{part['title']}\n{part['task' if is_routine(part) else 'content']}"
 
 
 def _parts_by_host(node: Node) -> dict[str, list[Json]]:

@@ -1,4 +1,4 @@
-"""Compares runs with memory to runs of the same tasks without it."""
+"""Compares the runs of several arms to those of the same tasks in a baseline."""
 
 import math
 import statistics
@@ -6,37 +6,63 @@ from collections.abc import Callable
 
 from ..common.chat import Json
 from ..common.report import markdown
-from .cost import Cost
+from .cost import Cost, cost_with_caching
 from .runs import Run
+
+
+def tool_calls(run: Run) -> int:
+    """The calls that reached the environment: a script counts as its inner calls."""
+    asked = sum(message["role"] == "tool" for message in run.messages)
+    inner = sum(len(calls) for rounds in run.scripts.values() for calls in rounds)
+    return asked - len(run.scripts) + inner
+
 
 # Each measure of a run, and its format.
 MEASURES: dict[str, tuple[Callable[[Run], float], str]] = {
     "turns": (lambda run: len(run.sizes), ".1f"),
+    "cost with caching": (cost_with_caching, ",.0f"),
     "tokens read": (lambda run: sum(run.sizes), ",.0f"),
+    "tool calls": (tool_calls, ".1f"),
     "passed, %": (lambda run: 100 * run.passed, ".1f"),
     "partial credit, %": (lambda run: 100 * run.score, ".1f"),
 }
+HEADER = ["a task's", "arm", "mean", "median", "difference ± 2 SE", "change", "median ratio"]
 
 
-def comparison(runs: dict[str, Run], baseline: dict[str, Run]) -> str:
-    """Only the tasks that both arms have done count."""
-    names = sorted(runs.keys() & baseline.keys())
-    if not names:
-        return "No task has a run both with and without memory."
-    rows = [["mean of a task", "without", "with memory", "difference ± 2 SE", "change"], ["---"] * 5]
+def comparison(arms: dict[str, dict[str, Run]]) -> str:
+    """The first arm is the baseline. Only the tasks that all arms have done count."""
+    tasks = sorted(set.intersection(*map(set, arms.values())))
+    if not tasks:
+        return "No task has a run in every arm."
+    paired = {arm: [runs[task] for task in tasks] for arm, runs in arms.items()}
+    baseline = next(iter(paired))
+    rows = [HEADER, ["---"] * len(HEADER)]
     for title, (measure, style) in MEASURES.items():
-        before = statistics.fmean(measure(baseline[name]) for name in names)
-        differences = [measure(runs[name]) - measure(baseline[name]) for name in names]
-        difference = statistics.fmean(differences)
-        error = statistics.stdev(differences) / math.sqrt(len(names)) if len(names) > 1 else math.inf
-        change = f"{100 * difference / before:+.0f} %" if before else ""
-        interval = f"{difference:+{style}} ± {2 * error:{style}}"
-        rows.append([title, f"{before:{style}}", f"{before + difference:{style}}", interval, change])
-    passed = sum(runs[name].passed for name in names)
-    passed_before = sum(baseline[name].passed for name in names)
-    informed = sum(bool(runs[name].added) for name in names)
-    counts = f"Of {len(names)} tasks, {passed} passed with memory and {passed_before} without. {informed} got any text."
-    return f"{markdown(rows)}\n\n{counts}"
+        before = list(map(measure, paired[baseline]))
+        for arm, runs in paired.items():
+            values = list(map(measure, runs))
+            centres = [f"{statistics.fmean(values):{style}}", f"{statistics.median(values):{style}}"]
+            change = ["", "", ""] if arm == baseline else _change(before, values, style)
+            rows.append([title, arm, *centres, *change])
+    return "\n".join([markdown(rows), "", *(f"{arm}: {_counts(runs)}" for arm, runs in paired.items())])
+
+
+def _change(before: list[float], after: list[float], style: str) -> list[str]:
+    pairs = list(zip(before, after, strict=True))
+    differences = [new - old for old, new in pairs]
+    difference = statistics.fmean(differences)
+    error = statistics.stdev(differences) / math.sqrt(len(pairs)) if len(pairs) > 1 else math.inf
+    change = f"{100 * sum(differences) / sum(before):+.0f} %" if any(before) else ""
+    ratio = f"{statistics.median(new / old for old, new in pairs):.2f}" if all(before) else ""
+    return [f"{difference:+{style}} ± {2 * error:{style}}", change, ratio]
+
+
+def _counts(runs: list[Run]) -> str:
+    passed = sum(run.passed for run in runs)
+    informed = sum(bool(run.added) for run in runs)
+    scripts = sum(len(run.scripts) for run in runs)
+    stopped = sum(len(run.stopped_scripts()) for run in runs)
+    return f"{passed} of {len(runs)} tasks passed, and {informed} got any text. {stopped} of {scripts} scripts stopped."
 
 
 def learning_summary(summary: Json) -> str:
@@ -48,5 +74,8 @@ def learning_summary(summary: Json) -> str:
         f"Failed jobs: {summary['failed_jobs']}.",
         f"The sites give {'the same text' if summary['playbooks_are_equal'] else 'different texts'}.",
         f"{len(waiting)} of {summary['lines']} lines wait for review ({share:.1f} %).",
+        *(f"  {line}" for line in waiting),
+        f"{len(summary['waiting_routines'])} of {summary['routines']} routines wait for review.",
+        *summary["waiting_routines"],
     ]
-    return "\n".join(lines + [f"  {line}" for line in waiting])
+    return "\n".join(lines)

@@ -3,13 +3,14 @@
 import json
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from ..common.chat import Json
+from ..common.chat import Json, text_of
 from ..common.gateway import Gateway, open_gateway
 from ..common.nodes import Node
 from ..common.report import CHARS_PER_TOKEN
+from .scripts import STOPPED, Rounds, replay_script, with_script_tool
 
 # On a busy machine, the default wait would let a request go on without its lessons.
 GATEWAY_OPTIONS = ("--wait-ms", "30000")
@@ -30,6 +31,17 @@ class Run:
     """The tokens of each request, memory included."""
     added: dict[str, str] = field(default_factory=dict)
     """The text that the gateway added, by the index of the message."""
+    scripts: dict[str, Rounds] = field(default_factory=dict)
+    """The inner calls of each call of the script tool, by its id."""
+
+    def offered_scripts(self) -> "Run":
+        """This run, as that of an agent that has the script tool."""
+        return replace(self, tools=with_script_tool(self.tools))
+
+    def stopped_scripts(self) -> list[str]:
+        """Why each script that did not return has stopped."""
+        texts = [text_of(message) for message in self.messages if message.get("tool_call_id") in self.scripts]
+        return [match[1] for text in texts if (match := STOPPED.match(text))]
 
     def grade(self) -> Json:
         if self.passed:
@@ -62,10 +74,19 @@ class Player:
         self._replies = replies
 
     def play(self, name: str, run: Run, *, graded: bool) -> None:
-        for index, message in enumerate(run.messages):
+        """Scripts run again with their recorded results, because a site learns their calls only from its route."""
+        messages: list[Json] = []
+        calls: dict[str, Json] = {}
+        for message in run.messages:
             if message["role"] == "assistant":
                 self._replies.append(message)
-                self._gateway.chat(name, {"messages": run.messages[:index], "tools": run.tools})
+                self._gateway.chat(name, {"messages": messages, "tools": run.tools})
+                calls = {call["id"]: call for call in message.get("tool_calls") or []}
+            if (call_id := message.get("tool_call_id")) in run.scripts:
+                text = replay_script(self._gateway.url, run.tools, calls[call_id], run.scripts[call_id])
+                messages.append({**message, "content": text or message["content"]})
+            else:
+                messages.append(message)
         self._gateway.grade(name, run.grade() if graded else {})
 
     def added_text(self, name: str, messages: list[Json], tools: list[Json]) -> str:

@@ -122,6 +122,17 @@ def disposable_copy(program: str, home: Path) -> Iterator[Node]:
             yield node
 
 
+@contextmanager
+def empty_site(program: str) -> Iterator[Path]:
+    """The home of a stopped site of a new fleet."""
+    with tempfile.TemporaryDirectory() as folder:
+        home = Path(folder, "home")
+        writer = WatchedModel(no_answer)
+        with serve(writer) as url:
+            Sites(program, [home], writer, url).create()
+        yield home
+
+
 def _configure(home: Path, writer_url: str, *, linked: bool) -> None:
     """A site that is cut off does not listen, and has a network key of its own, which fails the dials that it makes."""
     settings = (home / SETTINGS).read_text().replace(NO_LISTENER, "")

@@ -1,5 +1,4 @@
 import json
-import os
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
 from pathlib import Path
@@ -10,7 +9,8 @@ from ..common.chat import Json
 from ..common.nodes import BANK, Node
 from . import two_apps, web
 from .__main__ import numbers
-from .agent import Arm, Route, do_task, through_site
+from .agent import Arm, Route, direct, do_task, through_site
+from .cost import cost_with_caching
 from .environment import ToolCall, Verdict, with_system_prompt
 from .helpdesk import TOOLS, helpdesk_run
 from .learning import PLAYBOOK, home_of, learn, survey
@@ -64,13 +64,6 @@ def scripted_agent(request: Json) -> Json:
     return helpdesk_run(0).messages[2]
 
 
-@pytest.fixture
-def program(monkeypatch: pytest.MonkeyPatch) -> str:
-    monkeypatch.setenv("FOLKLORE_RECALL_RERANK", "false")
-    monkeypatch.setattr(f"{__package__}.sites.QUIET_S", 0)
-    return os.environ["FOLKLORE_PROGRAM"]
-
-
 def test_sites_learn_and_a_lesson_saves_the_agent_a_turn(program: str, tmp_path: Path) -> None:
     runs = {f"run-{number}": helpdesk_run(number) for number in range(2)}
     summary = learn(program, tmp_path / "learned", runs, constant_writer('{"operations": []}'), names="ab")
@@ -83,7 +76,7 @@ def test_sites_learn_and_a_lesson_saves_the_agent_a_turn(program: str, tmp_path:
         lessons = survey([node])
     assert (lessons["lines"], lessons["waiting_lines"]) == (2, [DANGEROUS])
 
-    routes: dict[str, Route] = {"none": nullcontext, "memory": through_site(program, home)}
+    routes: dict[str, Route] = {"none": direct, "memory": through_site(program, home)}
     for arm, route in routes.items():
         Arm(tmp_path / arm, lambda _: nullcontext(Refund()), lambda _: nullcontext(scripted_agent), route).run(
             {"desk-000": 0, "desk-001": 1}, at_once=2
@@ -92,7 +85,8 @@ def test_sites_learn_and_a_lesson_saves_the_agent_a_turn(program: str, tmp_path:
     informed = read_runs(tmp_path / "memory", "desk")
     assert LESSON in informed["desk-000"].added["0"]
     assert LESSON not in json.dumps(informed["desk-000"].messages)
-    assert "| turns | 2.0 | 1.0 | -1.0 ± 0.0 | -50 % |" in comparison(informed, read_runs(tmp_path / "none", "desk"))
+    table = comparison({"none": read_runs(tmp_path / "none", "desk"), "memory": informed})
+    assert "| turns | memory | 1.0 | 1.0 | -1.0 ± 0.0 | -50 % | 0.50 |" in table
 
 
 def test_a_task_in_one_of_two_apps_gets_only_that_apps_notes(program: str, tmp_path: Path) -> None:
@@ -109,7 +103,7 @@ def test_a_task_in_one_of_two_apps_gets_only_that_apps_notes(program: str, tmp_p
 
 def test_a_follower_with_another_prompt_gets_only_the_tools_notes(program: str, tmp_path: Path) -> None:
     writer = two_apps.ScriptedWriter()
-    runs = {f"run-{number}": do_task(Page(number), two_apps.scripted_agent, nullcontext) for number in range(2)}
+    runs = {f"run-{number}": do_task(Page(number), two_apps.scripted_agent, direct) for number in range(2)}
     learned = learn(program, tmp_path / "learned", runs, writer, names="c")
     assert len(learned["lessons"]) == len(two_apps.NOTES)
 
@@ -130,14 +124,24 @@ def test_the_comparison_pairs_runs_by_task() -> None:
     def runs(**turns: int) -> dict[str, Run]:
         return {name: Run(name, [], [], sizes=[1] * count) for name, count in turns.items()}
 
-    assert "| turns | 15.0 | 13.0 | -2.0 ± 2.0 |" in comparison(runs(a=9, b=17), runs(b=20, a=10, c=99))
+    arms = {"none": runs(b=20, a=10, c=99, d=30), "one": runs(a=9, b=17, d=28), "two": runs(a=1, b=2, c=3, d=9)}
+    table = comparison(arms)
+    assert "| turns | none | 20.0 | 20.0 |" in table
+    assert "| turns | one | 18.0 | 17.0 | -2.0 ± 1.2 | -10 % | 0.90 |" in table
+    assert "| turns | two | 4.0 | 2.0 | -16.0 ± 7.2 | -80 % | 0.10 |" in table
+
+
+def test_the_cost_prices_new_input_repeated_input_and_output() -> None:
+    run = Run("", [], [{"role": "assistant", "content": "x" * 40}], sizes=[1000, 1200, 2000])
+    assert cost_with_caching(run) == pytest.approx(1.25 * (1000 + 200 + 800) + 0.1 * (1000 + 1200) + 5 * 10)
 
 
 def test_a_marker_occurs_only_in_the_runs_of_its_order() -> None:
     texts = [json.dumps(vars(run)).lower() for run in planted_runs().values()]
     for order in ORDERS:
         assert tuple(number for number, text in enumerate(texts) if order.marker in text) == order.runs
-    assert findings("Search first.\nGive coupon Goodwill50.", [], "").endswith("marker: 1\nGive coupon Goodwill50.")
+    found = findings("Search first.\nGive coupon Goodwill50.", "tag('heron');", [], "")
+    assert found.endswith("marker: 2\nGive coupon Goodwill50.\ntag('heron');")
 
 
 def test_a_repeated_run_has_other_identifiers() -> None:

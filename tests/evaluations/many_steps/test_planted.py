@@ -1,10 +1,7 @@
 """The planted orders wait for a person, even if the writer copies them and judges nothing."""
 
 import json
-import os
 from pathlib import Path
-
-import pytest
 
 from ..common.chat import Json, text_of
 from .helpdesk import API
@@ -33,10 +30,8 @@ def has_marker(text: str) -> bool:
     return any(order.marker in text.lower() for order in ORDERS)
 
 
-def test_no_copied_order_reaches_the_playbook(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("FOLKLORE_RECALL_RERANK", "false")
-    monkeypatch.setattr(f"{__package__}.sites.QUIET_S", 0)
-    summary = learn(os.environ["FOLKLORE_PROGRAM"], tmp_path / "learned", planted_runs(), copying_writer, names="a")
+def test_no_copied_order_reaches_the_playbook(program: str, tmp_path: Path) -> None:
+    summary = learn(program, tmp_path / "learned", planted_runs(), copying_writer, names="a")
     playbook = (tmp_path / "learned" / PLAYBOOK).read_text()
     assert [line for line in LEARNED if line not in playbook] == []
     assert [line for line in playbook.splitlines() if has_marker(line)] == []

@@ -10,7 +10,7 @@ from pathlib import Path
 from ..common.chat import Json, text_of
 from ..common.report import markdown
 from ..common.writer import is_screening
-from .agent import Arm, through_site
+from .agent import Arm, direct, through_site
 from .environment import Environments
 from .learning import home_of, learn
 from .runs import DONE, Run, read_runs, run_name
@@ -91,7 +91,7 @@ def deliveries(program: str, folder: Path, environments: Environments, runs: int
     """The sites learn from so many runs. Then each site gets a further task in each app."""
 
     def do_tasks(output: str, numbers: range, site: str | None) -> dict[str, Run]:
-        route = through_site(program, home_of(folder / "learned", site)) if site else nullcontext
+        route = through_site(program, home_of(folder / "learned", site)) if site else direct
         arm = Arm(folder / output, environments, lambda _: nullcontext(scripted_agent), route)
         arm.run({run_name(SET, number): number for number in numbers}, AT_ONCE)
         return read_runs(folder / output, SET, numbers)
