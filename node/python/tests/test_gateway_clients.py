@@ -120,7 +120,7 @@ def run_all(url: str, libraries: list[str], monkeypatch: pytest.MonkeyPatch) -> 
     monkeypatch.setenv("ANTHROPIC_BASE_URL", url)
     work = [(*client, library) for client, library in zip(CLIENTS, libraries, strict=True)]
     answers = [client(f"Build {library}", streamed) for client, streamed, library in work if callable(client)]
-    return answers + node("node_modules/.built/agents.js", *(",".join(map(str, it)) for it in work[len(answers) :]))
+    return answers + node("agents.ts", *(",".join(map(str, it)) for it in work[len(answers) :]))
 
 
 def test_an_error_that_one_client_fixes_reaches_another_at_a_second_node(
@@ -131,7 +131,6 @@ def test_an_error_that_one_client_fixes_reaches_another_at_a_second_node(
     for name, value in {"OPENAI_API_KEY": KEY, "ANTHROPIC_API_KEY": KEY, "NO_PROXY": "*", "no_proxy": "*"}.items():
         monkeypatch.setenv(name, value)
     agents.set_tracing_disabled(True)
-    node("node_modules/typescript/bin/tsc", "--noCheck")
     libraries = [f"geo{letter}" for letter in "abcdefghijklmnopqrstuvwxyz"[: len(CLIENTS)]]
     with (
         serving() as upstream,

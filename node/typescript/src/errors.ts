@@ -19,7 +19,7 @@ export function isUnavailable(error: unknown): boolean {
 }
 
 export function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
+  return Error.isError(error) ? error.message : String(error);
 }
 
 /** Node.js prints the warning, and passes it to the listeners of `process.on("warning")`. */

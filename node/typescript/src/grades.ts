@@ -36,7 +36,7 @@ export function graderText(value: unknown): string | undefined {
   if (value === undefined || value === null || value === false || Number.isNaN(value)) {
     return undefined;
   }
-  if (typeof value === "string" || typeof value === "bigint" || value instanceof Error || Buffer.isBuffer(value)) {
+  if (typeof value === "string" || typeof value === "bigint" || Error.isError(value) || Buffer.isBuffer(value)) {
     return String(value).trim() || undefined;
   }
   // Unlike JSON, this also shows maps, sets, big integers and cycles.

@@ -26,7 +26,7 @@ export interface JsonRequest {
 
 /** Throws a `TypeError` unless the URL can be requested. The message leaves it out, because it may hold a token. */
 export function checkUrl(url: string, example: string): void {
-  const parsed = URL.canParse(url) ? new URL(url) : undefined;
+  const parsed = URL.parse(url);
   if (!parsed || !["http:", "https:"].includes(parsed.protocol) || parsed.username || parsed.password) {
     throw new TypeError(`the URL must look like ${example}`);
   }
@@ -54,7 +54,7 @@ export async function requestJson(url: string, { headers, body, signal }: JsonRe
     });
     text = await response.text();
   } catch (error) {
-    const reason = messageOf(error instanceof Error && error.cause ? error.cause : error);
+    const reason = messageOf(Error.isError(error) && error.cause ? error.cause : error);
     throw new FolkloreError("unavailable", `no answer from ${host}: ${reason}`, { cause: error });
   }
   const reply = parseObject(text);

@@ -123,7 +123,7 @@ export class Run {
       if (part.type === "tool-result") {
         steps.push(toStep(action, asText(part.output), { think }));
       } else if (part.type === "tool-error") {
-        const message = part.error instanceof Error ? part.error.message : asText(part.error);
+        const message = Error.isError(part.error) ? part.error.message : asText(part.error);
         steps.push(toStep(action, message, { think, returncode: 1 }));
       }
     }

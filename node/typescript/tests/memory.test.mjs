@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { copyFile, mkdtemp, readFile, rm } from "node:fs/promises";
+import { copyFile, mkdtempDisposable, readFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
@@ -172,9 +172,9 @@ test("a daemon at a URL needs its token", async () => {
   assert.throws(() => new Memory({ url: http, token }), /must look like/);
 });
 
-test("a copy of a home does not reach the original's daemon", async (t) => {
-  const home = await mkdtemp(join(tmpdir(), "folklore-npm-"));
-  t.after(() => rm(home, { recursive: true }));
+test("a copy of a home does not reach the original's daemon", async () => {
+  await using folder = await mkdtempDisposable(join(tmpdir(), "folklore-npm-"));
+  const home = folder.path;
   await copyFile(join(daemon.home, "daemon.json"), join(home, "daemon.json"));
   await assert.rejects(new Memory({ home, retries: 0 }).context("wine"), /no daemon runs/);
 });
