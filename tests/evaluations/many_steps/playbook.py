@@ -15,12 +15,13 @@ UNLIKE_TASK = {"role": "user", "content": "Please take care of the next item."}
 
 
 def current_lessons(node: Node) -> list[Json]:
-    """Of all the node's banks. Each lesson has the field `held` of its entry in `list`."""
+    """Of all the node's banks. Each lesson has the fields `held` and `call_name` of its entry in `list`."""
     lessons = []
     for bank in node.memory.request("status")["banks"]:
         for entry in node.cli("list", "--bank", bank["name"], *LIMIT)["lessons"]:
             if not entry["replaced_by"]:
-                lessons.append({**node.cli("show", entry["id"])["lesson"], "held": entry["held"]})
+                lesson = node.cli("show", entry["id"])["lesson"]
+                lessons.append({**lesson, "held": entry["held"], "call_name": entry.get("call_name")})
     return lessons
 
 
@@ -29,7 +30,7 @@ def is_routine(lesson: Json) -> bool:
 
 
 def call_name(routine: Json) -> str:
-    return f"{routine['title']}_{routine['id'][:6]}"
+    return str(routine["call_name"] or routine["title"])
 
 
 def routines_text(lessons: list[Json]) -> str:
