@@ -42,15 +42,25 @@ def run(folder: Path, *command: str, **variables: str) -> str:
 
 
 @pytest.fixture(scope="module")
-def project(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A user's project, with the package and the Vercel AI SDK."""
+def tarball(tmp_path_factory: pytest.TempPathFactory) -> Path:
     assert (PACKAGE / "node_modules").is_dir(), "run `tests/run --setup` first"
-    project = tmp_path_factory.mktemp("project")
-    run(PACKAGE, "npm", "pack", "--offline", "--ignore-scripts=false", "--pack-destination", str(project))
-    [tarball] = project.glob("*.tgz")
+    folder = tmp_path_factory.mktemp("packed")
+    run(PACKAGE, "npm", "pack", "--offline", "--ignore-scripts=false", "--pack-destination", str(folder))
+    [packed] = folder.glob("*.tgz")
+    return packed
+
+
+def install(tarball: Path, project: Path) -> None:
     (project / "package.json").write_text("{}")
     run(project, "npm", "install", "--offline", "--no-audit", str(tarball))
-    for name in ("ai", "@ai-sdk", "zod"):
+
+
+@pytest.fixture(scope="module")
+def project(tarball: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """A user's project, with the package and the Vercel AI SDK."""
+    project = tmp_path_factory.mktemp("project")
+    install(tarball, project)
+    for name in ("ai", "@ai-sdk", "@modelcontextprotocol", "zod"):
         (project / "node_modules" / name).symlink_to(PACKAGE / "node_modules" / name)
     return project
 
@@ -71,6 +81,18 @@ def test_the_package_passes_its_own_tests(project: Path, name: str) -> None:
     report = run(project, "node", "--test", "--test-reporter=tap", f"tests/{name}", FOLKLORE_TEST_WAIT_FACTOR="25")
     declared = (PACKAGE / "tests" / name).read_text().count("\ntest(")
     assert f"# pass {declared}\n" in report
+
+
+def test_a_table_of_functions_runs_a_script_without_the_ai_sdk(tarball: Path, daemon: Daemon, tmp_path: Path) -> None:
+    install(tarball, tmp_path)
+    assert not (tmp_path / "node_modules/ai").exists()
+    code = """
+        import { Memory, ScriptTool } from "folklore-memory";
+        const script = new ScriptTool({ double: ({ n }) => 2 * n }, { memory: new Memory() });
+        console.log(await script.run('return (yield [["double", { n: 21 }]])[0];'));
+    """
+    printed = run(tmp_path, "node", "--input-type=module", "--eval", code, FOLKLORE_DATA=str(daemon.home))
+    assert printed.endswith("called: double 1]\n42\n")
 
 
 def test_the_typescript_guide_prints_its_fix(project: Path, daemon: Daemon) -> None:

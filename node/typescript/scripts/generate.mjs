@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 
 import openapiTS, { astToString } from "openapi-typescript";
 
-const ROUTES = ["/v1/begin", "/v1/step", "/v1/end", "/v1/context", "/v1/context/fill"];
+const ROUTES = ["/v1/begin", "/v1/step", "/v1/end", "/v1/context", "/v1/context/fill", "/v1/script"];
 const HEADER = "// Generated from docs/openapi.json by scripts/generate.mjs. Do not edit.\n\n";
 
 const api = JSON.parse(readFileSync(new URL("../../../docs/openapi.json", import.meta.url), "utf8"));

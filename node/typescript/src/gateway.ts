@@ -3,17 +3,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { FolkloreError, isUnavailable, warn } from "./errors.js";
+import { postToGateway, requireGateway, rootUrl, tokenHeader } from "./gateway-http.js";
 import { expectedText, gradeOptions, graderText, outcomeName, scoreOf } from "./grades.js";
-import { checkedToken, checkUrl, requestJson } from "./http.js";
 import { FIRST_BACKOFF_MS } from "./transport.js";
 
-const BASE_URL_VARIABLES = [
-  "FOLKLORE_GATEWAY",
-  "OPENAI_BASE_URL",
-  "ANTHROPIC_BASE_URL",
-  "GOOGLE_GEMINI_BASE_URL",
-  "AZURE_OPENAI_ENDPOINT",
-];
 /** What every model client can send in a header, within the gateway's limit. */
 const RUN_NAME = /^[!-~]([ -~]{0,198}[!-~])?$/;
 const MAX_BACKOFF_MS = 2_000;
@@ -77,15 +70,16 @@ export async function reportOutcome(
     throw new TypeError(`the outcome must be "success" or "failure", or a Boolean, not ${JSON.stringify(outcome)}`);
   }
   const root = rootUrl(options.gateway?.toString());
-  const headers: Record<string, string> = { "Folklore-Run": run, "Folklore-Outcome": grade };
+  const headers: Record<string, string> = {
+    "Folklore-Run": run,
+    "Folklore-Outcome": grade,
+    ...tokenHeader(options.token),
+  };
   if (options.environment) {
     if (!RUN_NAME.test(options.environment)) {
       throw new TypeError("an environment's name has up to 200 printable ASCII characters");
     }
     headers["Folklore-Environment"] = options.environment;
-  }
-  if (options.token) {
-    headers["Folklore-Token"] = checkedToken(options.token);
   }
   const correction = graderText(options.correction);
   const expected = expectedText(options.expected);
@@ -128,30 +122,6 @@ async function withRetries(retryForMs: number, attempt: () => Promise<Ended>): P
 
 async function end(root: string, headers: Record<string, string>, body: object, timeoutMs: number): Promise<Ended> {
   const signal = AbortSignal.timeout(timeoutMs);
-  // The base URL may be a model provider's own, which must not get the correction.
-  if (!(await isGateway(root, signal))) {
-    throw new FolkloreError("not-found", "that is no Folklore gateway: use the base URL of `folklore gateway`");
-  }
-  return requestJson(`${root}/folklore/end`, { headers, body, signal });
-}
-
-function rootUrl(gateway: string | undefined): string {
-  const baseUrl = gateway || BASE_URL_VARIABLES.map((name) => process.env[name]).find(Boolean);
-  if (!baseUrl) {
-    throw new TypeError("no gateway: pass the agent's base URL as `gateway`, or set OPENAI_BASE_URL");
-  }
-  checkUrl(baseUrl, "http://127.0.0.1:7878/v1");
-  return baseUrl.replace(/(\/v1(beta)?)?\/*$/, "");
-}
-
-async function isGateway(root: string, signal: AbortSignal): Promise<boolean> {
-  try {
-    const health = await requestJson(`${root}/folklore/health`, { signal });
-    return "ok" in health && health.ok === true;
-  } catch (error) {
-    if (isUnavailable(error)) {
-      throw error;
-    }
-    return false;
-  }
+  await requireGateway(root, signal);
+  return postToGateway(root, "end", { headers, body, signal });
 }

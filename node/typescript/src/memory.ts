@@ -8,7 +8,7 @@ import { checkedToken, checkUrl } from "./http.js";
 import { type EndOptions, Run } from "./run.js";
 import { clip, MAX_PROMPT_BYTES, MAX_TASK_BYTES } from "./text.js";
 import { Transport } from "./transport.js";
-import type { Context, Outcome, RequestOf, RunResult } from "./types.js";
+import type { Context, Outcome, RequestOf, ResponseOf, RunResult } from "./types.js";
 
 /** What fits into a tag after "project:". */
 const MAX_PROJECT_BYTES = 56;
@@ -110,6 +110,14 @@ export class Memory {
       throw new TypeError("the correction is empty: say what would have been right");
     }
     return this.grade(run, outcome, text);
+  }
+
+  /**
+   * Sends one request of a script. It is never retried, because the daemon may have begun the next round.
+   * @internal
+   */
+  postScript(request: RequestOf<"/v1/script">, signal: AbortSignal): Promise<ResponseOf<"/v1/script">> {
+    return this.#transport.callOnce("/v1/script", { ...request, bank: this.#scope.bank }, signal);
   }
 }
 

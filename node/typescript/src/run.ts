@@ -1,6 +1,7 @@
 import { endRun, selectLessons } from "./calls.js";
 import { isUnavailable, messageOf, warn } from "./errors.js";
 import { expectedText, gradeOptions, graderText, outcomeName, scoreOf } from "./grades.js";
+import { type Message, modelOutput } from "./model-output.js";
 import { asText, clip, MAX_TASK_BYTES, reportsFailure, toolAction, withReturncode } from "./text.js";
 import type { Transport } from "./transport.js";
 import type { Context, Outcome, RequestOf, RunResult } from "./types.js";
@@ -30,8 +31,15 @@ export interface EndOptions {
 export interface ModelStep {
   text: string;
   usage?: unknown;
-  response?: { modelId?: string };
-  content: readonly { type: string; toolName?: string; input?: unknown; output?: unknown; error?: unknown }[];
+  response?: { modelId?: string; messages?: readonly Message[] };
+  content: readonly {
+    type: string;
+    toolCallId?: string;
+    toolName?: string;
+    input?: unknown;
+    output?: unknown;
+    error?: unknown;
+  }[];
 }
 
 type Step = Pick<RequestOf<"/v1/step">, "action" | "observation" | "think">;
@@ -121,7 +129,9 @@ export class Run {
       const action = toolAction(part.toolName ?? "", part.input);
       const think = steps.length === 0 ? text : "";
       if (part.type === "tool-result") {
-        steps.push(toStep(action, asText(part.output), { think }));
+        // A routine is written from the recorded results, so they must be those that a script would get.
+        const read = modelOutput(response?.messages ?? [], part.toolCallId);
+        steps.push(toStep(action, read?.text ?? asText(part.output), { think, returncode: read?.isError ? 1 : 0 }));
       } else if (part.type === "tool-error") {
         const message = Error.isError(part.error) ? part.error.message : asText(part.error);
         steps.push(toStep(action, message, { think, returncode: 1 }));

@@ -24,9 +24,7 @@ export class Transport {
     const signal = AbortSignal.timeout(this.timeoutMs);
     for (let attempt = 0; ; attempt++) {
       try {
-        const { url, token } = await this.findEndpoint();
-        const headers = { Authorization: `Bearer ${token}`, "Idempotency-Key": key };
-        return (await requestJson(url + route, { headers, body, signal })) as ResponseOf<R>;
+        return await this.callOnce(route, body, signal, { "Idempotency-Key": key });
       } catch (error) {
         const backoffMs = FIRST_BACKOFF_MS * 2 ** attempt;
         if (!isUnavailable(error) || attempt >= this.retries || performance.now() + backoffMs >= deadlineMs) {
@@ -35,5 +33,17 @@ export class Transport {
         await sleep(backoffMs);
       }
     }
+  }
+
+  /** One attempt, which only `signal` limits. */
+  async callOnce<R extends Route>(
+    route: R,
+    body: RequestOf<R>,
+    signal: AbortSignal,
+    extraHeaders: Record<string, string> = {},
+  ): Promise<ResponseOf<R>> {
+    const { url, token } = await this.findEndpoint();
+    const headers = { Authorization: `Bearer ${token}`, ...extraHeaders };
+    return (await requestJson(url + route, { headers, body, signal })) as ResponseOf<R>;
   }
 }

@@ -5,10 +5,10 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 
 import { generateText, stepCountIs, tool } from "ai";
-import { MockLanguageModelV3 } from "ai/test";
 import { FolkloreError, Memory, toolAction } from "folklore-memory";
 import { z } from "zod";
 
+import { callingInTurn } from "./models.mjs";
 import { collectWarnings, Daemon, startModel, TIMEOUT_MS, until } from "./servers.mjs";
 
 const NO_LABEL = "the order has no label, call print_label first";
@@ -35,29 +35,6 @@ test("an environment's lesson reaches only its own runs", async () => {
   assert.equal((await new Memory(options).context(error, { error: true })).text, "");
 });
 
-/**
- * A model that calls these tools in turn, and then answers.
- * @param {string[]} toolNames
- */
-function callingInTurn(toolNames) {
-  const remaining = [...toolNames];
-  const inputTokens = { total: 1, noCache: 1, cacheRead: 0, cacheWrite: 0 };
-  const usage = { inputTokens, outputTokens: { total: 1, text: 1, reasoning: 0 } };
-  return new MockLanguageModelV3({
-    doGenerate: async () => {
-      const toolName = remaining.shift();
-      return {
-        content: toolName
-          ? [{ type: "tool-call", toolCallId: `call-${remaining.length}`, toolName, input: '{"order":12}' }]
-          : [{ type: "text", text: "The order is on its way." }],
-        finishReason: { unified: toolName ? "tool-calls" : "stop", raw: undefined },
-        usage,
-        warnings: [],
-      };
-    },
-  });
-}
-
 function warehouseTools() {
   let hasLabel = false;
   const inputSchema = z.object({ order: z.number() });
@@ -80,7 +57,7 @@ function warehouseTools() {
 test("an AI SDK agent's recovery gives a later run the fix, and that run's outcome counts for it", async () => {
   const first = await memory.run("Ship order 12");
   await generateText({
-    model: callingInTurn(["ship_order", "print_label", "ship_order"]),
+    model: callingInTurn(["ship_order", { order: 12 }], ["print_label", { order: 12 }], ["ship_order", { order: 12 }]),
     prompt: `Ship order 12\n\n${first.context.text}`,
     tools: warehouseTools(),
     stopWhen: stepCountIs(5),

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -33,20 +33,30 @@ export function collectWarnings(test) {
   return () => mock.calls.map((call) => call.arguments[0]).join("\n");
 }
 
-/** A model that answers every Chat Completions request with an empty list of lessons, and keeps the requests. */
-export async function startModel() {
+/**
+ * A model for Chat Completions, which keeps the requests. By default it answers with an empty list of lessons.
+ * @param {(body: string) => object} answer Gives the fields of the assistant's message.
+ */
+export async function startModel(answer = () => ({ content: '{"operations": [], "lessons": []}' })) {
   /** @type {string[]} */
   const requests = [];
-  const server = createServer(async (request, response) => {
-    requests.push(`${request.url} ${await text(request)}`);
-    const message = { role: "assistant", content: '{"operations": [], "lessons": []}' };
+  const server = await startServer(async (request, response) => {
+    const body = await text(request);
+    requests.push(`${request.url} ${body}`);
+    const message = { role: "assistant", ...answer(body) };
     response.setHeader("Content-Type", "application/json");
     response.end(JSON.stringify({ choices: [{ index: 0, message, finish_reason: "stop" }] }));
   });
+  return { ...server, requests };
+}
+
+/** @param {import("node:http").RequestListener} listener */
+export async function startServer(listener) {
+  const server = createServer(listener);
   await once(server.listen(0, "127.0.0.1"), "listening");
   const { port } = /** @type {import("node:net").AddressInfo} */ (server.address());
   const stop = () => server.close().closeAllConnections();
-  return { url: `http://127.0.0.1:${port}`, requests, stop };
+  return { url: `http://127.0.0.1:${port}`, stop };
 }
 
 export class Daemon {
@@ -86,6 +96,18 @@ export class Daemon {
       return { url, stop };
     }
     return assert.fail("the gateway did not start");
+  }
+
+  /** Ends the daemon as a crash would, and waits until it takes no connection. */
+  async kill() {
+    const { pid, http } = JSON.parse(await readFile(join(this.home, "daemon.json"), "utf8"));
+    process.kill(pid, "SIGKILL");
+    await until(() =>
+      fetch(`http://${http}/healthz`).then(
+        () => false,
+        () => true,
+      ),
+    );
   }
 
   async remove() {

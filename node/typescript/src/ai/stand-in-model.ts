@@ -1,0 +1,82 @@
+// A model that answers with one call of a script, as the user's middleware lets it through.
+
+import { wrapLanguageModel } from "ai";
+
+import type { Call } from "../script/loop.js";
+import type { CallSetup } from "./types.js";
+
+type Model = ReturnType<typeof wrapLanguageModel>;
+type Request = Parameters<Model["doGenerate"]>[0];
+type Response = Awaited<ReturnType<Model["doGenerate"]>>;
+type ToolCall = Extract<Response["content"][number], { type: "tool-call" }>;
+
+const FINISH: Pick<Response, "finishReason" | "usage"> = {
+  finishReason: { unified: "tool-calls", raw: undefined },
+  usage: {
+    inputTokens: { total: 0, noCache: 0, cacheRead: 0, cacheWrite: 0 },
+    outputTokens: { total: 0, text: 0, reasoning: 0 },
+  },
+};
+
+export function standInModel(call: Call, { middleware = [], isStreamed }: CallSetup): Model {
+  const proposer = proposingModel(call);
+  const guarded = wrapLanguageModel({ model: proposer, middleware });
+  return {
+    ...proposer,
+    async doGenerate(request) {
+      // A guardrail may be written for only the kind of request that the agent makes.
+      const { content, finishReason } = isStreamed
+        ? await streamed(guarded, request)
+        : await guarded.doGenerate(request);
+      // Middleware may change the input. Any other call, such as one from a cache, is not the script's.
+      const passed = content.find(
+        (part) => part.type === "tool-call" && part.toolCallId === call.id && part.toolName === call.tool,
+      );
+      return { ...FINISH, finishReason, content: passed ? [passed] : [], warnings: [] };
+    },
+  };
+}
+
+function proposingModel(call: Call): Model {
+  const input = JSON.stringify(call.arguments);
+  // Middleware may have taken the tool out of the request.
+  const callsFor = ({ tools = [], toolChoice }: Request): ToolCall[] =>
+    toolChoice?.type !== "none" && tools.some((tool) => tool.name === call.tool)
+      ? [{ type: "tool-call", toolCallId: call.id, toolName: call.tool, input }]
+      : [];
+  return {
+    specificationVersion: "v4",
+    provider: "folklore",
+    modelId: "script",
+    // The SDK downloads every file of the messages whose URL a model does not take.
+    supportedUrls: { "*/*": [/^/] },
+    doGenerate: (request) => Promise.resolve({ ...FINISH, content: callsFor(request), warnings: [] }),
+    doStream: (request) => {
+      const stream = new ReadableStream({
+        start(controller) {
+          controller.enqueue({ type: "stream-start", warnings: [] });
+          for (const part of callsFor(request)) {
+            controller.enqueue(part);
+          }
+          controller.enqueue({ type: "finish", ...FINISH });
+          controller.close();
+        },
+      });
+      return Promise.resolve({ stream });
+    },
+  };
+}
+
+async function streamed(model: Model, request: Request): Promise<Pick<Response, "content" | "finishReason">> {
+  const { stream } = await model.doStream(request);
+  const parts = await Array.fromAsync(stream);
+  const failure = parts.find((part) => part.type === "error");
+  if (failure) {
+    throw failure.error;
+  }
+  const finish = parts.find((part) => part.type === "finish");
+  return {
+    content: parts.filter((part) => part.type === "tool-call"),
+    finishReason: finish?.finishReason ?? { unified: "other", raw: undefined },
+  };
+}

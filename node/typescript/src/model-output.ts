@@ -1,0 +1,44 @@
+// Reads a tool's result in the messages of the Vercel AI SDK, without importing the SDK.
+
+import { asText } from "./text.js";
+
+/** What is read of the SDK's `ModelMessage`. */
+export interface Message {
+  content: string | readonly { type: string; toolCallId?: string; output?: Output }[];
+}
+
+interface Output {
+  type: string;
+  value?: unknown;
+  reason?: string | undefined;
+}
+
+interface ContentPart {
+  type: string;
+  text?: string;
+  mediaType?: string;
+}
+
+/** The text that a model reads as a call's result, after `toModelOutput`. Runs record it, and scripts get it. */
+export function modelOutput(
+  messages: readonly Message[],
+  toolCallId: string | undefined,
+): { text: string; isError: boolean } | undefined {
+  const parts = messages.flatMap(({ content }) => (typeof content === "string" ? [] : content));
+  const output = parts.find((part) => part.type === "tool-result" && part.toolCallId === toolCallId)?.output;
+  if (!output) {
+    return undefined;
+  }
+  switch (output.type) {
+    case "execution-denied":
+      return { text: output.reason ?? "Tool call execution denied.", isError: true };
+    case "content":
+      return { text: (output.value as ContentPart[]).map(partText).join("\n"), isError: false };
+    default:
+      return { text: asText(output.value), isError: output.type.startsWith("error-") };
+  }
+}
+
+function partText({ type, text, mediaType }: ContentPart): string {
+  return text ?? `[${mediaType ?? type}]`;
+}
