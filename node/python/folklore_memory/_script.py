@@ -7,7 +7,7 @@ import logging
 import threading
 from collections.abc import Awaitable, Callable, Collection, Generator, Iterable
 from contextlib import suppress
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, field
 from typing import Any
 
 import httpx
@@ -26,6 +26,8 @@ DESCRIPTION = (
 )
 TIMEOUT_S = 10.0
 
+_CALL_ID_PREFIX = "folklore_script_"
+_GO_ON = "Go on with your other tools, and do not repeat a call that has taken effect."
 _MAX_ARGUMENT_BYTES = 300
 _MAX_LAST_RESULTS_BYTES = 40_000
 # The last two come from a server that answers with JSON of another shape.
@@ -45,12 +47,36 @@ def refuse_namesake(tool_names: Iterable[str]) -> None:
         raise ValueError(f"the agent already has a tool named `{NAME}`: rename it, since Folklore's needs that name")
 
 
+def names_to_approve(needs_approval: Collection[str], tool_names: Collection[str]) -> frozenset[str]:
+    """Refuses a misspelt name, whose tool would run unasked."""
+    names = frozenset([needs_approval] if isinstance(needs_approval, str) else needs_approval)
+    if unknown := names.difference(tool_names):
+        raise ValueError(f"needs_approval has names that no tool has: {', '.join(sorted(unknown))}")
+    return names
+
+
+def is_inner_call(call_id: str | None) -> bool:
+    """Whether a script has made the call, and not the model."""
+    return call_id is not None and call_id.startswith(_CALL_ID_PREFIX)
+
+
+def text_of_content(content: str | Iterable[Any]) -> str:
+    """A result's text. A script cannot read images or files, so each leaves only its type."""
+    if isinstance(content, str):
+        return content
+    parts = [{"text": part} if isinstance(part, str) else part for part in content]
+    return "\n".join(part["text"] if "text" in part else f"[{part.get('type')} left out]" for part in parts)
+
+
 @dataclass(frozen=True)
 class Call:
     id: str
     """Unique among all scripts' calls."""
     tool: str
     arguments: Json
+
+    def __str__(self) -> str:
+        return f"{self.tool} {clip(json.dumps(self.arguments, ensure_ascii=False), _MAX_ARGUMENT_BYTES)}"
 
 
 @dataclass(frozen=True)
@@ -71,6 +97,27 @@ class HandBack:
     @classmethod
     def for_approval(cls, call: Call) -> "HandBack":
         return cls(f"{call.tool} needs approval, which a script cannot ask for. Make that call yourself.")
+
+    @classmethod
+    def for_model(cls, call: Call) -> "HandBack":
+        return cls(f"this call of {call.tool} cannot be made by a script. Make that call yourself.")
+
+
+@dataclass
+class Journal:
+    """What a script has done, for a framework that may execute the model's call of it again."""
+
+    begun: list[str] = field(default_factory=list)
+    """The calls that were begun."""
+    text: str | None = None
+    """The final text, once there is one."""
+
+    def account(self) -> str | None:
+        """The answer to a second execution. `None` means that nothing has happened, so the script may run."""
+        if self.text is not None or not self.begun:
+            return self.text
+        lines = ["The script was interrupted, and is not run again. These calls were begun, and may have taken effect:"]
+        return "\n".join([*lines, *(f"- {call}" for call in self.begun), _GO_ON])
 
 
 # A blocking request, which is answered with its response, or a call, which is answered with its outcome.
@@ -120,7 +167,7 @@ class _Script:
             threading.Thread(target=send, name="folklore-script-stop", daemon=True).start()
 
     def _calls_in(self, response: Json) -> list[Call]:
-        prefix = f"script_{response['script']}_{response['round']}"
+        prefix = f"{_CALL_ID_PREFIX}{response['script']}_{response['round']}"
         calls = [Call(f"{prefix}_{n}", call["tool"], call["arguments"]) for n, call in enumerate(response["calls"])]
         if not calls or not all(call.tool in self._tools and isinstance(call.arguments, dict) for call in calls):
             raise FolkloreError("its response has no valid calls of the tools that were offered")
@@ -150,15 +197,13 @@ class _Script:
             lines.append(hand_back.reason)
         if self._made:
             lines.append("These calls were made, and have taken effect unless they failed:")
-            for call, result in self._made:
-                arguments = clip(json.dumps(call.arguments, ensure_ascii=False), _MAX_ARGUMENT_BYTES)
-                lines.append(f"- {call.tool} {arguments}{' (failed)' if result.is_error else ''}")
+            lines += [f"- {call}{' (failed)' if result.is_error else ''}" for call, result in self._made]
             lines.append("The results of the last round:")
             share = _MAX_LAST_RESULTS_BYTES // len(self._last_results)
             lines += [clip(result.text, share) for result in self._last_results]
         else:
             lines.append("No call was made.")
-        lines.append("Go on with your other tools, and do not repeat a call that has taken effect.")
+        lines.append(_GO_ON)
         return "\n".join(lines)
 
 

@@ -3,12 +3,23 @@
 import inspect
 import json
 from collections.abc import Callable, Collection, Mapping
-from typing import Any
+from typing import Any, ClassVar
 
 import httpx
 
 from ._memory import Memory
-from ._script import DESCRIPTION, NAME, TIMEOUT_S, Call, HandBack, Result, ScriptRunner, parameters, refuse_namesake
+from ._script import (
+    DESCRIPTION,
+    NAME,
+    TIMEOUT_S,
+    Call,
+    HandBack,
+    Result,
+    ScriptRunner,
+    names_to_approve,
+    parameters,
+    refuse_namesake,
+)
 from ._text import describe, reports_failure
 from ._types import Json
 
@@ -31,6 +42,13 @@ class ScriptTool:
 
     name = NAME
     description = DESCRIPTION
+    parameters: ClassVar[Json] = parameters()
+    """The JSON schema of the arguments. With `name` and `description`, it defines the tool for any API."""
+    definition: ClassVar[Json] = {
+        "type": "function",
+        "function": {"name": name, "description": description, "parameters": parameters},
+    }
+    """The tool as Chat Completions and `Memory.run` take it. It is the same in every framework."""
 
     def __init__(
         self,
@@ -44,17 +62,8 @@ class ScriptTool:
     ) -> None:
         refuse_namesake(functions)
         self._functions = dict(functions)
-        self._needs_approval = {needs_approval} if isinstance(needs_approval, str) else set(needs_approval)
-        if unknown := self._needs_approval - self._functions.keys():
-            raise ValueError(f"needs_approval names no function of the table: {', '.join(sorted(unknown))}")
+        self._needs_approval = names_to_approve(needs_approval, functions)
         self._runner = ScriptRunner(memory, gateway, token, timeout)
-        self.parameters: Json = parameters()
-        """The JSON schema of the arguments. With `name` and `description`, it defines the tool for any API."""
-        self.definition: Json = {
-            "type": "function",
-            "function": {"name": NAME, "description": DESCRIPTION, "parameters": self.parameters},
-        }
-        """The tool as Chat Completions and `Memory.run` take it."""
 
     def __call__(self, code: str) -> str:
         """Run a script, and return the text for the model. The functions run on the caller's thread."""

@@ -1,4 +1,4 @@
-"""Agent middleware and a retriever for LangChain and LangGraph. Needs the `langchain` extra."""
+"""Agent middleware, a retriever and the script tool for LangChain and LangGraph. Needs the `langchain` extra."""
 
 import asyncio
 import threading
@@ -23,15 +23,17 @@ from pydantic import Field
 from typing_extensions import NotRequired, TypedDict
 
 from ._fail_open import fail_open
+from ._langchain_script import create_script_agent
 from ._memory import Memory
 from ._prompt import REFERENCE
 from ._recorder import Recorder
+from ._script import is_inner_call
 from ._selection import step_query
 from ._text import clip, describe, reports_failure, tool_action, with_returncode
 from ._types import Context, Json, Outcome
 from ._upcoming import UpcomingRun
 
-__all__ = ["FolkloreMiddleware", "FolkloreRetriever"]
+__all__ = ["FolkloreMiddleware", "FolkloreRetriever", "create_script_agent"]
 
 M = TypeVar("M", bound=BaseMessage)
 ToolResult = ToolMessage | Command[Any]
@@ -259,7 +261,8 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
         return block
 
     def _with_lessons(self, request: ToolCallRequest, result: ToolResult) -> ToolResult:
-        if not isinstance(result, ToolMessage):
+        # A script parses its results, and the model would not see the lessons.
+        if not isinstance(result, ToolMessage) or is_inner_call(request.tool_call["id"]):
             return result
         failed = self._is_failure(result)
         action = tool_action(request.tool_call["name"], request.tool_call["args"])
