@@ -9,33 +9,20 @@ from typing import Any
 
 import pytest
 from langchain.agents import create_agent
-from langchain_core.language_models import GenericFakeChatModel
-from langchain_core.messages import AIMessage, BaseMessage, HumanMessage
-from langchain_core.outputs import ChatResult
+from langchain_core.messages import AIMessage, HumanMessage
 from langchain_core.tools import BaseTool, StructuredTool, ToolException
 from langchain_tests.integration_tests import RetrieversIntegrationTests
 from langgraph.checkpoint.memory import InMemorySaver
 from langgraph.types import Command, interrupt
-from pydantic import Field
 
 from daemons import Daemon
 from folklore_memory import Memory
 from folklore_memory.langchain import FolkloreMiddleware, FolkloreRetriever
+from langchain_models import Scripted
 from scenarios import BUILD, FIX, TASK, broken_project, needs_unix, runs, teach_refunds, warnings
 
 Invoke = Callable[[Any, str], Any]
 THREAD = {"configurable": {"thread_id": "1"}}
-
-
-class Scripted(GenericFakeChatModel):
-    prompts: list[list[BaseMessage]] = Field(default_factory=list)
-
-    def bind_tools(self, tools: Any, **kwargs: Any) -> "Scripted":
-        return self
-
-    def _generate(self, messages: list[BaseMessage], *args: Any, **kwargs: Any) -> ChatResult:
-        self.prompts.append(messages)
-        return super()._generate(messages, *args, **kwargs)
 
 
 def script(*turns: list[str]) -> Scripted:

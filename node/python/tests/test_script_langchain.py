@@ -29,9 +29,9 @@ from daemons import TIMEOUT, Daemon
 from folklore_memory import Memory
 from folklore_memory.langchain import create_script_agent
 from folklore_memory.langgraph import FolkloreSaver, add_script_tool
+from langchain_models import Scripted
 from script_agents import TASK, graph_of
 from script_shop import Json, Shop, refund, script
-from test_langchain import Scripted
 
 THREAD: Any = {"configurable": {"thread_id": "1"}}
 START = {"messages": [TASK]}
