@@ -4,6 +4,7 @@ The SDK has no public way to make a call with its approvals, guardrails and hook
 run loop, which is why the extra allows only one minor version.
 """
 
+import copy
 import json
 from collections.abc import Sequence
 from typing import Any, TypeVar
@@ -13,6 +14,7 @@ from agents import Agent, FunctionTool, Handoff, RunContextWrapper, Tool, ToolCa
 from agents.run_internal.guardrails import _input_guardrail_tool_gate
 from agents.run_internal.run_steps import ToolRunFunction
 from agents.run_internal.tool_execution import _FunctionToolBatchExecutor, resolve_enabled_function_tools
+from agents.tool import ToolErrorFunction
 from agents.tool_context import ToolContext
 from openai.types.responses import ResponseFunctionToolCall
 
@@ -116,10 +118,18 @@ def _executor_of(context: ToolContext[Any]) -> _FunctionToolBatchExecutor:
 class _InnerExecutor(_FunctionToolBatchExecutor):
     """Makes one call of a script as `turn` makes the model's, but adds nothing to the run's history."""
 
-    def __init__(self, run: ToolRunFunction, context: ToolContext[Any], turn: _FunctionToolBatchExecutor) -> None:
+    def __init__(
+        self,
+        request: ResponseFunctionToolCall,
+        tool: FunctionTool,
+        context: ToolContext[Any],
+        turn: _FunctionToolBatchExecutor,
+    ) -> None:
+        self._has_failed = False
+        self._has_own_output = False
         super().__init__(
             bindings=turn.bindings,
-            tool_runs=[run],
+            tool_runs=[ToolRunFunction(request, self._watched(tool))],
             hooks=turn.hooks,
             context_wrapper=context,
             config=turn.config,
@@ -130,11 +140,34 @@ class _InnerExecutor(_FunctionToolBatchExecutor):
             tool_input_guardrail_results=turn.tool_input_guardrail_results,
             tool_output_guardrail_results=turn.tool_output_guardrail_results,
         )
-        self.has_own_output = False
-        """Whether the output is the tool's, and not the SDK's text for an error or a refusal."""
+
+    @property
+    def is_error(self) -> bool:
+        """Whether the output is a text for an error or a refusal, and not the tool's own."""
+        return self._has_failed or not self._has_own_output
+
+    def _watched(self, tool: FunctionTool) -> FunctionTool:
+        """The SDK marks only its own error texts, so a copy of the tool reports the use of the application's."""
+
+        def reporting(format_error: ToolErrorFunction | None) -> ToolErrorFunction | None:
+            if format_error is None:
+                return None
+
+            def report(context: RunContextWrapper[Any], error: Exception) -> Any:
+                self._has_failed = True
+                return format_error(context, error)
+
+            return report
+
+        if not (tool._failure_error_function or tool.timeout_error_function):
+            return tool
+        watched = copy.copy(tool)
+        watched._failure_error_function = reporting(tool._failure_error_function)
+        watched.timeout_error_function = reporting(tool.timeout_error_function)
+        return watched
 
     def _output_item(self, *args: Any, bypass_output_schema: bool, **kwargs: Any) -> ToolCallOutputItem:
-        self.has_own_output = not bypass_output_schema
+        self._has_own_output = not bypass_output_schema
         return super()._output_item(*args, bypass_output_schema=bypass_output_schema, **kwargs)
 
 
@@ -155,7 +188,7 @@ async def _make(
         namespace=tool._tool_namespace,
         arguments=json.dumps(call.arguments, ensure_ascii=False),
     )
-    executor = _InnerExecutor(ToolRunFunction(request, tool), context, turn)
+    executor = _InnerExecutor(request, tool, context, turn)
     try:
         [result], _, _ = await executor.execute()
     finally:
@@ -165,4 +198,4 @@ async def _make(
         return HandBack.for_approval(call)
     output: Any = result.run_item.raw_item
     text = text_of_content(output["output"])
-    return Result(text, is_error=not executor.has_own_output or reports_failure(text))
+    return Result(text, is_error=executor.is_error or reports_failure(text))

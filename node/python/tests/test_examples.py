@@ -14,6 +14,7 @@ from daemons import ROOT, TIMEOUT, Daemon
 EXPECTED = {
     "README.md": "add `-lm` to the command",
     "python.md": "| Refund each card separately.",
+    "routines.md": "called: orders 1, refund 2]\nrefunded 7, refunded 8",
     "runs.md": "{'order': 7, 'approved': True}",
     "langchain_agent.py": "first call `request_review`",
     "llama_index_agent.py": "| Refund each card separately.",
@@ -23,7 +24,8 @@ EXPECTED = {
 # These run in test_reasoning_memory.py and test_typescript.py.
 NEED_A_MODEL_SERVER = ("orders_agent.py", "reasoning_memory.py", "refund_agent.py")
 EXAMPLES = [path for path in sorted(ROOT.glob("node/python/examples/*.py")) if path.name not in NEED_A_MODEL_SERVER]
-SOURCES = [ROOT / "README.md", ROOT / "docs/guides/python.md", ROOT / "docs/guides/runs.md", *EXAMPLES]
+GUIDES = [ROOT / "docs/guides" / name for name in ("python.md", "routines.md", "runs.md")]
+SOURCES = [ROOT / "README.md", *GUIDES, *EXAMPLES]
 LOOPBACK_ONLY = "import pytest_socket; pytest_socket.socket_allow_hosts(['127.0.0.1'])\n"
 
 
@@ -35,6 +37,9 @@ def test_example_prints_its_lesson(source: Path, new_daemon: Callable[[], Daemon
     if source.suffix == ".md":
         code = "\n".join(re.findall(r"```python\n(.*?)```", code, re.DOTALL))
     env = os.environ | {"FOLKLORE_DATA": str(new_daemon().home)}
+    if source.name == "routines.md":
+        # Its agents are built, but never run.
+        env |= {"OPENAI_BASE_URL": "http://127.0.0.1:7878/v1", "OPENAI_API_KEY": "key"}
     command = [sys.executable, "-c", LOOPBACK_ONLY + code]
     # In a new environment, the first import of a framework compiles thousands of modules.
     printed = subprocess.check_output(command, cwd=tmp_path, env=env, text=True, timeout=5 * TIMEOUT)

@@ -13,7 +13,7 @@ from folklore_memory import Memory, RefusedError
 from folklore_memory.langchain import FolkloreMiddleware
 from gateway_agents import end_with_retries
 from gateways import chat, gateway, serving
-from test_langchain import Scripted
+from langchain_models import Scripted
 
 NOTE = "Mrs Brandvold has had neuropathy since her fall. Which group does she go to?"
 NEEDS_WORD = "Send a patient with neuropathy to the second group."

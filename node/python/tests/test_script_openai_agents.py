@@ -86,6 +86,14 @@ async def test_time_outs_errors_and_output_guardrails_apply_to_each_call(memory:
     )
 
 
+async def test_an_applications_own_error_text_counts_as_a_failure(memory: Memory) -> None:
+    shop = Shop(on_refund=lambda order: 1 / order)
+    tool = function_tool(shop.refund, failure_error_function=lambda *_: "Try later.")
+    with model_of(script(refund(0), refund(7))) as model:
+        await Runner.run(add_script_tool(sdk_agent(shop, model.url).clone(tools=[tool]), memory=memory), TASK)
+    assert model.results[0].endswith("refund 2 (1 failed)]\nTry later. / refunded 7")
+
+
 async def test_handoffs_final_tools_and_other_agents_are_left_to_the_model(memory: Memory) -> None:
     shop = Shop()
     turns = [script(("transfer_to_billing", {})), script(refund(7)), script(("ask", {"input": "Why?"}))]
