@@ -3,31 +3,40 @@
 use std::{
     io::{self, BufReader},
     process::{Child, ChildStdin, ChildStdout, Command, Stdio},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
 use serde::Serialize;
 use serde_json::{Map, Value};
 
 use crate::{
-    MAX_CALLS, MAX_OUTPUT_BYTES,
+    MAX_CALLS, MAX_CALLS_BYTES, MAX_OUTPUT_BYTES, MAX_SILENCE,
     messages::{self, Call, Program, Progress, Report},
+    watchdog::Watchdog,
 };
 
 /// An escape in JSON takes up to six bytes for one.
 const MAX_REPORT_BYTES: usize = 6 * MAX_OUTPUT_BYTES + 64;
 const MAX_ROUTINE_USES: usize = 1_000;
+const MAX_QUOTED_NAME_CHARS: usize = 100;
+const MALFORMED: &str = r#"yield a list of calls, each a tool's name and an object: [["TOOL", {...}], ...]"#;
 const CRASHED: &str = "its process has ended unexpectedly";
 
 /// A process for one script, which is killed when this is dropped. The methods block.
 pub struct Engine {
-    child: Child,
+    process: Arc<Process>,
+    watchdog: Watchdog,
     input: ChildStdin,
     output: BufReader<ChildStdout>,
     tools: Vec<String>,
     routines: usize,
     calls: usize,
+    calls_bytes: usize,
     uses: Vec<RoutineUse>,
 }
+
+/// A child process that the watchdog can kill while the engine waits for it.
+struct Process(Mutex<Child>);
 
 /// One call of a routine.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -56,7 +65,25 @@ impl Engine {
             command.env_clear().stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?;
         let input = child.stdin.take().expect("the input is piped");
         let output = BufReader::new(child.stdout.take().expect("the output is piped"));
-        Ok(Self { child, input, output, tools: Vec::new(), routines: 0, calls: 0, uses: Vec::new() })
+        let process = Arc::new(Process(Mutex::new(child)));
+        let watched = process.clone();
+        let watchdog = Watchdog::start(move || watched.kill()).inspect_err(|_| process.kill())?;
+        Ok(Self {
+            process,
+            watchdog,
+            input,
+            output,
+            tools: Vec::new(),
+            routines: 0,
+            calls: 0,
+            calls_bytes: 0,
+            uses: Vec::new(),
+        })
+    }
+
+    /// Whether its process has not ended.
+    pub fn is_alive(&self) -> bool {
+        matches!(self.process.child().try_wait(), Ok(None))
     }
 
     /// Runs a program to its first calls, or to its end.
@@ -77,7 +104,10 @@ impl Engine {
     }
 
     fn advance(&mut self, message: &impl Serialize) -> Progress {
-        self.exchange(message).unwrap_or_else(|reason| {
+        self.watchdog.arm(MAX_SILENCE);
+        let progress = self.exchange(message);
+        self.watchdog.disarm();
+        progress.unwrap_or_else(|reason| {
             for open in self.uses.iter_mut().filter(|it| it.outcome == UseOutcome::Open) {
                 open.outcome = UseOutcome::Failed(reason.clone());
             }
@@ -86,8 +116,7 @@ impl Engine {
     }
 
     fn exchange(&mut self, message: &impl Serialize) -> Result<Progress, String> {
-        self.send(message)?;
-        let mut empty_rounds = 0;
+        messages::send(&mut self.input, message).map_err(|_| CRASHED)?;
         loop {
             match messages::receive(&mut self.output, MAX_REPORT_BYTES).map_err(|_| CRASHED)? {
                 Report::Returned(text) => return Ok(Progress::Returned(text)),
@@ -95,35 +124,27 @@ impl Engine {
                 Report::RoutineBegan(routine) => self.begin_use(routine)?,
                 Report::RoutineReturned(routine) => self.end_use(routine, UseOutcome::Returned),
                 Report::RoutineThrew(routine, error) => self.end_use(routine, UseOutcome::Failed(error)),
-                Report::Yielded(json) => {
-                    let calls = self.checked_calls(&json)?;
-                    if !calls.is_empty() {
-                        return Ok(Progress::Calls(calls));
-                    }
-                    // A script may map an empty list to calls.
-                    empty_rounds += 1;
-                    if empty_rounds > MAX_CALLS {
-                        return Err("it keeps yielding no calls".into());
-                    }
-                    self.send(&[""; 0])?;
-                }
+                Report::Yielded(json) => return self.checked_calls(&json).map(Progress::Calls),
             }
         }
     }
 
-    fn send(&mut self, message: &impl Serialize) -> Result<(), String> {
-        messages::send(&mut self.input, message).map_err(|_| CRASHED.into())
-    }
-
     fn checked_calls(&mut self, json: &str) -> Result<Vec<Call>, String> {
-        let pairs: Vec<(String, Map<String, Value>)> = serde_json::from_str(json)
-            .map_err(|_| r#"yield a list of calls, each a tool's name and an object: [["TOOL", {...}], ...]"#)?;
+        let pairs: Vec<(String, Map<String, Value>)> = serde_json::from_str(json).map_err(|_| MALFORMED)?;
+        if pairs.is_empty() {
+            return Err(MALFORMED.into());
+        }
         if let Some((unknown, _)) = pairs.iter().find(|(tool, _)| !self.tools.contains(tool)) {
+            let unknown: String = unknown.chars().take(MAX_QUOTED_NAME_CHARS).collect();
             return Err(format!("{unknown:?} is not a tool that this script can call"));
         }
         self.calls += pairs.len();
         if self.calls > MAX_CALLS {
             return Err(format!("it would make more than {MAX_CALLS} calls"));
+        }
+        self.calls_bytes += json.len();
+        if self.calls_bytes > MAX_CALLS_BYTES {
+            return Err(format!("its calls would have more than {MAX_CALLS_BYTES} bytes"));
         }
         Ok(pairs.into_iter().map(|(tool, arguments)| Call { tool, arguments }).collect())
     }
@@ -148,8 +169,19 @@ impl Engine {
 
 impl Drop for Engine {
     fn drop(&mut self) {
+        self.process.kill();
+    }
+}
+
+impl Process {
+    fn child(&self) -> MutexGuard<'_, Child> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn kill(&self) {
+        let mut child = self.child();
         // Both fail only if the process has been reaped already.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        let _ = child.kill();
+        let _ = child.wait();
     }
 }

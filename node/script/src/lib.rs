@@ -7,6 +7,7 @@
 mod engine;
 mod messages;
 mod sandbox;
+mod watchdog;
 
 use std::time::Duration;
 
@@ -18,9 +19,13 @@ pub use self::{
 
 /// How long a script may compute between two rounds.
 pub const MAX_ROUND_TIME: Duration = Duration::from_secs(2);
+/// How long a script's process may stay silent before its parent kills it, as when it is suspended or corrupted.
+pub const MAX_SILENCE: Duration = Duration::from_secs(10);
 /// The size of a script's heap, which holds the results that it keeps.
 pub const MAX_MEMORY_BYTES: usize = 128 << 20;
 /// The calls of one script, in all its rounds.
 pub const MAX_CALLS: usize = 200;
+/// The size of those calls as JSON.
+pub const MAX_CALLS_BYTES: usize = 4 << 20;
 /// The size of what a script returns, or of one round's calls as JSON.
 pub const MAX_OUTPUT_BYTES: usize = 256 << 10;

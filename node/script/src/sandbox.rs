@@ -2,10 +2,8 @@
 
 use std::{
     io,
+    mem::ManuallyDrop,
     process::{self, ExitCode},
-    sync::{Arc, Mutex},
-    thread,
-    time::{Duration, Instant},
 };
 
 use rquickjs::{
@@ -16,34 +14,23 @@ use rquickjs::{
 use crate::{
     MAX_MEMORY_BYTES, MAX_OUTPUT_BYTES, MAX_ROUND_TIME,
     messages::{self, Program, Report},
+    watchdog::Watchdog,
 };
 
 const MAX_STACK_BYTES: usize = 512 << 10;
 const MAX_ERROR_CHARS: usize = 4_000;
-const WATCH_INTERVAL: Duration = Duration::from_millis(250);
-
-/// When the current round must end, or `None` while the script waits for results.
-type Deadline = Arc<Mutex<Option<Instant>>>;
 
 /// Runs the one script that an [`Engine`](crate::Engine) sends to the standard input.
 pub fn serve() -> ExitCode {
-    let deadline = Deadline::default();
-    let watched = deadline.clone();
-    thread::spawn(move || watch(&watched));
-    let ending = run(&deadline).unwrap_or_else(|reason| Report::Failed(shortened(&reason)));
-    report(&ending);
+    let ending = Watchdog::start(end_overdue).map_err(|error| error.to_string()).and_then(|watchdog| run(&watchdog));
+    report(&ending.unwrap_or_else(|reason| Report::Failed(shortened(&reason))));
     ExitCode::SUCCESS
 }
 
 /// Ends the process when a round is overdue. QuickJS's own interrupt would miss a slow built-in function.
-fn watch(deadline: &Deadline) {
-    loop {
-        thread::sleep(WATCH_INTERVAL);
-        if deadline.lock().is_ok_and(|deadline| deadline.is_some_and(|it| Instant::now() > it)) {
-            report(&Report::Failed(format!("it computed for more than {} s without a call", MAX_ROUND_TIME.as_secs())));
-            process::exit(0);
-        }
-    }
+fn end_overdue() {
+    report(&Report::Failed(format!("it computed for more than {} s without a call", MAX_ROUND_TIME.as_secs())));
+    process::exit(0);
 }
 
 fn report(report: &Report) {
@@ -58,23 +45,24 @@ fn shortened(text: &str) -> String {
 }
 
 /// Waits for the parent's next message, and starts the clock of a round.
-fn receive<T: serde::de::DeserializeOwned>(deadline: &Deadline) -> Result<T, String> {
-    let set = |value| *deadline.lock().expect("no holder panics") = value;
-    set(None);
+fn receive<T: serde::de::DeserializeOwned>(watchdog: &Watchdog) -> Result<T, String> {
+    watchdog.disarm();
     let message = messages::receive(&mut io::stdin().lock(), MAX_MEMORY_BYTES).map_err(|error| error.to_string())?;
-    set(Some(Instant::now() + MAX_ROUND_TIME));
+    watchdog.arm(MAX_ROUND_TIME);
     Ok(message)
 }
 
-fn run(deadline: &Deadline) -> Result<Report, String> {
-    let runtime = Runtime::new().map_err(|error| error.to_string())?;
+fn run(watchdog: &Watchdog) -> Result<Report, String> {
+    // The process ends with the script, so freeing its heap would only delay the last report.
+    let runtime = ManuallyDrop::new(Runtime::new().map_err(|error| error.to_string())?);
     runtime.set_memory_limit(MAX_MEMORY_BYTES);
     runtime.set_max_stack_size(MAX_STACK_BYTES);
     let context = Context::custom::<(Eval, RegExpCompiler, RegExp, Json, MapSet, TypedArrays)>(&runtime)
+        .map(ManuallyDrop::new)
         .map_err(|error| error.to_string())?;
     context.with(|ctx| {
         let driver = load_prelude(&ctx).catch(&ctx).map_err(describe)?;
-        let program: Program = receive(deadline)?;
+        let program: Program = receive(watchdog)?;
         for (position, routine) in program.routines.into_iter().enumerate() {
             let arguments = (position, routine.call_name.as_str(), routine.name, routine.code);
             let defined = driver.get::<_, Function>("define").and_then(|define| define.call::<_, ()>(arguments));
@@ -92,8 +80,13 @@ fn run(deadline: &Deadline) -> Result<Report, String> {
             if is_done {
                 return Ok(Report::Returned(text));
             }
-            report(&Report::Yielded(text));
-            results = receive(deadline)?;
+            // A script may map an empty list to calls. That is no round, so its time runs on.
+            results = if text == "[]" {
+                Vec::new()
+            } else {
+                report(&Report::Yielded(text));
+                receive(watchdog)?
+            };
         }
     })
 }

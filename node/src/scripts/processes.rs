@@ -1,6 +1,6 @@
 //! Starts the processes of scripts. None is used twice, so a script that corrupts its process harms no other.
 
-use std::{env, io, process::Command};
+use std::{io, process::Command};
 
 use folklore_script::Engine;
 use parking_lot::Mutex;
@@ -21,10 +21,25 @@ impl Processes {
         let failed = |error| ApiError::failed(format!("cannot start a process for the script: {error}"));
         let next = spawn().map_err(failed)?;
         let spare = self.spare.lock().replace(next);
-        spare.map_or_else(|| spawn().map_err(failed), Ok)
+        spare.filter(Engine::is_alive).map_or_else(|| spawn().map_err(failed), Ok)
     }
 }
 
 fn spawn() -> io::Result<Engine> {
-    Engine::spawn(Command::new(env::current_exe()?).arg(ENGINE_ARGUMENT))
+    Engine::spawn(own_program()?.arg(ENGINE_ARGUMENT))
+}
+
+/// This very program, even if an upgrade has replaced or removed its file.
+#[cfg(target_os = "linux")]
+fn own_program() -> io::Result<Command> {
+    use std::os::unix::process::CommandExt;
+
+    let mut command = Command::new("/proc/self/exe");
+    command.arg0(std::env::current_exe()?);
+    Ok(command)
+}
+
+#[cfg(not(target_os = "linux"))]
+fn own_program() -> io::Result<Command> {
+    Ok(Command::new(std::env::current_exe()?))
 }
