@@ -27,14 +27,16 @@ pub(super) enum GatewayError {
     #[error("name the run in the Folklore-Run header")]
     NoRun,
     #[error("{0}")]
-    Grade(#[from] ApiError),
+    Api(#[from] ApiError),
     #[error("no request had the run '{0}', here or at any site that could be asked, or the run has expired")]
     UnknownRun(String),
     #[error("the daemon has not stored the end of the run: see the gateway's log, and try again")]
     NotRecorded,
     #[error("the daemon cannot store the run ({0}): try again once that is mended")]
     NotStored(String),
-    #[error("the gateway's own routes are POST /folklore/end, and GET /folklore/health, /ready and /metrics")]
+    #[error(
+        "the gateway's own routes are POST /folklore/end and /script, and GET /folklore/health, /ready and /metrics"
+    )]
     UnknownRoute,
     #[error("the path is outside the upstream's base URL")]
     Path,
@@ -70,7 +72,7 @@ impl IntoResponse for GatewayError {
             Self::Header(..) | Self::NoRun | Self::Path | Self::IncompleteBody => StatusCode::BAD_REQUEST,
             Self::UnknownRun(_) | Self::UnknownRoute => StatusCode::NOT_FOUND,
             Self::Upstream(..) | Self::IncompleteResponse => StatusCode::BAD_GATEWAY,
-            Self::Grade(ref error) => StatusCode::from_u16(error.code.http_status()).unwrap_or(StatusCode::BAD_GATEWAY),
+            Self::Api(ref error) => StatusCode::from_u16(error.code.http_status()).unwrap_or(StatusCode::BAD_GATEWAY),
             Self::Signed(status, _) => status,
         };
         let message = format!("folklore gateway: {self}");

@@ -75,6 +75,7 @@ mod report;
 mod request;
 mod response;
 mod scan;
+mod scripts;
 mod settings;
 mod splice;
 mod standby;

@@ -31,6 +31,7 @@ use super::{
     recorder::Recorder,
     request::ModelRequest,
     response::{self, ResponseTo},
+    scripts,
     settings::Settings,
     splice, thinking,
     tracker::{RECEIPT_WAIT, Tracker},
@@ -147,6 +148,7 @@ async fn handle(State(gateway): State<Arc<Gateway>>, request: Request) -> Respon
         Some("health") => gateway.health(token).await,
         Some("ready") => gateway.readiness(),
         Some("metrics") => gateway.export_metrics(token.or(access::bearer_token(&head.headers))).await.into_response(),
+        Some("script") => gateway.respond(head, body, token, path).await.into_response(),
         route => {
             let is_grade = route == Some("end");
             let respond = async { gateway.respond(head, body, token, path).await.into_response() };
@@ -209,6 +211,7 @@ impl Gateway {
         }
         match own_route(&path) {
             Some("end") if head.method == Method::POST => return self.tracker.grade(labels, body).await,
+            Some("script") if head.method == Method::POST => return scripts::run(&self.tracker.recorder, body).await,
             Some(_) => return Err(GatewayError::UnknownRoute),
             None => {}
         }

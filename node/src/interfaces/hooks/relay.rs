@@ -23,7 +23,7 @@ use super::{
     throttle::Throttle,
 };
 use crate::{
-    api::{ApiError, ApiResult, ErrorCode, GradeRequest, Graded},
+    api::{ApiError, ApiResult, ErrorCode, GradeRequest, Graded, ScriptRequest, ScriptResponse},
     conversations::{
         DropCause, Ended, Ending, Event, Reply, digest,
         gateways::{self, GatewayReply, GatewayRequest},
@@ -36,6 +36,8 @@ use crate::{
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// The end of a run waits for learning, and perhaps for another member.
 const END_TIMEOUT: Duration = Duration::from_secs(60);
+/// The daemon itself ends a round sooner.
+const SCRIPT_TIMEOUT: Duration = Duration::from_secs(15);
 /// The same warning is logged once in this time.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(60);
 
@@ -223,6 +225,20 @@ impl Relay {
             Ok(graded) => Some(Ok(graded)),
             Err(error) => self.refusal(&client, error).map(Err),
         }
+    }
+
+    /// Makes one attempt, and logs nothing.
+    pub async fn run_script(&self, request: &ScriptRequest) -> ApiResult<ScriptResponse> {
+        let unanswered = |reason: &str| ApiError::unavailable(format!("the daemon cannot run the script: {reason}"));
+        let client = self.delivery.client().ok_or_else(|| unanswered("it is not running"))?;
+        let answer = timeout(SCRIPT_TIMEOUT, client.try_post::<ScriptResponse>("script", request)).await;
+        answer.map_err(|_| unanswered("it does not answer"))?.map_err(|error| {
+            let needs_upgrade = error.is_unknown_request();
+            match error {
+                CallError::Status(status, Some(error)) if status != StatusCode::UNAUTHORIZED && !needs_upgrade => error,
+                error => unanswered(&self.delivery.handle_error(&client, error).message),
+            }
+        })
     }
 
     /// Whether a lasting token may record in `bank`, or without one in all banks. `None` if the daemon does not say.
