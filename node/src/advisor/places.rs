@@ -37,7 +37,9 @@ impl Advisor<'_> {
         }
         let mut hosts = occasion.prompt.or(occasion.opening_task()).map(Host::named_in).unwrap_or_default();
         if let Some(call) = occasion.call {
-            let visited = Host::visited_by(call.action, call.observation);
+            let mut visited = Host::visited_by(call.action, call.observation);
+            let inner_steps = &self.ingest.library().scripts.inner_steps;
+            visited.extend(inner_steps.hosts_behind(call.observation, self.ingest.store(), self.audience.bank));
             if let Some(run) = self.run.as_ref().filter(|_| self.audience.is_fleet) {
                 let forms = self.forms_of(&visited, occasion.hidden_hosts);
                 self.ingest.library().places.note_call(self.agent_key(), &run.key.id, &forms);

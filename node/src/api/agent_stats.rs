@@ -62,6 +62,9 @@ pub(crate) struct CostTotals {
     pub runs: u64,
     /// The calls of their model.
     pub turns: u64,
+    /// The calls of their tools, with those that scripts made.
+    #[serde(default)]
+    pub tool_calls: u64,
     /// Their durations.
     pub duration_ms: u64,
     #[serde(flatten)]
@@ -70,12 +73,19 @@ pub(crate) struct CostTotals {
 
 impl CostTotals {
     pub fn add_run(&mut self, cost: &RunCost) {
-        self.add(&Self { runs: 1, turns: cost.turns.into(), duration_ms: cost.duration_ms, tokens: cost.tokens.sum });
+        self.add(&Self {
+            runs: 1,
+            turns: cost.turns.into(),
+            tool_calls: cost.tool_calls.into(),
+            duration_ms: cost.duration_ms,
+            tokens: cost.tokens.sum,
+        });
     }
 
     pub fn add(&mut self, other: &Self) {
         self.runs = self.runs.saturating_add(other.runs);
         self.turns = self.turns.saturating_add(other.turns);
+        self.tool_calls = self.tool_calls.saturating_add(other.tool_calls);
         self.duration_ms = self.duration_ms.saturating_add(other.duration_ms);
         self.tokens += other.tokens;
     }
@@ -102,6 +112,9 @@ pub(crate) struct CostComparison {
     pub verdict: TokenVerdict,
     /// The calls of the agent's model.
     pub turns: Measure,
+    /// The calls of its tools, with those that scripts made. No verdict depends on them.
+    #[serde(default)]
+    pub tool_calls: Measure,
     /// The time from the start of the first turn to the end of the last.
     pub seconds: Measure,
     /// The input and output of the agent's model. Cached input counts in full.

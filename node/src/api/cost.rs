@@ -11,6 +11,9 @@ use super::TimeMs;
 pub(crate) struct RunCost {
     /// The calls of its model. If none was reported, they are inferred from its prompts and steps.
     pub turns: u32,
+    /// The calls of its tools. A script's calls count, and the script does not. 0 if an earlier release measured it.
+    #[serde(default)]
+    pub tool_calls: u32,
     /// From the start of its first turn to the end of its last.
     pub duration_ms: u64,
     #[serde(flatten)]

@@ -237,4 +237,7 @@ pub(crate) struct StepDetail {
     pub observation: String,
     /// The error line, if the step failed.
     pub error: Option<String>,
+    /// Whether a script has made this call, so that it took no turn. It follows the script's own step.
+    #[serde(default)]
+    pub is_inner: bool,
 }

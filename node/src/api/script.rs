@@ -6,6 +6,19 @@ use serde_json::{Map, Value};
 
 /// The size of one round's results.
 pub(crate) const MAX_SCRIPT_BODY_BYTES: usize = 16 << 20;
+pub(crate) const SCRIPT_ID_LETTERS: usize = 10;
+/// The words around the id in the first line of a script's result.
+pub(crate) const ACCOUNT_START: &str = "[script ";
+pub(crate) const ACCOUNT_AFTER_ID: &str = " called: ";
+
+/// The id of the script whose result this is. A framework may have wrapped that result, or marked it as failed.
+pub(crate) fn script_id_in(text: &str) -> Option<&str> {
+    text.match_indices(ACCOUNT_START).find_map(|(at, _)| {
+        let (id, rest) = text[at + ACCOUNT_START.len()..].split_at_checked(SCRIPT_ID_LETTERS)?;
+        let is_id = id.bytes().all(|byte| byte.is_ascii_lowercase()) && rest.starts_with(ACCOUNT_AFTER_ID);
+        is_id.then_some(id)
+    })
+}
 
 /// Starts a script with `code` and `tools`, or continues one with `script`, `round` and `results`.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
@@ -16,7 +29,8 @@ pub(crate) struct ScriptRequest {
     pub code: Option<String>,
     /// The names of the tools that the script may call.
     pub tools: Vec<String>,
-    /// The bank whose routines it may call. Without one, any bank that the token can read.
+    /// The bank whose routines it may call, and whose runs may take its calls as steps. Without one,
+    /// any bank that the token can read.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub bank: Option<String>,
     /// The id from the last response.

@@ -110,6 +110,9 @@ pub(crate) struct Event {
     /// Whether the daemon has taken up its `handoff`.
     #[serde(skip)]
     pub(crate) has_new_agent: bool,
+    /// Whether the daemon has made this event of a call that a script has made.
+    #[serde(skip)]
+    pub(crate) is_inner: bool,
     /// Whether `operator` had any tools.
     #[serde(skip)]
     pub(crate) has_tools: bool,
@@ -242,6 +245,7 @@ impl Event {
             hidden_hosts: Vec::new(),
             work: Vec::new(),
             has_new_agent: false,
+            is_inner: false,
             has_tools: false,
             not_latest: false,
             parallel: false,

@@ -11,6 +11,7 @@ mod finished_runs;
 mod follow_up;
 pub(super) mod grading;
 mod inject;
+mod inner_calls;
 mod invitation;
 mod learner;
 pub(super) mod listing;

@@ -185,7 +185,7 @@ impl Node {
     }
 
     /// Starts the background tasks. Each comes with the warning to log if it fails.
-    fn spawn_tasks(&self, conversations: &Arc<Conversations>, stop: &CancellationToken) -> [Task; 22] {
+    fn spawn_tasks(&self, conversations: &Arc<Conversations>, stop: &CancellationToken) -> [Task; 23] {
         let (memory, catalogue, until) = (&self.memory, self.catalogue.clone(), stop.clone());
         let retention = Retention::new(memory.services(), conversations.clone());
         let grades = Grades { memory: memory.clone(), conversations: conversations.clone() };
@@ -208,6 +208,10 @@ impl Node {
             (spawn(memory.services().joining.clone().watch_shards(stop.clone())), "checking shards failed"),
             (spawn(results::recover(memory.ingest().clone(), stop.clone())), "recovering results failed"),
             (spawn(old_examples::watch(memory.ingest().clone(), stop.clone())), "checking older examples failed"),
+            (
+                spawn(memory.ingest().library().scripts.clone().maintain(stop.clone())),
+                "ending abandoned scripts failed",
+            ),
             (spawn(grades.maintain(stop.clone())), "delivering grades failed"),
             (spawn(retention.clone().maintain_cases(stop.clone())), "the upkeep of precedents failed"),
             (spawn(maintain_pools(memory.ingest().clone(), stop.clone())), "pooling cases failed"),
@@ -278,7 +282,7 @@ type Task = (JoinHandle<()>, &'static str);
 struct Daemon {
     node: Node,
     server: JoinHandle<std::io::Result<()>>,
-    tasks: [Task; 22],
+    tasks: [Task; 23],
     stop: CancellationToken,
 }
 

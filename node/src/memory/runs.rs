@@ -9,6 +9,7 @@ mod convert;
 mod counting;
 mod ending;
 mod failover;
+mod inner_calls;
 mod lookup;
 mod metering;
 mod states;
@@ -29,6 +30,7 @@ use self::{
     choice::{choose, unshared_run},
     convert::{step_view, to_branch, to_step, without_state},
     failover::Wanted,
+    inner_calls::redacted_step,
     lookup::{copies_named, only_one, redacted_classes},
 };
 pub(super) use self::{
@@ -47,7 +49,6 @@ use crate::{
     learning::{ingest::Ingest, writer::LessonWriter},
     privacy::sanitize::{OperatorText, Redactions, altered, brief, placeholder, redacted},
     recall::{agent_setups::Setup, deliveries::Deliveries, results::TrialRun},
-    scope::{Host, HostDigest},
     stats::{errors::Source, run_ledger::RunKey},
     workspace::project,
 };
@@ -204,21 +205,12 @@ impl Runs {
         }
         let shared = info.as_ref().is_some_and(|info| info.shared);
         let mut redactions = Redactions::default();
-        let mut clean = |text: &str| {
-            let mut text = run::clean(text);
-            redactions.redact(&mut text, redacted_classes(shared));
-            text
-        };
-        let mut step = Step {
-            think: clean(&request.think),
-            action: clean(&request.action),
-            observation: clean(&request.observation),
-        };
+        let given = Step { think: request.think, action: request.action, observation: request.observation };
+        let mut step = redacted_step(&given, shared, &mut redactions);
         if step == Step::default() {
             return Err(ApiError::bad_request("the step is empty: give 'think', 'action' or 'observation'"));
         }
-        if altered::would_change(&request.action) && info.iter().any(|it| self.ingest.library().has_examples(&it.bank))
-        {
+        if altered::would_change(&given.action) && info.iter().any(|it| self.ingest.library().has_examples(&it.bank)) {
             altered::mark(&mut step.think);
         }
         if request.started && step.action.is_empty() {
@@ -232,14 +224,9 @@ impl Runs {
             ));
         }
         if step.is_call() {
-            self.ingest.values.note_call(&lease.name, &step)?;
-            self.note_credentials(&lease.name, &request.action, &step.action)?;
-            if let Some(info) = &info {
-                let hidden = HostDigest::of_hidden(&Host::visited_by(&request.action, &request.observation));
-                self.lesson_writer.note_hidden_hosts(&lease.name, &info.bank, &hidden);
-            }
+            self.note_call(&lease.name, info.as_ref(), &given, &step)?;
         } else {
-            self.note_credentials(&lease.name, &request.observation, &step.observation)?;
+            self.note_credentials(&lease.name, &given.observation, &step.observation)?;
         }
         let n = request.n;
         let store = &self.banks.store;
@@ -252,6 +239,7 @@ impl Runs {
             if let Some(info) = info.filter(|_| !done.known) {
                 self.ingest.usage().stepped(info.bank, Source::Run, &info.task_key, &step.action, &step.observation);
                 self.count_request(&info, &step);
+                self.take_inner_calls(&info, n, &given.observation)?;
             }
             (done.known, n.saturating_add(1), done.state)
         };

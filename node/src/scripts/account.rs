@@ -5,9 +5,26 @@ use std::fmt::Write;
 use folklore_script::Call;
 
 use super::InnerCall;
+pub(crate) use crate::api::script_id_in;
+use crate::api::{ACCOUNT_AFTER_ID, ACCOUNT_START};
 
 const MAX_ARGUMENT_CHARS: usize = 300;
+const MAX_REASON_CHARS: usize = 4_000;
 const MAX_LAST_RESULTS_CHARS: usize = 40_000;
+const MADE: &str = "\nThese calls were made, and have taken effect unless they failed:";
+const NOT_MADE: &str = "\nThese were next, and were not made:";
+const LAST_RESULTS: &str = "\nThe results of the last round:";
+
+/// A script's result without its first line and its lists of calls, which name tools that no tool's result has named.
+pub(crate) fn without_account(text: &str) -> String {
+    let Some(id) = script_id_in(text) else { return text.to_owned() };
+    let (before, summary) = text.split_once(&format!("{ACCOUNT_START}{id}")).unwrap_or((text, ""));
+    let rest = summary.split_once(']').map_or(summary, |(_, rest)| rest);
+    let Some((reason, lists)) = rest.split_once(MADE).or_else(|| rest.split_once(NOT_MADE)) else {
+        return format!("{before}{rest}");
+    };
+    format!("{before}{reason}{}", lists.split_once(LAST_RESULTS).map_or("", |(_, results)| results))
+}
 
 pub(super) fn of_return(id: &str, made: &[InnerCall], text: &str) -> String {
     format!("{}\n{text}", summary(id, made))
@@ -15,22 +32,22 @@ pub(super) fn of_return(id: &str, made: &[InnerCall], text: &str) -> String {
 
 /// Says all that the model needs to go on without repeating a call.
 pub(super) fn of_stop(id: &str, made: &[InnerCall], not_made: &[Call], reason: &str) -> String {
-    let mut text = format!("{}\nThe script stopped: {reason}", summary(id, made));
+    let mut text = format!("{}\nThe script stopped: {}", summary(id, made), shortened(reason, MAX_REASON_CHARS));
     if !made.is_empty() {
-        text.push_str("\nThese calls were made, and have taken effect unless they failed:");
+        text.push_str(MADE);
     }
     for inner in made {
         let failure = if inner.result.is_error { " (failed)" } else { "" };
         let _ = write!(text, "\n- {}{failure}", describe(&inner.call));
     }
     if !not_made.is_empty() {
-        text.push_str("\nThese were next, and were not made:");
+        text.push_str(NOT_MADE);
     }
     for call in not_made {
         let _ = write!(text, "\n- {}", describe(call));
     }
     if let Some(last_round) = made.chunk_by(|one, next| one.round == next.round).next_back() {
-        text.push_str("\nThe results of the last round:");
+        text.push_str(LAST_RESULTS);
         for inner in last_round {
             let _ = write!(text, "\n{}", shortened(&inner.result.text, MAX_LAST_RESULTS_CHARS / last_round.len()));
         }
@@ -54,7 +71,10 @@ fn summary(id: &str, made: &[InnerCall]) -> String {
         }
     };
     let counts = Vec::from_iter(tools.into_iter().map(count));
-    format!("[script {id} called: {}]", if counts.is_empty() { "nothing".into() } else { counts.join(", ") })
+    format!(
+        "{ACCOUNT_START}{id}{ACCOUNT_AFTER_ID}{}]",
+        if counts.is_empty() { "nothing".into() } else { counts.join(", ") }
+    )
 }
 
 fn describe(call: &Call) -> String {

@@ -1,32 +1,64 @@
 //! Runs agents' scripts round by round, each in a process of its own. The agent's client makes the calls.
 
-mod account;
+pub(crate) mod account;
+pub(crate) mod inner_steps;
 mod processes;
+mod recent;
 pub(crate) mod routine;
 
 use std::{
     collections::HashMap,
+    sync::Arc,
     time::{Duration, Instant},
 };
 
 use folklore_protocol::{BankId, Lesson};
 use folklore_script::{Call, Engine, Program, Progress};
+use folklore_store::{
+    run::{Step, elide},
+    storage::bank::Store,
+};
 use parking_lot::Mutex;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio_util::sync::CancellationToken;
 
+use self::inner_steps::InnerSteps;
 pub(crate) use self::processes::{ENGINE_ARGUMENT, Processes};
-use crate::api::{ApiError, ApiResult, ScriptCall, ScriptResponse, ScriptResult};
+use crate::{
+    activity::Pacer,
+    api::{ApiError, ApiResult, SCRIPT_ID_LETTERS, ScriptCall, ScriptResponse, ScriptResult},
+    banks::shards::is_within,
+    timing,
+};
 
 /// The name of the tool by which a model runs a script.
 pub(crate) const SCRIPT_TOOL: &str = "script";
-const MAX_WAITING: usize = 256;
+const MAX_RUNNING: usize = 256;
 /// How long a script waits for the results of a round.
 const MAX_WAIT: Duration = Duration::from_mins(15);
+/// What is kept of a result for its step. The script gets it whole.
+const MAX_KEPT_RESULT_BYTES: usize = 64 << 10;
+const SWEEP_INTERVAL: Duration = Duration::from_mins(1);
+/// Only a request starts a script, and that is activity.
+const MAX_SLEEP: Duration = Duration::from_hours(24);
 
 /// The scripts of a node. The methods block.
-#[derive(Default)]
 pub(crate) struct Scripts {
     pub processes: Processes,
+    pub inner_steps: InnerSteps,
     waiting: Mutex<HashMap<String, Script>>,
+    slots: Arc<Semaphore>,
+}
+
+impl Default for Scripts {
+    fn default() -> Self {
+        Self {
+            processes: Processes::default(),
+            inner_steps: InnerSteps::default(),
+            waiting: Mutex::default(),
+            slots: Arc::new(Semaphore::new(MAX_RUNNING)),
+        }
+    }
 }
 
 /// A call that a script has had made.
@@ -47,6 +79,7 @@ struct Script {
     asked: Vec<Call>,
     asked_at: Instant,
     made: Vec<InnerCall>,
+    _slot: OwnedSemaphorePermit,
 }
 
 impl Scripts {
@@ -58,14 +91,23 @@ impl Scripts {
         mut tools: Vec<String>,
         routines: &[Lesson],
     ) -> ApiResult<ScriptResponse> {
-        self.make_room()?;
+        let is_full = |_| ApiError::unavailable(format!("{MAX_RUNNING} scripts are running already; try again later"));
+        let slot = self.slots.clone().try_acquire_owned().map_err(is_full)?;
         tools.retain(|tool| tool != SCRIPT_TOOL);
         let program = Program { code, tools, routines: routines.iter().map(routine::code_of).collect() };
         let mut engine = self.processes.take()?;
         let progress = engine.start(&program);
         let id = new_id()?;
-        let script =
-            Script { id, owner, engine, round: 0, asked: Vec::new(), asked_at: Instant::now(), made: Vec::new() };
+        let script = Script {
+            id,
+            owner,
+            engine,
+            round: 0,
+            asked: Vec::new(),
+            asked_at: Instant::now(),
+            made: Vec::new(),
+            _slot: slot,
+        };
         Ok(self.respond(script, progress))
     }
 
@@ -78,10 +120,13 @@ impl Scripts {
         results: Vec<ScriptResult>,
         stop: Option<String>,
     ) -> ApiResult<ScriptResponse> {
-        let mut script = self.take_waiting(owner, id)?;
+        let script = self.take_waiting(id, |own| owner.is_none() || own == owner);
+        let mut script =
+            script.ok_or_else(|| ApiError::not_found("no such script: it has ended, or the daemon has restarted"))?;
         let is_complete = results.len() == script.asked.len() || (stop.is_some() && results.len() < script.asked.len());
         if round != script.round || !is_complete {
             let (round, calls) = (script.round, script.asked.len());
+            self.end(script);
             return Err(ApiError::bad_request(format!(
                 "script {id} needed {calls} results of round {round}, and has ended"
             )));
@@ -90,25 +135,58 @@ impl Scripts {
             Some(reason) => Progress::Failed(reason),
             None => script.engine.resume(&Vec::from_iter(results.iter().map(|it| it.text.as_str()))),
         };
-        let answered = script.asked.drain(..results.len()).zip(results);
-        script.made.extend(answered.map(|(call, result)| InnerCall { round, call, result }));
+        for (call, mut result) in script.asked.drain(..results.len()).zip(results) {
+            if result.text.len() > MAX_KEPT_RESULT_BYTES {
+                result.text = elide(&result.text, MAX_KEPT_RESULT_BYTES);
+            }
+            script.made.push(InnerCall { round, call, result });
+        }
         Ok(self.respond(script, progress))
     }
 
-    fn make_room(&self) -> ApiResult<()> {
-        let mut waiting = self.waiting.lock();
-        waiting.retain(|_, script| script.asked_at.elapsed() < MAX_WAIT);
-        if waiting.len() >= MAX_WAITING {
-            return Err(ApiError::unavailable(format!("{MAX_WAITING} scripts are running already; try again later")));
+    /// The unredacted calls of the script whose `result` a run in `bank` records. Only the first such run gets them.
+    pub fn take_steps(&self, result: &str, store: &Store, bank: &BankId) -> Vec<Step> {
+        let Some(id) = account::script_id_in(result) else { return Vec::new() };
+        let is_owner = |owner: Option<BankId>| is_within(store, owner, bank);
+        // Its client has given up on it, and has written the result itself.
+        if let Some(abandoned) = self.take_waiting(id, is_owner) {
+            self.end(abandoned);
         }
-        Ok(())
+        self.inner_steps.take(id, is_owner)
     }
 
-    fn take_waiting(&self, owner: Option<BankId>, id: &str) -> ApiResult<Script> {
+    /// Ends abandoned scripts and drops the calls that no run has taken, until `stop`.
+    pub async fn maintain(self: Arc<Self>, stop: CancellationToken) {
+        let interval = timing::interval(SWEEP_INTERVAL);
+        let mut pacer = Pacer::new(interval);
+        let mut max_sleep = MAX_SLEEP;
+        while stop.run_until_cancelled(pacer.next_round(max_sleep)).await.is_some() {
+            let scripts = self.clone();
+            let has_more = tokio::task::spawn_blocking(move || scripts.sweep()).await.unwrap_or(true);
+            max_sleep = if has_more { interval } else { MAX_SLEEP };
+        }
+    }
+
+    /// Returns whether anything is left for a later sweep.
+    fn sweep(&self) -> bool {
+        let max_wait = timing::interval(MAX_WAIT);
+        let abandoned = Vec::from_iter(self.waiting.lock().extract_if(|_, it| it.asked_at.elapsed() >= max_wait));
+        for (_, script) in abandoned {
+            self.end(script);
+        }
+        let has_steps = self.inner_steps.expire();
+        has_steps || self.slots.available_permits() < MAX_RUNNING
+    }
+
+    fn take_waiting(&self, id: &str, is_owner: impl Fn(Option<BankId>) -> bool) -> Option<Script> {
         let mut waiting = self.waiting.lock();
-        let is_visible = waiting.get(id).is_some_and(|script| script.owner == owner);
-        let script = if is_visible { waiting.remove(id) } else { None };
-        script.ok_or_else(|| ApiError::not_found("no such script: it has ended, or the daemon has restarted"))
+        let is_visible = waiting.get(id).is_some_and(|script| is_owner(script.owner));
+        if is_visible { waiting.remove(id) } else { None }
+    }
+
+    /// Ends a script's process, and keeps its calls for its run.
+    fn end(&self, script: Script) {
+        self.inner_steps.keep(script.id, script.owner, script.made);
     }
 
     fn respond(&self, mut script: Script, progress: Progress) -> ScriptResponse {
@@ -125,13 +203,16 @@ impl Scripts {
                 return response;
             }
         };
-        ScriptResponse { script: script.id, round: script.round, calls: Vec::new(), text: Some(text) }
+        let response =
+            ScriptResponse { script: script.id.clone(), round: script.round, calls: Vec::new(), text: Some(text) };
+        self.end(script);
+        response
     }
 }
 
 /// Letters only, and short, so that redaction takes it for neither a secret nor a customer's number.
 fn new_id() -> ApiResult<String> {
-    let mut bytes = [0; 10];
+    let mut bytes = [0; SCRIPT_ID_LETTERS];
     getrandom::fill(&mut bytes).map_err(|error| ApiError::failed(error.to_string()))?;
     Ok(bytes.iter().map(|byte| char::from(b'a' + byte % 26)).collect())
 }

@@ -9,10 +9,12 @@ mod tests;
 
 use std::collections::{BTreeMap, VecDeque};
 
+use folklore_fixes::step::StepKind;
 use folklore_formats::usage::{ModelCall, RunUsage};
+use folklore_store::run::Step;
 use serde::{Deserialize, Serialize};
 
-use crate::api::{ModelTurn, RunCost, TimeMs, TokenUsage, UsageByModel};
+use crate::api::{ModelTurn, RunCost, TimeMs, TokenUsage, UsageByModel, script_id_in};
 
 /// The turns that are kept one by one. Earlier ones remain in the totals.
 const MAX_TURNS: usize = 256;
@@ -29,6 +31,7 @@ pub(crate) struct CostMeter {
     is_reported: bool,
     /// While turns are inferred, the bytes in the context of each agent. The main agent's name is empty.
     contexts: BTreeMap<String, u64>,
+    tool_calls: u32,
     errors: u32,
     error_causes: Vec<String>,
 }
@@ -43,8 +46,8 @@ pub(crate) struct Measured {
 }
 
 impl Measured {
-    /// What a file reports about a run of this many `steps`. `None` if it has no usage.
-    pub fn of_import(usage: &RunUsage, steps: usize, errors: usize) -> Option<Self> {
+    /// What a file reports about a run with these `steps`. `None` if it has no usage.
+    pub fn of_import(usage: &RunUsage, steps: &[Step], errors: usize) -> Option<Self> {
         if usage.is_empty() {
             return None;
         }
@@ -56,7 +59,7 @@ impl Measured {
         for (id, call) in (0..).zip(&usage.calls) {
             meter.add_turn(id, reported_turn(call, TimeMs(0)));
         }
-        let mut cost = meter.cost().unwrap_or(RunCost { turns: count(steps), ..RunCost::default() });
+        let mut cost = meter.cost().unwrap_or(RunCost { turns: count(steps.len()), ..RunCost::default() });
         let mut turns = meter.turns();
         if let Some(total) = usage.total.as_ref().filter(|total| counts(&total.tokens.sum) != counts(&cost.tokens.sum))
         {
@@ -66,9 +69,15 @@ impl Measured {
             turns.clear();
         }
         cost.duration_ms = usage.duration_ms();
+        cost.tool_calls = count(steps.iter().filter(|step| is_tool_call(&step.action, &step.observation)).count());
         cost.errors = count(errors);
         Some(Self { cost, turns, error_causes: Vec::new() })
     }
+}
+
+/// A script is none, because its own calls count.
+fn is_tool_call(action: &str, observation: &str) -> bool {
+    StepKind::of(action) == StepKind::Call && script_id_in(observation).is_none()
 }
 
 /// A call without a time of its own gets `otherwise`.
@@ -168,6 +177,21 @@ impl CostMeter {
         self.turns.push(0, ModelTurn { after_step: step.n, began: step.at, duration_ms: None, tokens });
     }
 
+    /// Counts a step of the model, if it has called a tool.
+    pub fn count_call(&mut self, action: &str, observation: &str) {
+        self.tool_calls = self.tool_calls.saturating_add(is_tool_call(action, observation).into());
+    }
+
+    /// Counts a call that a script has made, which becomes step `n`. The turns that follow the script now follow it.
+    pub fn add_inner_call(&mut self, n: u32) {
+        self.tool_calls = self.tool_calls.saturating_add(1);
+        for (_, turn) in &mut self.turns.recent {
+            if turn.after_step >= n.saturating_sub(1) {
+                turn.after_step = turn.after_step.saturating_add(1);
+            }
+        }
+    }
+
     /// Adds text, such as lessons, that the latest inferred turn and all later ones read.
     pub fn add_text(&mut self, subagent: Option<&str>, bytes: usize) {
         if self.is_reported {
@@ -200,6 +224,7 @@ impl CostMeter {
         self.turns.recent.iter().for_each(|(_, turn)| totals.add(turn));
         (totals.turns > 0).then(|| RunCost {
             turns: totals.turns,
+            tool_calls: self.tool_calls,
             duration_ms: totals.ended_ms.saturating_sub(totals.began_ms),
             tokens: totals.tokens,
             errors: self.errors,

@@ -8,7 +8,7 @@ use crate::{
 
 /// The agents with the most runs get a table of their trend. The dashboard and the JSON have all.
 const MAX_TRENDS: usize = 3;
-const COLUMNS: [&str; 5] = ["runs", "turns", "seconds", "tokens", "of them cached"];
+const COLUMNS: [&str; 6] = ["runs", "turns", "tool calls", "seconds", "tokens", "of them cached"];
 
 pub(super) fn sections(agents: &[AgentStats], period: &str) -> Vec<String> {
     let agents: Vec<_> = agents.iter().filter(|agent| agent.totals.runs > 0).collect();
@@ -63,6 +63,7 @@ fn row(first: String, totals: &CostTotals, last: String) -> Vec<String> {
         first,
         totals.runs.to_string(),
         mean(totals.per_run(totals.turns), 1),
+        mean(totals.per_run(totals.tool_calls), 1),
         mean(totals.per_run(totals.duration_ms) / 1000.0, 1),
         format!("{about}{}", mean(totals.per_run(totals.tokens.total()), 0)),
         mean(totals.per_run(totals.tokens.cached_input_tokens), 0),

@@ -67,6 +67,7 @@ fn cost_rows(cost: &CostComparison) -> Vec<Vec<String>> {
         measure_row("    cache writes", &cost.cache_write_tokens, 1.0, 0),
         measure_row("    output", &cost.output_tokens, 1.0, 0),
         measure_row("turns each", &cost.turns, 1.0, 1),
+        measure_row("tool calls each", &cost.tool_calls, 1.0, 1),
         measure_row("seconds each", &cost.seconds, 1.0, 1),
     ]
 }

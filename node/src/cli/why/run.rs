@@ -39,7 +39,7 @@ pub(super) fn head(run: &RunReport, project: Option<&str>) -> String {
     with_lines(format!("Run {}{place}: {steps}{last}", run.name), lines)
 }
 
-/// As in "Cost: 2 turns in 1.4 s; 80,711 tokens read (39,936 from the cache) and 717 written; 1 error".
+/// As in "Cost: 2 turns in 1.4 s; 80,711 tokens read (39,936 from the cache) and 717 written; 5 tool calls; 1 error".
 pub(super) fn cost(cost: &RunCost) -> String {
     let tokens = &cost.tokens.sum;
     let turns = count(cost.turns.into(), "turn");
@@ -55,6 +55,9 @@ pub(super) fn cost(cost: &RunCost) -> String {
     text += &format!(" and {} written", grouped(tokens.output_tokens));
     if tokens.estimated {
         text += ", estimated where no usage was reported";
+    }
+    if cost.tool_calls > 0 {
+        text += &format!("; {}", count(cost.tool_calls.into(), "tool call"));
     }
     if cost.errors > 0 {
         text += &format!("; {}", count(cost.errors.into(), "error"));

@@ -9,6 +9,7 @@ use folklore_store::{example::Hidden, run::Step};
 use super::{
     Backlog, Counters, Routing,
     follow_up::FollowUp,
+    inner_calls,
     learner::{Learning, PART_STEPS},
     logged, read_lesson, tool_call,
     unrecorded::UnrecordedSessions,
@@ -85,9 +86,28 @@ impl Recorder {
             Kind::Tool { action, observation } => {
                 let step = Step { action: action.clone(), observation: observation.clone(), ..Step::default() };
                 follow_up.learning = self.record_step(file, event, step, call, &follow_up.writes)?;
+                self.record_inner_calls(file, event, &mut follow_up)?;
             }
         }
         Ok(follow_up)
+    }
+
+    /// Records the calls of the script whose result `event` has, if it has one.
+    fn record_inner_calls(&self, file: &mut RunFile, event: &Event, follow_up: &mut FollowUp) -> ApiResult<()> {
+        for inner in inner_calls::take(&self.routing, event) {
+            let Some(call) = tool_call(&inner) else { continue };
+            if !inner.hidden_hosts.is_empty() {
+                let bank = self.routing.bank_of(&inner.origin);
+                self.lesson_writer.note_hidden_hosts(&inner.origin.run_id(), &bank, &inner.hidden_hosts);
+            }
+            let step = Step { action: call.action.into(), observation: call.observation.into(), ..Step::default() };
+            let learning = self.record_step(file, &inner, step, Some(&call), &follow_up.writes)?;
+            // No later step would make up for a part's reflection.
+            if learning.is_some() && !matches!(follow_up.learning, Some(Learning::Part)) {
+                follow_up.learning = learning;
+            }
+        }
+        Ok(())
     }
 
     /// Records a prompt or a tool call, and returns the learning that it makes due.
@@ -205,7 +225,11 @@ impl Recorder {
         let Step { action, observation, .. } = step;
         let is_parallel = event.parallel;
         if let Some(call) = call {
-            let mut entries = vec![LogEntry::Step { event: id, at_ms, n, action, observation, is_parallel }];
+            let mut entries = vec![if event.is_inner {
+                LogEntry::InnerStep { n, action, observation }
+            } else {
+                LogEntry::Step { event: id, at_ms, n, action, observation, is_parallel }
+            }];
             entries.extend(self.rate(session, event, n, call, writes));
             return entries;
         }

@@ -295,7 +295,7 @@ impl<'a> Bulk<'a> {
             return;
         }
         let failed = run.steps.iter().filter(|step| folklore_fixes::failure(&step.action, &step.observation).is_some());
-        if let Some(measured) = Measured::of_import(usage, run.steps.len(), failed.count()) {
+        if let Some(measured) = Measured::of_import(usage, &run.steps, failed.count()) {
             self.ingest.usage().turns.set_finished(digest, &measured);
         }
     }

@@ -8,7 +8,7 @@ use folklore_store::run::Step;
 use serde::{Deserialize, Serialize};
 
 use super::quote::shortened;
-use crate::learning::obstacle::is_bare_message;
+use crate::{learning::obstacle::is_bare_message, scripts::inner_steps::is_inner};
 
 /// The bytes of a prompt that one step needs to stay readable.
 const STEP_BYTES: usize = 300;
@@ -125,7 +125,9 @@ impl Transcript {
     pub fn texts(&self) -> Vec<(Voice, &str)> {
         let mut texts = vec![(Voice::User, self.task.as_str())];
         for step in &self.steps {
-            texts.push((Voice::Assistant, &step.think));
+            if !is_inner(step) {
+                texts.push((Voice::Assistant, &step.think));
+            }
             if step.is_call() || (step.action.is_empty() && page::is_described_in(&step.observation)) {
                 texts.push((Voice::Call, &step.action));
                 texts.push((Voice::Output, &step.observation));

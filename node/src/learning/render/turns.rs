@@ -1,19 +1,25 @@
 //! Shows many runs turn by turn. A turn is one request to the model, with all calls of its reply.
+//!
+//! A script is shown as its code, the calls that it made, and what it returned.
 
 use std::collections::HashSet;
 
 use folklore_fixes::failure;
 use folklore_store::run::Step;
+use serde_json::Value;
 
 use super::{
     quote::{WHOLE, quoted, shortened},
     results::{self, Parts, Shown},
     transcript::Transcript,
 };
+use crate::scripts::{SCRIPT_TOOL, inner_steps::is_inner};
 
 const TASK_BYTES: usize = 1_500;
 const MIN_CALL_BYTES: usize = 240;
 const MAX_CALL_BYTES: usize = 1_000;
+const MIN_CODE_BYTES: usize = 2_000;
+const MAX_CODE_BYTES: usize = 8_000;
 const ERROR_BYTES: usize = 400;
 const OUTLINE_TEXT_BYTES: usize = 120;
 const OUTLINE_STEPS: usize = 12;
@@ -23,7 +29,7 @@ const OUTLINE_STEPS: usize = 12;
 pub(crate) struct TurnLimits {
     /// For the new parts of one result. The limits on other texts follow from it.
     pub result_bytes: usize,
-    /// A longer run loses its middle.
+    /// A longer run loses its middle, and so does a script with more calls.
     pub steps: usize,
 }
 
@@ -35,6 +41,8 @@ struct PreparedStep<'t> {
     repeats: usize,
     has_failed: bool,
     result: Parts<'t>,
+    /// The calls that it made, if it is a script.
+    inner: Vec<PreparedStep<'t>>,
 }
 
 /// A run that can be rendered at any size.
@@ -59,26 +67,13 @@ impl<'t> Turns<'t> {
         }
         let mut steps: Vec<PreparedStep<'t>> = Vec::new();
         let mut count = 0;
-        for (step, position) in transcript.steps.iter().zip(transcript.earlier_steps..) {
+        let mut position = transcript.earlier_steps;
+        for group in transcript.steps.chunk_by(|_, next| is_inner(next)) {
             if count == 0 || !transcript.parallel_calls.contains(&position) {
                 count += 1;
             }
-            // A later result only echoes what the agent has sent.
-            for value in values_of_call(step) {
-                unexplained.remove(value);
-            }
-            match steps.last_mut() {
-                Some(last) if last.step.action == step.action && last.step.observation == step.observation => {
-                    last.repeats += 1;
-                }
-                _ => steps.push(PreparedStep {
-                    step,
-                    turn: count,
-                    repeats: 1,
-                    has_failed: failure(&step.action, &step.observation).is_some(),
-                    result: Parts::new(&step.observation, &mut unexplained),
-                }),
-            }
+            position += group.len();
+            prepare(&mut steps, &group[0], &group[1..], count, &mut unexplained);
         }
         Self { task: &transcript.task, steps, count }
     }
@@ -94,17 +89,56 @@ impl<'t> Turns<'t> {
     }
 }
 
+/// Adds a step with its `inner_calls` to `steps`, or counts it as a repetition of the last.
+fn prepare<'t>(
+    steps: &mut Vec<PreparedStep<'t>>,
+    step: &'t Step,
+    inner_calls: &'t [Step],
+    turn: usize,
+    unexplained: &mut HashSet<&'t str>,
+) {
+    // A later result only echoes what the agent has sent.
+    for value in values_of_call(step) {
+        unexplained.remove(value);
+    }
+    if let Some(last) = steps.last_mut()
+        && last.step.action == step.action
+        && last.step.observation == step.observation
+    {
+        last.repeats += 1;
+        return;
+    }
+    let mut inner = Vec::new();
+    for call in inner_calls {
+        prepare(&mut inner, call, &[], turn, unexplained);
+    }
+    let has_failed = failure(&step.action, &step.observation).is_some();
+    let result = Parts::new(&step.observation, unexplained);
+    steps.push(PreparedStep { step, turn, repeats: 1, has_failed, result, inner });
+}
+
+/// The code of a call of the script tool. `None` also if redaction or shortening has broken its JSON.
+fn code_of(action: &str) -> Option<String> {
+    let arguments: Value = serde_json::from_str(action.strip_prefix(SCRIPT_TOOL)?.strip_prefix(' ')?).ok()?;
+    arguments.get("code")?.as_str().map(String::from)
+}
+
 fn values_of_call(step: &Step) -> impl Iterator<Item = &str> {
     results::values(if step.is_call() { &step.action } else { "" })
 }
 
 impl TurnWriter {
     pub fn render(&mut self, run: &Turns<'_>, limits: TurnLimits) -> String {
-        let mut text = labelled("task", &shortened(run.task, TASK_BYTES.max(limits.result_bytes)));
-        let omitted = run.steps.len().saturating_sub(limits.steps);
+        let task = labelled("task", &shortened(run.task, TASK_BYTES.max(limits.result_bytes)));
+        task + &self.render_steps(&run.steps, 0, limits)
+    }
+
+    /// `turn` is the one that the text before these steps has begun.
+    fn render_steps(&mut self, steps: &[PreparedStep<'_>], mut turn: usize, limits: TurnLimits) -> String {
+        let mut text = String::new();
+        let omitted = steps.len().saturating_sub(limits.steps);
         let gap_at = limits.steps.div_ceil(2);
-        let mut turn = 0;
-        for (at, step) in run.steps.iter().enumerate() {
+        for (at, step) in steps.iter().enumerate() {
             if omitted > 0 && at == gap_at {
                 text += &format!("[{omitted} steps left out here]\n");
             }
@@ -115,29 +149,40 @@ impl TurnWriter {
                 turn = step.turn;
                 text += &format!("turn {turn}\n");
             }
-            text += &self.render_step(step, limits.result_bytes);
+            text += &self.render_step(step, limits);
         }
         text
     }
 
-    fn render_step(&mut self, prepared: &PreparedStep<'_>, limit: usize) -> String {
+    fn render_step(&mut self, prepared: &PreparedStep<'_>, limits: TurnLimits) -> String {
         let step = prepared.step;
+        let limit = limits.result_bytes;
         let call_bytes = limit.clamp(MIN_CALL_BYTES, MAX_CALL_BYTES);
         // Words that no call follows are the answer.
         let prose_bytes = if step.action.is_empty() { call_bytes } else { limit.min(MAX_CALL_BYTES) / 2 };
-        let mut text = labelled("assistant", &shortened(&step.think, prose_bytes));
+        let prose = if is_inner(step) { "" } else { step.think.as_str() };
+        let mut text = labelled("assistant", &shortened(prose, prose_bytes));
         if step.is_message() {
             text += &labelled("assistant", &shortened(step.words().unwrap_or_default(), call_bytes));
             return text + &labelled("user", &shortened(&step.observation, call_bytes));
         }
-        text += &labelled("call", &shortened(&step.action, call_bytes));
+        let code = code_of(&step.action);
+        let is_script = code.is_some() || !prepared.inner.is_empty();
+        if is_script {
+            let code_bytes = limit.saturating_mul(8).clamp(MIN_CODE_BYTES, MAX_CODE_BYTES);
+            text += &labelled("script", &shortened(code.as_deref().unwrap_or(&step.action), code_bytes));
+            text += &self.render_steps(&prepared.inner, prepared.turn, limits);
+        } else {
+            let label = if is_inner(step) { "call by the script" } else { "call" };
+            text += &labelled(label, &shortened(&step.action, call_bytes));
+        }
         let result = if prepared.has_failed && step.observation.len() <= ERROR_BYTES {
             step.observation.clone()
         } else {
             let limit = if prepared.has_failed { limit.max(ERROR_BYTES) } else { limit };
             prepared.result.render(limit, &mut self.shown)
         };
-        text += &labelled("result", &result);
+        text += &labelled(if is_script { "the script returned" } else { "result" }, &result);
         if prepared.repeats > 1 {
             text += &format!("[the same call and result, {} times in a row]\n", prepared.repeats);
         }

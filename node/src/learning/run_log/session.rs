@@ -18,6 +18,7 @@ use crate::{
     api::{ModelTurn, Reason, TimeMs},
     learning::episodes::trial::Trial,
     recall::{Seen, examples::GivenExamples},
+    scripts::inner_steps::INNER_MARK,
     stats::{
         cost::{CostMeter, MeteredStep},
         usage::ConversationCounts,
@@ -219,6 +220,12 @@ pub(crate) enum LogEntry {
         observation: String,
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         is_parallel: bool,
+    },
+    /// A call that the script of the latest `Step` has made. It took no turn.
+    InnerStep {
+        n: u32,
+        action: String,
+        observation: String,
     },
     Briefed {
         event: String,
@@ -429,6 +436,7 @@ impl Session {
                 let written_bytes = if action == PROMPT_ACTION { 0 } else { action.len() };
                 let prompt = MeteredStep::prompt(subagent, n, TimeMs(at_ms), &observation);
                 self.meter.add_step(&MeteredStep { written_bytes, is_parallel, ..prompt });
+                self.meter.count_call(&action, &observation);
                 self.steps = n;
                 self.answer = None;
                 let context = self.context_mut(subagent);
@@ -443,6 +451,16 @@ impl Session {
                 let step = OwnedStep { step, subagent: subagent.map(String::from), is_parallel };
                 push_bounded(&mut self.window, step, WINDOW_STEPS);
                 self.note_recorded(event, at_ms);
+            }
+            LogEntry::InnerStep { n, action, observation } => {
+                self.meter.add_inner_call(n);
+                self.steps = n;
+                self.unlearned += 1;
+                self.context_mut(subagent).last_step = n;
+                let step = Step { think: INNER_MARK.into(), action, observation };
+                // The model has seen none of these results before it made the next call.
+                let step = OwnedStep { step, subagent: subagent.map(String::from), is_parallel: true };
+                push_bounded(&mut self.window, step, WINDOW_STEPS);
             }
             LogEntry::Briefed { event, loaded } => {
                 let context = self.context_mut(subagent);

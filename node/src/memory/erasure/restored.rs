@@ -113,7 +113,7 @@ fn discard_open_runs(services: &Services, erasure: &Erasure, phrase: Option<&Phr
         if run.is_state() {
             ids.insert(state_hash(run.bank, &run.task_key));
         } else if let Some(phrase) = phrase {
-            has_words = search::is_in_open_run(banks, run, phrase)?;
+            has_words = search::is_in_open_run(services, run, phrase)?;
         }
         if !has_words && ids.is_disjoint(&erasure.run_logs) {
             continue;

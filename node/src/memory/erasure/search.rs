@@ -64,7 +64,7 @@ pub(super) fn find(services: &Services, conversations: &Conversations, phrase: &
     let banks = &services.banks;
     let mut found = Found { lessons: lessons(banks, phrase)?, ..find_runs(services, conversations, phrase)? };
     for run in banks.store.runs_here().iter().filter(|run| run.ended.is_none() && !run.is_state()) {
-        if is_in_open_run(banks, run, phrase)? {
+        if is_in_open_run(services, run, phrase)? {
             let place = if run.copy_of.is_some() { "at another node" } else { "here" };
             found
                 .left
@@ -164,11 +164,13 @@ fn add_imported_cases(services: &Services, phrase: &Phrase, found: &mut Found) -
     Ok(())
 }
 
-pub(super) fn is_in_open_run(banks: &Banks, run: &RunInfo, phrase: &Phrase) -> ApiResult<bool> {
-    if phrase.is_in(&run.name) || phrase.is_in(&run.task) {
+pub(super) fn is_in_open_run(services: &Services, run: &RunInfo, phrase: &Phrase) -> ApiResult<bool> {
+    let inner_calls = services.ingest.library().scripts.inner_steps.held_for(&run.id);
+    let is_in_inner_call = inner_calls.iter().any(|(_, step)| phrase.is_in_fields(step));
+    if phrase.is_in(&run.name) || phrase.is_in(&run.task) || is_in_inner_call {
         return Ok(true);
     }
-    match banks.store.checkpoint_of(&run.id) {
+    match services.banks.store.checkpoint_of(&run.id) {
         Ok(checkpoint) => {
             let marks = checkpoint.uncertain.iter().map(|mark| &mark.what);
             Ok(checkpoint.steps.iter().map(|it| &it.step).chain(marks).any(|step| phrase.is_in_fields(step)))

@@ -13,7 +13,7 @@ use crate::{
     api::{self, ApiError, ApiResult, RunDetail, RunSummary, TimeMs},
     banks::{archive, remote_runs::BankRun},
     conversations::{Conversations, ShownConversation},
-    memory::runs::{current_outcome, to_detail, to_run, to_summary},
+    memory::runs::{current_outcome, to_detail, to_summary},
     privacy::sanitize::redacted,
     recall::results::TrialRun,
     stats::{cost::Measured, ended_runs::EndedKind},
@@ -103,7 +103,7 @@ impl History {
             self.add_stored(&mut detail, &stored)?;
             return Ok(detail);
         }
-        let mut detail = page(summary, &to_run(store.checkpoint_of(&info.id)?), offset);
+        let mut detail = page(summary, &self.runs.whole_run(store.checkpoint_of(&info.id)?), offset);
         let lessons = self.lessons_of(&detail.run, None)?;
         add_lessons(&mut detail, lessons);
         detail.given_examples = self.shown_examples(&self.runs.given_examples(&info))?;

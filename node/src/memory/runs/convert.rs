@@ -18,6 +18,7 @@ use crate::{
     environment::environment_of,
     privacy::sanitize::{Redactions, redacted},
     recall::kind_of_work::work_tags,
+    scripts::inner_steps::is_inner,
 };
 
 const TASK_EXCERPT_BYTES: usize = 200;
@@ -25,10 +26,12 @@ const MAX_SHOWN_BYTES: usize = 8 * 1024;
 
 /// Step `n` as it is shown: redacted, and with its long texts shortened.
 pub(crate) fn to_detail(n: usize, step: &Step) -> api::StepDetail {
-    let [think, action, observation] = [&step.think, &step.action, &step.observation].map(|text| redacted(text));
+    let is_inner = is_inner(step);
+    let think = if is_inner { "" } else { step.think.as_str() };
+    let [think, action, observation] = [think, step.action.as_str(), step.observation.as_str()].map(redacted);
     let error = failure(&action, &observation).map(|error| error.line().to_owned());
     let [think, action, observation] = [think, action, observation].map(|text| elide(&text, MAX_SHOWN_BYTES));
-    api::StepDetail { n, think, action, observation, error }
+    api::StepDetail { n, think, action, observation, error, is_inner }
 }
 
 /// Leaves out the steps of a state log. They are not redacted, so no page, prompt or tool result may have them.
@@ -75,9 +78,8 @@ pub(super) fn to_outcome(request: &api::EndRequest) -> RunOutcome {
     }
 }
 
-/// Converts a checkpoint to a labelled, fully sanitized run.
-pub(super) fn finished(checkpoint: Checkpoint, request: &api::EndRequest) -> (Run, Redactions) {
-    let mut run = to_run(checkpoint);
+/// Labels the run of a checkpoint, and sanitizes it fully.
+pub(super) fn finished(mut run: Run, request: &api::EndRequest) -> (Run, Redactions) {
     run.task = folklore_formats::task::unescaped(&run.task);
     run.outcome = to_outcome(request);
     // Steps are truncated only if redaction placeholders push the run over its size limit.
@@ -213,7 +215,7 @@ mod tests {
     fn a_run_that_ends_keeps_every_step_as_it_was_acknowledged() {
         let steps =
             vec![seen(10), seen(100 * 1024), seen(MAX_STEP_BYTES - 4), Step { think: "  so ".into(), ..seen(20) }];
-        let (run, _) = finished(checkpoint(steps.clone()), &request());
+        let (run, _) = finished(to_run(checkpoint(steps.clone())), &request());
         let lens = |steps: &[Step]| steps.iter().map(|step| step.observation.len()).collect::<Vec<_>>();
         assert_eq!(lens(&run.steps)[1..3], lens(&steps)[1..3]);
         assert_eq!(run.steps[..3], steps[..3]);
@@ -227,7 +229,7 @@ mod tests {
         let step = Step { observation: mails, ..Step::default() };
         let steps = vec![step; 90];
         assert!(steps.iter().map(|step| step.observation.len()).sum::<usize>() < MAX_RUN_BYTES);
-        let (run, _) = finished(checkpoint(steps), &request());
+        let (run, _) = finished(to_run(checkpoint(steps)), &request());
         let len = canonical::encode(&run).len();
         assert!((MAX_RUN_BYTES / 4..=MAX_RUN_BYTES).contains(&len), "{len}");
         assert!(run.steps.iter().all(|step| step.observation.contains(" bytes elided, blake3 ")));

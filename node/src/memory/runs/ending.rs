@@ -129,6 +129,7 @@ impl Runs {
         if let Some(info) = self.banks.store.run_info(&lease.name).ok().filter(|info| info.ended.is_some()) {
             self.deliveries.announce(&lease.name)?;
             self.deliveries.forget(&lease.name);
+            self.ingest.library().scripts.inner_steps.release(&info.id);
             self.failover.publish_end(&info)?;
         }
         Ok(api::InBank { response: response?, bank: label })
@@ -145,7 +146,7 @@ impl Runs {
         let state = checkpoint.info.state;
         let info = self.deliveries.leased_run(&lease)?;
         let measured = self.measure(&checkpoint);
-        let (run, redactions) = finished(checkpoint, request);
+        let (run, redactions) = finished(self.whole_run(checkpoint), request);
         let digest = run_in_bank(&bank, &run.digest());
         if let Some(measured) = &measured {
             self.ingest.usage().turns.set_finished(&digest, measured);
@@ -160,6 +161,7 @@ impl Runs {
         let mut response = EndResponse {
             name: lease.name.clone(),
             state: state.to_string(),
+            steps: info.steps,
             known: false,
             redacted: redactions.report(),
             ..self.unchanged(&digest, &run)

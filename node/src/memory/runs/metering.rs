@@ -96,7 +96,14 @@ impl Runs {
         }
         let mut meter =
             if calls.is_empty() { inferred(info, steps, &text_bytes) } else { reported(info, steps, &calls) };
+        let inner_calls = self.inner_calls(info);
         for Recorded { step, .. } in steps {
+            meter.count_call(&step.action, &step.observation);
+        }
+        for (added, (after_step, _)) in (1_u32..).zip(&inner_calls) {
+            meter.add_inner_call(after_step + added);
+        }
+        for step in steps.iter().map(|it| &it.step).chain(inner_calls.iter().map(|(_, step)| step)) {
             if let Some(cause) = Usage::cause_of_step(&step.action, &step.observation) {
                 meter.add_error(vec![cause]);
             }

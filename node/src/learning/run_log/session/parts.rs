@@ -3,7 +3,7 @@
 //! A gateway's event id is `[SUBAGENT-]CHAIN[-SUFFIX]`, where the chain is the hash of all turns so far.
 
 use super::Session;
-use crate::banks::grade_questions::NameHash;
+use crate::{banks::grade_questions::NameHash, scripts::inner_steps::is_inner};
 
 /// What was recorded after a request, before its reply arrived.
 #[derive(PartialEq, Eq)]
@@ -60,7 +60,10 @@ impl Session {
     }
 
     pub fn has_mark(&self, mark: NameHash) -> bool {
-        let mut continued = self.recorded.iter().rev().zip((0..=self.steps).rev()).skip(1);
+        // A script's calls have no events, so the event of its own step stands for the steps up to the last of them.
+        let inner = Vec::from_iter(self.numbered_steps().filter(|(.., step)| is_inner(step)).map(|(n, ..)| n));
+        let steps_after_events = (0..=self.steps).rev().filter(|steps| !inner.contains(&steps.saturating_add(1)));
+        let mut continued = self.recorded.iter().rev().zip(steps_after_events).skip(1);
         mark == self.opening_mark()
             || continued.any(|(id, steps)| {
                 let messages = self.said.iter().filter(|(before, _)| *before == steps).map(|(_, text)| text.as_str());

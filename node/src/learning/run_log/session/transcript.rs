@@ -3,7 +3,10 @@
 use folklore_store::run::Step;
 
 use super::{OwnedStep, PROMPT_ACTION, Session};
-use crate::learning::{render::Transcript, run_log::case::LogPosition};
+use crate::{
+    learning::{render::Transcript, run_log::case::LogPosition},
+    scripts::inner_steps::is_inner,
+};
 
 impl Session {
     /// Whether the assistant said this since the step before the last.
@@ -32,7 +35,9 @@ impl Session {
         let mut steps = Vec::new();
         for (OwnedStep { step, subagent, .. }, before) in self.window.iter().zip(earlier_steps..) {
             let think = said_after(before).join("\n");
-            if subagent.is_some() && !self.origin.unattended && step.action == PROMPT_ACTION {
+            if is_inner(step) {
+                steps.push(step.clone());
+            } else if subagent.is_some() && !self.origin.unattended && step.action == PROMPT_ACTION {
                 // A model wrote that prompt, not the user.
                 steps.push(Step { think, action: format!("subagent: {}", step.observation), ..Step::default() });
             } else {

@@ -232,6 +232,7 @@ impl AllSeries {
         CostComparison {
             verdict,
             turns: self.turns.measure(),
+            tool_calls: Series::of_cost(ended, |it| it.tool_calls as f64).measure(),
             seconds: self.seconds.measure(),
             tokens: Series::of_cost(ended, |it| it.tokens.total() as f64).measure(),
             cached_input_tokens: Series::of_cost(ended, |it| it.tokens.cached_input_tokens as f64).measure(),

@@ -13,6 +13,7 @@ use crate::{
         writer::{input::JobInput, results},
     },
     privacy::sanitize::words::{among, pieces},
+    scripts::{account::without_account, inner_steps::is_inner},
 };
 
 /// The passages that the model gets for one line, and the size of each of their sentences.
@@ -76,7 +77,7 @@ struct Call<'a> {
     sentences: Vec<Sentence>,
 }
 
-#[derive(PartialEq)]
+#[derive(Clone, Copy, PartialEq)]
 enum ResultKind {
     Error,
     Documentation,
@@ -202,7 +203,12 @@ impl<'a> Run<'a> {
     fn of(transcript: &'a Transcript, instructions: &str) -> Self {
         let mut wishes = format!("{instructions}\n{}", transcript.task);
         let mut calls = Vec::new();
+        // A script's code comes before its calls, and its result after them.
+        let mut script_result: Option<Call<'a>> = None;
         for (at, step) in transcript.steps.iter().enumerate() {
+            if !is_inner(step) {
+                calls.extend(script_result.take());
+            }
             if !step.is_call() {
                 if !page::is_described_in(&step.observation) {
                     wishes += &format!("\n{}", step.observation);
@@ -218,8 +224,16 @@ impl<'a> Run<'a> {
             };
             let page = results::page_link(step).unwrap_or_default();
             let plain_action = format!("{} {page}", step.action.replace('\\', "")).to_lowercase();
-            calls.push(Call { action: &step.action, plain_action, kind, sentences: sentences(&step.observation) });
+            let mut call = Call { action: &step.action, plain_action, kind, sentences: Vec::new() };
+            if !is_inner(step) && transcript.steps.get(at + 1).is_some_and(is_inner) {
+                let result = sentences(&without_account(&step.observation));
+                script_result = Some(Call { plain_action: String::new(), sentences: result, ..call });
+            } else {
+                call.sentences = sentences(&step.observation);
+            }
+            calls.push(call);
         }
+        calls.extend(script_result);
         Self { task: &transcript.task, wishes: wishes.to_lowercase(), lacks_start: transcript.earlier_steps > 0, calls }
     }
 

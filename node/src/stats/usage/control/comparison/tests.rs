@@ -67,7 +67,7 @@ fn harder_work_under_a_larger_share_is_no_effect() {
 }
 
 fn set_cost(row: &mut Row, turns: u32, duration_ms: u64, tokens: u64) {
-    let cost = RunCost { turns, duration_ms, tokens: TokenUsage::reported(tokens, 0, 0).into(), errors: 0 };
+    let cost = RunCost { turns, duration_ms, tokens: TokenUsage::reported(tokens, 0, 0).into(), ..RunCost::default() };
     row.costs = BTreeMap::from([(String::new(), cost)]);
 }
 

@@ -1,0 +1,38 @@
+//! Makes events of the calls that a script has made, and redacts them like those that a client sends.
+
+use folklore_formats::page::Page;
+use folklore_store::run::Step;
+
+use super::routing::Routing;
+use crate::{
+    conversations::event::{Event, Kind},
+    scripts::account::script_id_in,
+};
+
+/// The calls behind `event`, if it has a script's result. They can be taken only once.
+pub(super) fn take(routing: &Routing, event: &Event) -> Vec<Event> {
+    let Kind::Tool { observation, .. } = &event.kind else { return Vec::new() };
+    if event.inherited || script_id_in(observation).is_none() {
+        return Vec::new();
+    }
+    let ingest = &routing.ingest;
+    let steps = ingest.library().scripts.take_steps(observation, ingest.store(), &routing.bank_of(&event.origin));
+    let mut events = Vec::new();
+    let mut page: Option<Page> = None;
+    for Step { mut action, observation, .. } in steps {
+        // Only an element's name shows that the text typed into it is a password.
+        if let Some(page) = &page {
+            action = page.named(&action);
+        }
+        if let Some((next, _)) = Page::find(&observation) {
+            page = Some(next);
+        }
+        let mut inner = Event::new(event.id.clone(), event.origin.clone(), Kind::Tool { action, observation });
+        inner.subagent.clone_from(&event.subagent);
+        inner.is_inner = true;
+        routing.prepare_for_examples(&mut inner);
+        inner.redact();
+        events.push(inner);
+    }
+    events
+}

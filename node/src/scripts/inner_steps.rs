@@ -1,0 +1,134 @@
+//! The calls that scripts have made, as steps on their way into runs. In a run they follow their script's own step.
+
+use std::time::Duration;
+
+use folklore_formats::steps;
+use folklore_protocol::BankId;
+use folklore_store::{
+    run::Step,
+    storage::{bank::Store, runs::log::RunId},
+};
+use parking_lot::Mutex;
+use serde_json::Value;
+
+use super::{InnerCall, account::script_id_in, recent::Recent};
+use crate::{banks::shards::is_within, scope::Host};
+
+/// The `think` of a call that a script has made. A [`Step`] cannot gain a field, because its encoding defines digests.
+pub(crate) const INNER_MARK: &str = "[called by the script]";
+/// How long the calls of an ended script wait for the step that has its result.
+const MAX_UNCLAIMED_AGE: Duration = Duration::from_hours(1);
+/// How long they then wait for the end of a recorded run.
+const MAX_HELD_AGE: Duration = Duration::from_hours(24);
+/// For each of the two.
+const MAX_KEPT_BYTES: usize = 64 << 20;
+
+/// Whether a script has made this call, which therefore took no turn of the model.
+pub(crate) fn is_inner(step: &Step) -> bool {
+    step.think == INNER_MARK
+}
+
+struct EndedScript {
+    id: String,
+    /// The only bank whose runs may take its steps, if there is one.
+    owner: Option<BankId>,
+    /// Not redacted. Empty once a run has taken them.
+    steps: Vec<Step>,
+    hosts: Vec<Host>,
+}
+
+/// The redacted calls of a script in an open recorded run. Its agent numbers that run's steps, so they join it at its end.
+struct Held {
+    run: RunId,
+    /// The number of the script's own step.
+    after_step: u32,
+    steps: Vec<Step>,
+}
+
+pub(crate) struct InnerSteps {
+    ended: Mutex<Recent<EndedScript>>,
+    held: Mutex<Recent<Held>>,
+}
+
+impl Default for InnerSteps {
+    fn default() -> Self {
+        Self { ended: Mutex::new(Recent::new(MAX_KEPT_BYTES)), held: Mutex::new(Recent::new(MAX_KEPT_BYTES)) }
+    }
+}
+
+impl InnerSteps {
+    pub(super) fn keep(&self, id: String, owner: Option<BankId>, made: Vec<InnerCall>) {
+        if made.is_empty() {
+            return;
+        }
+        let steps = Vec::from_iter(made.into_iter().map(to_step));
+        let mut hosts = Vec::new();
+        for host in steps.iter().flat_map(|step| Host::visited_by(&step.action, &step.observation)) {
+            if !hosts.contains(&host) {
+                hosts.push(host);
+            }
+        }
+        let bytes = text_bytes(&steps);
+        self.ended.lock().add(EndedScript { id, owner, steps, hosts }, bytes);
+    }
+
+    pub(super) fn take(&self, id: &str, is_owner: impl Fn(Option<BankId>) -> bool) -> Vec<Step> {
+        let mut ended = self.ended.lock();
+        let Some(mut script) = ended.take(|it| it.id == id && is_owner(it.owner)) else { return Vec::new() };
+        let steps = std::mem::take(&mut script.steps);
+        // The run asks for the parts of these hosts next.
+        ended.add(script, 0);
+        steps
+    }
+
+    /// The hosts that a script has visited, if `result` is its result and a run in `bank` may have its calls.
+    pub fn hosts_behind(&self, result: &str, store: &Store, bank: Option<BankId>) -> Vec<Host> {
+        let Some(id) = script_id_in(result) else { return Vec::new() };
+        let ended = self.ended.lock();
+        match ended.values().rfind(|it| it.id == id) {
+            Some(script) if bank.map_or(script.owner.is_none(), |bank| is_within(store, script.owner, &bank)) => {
+                script.hosts.clone()
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    /// Keeps redacted steps for a recorded run.
+    pub fn hold(&self, run: RunId, after_step: u32, steps: Vec<Step>) {
+        let bytes = text_bytes(&steps);
+        self.held.lock().add(Held { run, after_step, steps }, bytes);
+    }
+
+    /// The steps that are kept for a recorded run, each with the number of its script's step.
+    pub fn held_for(&self, run: &RunId) -> Vec<(u32, Step)> {
+        let held = self.held.lock();
+        let own = held.values().filter(|it| it.run == *run);
+        own.flat_map(|it| it.steps.iter().map(|step| (it.after_step, step.clone()))).collect()
+    }
+
+    pub fn release(&self, run: &RunId) {
+        let mut held = self.held.lock();
+        while held.take(|it| it.run == *run).is_some() {}
+    }
+
+    /// Drops what has waited too long, and returns whether anything is left.
+    pub(super) fn expire(&self) -> bool {
+        let mut ended = self.ended.lock();
+        let mut held = self.held.lock();
+        ended.drop_older_than(MAX_UNCLAIMED_AGE);
+        held.drop_older_than(MAX_HELD_AGE);
+        !ended.is_empty() || !held.is_empty()
+    }
+}
+
+fn to_step(InnerCall { call, result, .. }: InnerCall) -> Step {
+    Step {
+        think: INNER_MARK.into(),
+        action: steps::action(&call.tool, &Value::Object(call.arguments)),
+        observation: steps::observation(&Value::String(result.text), result.is_error),
+    }
+}
+
+fn text_bytes(steps: &[Step]) -> usize {
+    steps.iter().map(|step| step.action.len() + step.observation.len()).sum()
+}
