@@ -11,8 +11,14 @@ from .program import ROOT
 TEMPLATE = Path(__file__).with_name("limits.template")
 # `{FILE: EXPRESSION}`. FILE has no suffix, and is below node/src unless it begins with a slash.
 PLACEHOLDER = re.compile(r"\{(?P<file>[\w/]+): (?P<expression>[^{}]+)\}")
-OPERATORS = {ast.Add: operator.add, ast.Sub: operator.sub, ast.Mult: operator.mul, ast.Div: operator.floordiv}
-MILLISECONDS = {"from_millis": 1, "from_secs": 1000}
+OPERATORS = {
+    ast.Add: operator.add,
+    ast.Sub: operator.sub,
+    ast.Mult: operator.mul,
+    ast.Div: operator.floordiv,
+    ast.LShift: operator.lshift,
+}
+MILLISECONDS = {"from_millis": 1, "from_secs": 1000, "from_mins": 60_000, "from_hours": 3_600_000}
 TIME_UNITS = {"day": 86_400_000, "hour": 3_600_000, "minute": 60_000}
 SIZE_UNITS = {"GiB": 1 << 30, "MiB": 1 << 20, "KiB": 1 << 10}
 
