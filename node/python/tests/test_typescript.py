@@ -83,16 +83,13 @@ def test_the_package_passes_its_own_tests(project: Path, name: str) -> None:
     assert f"# pass {declared}\n" in report
 
 
-def test_a_table_of_functions_runs_a_script_without_the_ai_sdk(tarball: Path, daemon: Daemon, tmp_path: Path) -> None:
+def test_the_guides_table_of_functions_works_without_the_ai_sdk(tarball: Path, daemon: Daemon, tmp_path: Path) -> None:
     install(tarball, tmp_path)
     assert not (tmp_path / "node_modules/ai").exists()
-    code = """
-        import { Memory, ScriptTool } from "folklore-memory";
-        const script = new ScriptTool({ double: ({ n }) => 2 * n }, { memory: new Memory() });
-        console.log(await script.run('return (yield [["double", { n: 21 }]])[0];'));
-    """
+    page = (ROOT / "docs/guides/routines.md").read_text(encoding="utf-8")
+    [code] = re.findall(r"## Your own loop in TypeScript\n\n```ts\n(.*?)```", page, re.DOTALL)
     printed = run(tmp_path, "node", "--input-type=module", "--eval", code, FOLKLORE_DATA=str(daemon.home))
-    assert printed.endswith("called: double 1]\n42\n")
+    assert printed.endswith("called: orders 1, refund 2]\nrefunded 7, refunded 8\n")
 
 
 def test_the_typescript_guide_prints_its_fix(project: Path, daemon: Daemon) -> None:

@@ -23,6 +23,7 @@ interface ContentPart {
 export function modelOutput(
   messages: readonly Message[],
   toolCallId: string | undefined,
+  provider: string | undefined,
 ): { text: string; isError: boolean } | undefined {
   const parts = messages.flatMap(({ content }) => (typeof content === "string" ? [] : content));
   const output = parts.find((part) => part.type === "tool-result" && part.toolCallId === toolCallId)?.output;
@@ -33,12 +34,16 @@ export function modelOutput(
     case "execution-denied":
       return { text: output.reason ?? "Tool call execution denied.", isError: true };
     case "content":
-      return { text: (output.value as ContentPart[]).map(partText).join("\n"), isError: false };
+      return { text: contentText(output.value as ContentPart[], provider), isError: false };
     default:
       return { text: asText(output.value), isError: output.type.startsWith("error-") };
   }
 }
 
-function partText({ type, text, mediaType }: ContentPart): string {
-  return text ?? `[${mediaType ?? type}]`;
+function contentText(parts: ContentPart[], provider: string | undefined): string {
+  // A result in Chat Completions has no parts, so the SDK sends their JSON, and a gateway records that.
+  if (provider?.endsWith(".chat")) {
+    return JSON.stringify(parts);
+  }
+  return parts.map(({ type, text, mediaType }) => text ?? `[${mediaType ?? type}]`).join("\n");
 }

@@ -31,6 +31,7 @@ export interface EndOptions {
 export interface ModelStep {
   text: string;
   usage?: unknown;
+  model?: { provider: string };
   response?: { modelId?: string; messages?: readonly Message[] };
   content: readonly {
     type: string;
@@ -119,7 +120,7 @@ export class Run {
   }
 
   /** Records a step of the Vercel AI SDK: pass `onStepEnd: (step) => run.record(step)`. It looks up no lessons. */
-  async record({ text, content, usage, response }: ModelStep): Promise<void> {
+  async record({ text, content, usage, model, response }: ModelStep): Promise<void> {
     // The SDK has a usage object even if the provider reports none.
     if (Object.keys(counts(usage)).length > 0) {
       this.addUsage(usage, { model: response?.modelId });
@@ -130,7 +131,7 @@ export class Run {
       const think = steps.length === 0 ? text : "";
       if (part.type === "tool-result") {
         // A routine is written from the recorded results, so they must be those that a script would get.
-        const read = modelOutput(response?.messages ?? [], part.toolCallId);
+        const read = modelOutput(response?.messages ?? [], part.toolCallId, model?.provider);
         steps.push(toStep(action, read?.text ?? asText(part.output), { think, returncode: read?.isError ? 1 : 0 }));
       } else if (part.type === "tool-error") {
         const message = Error.isError(part.error) ? part.error.message : asText(part.error);

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { copyFile, mkdtempDisposable, readFile } from "node:fs/promises";
+import { copyFile, mkdtempDisposable } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
@@ -141,7 +141,7 @@ test("steps wait for a daemon that restarts", async (t) => {
 });
 
 test("a daemon at a URL needs its token", async () => {
-  const { http, token } = JSON.parse(await readFile(join(daemon.home, "daemon.json"), "utf8"));
+  const { http, token } = await daemon.notice();
   const url = `http://${http}/`;
   assert.equal((await new Memory({ url, token }).context("which wine goes with fish")).text, "");
   await assert.rejects(new Memory({ url, token: "wrong" }).context("wine"), { code: "refused" });

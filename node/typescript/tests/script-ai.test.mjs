@@ -1,10 +1,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { join } from "node:path";
 import { after, test } from "node:test";
 
-import { createMCPClient } from "@ai-sdk/mcp";
-import { Experimental_StdioMCPTransport } from "@ai-sdk/mcp/mcp-stdio";
 import { openai } from "@ai-sdk/openai";
 import { generateText, isStepCount, streamText, tool, ToolLoopAgent, toolSearch, wrapLanguageModel } from "ai";
 import { Memory } from "folklore-memory";
@@ -12,7 +9,7 @@ import { withScript } from "folklore-memory/ai";
 import { z } from "zod";
 
 import { callingInTurn, lastResult } from "./models.mjs";
-import { collectWarnings, Daemon, TIMEOUT_MS } from "./servers.mjs";
+import { collectWarnings, Daemon, startLedger, TIMEOUT_MS } from "./servers.mjs";
 
 const REFUND_TWO = `
   const [orders] = yield [["find", {}]];
@@ -253,20 +250,9 @@ function isLargeRefund(part) {
   return part.type === "tool-call" && /^{"order":\d{3}/.test(String(part.input));
 }
 
-test("a guardrail in the model's middleware holds, whether it throws, drops a call or hides a tool", async () => {
+test("a guardrail in the model's middleware holds, whether it drops a call or hides a tool", async () => {
   /** @type {[import("ai").LanguageModelMiddleware, number[], RegExp][]} */
   const guardrails = [
-    [
-      {
-        wrapGenerate: async ({ doGenerate }) => {
-          const response = await doGenerate();
-          assert.ok(!response.content.some(isLargeRefund), "over the limit");
-          return response;
-        },
-      },
-      [4],
-      /the call of refund was refused: over the limit/,
-    ],
     [
       {
         wrapGenerate: async ({ doGenerate }) => {
@@ -296,6 +282,24 @@ test("a guardrail in the model's middleware holds, whether it throws, drops a ca
     assert.match(lastResult(model), reason);
     assert.deepEqual(refunded, expected);
   }
+});
+
+test("a guardrail that throws at a script's call ends the run", async () => {
+  /** @type {import("ai").LanguageModelMiddleware} */
+  const middleware = {
+    wrapGenerate: async ({ doGenerate }) => {
+      const response = await doGenerate();
+      assert.ok(!response.content.some(isLargeRefund), "over the limit");
+      return response;
+    },
+  };
+  const { refunded, tools } = shop();
+  const model = wrapLanguageModel({ model: scripting(REFUND_TWO), middleware });
+  await assert.rejects(
+    withScript(generateText, { ...options, middleware })({ ...loop, model, tools }),
+    /over the limit/,
+  );
+  assert.deepEqual(refunded, [4]);
 });
 
 test("a guardrail for streams holds under streamText", async () => {
@@ -363,11 +367,7 @@ test("a call whose result cannot be converted counts as made", async () => {
 });
 
 test("a script calls the tools of a stdio MCP server, and stops before one that needs approval", async (t) => {
-  const args = [join(import.meta.dirname, "ledger-server.mjs")];
-  const client = await createMCPClient({
-    transport: new Experimental_StdioMCPTransport({ command: process.execPath, args }),
-  });
-  t.after(() => client.close());
+  const client = await startLedger(t);
   const tools = await client.tools();
   const model = scripting(`
     const booked = yield [["book", { amount: 5 }], ["book", { amount: -1 }]];
@@ -377,6 +377,16 @@ test("a script calls the tools of a stdio MCP server, and stops before one that 
   assert.match(lastResult(model), /called: book 3 \(1 failed\), entries 1\]\nThe script stopped: erase needs approval/);
   const { content } = await client.callTool({ name: "entries", arguments: {} });
   assert.deepEqual(content, [{ type: "text", text: `[5,${5 + "the amount is negative".length}]` }]);
+});
+
+test("a run records an MCP result as the model read it", async (t) => {
+  const tools = await (await startLedger(t)).tools();
+  const run = await options.memory.run("Book the amounts");
+  const model = callingInTurn(["book", { amount: 5 }], ["book", { amount: -1 }]);
+  await generate({ ...loop, model, tools, onStepEnd: (step) => run.record(step) });
+  await run.end();
+  const [booked, refused] = await daemon.stepsOf(run.name);
+  assert.deepEqual([booked.observation, booked.error, refused.error], ["entry 1", null, "the amount is negative"]);
 });
 
 test("when the daemon is killed in mid-script, the agent finishes with its plain tools, and no write doubles", async (t) => {

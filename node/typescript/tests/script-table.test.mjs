@@ -1,6 +1,4 @@
 import assert from "node:assert/strict";
-import { readFile } from "node:fs/promises";
-import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { after, test } from "node:test";
 
@@ -77,7 +75,7 @@ test("a daemon that is killed and restarted in mid-script doubles no write", asy
 
 test("a request whose response is lost is not sent again, although the client retries others", async (t) => {
   collectWarnings(t);
-  const { http, token } = JSON.parse(await readFile(join(daemon.home, "daemon.json"), "utf8"));
+  const { http, token } = await daemon.notice();
   let requests = 0;
   const proxy = await startServer(async (request, response) => {
     const headers = { Authorization: `Bearer ${token}`, "Content-Type": "application/json" };
@@ -115,6 +113,17 @@ test("a gateway that hangs delays only the first script", async (t) => {
   const runOnce = () => new ScriptTool({ pay: bank().pay }, { gateway: gateway.url, timeoutMs: 200 }).run(PAY_TWICE);
   assert.match(await runOnce(), /no answer from .*No call was made.\nGo on with your other tools/s);
   assert.match(await runOnce(), /did not answer a moment ago/);
+});
+
+test("a gateway gets the token with the script", async (t) => {
+  const gateway = await startServer(({ url, headers }, response) => {
+    response.end(JSON.stringify({ ok: true, text: `${url} ${headers["folklore-token"]}` }));
+  });
+  t.after(gateway.stop);
+  const runWith = (/** @type {import("folklore-memory").ScriptToolOptions} */ route) =>
+    new ScriptTool({}, { ...route, timeoutMs: TIMEOUT_MS }).run("");
+  assert.equal(await runWith({ gateway: `${gateway.url}/v1`, token: "secret" }), "/folklore/script secret");
+  assert.equal(await runWith({ gateway: `${gateway.url}/token/secret/v1` }), "/token/secret/folklore/script undefined");
 });
 
 test("a model provider that is no gateway gets no script", async (t) => {

@@ -12,6 +12,9 @@ import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 
+import { createMCPClient } from "@ai-sdk/mcp";
+import { Experimental_StdioMCPTransport } from "@ai-sdk/mcp/mcp-stdio";
+
 const PROGRAM = process.env.FOLKLORE_PROGRAM ?? assert.fail("FOLKLORE_PROGRAM must name the folklore program");
 export const TIMEOUT_MS = 120_000;
 
@@ -59,6 +62,18 @@ export async function startServer(listener) {
   return { url: `http://127.0.0.1:${port}`, stop };
 }
 
+/**
+ * Starts an MCP server for the time of a test, and returns its client.
+ * @param {import("node:test").TestContext} test
+ */
+export async function startLedger(test) {
+  const args = [join(import.meta.dirname, "ledger-server.mjs")];
+  const transport = new Experimental_StdioMCPTransport({ command: process.execPath, args });
+  const client = await createMCPClient({ transport });
+  test.after(() => client.close());
+  return client;
+}
+
 export class Daemon {
   /** @param {string} home */
   constructor(home) {
@@ -74,6 +89,13 @@ export class Daemon {
       await writeFile(join(daemon.home, "folklore.toml"), settings);
     }
     await daemon.cli("up", "--detach");
+    return daemon;
+  }
+
+  /** @param {string[]} args Those of `folklore fleet`, such as `join TICKET`. */
+  static async startSite(...args) {
+    const daemon = new Daemon(await mkdtemp(join(tmpdir(), "folklore-npm-")));
+    await daemon.cli("fleet", ...args);
     return daemon;
   }
 
@@ -98,9 +120,23 @@ export class Daemon {
     return assert.fail("the gateway did not start");
   }
 
+  /** @returns {Promise<{ pid: number, http: string, token: string }>} */
+  async notice() {
+    return JSON.parse(await readFile(join(this.home, "daemon.json"), "utf8"));
+  }
+
+  /** @param {string} name */
+  async stepsOf(name) {
+    const { http, token } = await this.notice();
+    const headers = { Authorization: `Bearer ${token}`, "Content-Type": "application/json" };
+    const body = JSON.stringify({ id: (await this.cli("why", name)).run.summary.id });
+    const response = await fetch(`http://${http}/v1/runs/show`, { method: "POST", headers, body });
+    return JSON.parse(await response.text()).steps;
+  }
+
   /** Ends the daemon as a crash would, and waits until it takes no connection. */
   async kill() {
-    const { pid, http } = JSON.parse(await readFile(join(this.home, "daemon.json"), "utf8"));
+    const { pid, http } = await this.notice();
     process.kill(pid, "SIGKILL");
     await until(() =>
       fetch(`http://${http}/healthz`).then(

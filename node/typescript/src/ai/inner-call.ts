@@ -29,7 +29,7 @@ export async function makeInnerCall(call: Call, surroundings: Surroundings): Pro
         return nested.onToolExecutionStart?.(event);
       },
     });
-    const result = modelOutput(responseMessages, call.id);
+    const result = modelOutput(responseMessages, call.id, surroundings.step.provider);
     if (result) {
       return { result };
     }
@@ -52,7 +52,7 @@ function nestedOptions(call: Call, { options, setup, step, tools, execution }: S
   const onEnd = options.onToolExecutionEnd ?? options.experimental_onToolCallFinish;
   const { timeout } = options;
   return {
-    model: standInModel(call, setup),
+    model: standInModel(call, setup, (error) => (step.tripwire = { error })),
     maxRetries: 0,
     instructions: step.instructions,
     providerOptions: step.providerOptions,

@@ -30,6 +30,9 @@ export function addScriptTool(options: CallOptions, setup: CallSetup): CallOptio
     tools: { ...tools, [SCRIPT_NAME]: scriptTool(options, setup, () => step) },
     activeTools: andScript(options.activeTools),
     prepareStep: async (before) => {
+      if (step.tripwire) {
+        throw step.tripwire.error;
+      }
       const prepared = await options.prepareStep?.(before);
       step = {
         model: prepared?.model ?? before.model,
@@ -44,7 +47,8 @@ export function addScriptTool(options: CallOptions, setup: CallSetup): CallOptio
     },
     onLanguageModelCallStart: (event) => {
       const declared = new Set(event.tools?.map((tool) => tool.name));
-      step = { ...step, callId: event.callId, offered: step.offered?.filter((name) => declared.has(name)) };
+      const offered = step.offered?.filter((name) => declared.has(name));
+      step = { ...step, callId: event.callId, provider: event.provider, offered };
       return onModelCall?.(event);
     },
   };
@@ -56,7 +60,8 @@ function stepBeforeFirstRequest(options: CallOptions): Step {
   const loaded = (options.activeTools ?? Object.keys(tools)).filter((name) => !tools[name]?.deferLoading);
   const offered = options.prepareStep ? undefined : loaded;
   const instructions = options.instructions ?? options.system;
-  return { model, instructions, runtimeContext, toolsContext, providerOptions, offered };
+  const provider = typeof model === "string" ? undefined : model.provider;
+  return { model, provider, instructions, runtimeContext, toolsContext, providerOptions, offered };
 }
 
 /** A step without tools stays without. */

@@ -18,16 +18,20 @@ const FINISH: Pick<Response, "finishReason" | "usage"> = {
   },
 };
 
-export function standInModel(call: Call, { middleware = [], isStreamed }: CallSetup): Model {
+/** @param onTripwire Gets what the middleware throws. */
+export function standInModel(call: Call, setup: CallSetup, onTripwire: (error: unknown) => void): Model {
   const proposer = proposingModel(call);
-  const guarded = wrapLanguageModel({ model: proposer, middleware });
+  const guarded = wrapLanguageModel({ model: proposer, middleware: setup.middleware ?? [] });
+  // A guardrail may be written for only the kind of request that the agent makes.
+  const respond = async (request: Request) =>
+    setup.isStreamed ? streamed(guarded, request) : guarded.doGenerate(request);
   return {
     ...proposer,
     async doGenerate(request) {
-      // A guardrail may be written for only the kind of request that the agent makes.
-      const { content, finishReason } = isStreamed
-        ? await streamed(guarded, request)
-        : await guarded.doGenerate(request);
+      const { content, finishReason } = await respond(request).catch((error: unknown) => {
+        onTripwire(error);
+        throw error;
+      });
       // Middleware may change the input. Any other call, such as one from a cache, is not the script's.
       const passed = content.find(
         (part) => part.type === "tool-call" && part.toolCallId === call.id && part.toolName === call.tool,

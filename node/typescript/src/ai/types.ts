@@ -31,6 +31,10 @@ export interface Step extends Pick<CallOptions, "model" | "instructions" | "runt
   toolsContext: unknown;
   /** The SDK's id of the whole call. Undefined before its first request. */
   callId?: string;
+  /** Such as "openai.chat". */
+  provider?: string | undefined;
   /** The names of the tools in the request. Undefined if they are not known. */
   offered: readonly string[] | undefined;
+  /** What the middleware has thrown at a script's call. It ends the run, as it would have for the model's own call. */
+  tripwire?: { error: unknown };
 }
