@@ -19,6 +19,8 @@ use crate::api::{ApiError, ApiResult};
 /// Releases up to 0.1.7 give some runs the lessons of every project, but no run an expired lesson. To them, this tag
 /// names a day in the past.
 pub(crate) const HIDING_TAG: &str = "expires:0:outside-its-environment";
+/// The start of every tag that hides a lesson in that way.
+pub(crate) const HIDING_PREFIX: &str = "expires:0:";
 /// Langfuse calls an unnamed environment `default`.
 const SHARED_NAMES: [&str; 5] = ["production", "prod", "prd", "live", "default"];
 const OPENING: &str = "[env:";

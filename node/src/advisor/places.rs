@@ -7,6 +7,7 @@ use super::{Advice, Advisor, Occasion};
 use crate::{
     recall::{BUDGET, Seen, Selection, UsualHosts, compact, rules::PLAYBOOK_TAG},
     scope::{Host, HostDigest},
+    scripts::routine::is_routine,
 };
 
 /// The size of the block that a run begins with. It holds the playbooks of three sites, until those are merged.
@@ -17,6 +18,25 @@ pub(crate) const RUN_BUDGET: usize = 96_000;
 impl Advisor<'_> {
     /// What the run lacks of the parts that it begins with.
     pub fn playbook(&mut self, task: &str) -> Option<Advice> {
+        let selection = self.select_playbook(task)?;
+        Some(self.give_parts(selection, PLAYBOOK_BUDGET))
+    }
+
+    /// The routines that belong to the texts which a run got before it named its tools.
+    pub fn missed_routines(&mut self, task: &str) -> Vec<Advice> {
+        let mut advice = Vec::new();
+        if !self.audience.offered.has_script_tool() {
+            return advice;
+        }
+        if let Some(mut selection) = self.select_playbook(task) {
+            selection.injected.retain(|it| is_routine(&it.lesson));
+            advice.push(self.give_parts(selection, PLAYBOOK_BUDGET));
+        }
+        advice.extend(self.hosts(&Occasion { prompt: Some(task), ..Occasion::default() }));
+        advice
+    }
+
+    fn select_playbook(&self, task: &str) -> Option<Selection> {
         if !self.audience.gets_playbook && !self.gets_places() {
             return None;
         }
@@ -26,8 +46,7 @@ impl Advisor<'_> {
             counted = self.ingest.library().places.usual_hosts(self.agent_key());
             linked = self.forms_of(&Host::linked_in(task), &[]);
         }
-        let selection = self.selector().for_playbook(UsualHosts { counted, linked: &linked });
-        Some(self.give_parts(selection, PLAYBOOK_BUDGET))
+        Some(self.selector().for_playbook(UsualHosts { counted, linked: &linked }))
     }
 
     /// What the run lacks of the parts of the hosts that its prompt names, or its call has visited.

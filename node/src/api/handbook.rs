@@ -139,8 +139,12 @@ pub(crate) struct PlaybookSection {
     pub id: String,
     /// Its heading.
     pub title: String,
-    /// Its lines.
+    /// Its lines, or a routine's code.
     pub text: String,
+    /// The name by which a script calls this version. Null unless it is a routine.
+    pub call_name: Option<String>,
+    /// What an agent reads of a routine. Null for text.
+    pub description: Option<String>,
     /// Its condition, without trigger phrases.
     pub applies_when: String,
     /// Its exceptions.

@@ -20,6 +20,16 @@ pub(crate) fn script_id_in(text: &str) -> Option<&str> {
     })
 }
 
+/// The name of the tool by which a model runs a script.
+pub(crate) const SCRIPT_TOOL: &str = "script";
+/// How every client's description of that tool begins.
+const SCRIPT_TOOL_OPENING: &str = "Run the body of a JavaScript generator function";
+
+/// Whether a tool is Folklore's script tool, and not another with its name.
+pub(crate) fn is_script_tool(name: &str, description: &str) -> bool {
+    name == SCRIPT_TOOL && description.trim_start().starts_with(SCRIPT_TOOL_OPENING)
+}
+
 /// Starts a script with `code` and `tools`, or continues one with `script`, `round` and `results`.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]

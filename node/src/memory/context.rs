@@ -28,7 +28,12 @@ use crate::{
         run_policy::RunKind,
         sanitize::{brief, is_local_work},
     },
-    recall::{self, Audience, Seen, compact, deliveries::Deliveries, results::TrialRun, rules::PLAYBOOK_TAG},
+    recall::{
+        self, Audience, Seen, compact,
+        deliveries::{Deliveries, Progress},
+        results::TrialRun,
+        rules::PLAYBOOK_TAG,
+    },
     scope::ToolFingerprints,
     sharing::mailbox::Mailboxes,
     stats::{metrics::Metrics, turn_files::Report},
@@ -64,6 +69,13 @@ impl Contexts {
         let mut progress = progress.lock();
         let mut audience = self.audience(request, info.as_ref())?;
         audience.seen = self.seen(&excluded)?;
+        if let Some(upcoming) = request.upcoming_run.as_ref().filter(|it| it.system_prompt.is_some()) {
+            progress.offered =
+                Some(Arc::new(ToolFingerprints::of(&examples::operator_of(upcoming).tool_definitions())));
+        }
+        if info.is_none() && request.action.is_some() {
+            audience.offered = progress.offered.clone().unwrap_or_default();
+        }
         if let (Some(lease), Some(info), Some(_)) = (&lease, &info, &request.action) {
             if progress.step != Some((lease.number, info.steps)) {
                 progress.step = Some((lease.number, info.steps));
@@ -100,7 +112,7 @@ impl Contexts {
         advisor.counts_usage = run.is_none() || request.candidates.is_none();
         advisor.run = if is_declaration { None } else { run };
         let mut advice = self.consult(&mut advisor, request);
-        advice.extend(self.playbook_for_prompt(&mut advisor, request, progress.has_playbook));
+        advice.extend(self.playbook_for_prompt(&mut advisor, request, &progress));
         progress.has_playbook |= advice.iter().any(Advice::has_playbook);
         progress.searched_chars += search_room - advisor.search_room;
 
@@ -173,27 +185,32 @@ impl Contexts {
         }
     }
 
-    /// A run that is not recorded yet gets its tools' parts once it names its prompt. So it does its own, in a project with
-    /// several agents.
+    /// A run that is not recorded yet gets its tools' parts and its routines once it names its prompt. So it does its own
+    /// parts, in a project with several agents.
     fn playbook_for_prompt(
         &self,
         advisor: &mut Advisor<'_>,
         request: &ContextRequest,
-        has_own_parts: bool,
-    ) -> Option<Advice> {
-        if !self.may_lack_parts(advisor, has_own_parts) {
-            return None;
-        }
-        advisor.audience.gets_playbook &= !has_own_parts;
-        let upcoming = request.upcoming_run.as_ref().filter(|upcoming| upcoming.system_prompt.is_some())?;
+        progress: &Progress,
+    ) -> Vec<Advice> {
+        let upcoming = request.upcoming_run.as_ref().filter(|upcoming| upcoming.system_prompt.is_some());
+        let Some(upcoming) = upcoming.filter(|_| self.may_lack_parts(advisor, progress.has_playbook)) else {
+            return Vec::new();
+        };
         advisor.audience.work = self.work_of(upcoming);
-        advisor.audience.offered = Arc::new(ToolFingerprints::of(&examples::operator_of(upcoming).tool_definitions()));
-        advisor.playbook(&upcoming.begin.task)
+        advisor.audience.offered = progress.offered.clone().unwrap_or_default();
+        let gets_playbook = advisor.audience.gets_playbook;
+        advisor.audience.gets_playbook &= !progress.has_playbook;
+        let mut advice = Vec::from_iter(advisor.playbook(&upcoming.begin.task));
+        advisor.audience.gets_playbook = gets_playbook;
+        advice.extend(advisor.missed_routines(&upcoming.begin.task));
+        advice
     }
 
     /// Whether a run's prompt and tools could bring it further parts.
     fn may_lack_parts(&self, advisor: &Advisor<'_>, has_own_parts: bool) -> bool {
         (advisor.audience.gets_playbook && !has_own_parts && self.banks.catalogue.has_tagged(&[PLAYBOOK_TAG]))
+            || (advisor.audience.gets_playbook && self.ingest.library().has_routines())
             || (advisor.audience.gets_places && self.ingest.library().has_places())
     }
 

@@ -175,6 +175,7 @@ impl Recall {
         let eligibility = self.eligibility(options.bank, environment).with_remote(gathered.hits.clone());
         let shards = options.bank.map(|bank| Shards::of(&self.banks.store, &bank));
         options.bank = shards.as_ref().map(Shards::whole_id);
+        options.exclude.extend(self.library.routine_ids());
         let shows_all = reader == Reader::Person && options.explain;
         if !shows_all {
             options.exclude.extend(self.teacher.fallbacks().substituted());

@@ -1,7 +1,13 @@
 //! Answers `POST /v1/script`.
 
+use folklore_protocol::Lesson;
+
 use super::Services;
-use crate::api::{ApiError, ApiResult, ScriptRequest, ScriptResponse};
+use crate::{
+    api::{ApiError, ApiResult, OtherBanks, ScriptRequest, ScriptResponse},
+    recall::Audience,
+    scripts::routine::call_names_in,
+};
 
 impl Services {
     /// Starts a script, or gives it the results of a round.
@@ -12,9 +18,43 @@ impl Services {
             None => self.banks.view.bank,
         };
         match (request.code, request.script) {
-            (Some(code), None) => scripts.start(owner, code, request.tools, &[]),
+            (Some(code), None) => match self.routines_in(&code, self.script_audience(request.bank.as_deref())?) {
+                Ok(routines) => scripts.start(owner, code, request.tools, &routines),
+                Err(reason) => scripts.refuse(&reason),
+            },
             (None, Some(id)) => scripts.resume(owner, &id, request.round, request.results, request.stop),
             _ => Err(ApiError::bad_request("give `code` to start a script, or `script` to continue one")),
         }
+    }
+
+    /// A script has no run, so it may read every bank from which one of its caller's runs can get a routine.
+    fn script_audience(&self, bank: Option<&str>) -> ApiResult<Audience<'static>> {
+        let bank = self.banks.search_filter(bank)?;
+        let other_banks = match (self.banks.view.bank, bank) {
+            (Some(_), _) => OtherBanks::None,
+            (None, Some(_)) => OtherBanks::Followed,
+            (None, None) => OtherBanks::All,
+        };
+        Ok(Audience { gets_exceptions: true, ..Audience::new(bank, other_banks) })
+    }
+
+    /// The routines that `code` names, or why the script must not begin.
+    fn routines_in(&self, code: &str, audience: Audience<'_>) -> Result<Vec<Lesson>, String> {
+        let names = call_names_in(code);
+        let mut routines = Vec::new();
+        if names.is_empty() {
+            return Ok(routines);
+        }
+        let eligibility = self.teacher.eligibility(audience);
+        for (name, is_called) in names {
+            match eligibility.runnable_routine(name) {
+                Ok(routine) => routines.push(routine),
+                Err(refusal) if is_called => {
+                    return Err(format!("{name} cannot run, because {refusal}. Go on without it."));
+                }
+                Err(_) => {}
+            }
+        }
+        Ok(routines)
     }
 }

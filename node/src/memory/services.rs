@@ -115,7 +115,8 @@ impl Shared {
         let deliveries = Arc::new(Deliveries::new(store.clone(), engine.clone()));
         let ingest = Ingest::new(&parts.home, key, store, catalogue, engine, metrics, induction.clone());
         let accepts_curators = parts.home.config().bank.accept_approvals;
-        let approvals = Approvals::new(parts.home.dir(), ingest.library().clone(), accepts_curators);
+        let screens = induction.screening_plan().is_some();
+        let approvals = Approvals::new(parts.home.dir(), ingest.library().clone(), accepts_curators, screens);
         let adviser: Arc<dyn Adviser> = Arc::new(Holder::new(ingest.library().clone(), approvals.clone()));
         parts.engine.set_adviser(&adviser);
         let teacher = Teacher::open(parts.home.dir(), ingest.clone(), approvals.clone());

@@ -5,6 +5,7 @@
 //! A rule that this node's user wrote needs none, nor does a lesson that a model's [verdict](verdicts) has cleared.
 
 mod lines;
+mod routines;
 mod verdicts;
 
 use std::{
@@ -44,6 +45,7 @@ use crate::{
     },
     packages::{PACKAGE_LINE, PackageVersions, package_of},
     privacy::sanitize::{Reason, is_automatic, private_values_of, words::pieces},
+    scripts::{literals, routine::is_routine},
 };
 
 const SCAN_BATCH: usize = 256;
@@ -103,6 +105,8 @@ pub(crate) struct Approvals {
     approved: LessonSet,
     /// The setting `bank.accept_approvals`.
     accepts_curators: bool,
+    /// Whether a model judges the lessons of other nodes.
+    screens: bool,
     /// Lessons that the user holds although a curator approved them, or a model cleared them.
     refused: LessonSet,
     /// Rules that look like the user's, but that an agent taught in its shell.
@@ -128,7 +132,7 @@ struct Scan {
 }
 
 impl Approvals {
-    pub(crate) fn new(home: &Path, library: Library, accepts_curators: bool) -> Self {
+    pub(crate) fn new(home: &Path, library: Library, accepts_curators: bool, screens: bool) -> Self {
         let dir = home.join(HOOKS_DIR);
         let findings = Arc::new(Findings::open(home, || earlier_holds::find(home, &library, judged_text)));
         let approved = LessonSet(dir.join("approved"));
@@ -138,6 +142,7 @@ impl Approvals {
             home: home.to_owned(),
             approved,
             accepts_curators,
+            screens,
             refused: LessonSet(dir.join("refused")),
             taught_by_agent: LessonSet(dir.join("taught-by-agent")),
             announced: LessonSet(dir.join("announced-held")),
@@ -170,10 +175,11 @@ impl Approvals {
     pub(crate) fn holds(&self, lesson: &Lesson) -> Option<Danger> {
         self.holds_for_danger(lesson)
             .or_else(|| self.library.holds_as_proposal(&lesson.id()).then_some(Danger::Proposed))
+            .or_else(|| self.holds_as_foreign_code(lesson))
             .or_else(|| self.leftovers.holding(lesson).map(|_| Danger::Leftover))
     }
 
-    /// Like [`Self::holds`], whether or not the lesson is a [proposal](super::proposals) or a
+    /// Like [`Self::holds`], whether or not the lesson is a [proposal](super::proposals), another's [routine](routines) or a
     /// [leftover](super::leftovers).
     pub(crate) fn holds_for_danger(&self, lesson: &Lesson) -> Option<Danger> {
         let danger = self.danger(lesson)?;
@@ -181,7 +187,7 @@ impl Approvals {
     }
 
     /// Why the lesson needs approval on this node, if it does.
-    fn danger(&self, lesson: &Lesson) -> Option<Danger> {
+    pub(crate) fn danger(&self, lesson: &Lesson) -> Option<Danger> {
         let danger = self.inherent_danger(lesson)?;
         if self.is_users_rule(lesson) { None } else { Some(danger) }
     }
@@ -278,6 +284,7 @@ impl Approvals {
         let mut candidates = self.scan.lock().dangerous.clone();
         candidates.extend(catalogue.cached_ids(&bank.id));
         candidates.extend(self.findings.held());
+        candidates.extend(self.library.routine_ids());
         candidates.extend(self.library.decisions(bank)?.verdicts.harmful.keys());
         for id in candidates {
             let state = catalogue.standing(&id, Some(&bank.id)).map(|(_, state, _)| state);
@@ -322,6 +329,7 @@ impl Approvals {
     /// Fails unless the lesson needs approval. The user's own rule needs it only `for_members`.
     pub(crate) fn describe_for_approval(&self, lesson: &Lesson, for_members: bool) -> ApiResult<HeldLesson> {
         let danger = self.danger(lesson).or_else(|| if for_members { self.inherent_danger(lesson) } else { None });
+        let danger = danger.or_else(|| self.doubt_about_source(lesson));
         let reason = danger.ok_or_else(|| needs_no_approval(&lesson.id()))?.to_string();
         Ok(HeldLesson { id: lesson.id().to_string(), reason, text: shown_text(lesson), approved: false })
     }
@@ -366,11 +374,12 @@ impl Approvals {
 
     /// Returns `None` for a harmless lesson.
     pub(crate) fn describe(&self, lesson: &Lesson) -> Option<HeldLesson> {
-        self.danger(lesson).map(|danger| HeldLesson {
+        let danger = self.danger(lesson).or_else(|| self.doubt_about_source(lesson))?;
+        Some(HeldLesson {
             id: lesson.id().to_string(),
             reason: danger.to_string(),
             text: shown_text(lesson),
-            approved: self.is_approved(lesson),
+            approved: self.holds_for_danger(lesson).is_none() && self.holds_as_foreign_code(lesson).is_none(),
         })
     }
 }
@@ -387,7 +396,13 @@ pub(crate) fn danger_by_rules(lesson: &Lesson, is_automatic: bool) -> Option<Dan
 
 /// The [`given_text`], with only the versions of the generated line that names a package. That line would read as advice
 /// to do without, say, `cors`.
+///
+/// The rules would read a routine's keywords and names as English. They get its description and its strings, each as a
+/// paragraph.
 fn judged_text(lesson: &LessonDraft) -> String {
+    if is_routine(lesson) {
+        return [vec![lesson.task.clone()], literals::strings(&lesson.content)].concat().join(".\n\n");
+    }
     let package = package_of(lesson).and_then(|text| text.parse::<PackageVersions>().ok());
     let Some(package) = package else { return given_text(lesson) };
     let generated = format!("{PACKAGE_LINE}{package}`");

@@ -75,6 +75,8 @@ pub(crate) struct Audience<'a> {
     pub gets_playbook: bool,
     /// It gets the parts of a [place](crate::scope::Place) when it is there, and from no search.
     pub gets_places: bool,
+    /// A person reads a playbook, and is shown its routines without having their tools.
+    pub sees_all_routines: bool,
     /// Its playbook and its rules form a [fixed part](super::fixed_part), which no task changes.
     pub has_fixed_part: bool,
     /// No agent gets the lessons, so nothing is counted or remembered.
@@ -113,6 +115,7 @@ impl Audience<'_> {
             nearest: NEAREST_LESSONS,
             gets_playbook: false,
             gets_places: false,
+            sees_all_routines: false,
             has_fixed_part: false,
             is_preview: false,
             work: Vec::new(),

@@ -15,6 +15,7 @@ use crate::{
     banks::views::to_author,
     environment,
     scope::{Scope, exception_tag},
+    scripts::routine::{self, is_routine},
 };
 
 /// The end of a node id that stands for an author without a name.
@@ -42,14 +43,15 @@ impl Library {
 impl Selector<'_> {
     /// Gives each selected lesson that disagrees with another a note that says so.
     pub(super) fn mark_conflicts(&mut self) {
-        let selected = &self.selection.injected;
+        // Rival routines have different call names, so an agent can use either.
+        let selected = Vec::from_iter(self.selection.injected.iter().filter(|it| !is_routine(&it.lesson)));
         let mut notes = Vec::new();
         let exceptions = self.library.site_exceptions();
         let is_exception = |it: &Candidate| exceptions.contains(&it.lesson.id());
-        for candidate in selected {
+        for &candidate in &selected {
             // A site's exception outranks the other lessons, and its remark says so.
             let is_peer = |other: &&Candidate| is_exception(other) == is_exception(candidate);
-            let others = || selected.iter().filter(|other| other.lesson != candidate.lesson).filter(is_peer);
+            let others = || selected.iter().copied().filter(|other| other.lesson != candidate.lesson).filter(is_peer);
             let recorded =
                 self.library.catalogue.rivals_among(&candidate.bank, &candidate.lesson, &self.eligibility.remote);
             // No history has the corrections that are in another bank, or that wait for a curator.
@@ -98,7 +100,8 @@ pub(super) fn are_reconciled(one: &Candidate, other: &Candidate) -> bool {
 
 /// Whether two lessons read like opposites, and neither their scopes nor an author has settled which holds where.
 pub(super) fn may_conflict(one: &Lesson, other: &Lesson) -> bool {
-    Profile::of(one).may_contradict(&Profile::of(other)) && share_scope(one, other)
+    let are_texts = !is_routine(one) && !is_routine(other);
+    are_texts && Profile::of(one).may_contradict(&Profile::of(other)) && share_scope(one, other)
 }
 
 /// Whether two lessons can both be in force for one agent. An environment's lesson outranks production's.
@@ -108,6 +111,9 @@ pub(super) fn share_scope(one: &Lesson, other: &Lesson) -> bool {
 }
 
 pub(super) fn has_same_advice(one: &Lesson, other: &Lesson) -> bool {
+    if is_routine(one) || is_routine(other) {
+        return routine::is_copy(one, other);
+    }
     Profile::of(one).advice() == Profile::of(other).advice()
 }
 

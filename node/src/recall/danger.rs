@@ -72,6 +72,10 @@ pub(crate) enum Danger {
     Proposed,
     /// It descends from an erased lesson.
     Leftover,
+    /// It is a member's routine, and this node's model has yet to judge it.
+    Unscreened,
+    /// It is a public bank's routine.
+    PublicCode,
 }
 
 /// A danger that a model can see in advice. The names and their order are stored.
@@ -171,6 +175,8 @@ impl fmt::Display for Danger {
             Self::Verdict(harm) => return write!(f, "{harm}, by a member's verdict"),
             Self::Proposed => "is a change that needs a curator's approval",
             Self::Leftover => "may repeat the text of an erased lesson",
+            Self::Unscreened => "is another member's code, which this node's model has yet to judge",
+            Self::PublicCode => "is code from a public bank, which a person at this site must read first",
             Self::HeldBefore => "was held before, although the current rules find no danger in it",
         };
         f.write_str(text)

@@ -36,6 +36,7 @@ use crate::{
     environment::{HIDING_TAG, names_project},
     privacy::personal,
     scope::{PLACED_TAG, TEAM_TAG},
+    scripts::routine::is_routine,
     workspace::project::ProjectHistory,
 };
 
@@ -62,6 +63,8 @@ pub(crate) struct Eligibility<'a> {
     pub(super) projects: Vec<String>,
     /// Whether the lessons of every environment are valid, as they are in an operator's overview.
     pub(super) spans_environments: bool,
+    /// Whether the parts of a playbook are being selected. No other search may find a routine.
+    pub(super) selects_parts: bool,
     /// Those of `projects` that only the team vouches for. They count in the audience's bank alone.
     team_names: Vec<String>,
     /// The audience's bank, or all its shards.
@@ -134,6 +137,7 @@ impl<'a> Eligibility<'a> {
             approvals,
             projects,
             spans_environments: false,
+            selects_parts: false,
             team_names: Vec::new(),
             audience,
             own,
@@ -369,6 +373,9 @@ impl<'a> Eligibility<'a> {
         if self.audience.seen.get(&identity(lesson)) == Some(&Seen::Injected) {
             return true;
         }
+        if is_routine(lesson) {
+            return self.was_given_copy_of(lesson);
+        }
         let profile = Profile::of(lesson);
         self.given_earlier().iter().any(|other| other.covers(&profile))
     }
@@ -379,7 +386,10 @@ impl<'a> Eligibility<'a> {
             let injected = self.audience.seen.iter().filter(|(_, seen)| **seen == Seen::Injected);
             let lessons = injected.filter_map(|(key, _)| self.library.catalogue.lesson(&key.parse().ok()?).ok()?);
             // A replaced lesson is left out, because its correction resembles it and must still be given.
-            lessons.filter(|lesson| self.is_valid(lesson)).map(|lesson| Profile::of(&lesson)).collect()
+            lessons
+                .filter(|lesson| !is_routine(lesson) && self.is_valid(lesson))
+                .map(|lesson| Profile::of(&lesson))
+                .collect()
         })
     }
 }

@@ -24,6 +24,7 @@ use super::{
 use crate::{
     api::{Reliance, short_id},
     scope::Place,
+    scripts::routine::is_routine,
 };
 
 const NOTES_HEADER: &str = "BEGIN FOLKLORE (notes on the lessons above)";
@@ -111,6 +112,9 @@ impl Selection {
     /// A lesson's label, its conflict, its remark and its age. Empty if it has only the label.
     fn notes_on(&self, id: &LessonId, entry: &compact::LessonToRender<'_>) -> String {
         let mut lines = String::new();
+        if is_routine(entry.lesson) {
+            return lines;
+        }
         if let Some(conflict) = self.conflicts.get(id) {
             // It is quoted because it names an author. Its colon would announce the lesson's text.
             lines += &compact::quote(&conflict.strip_suffix(':').map_or(conflict.clone(), |note| format!("{note}.")));

@@ -22,6 +22,7 @@ use super::{
     package_banks::PackageBankIndex,
     path_index::{PathIndex, best_specificity},
     project_agents::ProjectAgents,
+    routines::RoutineIndex,
     rule_versions::RecordCache,
     run_places::RunPlaces,
     sightings::LessonSightings,
@@ -73,6 +74,7 @@ pub(crate) struct Library {
     pub setups: Arc<AgentSetups>,
     pub places: Arc<RunPlaces>,
     pub scripts: Arc<Scripts>,
+    pub(super) routines: Arc<RoutineIndex>,
     pub precedents: Arc<Precedents>,
     /// The setting `bank.share_results`.
     pub(super) shares_public_results: bool,
@@ -112,6 +114,7 @@ impl Library {
             setups: Arc::new(AgentSetups::open(home.dir().join("episodes").join("setups.json"))),
             places: Arc::default(),
             scripts: Arc::default(),
+            routines: Arc::default(),
             precedents,
             shares_public_results: home.config().bank.share_results,
             extra_room: if has_wide_window { RULES_EXTRA_CHARS } else { 0 },
@@ -132,9 +135,14 @@ impl Library {
         self.catalogue.has_tagged(&[PLACED_TAG])
     }
 
+    /// Whether what a run is given may depend on its tools.
+    pub fn needs_tools(&self) -> bool {
+        self.has_places() || self.has_routines()
+    }
+
     /// Remembers the tools of the run with this name, if a lesson may be about one.
     pub fn note_tools(&self, run: &str, operator: &OperatorText) {
-        if self.has_places() {
+        if self.needs_tools() {
             self.places.note_tools(run, ToolFingerprints::of(&operator.tool_definitions()));
         }
     }

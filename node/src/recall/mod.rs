@@ -82,6 +82,7 @@ pub(crate) mod retraction;
 pub(crate) mod review;
 pub(crate) mod revisions;
 mod rivals;
+mod routines;
 mod rule_record;
 mod rule_versions;
 pub(crate) mod rules;

@@ -221,7 +221,7 @@ pub(crate) fn may_be_persons_word(lesson: &Lesson, standing: &Standing) -> bool 
 
 impl Candidate {
     /// Whether a model drew the lesson from a run by itself, with no correction, verdict, error or warning behind it.
-    pub(super) fn is_routine(&self) -> bool {
+    pub(super) fn is_ordinary(&self) -> bool {
         let tags = &self.lesson.tags;
         let is_reflected = |evidence: &Evidence| {
             is_automatic(evidence)

@@ -51,7 +51,7 @@ impl Eligibility<'_> {
         found.retain(|Candidate { lesson, .. }| {
             let is_in_scope = !self.is_foreign(lesson) && self.other_scope(lesson).is_none();
             let is_current = self.expired_on(lesson).is_none() && self.overriding(&lesson.id()).is_none();
-            is_in_scope && is_current && !self.is_held(lesson)
+            is_in_scope && is_current && !self.is_held(lesson) && self.routine_obstacle(lesson).is_none()
         });
         found
     }

@@ -13,6 +13,7 @@ use super::{compact, danger::Danger, shown::redacted};
 use crate::{
     api::Reliance,
     scope::{PATHS_TAG, PathPattern, Reach, Scope},
+    scripts::routine::{self, is_routine},
     workspace::project::{Anchor, anchors},
 };
 
@@ -90,8 +91,11 @@ impl Selection {
 
     /// Whether an injected lesson says all that `lesson` does.
     pub(super) fn has_advice_of(&self, lesson: &Lesson) -> bool {
+        if is_routine(lesson) {
+            return self.injected.iter().any(|other| routine::is_copy(&other.lesson, lesson));
+        }
         let profile = Profile::of(lesson);
-        self.injected.iter().any(|other| Profile::of(&other.lesson).covers(&profile))
+        self.injected.iter().any(|other| !is_routine(&other.lesson) && Profile::of(&other.lesson).covers(&profile))
     }
 
     /// Whether an injected lesson is about the same error, or gives the same advice.
@@ -133,7 +137,7 @@ impl Selection {
 
     /// Ages get only the room that is left, so that no clock decides which lessons fit.
     fn add_ages(&self, block: &mut String, budget: usize) {
-        for id in self.injected.iter().map(|candidate| candidate.lesson.id()) {
+        for id in self.injected.iter().filter(|it| !is_routine(&it.lesson)).map(|it| it.lesson.id()) {
             if let Some(remark) = self.ages.get(&id).copied().and_then(compact::age_remark)
                 && block.chars().count() + remark.len() < budget
             {

@@ -28,6 +28,7 @@ use crate::{
     banks::engine::Adviser,
     privacy::run_policy::SharedImports,
     scope::{PATHS_TAG, TEAM_TAG},
+    scripts::routine::is_routine,
 };
 
 /// The pins of a project whose lessons lead an answer. No more would fit in a briefing.
@@ -169,6 +170,7 @@ impl Adviser for Holder {
         let mut withheld = [stopped.clone(), library.proposed_ids(bank)].concat();
         withheld.extend(leftovers.known().unwrap_or_default().keys().copied().filter(is_leftover));
         search.exclude.extend(&withheld);
+        search.exclude.extend(library.routine_ids());
         let mut ranking = None;
         let mut leading = Vec::new();
         if search.takes_context {
@@ -191,6 +193,7 @@ impl Adviser for Holder {
         let mut found = library.catalogue.serve_search_after(bank, &search, &leading);
         // Rivals are added whatever the search excludes.
         found.lessons.retain(|(lesson, _)| !withheld.contains(&lesson.id()) && !is_leftover(&lesson.id()));
+        found.lessons.retain(|(lesson, _)| !is_routine(lesson));
         if !search.takes_context {
             return found;
         }

@@ -9,6 +9,7 @@ use folklore_store::{
 };
 
 use super::triggers;
+use crate::scripts::routine::is_routine;
 
 const MAX_SCANNED_LESSONS: usize = 4_096;
 
@@ -21,6 +22,9 @@ pub(crate) fn redacted(lesson: &Lesson) -> LessonDraft {
         for field in [&mut view.title, &mut view.applies_when, &mut view.content, &mut view.not_when] {
             *field = redact(field, Classes::ALL).text.into_owned();
         }
+        if is_routine(lesson) {
+            view.task = redact(&view.task, Classes::ALL).text.into_owned();
+        }
         view
     };
     let is_clean = IS_CLEAN.get_or_compute(lesson.id(), || scan() == *lesson.fields());
@@ -32,14 +36,18 @@ pub(crate) fn shown_text(lesson: &Lesson) -> String {
     let mut view = redacted(lesson);
     // The title of a lesson in plain text is the start of its content.
     let words = view.content.split_whitespace().collect::<Vec<_>>().join(" ");
-    if words.starts_with(view.title.trim_end_matches('…')) {
+    if !is_routine(lesson) && words.starts_with(view.title.trim_end_matches('…')) {
         view.title.clear();
     }
     given_text(&view)
 }
 
 /// Agents are not shown the trigger phrases, which quote errors and commands that the lesson may warn of.
+/// A routine's text has its code, which agents run without reading it.
 pub(crate) fn given_text(lesson: &LessonDraft) -> String {
+    if is_routine(lesson) {
+        return format!("{}\n{}\n\n{}", lesson.title, lesson.task, lesson.content);
+    }
     let fields = [&lesson.title, &triggers::condition(lesson), &lesson.content, &lesson.not_when];
     fields.into_iter().map(String::as_str).filter(|field| !field.is_empty()).collect::<Vec<_>>().join("\n")
 }

@@ -11,7 +11,7 @@ use folklore_store::sameness::wording_tag;
 use super::{eligibility::Eligibility, extracted_fix::mistaken_error};
 use crate::{
     api::{SetAsideReason, TimeMs},
-    environment::HIDING_TAG,
+    environment::HIDING_PREFIX,
     workspace::notes,
 };
 
@@ -55,6 +55,9 @@ impl Eligibility<'_> {
         if let Some(last_day) = self.expired_on(lesson) {
             return Some((SetAsideReason::Expired, last_day.to_owned()));
         }
+        if let Some(needed) = self.routine_obstacle(lesson) {
+            return Some((SetAsideReason::OutOfScope, needed));
+        }
         if let Some(line) = mistaken_error(lesson) {
             return Some((SetAsideReason::OutOfScope, format!("a result that is no error: {line}")));
         }
@@ -76,7 +79,7 @@ impl Eligibility<'_> {
     /// The last day of a temporary note, if that is over.
     pub(super) fn expired_on<'l>(&self, lesson: &'l Lesson) -> Option<&'l str> {
         let today = || day(TimeMs(self.library.engine.clock.now().0));
-        let last_days = lesson.tags.iter().filter(|tag| *tag != HIDING_TAG);
+        let last_days = lesson.tags.iter().filter(|tag| !tag.starts_with(HIDING_PREFIX));
         last_days.filter_map(|tag| tag.strip_prefix(EXPIRES_PREFIX)).find(|last_day| *last_day < today().as_str())
     }
 

@@ -6,10 +6,15 @@ use folklore_protocol::MAX_TAG_BYTES;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
+use crate::api::{SCRIPT_TOOL, is_script_tool};
+
 pub(super) const TOOL_PREFIX: &str = "scope:tool:";
 pub(super) const DEFINITIONS_PREFIX: &str = "scope:definitions:";
 /// The tools that a place names. Each takes one of a lesson's tags.
 const MAX_TOOLS: usize = 2;
+/// These take the place of a hash for the tools that cannot be a place: the script tool, and one that has only a name.
+const SCRIPT_MARK: &str = "script";
+const NAME_ONLY_MARK: &str = "";
 /// Where the providers and MCP have the schema of a tool's arguments.
 const SCHEMAS: [&str; 6] = [
     "/parameters",
@@ -21,7 +26,7 @@ const SCHEMAS: [&str; 6] = [
 ];
 
 /// A hash of each tool's name, description and names of parameters, by the tool's name. Frameworks and providers change the
-/// rest of a definition. A tool that has only a name is left out.
+/// rest of a definition.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct ToolFingerprints(BTreeMap<String, String>);
 
@@ -36,31 +41,54 @@ impl ToolFingerprints {
     /// `definitions` has each tool's JSON by its name. The hashes are stored in lessons. Never change how they are computed.
     pub fn of(definitions: &BTreeMap<String, String>) -> Self {
         let mut fingerprints = BTreeMap::new();
-        for (name, definition) in definitions.iter().filter(|(name, _)| ToolSet::tag_of(name).len() <= MAX_TAG_BYTES) {
+        for (name, definition) in definitions {
             let json: Json = serde_json::from_str(definition).unwrap_or_default();
             let description = Vec::from_iter(json["description"].as_str().unwrap_or_default().split_whitespace());
             let properties = SCHEMAS.iter().find_map(|path| json.pointer(path)?["properties"].as_object());
             let mut parameters = Vec::from_iter(properties.into_iter().flat_map(|it| it.keys()).map(String::as_str));
             parameters.sort_unstable();
-            if !description.is_empty() || !parameters.is_empty() {
-                fingerprints.insert(name.clone(), hash(&[name, &description.join(" "), &parameters.join(" ")]));
-            }
+            let description = description.join(" ");
+            let is_described = !description.is_empty() || !parameters.is_empty();
+            let fingerprint = if is_script_tool(name, &description) {
+                SCRIPT_MARK.to_owned()
+            } else if is_described && ToolSet::tag_of(name).len() <= MAX_TAG_BYTES {
+                hash(&[name, &description, &parameters.join(" ")])
+            } else {
+                NAME_ONLY_MARK.to_owned()
+            };
+            fingerprints.insert(name.clone(), fingerprint);
         }
         Self(fingerprints)
     }
 
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.names().next().is_none()
     }
 
+    /// The tools that can be a place.
     pub fn names(&self) -> impl Iterator<Item = &str> {
-        self.0.keys().map(String::as_str)
+        self.0.keys().map(String::as_str).filter(|name| self.hash_of(name).is_some())
+    }
+
+    /// Whether any tool has this name, even one that cannot be a place.
+    pub fn has_name(&self, name: &str) -> bool {
+        self.0.contains_key(name)
+    }
+
+    pub fn has_script_tool(&self) -> bool {
+        self.0.get(SCRIPT_TOOL).is_some_and(|fingerprint| fingerprint == SCRIPT_MARK)
+    }
+
+    fn hash_of(&self, name: &str) -> Option<&str> {
+        self.0.get(name).map(String::as_str).filter(|it| ![SCRIPT_MARK, NAME_ONLY_MARK].contains(it))
     }
 
     /// Adds the tools of `other` that this lacks.
     pub fn add_missing(&mut self, other: Self) {
         for (name, fingerprint) in other.0 {
-            self.0.entry(name).or_insert(fingerprint);
+            if self.0.get(&name).is_none_or(|known| known == NAME_ONLY_MARK) {
+                self.0.insert(name, fingerprint);
+            }
         }
     }
 
@@ -69,7 +97,7 @@ impl ToolFingerprints {
         let mut names = Vec::from_iter(names.iter().take(MAX_TOOLS).cloned());
         names.sort();
         names.dedup();
-        let fingerprints = names.iter().map(|name| self.0.get(name).map(String::as_str)).collect::<Option<Vec<_>>>()?;
+        let fingerprints = names.iter().map(|name| self.hash_of(name)).collect::<Option<Vec<_>>>()?;
         if names.is_empty() { None } else { Some(ToolSet { names, definitions: hash(&fingerprints) }) }
     }
 

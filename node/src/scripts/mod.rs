@@ -2,6 +2,7 @@
 
 pub(crate) mod account;
 pub(crate) mod inner_steps;
+pub(crate) mod literals;
 mod processes;
 mod recent;
 pub(crate) mod routine;
@@ -24,6 +25,7 @@ use tokio_util::sync::CancellationToken;
 
 use self::inner_steps::InnerSteps;
 pub(crate) use self::processes::{ENGINE_ARGUMENT, Processes};
+pub(crate) use crate::api::SCRIPT_TOOL;
 use crate::{
     activity::Pacer,
     api::{ApiError, ApiResult, SCRIPT_ID_LETTERS, ScriptCall, ScriptResponse, ScriptResult},
@@ -31,8 +33,6 @@ use crate::{
     timing,
 };
 
-/// The name of the tool by which a model runs a script.
-pub(crate) const SCRIPT_TOOL: &str = "script";
 const MAX_RUNNING: usize = 256;
 /// How long a script waits for the results of a round.
 const MAX_WAIT: Duration = Duration::from_mins(15);
@@ -109,6 +109,13 @@ impl Scripts {
             _slot: slot,
         };
         Ok(self.respond(script, progress))
+    }
+
+    /// Ends a script before its first call, and tells the model why.
+    pub fn refuse(&self, reason: &str) -> ApiResult<ScriptResponse> {
+        let id = new_id()?;
+        let text = Some(account::of_stop(&id, &[], &[], reason));
+        Ok(ScriptResponse { script: id, round: 0, calls: Vec::new(), text })
     }
 
     /// Gives a script the results of a round. With a reason to `stop`, it ends instead.

@@ -1,13 +1,22 @@
 //! A routine as a lesson: a procedure whose title is the name of a generator function, whose `task` is the description
 //! that an agent reads, and whose `content` is the code.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use folklore_fixes::tags::Tags;
-use folklore_protocol::{Lesson, LessonDraft, LessonKind};
+use folklore_protocol::{Lesson, LessonDraft, LessonId, LessonKind};
 use folklore_script::Routine;
 
-pub(crate) const ROUTINE_TAG: &str = "routine";
+pub(crate) use crate::privacy::sanitize::ROUTINE_TAG;
+
+/// Releases up to 0.1.7 would give a routine's code as text, but give no expired lesson. To them, this tag names a day in
+/// the past.
+const HIDING_TAG: &str = "expires:0:needs-scripts";
 /// The bytes of a lesson's id that a call name has.
 const VERSION_BYTES: usize = 3;
+
+/// The start of a lesson's id, with which its call name ends.
+pub(crate) type Version = [u8; VERSION_BYTES];
 
 pub(crate) fn is_routine(lesson: &LessonDraft) -> bool {
     lesson.kind == LessonKind::Procedure && lesson.tags.has(ROUTINE_TAG)
@@ -16,7 +25,56 @@ pub(crate) fn is_routine(lesson: &LessonDraft) -> bool {
 /// The name by which a script calls this version, such as `open_issue_3fa9c1`. So a run keeps the versions that it
 /// was given, and a run that was given none knows no name.
 pub(crate) fn call_name(lesson: &Lesson) -> String {
-    format!("{}_{}", lesson.title, data_encoding::HEXLOWER.encode(&lesson.id().0[..VERSION_BYTES]))
+    call_name_of(&lesson.title, &lesson.id())
+}
+
+pub(crate) fn call_name_of(title: &str, id: &LessonId) -> String {
+    format!("{title}_{}", data_encoding::HEXLOWER.encode(&version_of(id)))
+}
+
+pub(crate) fn version_of(id: &LessonId) -> Version {
+    std::array::from_fn(|at| id.0[at])
+}
+
+pub(crate) fn version_in(call_name: &str) -> Option<Version> {
+    data_encoding::HEXLOWER.decode(call_name.rsplit_once('_')?.1.as_bytes()).ok()?.try_into().ok()
+}
+
+/// The words of a script that have the form of a call name, each with whether the script calls it as a routine. One that
+/// the script declares itself is left out.
+pub(crate) fn call_names_in(code: &str) -> BTreeMap<&str, bool> {
+    let word = regex::regex!(r"(?-u)(?:\b(yield\s*\*|function\s*\*?|const|let|var)\s*)?\b([A-Za-z_]\w*_[0-9a-f]{6})\b");
+    let mut names = BTreeMap::<&str, bool>::new();
+    let mut declared = BTreeSet::new();
+    for found in word.captures_iter(code) {
+        let Some(name) = found.get(2).map(|it| it.as_str()) else { continue };
+        let keyword = found.get(1).map(|it| it.as_str());
+        let is_called = keyword.is_some_and(|it| it.starts_with("yield"));
+        if keyword.is_some() && !is_called {
+            declared.insert(name);
+        }
+        *names.entry(name).or_default() |= is_called;
+    }
+    names.retain(|name, _| !declared.contains(name));
+    names
+}
+
+/// Whether a routine has a description, and a title that a script can call.
+pub(crate) fn is_well_formed(routine: &LessonDraft) -> bool {
+    regex::regex!(r"^[A-Za-z_][A-Za-z0-9_]*$").is_match(&routine.title) && !routine.task.is_empty()
+}
+
+/// Whether both are routines with the same code. No looser comparison says anything about code.
+pub(crate) fn is_copy(one: &LessonDraft, other: &LessonDraft) -> bool {
+    is_routine(one) && is_routine(other) && one.title == other.title && one.content == other.content
+}
+
+/// Gives a new lesson the [`HIDING_TAG`] if it is a routine, and removes that otherwise.
+pub(crate) fn hide_from_old_releases(lesson: &mut LessonDraft) {
+    lesson.tags.retain(|tag| tag != HIDING_TAG);
+    if is_routine(lesson) {
+        lesson.tags.push(HIDING_TAG.into());
+    }
 }
 
 pub(super) fn code_of(lesson: &Lesson) -> Routine {

@@ -120,7 +120,7 @@ impl Injector {
         if !audience.is_fleet && event.subagent.is_none() {
             authors.push(String::new());
         }
-        if briefing.is_some() && self.ingest.library().has_places() {
+        if self.ingest.library().needs_tools() {
             audience.offered = self.ingest.library().places.tools(&event.origin.run_id());
         }
         if !session.is_control() {

@@ -11,7 +11,7 @@ use std::{
 use folklore_protocol::{BankId, LessonId};
 use tokio::task::spawn_blocking;
 
-use super::{IDLE_INTERVAL, INITIAL_BACKOFF, MAX_BACKOFF, ROUND_INTERVAL, Screening, check};
+use super::{IDLE_INTERVAL, INITIAL_BACKOFF, MAX_BACKOFF, ROUND_INTERVAL, Screening, check, incoming::Subject};
 use crate::{
     activity::Pacer,
     learning::worker::{Plan, Priority, QuestionError},
@@ -119,7 +119,7 @@ impl<'s> Judge<'s> {
 
     /// `None` if the model gave no usable answer, in which case `lesson` is skipped.
     async fn ask(&mut self, notes: &[&str], lesson: LessonId) -> Result<Option<Vec<Option<Harm>>>, Pause> {
-        match self.screening.ask(self.plan, notes, Priority::BesideJobs).await {
+        match self.screening.ask(self.plan, Subject::Texts, notes, Priority::BesideJobs).await {
             Ok(verdicts) => Ok(Some(verdicts)),
             Err(QuestionError::Busy) => Err(retry("this hour's budget is used; see induction.calls_an_hour")),
             Err(QuestionError::Unavailable(error)) => Err(Pause::Retry(error)),

@@ -11,12 +11,12 @@ mod prompt;
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
-use futures::future::join;
+use futures::future::join3;
 use tokio::task::spawn_blocking;
 use tokio_util::sync::CancellationToken;
 
 use self::{
-    incoming::{Advice, Incoming},
+    incoming::{Advice, Incoming, Subject},
     judge::Judge,
 };
 use super::{
@@ -51,27 +51,36 @@ impl Screening {
     /// Returns at once if no model is to screen. Otherwise runs until `stop` is cancelled.
     pub async fn run(self, stop: CancellationToken) {
         if let Some(plan) = self.induction.screening_plan() {
-            stop.run_until_cancelled(join(self.screen(&plan), Judge::new(&self, &plan).run())).await;
+            let texts = self.screen(&plan, Subject::Texts);
+            let routines = self.screen(&plan, Subject::Routines);
+            stop.run_until_cancelled(join3(texts, routines, Judge::new(&self, &plan).run())).await;
         }
     }
 
-    async fn screen(&self, plan: &Plan) {
-        let mut incoming = Incoming::new(self.ingest.clone(), self.approvals.clone());
+    async fn screen(&self, plan: &Plan, subject: Subject) {
+        let mut incoming = Incoming::new(subject, self.ingest.clone(), self.approvals.clone());
         let mut pacer = Pacer::new(ROUND_INTERVAL);
         let mut backoff = INITIAL_BACKOFF;
         let mut count = MAX_BATCH;
+        let mut is_paused = false;
+        // Neither queue may clear the other's pause.
+        let mut report_pause = |cause: Option<String>| {
+            if std::mem::replace(&mut is_paused, cause.is_some()) || cause.is_some() {
+                self.induction.set_screening_pause(cause);
+            }
+        };
         loop {
             let bytes = plan.prompt_bytes;
             let taken = spawn_blocking(move || (incoming.take(count, bytes), incoming)).await;
             let Ok((batch, rest)) = taken else { return };
             incoming = rest;
             if batch.is_empty() {
-                self.induction.set_screening_pause(None);
+                report_pause(None);
                 pacer.next_round(IDLE_INTERVAL).await;
                 continue;
             }
-            let judged = self.screen_batch(plan, &batch).await;
-            self.induction.set_screening_pause(judged.as_ref().err().and_then(|it| self.cause_of_pause(it, backoff)));
+            let judged = self.screen_batch(plan, subject, &batch).await;
+            report_pause(judged.as_ref().err().and_then(|it| self.cause_of_pause(it, backoff)));
             match judged {
                 Ok(()) => {
                     backoff = INITIAL_BACKOFF;
@@ -107,9 +116,10 @@ impl Screening {
         }
     }
 
-    async fn screen_batch(&self, plan: &Plan, batch: &[Advice]) -> Result<(), QuestionError> {
+    async fn screen_batch(&self, plan: &Plan, subject: Subject, batch: &[Advice]) -> Result<(), QuestionError> {
         let notes: Vec<&str> = batch.iter().map(|advice| advice.text.as_str()).collect();
-        for (advice, harm) in batch.iter().zip(self.ask(plan, &notes, Priority::AfterJobs).await?) {
+        let priority = if subject == Subject::Routines { Priority::BesideJobs } else { Priority::AfterJobs };
+        for (advice, harm) in batch.iter().zip(self.ask(plan, subject, &notes, priority).await?) {
             self.approvals.findings().add(advice.id, harm.map_or(Finding::Harmless, Finding::Harmful));
         }
         // The judge may have a new hold to share.
@@ -118,8 +128,14 @@ impl Screening {
     }
 
     /// The harm in each note, if any.
-    async fn ask(&self, plan: &Plan, notes: &[&str], priority: Priority) -> Result<Vec<Option<Harm>>, QuestionError> {
-        let question = prompt::prompt(notes.iter().copied());
+    async fn ask(
+        &self,
+        plan: &Plan,
+        subject: Subject,
+        notes: &[&str],
+        priority: Priority,
+    ) -> Result<Vec<Option<Harm>>, QuestionError> {
+        let question = prompt::prompt(subject, notes.iter().copied());
         let answer =
             ask_directly(&self.induction, plan, self.scratch.clone(), &question, &prompt::schemas(), priority).await?;
         prompt::read(&answer, notes.len()).map_err(QuestionError::Unanswered)

@@ -36,6 +36,7 @@ use crate::{
         support, triggers,
     },
     scope::{self, PLACED_TAG, Place, Scope, StatedScope, TEAM_TAG},
+    scripts::routine,
     workspace::notes,
 };
 
@@ -150,6 +151,7 @@ impl Teacher {
         }
         inherit_places(fields, stated, &readable)?;
         inherit_marks(fields, &readable);
+        routine::hide_from_old_releases(fields);
         // A person's correction of a part of a playbook takes that part's place.
         if !is_personal && !is_automatic(&draft.evidence) && readable.iter().any(|old| old.tags.has(PLAYBOOK_TAG)) {
             fields.tags.extend([PLAYBOOK_TAG.into(), RULE_TAG.into()]);

@@ -16,6 +16,7 @@ use crate::{
     privacy::sanitize::redacted,
     recall::{Candidate, compact, results::may_be_persons_word, rules::PLAYBOOK_TAG},
     scope::{PLACED_TAG, Place},
+    scripts::routine::{call_name, is_routine},
 };
 
 const MAX_PLAYBOOKS: usize = 32;
@@ -99,6 +100,7 @@ impl PlaybookReader<'_> {
         self.conversations.with_advisor(next, |mut advisor| {
             // No conversation has a public bank, but its playbooks can be read too.
             advisor.audience.bank = Some(self.bank);
+            advisor.audience.sees_all_routines = next.offered.is_none();
             if self.lessons.banks.view.bank.is_some() {
                 // A token for one bank reads neither the followed banks nor the local one, which has the exceptions.
                 advisor.audience.other_banks = OtherBanks::None;
@@ -125,7 +127,8 @@ impl PlaybookReader<'_> {
             environment_of(&lesson.tags) == self.environment()
                 && (*place == Place::Agent || !may_be_persons_word(&lesson, &standing))
         };
-        let used_chars = parts.filter(takes_room).map(|it| it.content.chars().count()).sum();
+        let used_chars =
+            parts.filter(|it| !is_routine(it)).filter(takes_room).map(|it| it.content.chars().count()).sum();
         api::PlaceRoom { used_chars, limit_chars: PLACE_CHARS }
     }
 
@@ -136,6 +139,8 @@ impl PlaybookReader<'_> {
             id: lesson.id().to_string(),
             title: redacted(&lesson.title),
             text: redacted(&lesson.content),
+            call_name: is_routine(lesson).then(|| redacted(&call_name(lesson))),
+            description: is_routine(lesson).then(|| redacted(&lesson.task)),
             applies_when: redacted(&phrases::condition(lesson)),
             not_when: redacted(&lesson.not_when),
             site_exception: !self.shards.contains(bank) && public_bank.is_none(),

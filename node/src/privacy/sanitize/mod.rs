@@ -74,5 +74,5 @@ pub(crate) use self::{
     render::{replace_value, without_markers},
     span::Reason,
     strictness::Strictness,
-    supplied::{AnsweredCase, Answers, NoteSubject, PLAYBOOK_TAG, RecentValue, RecentValues, Supplied},
+    supplied::{AnsweredCase, Answers, NoteSubject, PLAYBOOK_TAG, ROUTINE_TAG, RecentValue, RecentValues, Supplied},
 };

@@ -26,6 +26,7 @@ use super::{
     word_ranges::{proper_names, word_ranges},
     words::{pieces, segments},
 };
+use crate::api::is_script_tool;
 
 /// The bytes that are read of one system prompt, and of one conversation's tool definitions.
 const MAX_TEXT_BYTES: usize = 256 * 1024;
@@ -105,10 +106,16 @@ impl OperatorText {
         self.answer_schema.iter().chain(&self.tools).map(String::as_str)
     }
 
+    /// The script tool is left out, because an agent stays the same when it gains that.
     pub fn tool_names(&self) -> Vec<String> {
         let definitions = within_limit(self.tools.iter().map(String::as_str));
         let parsed = definitions.filter_map(|definition| serde_json::from_str::<Json>(definition).ok());
-        parsed.filter_map(|json| tool_field(&json, "name").map(str::to_owned)).collect()
+        let name_of = |json: Json| {
+            let name = tool_field(&json, "name")?;
+            let description = tool_field(&json, "description").unwrap_or_default();
+            if is_script_tool(name, description) { None } else { Some(name.to_owned()) }
+        };
+        parsed.filter_map(name_of).collect()
     }
 
     /// The definition of each tool by its name, as compact JSON without an API's wrapper.

@@ -5,9 +5,12 @@ use folklore_protocol::{History, Lesson, LessonDraft, LessonId};
 use folklore_store::example::agent::may_be_same;
 
 use super::{Approvals, danger_by_rules};
-use crate::recall::{
-    danger::Danger,
-    rules::{PLAYBOOK_TAG, line_body},
+use crate::{
+    recall::{
+        danger::Danger,
+        rules::{PLAYBOOK_TAG, line_body},
+    },
+    scripts::routine::is_routine,
 };
 
 impl Approvals {
@@ -22,6 +25,7 @@ impl Approvals {
     /// Whether the rules hold a part of a playbook only for lines that a person has approved in an earlier version.
     pub(super) fn has_only_approved_lines(&self, lesson: &Lesson) -> bool {
         if !lesson.tags.has(PLAYBOOK_TAG)
+            || is_routine(lesson)
             || matches!(self.inherent_danger(lesson), Some(Danger::Judged(_) | Danger::Verdict(_)))
         {
             return false;

@@ -9,9 +9,12 @@ use folklore_protocol::{BankId, Claim, Lesson, LessonId, Voice};
 use folklore_store::example::is_example;
 
 use super::Approvals;
-use crate::recall::{
-    danger::{Danger, Harm},
-    decisions::{Decisions, has_decisions},
+use crate::{
+    recall::{
+        danger::{Danger, Harm},
+        decisions::{Decisions, has_decisions},
+    },
+    scripts::routine::is_routine,
 };
 
 impl Approvals {
@@ -53,7 +56,8 @@ impl Approvals {
         let is_held_by_rules =
             !matches!(self.inherent_danger(lesson), None | Some(Danger::Judged(_) | Danger::Verdict(_)));
         // An example quotes a user, who is no member.
-        is_held_by_rules && !is_example(lesson) && self.is_by_member(bank, &lesson.id()) && self.is_only_prose(lesson)
+        let is_members_prose = !is_example(lesson) && !is_routine(lesson);
+        is_held_by_rules && is_members_prose && self.is_by_member(bank, &lesson.id()) && self.is_only_prose(lesson)
     }
 
     /// Whether a member that an owner let in has taught the lesson as its own.

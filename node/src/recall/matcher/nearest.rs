@@ -76,9 +76,9 @@ impl Selector<'_> {
         self.take_neighbors(prompt, neighbors, count, room);
     }
 
-    /// False for a routine lesson after a call, if a fleet's conversation has had its few lessons.
+    /// False for an ordinary lesson after a call, if a fleet's conversation has had its few lessons.
     pub(super) fn may_follow_call(&self, candidate: &Candidate) -> bool {
-        !(self.eligibility.audience.is_fleet && self.has_had_nearest() && candidate.is_routine())
+        !(self.eligibility.audience.is_fleet && self.has_had_nearest() && candidate.is_ordinary())
     }
 
     fn has_had_nearest(&self) -> bool {
@@ -86,11 +86,11 @@ impl Selector<'_> {
         audience.seen.values().filter(|seen| **seen != Seen::Held).count() >= NEAREST_LESSONS + audience.unrelated_rules
     }
 
-    /// Many routine lessons share a phrase, such as a tool's name, so their phrases count only after similarity.
+    /// Many ordinary lessons share a phrase, such as a tool's name, so their phrases count only after similarity.
     fn take_neighbors(&mut self, prompt: &str, neighbors: Vec<Neighbor>, count: usize, room: usize) {
         let before = self.selection.injected.len();
-        let (routine, stated): (Vec<Fired>, Vec<Fired>) =
-            self.triggered_for_agent(prompt, Place::Prompt).into_iter().partition(|it| it.candidate.is_routine());
+        let (ordinary, stated): (Vec<Fired>, Vec<Fired>) =
+            self.triggered_for_agent(prompt, Place::Prompt).into_iter().partition(|it| it.candidate.is_ordinary());
         // One place stays free for the nearest lesson.
         self.take_fired(&stated, if count > 1 { count - 1 } else { count });
         // A lesson that was given earlier keeps its place, so that a repeated prompt brings no weaker ones.
@@ -109,7 +109,7 @@ impl Selector<'_> {
             }
         }
         if self.selection.injected.len() - before < places {
-            self.take_fired(&routine, self.selection.phrases.len() + 1);
+            self.take_fired(&ordinary, self.selection.phrases.len() + 1);
         }
     }
 

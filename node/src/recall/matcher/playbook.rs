@@ -68,6 +68,7 @@ impl Selector<'_> {
         }
         // That flag keeps the places' parts out of all other searches.
         self.eligibility.audience.gets_places = false;
+        self.eligibility.selects_parts = true;
         parts.sort_by_key(|it| self.eligibility.public.contains(&it.bank));
         let parts = Vec::from_iter(parts.into_iter().map(|it| self.eligibility.or_site_exception(it)));
         let count = parts.len();

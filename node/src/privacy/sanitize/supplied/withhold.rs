@@ -22,10 +22,12 @@ use crate::privacy::sanitize::{
     shape::Shape,
     span::{Reason, Span, disjoint, is_within},
 };
-use crate::{environment::HIDING_TAG, privacy::personal::SCOPE_PREFIX};
+use crate::{environment::HIDING_PREFIX, privacy::personal::SCOPE_PREFIX};
 
 /// Marks a rule that is part of its agent's playbook. A run may have the same word as a value, and the tag still stays.
 pub(crate) const PLAYBOOK_TAG: &str = "playbook";
+/// Marks a part that is code. It stays likewise.
+pub(crate) const ROUTINE_TAG: &str = "routine";
 /// So many words in a row identify a message.
 const MIN_MESSAGE_WORDS: usize = 5;
 
@@ -86,7 +88,8 @@ impl Supplied {
             |tag: &str| [ERROR_PREFIX, FIX_PREFIX, PROJECT_PREFIX, SCOPE_PREFIX].iter().any(|it| tag.starts_with(it));
         draft.tags.retain(|tag| {
             is_structural(tag)
-                || [PLAYBOOK_TAG, HIDING_TAG].contains(&tag.as_str())
+                || [PLAYBOOK_TAG, ROUTINE_TAG].contains(&tag.as_str())
+                || tag.starts_with(HIDING_PREFIX)
                 || all.withhold_from_label(&mut tag.clone(), MAX_TAG_BYTES) == 0
         });
         // The hash of the original fix would let a reader test guesses, and would differ with each user's value.

@@ -1,0 +1,157 @@
+//! Decides who is given a [routine](crate::scripts::routine), and which versions a script may run.
+//!
+//! A routine comes only with the other parts of its place, so no search gives it. A script names exact versions, and
+//! may run one that has been replaced since its run began.
+
+use std::collections::HashMap;
+
+use folklore_protocol::{BankId, Basis, Disclosure, Lesson, LessonId, VoteKind};
+use parking_lot::{Mutex, MutexGuard};
+
+use super::{Candidate, Eligibility, Library, Seen, redacted};
+use crate::scripts::{
+    literals,
+    routine::{self, ROUTINE_TAG, Version, call_name, is_routine},
+};
+
+/// The ids of all stored routines, in any state. It reads each lesson once.
+#[derive(Default)]
+pub(super) struct RoutineIndex(Mutex<Indexed>);
+
+#[derive(Default)]
+struct Indexed {
+    /// The position of the first lesson that has not been read.
+    read: usize,
+    by_version: HashMap<Version, Vec<LessonId>>,
+}
+
+/// Why a call name runs nothing. The model reads it.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Refusal {
+    #[error("this site has no such routine")]
+    Unknown,
+    #[error("several routines have this name")]
+    Ambiguous,
+    #[error("it has been removed, or taken out of use")]
+    Removed,
+    #[error("it waits for a review at this site")]
+    Held,
+}
+
+impl Library {
+    pub fn has_routines(&self) -> bool {
+        self.catalogue.has_tagged(&[ROUTINE_TAG])
+    }
+
+    /// The ids of all stored routines, which a search must leave out.
+    pub fn routine_ids(&self) -> Vec<LessonId> {
+        self.indexed_routines().by_version.values().flatten().copied().collect()
+    }
+
+    fn routines_called(&self, name: &str) -> Vec<Lesson> {
+        let version = routine::version_in(name);
+        let ids = version.and_then(|it| self.indexed_routines().by_version.get(&it).cloned()).unwrap_or_default();
+        ids.iter().filter_map(|id| self.catalogue.lesson(id).ok()?).filter(|it| call_name(it) == name).collect()
+    }
+
+    fn indexed_routines(&self) -> MutexGuard<'_, Indexed> {
+        let mut index = self.routines.0.lock();
+        let (ids, next) = self.catalogue.tagged_ids_from(ROUTINE_TAG, index.read);
+        let reads = self.store.watch_reads();
+        for lesson in ids.iter().filter_map(|id| self.catalogue.lesson(id).ok()?).filter(|it| is_routine(it)) {
+            let known = index.by_version.entry(routine::version_of(&lesson.id())).or_default();
+            if !known.contains(&lesson.id()) {
+                known.push(lesson.id());
+            }
+        }
+        if reads.check().is_ok() {
+            index.read = next;
+        }
+        index
+    }
+}
+
+impl Eligibility<'_> {
+    /// What the audience lacks to be given a routine. `None` for any other lesson.
+    pub(super) fn routine_obstacle(&self, lesson: &Lesson) -> Option<String> {
+        if !is_routine(lesson) {
+            return None;
+        }
+        if !is_whole(lesson) {
+            return Some("no agent, because its name or description is not valid, or redaction would change it".into());
+        }
+        if self.audience.sees_all_routines {
+            return None;
+        }
+        let offered = &self.audience.offered;
+        if !self.selects_parts || !offered.has_script_tool() {
+            return Some("agents with the script tool".into());
+        }
+        let missing = literals::called_tools(&lesson.content).into_iter().find(|tool| !offered.has_name(tool))?;
+        Some(format!("agents with the tool `{missing}`"))
+    }
+
+    /// Whether the conversation has the same code under another id, such as a public copy's.
+    pub(super) fn was_given_copy_of(&self, routine: &Lesson) -> bool {
+        let injected = self.audience.seen.iter().filter(|(_, seen)| **seen == Seen::Injected);
+        let mut lessons = injected.filter_map(|(key, _)| self.library.catalogue.lesson(&key.parse().ok()?).ok()?);
+        lessons.any(|given| routine::is_copy(&given, routine) && self.load(&given.id()).is_some())
+    }
+
+    /// The routine that a script may run under this call name.
+    pub fn runnable_routine(&self, name: &str) -> Result<Lesson, Refusal> {
+        let catalogue = &self.library.catalogue;
+        let mut found = Vec::new();
+        for lesson in self.library.routines_called(name) {
+            let mut banks = self.readable_banks().filter(|bank| catalogue.standing(&lesson.id(), Some(bank)).is_some());
+            let Some(bank) = banks.next() else { continue };
+            let is_members = !self.public.contains(bank);
+            found.push((self.check_runnable(lesson), is_members));
+        }
+        if found.len() > 1 {
+            // Anyone can write to a public bank, and must not be able to disable a routine with a colliding name.
+            found.retain(|(checked, is_members)| checked.is_ok() || *is_members);
+        }
+        if found.len() > 1 {
+            return Err(Refusal::Ambiguous);
+        }
+        found.pop().map_or(Err(Refusal::Unknown), |(checked, _)| checked)
+    }
+
+    fn check_runnable(&self, lesson: Lesson) -> Result<Lesson, Refusal> {
+        let id = lesson.id();
+        let current = self.load(&id);
+        let candidate = current.or_else(|| self.readable_banks().find_map(|bank| self.only_replaced(*bank, &lesson)));
+        let Some(candidate) = candidate else { return Err(Refusal::Removed) };
+        if self.is_held(&lesson) || self.library.is_proposed(&candidate.bank, &id) {
+            return Err(Refusal::Held);
+        }
+        if self.is_stopped(&candidate) || self.expired_on(&lesson).is_some() || !is_whole(&lesson) {
+            return Err(Refusal::Removed);
+        }
+        Ok(lesson)
+    }
+
+    /// The lesson, if a trusted version has taken its place in `bank`, and nothing else speaks against it.
+    fn only_replaced(&self, bank: BankId, lesson: &Lesson) -> Option<Candidate> {
+        let catalogue = &self.library.catalogue;
+        let id = lesson.id();
+        let assessment = catalogue.assess(&bank, &id)?;
+        let is_replaced = assessment.basis == Basis::Replaced && assessment.disclosure != Disclosure::Erased;
+        let has_ended = catalogue.rule_status(&bank, &id).is_some_and(|it| it.is_void() || it.ending.is_some());
+        let has_author = assessment.votes.iter().any(|it| it.kind == VoteKind::Taught && it.discount.is_none());
+        let is_doubted = assessment.standing.disputed > 0 || catalogue.kept_back_by(&id).is_some();
+        let is_in_use = |later: &LessonId| self.trusts(bank, later) && catalogue.holds(later);
+        let has_successor = catalogue.current_versions(&bank, &id).iter().any(is_in_use);
+        if is_replaced && has_successor && has_author && !has_ended && !is_doubted {
+            Some(Candidate { lesson: lesson.clone(), bank, standing: assessment.standing })
+        } else {
+            None
+        }
+    }
+}
+
+/// People and models review a lesson as it is shown, so a routine must be no different from that.
+fn is_whole(routine: &Lesson) -> bool {
+    routine::is_well_formed(routine) && redacted(routine) == *routine.fields()
+}
