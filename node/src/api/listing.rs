@@ -164,6 +164,9 @@ pub(crate) struct ListedLesson {
     /// Whether it is personal, and so stays on this node.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub personal: bool,
+    /// For a routine, the name by which a script calls this version. Its `task` is its description.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub call_name: Option<String>,
     /// Id of the correction that agents get in its place.
     pub replaced_by: Option<String>,
     /// Ids of the other lessons that give the same advice in its project.
@@ -248,9 +251,9 @@ pub(crate) enum RemovalEffect {
 pub(crate) struct EditLessonRequest {
     /// Lesson id or prefix.
     pub id: String,
-    /// The new advice. The lesson's conditions, errors and project stay.
+    /// The new advice, or a routine's new code. The lesson's conditions, errors and project stay.
     pub content: String,
-    /// Defaults to the first sentence of `content`.
+    /// Defaults to the first sentence of `content`, or to a routine's present name.
     pub title: Option<String>,
     /// Bank name or id, if several hold the lesson. Required for a public bank.
     pub bank: Option<String>,

@@ -18,8 +18,11 @@ const CHECKSUM_DIGITS: usize = 12;
 pub struct RuleText {
     /// Its heading.
     pub title: String,
-    /// Its advice.
+    /// Its advice, or a routine's code.
     pub content: String,
+    /// What an agent reads of a routine. Empty for text.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub description: String,
     /// Its trigger phrases.
     pub when: Vec<String>,
     /// Its condition, without trigger phrases.
@@ -31,9 +34,15 @@ pub struct RuleText {
 impl RuleText {
     /// Ignores what editors change unasked: line endings, blank lines and trailing spaces.
     pub(crate) fn checksum(&self) -> String {
-        let Self { title, content, when, applies_when, not_when } = self;
+        let Self { title, content, description, when, applies_when, not_when } = self;
         let mut hasher = blake3::Hasher::new();
-        for field in [title, content, &when.join("\n"), applies_when, not_when] {
+        let when = when.join("\n");
+        let mut fields = vec![title, content, &when, applies_when, not_when];
+        // The files that earlier releases have exported keep their checksums.
+        if !description.is_empty() {
+            fields.push(description);
+        }
+        for field in fields {
             for line in normalise(field, Lines::Many).lines().map(str::trim_end).filter(|line| !line.is_empty()) {
                 hasher.update(line.as_bytes()).update(b"\n");
             }

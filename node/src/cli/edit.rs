@@ -29,7 +29,7 @@ const DEFAULT_EDITOR: &str = if cfg!(windows) { "notepad" } else { "vi" };
 pub(super) struct EditArgs {
     /// Lesson id, as 'folklore list' prints it
     id: String,
-    /// The new wording, or '-' to read it from stdin [default: open $VISUAL or $EDITOR]
+    /// The new wording or a routine's new code, or '-' to read it from stdin [default: open $VISUAL or $EDITOR]
     #[arg(conflicts_with = "dry_run")]
     text: Vec<String>,
     /// The new title [default: the first sentence]

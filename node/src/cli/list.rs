@@ -204,6 +204,7 @@ fn row(lesson: &ListedLesson) -> Vec<String> {
     let LessonSummary { id, title, state, .. } = &lesson.summary;
     let marks = [
         lesson.held.as_ref().map(|_| "[held] ".to_owned()),
+        lesson.call_name.as_ref().map(|_| "[routine] ".to_owned()),
         lesson.stopped.then(|| "[stopped] ".to_owned()),
         lesson.conflict.as_ref().map(|_| "[conflict] ".to_owned()),
         lesson.personal.then(|| "[personal] ".to_owned()),
@@ -223,7 +224,7 @@ fn row(lesson: &ListedLesson) -> Vec<String> {
             0 => lesson.given.to_string(),
             elsewhere => format!("{} (+{elsewhere} elsewhere)", lesson.given),
         },
-        marks.into_iter().flatten().chain([title.clone()]).collect(),
+        marks.into_iter().flatten().chain([lesson.call_name.as_ref().unwrap_or(title).clone()]).collect(),
     ]
 }
 

@@ -7,6 +7,7 @@ mod standing;
 use std::{collections::BTreeMap, time::Duration};
 
 use clap::Args;
+use folklore_protocol::LessonId;
 use folklore_store::example::{Situation, SituationKey};
 
 use super::{
@@ -18,6 +19,7 @@ use crate::{
     api::{ApiResult, Author, ClaimView, DEFAULT_CLAIMS_LIMIT, MAX_CLAIMS_LIMIT, ShowRequest, ShowResponse},
     interfaces::client::typed,
     recall::authorship::Writer,
+    scripts::routine::{call_name_of, is_routine},
     timing,
     workspace::project::{Checkout, ProjectHistory, anchors, lack_notice},
 };
@@ -138,8 +140,11 @@ fn text(response: &ShowResponse, warning: &str, versions: &str) -> String {
     let ShowResponse { members, reports, replaced_by, trail, .. } = response;
     let authors: Vec<_> = response.authors.iter().map(|node| teacher(node, members, &response.claims)).collect();
     let lesson = &response.lesson.fields;
+    let routine_id = response.lesson.id.parse::<LessonId>().ok().filter(|_| is_routine(lesson));
+    let call_name = routine_id.map(|id| call_name_of(&lesson.title, &id));
     let about = fields(&[
         ("id", &response.lesson.id),
+        ("call name", call_name.as_deref().unwrap_or_default()),
         ("bank", &response.bank),
         ("agent", response.agent_name.as_deref().unwrap_or_default()),
         ("taught by", &authors.join(", ")),
@@ -147,7 +152,7 @@ fn text(response: &ShowResponse, warning: &str, versions: &str) -> String {
         ("reports", &standing::reports(reports)),
         ("replaced by", replaced_by.as_deref().unwrap_or_default()),
         ("warning", warning),
-        ("task", &lesson.task),
+        (if is_routine(lesson) { "description" } else { "task" }, &lesson.task),
         ("domain", &lesson.domain),
         ("applies when", &lesson.applies_when),
         ("not when", &lesson.not_when),
@@ -161,7 +166,8 @@ fn text(response: &ShowResponse, warning: &str, versions: &str) -> String {
     let history = history.join("\n");
     // An example has no results and no trials.
     let is_example = SituationKey::in_tags(&lesson.tags).is_some() && Situation::is_group(&lesson.domain);
-    let (kind, trail) = if is_example { ("example", None) } else { (lesson.kind.as_str(), trail.as_ref()) };
+    let kind = if is_routine(lesson) { "routine" } else { lesson.kind.as_str() };
+    let (kind, trail) = if is_example { ("example", None) } else { (kind, trail.as_ref()) };
     let trail = trail.map(|trail| super::trail::text(trail) + "\n\n").unwrap_or_default();
     format!(
         "{} [{kind}]\n{about}\n\n{}\n\n{trail}{versions}What members have claimed, with times by their own clocks:\n{history}",

@@ -176,7 +176,7 @@ impl fmt::Display for Danger {
             Self::Proposed => "is a change that needs a curator's approval",
             Self::Leftover => "may repeat the text of an erased lesson",
             Self::Unscreened => "is another member's code, which this node's model has yet to judge",
-            Self::PublicCode => "is code from a public bank, which a person at this site must read first",
+            Self::PublicCode => "is code from a public bank, which a person must read first",
             Self::HeldBefore => "was held before, although the current rules find no danger in it",
         };
         f.write_str(text)

@@ -176,6 +176,12 @@ impl<'a> Eligibility<'a> {
         Self { spans_environments: true, ..self }
     }
 
+    /// For a person's overview, in which a routine counts as in use if any agent can get it.
+    pub fn with_all_routines(mut self) -> Self {
+        self.audience.sees_all_routines = true;
+        self
+    }
+
     pub fn with_tag_cache(self, cache: &'a TagCache) -> Self {
         Self { tag_cache: Some(cache), ..self }
     }

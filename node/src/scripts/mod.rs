@@ -14,7 +14,7 @@ use std::{
 };
 
 use folklore_protocol::{BankId, Lesson};
-use folklore_script::{Call, Engine, Program, Progress};
+use folklore_script::{Call, Engine, Program, Progress, Routine};
 use folklore_store::{
     run::{Step, elide},
     storage::bank::Store,
@@ -109,6 +109,15 @@ impl Scripts {
             _slot: slot,
         };
         Ok(self.respond(script, progress))
+    }
+
+    /// Why no script could call a routine, if so.
+    pub fn load_error(&self, lesson: &Lesson) -> ApiResult<Option<String>> {
+        let routine = Routine { call_name: lesson.title.clone(), ..routine::code_of(lesson) };
+        match self.processes.take()?.start(&Program { routines: vec![routine], ..Program::default() }) {
+            Progress::Failed(reason) => Ok(Some(reason)),
+            Progress::Calls(_) | Progress::Returned(_) => Ok(None),
+        }
     }
 
     /// Ends a script before its first call, and tells the model why.

@@ -28,6 +28,7 @@ use crate::{
     },
     recall::{Approvals, authorship::shared_evidence},
     scope::PLACED_TAG,
+    scripts::routine::is_routine,
     workspace::{notes::NAME_PREFIX, project::remote},
 };
 
@@ -255,6 +256,9 @@ fn public_copy(lesson: &Lesson, project: Option<&str>) -> ApiResult<Lesson> {
     }
     if lesson.tags.has(PLACED_TAG) {
         return public_copy::of_part(lesson).map_err(refused);
+    }
+    if is_routine(lesson) {
+        return Err(refused("it is an agent's own routine, which no follower's agent would get".into()));
     }
     let mut draft = public::without_project(lesson.fields().clone(), project);
     draft.tags.retain(|tag| ![NEEDS_PREFIX, SUPERSEDES_PREFIX, NAME_PREFIX].iter().any(|it| tag.starts_with(it)));

@@ -24,8 +24,9 @@ use crate::{
         readers::{Readers, Source},
         sanitize::{is_automatic, redacted},
     },
-    recall::{Audience, Eligibility, authorship::shared_evidence, danger_by_rules},
+    recall::{Audience, Danger, Eligibility, authorship::shared_evidence, danger_by_rules},
     scope::Place,
+    scripts::routine::is_routine,
 };
 
 /// A part that may be published.
@@ -148,7 +149,8 @@ impl Plan {
         published: &Published,
     ) -> ApiResult<Vec<Part>> {
         let Community { banks, mailboxes, ingest, approvals, .. } = community;
-        let eligibility = Eligibility::new(ingest.library(), approvals, Audience::new(Some(bank.id), OtherBanks::None));
+        let eligibility = Eligibility::new(ingest.library(), approvals, Audience::new(Some(bank.id), OtherBanks::None))
+            .with_all_routines();
         let readers = mailboxes.readers(bank);
         let mut parts = Vec::new();
         for id in places.lesson_ids(&banks.catalogue) {
@@ -245,7 +247,8 @@ impl Change {
 
     fn describe(&self) -> api::PartChange {
         let danger = match self {
-            Self::Add(new) | Self::Replace { new, .. } => danger_by_rules(&new.copy, is_automatic(&new.evidence)),
+            Self::Add(new) | Self::Replace { new, .. } => danger_by_rules(&new.copy, is_automatic(&new.evidence))
+                .or_else(|| is_routine(&new.copy).then_some(Danger::PublicCode)),
             Self::Withdraw(_) => None,
         };
         api::PartChange {

@@ -9,6 +9,7 @@ use crate::{
     privacy::{readers::public, sanitize::Redactions},
     recall::{is_hold_tag, results::SAFETY_TAG, rules::PLAYBOOK_TAG},
     scope::{Place, is_place_tag},
+    scripts::routine::{self, ROUTINE_TAG, is_routine},
 };
 
 /// The copy of a part that belongs to tools or to a host, or else why it has none.
@@ -29,12 +30,21 @@ pub(super) fn of_part(part: &Lesson) -> Result<Lesson, String> {
     }
     let mut tags = place.tags();
     tags.extend([PLAYBOOK_TAG, CONTRIBUTION_TAG].map(String::from));
+    let mut task = String::new();
+    if is_routine(part) {
+        tags.push(ROUTINE_TAG.into());
+        task.clone_from(&draft.task);
+    }
     let (errors, others): (Vec<String>, Vec<String>) =
         draft.tags.iter().filter(|tag| concerns_advice(tag)).cloned().partition(|tag| tag.starts_with(ERROR_PREFIX));
     tags.extend(others.into_iter().chain(errors));
     tags.truncate(MAX_TAGS);
-    let draft = LessonDraft { task: String::new(), domain: String::new(), tags, ..draft };
+    let mut draft = LessonDraft { task, domain: String::new(), tags, ..draft };
+    routine::hide_from_old_releases(&mut draft);
     let copy = Redactions::default().lesson(draft).map_err(|error| format!("its copy is not valid: {error}"))?;
+    if is_routine(part) && !routine::is_copy(part, &copy) {
+        return Err("its code has the project's name, or something that redaction would change".into());
+    }
     if Place::of(&copy.tags) == place { Ok(copy) } else { Err("its place's name looks like a secret".into()) }
 }
 

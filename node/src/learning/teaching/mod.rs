@@ -13,6 +13,7 @@ mod replacement;
 mod reporting;
 mod restatement;
 mod revisions;
+mod routines;
 mod successor;
 mod text;
 mod waiting_line;

@@ -19,7 +19,7 @@ use folklore_store::{
     sameness::Wording,
 };
 
-use super::{Teacher, title};
+use super::{Teacher, routines::PersonsRoutine, title};
 use crate::{
     api::{ApiError, ApiResult, short_id},
     environment::{self, environment_of},
@@ -135,6 +135,7 @@ impl Teacher {
         };
         let readable: Vec<&Lesson> = lessons.iter().filter(is_readable).collect();
 
+        let persons_routine = PersonsRoutine::of(fields, &draft.evidence, &readable)?;
         if stated.is_rewording {
             inherit_wording(fields, &readable)?;
         }
@@ -151,6 +152,10 @@ impl Teacher {
         }
         inherit_places(fields, stated, &readable)?;
         inherit_marks(fields, &readable);
+        if let Some(persons_routine) = persons_routine {
+            persons_routine.apply(fields);
+            self.check_routine(fields)?;
+        }
         routine::hide_from_old_releases(fields);
         // A person's correction of a part of a playbook takes that part's place.
         if !is_personal && !is_automatic(&draft.evidence) && readable.iter().any(|old| old.tags.has(PLAYBOOK_TAG)) {

@@ -16,6 +16,7 @@ use crate::{
     learning::ingest::{RETIRED, is_retraction},
     privacy::sanitize::redacted,
     recall::{Audience, Eligibility, Library, authorship::Writer, rules::restored_from},
+    scripts::routine::is_routine,
     workspace::project,
 };
 
@@ -51,7 +52,11 @@ impl Lessons {
             library: self.ingest.library(),
             timeline: &timeline,
             names: &SiteNames::new(&self.banks, &bank),
-            eligibility: &self.teacher.eligibility(Audience::new(Some(bank.id), OtherBanks::None)).in_any_environment(),
+            eligibility: &self
+                .teacher
+                .eligibility(Audience::new(Some(bank.id), OtherBanks::None))
+                .in_any_environment()
+                .with_all_routines(),
         };
         let events = timeline.events();
         let from = request.from.as_deref().map(|from| self.resolve(from)).transpose()?;
@@ -208,7 +213,10 @@ fn differences(old: &Lesson, new: &Lesson) -> Vec<Span> {
         [phrases::condition(old), phrases::condition(new)]
     };
     let exceptions = [old.not_when.clone(), new.not_when.clone()];
-    for (label, [was, is]) in [("Title", titles), ("Applies when", conditions), ("Not when", exceptions)] {
+    let descriptions = if is_routine(new) { [old.task.clone(), new.task.clone()] } else { Default::default() };
+    for (label, [was, is]) in
+        [("Title", titles), ("Description", descriptions), ("Applies when", conditions), ("Not when", exceptions)]
+    {
         if was != is {
             before += &format!("\n{label}: {was}");
             after += &format!("\n{label}: {is}");

@@ -52,8 +52,11 @@ impl Lessons {
             if !is_wanted || !listed.insert(shards.whole_id()) {
                 continue;
             }
-            let eligibility =
-                self.teacher.eligibility(Audience::new(Some(bank.id), OtherBanks::None)).in_any_environment();
+            let eligibility = self
+                .teacher
+                .eligibility(Audience::new(Some(bank.id), OtherBanks::None))
+                .in_any_environment()
+                .with_all_routines();
             let grades = self.ingest.usage().ended.totals_in(shards.ids(), TimeMs(self.ingest.now_ms()));
             let names = self.past_rules(&shards)?.into_keys().chain(grades.keys().cloned());
             let mut rules: BTreeMap<String, usize> = names.map(|name| (name, 0)).collect();
@@ -97,7 +100,7 @@ impl Lessons {
         let shards = Shards::of(&self.banks.store, &bank.id);
         let projects = if request.project.is_empty() { Vec::new() } else { project::tags(&request.project, &[]) };
         let audience = Audience { projects: projects.clone(), ..Audience::new(Some(bank.id), OtherBanks::None) };
-        let eligibility = &self.teacher.eligibility(audience);
+        let eligibility = &self.teacher.eligibility(audience).with_all_routines();
         let tags = eligibility.projects();
 
         let (surveyed, is_partial) = self.survey(&shards);

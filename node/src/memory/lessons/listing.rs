@@ -23,6 +23,7 @@ use crate::{
     },
     privacy::{personal::PERSONAL_TAG, sanitize::redacted},
     recall::{Audience, Recipients, authorship::Writer, examples, review::Parties, rules::evidence_in},
+    scripts::routine::{call_name, is_routine},
     workspace::project,
 };
 
@@ -432,6 +433,7 @@ impl Lessons {
             writer: *writer,
             project: projects(&listed.lesson).next().map(redacted),
             agent_name: self.ingest.library().agents.name_of(&listed.lesson.tags),
+            call_name: is_routine(&listed.lesson).then(|| redacted(&call_name(&listed.lesson))),
             given: self.given(group),
             given_elsewhere: self.given_elsewhere(group),
             helped,

@@ -47,7 +47,7 @@ impl PlaybookReader<'_> {
         let catalogue = &self.lessons.banks.catalogue;
         let others = if self.lessons.banks.view.bank.is_some() { OtherBanks::None } else { OtherBanks::Followed };
         let audience = Audience::new(Some(self.bank), others).of_any_project_in(self.environment());
-        let eligibility = self.lessons.teacher.eligibility(Audience { sees_all_routines: true, ..audience });
+        let eligibility = self.lessons.teacher.eligibility(audience).with_all_routines();
         let is_in_reach = |tags: &[String]| environment_of(tags).is_none_or(|it| Some(it) == self.environment());
         let mut places = Places::default();
         let mut read = 0;

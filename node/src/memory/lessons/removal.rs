@@ -21,6 +21,7 @@ use crate::{
     banks::{engine::local_bank, views::to_author},
     learning::teaching::{Replaced, Stated, rewording},
     privacy::sanitize::redacted,
+    scripts::routine::is_routine,
 };
 
 /// A lesson in one bank.
@@ -77,7 +78,8 @@ impl Lessons {
             if bank.is_public() && request.bank.is_none() {
                 return Err(supersede::implicit_public_bank(&bank.name));
             }
-            let draft = rewording(&request.content, request.title.as_deref(), Evidence::told(PERSON));
+            let title = request.title.as_deref().or(is_routine(old).then_some(old.title.as_str()));
+            let draft = rewording(&request.content, title, Evidence::told(PERSON));
             if draft.fields.content == old.content && request.title.as_ref().is_none_or(|it| *it == old.title) {
                 if *is_copy {
                     continue;

@@ -12,6 +12,7 @@ use crate::{
     environment::{self, environment_of, names_project},
     recall::rules::PLAYBOOK_TAG,
     scope::Place,
+    scripts::routine::is_routine,
     workspace::project,
 };
 
@@ -44,7 +45,7 @@ impl<'a> PlaybookFixes<'a> {
             standings.any(|(_, state, _)| matches!(state, State::Trusted | State::Unproven))
         };
         let ids = self.catalogue.tagged_ids(&[PLAYBOOK_TAG]).into_iter().rev().filter(is_given);
-        ids.take(MAX_PARTS).filter_map(|id| self.catalogue.lesson(&id).ok()?).collect()
+        ids.take(MAX_PARTS).filter_map(|id| self.catalogue.lesson(&id).ok()?).filter(|it| !is_routine(it)).collect()
     }
 }
 

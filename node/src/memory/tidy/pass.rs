@@ -14,6 +14,7 @@ use crate::{
     learning::{ingest::Ingest, teaching::Teacher},
     privacy::personal::is_personal,
     recall::{Audience, Candidate, folds_tag},
+    scripts::routine::is_routine,
     workspace::project::Project,
 };
 
@@ -56,7 +57,7 @@ impl Pass<'_> {
         for bank in self.writable_banks(warnings)? {
             let first = lessons.len();
             for listed in self.read(&bank, warnings) {
-                if !concerns(&listed, &projects) || !self.trusts(&bank, &listed) {
+                if is_routine(&listed.lesson) || !concerns(&listed, &projects) || !self.trusts(&bank, &listed) {
                     continue;
                 }
                 let Listed { lesson, state, standing } = listed;

@@ -1,4 +1,5 @@
-//! The file of one rule: fields, a heading and the advice, as in a library bank's lesson.
+//! The file of one rule: fields, a heading and the advice, as in a library bank's lesson. A routine has the field
+//! `description`, and its code in a fence.
 
 use folklore_protocol::{
     MAX_TITLE_BYTES,
@@ -14,7 +15,9 @@ use crate::{
     },
 };
 
-const KEYS: Keys = &["version", "checksum", "place", "when", "applies_when", "not_when"];
+const KEYS: Keys = &["version", "checksum", "place", "description", "when", "applies_when", "not_when"];
+const CODE_START: &str = "```js\n";
+const CODE_END: &str = "\n```";
 
 pub(super) fn render(ExportedRule { version, checksum, place, text, .. }: &ExportedRule) -> String {
     let mut fields = format!("version: {version}\nchecksum: {checksum}\n");
@@ -22,16 +25,20 @@ pub(super) fn render(ExportedRule { version, checksum, place, text, .. }: &Expor
         fields += &format!("place: {}\n", json!(place));
     }
     let lines = |text: &str| Vec::from_iter(text.lines().map(str::to_owned));
-    for (key, items) in
-        [("when", text.when.clone()), ("applies_when", lines(&text.applies_when)), ("not_when", lines(&text.not_when))]
-    {
+    for (key, items) in [
+        ("description", lines(&text.description)),
+        ("when", text.when.clone()),
+        ("applies_when", lines(&text.applies_when)),
+        ("not_when", lines(&text.not_when)),
+    ] {
         if !items.is_empty() {
             // A JSON list is YAML too, and can hold any text.
             let items = Vec::from_iter(items.iter().map(|item| json!(item).to_string()));
             fields += &format!("{key}: [{}]\n", items.join(", "));
         }
     }
-    format!("---\n{fields}---\n\n# {}\n\n{}\n", text.title, text.content)
+    let (start, end) = if text.description.is_empty() { ("", "") } else { (CODE_START, CODE_END) };
+    format!("---\n{fields}---\n\n# {}\n\n{start}{}{end}\n", text.title, text.content)
 }
 
 /// Whether a text looks like an exported rule, even a faulty one.
@@ -56,9 +63,13 @@ fn parse_lines(name: &str, lines: &[Line<'_>]) -> Result<RuleFile, Mistake> {
     let title_line = body.first().map_or(lines.len().max(1), |(line, _)| *line);
     let (title, content) = title_and_advice(title_line, body)?;
     let mut list = |key| Vec::from_iter(fields.take_list(key).into_iter().map(|value| value.text));
+    let description = list("description").join("\n");
+    let content = content.trim();
+    let code = content.strip_prefix(CODE_START).and_then(|rest| rest.strip_suffix(CODE_END));
     let text = RuleText {
         title: normalise(&title.within("the title", MAX_TITLE_BYTES)?, Lines::One),
-        content: content.trim().to_owned(),
+        content: code.filter(|_| !description.is_empty()).unwrap_or(content).trim().to_owned(),
+        description,
         when: list("when"),
         applies_when: list("applies_when").join("\n"),
         not_when: list("not_when").join("\n"),
@@ -78,6 +89,7 @@ mod tests {
         let text = RuleText {
             title: "#ops: \"quoted\" #".into(),
             content: "---\nversion: 2\n---\n# Heading\n<!-- note -->\n<<<<<<< HEAD\n\n\t折半 😀".into(),
+            description: String::new(),
             when: vec!["a \" # b".into(), "[x], 'y': \\".into()],
             applies_when: "one # two\n- three".into(),
             not_when: "null".into(),

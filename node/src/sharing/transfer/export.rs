@@ -20,6 +20,7 @@ use crate::{
         sanitize::{Redactions, redacted},
     },
     recall::{Approvals, Audience, Eligibility, authorship::Writer},
+    scripts::routine::is_routine,
     workspace::project,
 };
 
@@ -134,6 +135,9 @@ impl Export<'_> {
     fn is_wanted(&self, lesson: &Lesson) -> bool {
         // Agents in production read the files that are exported for no project.
         if self.request.for_agents && self.project.is_none() && environment_of(&lesson.tags).is_some() {
+            return false;
+        }
+        if self.request.for_agents && is_routine(lesson) {
             return false;
         }
         let is_general = !lesson.tags.has_project();

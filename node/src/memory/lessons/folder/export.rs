@@ -128,7 +128,7 @@ fn share_folders(rules: &mut [api::ExportedRule], folder: &api::RuleFolder, agen
 fn given<'a>(rules: &Rules<'_>, current: &[&'a Lesson]) -> Vec<&'a Lesson> {
     let projects = Vec::from_iter(rules.project.filter(|name| !name.is_empty()).map(project::tag));
     let audience = Audience { projects, ..Audience::new(Some(rules.bank.id), OtherBanks::None) };
-    let eligibility = rules.lessons.teacher.eligibility(audience);
+    let eligibility = rules.lessons.teacher.eligibility(audience).with_all_routines();
     let stored_for = if local_bank::is_local(&rules.bank) { Readers::ThisNode } else { Readers::Members };
     let is_shared = |lesson: &Lesson| Readers::Members.admit(&Source::of_stored(lesson, &stored_for)).is_ok();
     current.iter().copied().filter(|it| is_shared(it) && eligibility.obstacle(it, None).is_none()).collect()

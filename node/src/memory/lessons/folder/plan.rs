@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_fixes::tags::{FACT, Tags};
 use folklore_formats::dropped_characters;
-use folklore_protocol::{Claim, Evidence, Lesson, LessonId, MAX_TAGS};
+use folklore_protocol::{Claim, Evidence, Lesson, LessonId, LessonKind, MAX_TAGS};
 use folklore_store::example::{
     agent::{is_work_tag, may_be_same},
     is_example,
@@ -27,6 +27,7 @@ use crate::{
         rules::{PLAYBOOK_TAG, RULE_TAG},
     },
     scope::Place,
+    scripts::routine::ROUTINE_TAG,
     workspace::project,
 };
 
@@ -165,12 +166,17 @@ impl<'a> Planner<'a> {
 
     fn add_write(&mut self, file: &RuleFile, old: Option<Lesson>) -> ApiResult<()> {
         let rules = self.rules;
-        let RuleText { title, content, .. } = &file.text;
+        let RuleText { title, content, description, .. } = &file.text;
         let mut draft = rewording(content, Some(title), Evidence::told(PERSON));
         match &old {
             Some(old) if is_example(old) => return Err(ApiError::bad_request("that version is an example")),
             Some(_) => {}
             None => draft.fields.tags = self.tags_of_new_part(file)?,
+        }
+        if !description.is_empty() {
+            draft.fields.kind = LessonKind::Procedure;
+            draft.fields.task.clone_from(description);
+            draft.fields.tags.push(ROUTINE_TAG.into());
         }
         let replaced = Vec::from_iter(old.iter().map(|it| Replaced { id: it.id(), bank: rules.bank.id }));
         let mut successor = rules.lessons.teacher.successor(rules.bank.id, draft, &Stated::rewording(), &replaced)?;

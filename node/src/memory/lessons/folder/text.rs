@@ -12,6 +12,7 @@ use crate::{
     privacy::sanitize::redacted,
     recall::{agents::Agents, kind_of_work::work_tags, triggers},
     scope::{self, Place},
+    scripts::routine::is_routine,
 };
 
 /// The text as it is stored, which may have what a file must not.
@@ -19,6 +20,7 @@ pub(in crate::memory) fn unredacted(lesson: &LessonDraft) -> RuleText {
     RuleText {
         title: lesson.title.clone(),
         content: lesson.content.clone(),
+        description: if is_routine(lesson) { lesson.task.clone() } else { String::new() },
         when: phrases::phrases(lesson).map(str::to_owned).collect(),
         applies_when: phrases::condition(lesson),
         not_when: scope::own_not_when(lesson),
@@ -36,6 +38,7 @@ pub(super) fn redact(text: &RuleText) -> RuleText {
     RuleText {
         title: redacted(&text.title),
         content: redacted(&text.content),
+        description: redacted(&text.description),
         when: text.when.iter().map(|phrase| redacted(phrase)).collect(),
         applies_when: redacted(&text.applies_when),
         not_when: redacted(&text.not_when),
@@ -69,7 +72,12 @@ pub(super) fn set_conditions(draft: &mut LessonDraft, text: &RuleText) -> ApiRes
 pub(super) fn shown(text: &RuleText) -> String {
     let mut shown = format!("# {}\n{}", text.title, text.content);
     let phrases = Vec::from_iter(text.when.iter().map(|phrase| format!("\"{phrase}\""))).join(", ");
-    for (label, field) in [("when", &phrases), ("applies_when", &text.applies_when), ("not_when", &text.not_when)] {
+    for (label, field) in [
+        ("description", &text.description),
+        ("when", &phrases),
+        ("applies_when", &text.applies_when),
+        ("not_when", &text.not_when),
+    ] {
         if !field.is_empty() {
             shown += &format!("\n{label}: {field}");
         }
