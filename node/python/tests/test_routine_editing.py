@@ -1,0 +1,90 @@
+"""A person reads, edits, exports and imports a routine as code."""
+
+from pathlib import Path
+
+import test_places
+from boatyard import PROJECT, TABLES, Yard, lesson, writes
+from claims import Fleet
+from routines import COUNT_CODE, COUNT_DESCRIPTION, SCRIPTING_CLERK, Version, at_host, outcome, teach
+from test_playbook_files import Folder
+
+fleet = test_places.fleet
+yard = test_places.yard
+
+FOUND_CODE = COUNT_CODE.replace("counted", "found")
+
+
+def current(yard: Yard, title: str = "count_repairs") -> Version:
+    [found] = [it for it in yard.site.post("list")["lessons"] if it["title"] == title]
+    return Version(found["id"], title)
+
+
+def test_a_routine_is_shown_with_its_call_name_its_description_and_its_code(yard: Yard) -> None:
+    site = yard.site
+    routine = teach(site)
+    placed = teach(site, COUNT_CODE.replace("count_repairs", "count_orders"), place=at_host("shop.example"))
+    shown = site.daemon.text("show", routine.id)
+    assert all(text in shown for text in ["count_repairs [routine]", routine.name, COUNT_DESCRIPTION, COUNT_CODE])
+    assert f"[routine] {routine.name}" in site.daemon.text("list")
+    yard.briefing(SCRIPTING_CLERK)
+    [place] = site.post("handbook", project=PROJECT)["places"]
+    handbook = site.post("handbook", project=PROJECT, place=place["id"])
+    [section] = handbook["playbooks"][0]["sections"]
+    assert [section[key] for key in ("call_name", "description", "text")] == [
+        routine.name,
+        COUNT_DESCRIPTION,
+        COUNT_CODE,
+    ]
+    assert [it["call_name"] for it in handbook["place"]["sections"]] == [placed.name]
+    assert [it["left_out"] for it in handbook["rules"]] == [None, None]
+    # Release 0.1.7 gives no agent a lesson with this tag.
+    assert "expires:0:needs-scripts" in shown
+
+
+def test_an_edit_or_a_correction_stays_code_and_must_load(yard: Yard) -> None:
+    daemon = yard.site.daemon
+    first = teach(yard.site)
+    for wrong, error in [
+        ("Count them by hand.", "SyntaxError"),
+        (COUNT_CODE[:-1], "SyntaxError"),
+        (COUNT_CODE.replace("count_repairs", "other"), "count_repairs is not defined"),
+        (COUNT_CODE.replace("counted", "ida.berg@harbour-mail.net"), "redaction would change"),
+    ]:
+        assert error in daemon.text("edit", first.id, wrong, may_fail=True)
+        assert error in daemon.text("teach", "--supersedes", first.id, wrong, may_fail=True)
+    assert current(yard) == first
+
+    daemon.cli("edit", first.id, FOUND_CODE)
+    [change, _] = yard.site.post("show/history", id=current(yard).id)["changes"]
+    assert change["status"] == "current"
+    assert ["found" in it["text"] for it in change["diff"] if it["op"] != "same"] == [False, True]
+    daemon.cli("teach", "--supersedes", current(yard).id, COUNT_CODE.replace("counted", "saw"))
+    assert outcome(yard.site, current(yard)).endswith("\nsaw 7")
+    briefing = yard.briefing(SCRIPTING_CLERK)
+    assert f"{current(yard).name}: {COUNT_DESCRIPTION}" in briefing
+    assert "select count" not in briefing
+
+
+def test_a_playbooks_files_carry_routines_both_ways(fleet: Fleet, yard: Yard, tmp_path: Path) -> None:
+    fleet.write = writes(lesson(TABLES, place="tools list_tables"))
+    yard.count()
+    yard.site.read_held_runs()
+    teach(yard.site)
+    folder = Folder(yard.site, tmp_path / "playbook")
+    folder.export()
+    name = "count-repairs.md"
+    assert folder.file(name).read_text().endswith(f"# count_repairs\n\n```js\n{COUNT_CODE}\n```\n")
+    assert folder.load() == []
+
+    folder.edit(name, "returns the number", "says how many")
+    new = "---\ndescription: Lists the tables.\nplace: tools list_tables\n---\n# tables\n```js\n{}\n```\n"
+    folder.add("new.md", new.format("function* tables() {"))
+    assert "new.md: a routine must be JavaScript" in folder.output("--yes")
+    folder.add("new.md", new.format('function* tables() {\n  return yield [["list_tables", {}]];\n}'))
+    assert folder.load() == [("add", "new.md"), ("replace", name)]
+    briefing = yard.briefing(SCRIPTING_CLERK)
+    assert f"{current(yard).name}: ({{part}}) Counts the repairs of one part, and says how many." in briefing
+    assert f"{current(yard, 'tables').name} (only with the tool `list_tables`): Lists the tables." in briefing
+    assert "Lists the tables" not in yard.briefing()
+    assert outcome(yard.site, current(yard)).endswith("\ncounted 7")
+    assert folder.load() == []
