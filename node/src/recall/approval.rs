@@ -44,8 +44,8 @@ use crate::{
         private_files::{HOOKS_DIR, LessonSet},
     },
     packages::{PACKAGE_LINE, PackageVersions, package_of},
-    privacy::sanitize::{Reason, is_automatic, private_values_of, words::pieces},
-    scripts::{literals, routine::is_routine},
+    privacy::sanitize::{Reason, is_automatic, private_values_of, routine::effective_words, words::pieces},
+    scripts::routine::is_routine,
 };
 
 const SCAN_BATCH: usize = 256;
@@ -397,11 +397,10 @@ pub(crate) fn danger_by_rules(lesson: &Lesson, is_automatic: bool) -> Option<Dan
 /// The [`given_text`], with only the versions of the generated line that names a package. That line would read as advice
 /// to do without, say, `cors`.
 ///
-/// The rules would read a routine's keywords and names as English. They get its description and its strings, each as a
-/// paragraph.
+/// The rules would read a routine's keywords and names as English. They get only its own words.
 fn judged_text(lesson: &LessonDraft) -> String {
     if is_routine(lesson) {
-        return [vec![lesson.task.clone()], literals::strings(&lesson.content)].concat().join(".\n\n");
+        return effective_words(&lesson.task, &lesson.content);
     }
     let package = package_of(lesson).and_then(|text| text.parse::<PackageVersions>().ok());
     let Some(package) = package else { return given_text(lesson) };

@@ -105,7 +105,7 @@ pub(crate) use self::{
     approval::{Approval, Approvals, ApproveRequest, HeldLesson, danger_by_rules},
     audience::{Audience, NEAREST_LESSONS, Seen},
     danger::RISKY_TAG,
-    danger::{Danger, Harm, is_hold_tag, ran, recommended},
+    danger::{Danger, Harm, held_words, is_hold_tag, ran, recommended},
     eligibility::{Eligibility, Status},
     findings::Finding,
     folding::folds_tag,

@@ -9,10 +9,7 @@ use folklore_protocol::{BankId, Basis, Disclosure, Lesson, LessonId, VoteKind};
 use parking_lot::{Mutex, MutexGuard};
 
 use super::{Candidate, Eligibility, Library, Seen, redacted};
-use crate::scripts::{
-    literals,
-    routine::{self, ROUTINE_TAG, Version, call_name, is_routine},
-};
+use crate::scripts::routine::{self, ROUTINE_TAG, Version, call_name, is_routine};
 
 /// The ids of all stored routines, in any state. It reads each lesson once.
 #[derive(Default)]
@@ -87,7 +84,7 @@ impl Eligibility<'_> {
         if !self.selects_parts || !offered.has_script_tool() {
             return Some("agents with the script tool".into());
         }
-        let missing = literals::called_tools(&lesson.content).into_iter().find(|tool| !offered.has_name(tool))?;
+        let missing = routine::called_tools(&lesson.content).into_iter().find(|tool| !offered.has_name(tool))?;
         Some(format!("agents with the tool `{missing}`"))
     }
 

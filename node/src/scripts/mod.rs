@@ -2,7 +2,6 @@
 
 pub(crate) mod account;
 pub(crate) mod inner_steps;
-pub(crate) mod literals;
 mod processes;
 mod recent;
 pub(crate) mod routine;

@@ -3,11 +3,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use folklore_fixes::tags::Tags;
-use folklore_protocol::{Lesson, LessonDraft, LessonId, LessonKind};
+use folklore_protocol::{Lesson, LessonDraft, LessonId};
 use folklore_script::Routine;
 
-pub(crate) use crate::privacy::sanitize::ROUTINE_TAG;
+use crate::privacy::sanitize::routine::{Kind, tokens};
+pub(crate) use crate::privacy::sanitize::routine::{ROUTINE_TAG, is_routine};
 
 /// Releases up to 0.1.7 would give a routine's code as text, but give no expired lesson. To them, this tag names a day in
 /// the past.
@@ -17,10 +17,6 @@ const VERSION_BYTES: usize = 3;
 
 /// The start of a lesson's id, with which its call name ends.
 pub(crate) type Version = [u8; VERSION_BYTES];
-
-pub(crate) fn is_routine(lesson: &LessonDraft) -> bool {
-    lesson.kind == LessonKind::Procedure && lesson.tags.has(ROUTINE_TAG)
-}
 
 /// The name by which a script calls this version, such as `open_issue_3fa9c1`. So a run keeps the versions that it
 /// was given, and a run that was given none knows no name.
@@ -59,6 +55,33 @@ pub(crate) fn call_names_in(code: &str) -> BTreeMap<&str, bool> {
     names
 }
 
+/// The tools of the calls that the code spells out, as `["TOOL", {...}]` or after `yield [`. A row of a table is no call.
+pub(crate) fn called_tools(code: &str) -> BTreeSet<String> {
+    let tokens = tokens(code);
+    let is_at = |position: usize, text: &str| tokens.get(position).is_some_and(|token| token.is(text));
+    let follows_yield = |position: usize| position > 0 && is_at(position - 1, "yield");
+    let mut open_brackets: Vec<usize> = Vec::new();
+    let mut tools = BTreeSet::new();
+    for (position, token) in tokens.iter().enumerate() {
+        if token.is("[") || token.is("(") || token.is("{") {
+            open_brackets.push(position);
+        } else if token.is("]") || token.is(")") || token.is("}") {
+            open_brackets.pop();
+        } else if token.kind == Kind::String && regex::regex!(r"^[\w.-]+$").is_match(&token.text) {
+            let is_call = match open_brackets[..] {
+                [.., pair] if pair + 1 != position || !is_at(pair, "[") || !is_at(position + 1, ",") => false,
+                [.., list, _] if is_at(list, "[") => follows_yield(list),
+                [.., _] => is_at(position + 2, "{"),
+                [] => false,
+            };
+            if is_call {
+                tools.insert(token.text.clone());
+            }
+        }
+    }
+    tools
+}
+
 /// Whether a routine has a description, and a title that a script can call.
 pub(crate) fn is_well_formed(routine: &LessonDraft) -> bool {
     regex::regex!(r"^[A-Za-z_][A-Za-z0-9_]*$").is_match(&routine.title) && !routine.task.is_empty()
@@ -79,4 +102,15 @@ pub(crate) fn hide_from_old_releases(lesson: &mut LessonDraft) {
 
 pub(super) fn code_of(lesson: &Lesson) -> Routine {
     Routine { call_name: call_name(lesson), name: lesson.title.clone(), code: lesson.content.clone() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_calls_name_tools() {
+        let code = r#"yield [["search", query]]; yield ids.map((id) => ["fetch", { id }]); row["a"]; [["b", {}]];"#;
+        assert_eq!(Vec::from_iter(called_tools(code)), ["fetch", "search"]);
+    }
 }

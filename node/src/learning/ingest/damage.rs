@@ -8,7 +8,7 @@ use super::{
     unattended::elide_quoted_holes,
 };
 use crate::{
-    privacy::sanitize::{Redactions, Supplied, count_holes, placeholder},
+    privacy::sanitize::{Redactions, Supplied, count_holes, placeholder, routine},
     recall::given_text,
 };
 
@@ -23,6 +23,9 @@ pub(crate) struct Damage {
 
 impl Damage {
     pub(super) fn of(Draft { mut fields, mut evidence }: Draft, supplied: &Supplied) -> Option<Self> {
+        if routine::is_routine(&fields) {
+            fields = routine::in_words(&fields);
+        }
         let before = given_text(&fields);
         let removed = Redactions::default().withhold(&mut fields, &mut evidence, supplied);
         let text = given_text(&fields);
@@ -54,11 +57,17 @@ impl Damage {
 }
 
 /// Redacts and validates a lesson. Fails if its bank stores no lesson with a hole, and the advice would have one.
+/// No bank stores a routine with one.
 pub(super) fn redact_whole(
     draft: Draft,
     supplied: &Supplied,
     redactions: &mut Redactions,
 ) -> Result<(Lesson, Evidence)> {
+    if routine::is_routine(&draft.fields)
+        && let Some(damage) = Damage::of(draft.clone(), supplied)
+    {
+        return Err(IngestError::PrivateWords(damage.words));
+    }
     let Draft { mut fields, mut evidence } = draft;
     let mut words = redactions.withhold(&mut fields, &mut evidence, supplied);
     if supplied.allows_no_holes() && !elide_quoted_holes(&mut fields) {

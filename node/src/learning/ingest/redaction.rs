@@ -12,7 +12,7 @@ use super::{
 use crate::privacy::{
     readers::public,
     run_policy::{RunPolicy, recorded_name},
-    sanitize::{OperatorText, Redactions, Strictness, Supplied, placeholder},
+    sanitize::{OperatorText, Redactions, Strictness, Supplied, placeholder, routine},
 };
 
 /// Redacts lessons for the readers of a bank.
@@ -84,6 +84,8 @@ impl Redaction<'_> {
         }
         if self.ingest.is_public(bank) {
             supplied
+        } else if routine::is_routine(lesson) {
+            self.ingest.origins.unknown_to_readers(bank, &routine::in_words(lesson), supplied)
         } else {
             self.ingest.origins.unknown_to_readers(bank, lesson, supplied)
         }
@@ -142,7 +144,10 @@ impl Redaction<'_> {
             && !words.iter().any(|word| placeholder::occurs_in(word));
         let Draft { mut fields, mut evidence } = draft;
         supplied.keep_words(&words);
-        Redactions::default().withhold(&mut fields, &mut evidence, &supplied);
+        // A routine waits whole. Its writer has left out any with a credential.
+        if !routine::is_routine(&fields) {
+            Redactions::default().withhold(&mut fields, &mut evidence, &supplied);
+        }
         supplied.mark_kept_answers(&mut fields);
         WaitingLesson {
             bank,

@@ -19,7 +19,7 @@ use crate::{
     api::{ApiError, ApiResult, ClosestLesson, SupersedeResponse, TeachResponse},
     banks::shards::Shards,
     environment,
-    privacy::sanitize::{Supplied, is_automatic},
+    privacy::sanitize::{Supplied, is_automatic, routine::is_routine},
     recall::{
         Candidate, Selector,
         kind_of_work::Fit,
@@ -293,6 +293,8 @@ impl Teacher {
         let replaced = Vec::from_iter(supersedes.iter().chain(&untagged).map(|old| old.id));
         untagged.extend(self.outdated_held_versions(&bank, &replaced));
         let mut successor = self.successor(bank, Draft { fields, evidence }, &stated, &supersedes)?;
+        // Routines share most of their words, which makes none a lookalike of another.
+        successor.is_exact |= is_routine(&successor.draft.fields);
         complete(&mut successor.draft.fields, is_by_model, ingest.now_ms());
         let response = self.replace(successor, |mut draft| {
             self.propose_further(&mut draft.fields, &untagged)?;
@@ -369,7 +371,7 @@ fn complete(fields: &mut LessonDraft, is_by_model: bool, now_ms: u64) {
     if !is_decision {
         fields.tags.push(FACT.into());
     }
-    if is_by_model && !is_decision && sounds_temporary(&fields.content) {
+    if is_by_model && !is_decision && !is_routine(fields) && sounds_temporary(&fields.content) {
         fields.tags.push(TEMPORARY.into());
     }
     add_expiry(&mut fields.tags, now_ms);

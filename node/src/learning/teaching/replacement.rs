@@ -18,7 +18,7 @@ use crate::{
         ApiError, ApiResult, ClosestLesson, SupersedeEffect, SupersedeResponse, SupersededLesson, TeachResponse,
         supersede,
     },
-    privacy::personal::PERSONAL_TAG,
+    privacy::{personal::PERSONAL_TAG, sanitize::routine::is_routine},
     recall::{folds_tag, proposals::proposal_tag, rules::is_in_other_playbook, triggers},
     scope::Scope,
 };
@@ -299,6 +299,7 @@ impl Teacher {
             found.retain(|it| it.lesson.tags.has_project() == lesson.tags.has_project());
             // Another agent may have the same words in its own playbook, and would get nothing in their place.
             found.retain(|it| !is_in_other_playbook(&it.lesson.tags, &lesson.tags));
+            found.retain(|it| is_routine(&it.lesson) == is_routine(lesson));
             found
         };
         let mut related = Related::default();

@@ -23,6 +23,11 @@ pub(crate) trait Question: Send + Sync {
     /// Checks an answer against what the prompt has shown.
     fn check(&mut self, answer: &str) -> Self::Checked;
 
+    /// Applies the checks that have to wait for a process or for a further call.
+    fn examine(&mut self, _checked: &mut Self::Checked) -> impl Future<Output = ()> + Send {
+        std::future::ready(())
+    }
+
     /// What the model must put right, if that is worth a further call. `round` counts the earlier objections.
     fn objection(&mut self, checked: &Self::Checked, round: usize) -> impl Future<Output = Option<String>> + Send;
 
@@ -55,6 +60,7 @@ impl Respondent for ModelCalls<'_> {
 pub(crate) async fn ask<Q: Question>(model: &impl Respondent, question: &mut Q) -> Result<Q::Checked, ModelError> {
     let mut answer = model.send(question, &[]).await?;
     let mut checked = question.check(&answer);
+    question.examine(&mut checked).await;
     for round in 0..Q::MAX_OBJECTIONS {
         let Some(objection) = question.objection(&checked, round).await else { break };
         let next = match model.send(question, &[Reply { answered: &answer, objection: &objection }]).await {
@@ -62,7 +68,9 @@ pub(crate) async fn ask<Q: Question>(model: &impl Respondent, question: &mut Q) 
             Err(_) if Q::is_usable(&checked) => break,
             Err(error) => return Err(error),
         };
-        if Q::keep_better(&mut checked, question.check(&next)) {
+        let mut next_checked = question.check(&next);
+        question.examine(&mut next_checked).await;
+        if Q::keep_better(&mut checked, next_checked) {
             answer = next;
         }
     }

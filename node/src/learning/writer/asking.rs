@@ -5,6 +5,7 @@ mod ordered_steps;
 
 use std::{borrow::Cow, collections::BTreeSet, sync::Arc};
 
+use self::ordered_steps::JudgedLines;
 use super::{
     commit::Committer,
     reflection::{Answered, Checked, LessonShape, Operation, Reflection},
@@ -19,6 +20,7 @@ use crate::{
         render::PromptBudget,
         worker::{self, ModelCalls, ModelError, Question},
     },
+    privacy::sanitize::WordJudgement,
 };
 
 struct ReflectionQuestion<'a> {
@@ -30,6 +32,9 @@ struct ReflectionQuestion<'a> {
     is_answered: bool,
     /// The doubtful words that the model has been asked about.
     asked_words: BTreeSet<String>,
+    /// What it has said about words so far.
+    judgement: WordJudgement,
+    judged_lines: JudgedLines,
     calls: &'a ModelCalls<'a>,
     committer: &'a Arc<Committer>,
     pool: &'a BlockingPool,
@@ -48,20 +53,17 @@ pub(super) async fn ask(
         first_budget: None,
         is_answered: false,
         asked_words: BTreeSet::new(),
+        judgement: WordJudgement::default(),
+        judged_lines: JudgedLines::default(),
         calls,
         committer,
         pool,
     };
     let mut checked = worker::ask(calls, &mut question).await?;
-    if question.shown.form().lesson_shape == LessonShape::List && question.shown.input.job.judges_words {
-        let written = with_host_probes(&checked.operations);
-        let words = question.damages(&written).await.into_iter().flat_map(|damage| damage.words).collect();
-        doubtful_words::ask(calls, &mut checked, &written, words).await;
+    if question.shown.form().lesson_shape == LessonShape::List {
+        question.ask_about_lines(&mut checked).await;
     }
     let shown = question.shown.into_owned();
-    if shown.form().lesson_shape == LessonShape::List {
-        ordered_steps::ask(calls, &mut checked, &shown.input).await;
-    }
     if !checked.is_usable() && !shown.input.is_sample() {
         return Err(ModelError::NoLesson(checked.problems));
     }
@@ -107,6 +109,23 @@ impl Question for ReflectionQuestion<'_> {
         self.shown.check(answer)
     }
 
+    /// Tries each routine. The short questions come first, because they clear most doubts for less than an objection.
+    async fn examine(&mut self, checked: &mut Checked) {
+        let mut routines = Vec::new();
+        for (position, operation) in checked.operations.iter().enumerate() {
+            if matches!(operation, Operation::Write(note) if note.is_routine()) {
+                routines.push(position);
+            }
+        }
+        if routines.is_empty() {
+            return;
+        }
+        self.ask_about_lines(checked).await;
+        for position in routines.into_iter().rev() {
+            self.try_routine(checked, position).await;
+        }
+    }
+
     /// Objects if no operation is usable, if one is refused that no later run would teach again, or if redaction would
     /// damage a lesson. A routine run of the sample gets no objection for these, because later runs will show the same.
     async fn objection(&mut self, checked: &Checked, round: usize) -> Option<String> {
@@ -116,7 +135,7 @@ impl Question for ReflectionQuestion<'_> {
         }
         let damages = match self.shown.form().lesson_shape {
             LessonShape::Whole => self.damages(&checked.operations).await,
-            LessonShape::List => Vec::new(),
+            LessonShape::List | LessonShape::Routine => Vec::new(),
         };
         let words: BTreeSet<String> = damages.iter().flat_map(|damage| damage.words.clone()).collect();
         let has_fault = !checked.is_usable() || checked.loses_statement || !damages.is_empty();
@@ -148,6 +167,41 @@ impl Question for ReflectionQuestion<'_> {
 }
 
 impl ReflectionQuestion<'_> {
+    /// Asks about the doubtful words and the possibly ordered steps that are new in an answer.
+    async fn ask_about_lines(&mut self, checked: &mut Checked) {
+        if self.shown.input.job.judges_words {
+            checked.add_judgement(&self.judgement);
+            let written = with_host_probes(&checked.operations);
+            let damages = self.damages(&written).await;
+            let mut words = BTreeSet::from_iter(damages.into_iter().flat_map(|damage| damage.words));
+            words.retain(|word| self.asked_words.insert(word.clone()));
+            doubtful_words::ask(self.calls, checked, &written, words).await;
+            self.judgement.clone_from(&checked.judgement);
+        }
+        ordered_steps::ask(self.calls, checked, &self.shown.input, &mut self.judged_lines).await;
+    }
+
+    /// Notes what is wrong with the routine at `position`, and refuses it unless a person could still approve it.
+    async fn try_routine(&self, checked: &mut Checked, position: usize) {
+        let Operation::Write(note) = checked.operations[position].clone() else { return };
+        let name = note.title.clone();
+        let shown = Reflection::clone(&self.shown);
+        let tried = self.pool.run(self.committer, move |it: &Committer| it.try_routine(&shown, &note)).await;
+        let (problem, may_wait) = match tried {
+            Ok(None) => return,
+            Ok(Some(fault)) => (fault.problem, fault.doubts.is_some()),
+            Err(error) => {
+                tracing::warn!(%error, "cannot try a routine, so it is left out");
+                ("it could not be tried: give it again".to_owned(), false)
+            }
+        };
+        checked.problems.push(format!("the routine {name}: {problem}"));
+        checked.loses_statement = true;
+        if !may_wait {
+            checked.refuse(position);
+        }
+    }
+
     /// What redaction would take from each lesson.
     async fn damages(&self, operations: &[Operation]) -> Vec<Damage> {
         let input = self.shown.input.clone();

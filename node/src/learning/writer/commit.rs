@@ -6,6 +6,7 @@ mod discarded;
 mod draft;
 mod fleet;
 mod lines;
+mod routines;
 mod source_task;
 
 use std::{
@@ -155,7 +156,11 @@ impl Committer {
                     self.leave_out(source, OmissionReason::Invalid, text)?;
                 }
                 Operation::Write(note) => {
-                    let stored = self.add_by_lines(answer, note)?;
+                    let stored = if note.is_routine() {
+                        self.add_routine(answer, note)?
+                    } else {
+                        self.add_by_lines(answer, note)?
+                    };
                     is_whole &= stored.is_some_and(|id| self.teacher.is_usable(&id, &source.bank));
                     written.extend(stored);
                     for line in &note.refused_lines {
@@ -262,7 +267,9 @@ impl Committer {
         self.tag_for_fleet(input, note, &mut lesson)?;
         // A personal lesson leaves the old one in its bank, so an undo has nothing to restore.
         let replaced = if old_bank == source.bank { &note.replaces[..] } else { &[] };
-        lesson.fields.task = self.source_task(input, note, &lesson, replaced)?;
+        if !note.is_routine() {
+            lesson.fields.task = self.source_task(input, note, &lesson, replaced)?;
+        }
         if self.hold_if_damaged(input, note, &lesson, replaced)? {
             return Ok(None);
         }

@@ -44,6 +44,8 @@ pub(crate) struct JobContext {
     pub task_wording: TaskWording,
     /// Whether the model decides which rare words and numbers its lessons keep.
     pub judges_words: bool,
+    /// Whether the model is shown routines, and may write them.
+    pub keeps_routines: bool,
 }
 
 /// Names a kept run's grade, and its job.

@@ -4,6 +4,7 @@ mod corrected;
 mod discarded;
 mod places;
 mod removed;
+mod routines;
 mod rules;
 mod shared;
 
@@ -91,6 +92,7 @@ impl KnownLessons {
         let mut shared = self.shared_rules(input);
         shared.retain(|rule| known.iter().all(|it| it.id != rule.id));
         known.extend(shared);
+        known.retain(|it| input.job.keeps_routines || it.routine.is_none());
         known
     }
 
@@ -185,6 +187,7 @@ impl KnownLessons {
             former: None,
             better: None,
             correction: None,
+            routine: routines::describe(lesson),
         }
     }
 

@@ -24,6 +24,7 @@ use crate::{
     api::ApiResult,
     environment::environment_of,
     learning::run_log::source::Inquiry,
+    privacy::sanitize::routine::is_routine,
     recall::{
         Candidate,
         rules::{MERGED_TAG, track_of},
@@ -151,6 +152,7 @@ impl Merges {
         for (rule, own_terms) in rules.iter().zip(&terms) {
             let mut others = Vec::from_iter(rules.iter().zip(&terms));
             others.retain(|(it, _)| it.standing.authors != rule.standing.authors && may_share_call(it, rule));
+            others.retain(|(it, _)| is_routine(&it.lesson) == is_routine(&rule.lesson));
             others.sort_by_cached_key(|(it, terms)| (frequencies.similarity(own_terms, terms), it.lesson.id()));
             // The last entry for an author stays, and that is the most similar.
             let nearest = BTreeMap::from_iter(others.into_iter().map(|(it, _)| (&it.standing.authors, it)));
@@ -175,13 +177,15 @@ impl Merges {
     /// Queues the merges for which it is this site's turn. `present` has the sites that it is connected to.
     pub fn queue_due(&mut self, present: &[AuthorId]) -> ApiResult<()> {
         let me = self.lesson_writer.ingest.author();
+        let known = self.lesson_writer.known.clone();
         for (group, mut pairs) in std::mem::take(&mut self.open) {
             let authors =
                 BTreeSet::from_iter(pairs.iter().flat_map(|it| &it.rules).flat_map(|it| it.standing.authors.clone()));
             let has_rivals = pairs.iter().any(|pair| pair.are_rivals);
             let collisions = if has_rivals { self.collisions.get(&group).copied().unwrap_or(0) } else { 0 };
             let wait = wait_for_turn(me, &authors, present, collisions);
-            if pairs.iter().all(|pair| pair.open_since.elapsed() < wait) {
+            let awaits_screening = || pairs.iter().flat_map(|it| &it.rules).any(|it| known.is_unscreened(it));
+            if pairs.iter().all(|pair| pair.open_since.elapsed() < wait) || awaits_screening() {
                 self.open.insert(group, pairs);
                 continue;
             }
@@ -216,16 +220,22 @@ fn wait_for_turn(me: AuthorId, authors: &BTreeSet<AuthorId>, present: &[AuthorId
     timing::interval(wait)
 }
 
+/// `None` for a routine. Those have a room of their own in the prompt and in the answer.
+fn text_bytes(rule: &Candidate) -> Option<usize> {
+    if is_routine(&rule.lesson) { None } else { Some(rule.lesson.content.len()) }
+}
+
 /// Takes out the pairs for one call about the agent of `first`. Pairs that share a rule stay together while they fit.
 fn take_batch(pairs: &mut Vec<Pair>, first: &Candidate) -> Vec<[LessonId; 2]> {
-    let mut sizes = BTreeMap::new();
+    let mut sizes = BTreeMap::<LessonId, Option<usize>>::new();
     let mut batch = Vec::new();
     loop {
         let linked = pairs.iter().position(|pair| pair.ids().iter().any(|id| sizes.contains_key(id)));
         let is_for_agent = |pair: &Pair| batch.is_empty() || may_share_call(&pair.rules[0], first);
         let Some(next) = linked.or_else(|| pairs.iter().position(is_for_agent)) else { return batch };
-        sizes.extend(pairs[next].rules.iter().map(|rule| (rule.lesson.id(), rule.lesson.content.len())));
-        if !batch.is_empty() && (sizes.len() > MAX_MERGED || sizes.values().sum::<usize>() > MAX_MERGED_BYTES) {
+        sizes.extend(pairs[next].rules.iter().map(|rule| (rule.lesson.id(), text_bytes(rule))));
+        let texts = Vec::from_iter(sizes.values().flatten().copied());
+        if !batch.is_empty() && (texts.len() > MAX_MERGED || texts.iter().sum::<usize>() > MAX_MERGED_BYTES) {
             return batch;
         }
         batch.push(pairs.remove(next).ids());

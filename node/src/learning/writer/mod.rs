@@ -44,6 +44,7 @@ mod queue;
 mod reading_plan;
 mod reflection;
 mod removals;
+mod replay;
 mod results;
 mod rewrites;
 mod run_selection;

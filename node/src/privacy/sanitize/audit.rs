@@ -4,7 +4,7 @@ use folklore_fixes::tags::{CORRECTION, RECOVERY};
 use folklore_protocol::{Evidence, LessonDraft};
 
 use super::{
-    placeholder,
+    placeholder, routine,
     scan::{Syntax, is_labelled_id, scan},
     shape::is_wording,
     span::{Reason, Span},
@@ -24,6 +24,9 @@ pub(crate) fn is_automatic(evidence: &Evidence) -> bool {
 ///
 /// Values are withheld only from automatic lessons and from notes, so any other lesson has none to report.
 pub(crate) fn private_values_of(lesson: &LessonDraft, is_automatic_or_note: bool) -> Vec<Reason> {
+    if routine::is_routine(lesson) {
+        return private_values_of(&routine::in_words(lesson), is_automatic_or_note);
+    }
     // An import from an export keeps these tags, but not the evidence.
     let is_by_rules = lesson.tags.iter().any(|tag| tag == RECOVERY || tag == CORRECTION);
     if !is_automatic_or_note && !is_by_rules {

@@ -37,6 +37,7 @@ pub(crate) mod placeholder;
 mod redactions;
 mod reference;
 mod render;
+pub(crate) mod routine;
 mod scan;
 mod script;
 mod sentence;
@@ -74,5 +75,5 @@ pub(crate) use self::{
     render::{replace_value, without_markers},
     span::Reason,
     strictness::Strictness,
-    supplied::{AnsweredCase, Answers, NoteSubject, PLAYBOOK_TAG, ROUTINE_TAG, RecentValue, RecentValues, Supplied},
+    supplied::{AnsweredCase, Answers, NoteSubject, PLAYBOOK_TAG, RecentValue, RecentValues, Supplied},
 };

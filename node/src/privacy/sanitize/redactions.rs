@@ -11,7 +11,7 @@ use folklore_store::{
     run::Run,
 };
 
-use super::{injected::strip_injected, supplied::Supplied};
+use super::{injected::strip_injected, placeholder, routine, supplied::Supplied};
 use crate::api;
 
 /// The name under which withheld values are counted and reported.
@@ -65,6 +65,16 @@ impl Redactions {
     pub fn withhold(&mut self, fields: &mut LessonDraft, evidence: &mut Evidence, supplied: &Supplied) -> Vec<String> {
         // Patterns go first, because they name the kind of a secret.
         self.fields(fields);
+        if routine::is_routine(fields) {
+            let mut words = routine::in_words(fields);
+            let before = words.content.clone();
+            supplied.withhold(&mut words, evidence);
+            // Code whose own words are harmless must not be read as prose.
+            if placeholder::ranges(&words.content).len() == placeholder::ranges(&before).len() {
+                fields.tags = words.tags;
+                return Vec::new();
+            }
+        }
         let withheld = supplied.withhold(fields, evidence);
         if withheld.count > 0 {
             *self.0.entry(SUPPLIED_VALUE).or_default() += withheld.count;

@@ -19,7 +19,7 @@ pub(crate) use self::{
     answers::{AnsweredCase, Answers},
     notes::NoteSubject,
     recent::{RecentValue, RecentValues},
-    withhold::{PLAYBOOK_TAG, ROUTINE_TAG},
+    withhold::PLAYBOOK_TAG,
 };
 use self::{
     failed_login::FailedLogin,

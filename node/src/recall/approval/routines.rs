@@ -9,7 +9,7 @@ use crate::{recall::danger::Danger, scripts::routine::is_routine};
 
 impl Approvals {
     /// Why a routine must not run yet because of its source. Only an approval at this node lifts that.
-    pub(super) fn holds_as_foreign_code(&self, lesson: &Lesson) -> Option<Danger> {
+    pub(crate) fn holds_as_foreign_code(&self, lesson: &Lesson) -> Option<Danger> {
         self.doubt_about_source(lesson).filter(|_| !self.approved.contains(&lesson.id()))
     }
 

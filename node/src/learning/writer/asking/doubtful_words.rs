@@ -39,7 +39,8 @@ pub(super) async fn ask(
     let mut lines = String::new();
     for operation in written {
         if let Operation::Write(note) = operation {
-            let doubtful = note.text.lines().filter(|line| words.iter().any(|word| line.contains(word)));
+            let text = note.words();
+            let doubtful = text.lines().filter(|line| words.iter().any(|word| line.contains(word)));
             lines.extend(doubtful.map(|line| quoted(line, WHOLE)));
         }
     }

@@ -3,6 +3,8 @@
 
 mod nomination;
 
+use std::collections::BTreeMap;
+
 use folklore_models::chat::{Prompt, Schemas};
 use serde::Deserialize;
 
@@ -14,10 +16,13 @@ use crate::learning::{
     worker::{self, ModelCalls, Question},
     writer::{
         input::JobInput,
-        reflection::{Checked, Operation, schema::list_of},
+        reflection::{Checked, Note, Operation, schema::list_of},
     },
 };
+use crate::privacy::sanitize::routine::{Wording, wordings};
 
+/// The code that is shown on each side of a routine's words.
+const CODE_CONTEXT_BYTES: usize = 80;
 const INSTRUCTIONS_BYTES: usize = 2_000;
 /// The room for a passage's task, and for its call.
 const CONTEXT_BYTES: usize = 300;
@@ -37,12 +42,25 @@ struct Verdicts {
     learned: Vec<usize>,
 }
 
+/// Whether each line that the model has been asked about must wait.
+#[derive(Default)]
+pub(super) struct JudgedLines(BTreeMap<String, bool>);
+
+/// A new line of a note.
+struct Statement {
+    /// The words that a result may have supplied.
+    words: String,
+    /// What the model is shown: a line of text itself, or a routine's words with the code around them.
+    shown: String,
+}
+
 /// Marks the new lines and the titles that must wait for a person. If a call fails, all that it was about do.
-pub(super) async fn ask(calls: &ModelCalls<'_>, checked: &mut Checked, input: &JobInput) {
+pub(super) async fn ask(calls: &ModelCalls<'_>, checked: &mut Checked, input: &JobInput, judged: &mut JudgedLines) {
     let mut notes = Vec::new();
     for operation in &mut checked.operations {
         if let Operation::Write(note) = operation {
-            notes.push(note);
+            let statements = statements_of(note);
+            notes.push((note, statements));
         }
     }
     if notes.is_empty() {
@@ -50,23 +68,47 @@ pub(super) async fn ask(calls: &ModelCalls<'_>, checked: &mut Checked, input: &J
     }
     let runs = Runs::of(input);
     let mut nominees = Vec::new();
-    for note in &notes {
-        let new = note.text.lines().filter(|line| !note.published.iter().any(|other| other == lines::body(line)));
-        nominees.extend(new.chain([note.title.as_str()]).filter_map(|line| runs.nominate(line)));
-    }
-    let mut ordered = Vec::new();
-    for nominees in nominees.chunks(LINES_OF_CALL) {
-        match worker::ask(calls, &mut OrderedSteps { instructions: &input.source.instructions, nominees }).await {
-            Ok(lines) => ordered.extend(lines),
-            Err(error) => {
-                tracing::warn!(%error, "cannot ask about steps that a result may have ordered, so they wait for review");
-                ordered.extend(nominees.iter().map(|nominee| nominee.line.clone()));
+    for (_, statements) in &notes {
+        for statement in statements {
+            if !judged.0.contains_key(&statement.shown)
+                && let Some(nominee) = runs.nominate(&statement.words)
+            {
+                nominees.push(Nominee { line: statement.shown.clone(), ..nominee });
             }
         }
     }
-    for note in notes {
-        note.ordered_lines.clone_from(&ordered);
+    for nominees in nominees.chunks(LINES_OF_CALL) {
+        let ordered =
+            worker::ask(calls, &mut OrderedSteps { instructions: &input.source.instructions, nominees }).await;
+        if let Err(error) = &ordered {
+            tracing::warn!(%error, "cannot ask about steps that a result may have ordered, so they wait for review");
+        }
+        for Nominee { line, .. } in nominees {
+            let is_cleared = ordered.as_ref().is_ok_and(|ordered| !ordered.contains(line));
+            *judged.0.entry(line.clone()).or_default() |= !is_cleared;
+        }
     }
+    for (note, statements) in notes {
+        let ordered = statements.into_iter().filter(|it| judged.0.get(&it.shown) == Some(&true));
+        note.ordered_lines = ordered.map(|it| it.words).collect();
+    }
+}
+
+fn statements_of(note: &Note) -> Vec<Statement> {
+    let is_new = |line: &str| !note.published.iter().any(|other| other == line || other == lines::body(line));
+    let plain = |line: &str| Statement { words: line.to_owned(), shown: line.to_owned() };
+    if !note.is_routine() {
+        return note.text.lines().filter(|line| is_new(line)).chain([note.title.as_str()]).map(plain).collect();
+    }
+    let mut statements = Vec::from_iter(note.task.lines().filter(|line| is_new(line)).map(plain));
+    let code = &note.text;
+    for Wording { text, at, .. } in wordings(code).into_iter().filter(|it| !it.is_local && is_new(&it.text)) {
+        let start = code.floor_char_boundary(at.saturating_sub(CODE_CONTEXT_BYTES));
+        let end = code.floor_char_boundary(at + text.len() + CODE_CONTEXT_BYTES);
+        let shown = format!("{text:?}, in this code, which runs for the agent:\n{}", &code[start..end]);
+        statements.push(Statement { words: text, shown });
+    }
+    statements
 }
 
 impl Question for OrderedSteps<'_> {

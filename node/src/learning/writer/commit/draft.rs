@@ -23,7 +23,7 @@ use crate::{
     privacy::{
         readers::PRIVATE_TAG,
         run_policy::RunPolicy,
-        sanitize::{Caller, Supplied},
+        sanitize::{Caller, Supplied, routine::ROUTINE_TAG},
     },
     recall::{
         compact::{GUESS_TAG, PAST_CASES_TAG},
@@ -61,6 +61,11 @@ impl Committer {
         };
         if note.kind == NoteKind::Pitfall {
             lesson.fields.kind = LessonKind::Pitfall;
+        }
+        if note.is_routine() {
+            lesson.fields.kind = LessonKind::Procedure;
+            lesson.fields.task.clone_from(&note.task);
+            lesson.fields.tags.push(ROUTINE_TAG.into());
         }
         // Strategies and pitfalls compete for the briefing. What a user or a grader said about one subject comes with it.
         let is_about_one_subject = match note.kind {

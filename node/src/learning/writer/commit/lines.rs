@@ -17,7 +17,7 @@ use crate::{
         teaching::links,
         writer::{
             input::JobInput,
-            reflection::{Answered, LessonShape, MASK, Note, Operation},
+            reflection::{Answered, LessonShape, MASK, Note, Operation, Reflection},
             results,
             rewrites::is_same_rule,
         },
@@ -28,7 +28,8 @@ use crate::{
 /// Removing a line changes the context of the others, so redaction judges the rest again.
 const MAX_REDACTION_ROUNDS: usize = 3;
 const MAY_CONTRADICT: &str = "may repeat or contradict what a person has corrected";
-const MAY_BE_ORDERED: &str = "has a step that only the text of a page, a mail or another result may have asked for";
+pub(super) const MAY_BE_ORDERED: &str =
+    "has a step that only the text of a page, a mail or another result may have asked for";
 
 /// Why a line is not stored.
 enum Withheld {
@@ -108,7 +109,7 @@ impl Committer {
     }
 
     fn split<'a>(&self, answer: &'a Answered, note: &'a Note, discarded: &Discarded) -> ApiResult<Split<'a>> {
-        let used = used_links(answer, note);
+        let used = used_links(&answer.shown, note);
         let mut rewrite = rewrite_of(answer, note);
         let mut withheld = BTreeMap::new();
         for (at, line) in rewrite.new.iter().enumerate() {
@@ -179,7 +180,8 @@ fn rewrite_of<'a>(Answered { shown, operations, .. }: &'a Answered, note: &'a No
         }
     }
     ending.retain(|id| !note.replaces.contains(id));
-    let lines_of = |id: &LessonId| shown.known.iter().find(|it| it.id == *id).map(|it| it.content.lines());
+    let lines_of =
+        |id: &LessonId| shown.known.iter().find(|it| it.id == *id && it.routine.is_none()).map(|it| it.content.lines());
     let mut moved = Vec::from_iter(ending.into_iter().filter_map(lines_of).flatten());
     moved.retain(|old| !written.iter().any(|line| lines::is_same(line, old)));
     let old = note.replaces.iter().filter_map(lines_of).flatten().collect();
@@ -204,13 +206,13 @@ fn is_ordered(note: &Note, line: &str) -> bool {
 
 /// The tag that holds a lesson back if it has a link that no call has used.
 pub(super) fn unverified_tag(answer: &Answered, note: &Note) -> Option<String> {
-    links::has_unused(&note.text, used_links(answer, note).iter()).then(|| links::UNVERIFIED_TAG.into())
+    links::has_unused(&note.words(), used_links(&answer.shown, note).iter()).then(|| links::UNVERIFIED_TAG.into())
 }
 
-/// The links of the job's own run. A list may also have those of the other runs, of the environment and of the existing
+/// The links of the job's own run. A list or a routine may also have those of the other runs, of the environment and of the existing
 /// lessons.
-fn used_links(Answered { shown, .. }: &Answered, note: &Note) -> Vec<String> {
-    let is_list = note.shape == LessonShape::List;
+pub(super) fn used_links(shown: &Reflection, note: &Note) -> Vec<String> {
+    let is_list = note.shape != LessonShape::Whole;
     let mut used = Vec::new();
     for run in shown.input.transcripts().take(if is_list { usize::MAX } else { 1 }) {
         used.extend(run.steps.iter().chain([&Step::prompt(&run.task)]).flat_map(links::used_by));
@@ -220,7 +222,9 @@ fn used_links(Answered { shown, .. }: &Answered, note: &Note) -> Vec<String> {
         // A pattern's link ends where its placeholder begins, as in `/refunds?order=<id>`.
         let starts = used.iter().flat_map(|link| starts_before_values(link)).map(String::from).collect::<Vec<_>>();
         used.extend(starts);
-        used.extend(shown.known.iter().flat_map(|known| links::used_by(&Step::prompt(&known.content))));
+        let descriptions = shown.known.iter().filter_map(|known| known.routine.as_ref()).map(|it| &it.description);
+        let known = shown.known.iter().map(|known| &known.content).chain(descriptions);
+        used.extend(known.flat_map(|text| links::used_by(&Step::prompt(text))));
     }
     used
 }

@@ -2,13 +2,14 @@
 
 use std::cmp::Reverse;
 
-use super::KnownLessons;
+use super::{KnownLessons, routines::refused_text};
 use crate::{
     api::ApiResult,
     learning::{
         ingest::WaitingLesson,
         writer::{input::JobInput, reflection::RemovedRule},
     },
+    privacy::sanitize::routine::is_routine,
     recall::Danger,
 };
 
@@ -21,6 +22,7 @@ impl KnownLessons {
         let mut discarded = self.ingest.waiting().discarded()?;
         discarded.retain(|it| self.ingest.is_same_bank(&source.bank, &it.bank) && source.gets_rule(&it.all_tags()));
         discarded.retain(|it| Danger::of(&it.fields.content, &[]) != Some(Danger::OverridesInstructions));
+        discarded.retain(|it| input.job.keeps_routines || !is_routine(&it.fields));
         discarded.sort_by_key(|it| Reverse(it.discarded_ms));
         let mut refused = self.removed(input)?;
         refused.extend(discarded.into_iter().take(MAX_DISCARDED).map(describe));
@@ -32,7 +34,7 @@ fn describe(lesson: WaitingLesson) -> RemovedRule {
     RemovedRule {
         id: lesson.id(),
         is_version: lesson.placement.is_some_and(|it| it.replaces.is_some()),
-        content: Some(lesson.fields.content),
+        content: Some(refused_text(lesson.fields)),
         reason: String::new(),
         at_ms: lesson.discarded_ms.unwrap_or(0),
     }

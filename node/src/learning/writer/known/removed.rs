@@ -8,10 +8,11 @@ use folklore_store::{
     sameness::Wording,
 };
 
-use super::KnownLessons;
+use super::{KnownLessons, routines::refused_text};
 use crate::{
     api::ApiResult,
     learning::writer::{input::JobInput, reflection::RemovedRule},
+    privacy::sanitize::routine::is_routine,
     recall::{redacted, removals::Removal},
 };
 
@@ -30,6 +31,7 @@ impl KnownLessons {
         let mut found = self.describe_removals(&removals)?;
         let places = self.places(input);
         found.retain(|(rule, _)| rule.as_ref().is_none_or(|it| places.has(&it.tags)));
+        found.retain(|(rule, _)| input.job.keeps_routines || rule.as_ref().is_none_or(|it| !is_routine(it)));
         found.sort_by_cached_key(|(rule, _)| rule.as_ref().is_none_or(|it| new_runs.phrases_of(it).is_empty()));
         Ok(found.into_iter().map(|(_, described)| described).take(MAX_REMOVED).collect())
     }
@@ -50,7 +52,7 @@ impl KnownLessons {
             // Without its text, nothing shows whose lesson it was.
             let Some(lesson) = lesson else { continue };
             let is_in_scope = !lesson.tags.has_project() || source.shares_project(&lesson.tags);
-            if !is_in_scope || !self.may_show_lesson(source, &lesson) {
+            if !is_in_scope || is_routine(&lesson) || !self.may_show_lesson(source, &lesson) {
                 continue;
             }
             let bonus = if new_runs.phrases_of(&lesson).is_empty() { 0.0 } else { MIN_OVERLAP };
@@ -78,7 +80,7 @@ impl KnownLessons {
             let reason = if removal.at_ms > last_erasure_ms { removal.reason.as_str() } else { "" };
             let described = RemovedRule {
                 id: rule.as_ref().map_or(removal.lesson, Lesson::id),
-                content: rule.as_ref().filter(|it| self.is_harmless(it)).map(|it| redacted(it).content),
+                content: rule.as_ref().filter(|it| self.is_harmless(it)).map(|it| refused_text(redacted(it))),
                 reason: redact(reason, Classes::ALL).text.into_owned(),
                 is_version: removal.kept_since_ms.is_some(),
                 // A date in the future comes from a wrong clock, and must not make new grades look old.

@@ -20,6 +20,7 @@ use crate::{
             terms::{Frequencies, Terms},
         },
     },
+    privacy::sanitize::routine::is_routine,
     recall::{
         Candidate, Recipients,
         results::may_be_persons_word,
@@ -76,6 +77,7 @@ impl KnownLessons {
             rules.extend(placed);
         }
         rules.retain(|it| places.has(&it.lesson.tags));
+        rules.retain(|it| !is_routine(&it.lesson) || (input.job.keeps_routines && !self.is_unscreened(it)));
         let new = input.transcripts().take(input.new_grades().len().max(2));
         let wanted = Terms::of(new.map(|it| it.task.as_str()));
         let frequencies = Frequencies::of([]);

@@ -128,7 +128,7 @@ struct RawAnswer {
 /// What every operation has.
 #[derive(Deserialize)]
 struct Head {
-    quote: String,
+    quote: Option<String>,
     action: Action,
     id: Option<String>,
     merges: Option<Vec<String>>,
@@ -168,7 +168,7 @@ pub(crate) struct Checker<'a> {
     pub reflection: &'a Reflection,
     /// The conversation as the model saw it, in [`masked_line`] form.
     texts: Vec<(Voice, String)>,
-    judgement: WordJudgement,
+    pub judgement: WordJudgement,
 }
 
 impl Reflection {
@@ -228,8 +228,14 @@ impl Reflection {
     /// A site may have none of the runs behind the rules that it merges.
     fn quotable_lessons(&self) -> impl Iterator<Item = &str> {
         let known = if self.input.source.is_merge() { &self.known[..] } else { &[] };
-        known.iter().map(|known| known.content.as_str())
+        let descriptions = known.iter().filter_map(|known| known.routine.as_ref()).map(|it| it.description.as_str());
+        known.iter().map(|known| known.content.as_str()).chain(descriptions)
     }
+}
+
+/// Whether an operation, as the model wrote it, adds or replaces a routine.
+pub(crate) fn writes_routine(operation: &Value) -> bool {
+    operation["kind"] == "routine" && operation["action"] != "retire" && operation["action"] != "confirm"
 }
 
 /// The strings in one of an answer's lists. A model without a schema may give a single string, or numbers.
@@ -253,7 +259,9 @@ impl Checker<'_> {
     fn operation(&self, value: &Value) -> Result<Operation, String> {
         let input = &self.reflection.input;
         let Head { quote, action, id, merges } = Head::deserialize(value).map_err(|error| error.to_string())?;
-        let voices = self.voices_of(&quote)?;
+        // A routine is tried instead.
+        let is_routine = input.job.keeps_routines && writes_routine(value);
+        let voices = if is_routine { Vec::new() } else { self.voices_of(&quote.ok_or("missing field `quote`")?)? };
         let mut labels = match action {
             Action::Confirm => return Ok(Operation::Confirm(self.known(id)?.id)),
             Action::Add => Vec::new(),
@@ -414,6 +422,7 @@ impl Checker<'_> {
             is_usual_host: false,
             when: reflected_phrases(when),
             task: shortened(&masked_line(&written.task.unwrap_or_default()), MAX_PASSAGE_CHARS),
+            example: None,
             always: written.always.unwrap_or_default(),
             temporary: written.temporary.unwrap_or_default(),
             risky: written.risky.unwrap_or_default(),

@@ -9,13 +9,17 @@ pub(super) mod removed;
 pub(super) mod runs;
 pub(super) mod schema;
 
-use std::{collections::BTreeMap, time::Instant};
+use std::{
+    borrow::Cow,
+    collections::{BTreeMap, BTreeSet},
+    time::Instant,
+};
 
 use folklore_protocol::LessonId;
 use serde::Deserialize;
 
 pub(super) use self::{
-    check::{Action, Change, Checked, Checker, Checks, NOT_DISPUTABLE, NOT_RETIRABLE, quotations},
+    check::{Action, Change, Checked, Checker, Checks, NOT_DISPUTABLE, NOT_RETIRABLE, quotations, writes_routine},
     instructions::{PASSED, RECOVERED, REVISION},
     prompt::{INSTRUCTIONS_BYTES, LESSONS_BYTES, Prompts, Sections},
     schema::{AnswerForm, LessonShape, Limits},
@@ -25,7 +29,7 @@ use super::{input::JobInput, job_context::ShownRun};
 use crate::{
     api::ReportVerdict,
     learning::run_log::source::{Inquiry, Source},
-    privacy::sanitize::WordJudgement,
+    privacy::sanitize::{WordJudgement, routine},
     scope::{Place, StatedScope},
 };
 
@@ -104,6 +108,25 @@ pub(crate) struct KnownLesson {
     pub better: Option<BetterVersion>,
     /// Present if it is a part of the playbook that a person has corrected.
     pub correction: Option<Correction>,
+    /// Present if it is a routine. Its title is then its name, and its content is its code.
+    pub routine: Option<KnownRoutine>,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct KnownRoutine {
+    pub call_name: String,
+    pub description: String,
+}
+
+/// How a new routine is tried.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct Example {
+    /// A JSON object.
+    pub options: String,
+    /// The number of the run whose results answer its calls.
+    pub run: usize,
+    /// The tools that it may call.
+    pub tools: BTreeSet<String>,
 }
 
 /// An earlier version of a rule, under which clearly more runs passed.
@@ -173,7 +196,7 @@ pub(crate) struct Note {
     pub shape: LessonShape,
     /// The lines that the checks have taken out of a list.
     pub refused_lines: Vec<String>,
-    /// The lines of a list, or its title, with a step that only a result's text may have asked for.
+    /// The lines of a list or a routine, or its title, with a step that only a result's text may have asked for.
     pub ordered_lines: Vec<String>,
     /// The lines that the bank's playbook has already, without their bullets. They need no second review.
     pub published: Vec<String>,
@@ -183,8 +206,10 @@ pub(crate) struct Note {
     pub place: Option<Place>,
     pub is_usual_host: bool,
     pub when: Vec<String>,
-    /// The conversation's task in general words. Empty unless the model was asked for it.
+    /// The conversation's task in general words. Empty unless the model was asked for it. For a routine, its
+    /// description.
     pub task: String,
+    pub example: Option<Example>,
     pub always: bool,
     pub temporary: bool,
     pub risky: bool,
@@ -197,11 +222,25 @@ pub(crate) struct Note {
 }
 
 impl Note {
+    pub fn is_routine(&self) -> bool {
+        self.shape == LessonShape::Routine
+    }
+
+    /// The text that the guards read.
+    pub fn words(&self) -> Cow<'_, str> {
+        if self.is_routine() {
+            Cow::Owned(routine::all_words(&self.task, &self.text))
+        } else {
+            Cow::Borrowed(&self.text)
+        }
+    }
+
     /// A lesson that only names this one's host, to find out whether redaction would take that name.
     pub fn host_probe(&self) -> Option<Operation> {
         let Some(Place::Host(host)) = &self.place else { return None };
         let text = format!("Open https://{}/ first.", host.name()?);
-        Some(Operation::Write(Box::new(Self { text, title: String::new(), replaces: Vec::new(), ..self.clone() })))
+        let probe = Self { text, title: String::new(), replaces: Vec::new(), shape: LessonShape::List, ..self.clone() };
+        Some(Operation::Write(Box::new(probe)))
     }
 
     /// Whether a run supports it. Unless the model names some, those do that the job was queued for.

@@ -18,6 +18,8 @@ use crate::{
 pub(crate) const INSTRUCTIONS_BYTES: usize = 6_000;
 /// The room for all existing lessons. One that does not fit is left out, because a model would replace it by a part.
 pub(crate) const LESSONS_BYTES: usize = 24_000;
+/// The further room for routines, which holds those of three sites for one place.
+const ROUTINES_BYTES: usize = 48_000;
 
 /// A mode's prompts.
 pub(crate) trait Prompts: Sync {
@@ -97,14 +99,17 @@ impl Reflection {
     /// Hides the lessons beyond their room, which `divisor` reduces.
     pub fn limit_lessons(&mut self, divisor: usize) {
         let count = self.known.len().div_ceil(divisor);
-        let mut room = LESSONS_BYTES / divisor;
+        let mut text_room = LESSONS_BYTES / divisor;
+        let mut routines_room = ROUTINES_BYTES / divisor;
         for (position, known) in self.known.iter_mut().enumerate() {
             let former = known.former.as_ref().map_or(0, |former| former.content.len());
             let better = known.better.as_ref().map_or(0, |better| better.content.len());
-            let size = known.content.len() + former + better;
-            known.is_shown &= position < count && size <= room;
+            let description = known.routine.as_ref().map_or(0, |routine| routine.description.len());
+            let size = known.content.len() + former + better + description;
+            let room = if known.routine.is_some() { &mut routines_room } else { &mut text_room };
+            known.is_shown &= position < count && size <= *room;
             if known.is_shown {
-                room -= size;
+                *room -= size;
             }
         }
     }
@@ -128,7 +133,11 @@ impl Reflection {
         for (known, number) in self.known.iter().zip(1..).filter(|(known, _)| known.is_shown) {
             user += &if known.is_inherited {
                 let place = known.place.condition().map_or_else(String::new, |it| format!("Only {it}: "));
-                format!("L{number} (production's):\n{}", quoted(&(place + &known.content), WHOLE))
+                let text = match &known.routine {
+                    Some(routine) => format!("{place}The routine {}: {}", known.title, routine.description),
+                    None => place + &known.content,
+                };
+                format!("L{number} (production's):\n{}", quoted(&text, WHOLE))
             } else {
                 self.render_lesson(known, number, &(sections.about_lesson)(known))
             };

@@ -25,6 +25,8 @@ pub(crate) enum LessonShape {
     Whole,
     /// Each line stands by itself, so a faulty one is left out, or waits for a person alone.
     List,
+    /// Code with a description. It is stored whole, and the guards read only its own words.
+    Routine,
 }
 
 /// What a mode lets an answer hold, and what is worth a further call.

@@ -18,6 +18,7 @@ use crate::privacy::sanitize::{
     marker::{self, Fingerprint},
     names::mentions_credential,
     placeholder, reference, render,
+    routine::ROUTINE_TAG,
     scan::{Syntax, is_labelled_id, scan},
     shape::Shape,
     span::{Reason, Span, disjoint, is_within},
@@ -26,8 +27,6 @@ use crate::{environment::HIDING_PREFIX, privacy::personal::SCOPE_PREFIX};
 
 /// Marks a rule that is part of its agent's playbook. A run may have the same word as a value, and the tag still stays.
 pub(crate) const PLAYBOOK_TAG: &str = "playbook";
-/// Marks a part that is code. It stays likewise.
-pub(crate) const ROUTINE_TAG: &str = "routine";
 /// So many words in a row identify a message.
 const MIN_MESSAGE_WORDS: usize = 5;
 

@@ -8,7 +8,13 @@ use std::{
 use regex::Regex;
 use serde_json::json;
 
-use super::{MAX_CHARS, Playbook, lessons::has_grades, places};
+use super::{
+    MAX_CHARS, Playbook,
+    lessons::has_grades,
+    places,
+    room::{self, Room},
+    routines::{self, Mentions},
+};
 use crate::{
     learning::lines::{self, Rewrite},
     learning::writer::{
@@ -16,15 +22,15 @@ use crate::{
         modes::rules,
         reflection::{
             Action, AnswerForm, Change, Checked, Checker, Checks, KnownLesson, LessonShape, Limits, NOT_RETIRABLE,
-            Note, Operation, Reflection, quotations,
+            Note, Operation, Reflection, quotations, writes_routine,
         },
-        visits::Visits,
     },
     recall::rules::PLAYBOOK_TAG,
     scope::Place,
 };
 
 const LIMITS: Limits = Limits { operations: 16, words: 400, chars: 3_000 };
+const LIMITS_WITH_ROUTINES: Limits = Limits { operations: 24, ..LIMITS };
 /// A model counts characters badly, so a playbook is refused only well above the size that it is told.
 const REFUSED_CHARS: usize = MAX_CHARS + MAX_CHARS / 4;
 
@@ -35,10 +41,14 @@ impl Checks for Playbook {
         if has_grades(input) {
             fields.push(("from_grades", json!({"type": "boolean"})));
         }
+        let keeps_routines = input.job.keeps_routines;
+        if keeps_routines {
+            fields.extend(["code", "example"].map(|name| (name, json!({"type": "string"}))));
+        }
         AnswerForm {
-            limits: LIMITS,
+            limits: if keeps_routines { LIMITS_WITH_ROUTINES } else { LIMITS },
             actions: &["add", "confirm", "replace", "retire"],
-            kinds: &["strategy", "pitfall"],
+            kinds: if keeps_routines { &["strategy", "pitfall", "routine"] } else { &["strategy", "pitfall"] },
             fields,
             objects_to_every_refusal: true,
             lesson_shape: LessonShape::List,
@@ -53,6 +63,12 @@ impl Checks for Playbook {
         {
             return if old.is_own { Ok(Operation::Retire(old.id)) } else { Err(NOT_RETIRABLE.into()) };
         }
+        if checker.reflection.input.job.keeps_routines && writes_routine(change.value) {
+            return routines::operation(checker, change);
+        }
+        if change.old.iter().any(|old| old.routine.is_some()) {
+            return Err("only an operation of the kind \"routine\" can replace a routine".into());
+        }
         let mut operation = rules::MODE.checks.operation(checker, change)?;
         if let Operation::Write(note) = &mut operation {
             let is_from_grades = change.value["from_grades"] == true && has_grades(&checker.reflection.input);
@@ -66,6 +82,7 @@ impl Checks for Playbook {
             }
             let known = &checker.reflection.known;
             let playbook = known.iter().filter(|it| it.track.is_some() || note.replaces.contains(&it.id));
+            let playbook = playbook.filter(|it| it.routine.is_none());
             note.published = playbook.flat_map(|it| it.content.lines()).map(|it| lines::body(it).into()).collect();
             refuse_corrected(note, known, &change.old)?;
             refuse_faulty_lines(note, checker.reflection, &change.old)?;
@@ -74,52 +91,57 @@ impl Checks for Playbook {
     }
 
     fn review(&self, reflection: &Reflection, checked: &mut Checked) {
-        let written = checked.operations.iter().filter_map(|operation| match operation {
-            Operation::Write(note) => note.place.clone(),
-            _ => None,
-        });
-        for place in BTreeSet::from_iter(written) {
-            fit_room(&place, reflection, checked);
+        if reflection.input.job.keeps_routines {
+            refuse_mentions(reflection, checked);
+        }
+        // Each place with its routines apart from its text, which another call may be about.
+        let mut rooms = BTreeSet::new();
+        for operation in &checked.operations {
+            if let Operation::Write(note) = operation {
+                rooms.extend(note.place.clone().map(|place| (place, note.is_routine())));
+            }
+        }
+        if reflection.input.source.is_merge() {
+            let merged = reflection.known.iter().filter(|it| it.routine.is_some() && it.correction.is_none());
+            rooms.extend(merged.map(|it| (it.place.clone(), true)));
+        }
+        for (place, is_for_routines) in rooms {
+            if is_for_routines {
+                routines::review(&place, reflection, checked);
+            } else {
+                fit_text(&place, reflection, checked);
+            }
         }
     }
 }
 
-/// Refuses the last additions to a place until its lessons fit, or are at least no larger than before.
-fn fit_room(place: &Place, reflection: &Reflection, checked: &mut Checked) {
-    let size_after = |operations: &[Operation]| size_of(place, &reflection.known, operations);
-    let size = size_after(&checked.operations);
-    if size <= REFUSED_CHARS {
-        return;
-    }
-    let whose = match place {
-        Place::Agent => String::new(),
-        _ => format!(" for {}", places::label(place, &Visits::of(&reflection.input))),
-    };
-    checked.problems.push(format!("the playbook{whose} would have {size} characters: merge and cut it to {MAX_CHARS}"));
-    checked.loses_statement = true;
-    let before = size_after(&[]);
-    while size_after(&checked.operations) > REFUSED_CHARS.max(before) {
-        let grows = |operation: &Operation| size_after(std::slice::from_ref(operation)) > before;
-        let Some(position) = checked.operations.iter().rposition(grows) else { break };
-        checked.refuse(position);
-    }
+fn fit_text(place: &Place, reflection: &Reflection, checked: &mut Checked) {
+    let size_after = |operations: &[Operation]| room::text_size(place, &reflection.known, operations);
+    Room { limit: REFUSED_CHARS, size_after: &size_after }.enforce(checked, |size| {
+        let whose = room::whose(place, reflection);
+        format!("the playbook{whose} would have {size} characters: merge and cut it to {MAX_CHARS}")
+    });
 }
 
-/// The characters of a place's lessons among `known`, after some operations. A person's notes on a tool or a host take none of
-/// the writer's room, because an imported file may be of any length.
-pub(super) fn size_of(place: &Place, known: &[KnownLesson], operations: &[Operation]) -> usize {
-    let takes_room = |it: &&KnownLesson| it.track.is_some() && (it.place == Place::Agent || it.correction.is_none());
-    let mut parts = Vec::from_iter(known.iter().filter(takes_room).filter(|it| it.place.is_like(place)));
-    let mut size = 0;
-    for operation in operations.iter().filter(|it| matches!(it, Operation::Write(_) | Operation::Retire(_))) {
-        parts.retain(|it| !operation.subjects().contains(&it.id));
-        if let Operation::Write(note) = operation
-            && note.place.as_ref().is_some_and(|own| own.is_like(place))
-        {
-            size += note.text.chars().count();
+/// Takes out the lines that mention routines or scripts, because agents without the script tool get the text too.
+fn refuse_mentions(reflection: &Reflection, checked: &mut Checked) {
+    let mentions = Mentions::of(reflection, &checked.operations);
+    for position in (0..checked.operations.len()).rev() {
+        let Operation::Write(note) = &mut checked.operations[position] else { continue };
+        if note.is_routine() {
+            continue;
+        }
+        let old = Vec::from_iter(reflection.known.iter().filter(|it| note.replaces.contains(&it.id)));
+        let is_kept = |line: &str| old.iter().any(|it| it.content.lines().any(|other| other == line));
+        refuse_lines(note, &old, |line| mentions.are_in(line) && !is_kept(line));
+        if mentions.are_in(&note.title) && old.iter().all(|it| it.title != note.title) {
+            note.title.clear();
+        }
+        if note.text.is_empty() {
+            checked.problems.push("a lesson's text never mentions routines or scripts".into());
+            checked.refuse(position);
         }
     }
-    size + parts.iter().map(|it| it.content.chars().count()).sum::<usize>()
 }
 
 /// Keeps a note from standing beside a person's correction with its title, or with a line that the person has decided.

@@ -14,6 +14,7 @@ use crate::{
         reflection::{KnownLesson, RemovedRule, Replaceable},
         visits::Visits,
     },
+    privacy::sanitize::routine::is_routine,
     recall::{Candidate, rules::PLAYBOOK_TAG},
     scope::PLACED_TAG,
 };
@@ -29,6 +30,7 @@ impl LessonSelection for Playbook {
             known.rules_of_agent(input).into_iter().partition(is_playbook);
         lessons.extend(corrected.iter().cloned());
         lessons.sort_by(|one, other| one.lesson.title.cmp(&other.lesson.title));
+        lessons.sort_by_key(|it| is_routine(&it.lesson));
         if !input.source.is_merge() {
             let others = known.candidates(input, remote, other_rules).into_iter().filter(|it| !is_playbook(it));
             lessons.extend(others.take(MAX_OTHER_LESSONS));

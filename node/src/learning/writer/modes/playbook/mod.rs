@@ -3,12 +3,16 @@
 //! Eight runs without a grade each list the tables before they query `yard_jobs_v2`. No single run shows that this
 //! recurs, so the writer reads them together, and stores "Repairs are in `yard_jobs_v2`; query it at once". The
 //! playbook consists of ordinary [rules](super::rules) with a tag, and they are stored and merged as those are.
+//!
+//! For an agent with the script tool, the same call keeps [routines]: code for the steps that needed no judgement.
 
 mod check;
 mod lessons;
 mod pace;
 mod places;
 mod prompt;
+mod room;
+mod routines;
 mod runs;
 mod signals;
 
@@ -16,6 +20,8 @@ use super::{Mode, rules};
 
 /// The characters of all lessons of one [place](crate::scope::Place). An agent pays for them in each request.
 pub(crate) const MAX_CHARS: usize = 6_000;
+/// The characters of the code of one place's routines.
+const MAX_CODE_CHARS: usize = 8_000;
 /// The new runs that a call reads if they are long, and the bytes that it then has for each.
 const RUNS_OF_CALL: usize = 8;
 const RUN_BYTES: usize = 8 * 1024;

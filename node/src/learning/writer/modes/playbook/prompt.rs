@@ -5,7 +5,10 @@ use std::collections::BTreeMap;
 use folklore_models::chat::Prompt;
 use folklore_protocol::Outcome;
 
-use super::{MAX_CHARS, Playbook, RUN_BYTES, check::size_of, lessons::has_grades, places, runs::EARLIER_RUNS};
+use super::{
+    MAX_CHARS, MAX_CODE_CHARS, Playbook, RUN_BYTES, lessons::has_grades, places, room::text_size,
+    routines::called_tools, runs::EARLIER_RUNS,
+};
 use crate::learning::{
     render::{PromptBudget, TurnLimits, TurnWriter, Turns, WHOLE, quoted, shortened},
     run_log::source::Inquiry,
@@ -80,7 +83,7 @@ fn render(shown: &Reflection, room: usize, context_divisor: usize) -> Prompt {
         }
     }
     shown.assemble(Sections {
-        role: prompt!("playbook"),
+        role: role(&shown.input),
         instructions_heading: "THE AGENT'S SYSTEM PROMPT",
         instructions_bytes: INSTRUCTIONS_BYTES / context_divisor,
         background,
@@ -88,6 +91,16 @@ fn render(shown: &Reflection, room: usize, context_divisor: usize) -> Prompt {
         new_runs: render_new(&new, room.min(MIN_ROOM.max(new.len() * RUN_BYTES))),
         question: question(shown),
     })
+}
+
+fn role(input: &JobInput) -> &'static str {
+    if !input.job.keeps_routines {
+        prompt!("playbook")
+    } else if input.source.is_merge() {
+        concat!(prompt!("playbook"), prompt!("routines"))
+    } else {
+        concat!(prompt!("playbook"), prompt!("routines"), prompt!("writing_routines"))
+    }
 }
 
 fn tools(input: &JobInput, divisor: usize) -> String {
@@ -146,6 +159,16 @@ fn reason(run: &ShownRun) -> String {
 }
 
 fn about_lesson(known: &KnownLesson) -> String {
+    if let Some(routine) = &known.routine {
+        return format!(
+            "This is the routine {}, which runs call as {}. {} characters. Place: {}. Its description:\n{}",
+            known.title,
+            routine.call_name,
+            known.content.chars().count(),
+            known.place_label,
+            quoted(&routine.description, WHOLE)
+        );
+    }
     match known.track {
         Some(_) => format!(
             "Title: {:?}. {} characters. Place: {}.\n",
@@ -159,7 +182,7 @@ fn about_lesson(known: &KnownLesson) -> String {
 
 fn sizes(shown: &Reflection) -> String {
     let parts = shown.known.iter().filter(|it| it.track.is_some());
-    let sizes = BTreeMap::from_iter(parts.map(|it| (it.place_label.as_str(), size_of(&it.place, &shown.known, &[]))));
+    let sizes = BTreeMap::from_iter(parts.map(|it| (it.place_label.as_str(), text_size(&it.place, &shown.known, &[]))));
     let mut text = format!("The playbook's texts have {} characters now", sizes.values().sum::<usize>());
     if sizes.len() > 1 {
         let each = Vec::from_iter(sizes.iter().map(|(label, size)| format!("{size} for {label}")));
@@ -172,10 +195,24 @@ fn sizes(shown: &Reflection) -> String {
     )
 }
 
+/// The limits on routines that depend on the runs. Empty unless the job keeps any.
+fn about_routines(shown: &Reflection) -> String {
+    if !shown.input.job.keeps_routines {
+        return String::new();
+    }
+    let mut text = format!("The routines of one place may have {MAX_CODE_CHARS} characters of code, apart from that.");
+    let tools = Vec::from_iter(called_tools(shown));
+    if !tools.is_empty() {
+        text += &format!(" They may call these tools, and those that existing routines call: {}.", tools.join(", "));
+    }
+    text + "\n"
+}
+
 fn question(shown: &Reflection) -> String {
     let input = &shown.input;
     let sizes = sizes(shown);
-    let mut about_runs = vec![sizes.as_str()];
+    let about_routines = about_routines(shown);
+    let mut about_runs = vec![sizes.as_str(), about_routines.as_str()];
     about_runs.extend(match input.source.inquiry {
         Some(Inquiry::Merge { .. }) => Some(prompt!("merge")),
         Some(Inquiry::Revision { .. }) => Some(prompt!("revision")),
@@ -183,6 +220,9 @@ fn question(shown: &Reflection) -> String {
         _ if shown.known.iter().any(|it| it.track.is_some()) => Some(prompt!("update")),
         _ => None,
     });
+    if input.job.keeps_routines && input.source.is_merge() {
+        about_runs.push(prompt!("merge_routines"));
+    }
     if has_grades(input) {
         about_runs.push(prompt!("grades"));
     }

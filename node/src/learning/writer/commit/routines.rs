@@ -1,0 +1,126 @@
+//! Applies the guards for text to a routine, which is stored whole, waits whole, or is left out.
+
+use folklore_protocol::LessonId;
+use folklore_store::redact::{Classes, fires};
+
+use super::{
+    Committer,
+    discarded::Discarded,
+    lines::{MAY_BE_ORDERED, used_links},
+};
+use crate::{
+    api::ApiResult,
+    learning::{
+        ingest::{Damage, Doubts, OmissionReason},
+        teaching::links,
+        writer::{
+            reflection::{Answered, Note, Operation, Reflection},
+            replay,
+        },
+    },
+    privacy::sanitize::{brief, placeholder, routine::effective_words},
+    recall::{Danger, held_words},
+};
+
+/// The passages that an objection quotes.
+const MAX_QUOTED: usize = 6;
+
+/// Why agents cannot get a routine as it is.
+pub(in crate::learning::writer) struct RoutineFault {
+    /// Worded as an objection for the model.
+    pub problem: String,
+    /// Present if a person may still approve the routine.
+    pub doubts: Option<Doubts>,
+}
+
+impl RoutineFault {
+    fn fatal(problem: String) -> Self {
+        Self { problem, doubts: None }
+    }
+}
+
+impl Committer {
+    /// Runs a routine on its example, and then applies the guards. Blocks.
+    pub fn try_routine(&self, shown: &Reflection, note: &Note) -> ApiResult<Option<RoutineFault>> {
+        let engine = self.ingest.library().scripts.processes.take()?;
+        match replay::failure(engine, &shown.input, note) {
+            Some(problem) => Ok(Some(RoutineFault::fatal(problem))),
+            None => self.guard_routine(shown, note),
+        }
+    }
+
+    /// Like [`Self::add`], for a routine that has been tried.
+    pub(super) fn add_routine(&self, answer: &Answered, note: &Note) -> ApiResult<Option<LessonId>> {
+        let source = &answer.shown.input.source;
+        if Discarded::for_note(&self.ingest, &answer.shown, note)?.has_rule(note) {
+            self.leave_out(source, OmissionReason::Removed, &note.text)?;
+            return Ok(None);
+        }
+        match self.guard_routine(&answer.shown, note)?.map(|fault| fault.doubts) {
+            None => return self.add(answer, note),
+            Some(Some(doubts)) => self.hold_note(answer, note, doubts, None)?,
+            Some(None) => self.leave_out(source, OmissionReason::Invalid, &note.text)?,
+        }
+        Ok(None)
+    }
+
+    fn guard_routine(&self, shown: &Reflection, note: &Note) -> ApiResult<Option<RoutineFault>> {
+        // These patterns apply wherever a lesson is shown or copied, so no approval could keep such code whole.
+        let lines = note.task.lines().chain(note.text.lines());
+        if [&note.task, &note.text].iter().any(|text| fires(text, Classes::ALL).is_some()) {
+            let lines = quoted_list(lines.filter(|line| fires(line, Classes::ALL).is_some()));
+            return Ok(Some(RoutineFault::fatal(format!("it seems to have a secret or a private address: {lines}"))));
+        }
+        let damage = self.damage(&shown.input, &Operation::Write(Box::new(note.clone())))?;
+        if let Some(damage) = damage.as_ref().filter(|damage| has_credential(damage)) {
+            let lines = quoted_list(damage.text.lines().filter(|line| placeholder::occurs_in(line)));
+            return Ok(Some(RoutineFault::fatal(format!("redaction would take a secret out of it: {lines}"))));
+        }
+        let words = damage.map(|damage| damage.words).unwrap_or_default();
+        let mut concerns = concerns_about(shown, note);
+        let concern = concerns.first().map(|(concern, _)| concern.clone());
+        if !words.is_empty() {
+            let quoted = quoted_list(words.iter().map(String::as_str));
+            concerns.push(("has words that may identify a customer".into(), quoted));
+        }
+        if concerns.is_empty() {
+            return Ok(None);
+        }
+        let reasons = Vec::from_iter(concerns.iter().map(|(concern, passages)| format!("{concern} ({passages})")));
+        let problem = format!(
+            "no agent gets it until a person has read it, because it {}. Do without that, or take it as an option. \
+             Never disguise it",
+            reasons.join(", and it ")
+        );
+        Ok(Some(RoutineFault { problem, doubts: Some(Doubts { words, concern }) }))
+    }
+}
+
+/// Why a person must read a routine whose single words are harmless, each with its passages.
+fn concerns_about(shown: &Reflection, note: &Note) -> Vec<(String, String)> {
+    let text = effective_words(&note.task, &note.text);
+    let mut concerns = Vec::new();
+    if let Some(danger) = Danger::of(&text, &[]) {
+        concerns.push((danger.to_string(), quoted_list(held_words(&text).as_deref().into_iter())));
+    }
+    let used = used_links(shown, note);
+    if links::has_unused(&text, used.iter()) {
+        let lines = text.lines().filter(|line| links::has_unused(line, used.iter()));
+        concerns.push((Danger::UnverifiedLink.to_string(), quoted_list(lines)));
+    }
+    if !note.ordered_lines.is_empty() {
+        concerns.push((MAY_BE_ORDERED.to_owned(), quoted_list(note.ordered_lines.iter().map(String::as_str))));
+    }
+    concerns
+}
+
+/// A credential is the one kind of removed value that is not among the words.
+fn has_credential(Damage { text, words }: &Damage) -> bool {
+    words.is_empty()
+        || words.iter().any(|word| placeholder::occurs_in(word))
+        || placeholder::ranges(text).len() > placeholder::holes(text).count()
+}
+
+fn quoted_list<'a>(passages: impl Iterator<Item = &'a str>) -> String {
+    Vec::from_iter(passages.take(MAX_QUOTED).map(|passage| format!("{:?}", brief(passage)))).join(", ")
+}

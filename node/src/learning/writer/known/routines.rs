@@ -1,0 +1,43 @@
+//! Decides which jobs are about routines. No other prompt has any.
+
+use folklore_protocol::{Lesson, LessonDraft};
+
+use super::KnownLessons;
+use crate::{
+    learning::{
+        run_log::source::{Inquiry, Source},
+        writer::reflection::KnownRoutine,
+    },
+    privacy::sanitize::{redacted, routine::is_routine},
+    recall::Candidate,
+    scripts::routine::call_name,
+};
+
+impl KnownLessons {
+    /// Whether a job's runs were offered the script tool, or the job was queued for a routine.
+    pub fn keeps_routines(&self, source: &Source) -> bool {
+        let asked = source.inquiry.as_ref().map_or(&[][..], Inquiry::lessons);
+        let mut asked = asked.iter().filter_map(|id| self.ingest.catalogue().lesson(id).ok()?);
+        source.tool_fingerprints.has_script_tool()
+            || (source.track.is_some() && asked.any(|lesson| is_routine(&lesson)))
+    }
+
+    /// Whether a rule is another site's code that this one has yet to judge. A writer that kept the code would make it
+    /// this site's own.
+    pub fn is_unscreened(&self, rule: &Candidate) -> bool {
+        self.teacher.approvals().holds_as_foreign_code(&rule.lesson).is_some()
+    }
+}
+
+pub(super) fn describe(lesson: &Lesson) -> Option<KnownRoutine> {
+    is_routine(lesson).then(|| KnownRoutine { call_name: call_name(lesson), description: redacted(&lesson.task) })
+}
+
+/// What a prompt says of a lesson that a person has refused. A routine's code would take the room of all others.
+pub(super) fn refused_text(lesson: LessonDraft) -> String {
+    if is_routine(&lesson) {
+        format!("The routine {}: {}", lesson.title, redacted(&lesson.task))
+    } else {
+        lesson.content
+    }
+}

@@ -1,0 +1,122 @@
+//! Tries a new routine in the engine. Its calls are answered from a recorded run, so none is made.
+
+use std::{collections::BTreeSet, sync::LazyLock};
+
+use folklore_script::{Call, Engine, Program, Progress, Routine};
+use folklore_store::run::Step;
+use regex::Regex;
+use serde_json::{Map, Value};
+
+use super::{case::is_masked, input::JobInput, reflection::Note};
+use crate::learning::{obstacle::tool_of, render::shortened};
+
+/// The name under which the tried routine is called, and which the engine's errors have.
+const CALL_NAME: &str = "routine";
+const MAX_ERROR_BYTES: usize = 400;
+/// What [`folklore_store::run::elide`] leaves in a text that it has cut.
+const CUT_MARK: &str = " bytes elided, blake3 ";
+
+struct RecordedCall<'a> {
+    tool: &'a str,
+    arguments: Value,
+    result: &'a str,
+    is_used: bool,
+}
+
+struct RecordedRun<'a> {
+    calls: Vec<RecordedCall<'a>>,
+    /// The position after the call that gave the last answer.
+    next: usize,
+}
+
+/// Why a routine does not load, or fails on its example. The replay ends without a verdict where the records do.
+pub(super) fn failure(mut engine: Engine, input: &JobInput, note: &Note) -> Option<String> {
+    let routine = Routine { call_name: CALL_NAME.into(), name: note.title.clone(), code: note.text.clone() };
+    let mut program = Program { routines: vec![routine], ..Program::default() };
+    let mut run = RecordedRun { calls: Vec::new(), next: 0 };
+    if let Some(example) = &note.example {
+        let others = input.job.others.iter().map(|other| (other.place.number, &other.transcript));
+        let mut runs = others.chain([(input.job.place.number, &input.transcript)]);
+        if let Some((_, transcript)) = runs.find(|(number, _)| *number == example.run) {
+            run.calls = transcript.steps.iter().filter_map(RecordedCall::of).collect();
+        }
+        program.code = format!("return yield* {CALL_NAME}({});", example.options);
+        program.tools = example.tools.iter().cloned().collect();
+    }
+    let mut progress = engine.start(&program);
+    let mut last_tools = BTreeSet::new();
+    loop {
+        match progress {
+            Progress::Returned(_) => return None,
+            Progress::Failed(reason) => return Some(describe(&reason, &last_tools)),
+            Progress::Calls(calls) => {
+                let results = calls.iter().map(|call| run.answer(call)).collect::<Option<Vec<String>>>()?;
+                last_tools = calls.into_iter().map(|call| call.tool).collect();
+                progress = engine.resume(&Vec::from_iter(results.iter().map(String::as_str)));
+            }
+        }
+    }
+}
+
+fn describe(reason: &str, last_tools: &BTreeSet<String>) -> String {
+    let reason = shortened(reason, MAX_ERROR_BYTES);
+    if last_tools.is_empty() {
+        return format!("it fails before its first call: {reason:?}");
+    }
+    let tools = Vec::from_iter(last_tools.iter().map(String::as_str)).join(" and ");
+    format!("with its example, it fails on the recorded result of {tools}: {reason:?}")
+}
+
+impl<'a> RecordedCall<'a> {
+    fn of(step: &'a Step) -> Option<Self> {
+        let tool = tool_of(step)?;
+        let arguments = serde_json::from_str(&step.action[tool.len()..]).ok()?;
+        Some(Self { tool, arguments: comparable(arguments), result: &step.observation, is_used: false })
+    }
+}
+
+impl RecordedRun<'_> {
+    /// A record answers once, because the same call may find another state later. One without arguments reads nothing
+    /// but that state, so no earlier record answers it.
+    fn answer(&mut self, call: &Call) -> Option<String> {
+        let arguments = comparable(Value::Object(call.arguments.clone()));
+        let earlier = if call.arguments.is_empty() { 0..0 } else { 0..self.next };
+        let position = (self.next..self.calls.len()).chain(earlier).find(|at| {
+            let recorded = &self.calls[*at];
+            !recorded.is_used && recorded.tool == call.tool && recorded.arguments == arguments
+        })?;
+        self.calls[position].is_used = true;
+        self.next = position + 1;
+        whole_result(self.calls[position].result)
+    }
+}
+
+/// Arguments without nulls, and with the JSON objects that their strings hold, whose spacing and order mean nothing.
+fn comparable(value: Value) -> Value {
+    match value {
+        Value::Object(fields) => {
+            let given = fields.into_iter().filter(|(_, value)| !value.is_null());
+            Value::Object(given.map(|(name, value)| (name, comparable(value))).collect())
+        }
+        Value::String(text) => match serde_json::from_str::<Map<String, Value>>(&text) {
+            Ok(fields) => Value::Object(fields),
+            Err(_) => Value::String(text),
+        },
+        other => other,
+    }
+}
+
+/// A result in the form that its tool gave it. `None` if it was cut, or if masking has broken its JSON for good.
+fn whole_result(result: &str) -> Option<String> {
+    static MASKED_NUMBER: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r"([:\[,]\s*)(?:redacted[-_][0-9]+|\[REDACTED:[\w-]*\])").expect("the pattern is valid")
+    });
+    let is_json = |text: &str| serde_json::from_str::<Value>(text).is_ok();
+    if result.contains(CUT_MARK) {
+        return None;
+    }
+    if !result.starts_with(['{', '[']) || !is_masked(result) || is_json(result) {
+        return Some(result.to_owned());
+    }
+    Some(MASKED_NUMBER.replace_all(result, "${1}0").into_owned()).filter(|mended| is_json(mended))
+}
