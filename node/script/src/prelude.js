@@ -34,6 +34,9 @@
       if (value?.[Symbol.toStringTag] === "Generator") {
         throw new TypeError("call a routine with yield*");
       }
+      if (value instanceof Promise) {
+        throw new TypeError("a script cannot await or import: call tools with yield");
+      }
       return { done, text: done ? textOf(value) : (stringify(value) ?? "null") };
     },
   };

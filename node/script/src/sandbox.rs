@@ -8,7 +8,7 @@ use std::{
 
 use rquickjs::{
     CatchResultExt, CaughtError, Coerced, Context, Ctx, Function, Object, Runtime,
-    context::intrinsic::{Eval, Json, MapSet, RegExp, RegExpCompiler, TypedArrays},
+    context::intrinsic::{Eval, Json, MapSet, Promise, RegExp, RegExpCompiler, TypedArrays},
 };
 
 use crate::{
@@ -57,7 +57,8 @@ fn run(watchdog: &Watchdog) -> Result<Report, String> {
     let runtime = ManuallyDrop::new(Runtime::new().map_err(|error| error.to_string())?);
     runtime.set_memory_limit(MAX_MEMORY_BYTES);
     runtime.set_max_stack_size(MAX_STACK_BYTES);
-    let context = Context::custom::<(Eval, RegExpCompiler, RegExp, Json, MapSet, TypedArrays)>(&runtime)
+    // No promise is ever awaited. The type is there so that the prelude can refuse one in plain words.
+    let context = Context::custom::<(Eval, RegExpCompiler, RegExp, Json, MapSet, Promise, TypedArrays)>(&runtime)
         .map(ManuallyDrop::new)
         .map_err(|error| error.to_string())?;
     context.with(|ctx| {
