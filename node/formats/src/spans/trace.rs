@@ -240,6 +240,20 @@ impl Trace {
         self.entries.values().filter(move |entry| !entry.is_from(&evaluators))
     }
 
+    /// Drops the tool spans below each tool span whose result `is_enclosing`, for a caller that has those calls already.
+    pub fn drop_nested_tools(&mut self, is_enclosing: impl Fn(&str) -> bool) {
+        let mut enclosing = BTreeSet::new();
+        for entry in self.entries.values() {
+            if let Turn::Execution(call) = &entry.turn
+                && call.observation.as_deref().is_some_and(&is_enclosing)
+            {
+                enclosing.extend(entry.span);
+            }
+        }
+        let nested = &self.tree.with_descendants(enclosing.clone()) - &enclosing;
+        self.entries.retain(|_, entry| !(matches!(entry.turn, Turn::Execution(_)) && entry.is_from(&nested)));
+    }
+
     /// Passes every message and agent's name to `edit_message`, and every action with its observation to `edit_call`.
     /// It has no other text.
     pub fn edit_texts(&mut self, edit_message: impl Fn(&mut String), edit_call: impl Fn(&mut String, &mut String)) {

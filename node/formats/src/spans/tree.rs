@@ -42,7 +42,10 @@ impl SpanTree {
 
     /// The evaluators' spans, and all that are below them.
     pub(super) fn evaluator_spans(&self) -> BTreeSet<Key> {
-        let mut found = self.evaluators.clone();
+        self.with_descendants(self.evaluators.clone())
+    }
+
+    pub(super) fn with_descendants(&self, mut found: BTreeSet<Key>) -> BTreeSet<Key> {
         if found.is_empty() {
             return found;
         }

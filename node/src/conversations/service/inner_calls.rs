@@ -1,16 +1,19 @@
 //! Makes events of the calls that a script has made, and redacts them like those that a client sends.
 
-use folklore_formats::page::Page;
+use folklore_formats::page::{Page, typed_passwords};
 use folklore_store::run::Step;
 
 use super::routing::Routing;
 use crate::{
     conversations::event::{Event, Kind},
+    privacy::sanitize::mark_passwords,
     scripts::account::script_id_in,
 };
 
 /// The calls behind `event`, if it has a script's result. They can be taken only once.
-pub(super) fn take(routing: &Routing, event: &Event) -> Vec<Event> {
+///
+/// The event's own `step` loses the passwords that those calls have typed, because its code or its account may have them.
+pub(super) fn take(routing: &Routing, event: &Event, step: &mut Step) -> Vec<Event> {
     let Kind::Tool { observation, .. } = &event.kind else { return Vec::new() };
     if event.inherited || script_id_in(observation).is_none() {
         return Vec::new();
@@ -24,6 +27,7 @@ pub(super) fn take(routing: &Routing, event: &Event) -> Vec<Event> {
         if let Some(page) = &page {
             action = page.named(&action);
         }
+        mark_passwords(&typed_passwords(&action), &mut step.action, &mut step.observation);
         if let Some((next, _)) = Page::find(&observation) {
             page = Some(next);
         }

@@ -84,17 +84,18 @@ impl Recorder {
                 follow_up.learning = self.record_step(file, event, step, None, &follow_up.writes)?;
             }
             Kind::Tool { action, observation } => {
-                let step = Step { action: action.clone(), observation: observation.clone(), ..Step::default() };
+                let mut step = Step { action: action.clone(), observation: observation.clone(), ..Step::default() };
+                let inner_calls = inner_calls::take(&self.routing, event, &mut step);
                 follow_up.learning = self.record_step(file, event, step, call, &follow_up.writes)?;
-                self.record_inner_calls(file, event, &mut follow_up)?;
+                self.record_inner_calls(file, inner_calls, &mut follow_up)?;
             }
         }
         Ok(follow_up)
     }
 
-    /// Records the calls of the script whose result `event` has, if it has one.
-    fn record_inner_calls(&self, file: &mut RunFile, event: &Event, follow_up: &mut FollowUp) -> ApiResult<()> {
-        for inner in inner_calls::take(&self.routing, event) {
+    /// Records the calls that the script of the latest step has made.
+    fn record_inner_calls(&self, file: &mut RunFile, calls: Vec<Event>, follow_up: &mut FollowUp) -> ApiResult<()> {
+        for inner in calls {
             let Some(call) = tool_call(&inner) else { continue };
             if !inner.hidden_hosts.is_empty() {
                 let bank = self.routing.bank_of(&inner.origin);

@@ -21,7 +21,7 @@ use tokio_util::sync::CancellationToken;
 use super::{Backlog, Recorder, Routing, blocking, logged, receipts::redacted_action, tool_call};
 use crate::{
     activity::Pacer,
-    api::{ApiError, ApiResult, TimeMs},
+    api::{ApiError, ApiResult, TimeMs, script_id_in},
     banks::grade_questions::NameHash,
     conversations::{
         aliases::{Alias, RunAliases},
@@ -144,7 +144,9 @@ impl Telemetry {
     pub(super) fn record_spans(&self, waiting: WaitingTrace, may_end: bool) -> ApiResult<Origin> {
         let names = waiting.names();
         let session = session_of(&waiting);
-        let WaitingTrace { mut origin, trace, .. } = waiting;
+        let WaitingTrace { mut origin, mut trace, .. } = waiting;
+        // A framework may trace a script's calls too, which the script's own step brings into the run.
+        trace.drop_nested_tools(|result| script_id_in(result).is_some());
         let has_conversation_key = trace.conversation_key().is_some();
         origin.session = session;
         self.routing.route_to_team(&mut origin);

@@ -43,15 +43,20 @@ pub(crate) fn redact_prompt(text: &mut String, limit: Option<usize>) {
 
 /// Redacts and masks a normalised tool call and its output, and shortens each to about `limit` bytes.
 pub(crate) fn redact_step(action: &mut String, output: &mut String, limit: Option<usize>) {
-    for password in typed_passwords(action).iter().filter(|it| !placeholder::occurs_in(it)) {
-        let marker = Fingerprint::of(password).credential_marker();
-        *action = render::replace_value(action, password, &marker);
-        *output = render::replace_value(output, password, &marker);
-    }
+    mark_passwords(&typed_passwords(action), action, output);
     mark_credentials(action, output);
     *action = redact_patterns(action, limit);
     *output = redact_patterns(output, limit);
     mask_step(action, output);
+}
+
+/// Replaces passwords that were typed into a page, wherever a call or its output has them.
+pub(crate) fn mark_passwords(passwords: &[String], action: &mut String, output: &mut String) {
+    for password in passwords.iter().filter(|it| !placeholder::occurs_in(it)) {
+        let marker = Fingerprint::of(password).credential_marker();
+        *action = render::replace_value(action, password, &marker);
+        *output = render::replace_value(output, password, &marker);
+    }
 }
 
 /// Redacts and shortens a name, such as that of a session. It identifies the conversation, so it loses only credentials.

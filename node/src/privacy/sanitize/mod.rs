@@ -63,7 +63,9 @@ pub(crate) use self::{
     caller::{Caller, GATEWAY_AGENT},
     caller_details::{about_shared_caller, personal_values},
     calls::{is_local_work, is_shell_command},
-    conversation::{mask_message, mask_prompt, mask_step, redact_name, redact_prompt, redact_step, restore_proposed},
+    conversation::{
+        mark_passwords, mask_message, mask_prompt, mask_step, redact_name, redact_prompt, redact_step, restore_proposed,
+    },
     identifiers::RunMemo,
     injected::{BLOCK_START, INVITATION_START, REQUEST_START, RETRACTION_START, strip_injected},
     judgement::WordJudgement,
