@@ -137,6 +137,8 @@ def test_an_agent_for_which_memory_only_adds_tokens_is_told_that_it_costs_more(s
 
     cost = docker["cost"]
     assert (cost["turns"]["difference"]["estimate"], cost["estimated"]) == (0, 0)
+    assert (cost["tool_calls"]["with_lessons"], cost["tool_calls"]["without_lessons"]) == (2, 2)
+    assert clerk["cost"]["tool_calls"]["difference"]["estimate"] == -1
     assert cost["tokens"]["difference"]["low"] > 0
     docker_stats = agents[DOCKER_NAME]
     served = docker_stats["totals"]["runs"] - docker["without_lessons"]["conversations"]

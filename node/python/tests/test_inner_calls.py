@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 import routes
-from boatyard import SUBJECTS, Agent, Call, Run, Turn, Yard, lesson, message_of, new_runs_in, writes, yard_at
+from boatyard import SUBJECTS, Agent, Call, Run, Yard, lesson, message_of, new_runs_in, writes, yard_at
 from claims import Fleet, Site
 from daemons import Daemon, wait_for
 from gateways import Handler, Json, Received, Upstream, gateway, serving
@@ -47,7 +47,7 @@ def scripted(route: ScriptRoute, code: str = CODE % "shop.example", results: lis
     return Call("script", {"code": code}, route.run(code, lambda *_: next(left), AGENT.tool_names))
 
 
-def in_yard(yard: Yard, code: str = CODE % "shop.example", results: list[str] = RESULTS) -> list[Turn]:
+def in_yard(yard: Yard, code: str = CODE % "shop.example", results: list[str] = RESULTS) -> list[list[Call]]:
     return [[scripted(ScriptRoute.of_gateway(yard.url), code, results)]]
 
 
@@ -226,7 +226,7 @@ def test_a_host_that_only_scripts_visit_gets_a_part_which_comes_with_a_scripts_r
 ) -> None:
     code = 'const [link] = yield [["read_mail", {}]]; yield [["navigate", {url: link}]]; return "Seen.";'
 
-    def visiting(host: str) -> list[Turn]:
+    def visiting(host: str) -> list[list[Call]]:
         return in_yard(yard, code, [f"https://{host}/orders", "Two orders are open."])
 
     write = writes(lesson(SHOP, quote="navigate", place=f"host {label}"), terms=["shop.example", "Show"])

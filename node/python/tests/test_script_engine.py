@@ -174,7 +174,8 @@ def test_a_killed_daemon_leaves_no_process_and_no_state(daemon: Daemon, route: S
     before = children_of(daemon)
     with ThreadPoolExecutor() as pool:
         pool.submit(route.run, "for (;;) {}")
-        processes = wait_for(lambda: (now := children_of(daemon)) > before and now, "the second script")
+        wait_for(lambda: children_of(daemon) > before, "the second script")
+        processes = children_of(daemon)
         daemon.kill()
     assert len(processes) == 3
     # No process that is still computing may hold the home's lock.
