@@ -5,7 +5,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Author, BankLabel, GradeCounts, GradedRuns, PlaceLabel, PlaceRoom, PlaceSummary, Span, TimeMs, TrendPoint, schema,
+    Author, BankLabel, GradeCounts, GradedRuns, PlaceLabel, PlaceRoom, PlaceSummary, RoutineRecord, Span, TimeMs,
+    TrendPoint, schema,
 };
 
 /// The runs that can be requested for each version. No version is linked to as many.
@@ -181,8 +182,12 @@ pub(crate) struct HandbookRule {
     pub id: String,
     /// Its title.
     pub title: String,
-    /// Its advice.
+    /// Its advice, or a routine's code.
     pub text: String,
+    /// What an agent reads of a routine. Null for text.
+    pub description: Option<String>,
+    /// How a routine's calls have ended. Null for text.
+    pub routine: Option<RoutineRecord>,
     /// Its condition, without trigger phrases.
     pub applies_when: String,
     /// Its exceptions.
@@ -283,6 +288,9 @@ pub(crate) struct RuleChange {
     pub id: String,
     /// Its title. Empty if it is `erased`.
     pub title: String,
+    /// Whether it is a routine, so that its text is code.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_routine: bool,
     /// What happened.
     pub kind: RuleChangeKind,
     #[serde(flatten)]

@@ -175,6 +175,9 @@ pub(crate) struct ReviewItem {
     pub reason: String,
     /// All the text that an agent may be given. Untrusted.
     pub text: String,
+    /// Whether it is a routine. Its `text` then has its name, its description and its code.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_routine: bool,
     /// Whether it is dangerous and was approved, on this node or by a curator whose approvals it accepts, or was
     /// cleared by a model.
     pub approved: bool,
@@ -199,7 +202,8 @@ pub(crate) struct ReviewItem {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub conflict: Option<Conflict>,
     /// Present if it is listed for the results of graded runs: for example `hurts`, `declined`, `contested` or `worse`.
-    /// It is `exception` for this site's exception to a shared rule that has changed since.
+    /// It is `exception` for this site's exception to a shared rule that has changed since, and `suspended` or
+    /// `retrying` for a routine that keeps failing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub finding: Option<String>,
     /// Id of the earlier version of a rule under which clearly more runs passed.

@@ -4,7 +4,7 @@ use folklore_protocol::results::PassRate;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Author, BankLabel, RunSummary, TimeMs};
+use super::{Author, BankLabel, RoutineRecord, RunSummary, TimeMs};
 
 /// The sites that a trail lists.
 pub(crate) const MAX_TRAIL_SITES: usize = 50;
@@ -34,6 +34,9 @@ pub(crate) struct LessonTrail {
     pub total_sites: usize,
     /// Caveats, for a person.
     pub notes: Vec<String>,
+    /// Present for a routine, which is judged by its calls and not by grades.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub routine: Option<RoutineRecord>,
 }
 
 /// A lesson's first teaching.

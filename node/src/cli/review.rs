@@ -4,12 +4,12 @@ use clap::Args;
 
 use super::{
     Context, rate, share,
-    words::{bank_label, count, indent},
+    words::{bank_label, count, indent, with_lines},
 };
 use crate::{
     api::{
         ApiResult, ConflictKind, DisputeRequest, DisputeResponse, EXCEPTION_FINDING, EndorseRequest, MAX_LIST_LIMIT,
-        ReviewItem, ReviewQueue, ReviewRequest, SiteBacklog, Span, short_id,
+        RETRYING_FINDING, ReviewItem, ReviewQueue, ReviewRequest, SUSPENDED_FINDING, SiteBacklog, Span, short_id,
     },
     interfaces::client::typed,
     recall::{Approval, ApproveRequest},
@@ -36,7 +36,7 @@ pub(super) struct ReviewArgs {
 
 #[derive(Debug, Args)]
 pub(super) struct ApproveArgs {
-    /// The proposal or the held lesson; without it, the same as 'review --all'
+    /// The proposal, the held lesson or the suspended routine; without it, the same as 'review --all'
     id: Option<String>,
     /// Hold the lesson again
     #[arg(long, requires = "id")]
@@ -169,6 +169,12 @@ fn item(item: &ReviewItem) -> String {
         let held = item.held_words.as_ref().map_or_else(String::new, |it| format!("\n  held for the words: {it}"));
         let remedy = item.remedy.as_deref().unwrap_or_default().replace('`', "'");
         return format!("proposed {id} ({reason})\n{changes}{held}\n  in {place}\n  {remedy}");
+    }
+    if let Some(finding @ (SUSPENDED_FINDING | RETRYING_FINDING)) = item.finding.as_deref()
+        && item.conflict.is_none()
+    {
+        let remedy = item.remedy.iter().map(|it| indent(&it.replace('`', "'").replace(". ", ".\n"), "  "));
+        return with_lines(format!("{finding} {id} ({reason})\n{}\n  in {place}", indent(text, "  | ")), remedy);
     }
     let is_held = item.approved || actions.iter().any(|action| action == "approve");
     if item.finding.as_deref() == Some(EXCEPTION_FINDING) && item.conflict.is_none() && !is_held {

@@ -11,14 +11,17 @@ const MAX_RUNS: usize = 3;
 
 pub(super) fn text(trail: &LessonTrail) -> String {
     let origin = trail.origin.as_ref();
-    let results = with_lines(trail.summary.clone(), trail.record.clone());
+    let (results, trials, remedy) = match &trail.routine {
+        Some(routine) => (routine.summary.replace(". ", ".\n"), "", &routine.remedy),
+        None => (with_lines(trail.summary.clone(), trail.record.clone()), trail.trial.summary.as_str(), &trail.remedy),
+    };
     let rows = fields(&[
         ("learned from", &origin.map(cause).unwrap_or_default()),
         ("written", &origin.map(|it| it.written.to_string()).unwrap_or_default()),
         ("arrived", &origin.map(arrival).unwrap_or_default()),
         ("results", &results),
-        ("trials", &trail.trial.summary),
-        ("remedy", &trail.remedy.as_deref().map(quoted).unwrap_or_default()),
+        ("trials", trials),
+        ("remedy", &remedy.as_deref().map(quoted).unwrap_or_default()),
     ]);
     let mut parts = vec![rows];
     if !trail.sites.is_empty() {

@@ -37,6 +37,11 @@ impl Curation {
                 return Ok(approval);
             }
         }
+        if !request.revoke && self.approvals.holds(&lesson).is_none() && self.ingest.library().retry_routine(&lesson) {
+            let reason = "offered again, and suspended if it fails once more".to_owned();
+            let lesson = HeldLesson { id: id.to_string(), reason, text: shown_text(&lesson), approved: true };
+            return Ok(Approval { lesson, banks: Vec::new(), stored_in: None, proposed_in: Vec::new() });
+        }
         let mut curated = if request.local { Vec::new() } else { self.curated_banks() };
         curated.retain(|bank| self.banks.catalogue.standing(&id, Some(&bank.id)).is_some());
         let proposed_in = self.decide_proposal(&curated, id, request.revoke)?;

@@ -19,6 +19,7 @@ use crate::{
     recall::{
         Approval, ApproveRequest, HeldLesson, given_text, results::wording::bank_argument, rules::RULE_TAG, triggers,
     },
+    scripts::routine::is_routine,
     workspace::project,
 };
 
@@ -61,6 +62,7 @@ impl Waiting {
             bank: bank.into(),
             reason: reason(&lesson),
             text: shown_text(&lesson),
+            is_routine: is_routine(&lesson.fields),
             approved: false,
             held_words: None,
             awaits_verdict: false,

@@ -231,6 +231,8 @@ impl<'a> Eligibility<'a> {
         match self.approvals.holds(lesson) {
             Some(danger) => Status::Held(danger),
             None if self.is_stopped(candidate) => Status::Stopped,
+            // A script may still run a suspended routine, for a run that was given it before.
+            None if self.library.is_suspended(&candidate.bank, lesson) => Status::Stopped,
             None => Status::Eligible,
         }
     }

@@ -22,6 +22,7 @@ use super::{
     package_banks::PackageBankIndex,
     path_index::{PathIndex, best_specificity},
     project_agents::ProjectAgents,
+    routine_record::Pauses,
     routines::RoutineIndex,
     rule_versions::RecordCache,
     run_places::RunPlaces,
@@ -86,6 +87,7 @@ pub(crate) struct Library {
     pub(super) warnings: Arc<Memo<LessonId, bool>>,
     pub(super) answer_scans: AnswerScans,
     pub(super) records: Arc<RecordCache>,
+    pub(super) routine_pauses: Arc<Pauses>,
 }
 
 impl Library {
@@ -122,6 +124,7 @@ impl Library {
             warnings: Arc::new(Memo::new(MAX_KNOWN_WARNINGS)),
             answer_scans: AnswerScans::default(),
             records: Arc::default(),
+            routine_pauses: Arc::default(),
         }
     }
 

@@ -39,6 +39,7 @@ use crate::{
         rule_versions::Regression,
         shown_text,
     },
+    scripts::routine::is_routine,
     workspace::project,
 };
 
@@ -72,6 +73,8 @@ struct Waiting {
     /// Its results, if they are bad or contested.
     results: Option<Evaluation>,
     regression: Option<Regression>,
+    /// Its record, if it is a routine that keeps failing.
+    failing: Option<api::RoutineRecord>,
     leftover: Option<Leftover>,
     doubt: Option<Doubt>,
     /// For a site's exception, what has become of the rule that it replaces.
@@ -189,6 +192,9 @@ impl Review {
             for (id, regression) in self.library.regressions(&bank.id) {
                 waiting.entry(id).or_default().regression = Some(regression);
             }
+            for (id, record) in self.library.failing_routines(&bank.id) {
+                waiting.entry(id).or_default().failing = Some(record);
+            }
         }
         for (id, leftover) in leftovers {
             let is_in_bank = self.banks.catalogue.standing(id, Some(&bank.id)).is_some();
@@ -259,7 +265,9 @@ impl Review {
     fn is_given(&self, bank: &BankInfo, id: &LessonId) -> bool {
         let audience = Audience::new(Some(bank.id), api::OtherBanks::None);
         let eligibility = Eligibility::new(&self.library, &self.approvals, audience);
-        eligibility.load(id).is_some_and(|candidate| !eligibility.is_withheld(&candidate))
+        eligibility
+            .load(id)
+            .is_some_and(|it| !eligibility.is_withheld(&it) && !self.library.is_suspended(&it.bank, &it.lesson))
     }
 
     /// Names the earlier versions that agents get in place of a held replacement.
@@ -278,8 +286,9 @@ impl Review {
         let is_removal = waiting.proposal.as_ref().is_some_and(|proposal| proposal.is_removal);
         let is_proposed = waiting.proposal.is_some() && !is_removal;
         let needs_curator = waiting.undecided.is_some() || is_nominated || is_removal;
+        let is_suspended = waiting.failing.as_ref().is_some_and(|it| it.state == api::RoutineState::Suspended);
         let actions = [
-            ("approve", if is_proposed { curates } else { is_held }),
+            ("approve", if is_proposed { curates } else { is_held || is_suspended }),
             ("endorse", (needs_curator && curates) || (waiting.leftover.is_some() && may_write)),
             ("dispute", may_write),
             ("withdraw", curates),
@@ -320,6 +329,7 @@ impl Review {
         reasons.extend(conflict.as_ref().map(conflict_reason));
         reasons.extend(results.as_ref().and_then(reliance::record));
         reasons.extend(regression.as_ref().map(Regression::reason));
+        reasons.extend(waiting.failing.as_ref().map(|it| it.summary.clone()));
         reasons.extend(leftover.as_ref().map(Leftover::reason));
         reasons.extend(doubt.as_ref().map(|it| it.reason.clone()));
         reasons.extend(shared_rule.as_ref().map(SharedRule::reason));
@@ -335,6 +345,8 @@ impl Review {
         let finding = results.as_ref().map(|it| it.finding.as_str()).or(regression.map(|_| Regression::FINDING));
         let finding = finding.or(shared_rule.as_ref().map(|_| api::EXCEPTION_FINDING));
         let remedy = remedy.or_else(|| shared_rule.as_ref().map(|it| it.remedy(id)));
+        let finding = finding.or(waiting.failing.as_ref().map(routine_finding));
+        let remedy = remedy.or_else(|| waiting.failing.as_ref()?.remedy.clone());
         let text = shown_text(&lesson);
         Ok(Some(api::ReviewItem {
             id: id.to_string(),
@@ -351,6 +363,7 @@ impl Review {
             waiting: false,
             line: None,
             text,
+            is_routine: is_routine(&lesson),
             approved,
             held_words,
             awaits_verdict,
@@ -387,6 +400,10 @@ impl Review {
             total_votes: assessment.votes.len(),
         })
     }
+}
+
+fn routine_finding(record: &api::RoutineRecord) -> &'static str {
+    if record.state == api::RoutineState::Suspended { api::SUSPENDED_FINDING } else { api::RETRYING_FINDING }
 }
 
 fn conflict_reason(api::Conflict { kind, others, by }: &api::Conflict) -> String {

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use folklore_formats::steps;
-use folklore_protocol::BankId;
+use folklore_protocol::{BankId, LessonId};
+use folklore_script::UseOutcome;
 use folklore_store::{
     run::Step,
     storage::{bank::Store, runs::log::RunId},
@@ -28,6 +29,12 @@ pub(crate) fn is_inner(step: &Step) -> bool {
     step.think == INNER_MARK
 }
 
+/// One call of a routine, and how it has ended.
+pub(crate) struct RoutineCall {
+    pub routine: LessonId,
+    pub outcome: UseOutcome,
+}
+
 struct EndedScript {
     id: String,
     /// The only bank whose runs may take its steps, if there is one.
@@ -35,6 +42,8 @@ struct EndedScript {
     /// Not redacted. Empty once a run has taken them.
     steps: Vec<Step>,
     hosts: Vec<Host>,
+    /// In the order in which they began. Empty once a run has taken them.
+    routine_calls: Vec<RoutineCall>,
 }
 
 /// The redacted calls of a script in an open recorded run. Its agent numbers that run's steps, so they join it at its end.
@@ -57,8 +66,14 @@ impl Default for InnerSteps {
 }
 
 impl InnerSteps {
-    pub(super) fn keep(&self, id: String, owner: Option<BankId>, made: Vec<InnerCall>) {
-        if made.is_empty() {
+    pub(super) fn keep(
+        &self,
+        id: String,
+        owner: Option<BankId>,
+        made: Vec<InnerCall>,
+        routine_calls: Vec<RoutineCall>,
+    ) {
+        if made.is_empty() && routine_calls.is_empty() {
             return;
         }
         let steps = Vec::from_iter(made.into_iter().map(to_step));
@@ -69,7 +84,7 @@ impl InnerSteps {
             }
         }
         let bytes = text_bytes(&steps);
-        self.ended.lock().add(EndedScript { id, owner, steps, hosts }, bytes);
+        self.ended.lock().add(EndedScript { id, owner, steps, hosts, routine_calls }, bytes);
     }
 
     pub(super) fn take(&self, id: &str, is_owner: impl Fn(Option<BankId>) -> bool) -> Vec<Step> {
@@ -79,6 +94,14 @@ impl InnerSteps {
         // The run asks for the parts of these hosts next.
         ended.add(script, 0);
         steps
+    }
+
+    /// The calls of routines in the script whose `result` a run in `bank` records. Only the first such run gets them.
+    pub fn take_routine_calls(&self, result: &str, store: &Store, bank: &BankId) -> Vec<RoutineCall> {
+        let Some(id) = script_id_in(result) else { return Vec::new() };
+        let mut ended = self.ended.lock();
+        let script = ended.values_mut().rfind(|it| it.id == id && is_within(store, it.owner, bank));
+        script.map(|it| std::mem::take(&mut it.routine_calls)).unwrap_or_default()
     }
 
     /// The hosts that a script has visited, if `result` is its result and a run in `bank` may have its calls.

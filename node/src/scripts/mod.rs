@@ -12,7 +12,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use folklore_protocol::{BankId, Lesson};
+use folklore_protocol::{BankId, Lesson, LessonId};
 use folklore_script::{Call, Engine, Program, Progress, Routine};
 use folklore_store::{
     run::{Step, elide},
@@ -22,7 +22,7 @@ use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_util::sync::CancellationToken;
 
-use self::inner_steps::InnerSteps;
+use self::inner_steps::{InnerSteps, RoutineCall};
 pub(crate) use self::processes::{ENGINE_ARGUMENT, Processes};
 pub(crate) use crate::api::SCRIPT_TOOL;
 use crate::{
@@ -73,6 +73,8 @@ struct Script {
     /// The only bank that its caller can see, if there is one.
     owner: Option<BankId>,
     engine: Engine,
+    /// In the order of the program.
+    routines: Vec<LessonId>,
     round: usize,
     /// The calls of this round.
     asked: Vec<Call>,
@@ -101,6 +103,7 @@ impl Scripts {
             id,
             owner,
             engine,
+            routines: routines.iter().map(Lesson::id).collect(),
             round: 0,
             asked: Vec::new(),
             asked_at: Instant::now(),
@@ -201,7 +204,12 @@ impl Scripts {
 
     /// Ends a script's process, and keeps its calls for its run.
     fn end(&self, script: Script) {
-        self.inner_steps.keep(script.id, script.owner, script.made);
+        let mut routine_calls = Vec::new();
+        for call in script.engine.uses() {
+            // The engine has checked the position.
+            routine_calls.push(RoutineCall { routine: script.routines[call.routine], outcome: call.outcome.clone() });
+        }
+        self.inner_steps.keep(script.id, script.owner, script.made, routine_calls);
     }
 
     fn respond(&self, mut script: Script, progress: Progress) -> ScriptResponse {

@@ -1,7 +1,8 @@
 //! Which lessons each of this node's runs got or was denied, and how it ended. It holds ids and hashes, and no run's text.
 //!
 //! A run has one row, so it counts once however often it is ended or relabelled. The totals for each lesson follow from
-//! the rows. Old rows are folded into a base, after which their runs can no longer be relabelled.
+//! the rows. Old rows are folded into a base, after which their runs can no longer be relabelled. Each routine that a run
+//! has called has a further row, whose outcome is that of the last call.
 
 pub(super) mod encoding;
 mod recovery;
@@ -57,6 +58,16 @@ impl RunKey {
 
     pub fn in_session(self, session: &str) -> Self {
         Self { session: Some(hash(&[session])), ..self }
+    }
+
+    /// The key of this run's use of a routine. It names no agent, because a call's end is no sign that one is graded.
+    pub fn for_routine(&self, routine: &LessonId) -> Self {
+        let id = format!("{}{}", self.routines_prefix(), hash(&[&routine.to_string()]));
+        Self { id, agent: String::new(), session: None, environment: self.environment.clone() }
+    }
+
+    fn routines_prefix(&self) -> String {
+        format!("{}/", self.id)
     }
 }
 
@@ -304,6 +315,14 @@ impl RunLedger {
     /// The lessons that a trial or a stop has denied to a run.
     pub fn withheld(&self, run: &RunKey) -> Vec<BankLesson> {
         self.arms(run).into_iter().filter(|(_, arm)| *arm == Arm::Withheld).map(|(lesson, _)| lesson).collect()
+    }
+
+    /// What has counted as failed under a run's [keys for routines](RunKey::for_routine).
+    pub fn failed_routines(&self, run: &RunKey) -> Vec<BankLesson> {
+        let prefix = run.routines_prefix();
+        let state = self.0.lock();
+        let failed = state.table.rows_with_prefix(&prefix).filter(|row| row.grade == Some(Grade::Failed));
+        failed.flat_map(|row| row.arms.keys().copied()).collect()
     }
 
     /// This node's totals for a lesson, published or not.

@@ -2,7 +2,7 @@
 
 use super::claims::deed;
 use crate::{
-    api::{LessonState, ReportCounts, ShowResponse, Standing, TrustExplanation, VoteInfo},
+    api::{LessonState, ReportCounts, RoutineState, ShowResponse, Standing, TrustExplanation, VoteInfo},
     cli::words::{author, count, fields, short_id, short_node, with_lines},
 };
 
@@ -14,6 +14,7 @@ pub(super) fn state(lesson: &ShowResponse) -> String {
         (LessonState::Withdrawn, _) => "It is withdrawn, so it is never recalled.".to_owned(),
         (_, Some(danger)) => format!("It is held, because it {danger}. Agents get it after 'folklore approve {id}'."),
         _ if is_stopped(lesson) => "It is stopped: no agent gets it, because graded runs show that it hurts.".into(),
+        _ if is_suspended(lesson) => "It is suspended: new runs do not get it, because it keeps failing.".into(),
         (LessonState::Trusted, _) => "It is trusted.".to_owned(),
         (LessonState::Unproven, _) => "It is unproven, so it ranks below trusted lessons.".to_owned(),
         (LessonState::Disputed, _) => "It is disputed, so it ranks lower and is never injected.".to_owned(),
@@ -24,6 +25,11 @@ pub(super) fn state(lesson: &ShowResponse) -> String {
 
 fn is_stopped(lesson: &ShowResponse) -> bool {
     lesson.trail.as_ref().is_some_and(|trail| trail.stopped)
+}
+
+fn is_suspended(lesson: &ShowResponse) -> bool {
+    let record = lesson.trail.as_ref().and_then(|trail| trail.routine.as_ref());
+    record.is_some_and(|it| it.state == RoutineState::Suspended)
 }
 
 fn tally(Standing { taught_by, helped, hurt, disputed, .. }: &Standing) -> Option<String> {
@@ -53,6 +59,7 @@ pub(super) fn explanation(why: &TrustExplanation, lesson: &ShowResponse) -> Stri
         Some(danger) => Some(format!("it {danger}. See 'folklore review'")),
         None if why.injectable => None,
         None if lesson.replaced_by.is_some() => Some("a correction replaces it".to_owned()),
+        None if is_suspended(lesson) => Some("it keeps failing".to_owned()),
         None if is_stopped(lesson) => Some("its results have stopped it".to_owned()),
         None => Some(match lesson.standing.state {
             LessonState::Trusted | LessonState::Unproven => {

@@ -6,18 +6,28 @@ use folklore_store::run::Step;
 use super::routing::Routing;
 use crate::{
     conversations::event::{Event, Kind},
+    learning::run_log::session::Session,
     privacy::sanitize::mark_passwords,
     scripts::account::script_id_in,
 };
+
+fn script_result(event: &Event) -> Option<&str> {
+    let Kind::Tool { observation, .. } = &event.kind else { return None };
+    if event.inherited || script_id_in(observation).is_none() { None } else { Some(observation) }
+}
+
+/// Counts the uses of routines behind `event`, if it has a script's result.
+pub(super) fn count_routines(routing: &Routing, session: &Session, event: &Event) {
+    if let Some(result) = script_result(event) {
+        routing.ingest.results().count_script(&routing.run_key(session), &routing.bank_of(&event.origin), result);
+    }
+}
 
 /// The calls behind `event`, if it has a script's result. They can be taken only once.
 ///
 /// The event's own `step` loses the passwords that those calls have typed, because its code or its account may have them.
 pub(super) fn take(routing: &Routing, event: &Event, step: &mut Step) -> Vec<Event> {
-    let Kind::Tool { observation, .. } = &event.kind else { return Vec::new() };
-    if event.inherited || script_id_in(observation).is_none() {
-        return Vec::new();
-    }
+    let Some(observation) = script_result(event) else { return Vec::new() };
     let ingest = &routing.ingest;
     let steps = ingest.library().scripts.take_steps(observation, ingest.store(), &routing.bank_of(&event.origin));
     let mut events = Vec::new();

@@ -88,6 +88,7 @@ impl Recorder {
                 let inner_calls = inner_calls::take(&self.routing, event, &mut step);
                 follow_up.learning = self.record_step(file, event, step, call, &follow_up.writes)?;
                 self.record_inner_calls(file, inner_calls, &mut follow_up)?;
+                inner_calls::count_routines(&self.routing, file.session(), event);
             }
         }
         Ok(follow_up)

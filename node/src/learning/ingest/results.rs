@@ -1,17 +1,20 @@
 //! Counts ended runs for their lessons, and publishes the totals when they are due.
 
+use std::collections::BTreeMap;
+
 use folklore_fixes::tags::Tags;
 use folklore_formats::session_id;
 use folklore_protocol::{
     BankId, LessonId, Outcome, RunDigest,
     results::{LessonResults, is_graded_run_due, is_ungraded_run_due},
 };
+use folklore_script::UseOutcome;
 use folklore_store::{run::Run, storage::runs::RunRow};
 
 use super::{Ingest, IngestError, error::Result};
 use crate::{
     api::ApiResult,
-    recall::results::BankView,
+    recall::{results::BankView, routine_record::results_key},
     stats::run_ledger::{BankLesson, Counted, RunKey},
 };
 
@@ -30,11 +33,7 @@ impl Results<'_> {
         outcome: Outcome,
         digest: Option<RunDigest>,
     ) -> Result<()> {
-        let me = self.ingest.author();
-        let published = |(bank, lesson): &BankLesson| {
-            let own = |view: BankView<'_>| view.results().of_member(lesson, &me, view.roster).cloned();
-            self.ingest.library.read_results(bank, own).ok().flatten()
-        };
+        let published = |lesson: &BankLesson| self.published(lesson);
         let mut given = self.ingest.library.without_later_versions(given);
         let ids = Vec::from_iter(given.iter().map(|(_, id)| *id));
         if self.ingest.library.follows_exception(&ids, &self.ingest.library.ledger.unrelated(run)) {
@@ -47,6 +46,54 @@ impl Results<'_> {
             self.ingest.library.ledger.end(run, &given, outcome, digest, published).map_err(IngestError::Ledger)?;
         self.publish_due(&counted);
         Ok(())
+    }
+
+    /// Counts the routines that a script has called, if `result` is that of a script. The step is recorded even if this
+    /// fails.
+    pub fn count_script(&self, run: &RunKey, bank: &BankId, result: &str) {
+        let mut last_outcomes = BTreeMap::new();
+        for call in self.ingest.library.scripts.inner_steps.take_routine_calls(result, self.ingest.store(), bank) {
+            self.ingest.usage().routine_calls.count(&call.outcome);
+            last_outcomes.insert(call.routine, call.outcome);
+        }
+        for (id, last) in last_outcomes {
+            let outcome = match last {
+                UseOutcome::Returned => Outcome::Success,
+                UseOutcome::Failed(_) => Outcome::Failure,
+                UseOutcome::Open => continue,
+            };
+            if let Some(routine) = self.with_banks(bank, &[id]).first()
+                && let Err(error) = self.count_routine(run, routine, outcome)
+            {
+                tracing::warn!(%error, routine = %id, "cannot count or publish the use of a routine");
+            }
+        }
+    }
+
+    /// Durably counts how a run's latest call of a routine has ended, in place of any earlier call in that run.
+    fn count_routine(&self, run: &RunKey, (bank, routine): &BankLesson, outcome: Outcome) -> ApiResult<()> {
+        let library = &self.ingest.library;
+        if !library.may_count(run, routine) {
+            return Ok(());
+        }
+        let results = (*bank, results_key(routine));
+        let was_failing = library.fails_here(&results);
+        let published = |lesson: &BankLesson| self.published(lesson);
+        let counted = library.ledger.end(&run.for_routine(routine), &[results], outcome, None, published)?;
+        if library.fails_here(&results) == was_failing {
+            self.publish_due(&counted);
+        } else {
+            // The other sites must learn of a suspension, and of its end, without waiting for a batch.
+            self.publish_all(bank, |results| graded_runs(results) > 0)?;
+        }
+        Ok(())
+    }
+
+    /// This node's latest published totals.
+    fn published(&self, (bank, lesson): &BankLesson) -> Option<LessonResults> {
+        let me = self.ingest.author();
+        let own = |view: BankView<'_>| view.results().of_member(lesson, &me, view.roster).cloned();
+        self.ingest.library.read_results(bank, own).ok().flatten()
     }
 
     /// The bank of each lesson that a run of `bank` was given: that bank, or else the first that has the lesson.

@@ -12,7 +12,7 @@ use crate::{
     learning::source_id::SourceId,
     precedents::Agent,
     privacy::run_policy::RunPolicy,
-    recall::kind_of_work::precedents_tag,
+    recall::{kind_of_work::precedents_tag, routine_record::FailedRoutine},
     scope::{Host, ToolFingerprints},
 };
 
@@ -86,6 +86,9 @@ pub(crate) struct Source {
     /// What its mode has noted about it, to decide without reading its file.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub signals: Vec<String>,
+    /// Known only while the run is taken in. Its signals keep what is needed of them.
+    #[serde(skip)]
+    pub failed_routines: Vec<FailedRoutine>,
 }
 
 impl Source {
@@ -120,6 +123,7 @@ impl Source {
             tool_fingerprints: ToolFingerprints::default(),
             hidden_hosts: Vec::new(),
             signals: Vec::new(),
+            failed_routines: Vec::new(),
         }
     }
 

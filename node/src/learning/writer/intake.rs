@@ -65,11 +65,14 @@ pub(crate) struct Taken {
 impl Intake {
     /// The way in for every case: durably keeps it and queues its reflection, as far as `plan` has one.
     ///
-    /// `trial` says which lessons the run was given or denied. Only a guess needs it, and without it a failure gets a
-    /// selective reflection.
+    /// `trial` says which lessons the run was given or denied. Without it, a failure gets a selective reflection in
+    /// place of a guess, and the run's failed routines are not known.
     pub fn take(&self, plan: &JobPlan, mut case: CapturedRun, trial: Option<&TrialRun<'_>>) -> ApiResult<Taken> {
         let Some((kind, model)) = &plan.reflection else { return Ok(Taken::default()) };
         let conversation = case.input.source.conversation.clone();
+        if let Some(run) = trial {
+            case.input.source.failed_routines = self.ingest.library().failed_routines(&run.key);
+        }
         if self.assign_track(&mut case, || self.offered_tools.of(&conversation)) {
             return Ok(Taken { jobs: self.queue_on_track(model, case)?, warning: None });
         }

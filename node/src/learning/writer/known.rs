@@ -187,7 +187,7 @@ impl KnownLessons {
             former: None,
             better: None,
             correction: None,
-            routine: routines::describe(lesson),
+            routine: self.describe_routine(candidate),
         }
     }
 

@@ -117,6 +117,7 @@ impl ChangeReader<'_> {
         let mut change = api::RuleChange {
             id: id.to_string(),
             title: lesson.as_ref().map(|lesson| redacted(&lesson.title)).unwrap_or_default(),
+            is_routine: lesson.as_ref().is_some_and(|lesson| is_routine(lesson)),
             kind: match parents.len() {
                 _ if event.is_removal() => RuleChangeKind::Removed,
                 _ if restores.is_some() => RuleChangeKind::Restored,

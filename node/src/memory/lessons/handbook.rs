@@ -258,10 +258,14 @@ impl Lessons {
             let mut users = self.sites(&bank, id)?;
             users.retain(|site| site.counts && site.results.uses() > 0);
             let rates = users.iter().map(|site| site.results.all.total());
+            let routine = self.ingest.library().routine_record(&bank, &lesson);
+            let suspension = routine.as_ref().filter(|it| it.state == api::RoutineState::Suspended);
+            let obstacle = reader.eligibility.obstacle(&lesson, None).map(|(reason, detail)| left_out(reason, &detail));
             rules.push(api::HandbookRule {
                 id: id.to_string(),
                 title: redacted(&lesson.title),
                 text: redacted(&lesson.content),
+                description: routine.is_some().then(|| redacted(&lesson.task)),
                 applies_when: redacted(&phrases::condition(&lesson)),
                 not_when: redacted(&lesson.not_when),
                 writing: reader.writing(&version.teaching),
@@ -288,7 +292,8 @@ impl Lessons {
                     .flat_map(|party| &party.others)
                     .map(ToString::to_string)
                     .collect(),
-                left_out: reader.eligibility.obstacle(&lesson, None).map(|(reason, detail)| left_out(reason, &detail)),
+                left_out: obstacle.or_else(|| suspension.map(|it| it.summary.clone())),
+                routine,
             });
         }
         Ok(rules)

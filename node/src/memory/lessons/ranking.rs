@@ -39,6 +39,8 @@ impl Lessons {
         for bank in &banks {
             let mut evaluations = library.read_results(&bank.id, |mut view| view.evaluations())?;
             evaluations.retain(|(_, evaluation)| evaluation.finding != Finding::Untried);
+            // The results of routines' calls are no grades, and their keys name no lesson.
+            evaluations.retain(|(id, _)| self.banks.catalogue.standing(id, Some(&bank.id)).is_some());
             if !evaluations.is_empty() {
                 graded_banks.push(bank);
             }

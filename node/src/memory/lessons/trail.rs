@@ -55,8 +55,9 @@ impl Lessons {
         let is_current = self.banks.catalogue.standing(id, Some(&bank.id)).is_some_and(|(.., it)| !it.withdrawn);
         notes.extend(self.ingest.library().regressions(&bank.id).get(id).map(|it| it.warning(id)));
         notes.extend(self.review.exception_notes(&bank.id, id));
-        let record = match self.banks.catalogue.lesson(id)? {
-            Some(lesson) => self.record(&bank.id, &lesson).map(LessonRecord::advice),
+        let lesson = self.banks.catalogue.lesson(id)?;
+        let record = match &lesson {
+            Some(lesson) => self.record(&bank.id, lesson).map(LessonRecord::advice),
             None => reliance::record(&evaluation),
         };
         let mut summary = wording::summary(evaluation.finding, stopped).to_owned();
@@ -74,6 +75,7 @@ impl Lessons {
             total_sites: sites.len(),
             sites: sites.iter().take(MAX_TRAIL_SITES).map(|site| describe(site, &names)).collect(),
             notes,
+            routine: lesson.and_then(|it| self.ingest.library().routine_record(&bank.id, &it)),
         })
     }
 

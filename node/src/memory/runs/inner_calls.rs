@@ -11,6 +11,7 @@ use super::{Runs, convert::to_run, lookup::redacted_classes};
 use crate::{
     api::ApiResult,
     privacy::sanitize::Redactions,
+    recall::results::TrialRun,
     scope::{Host, HostDigest},
     stats::errors::Source,
 };
@@ -29,6 +30,7 @@ impl Runs {
         if !steps.is_empty() {
             scripts.inner_steps.hold(info.id, n, steps);
         }
+        self.ingest.results().count_script(&TrialRun::of(info).key, &info.bank, result);
         Ok(())
     }
 

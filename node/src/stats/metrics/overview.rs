@@ -22,6 +22,7 @@ impl Collector for Overview {
         let added = encoder.encode_descriptor("folklore_added_tokens", help, None, MetricType::Counter)?;
         ConstCounter::new(self.0.added_tokens_since_start()).encode(added)?;
         self.encode_grades(&mut encoder)?;
+        self.encode_routine_calls(&mut encoder)?;
         let report = self.0.agent_report(None, DEFAULT_STATS_DAYS, None);
         Self::encode_gain(&report, &mut encoder)?;
         super::spending::encode(&self.0, report.money.as_ref(), &mut encoder)?;
@@ -46,6 +47,15 @@ impl Overview {
                 let labels = [("project", project.as_str()), ("grade", grade)];
                 ConstGauge::new(i64::try_from(count).unwrap_or(i64::MAX)).encode(family.encode_family(&labels)?)?;
             }
+        }
+        Ok(())
+    }
+
+    fn encode_routine_calls(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
+        let help = "Calls of routines in this site's runs since startup: returned, failed, or stopped by the client";
+        let mut family = encoder.encode_descriptor("folklore_routine_calls", help, None, MetricType::Counter)?;
+        for (outcome, count) in self.0.routine_calls.read() {
+            ConstCounter::new(count).encode(family.encode_family(&[("outcome", outcome)])?)?;
         }
         Ok(())
     }

@@ -88,6 +88,11 @@ impl Table {
         self.rows.get(self.by_id.get(id)?)
     }
 
+    pub fn rows_with_prefix(&self, prefix: &str) -> impl Iterator<Item = &Row> {
+        let ids = self.by_id.range(prefix.to_owned()..).take_while(move |(id, _)| id.starts_with(prefix));
+        ids.filter_map(|(_, position)| self.rows.get(position))
+    }
+
     pub fn row_of_digest(&self, digest: &RunDigest) -> Option<&Row> {
         self.rows.get(self.by_digest.get(digest)?)
     }

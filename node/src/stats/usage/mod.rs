@@ -43,6 +43,7 @@ use super::{
     counts_file::read_counts,
     ended_runs::EndedRuns,
     errors::{Occurrence, Place, Source, failed_tool},
+    routine_calls::RoutineCalls,
     token_counters::TokenCounters,
     turn_files::TurnFiles,
 };
@@ -87,6 +88,7 @@ pub(crate) struct Usage {
     added_tokens_since_start: AtomicU64,
     /// The writer's tokens since the start.
     pub writer_spent: TokenCounters,
+    pub routine_calls: RoutineCalls,
     /// Set by [`Self::load`], like `home`.
     control: OnceLock<ControlGroup>,
     home: OnceLock<Home>,

@@ -1,6 +1,6 @@
 //! Decides which jobs are about routines. No other prompt has any.
 
-use folklore_protocol::{Lesson, LessonDraft};
+use folklore_protocol::LessonDraft;
 
 use super::KnownLessons;
 use crate::{
@@ -27,10 +27,12 @@ impl KnownLessons {
     pub fn is_unscreened(&self, rule: &Candidate) -> bool {
         self.teacher.approvals().holds_as_foreign_code(&rule.lesson).is_some()
     }
-}
 
-pub(super) fn describe(lesson: &Lesson) -> Option<KnownRoutine> {
-    is_routine(lesson).then(|| KnownRoutine { call_name: call_name(lesson), description: redacted(&lesson.task) })
+    /// `None` for a lesson of text.
+    pub(super) fn describe_routine(&self, Candidate { lesson, bank, .. }: &Candidate) -> Option<KnownRoutine> {
+        let record = self.ingest.library().routine_record(bank, lesson)?.summary;
+        Some(KnownRoutine { call_name: call_name(lesson), description: redacted(&lesson.task), record })
+    }
 }
 
 /// What a prompt says of a lesson that a person has refused. A routine's code would take the room of all others.

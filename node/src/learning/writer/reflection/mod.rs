@@ -116,6 +116,8 @@ pub(crate) struct KnownLesson {
 pub(crate) struct KnownRoutine {
     pub call_name: String,
     pub description: String,
+    /// Its uses, its failures and whether it is suspended, as sentences.
+    pub record: String,
 }
 
 /// How a new routine is tried.

@@ -50,6 +50,10 @@ impl<'a> PacedRun<'a> {
     pub fn of(run: &'a EvidenceEntry) -> Self {
         Self { is_held: run.state.held_until().is_some(), steps: run.steps, signals: &run.signals }
     }
+
+    pub fn has_failed_routine(self) -> bool {
+        Kind::Routine.among(self.signals).next().is_some()
+    }
 }
 
 /// An agent's runs before the one that is being decided, oldest first.
@@ -70,9 +74,10 @@ impl<'r, 'a> History<'r, 'a> {
         Self { all, read, known, median_steps: steps.get(steps.len() / 2).copied().unwrap_or(usize::MAX) }
     }
 
-    /// Whether a run has more to teach than most: it is stuck, unusually long, or has an error that is not known.
+    /// Whether a run has more to teach than most: it is stuck or unusually long, or has a failed routine or a new error.
     pub fn is_notable(&self, run: PacedRun<'_>) -> bool {
         Kind::Stuck.among(run.signals).next().is_some()
+            || run.has_failed_routine()
             || run.steps > self.median_steps.saturating_mul(2)
             || run.signals.contains(&failed_grade())
             || self.unknown(run, Kind::Error).next().is_some()
@@ -115,9 +120,9 @@ impl<'r, 'a> History<'r, 'a> {
         before.len() >= RUNS_OF_CALL && known_errors.any(surges)
     }
 
-    /// How long a young playbook waits with an error that it does not know. Each further one waits for more runs.
-    fn pause_for_new_error(&self) -> Duration {
-        let earlier = self.firsts(Kind::Error, 0);
+    /// How long a signal that the writer does not know waits. Each further one of its kind waits for more runs.
+    fn pause_for_new(&self, kind: Kind) -> Duration {
+        let earlier = self.firsts(kind, self.all.len().saturating_sub(RECENT_RUNS));
         if self.unread().len() + 1 > earlier * earlier { Duration::ZERO } else { doubled(NEWS_PAUSE, earlier) }
     }
 }
@@ -128,12 +133,18 @@ pub(super) fn hold_ms(run: PacedRun<'_>, before: &[PacedRun<'_>]) -> Option<u64>
     let read = history.read;
     let unread = history.unread().len() + 1;
     let due = if read < FIRST_CALL_RUNS { FIRST_CALL_RUNS } else { read.clamp(RUNS_OF_CALL, MAX_RUNS_BETWEEN_CALLS) };
-    if unread >= due || Kind::ALL.iter().any(|kind| history.shows_change(run, *kind)) || history.shows_surge(run) {
+    let has_changed = Kind::RECURRING.iter().any(|kind| history.shows_change(run, *kind))
+        || history.unknown(run, Kind::Suspension).next().is_some();
+    if unread >= due || has_changed || history.shows_surge(run) {
         return Some(0);
     }
     let mut pause = doubled(ROUTINE_PAUSE, read / RUNS_PER_DOUBLING);
     if read < YOUNG_RUNS && history.unknown(run, Kind::Error).next().is_some() {
-        pause = pause.min(history.pause_for_new_error());
+        pause = pause.min(history.pause_for_new(Kind::Error));
+    }
+    let has_new_failure = history.unknown(run, Kind::Routine).next().is_some();
+    if has_new_failure {
+        pause = pause.min(history.pause_for_new(Kind::Routine));
     }
     let failed = failed_grade();
     if run.signals.contains(&failed) {
@@ -141,8 +152,11 @@ pub(super) fn hold_ms(run: PacedRun<'_>, before: &[PacedRun<'_>]) -> Option<u64>
     }
     let held = history.unread().iter().filter(|it| it.is_held).count();
     let is_news = history.is_notable(run) || history.unknown(run, Kind::Tools).next().is_some();
-    let is_needed =
-        read < YOUNG_RUNS || held < FIRST_HELD || due - unread < RUNS_OF_CALL || (is_news && held < MAX_HELD);
+    let is_needed = has_new_failure
+        || read < YOUNG_RUNS
+        || held < FIRST_HELD
+        || due - unread < RUNS_OF_CALL
+        || (is_news && held < MAX_HELD);
     is_needed.then(|| timing::interval(pause).as_millis() as u64)
 }
 

@@ -161,11 +161,12 @@ fn reason(run: &ShownRun) -> String {
 fn about_lesson(known: &KnownLesson) -> String {
     if let Some(routine) = &known.routine {
         return format!(
-            "This is the routine {}, which runs call as {}. {} characters. Place: {}. Its description:\n{}",
+            "This is the routine {}, which runs call as {}. {} characters. Place: {}. {} Its description:\n{}",
             known.title,
             routine.call_name,
             known.content.chars().count(),
             known.place_label,
+            routine.record,
             quoted(&routine.description, WHOLE)
         );
     }

@@ -59,6 +59,9 @@ impl RunSelection for Playbook {
         if !settings.has_playbooks() || !run.source.is_comparable() || run.grade.expected.is_some() {
             return false;
         }
+        if !run.source.failed_routines.is_empty() {
+            return true;
+        }
         let calls = run.transcript.steps.iter().filter(|step| step.is_call()).count();
         if run.grade.outcome == Outcome::Unknown {
             return calls >= MIN_CALLS || (calls > 0 && is_worth_reflection(&run.source, &run.transcript));
@@ -169,7 +172,9 @@ fn fill_from_live_runs(evidence: &Evidence, input: &mut JobInput) -> ApiResult<(
     }
     let all = Vec::from_iter(read.iter().chain(&unread).map(|it| PacedRun::of(it)));
     let history = History::new(&all, read.len());
-    let (notable, routine) = unread.into_iter().rev().partition(|it| history.is_notable(PacedRun::of(it)));
+    let (mut notable, routine): (Vec<_>, Vec<_>) =
+        unread.into_iter().rev().partition(|it| history.is_notable(PacedRun::of(it)));
+    notable.sort_by_key(|it| !PacedRun::of(it).has_failed_routine());
     let new = Vec::from_iter(in_turn(notable, routine).into_iter().take(MAX_NEW_RUNS - 1));
     let ids = BTreeSet::from_iter(new.iter().map(|it| it.id));
     let chosen = new.into_iter().chain(read.into_iter().rev().take(EARLIER_RUNS));

@@ -1,4 +1,4 @@
-//! Notes what stands out in a run: its errors, a loop, a missing answer, and its set of tools.
+//! Notes what stands out in a run: its errors, a loop, a missing answer, a failed routine, and its set of tools.
 //!
 //! A signal is a kind and a hash. Runs are compared by their signals to decide what is read, and when. The signals are
 //! stored with the runs, so a change to a hash makes every known error look new once.
@@ -27,16 +27,23 @@ pub(super) enum Kind {
     /// The run has looped or given up.
     Stuck,
     Tools,
+    /// A version of a routine has failed.
+    Routine,
+    /// That version is now suspended.
+    Suspension,
 }
 
 impl Kind {
-    pub const ALL: [Self; 3] = [Self::Error, Self::Stuck, Self::Tools];
+    /// The kinds that show a change once a new signal recurs. A suspension does at once.
+    pub const RECURRING: [Self; 4] = [Self::Error, Self::Stuck, Self::Tools, Self::Routine];
 
     fn prefix(self) -> &'static str {
         match self {
             Self::Error => "error:",
             Self::Stuck => "stuck:",
             Self::Tools => "tools:",
+            Self::Routine => "routine:",
+            Self::Suspension => "suspension:",
         }
     }
 
@@ -81,6 +88,12 @@ pub(super) fn of(run: &JobInput, tools: &BTreeMap<String, String>) -> Vec<String
     }
     if run.grade.outcome != Outcome::Success && run.transcript.last_words().is_none_or(gives_up) {
         signals.push(Kind::Stuck.signal("the end"));
+    }
+    for routine in &run.source.failed_routines {
+        signals.push(Kind::Routine.signal(&routine.key.to_string()));
+        if routine.keeps_failing {
+            signals.push(Kind::Suspension.signal(&routine.key.to_string()));
+        }
     }
     if !tools.is_empty() {
         signals.push(Kind::Tools.signal(&tools.values().map(|it| without_numbers(it)).collect::<String>()));

@@ -51,6 +51,16 @@ fn a_known_error_that_becomes_common_is_read_again() {
 }
 
 #[test]
+fn a_routine_gets_a_call_at_its_first_failure_and_at_its_suspension() {
+    let signals = |run: usize| match run {
+        300 | 350 | 351 => vec![Kind::Routine.signal("count")],
+        352 | 353 => vec![Kind::Routine.signal("count"), Kind::Suspension.signal("count")],
+        _ => Vec::new(),
+    };
+    assert_eq!(calls(400, signals)[5..], [208, 300, 352]);
+}
+
+#[test]
 fn changed_tools_are_read_at_their_second_run() {
     let calls = calls(400, |run| vec![Kind::Tools.signal(if run < 300 { "old" } else { "new" })]);
     assert_eq!(calls[5..], [208, 301]);
@@ -58,7 +68,8 @@ fn changed_tools_are_read_at_their_second_run() {
 
 #[test]
 fn errors_and_tools_that_differ_for_each_caller_do_not_keep_the_writer_busy() {
-    let of_caller = |run: usize| Kind::ALL.map(|kind| kind.signal(&(run / 3).to_string())).to_vec();
+    let of_caller =
+        |run: usize| [Kind::Error, Kind::Stuck, Kind::Tools].map(|kind| kind.signal(&(run / 3).to_string())).to_vec();
     let calls = calls(1_000, of_caller);
     assert!(calls.iter().filter(|run| **run > 500).count() <= 3, "{calls:?}");
 }
