@@ -74,6 +74,7 @@ export type RemovalEffect = Schemas["RemovalEffect"];
 export type RepeatedError = Schemas["RepeatedError"];
 export type RestoreChange = Schemas["RestoreChange"];
 export type RestoreRequest = Schemas["RestoreRequest"];
+export type RoutineRecord = Schemas["RoutineRecord"];
 export type Rule = Schemas["HandbookRule"];
 export type RuleHistory = Schemas["RuleHistory"];
 export type Run = Schemas["RunSummary"];

@@ -42,7 +42,11 @@ export function ChangeItem({ change, listed, bank, action, children }: Props) {
       {reason && <p>Reason: {reason}</p>}
       {erased && <p class="meta">Its text was erased, or was replaced before it reached this site.</p>}
       {lacksEarlierText && <p class="meta">Shown whole, because this site lacks the text that it replaced.</p>}
-      <ChangedWords words={diff} labels={[kind === "merged" ? "Before (the most similar one)" : "Before", "After"]} />
+      <ChangedWords
+        words={diff}
+        labels={[kind === "merged" ? "Before (the most similar one)" : "Before", "After"]}
+        isCode={change.is_routine}
+      />
       {children}
     </li>
   );

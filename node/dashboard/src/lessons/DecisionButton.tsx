@@ -5,6 +5,8 @@ import { dialog } from "../ui/Dialog";
 
 interface Definition {
   label: string;
+  /** The dialog's title, if the label is no verb for a lesson. */
+  question?: string;
   effect: string;
   /** Takes the place of `effect` for one line of a playbook's lesson. */
   effectOnLine?: string;
@@ -16,7 +18,7 @@ interface Definition {
 /** For a lesson that is in no bank yet, or a line that is in no lesson yet. */
 type PrivacyChoice = "share" | "discard";
 type ProposalChoice = "accept" | "reject" | "keep";
-export type Choice = Decision | PrivacyChoice | ProposalChoice;
+export type Choice = Decision | PrivacyChoice | ProposalChoice | "retry";
 
 const DECISIONS: Record<Choice, Definition> = {
   approve: {
@@ -29,6 +31,13 @@ const DECISIONS: Record<Choice, Definition> = {
       const names = (await call("hook/approve", { id })).banks.map((bank) => bank.bank_name).join(" and ");
       return names ? `Approved. Members of ${names} get it too if they accept approvals.` : "Approved.";
     },
+  },
+  retry: {
+    label: "Try again",
+    question: "Try this routine again?",
+    effect: "New runs at this site get it. If it fails once more, it is suspended again.",
+    isAllowed: () => may("admin", "node"),
+    send: ({ id }) => call("hook/approve", { id }).then(() => "It is offered again."),
   },
   endorse: {
     label: "Endorse",
@@ -100,7 +109,7 @@ interface Props {
 
 /** Asks for confirmation and repeats the text, because a live list can move under the pointer. */
 export function DecisionButton({ decision, id, bank, text, isLine }: Props) {
-  const { label, effect, effectOnLine = effect, takesReason, isAllowed, send } = DECISIONS[decision];
+  const { label, question, effect, effectOnLine = effect, takesReason, isAllowed, send } = DECISIONS[decision];
   if (!isAllowed()) return null;
   const body = (
     <>
@@ -116,7 +125,7 @@ export function DecisionButton({ decision, id, bank, text, isLine }: Props) {
   );
   const open = () =>
     dialog.set({
-      title: `${label} this ${isLine ? "line" : "lesson"}?`,
+      title: question ?? `${label} this ${isLine ? "line" : "lesson"}?`,
       body,
       submitLabel: label,
       submit: (field) => send({ id, bank, reason: field("reason") }),

@@ -12,16 +12,15 @@ import { TeachButton } from "./TeachButton";
 /** The actions that change what agents are given. */
 export function LessonActions({ shown, isProposal }: { shown: ShownLesson; isProposal: boolean }) {
   const { lesson, bank, why, pinned_in = [] } = shown;
+  const { routine } = shown.trail;
   if (!isChangeable(shown)) return null;
   const lessons = [{ id: lesson.id, bank, title: lesson.title, project: projectOf(lesson) }];
   return (
     <div class="actions">
       <TeachButton label="Write a correction" bank={bank} draft={lesson} supersedes={[lesson.id]} />
-      {why.held ? (
-        <DecisionButton decision={isProposal ? "accept" : "approve"} {...targetOf(shown)} />
-      ) : (
-        pinned_in.length === 0 && <PinButton lessons={lessons} />
-      )}
+      {why.held && <DecisionButton decision={isProposal ? "accept" : "approve"} {...targetOf(shown)} />}
+      {!why.held && routine?.state === "suspended" && <DecisionButton decision="retry" {...targetOf(shown)} />}
+      {!why.held && !routine && pinned_in.length === 0 && <PinButton lessons={lessons} />}
       {pinned_in.length > 0 && <UnpinButton id={lesson.id} projects={pinned_in} />}
       <RemoveButton lessons={lessons} />
     </div>
@@ -53,6 +52,6 @@ function isChangeable({ standing }: ShownLesson): boolean {
   return may("write") && standing.state !== "withdrawn";
 }
 
-function targetOf({ lesson: { id, title, applies_when, content, not_when }, bank }: ShownLesson) {
-  return { id, bank, text: [title, applies_when, content, not_when].filter(Boolean).join("\n") };
+function targetOf({ lesson: { id, title, task, applies_when, content, not_when }, bank, trail }: ShownLesson) {
+  return { id, bank, text: [title, trail.routine && task, applies_when, content, not_when].filter(Boolean).join("\n") };
 }

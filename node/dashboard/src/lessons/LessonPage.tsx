@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 import { bankName, useNode } from "../api/node";
-import type { Lesson } from "../api/types";
+import type { Lesson, RoutineRecord } from "../api/types";
 import { useQuery } from "../api/useQuery";
 import { projectOf } from "../format";
 import { Byline } from "../history/Byline";
@@ -17,6 +17,7 @@ import { History } from "./History";
 import { LessonActions } from "./LessonActions";
 import { Reputation } from "./Reputation";
 import { FindingBadge, Results } from "./Results";
+import { Code, FailingBadge, RoutineUses } from "./Routine";
 import { Sources } from "./Sources";
 import { TeachResult } from "./TeachResult";
 import { splitTriggers } from "./triggers";
@@ -30,7 +31,8 @@ export function LessonPage({ id, bank }: { id: string; bank?: string }) {
   const project = query.data && projectOf(query.data.lesson);
   const lead = query.data && (
     <>
-      <Badge state={query.data.lesson.kind} />
+      <Badge state={query.data.trail.routine ? "routine" : query.data.lesson.kind} />
+      <FailingBadge record={query.data.trail.routine} />
       {query.data.trail.finding !== "untried" && <FindingBadge {...query.data.trail} />}
       {query.data.pinned_in?.map((name) => (
         <Badge key={name} state={`pinned in ${name}`} like="pinned" verbatim />
@@ -52,8 +54,14 @@ export function LessonPage({ id, bank }: { id: string; bank?: string }) {
             <TeachResult id={shown.lesson.id} />
             <div class="columns uneven">
               <div class="stack">
-                <Advice lesson={shown.lesson} />
-                <Results trail={shown.trail} />
+                {shown.trail.routine ? (
+                  <RoutineCards lesson={shown.lesson} record={shown.trail.routine} />
+                ) : (
+                  <>
+                    <Advice lesson={shown.lesson} />
+                    <Results trail={shown.trail} />
+                  </>
+                )}
               </div>
               <Reputation shown={shown} byModel={version?.writer === "model"} />
             </div>
@@ -69,6 +77,26 @@ export function LessonPage({ id, bank }: { id: string; bank?: string }) {
         )}
       </Loaded>
     </Page>
+  );
+}
+
+function RoutineCards({ lesson, record }: { lesson: Lesson; record: RoutineRecord }) {
+  return (
+    <>
+      <Card title="Routine">
+        <p class="verbatim">{lesson.task}</p>
+        <p class="meta">Agents read this description, and run the code below without reading it.</p>
+        <Code text={lesson.content} />
+        <details>
+          <summary>Id and tags</summary>
+          <Facts facts={{ Id: <samp>{lesson.id}</samp>, Tags: lesson.tags.join(", ") }} />
+        </details>
+      </Card>
+      <Card title="Uses">
+        <RoutineUses record={record} />
+        <p class="meta">A run counts once, by its last call. Other sites' runs count once they are published.</p>
+      </Card>
+    </>
   );
 }
 

@@ -1,6 +1,7 @@
 import type { ReviewItem } from "../api/types";
 import { plural, sentence } from "../format";
 import { lessonHref, projectHref } from "../router";
+import { Badge } from "../ui/Badge";
 import { ChangedWords } from "../ui/ChangedWords";
 import { Prose } from "../ui/Prose";
 import { type Choice, DecisionButton } from "./DecisionButton";
@@ -10,6 +11,7 @@ import { FindingBadge } from "./Results";
 export function QueueItem({ item }: { item: ReviewItem }) {
   const { id, bank, bank_name, reason, text, finding, stopped, remedy, project, proposal, line } = item;
   const marked = item.held_words ? [item.held_words] : item.private_words;
+  const { is_routine } = item;
   return (
     <li class="stack tight">
       <div class="heading">
@@ -21,12 +23,13 @@ export function QueueItem({ item }: { item: ReviewItem }) {
           <strong>{heading(item)}</strong>
         )}
         <p class="meta">
+          {is_routine && <Badge state="routine" />}
           {project && <a href={projectHref(project, bank)}>project {project}</a>}
           {item.agent_name && <span>agent {item.agent_name}</span>}
           <span>in bank {bank_name}</span>
         </p>
       </div>
-      {proposal && <ChangedWords words={proposal.diff} labels={["Agents get now", "Proposed"]} />}
+      {proposal && <ChangedWords words={proposal.diff} labels={["Agents get now", "Proposed"]} isCode={is_routine} />}
       {(!proposal || marked) && <pre>{marked ? markPassages(text, marked) : text}</pre>}
       {line && line.replaces.length > 0 && (
         <>
@@ -48,7 +51,7 @@ export function QueueItem({ item }: { item: ReviewItem }) {
         ))}
         {line?.lesson && <a href={lessonHref(line.lesson, bank)}>Its lesson</a>}
         {!item.waiting && (
-          <a href={lessonHref(id, bank)}>{finding ? "Results at each site" : "Evidence and history"}</a>
+          <a href={lessonHref(id, bank)}>{finding && !is_routine ? "Results at each site" : "Evidence and history"}</a>
         )}
       </div>
     </li>
@@ -62,7 +65,8 @@ function heading({ proposal, reason }: ReviewItem): string {
   return proposal.replaces.length === 1 ? "Proposed change" : "Proposed new rule";
 }
 
-function choices({ waiting, proposal, actions }: ReviewItem): Choice[] {
+function choices({ waiting, proposal, actions, finding }: ReviewItem): Choice[] {
+  if (finding === "suspended") return actions.map((action) => (action === "approve" ? "retry" : action));
   if (waiting) return actions.includes("approve") ? ["share", "discard"] : ["discard"];
   if (!proposal || !actions.includes("withdraw")) return actions;
   return proposal.removal ? ["withdraw", "keep"] : ["accept", "reject"];

@@ -34,7 +34,8 @@ export function Reputation({ shown, byModel }: { shown: ShownLesson; byModel: bo
         <p>
           {restsOnSite ? "A model at a trusted site wrote it, and nobody has endorsed it." : sentence(why.summary)}{" "}
           Agents {why.injectable ? "can be" : "are not"} given it automatically
-          {trail.stopped && ", because of its results"}.
+          {trail.stopped && ", because of its results"}
+          {trail.routine?.state === "suspended" && ", because it keeps failing"}.
         </p>
       )}
       <Facts
@@ -45,7 +46,9 @@ export function Reputation({ shown, byModel }: { shown: ShownLesson; byModel: bo
           Disputed: number(standing.disputed),
         }}
       />
-      <p class="meta">Each member counts once, with its latest rating. Graded runs count apart, under Results.</p>
+      <p class="meta">
+        Each member counts once, with its latest rating.{!trail.routine && " Graded runs count apart, under Results."}
+      </p>
       <RatingActions shown={shown} />
     </Card>
   );

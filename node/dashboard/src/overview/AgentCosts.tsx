@@ -34,6 +34,7 @@ export function AgentCosts({ agents, control }: Props) {
               <th>Agent</th>
               <th class="wide-only">Runs</th>
               <th>Turns</th>
+              <th>Tool calls</th>
               <th class="wide-only">Seconds</th>
               <th>Tokens</th>
               <th class="wide-only">Of them cached</th>
@@ -84,6 +85,7 @@ function Averages({ agent: { totals, writer_tokens = 0 } }: { agent: AgentStats 
     <>
       <td class="wide-only">{number(totals.runs)}</td>
       <td>{mean(totals.turns, 1)}</td>
+      <td>{mean(totals.tool_calls ?? 0, 1)}</td>
       <td class="wide-only">{mean(totals.duration_ms / 1000, 1)}</td>
       <td>
         {totals.estimated && "~"}

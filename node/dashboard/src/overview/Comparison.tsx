@@ -72,6 +72,7 @@ function CostRows({ cost }: { cost: CostComparison }) {
       <MeasureRow label="Cache writes" measure={cost.cache_write_tokens} level="subpart" />
       <MeasureRow label="Output" measure={cost.output_tokens} level="subpart" />
       <MeasureRow label="Turns each" measure={cost.turns} digits={1} />
+      <MeasureRow label="Tool calls each" measure={cost.tool_calls} digits={1} />
       <MeasureRow label="Seconds each" measure={cost.seconds} digits={1} />
     </>
   );

@@ -2,6 +2,7 @@ import type { ComponentChildren } from "preact";
 import type { Handbook, Playbook, PlaybookSection, Rule } from "../api/types";
 import { plural, sentence } from "../format";
 import { markPassages } from "../lessons/QueueItem";
+import { FailingBadge, Routine } from "../lessons/Routine";
 import { href, lessonHref } from "../router";
 import { Ago } from "../ui/Ago";
 import { Badge } from "../ui/Badge";
@@ -11,6 +12,7 @@ import { RichText } from "../ui/RichText";
 import { RuleNotices } from "./RuleNotices";
 
 const NO_PLACE = "Another part takes its place, or the playbook has no room for it";
+const NO_TOOL = "The agent lacks the script tool or a tool that this routine calls, or the playbook has no room for it";
 
 /** The parts of an agent, of some tools or of a host. */
 type PartsOfPlace = Pick<Playbook, "sections" | "left_out" | "waiting">;
@@ -55,6 +57,7 @@ interface SectionProps {
 
 function Section({ section, handbook, children }: SectionProps) {
   const { id, title, text, applies_when, not_when, site_exception, public_bank, environment } = section;
+  const { call_name, description } = section;
   const rule = handbook.rules.find((it) => it.id === id);
   return (
     <article class="rule playbook stack tight">
@@ -62,6 +65,8 @@ function Section({ section, handbook, children }: SectionProps) {
         <h3>
           <Prose text={title} />
         </h3>
+        {call_name && <Badge state="routine" />}
+        <FailingBadge record={rule?.routine} />
         {rule?.pinned && <Badge state="pinned" />}
         {site_exception && <Badge state="this site's exception" like="pinned" />}
         {environment && <Badge state={`only in ${environment}`} like="held" verbatim />}
@@ -74,7 +79,11 @@ function Section({ section, handbook, children }: SectionProps) {
         </p>
       </div>
       {rule && <RuleNotices rule={rule} handbook={handbook} />}
-      {text !== title && <RichText text={text} byLine />}
+      {call_name ? (
+        <Routine description={description ?? ""} code={text} record={rule?.routine} />
+      ) : (
+        text !== title && <RichText text={text} byLine />
+      )}
       {(applies_when || not_when) && <Facts facts={{ "Applies when": applies_when, "Not when": not_when }} />}
       {children}
     </article>
@@ -89,12 +98,23 @@ function withheldLines({ left_out, waiting }: PartsOfPlace, { rules, bank }: Han
   const stored = rules.filter((rule) => left_out.includes(rule.id));
   const ofRule = (rule: Rule) => (
     <div key={rule.id} class="withheld stack tight">
-      <RichText text={rule.text} byLine />
+      {rule.routine ? (
+        <Routine description={rule.description ?? ""} code={rule.text} record={rule.routine} />
+      ) : (
+        <RichText text={rule.text} byLine />
+      )}
       <p class="meta">
-        <Badge state="not given" like="held" />
-        <span>
-          <Prose text={sentence(rule.left_out ?? NO_PLACE)} />
-        </span>
+        {rule.routine && <Badge state="routine" />}
+        {rule.routine?.state === "suspended" ? (
+          <Badge state="suspended" />
+        ) : (
+          <>
+            <Badge state="not given" like="held" />
+            <span>
+              <Prose text={sentence(rule.left_out ?? (rule.routine ? NO_TOOL : NO_PLACE))} />
+            </span>
+          </>
+        )}
         <a href={lessonHref(rule.id, bank)}>{versionsLabel(rule)}</a>
       </p>
     </div>

@@ -5,6 +5,7 @@ import { number, plural, sentence } from "../format";
 import { Byline } from "../history/Byline";
 import { NO_PROJECT } from "../lessons/filters";
 import { SiteName } from "../lessons/Results";
+import { Routine } from "../lessons/Routine";
 import { href, lessonHref } from "../router";
 import { Ago } from "../ui/Ago";
 import { Badge } from "../ui/Badge";
@@ -73,18 +74,22 @@ function RuleArticle({ rule, handbook }: { rule: Rule; handbook: Handbook }) {
         {rule.general && project && <Badge state="for all projects" />}
         <a href={lessonHref(id, bank)}>{versions > 1 ? plural(versions, "version") : "Details"}</a>
       </div>
-      {left_out && (
+      {left_out && rule.routine?.state !== "suspended" && (
         <p class="notice warn">
           <Prose text={sentence(left_out)} />
         </p>
       )}
       <RuleNotices rule={rule} handbook={handbook} />
-      {text !== title && <RichText text={text} />}
+      {rule.routine ? (
+        <Routine description={rule.description ?? ""} code={text} record={rule.routine} />
+      ) : (
+        text !== title && <RichText text={text} />
+      )}
       <Facts
         facts={{
           "Applies when": rule.applies_when,
           "Not when": rule.not_when,
-          Support: support(rule),
+          Support: !rule.routine && support(rule),
           Written: (
             <>
               <Ago time={rule.at} /> <Byline {...rule} />

@@ -8,6 +8,8 @@ export function CostCard({ cost }: { cost: RunCost }) {
   const share = Math.floor((100 * cached_input_tokens) / input_tokens);
   const figures = {
     Turns: number(cost.turns),
+    // An earlier release has not counted them.
+    "Tool calls": !!cost.tool_calls && number(cost.tool_calls),
     Time: elapsed(cost.duration_ms),
     Errors: number(cost.errors),
     "Input tokens": tokenCount(input_tokens, cost),

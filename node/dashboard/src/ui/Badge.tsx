@@ -1,8 +1,19 @@
 const TONES = {
   good: ["trusted", "success", "helped", "endorsed", "in-sync", "reachable", "helps", "current"],
   info: ["active", "running", "syncing", "taught", "query-only", "pinned", "merged", "restored", "control-group"],
-  warn: ["disputed", "partial", "held", "behind", "quarantined", "missing", "declined", "contested", "worse"],
-  bad: ["withdrawn", "failure", "failed", "hurt", "cut-off", "refused", "split", "hurts", "removed"],
+  warn: [
+    "disputed",
+    "partial",
+    "held",
+    "behind",
+    "quarantined",
+    "missing",
+    "declined",
+    "contested",
+    "worse",
+    "retrying",
+  ],
+  bad: ["withdrawn", "failure", "failed", "hurt", "cut-off", "refused", "split", "hurts", "removed", "suspended"],
 };
 
 /** The CSS class for a state of a lesson, run, job, bank or peer. */

@@ -15,15 +15,14 @@ interface Props {
 }
 
 /** A change of a lesson's text. A text that was added, removed or kept as a whole is shown once. */
-export function ChangedWords({ words, labels }: Omit<Props, "verbatim">) {
+export function ChangedWords({ words, labels, isCode }: Omit<Props, "verbatim"> & { isCode?: boolean }) {
   const [first, ...rest] = words;
   if (!first) return null;
-  if (rest.length > 0) return <SideBySide words={words} labels={labels} />;
-  return (
-    <div class={`whole ${first.op}`}>
-      <RichText text={first.text} />
-    </div>
-  );
+  if (rest.length > 0) {
+    const comparison = <SideBySide words={words} labels={labels} verbatim={isCode} />;
+    return isCode ? <div class="of-code">{comparison}</div> : comparison;
+  }
+  return <div class={`whole ${first.op}`}>{isCode ? <pre>{first.text}</pre> : <RichText text={first.text} />}</div>;
 }
 
 /** Two texts with their differences marked. In a narrow place, each changed line stands above its counterpart. */

@@ -1,0 +1,52 @@
+import type { RoutineRecord } from "../api/types";
+import { plural } from "../format";
+import { Badge } from "../ui/Badge";
+import { Prose } from "../ui/Prose";
+
+interface Props {
+  description: string;
+  code: string;
+  /** Absent for a followed bank's routine. */
+  record?: RoutineRecord | null;
+}
+
+/** What an agent reads of a routine, how its calls have ended, and the code that runs. */
+export function Routine({ description, code, record }: Props) {
+  return (
+    <>
+      <p class="verbatim">{description}</p>
+      {record && <RoutineUses record={record} />}
+      <details>
+        <summary>Code, {plural(code.trimEnd().split("\n").length, "line")}</summary>
+        <Code text={code} />
+      </details>
+    </>
+  );
+}
+
+/** Long lines scroll, because wrapping would hide the indentation. */
+export function Code({ text }: { text: string }) {
+  return (
+    <pre class="code" role="group" aria-label="Code" tabIndex={0}>
+      {text}
+    </pre>
+  );
+}
+
+export function RoutineUses({ record }: { record: RoutineRecord }) {
+  const { summary, remedy } = record;
+  return (
+    <p class={keepsFailing(record) ? "notice warn" : "aside"}>
+      <Prose text={remedy ? `${summary} ${remedy}` : summary} />
+    </p>
+  );
+}
+
+/** Shows nothing for a routine that is offered as usual. */
+export function FailingBadge({ record }: { record?: RoutineRecord | null }) {
+  return record && keepsFailing(record) ? <Badge state={record.state} /> : null;
+}
+
+function keepsFailing({ state }: RoutineRecord): boolean {
+  return state === "suspended" || state === "retrying";
+}
