@@ -150,6 +150,15 @@ def test_a_password_that_a_script_types_is_in_none_of_its_steps(yard: Yard) -> N
     assert "bluewater" not in json.dumps(run)
 
 
+def test_a_password_that_a_plain_call_types_is_in_no_file_of_the_run_log(yard: Yard) -> None:
+    yard.work(
+        TASK, [[Call("navigate", {}, PAGE)], [Call("fill", {"bid": "12", "value": "bluewater"}, "Filled.")]], AGENT
+    )
+    logged = b"".join(file.read_bytes() for file in (yard.site.daemon.home / "hooks").rglob("*") if file.is_file())
+    assert b"Filled." in logged
+    assert b"bluewater" not in logged
+
+
 def test_inner_calls_join_a_step_that_has_waited_in_a_gateways_queue(site: Site) -> None:
     """The gateway reaches the daemon through a server that fails for a while."""
     is_down = True

@@ -3,9 +3,12 @@
 use std::sync::Arc;
 
 use super::call::Call;
-use folklore_formats::{page::Page, turns::Turn};
+use folklore_formats::{
+    page::{Page, typed_passwords},
+    turns::Turn,
+};
 
-use crate::{conversations::Kind, prompts::Parts};
+use crate::{conversations::Kind, privacy::sanitize::mark_passwords, prompts::Parts};
 
 /// The earlier turns that are searched for a page, when a gateway takes over a conversation.
 const MAX_SEARCHED_TURNS: usize = 8;
@@ -30,6 +33,13 @@ impl Browser {
         let change = page.change_from(self.0.as_deref());
         self.0 = Some(page);
         Kind::Tool { action, observation: format!("{}\n{change}", result.rest).trim_start().to_owned() }
+    }
+
+    /// Masks what `action` types into a password's field, which only this page shows to be one.
+    pub fn mask_passwords(&self, action: &mut String) {
+        if let Some(page) = &self.0 {
+            mark_passwords(&typed_passwords(&page.named(action)), action, &mut String::new());
+        }
     }
 
     pub fn size_bytes(&self) -> usize {

@@ -184,7 +184,7 @@ impl Exchange {
             of_steps.push(id, report::event_of_result(step));
         }
         self.tracker.recorder.deliver(of_steps);
-        let answer = answer_of(&output.for_client(reply));
+        let answer = answer_of(&self.without_passwords(output.for_client(reply)));
         let receipt = Receipt { reply: Some(answer), is_closed: self.labels.outcome.is_some(), ..self.receipt.clone() };
         let tracker = self.tracker.clone();
         let (done, recording) = oneshot::channel();
@@ -218,11 +218,12 @@ impl Exchange {
         let outline = ReplyOutline::new(&whole, self.marks.len(), self.chain);
         let id = if self.may_be_stored { self.thread.as_deref().or(id) } else { None };
         let mut keys = Keys(&self.labels).of_reply(&outline);
+        let masked = self.without_passwords(reply.clone());
         let mut calls = None;
         if let Some(id) = id {
             keys.push(Keys(&self.labels).stored(id));
             keys.extend(mark_of_item(&reply).map(|item| Keys(&self.labels).item(item)));
-            calls = Some(calls_of(&reply));
+            calls = Some(calls_of(&masked));
             // A conversation's id outlasts this reply.
             if output.has_program_calls() && self.thread.is_none() {
                 keys.push(Keys(&self.labels).program(id));
@@ -239,7 +240,7 @@ impl Exchange {
         let answer = match on_page.clone() {
             _ if self.is_answer_sent || is_only_summary => None,
             Some(ReplyForm { notes, action }) => Some(ModelReply::Calls { text: action, notes }),
-            None => Some(answer_of(&reply)),
+            None => Some(answer_of(&masked)),
         };
         let turn = self.meter.answered(&whole);
         let saving = self.save(keys, calls, answer, self.reportable(turn));
@@ -300,6 +301,18 @@ impl Exchange {
         let bytes = std::mem::take(&mut self.added_bytes);
         self.tracker.receipts.count_sent(bytes);
         self.meter.add_input(bytes);
+    }
+
+    /// Masks the passwords that a reply's calls type. The daemon cannot, because it gets them without their page.
+    fn without_passwords(&self, mut reply: Reply) -> Reply {
+        let mut browser = None;
+        self.update(|conversation| browser = conversation.browser.clone());
+        if let Some(browser) = browser {
+            for (_, action) in &mut reply.calls {
+                browser.mask_passwords(action);
+            }
+        }
+        reply
     }
 
     /// A browser agent's reply as its run's last step. `None` if it has no page or no action.
