@@ -5,6 +5,10 @@ import { useProjects } from "../briefings/useProjects";
 import { projectOf } from "../format";
 import { splitTriggers } from "./triggers";
 
+export function isRoutine({ kind, tags = [] }: Partial<Draft>): boolean {
+  return kind === "procedure" && tags.includes("routine");
+}
+
 export function LessonFields({ draft, bank }: { draft: Partial<Draft>; bank?: string }) {
   const { banks } = useNode();
   const [kind, setKind] = useState(draft.kind ?? "strategy");
@@ -17,10 +21,23 @@ export function LessonFields({ draft, bank }: { draft: Partial<Draft>; bank?: st
         Title
         <input name="title" required maxLength={200} defaultValue={draft.title} />
       </label>
-      <label>
-        Advice
-        <textarea name="content" required rows={4} defaultValue={draft.content} />
-      </label>
+      {isRoutine(draft) ? (
+        <>
+          <label>
+            Description
+            <textarea name="task" required rows={3} defaultValue={draft.task} />
+          </label>
+          <label>
+            Code
+            <textarea name="content" class="code" required rows={14} spellcheck={false} defaultValue={draft.content} />
+          </label>
+        </>
+      ) : (
+        <label>
+          Advice
+          <textarea name="content" required rows={4} defaultValue={draft.content} />
+        </label>
+      )}
       <label>
         Trigger phrases, one a line (optional)
         <textarea name="when" rows={2} defaultValue={phrases.join("\n")} aria-describedby="when-hint" />

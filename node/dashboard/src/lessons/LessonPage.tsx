@@ -17,7 +17,7 @@ import { History } from "./History";
 import { LessonActions } from "./LessonActions";
 import { Reputation } from "./Reputation";
 import { FindingBadge, Results } from "./Results";
-import { Code, FailingBadge, RoutineUses } from "./Routine";
+import { FailingBadge, RoutineUses } from "./Routine";
 import { Sources } from "./Sources";
 import { TeachResult } from "./TeachResult";
 import { splitTriggers } from "./triggers";
@@ -86,7 +86,7 @@ function RoutineCards({ lesson, record }: { lesson: Lesson; record: RoutineRecor
       <Card title="Routine">
         <p class="verbatim">{lesson.task}</p>
         <p class="meta">Agents read this description, and run the code below without reading it.</p>
-        <Code text={lesson.content} />
+        <pre class="code">{lesson.content}</pre>
         <details>
           <summary>Id and tags</summary>
           <Facts facts={{ Id: <samp>{lesson.id}</samp>, Tags: lesson.tags.join(", ") }} />

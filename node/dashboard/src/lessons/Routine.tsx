@@ -18,18 +18,9 @@ export function Routine({ description, code, record }: Props) {
       {record && <RoutineUses record={record} />}
       <details>
         <summary>Code, {plural(code.trimEnd().split("\n").length, "line")}</summary>
-        <Code text={code} />
+        <pre class="code">{code}</pre>
       </details>
     </>
-  );
-}
-
-/** Long lines scroll, because wrapping would hide the indentation. */
-export function Code({ text }: { text: string }) {
-  return (
-    <pre class="code" role="group" aria-label="Code" tabIndex={0}>
-      {text}
-    </pre>
   );
 }
 

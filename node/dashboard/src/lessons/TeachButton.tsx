@@ -4,7 +4,7 @@ import type { Draft, LessonKind, Taught } from "../api/types";
 import { plural, projectOf } from "../format";
 import { lessonHref } from "../router";
 import { dialog } from "../ui/Dialog";
-import { LessonFields } from "./LessonFields";
+import { isRoutine, LessonFields } from "./LessonFields";
 import { allSuperseded, lastTaught } from "./TeachResult";
 import { TRIGGERS_TAG } from "./triggers";
 
@@ -30,7 +30,7 @@ export function TeachButton({ label, bank, draft = {}, supersedes }: Props) {
       applies_when: field("applies_when"),
       not_when: field("not_when"),
       content: field("content"),
-      task: draft.task ?? "",
+      task: isRoutine(draft) ? field("task") : (draft.task ?? ""),
       domain: draft.domain ?? "",
       tags: inheritedTags(draft.tags ?? [], keepsProject),
       when: field("when")

@@ -22,7 +22,11 @@ export function ChangedWords({ words, labels, isCode }: Omit<Props, "verbatim"> 
     const comparison = <SideBySide words={words} labels={labels} verbatim={isCode} />;
     return isCode ? <div class="of-code">{comparison}</div> : comparison;
   }
-  return <div class={`whole ${first.op}`}>{isCode ? <pre>{first.text}</pre> : <RichText text={first.text} />}</div>;
+  return (
+    <div class={`whole ${first.op}`}>
+      {isCode ? <pre class="code">{first.text}</pre> : <RichText text={first.text} />}
+    </div>
+  );
 }
 
 /** Two texts with their differences marked. In a narrow place, each changed line stands above its counterpart. */

@@ -1,0 +1,115 @@
+import { expect } from "@playwright/test";
+import type { Daemon } from "./daemon";
+import { button, card, expectAccessible, open, SCREENS, submit, test } from "./fixtures";
+
+const DESCRIPTION = "({parts}) Counts the repairs of <b>each</b> part, and returns a line for each.";
+const CODE = `function* count_repairs({ parts }) {
+  const results = yield parts.map((part) => ["run_query", { sql: \`select count(*) from yard_jobs where part = '\${part}'\` }]);
+  return results.map((text) => \`<i>\${JSON.parse(text).total.toFixed()}</i>\`).join("\\n");
+}`;
+const TOOLS = [
+  { name: "run_query", description: "Runs SQL." },
+  { name: "script", description: "Run the body of a JavaScript generator function." },
+].map((definition) => ({ type: "function", function: definition }));
+
+interface ScriptReply {
+  script: string;
+  round: number;
+  text: string;
+}
+
+async function plantRoutine(daemon: Daemon): Promise<string> {
+  await daemon.configure("[induction]\nwindow = 100\nplaybook = true");
+  daemon.cli("fleet", "init");
+  const tags = ["routine", "playbook", "from-runs", "fact", "project:yard"];
+  return daemon.teach("count_repairs", CODE, { kind: "procedure", task: DESCRIPTION, tags, bank: "fleet" });
+}
+
+/** Plays a run in which the routine gets this result for both of its calls. */
+async function useRoutine(daemon: Daemon, task: string, result: string): Promise<void> {
+  const system_prompt = "You work in the back office of a boatyard, and answer questions about its repairs.";
+  const run = await daemon.record(task, [], { bank: "fleet", tags: ["project:yard"], system_prompt, tools: TOOLS });
+  const given = await daemon.post<{ text: string }>("context", { run, query: task });
+  const code = `return yield* ${/count_repairs_\w+/.exec(given.text)?.[0]}({ parts: ["keels", "masts"] })`;
+  const { script, round } = await daemon.post<ScriptReply>("script", { code, tools: ["run_query"] });
+  const results = [{ text: result }, { text: result }];
+  const { text } = await daemon.post<ScriptReply>("script", { script, round, results });
+  await daemon.post("step", { run, n: 1, action: `script ${JSON.stringify({ code })}`, observation: text });
+  await daemon.post("step", { run, n: 2, action: "respond: There are 14.", observation: "" });
+  await daemon.post("end", { run, outcome: "unknown" });
+}
+
+for (const [name, screen] of Object.entries(SCREENS)) {
+  test.describe(name, () => {
+    test.use(screen);
+
+    test("a playbook shows a routine's description, uses and exact code", async ({ page, daemon }) => {
+      await plantRoutine(daemon);
+      await useRoutine(daemon, "Count the old repairs.", '{"total": 7}');
+      await useRoutine(daemon, "Count the new repairs.", "{}");
+      await page.goto(daemon.cli("ui"));
+      await open(page, "Projects");
+      const routine = page.getByRole("region", { name: /^Playbook/ }).getByRole("article");
+      await expect(routine).toContainText(DESCRIPTION);
+      await expect(routine).toContainText("It was used in 2 runs, and failed in 1.");
+      await routine.getByText("Code, 4 lines").click();
+      expect(await routine.locator("pre").textContent()).toBe(CODE);
+      expect(await card(page, "Changes").locator("pre").textContent()).toBe(CODE);
+      await expectAccessible(page);
+
+      await routine.getByRole("link", { name: "Details" }).click();
+      await expect(card(page, "Uses")).toContainText("It was used in 2 runs, and failed in 1.");
+      expect(await card(page, "Routine").locator("pre").textContent()).toBe(CODE);
+      await expectAccessible(page);
+
+      const corrected = CODE.replace(".total", ".repairs");
+      await button(page, "Write a correction").click();
+      await submit(page, "Save", { Code: corrected });
+      await expect(card(page, "Uses")).toContainText("No run has used it yet.");
+      await expect(card(page, "Routine")).toContainText(DESCRIPTION);
+      expect(await card(page, "Routine").locator("pre").textContent()).toBe(corrected);
+    });
+
+    test("a suspended routine waits in Review with its code, and can be tried again", async ({ page, daemon }) => {
+      await plantRoutine(daemon);
+      for (const boat of ["ketch", "sloop", "yawl"]) await useRoutine(daemon, `Count the ${boat}'s repairs.`, "{}");
+      await page.goto(daemon.cli("ui"));
+      await open(page, "Projects");
+      const playbook = page.getByRole("region", { name: /^Playbook/ });
+      await expect(playbook).toContainText("It is suspended: its last 3 uses at this site have failed.");
+      await expectAccessible(page);
+
+      await open(page, "Review");
+      const item = page.getByRole("listitem").filter({ hasText: "count_repairs" });
+      expect(await item.locator("pre").textContent()).toContain(CODE);
+      await expectAccessible(page);
+      await button(item, "Try again").click();
+      await submit(page, "Try again");
+      await expect(item).toContainText("is offered for another try");
+      await useRoutine(daemon, "Count the barge's repairs.", '{"total": 7}');
+      await expect(item).toHaveCount(0);
+    });
+
+    test("a run shows a script's calls under it, and tool calls stand beside turns", async ({ page, daemon }) => {
+      await plantRoutine(daemon);
+      await useRoutine(daemon, "Count the old repairs.", '{"total": 7}');
+      await page.goto(daemon.cli("ui"));
+      await open(page, "Overview");
+      const averages = card(page, "Turns and tokens");
+      await expect(averages.getByRole("columnheader", { name: "Tool calls" })).toBeVisible();
+      await expect(averages.getByRole("cell").filter({ hasText: /^\d\.0$/ })).toContainText(["2.0", "2.0"]);
+      await expectAccessible(page);
+
+      await open(page, "Agents");
+      await card(page, "Finished runs").getByRole("link", { name: "Count the old repairs." }).click();
+      await expect(card(page, "Steps").getByRole("listitem")).toHaveText([
+        /^Turn 1.*script.*count_repairs_/s,
+        /^2Called by the scriptrun_query.*keels/s,
+        /^3Called by the scriptrun_query.*masts/s,
+        /^Turn 2.*There are 14/s,
+      ]);
+      await expect(card(page, "Cost")).toContainText("Turns2Tool calls2");
+      await expectAccessible(page);
+    });
+  });
+}
