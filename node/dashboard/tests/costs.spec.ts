@@ -97,7 +97,15 @@ test("each turn stands once above its step, on whichever page that is", async ({
   await play(gateway, "Refund the lot", { results: Array.from({ length: 27 }, (_, n) => `paid ${n}`), tokens: 1000 });
   await open(ui, "Agents");
   await card(ui, "Finished runs").getByRole("link").click();
-  await expect(card(ui, "Cost").getByRole("definition")).toHaveText(["28", /s$/, "0", "28,000", "16,200 (57%)", "280"]);
+  await expect(card(ui, "Cost").getByRole("definition")).toHaveText([
+    "28",
+    "27",
+    /s$/,
+    "0",
+    "28,000",
+    "16,200 (57%)",
+    "280",
+  ]);
   const steps = card(ui, "Steps");
   const turns = steps.getByText(/^Turn \d+$/);
   await expect(turns).toHaveCount(25);
@@ -159,5 +167,5 @@ test("a recorded run is found by its error and its cost, before and after its en
   expect(await errorsOf({ error: error?.cause })).toEqual([1]);
   await daemon.post("end", { run, outcome: "unknown" });
   expect(await errorsOf({ error: error?.cause, min_turns: 1, finished: true })).toEqual([1]);
-  await expect(errorsOf({ agent: "clerk" })).rejects.toThrow("the tag of a fleet's agent");
+  expect(await errorsOf({ agent: "clerk" })).toEqual([]);
 });

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 import pytest
 
 from boatyard import PROJECT, SUBJECTS, Call, new_runs_in, yard_at
-from claims import Fleet, Site, is_about_playbook
+from claims import Fleet, Site, is_about_playbook, lessons_in
 from daemons import Daemon, wait_for
 from folklore_memory import Memory, ScriptTool
 from gateways import Json, Upstream
@@ -234,7 +234,8 @@ def test_a_renamed_field_suspends_a_routine_and_the_writer_mends_it(fleet: Fleet
     def mend_once_suspended(prompt: str) -> list[Json]:
         if "It is suspended" not in prompt or '"repairs": 7' not in prompt:
             return []
-        return [writing(MENDED_CODE, action="replace", id="1")]
+        [label] = lessons_in(prompt)
+        return [writing(MENDED_CODE, action="replace", id=label)]
 
     fleet.write = mend_once_suspended
     clerk.database.column = "repairs"
