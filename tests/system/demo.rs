@@ -14,12 +14,14 @@ fn the_demo_tells_its_story_with_numbers() {
     for word in ["lessons", "bytes", "Permission denied", "chmod +x", "episode=", "folklore | Before publishing"] {
         assert!(story.contains(word), "the story does not tell of {word}");
     }
-    let (playbook, rest) = story.split_once("2. Precedents").expect("the scene of the precedents");
-    let (cut_off, healed) = playbook.split_once("The links heal").expect("the heal");
-    for words in ["scripts play the agents", "Nobody grades", "list_tables", "turn 5: answers", "north: `refunded`"] {
+    let (routines, rest) = story.split_once("2. Precedents").expect("the scene of the precedents");
+    let (cut_off, healed) = routines.split_once("The links heal").expect("the heal");
+    for words in ["model is scripted", "turn 6: answers", "lines of its own", "Nobody grades", "north: refund_amount"] {
         assert!(cut_off.contains(words), "the cut does not tell of {words}");
     }
-    assert!(healed.contains("turn 2: answers") && !healed.contains("list_tables"), "{healed}");
+    for words in ["turn 1: script(return yield* refund_amount_", "turn 2: answers", "Tool calls rise"] {
+        assert!(healed.contains(words), "the heal does not tell of {words}");
+    }
     let (precedents, rest) = rest.split_once("3. Rules").expect("the scene of the rule");
     for words in ["with grades", "`expected`", "(wrong, expected ", "folklore | ", "(right)", "after the heal"] {
         assert!(precedents.contains(words), "the scene of the precedents does not tell of {words}");
@@ -49,14 +51,12 @@ fn the_demo_as_json_holds_the_numbers_and_they_fit_together() {
     assert!(trial("without", "runs") >= 4 && trial("without", "passed") == trial("without", "runs"), "{told}");
     assert_eq!(told["trial"]["sites"], 2, "west did no graded run: {told}");
 
-    let tasks = told["playbook"]["tasks"].as_array().unwrap();
-    assert_eq!(tasks.len(), 6, "{told}");
+    let tasks = told["routines"]["tasks"].as_array().unwrap();
+    assert_eq!(tasks.len(), 2, "{told}");
     for task in tasks {
-        let turns = |name: &str| task[name].as_u64().unwrap();
-        let place = (task["site"].as_str().unwrap(), task["topic"].as_str().unwrap());
-        let has_own_lesson = matches!(place, ("north", "refunds") | ("south", "deliveries"));
-        assert!(turns("without_memory") >= 5 && turns("after_heal") == 2, "{told}");
-        assert_eq!(turns("while_cut"), if has_own_lesson { 2 } else { turns("without_memory") }, "{told}");
+        let arms = ["without_anything", "script_alone", "with_routine"];
+        assert_eq!(arms.map(|arm| task[arm]["turns"].as_u64().unwrap()), [6, 3, 2], "{told}");
+        assert_eq!(arms.map(|arm| task[arm]["tool_calls"].as_u64().unwrap()), [5, 7, 6], "{told}");
     }
 
     let sites = told["precedents"]["sites"].as_array().unwrap();

@@ -280,7 +280,7 @@ enum Command {
     Doctor(doctor::DoctorArgs),
     /// Measure recall quality on labelled data sets, without a daemon
     Eval(eval::EvalArgs),
-    /// Watch scripted agents take fewer turns after other sites' runs, across a cut link
+    /// Watch scripted agents take fewer turns with other sites' routines, across a cut link
     Demo,
     /// List the supported import formats
     Formats,

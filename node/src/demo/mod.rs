@@ -2,13 +2,13 @@
 //!
 //! | scene | what it shows |
 //! | --- | --- |
-//! | `playbook` | agents with tools take fewer turns after other sites' ungraded runs |
+//! | `routines` | an agent's turns without anything, with the script tool alone, and with other sites' routines |
 //! | `precedents` | the gain of precedents on synthetic invoices: without memory, cut off, and pooled |
 //! | `rule` | a rule from a scripted writer reaches another site of that fleet |
 //! | `coding` | coding agents' fixes reach a site that was cut off |
 //! | `trial` | the outcomes of runs at two sites stop a wrong lesson at the third |
 //!
-//! The daemons, gateways, sockets, commands and hook calls are real; the agents, graders and models are scripted. The
+//! The daemons, gateways, script engine, sockets, commands and hook calls are real; the agents, graders and models are scripted. The
 //! demo waits for observed conditions, and fails if a step does not hold.
 
 mod agent;
@@ -18,9 +18,10 @@ mod invoices;
 mod model_server;
 mod orders_agent;
 mod orders_model;
-mod playbook;
 mod precedents;
+mod routines;
 mod rule;
+mod shop;
 mod site;
 mod sites;
 mod trial;
@@ -36,8 +37,8 @@ use serde::Serialize;
 use tokio::time::timeout;
 
 use model_server::ModelServer;
-use playbook::Saving;
 use precedents::Gain;
+use routines::Saving;
 use sites::Sites;
 use trial::Trial;
 
@@ -102,7 +103,7 @@ pub(crate) struct Report {
     outcome: Outcome,
     trial: Trial,
     precedents: Gain,
-    playbook: Saving,
+    routines: Saving,
 }
 
 /// Runs the demo, passing each line of narration to `say`.
@@ -122,13 +123,15 @@ pub(crate) async fn play(say: &mut dyn FnMut(&str)) -> Step<Report> {
 
 async fn story(dir: &Path, say: &mut dyn FnMut(&str)) -> Step<Report> {
     let began = Instant::now();
-    say("The daemons, gateways and links are real, and on this machine. The tasks are made up, and scripts play the \
-         agents and every model. So this shows what reaches an agent, and not how well a real model writes or follows \
-         a lesson.");
+    say(
+        "The daemons, gateways, links and the engine that runs code are real, and on this machine. The tasks are made \
+         up, and every model is scripted. So this shows what reaches an agent, and not how well a real model writes or \
+         follows a lesson.",
+    );
 
     let model = ModelServer::start(orders_model::respond).await?;
     let fleet = Sites::start_fleet(&dir.join(UNGRADED_DIR), &["--upstream", &model.url, "--model=scripted"]).await?;
-    let playbook = playbook::learn_apart_and_share(&fleet, &model, say).await?;
+    let routines = routines::learn_apart_and_share(&fleet, &model, say).await?;
     fleet.stop().await?;
 
     let mut fleet = Sites::start_fleet(&dir.join(GRADED_DIR), &["--pool-cases=on"]).await?;
@@ -148,13 +151,13 @@ async fn story(dir: &Path, say: &mut dyn FnMut(&str)) -> Step<Report> {
     say(&format!(
         "\nDone in {:.0} s. {}\n\n{} A rule and {} of {} fixes reached west, and the wrong lesson was stopped.",
         outcome.seconds,
-        playbook.summary(),
+        routines.summary(),
         precedents.summary(),
         outcome.right_after,
         outcome.questions,
     ));
     say(NEXT_STEPS);
-    Ok(Report { outcome, trial, precedents, playbook })
+    Ok(Report { outcome, trial, precedents, routines })
 }
 
 /// Waits until a condition is seen. The whole story has a limit, so this needs none.

@@ -1,49 +1,39 @@
-//! An agent that answers questions about orders with three database tools. It knows only its model's base URL.
+//! An agent that answers questions from the shop's API. It knows only its model's base URL.
 
+use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::{DemoError, Step};
+use super::{
+    DemoError, Step,
+    shop::{self, FETCH, SEARCH_DOCS, Topic},
+};
+use crate::{api::ScriptResponse, scripts::SCRIPT_TOOL};
 
-const SYSTEM_PROMPT: &str = "You answer questions about a shop's orders from its database.";
+const SYSTEM_PROMPT: &str = "You answer questions about a shop's tickets from its API.";
+const SCRIPT_DESCRIPTION: &str = "Run the body of a JavaScript generator function, to do several turns' work in one. \
+    `const results = yield [[TOOL, ARGUMENTS], ...]` calls your other tools in order, and gives their results as \
+    strings. You see only the string that it returns, or its error and last results.";
 const MAX_TURNS: usize = 12;
 
-/// A kind of question, and the place of its answer in the database.
-pub(super) struct Topic {
-    pub name: &'static str,
-    pub column: &'static str,
-    table: &'static str,
-    /// `{}` stands for the number of an order.
-    question: &'static str,
-    value: &'static str,
+/// What a run took.
+#[derive(Debug, Clone, Copy, Serialize)]
+pub(super) struct Effort {
+    pub turns: usize,
+    /// A script counts as the calls that it has made.
+    pub tool_calls: usize,
 }
-
-pub(super) const REFUNDS: Topic = Topic {
-    name: "refunds",
-    column: "refunded",
-    table: "ledger",
-    question: "How much was refunded for order {}?",
-    value: "12.50",
-};
-pub(super) const DELIVERIES: Topic = Topic {
-    name: "deliveries",
-    column: "delivered",
-    table: "parcels",
-    question: "When was order {} delivered?",
-    value: "Monday",
-};
-pub(super) const TOPICS: [&Topic; 2] = [&REFUNDS, &DELIVERIES];
-const TABLES: [&str; 3] = ["customers", REFUNDS.table, DELIVERIES.table];
 
 /// One finished run.
 pub(super) struct Run {
     task: String,
     /// What the model did in each turn.
     turns: Vec<String>,
+    tool_calls: usize,
 }
 
 impl Run {
-    pub(super) fn turns(&self) -> usize {
-        self.turns.len()
+    pub(super) fn effort(&self) -> Effort {
+        Effort { turns: self.turns.len(), tool_calls: self.tool_calls }
     }
 
     /// The task and each turn, for the narration.
@@ -56,83 +46,117 @@ impl Run {
 
 pub(super) struct OrdersAgent {
     http: reqwest::Client,
-    endpoint: String,
+    base_url: String,
+    has_script_tool: bool,
 }
 
 impl OrdersAgent {
-    /// `base_url` is that of a model server or a gateway, without `/v1`.
-    pub(super) fn new(base_url: &str) -> Step<Self> {
+    /// `base_url` is that of a model server, without `/v1`.
+    pub(super) fn plain(base_url: &str) -> Step<Self> {
         let http = reqwest::Client::builder().no_proxy().tls_certs_only([]).build().map_err(failure)?;
-        Ok(Self { http, endpoint: format!("{base_url}/v1/chat/completions") })
+        Ok(Self { http, base_url: base_url.to_owned(), has_script_tool: false })
+    }
+
+    /// The gateway also runs the agent's scripts.
+    pub(super) fn with_script_tool(gateway_url: &str) -> Step<Self> {
+        Ok(Self { has_script_tool: true, ..Self::plain(gateway_url)? })
     }
 
     /// Fails unless the agent ends with the right answer.
-    pub(super) async fn answer(&self, topic: &Topic, order: usize) -> Step<Run> {
-        let task = topic.question.replace("{}", &order.to_string());
+    pub(super) async fn answer(&self, topic: &Topic, ticket: usize) -> Step<Run> {
+        let task = format!("{} {ticket}?", topic.question);
         let mut messages =
             vec![json!({"role": "system", "content": SYSTEM_PROMPT}), json!({"role": "user", "content": task})];
-        let mut run = Run { task, turns: Vec::new() };
-        while run.turns() < MAX_TURNS {
+        let mut run = Run { task, turns: Vec::new(), tool_calls: 0 };
+        while run.turns.len() < MAX_TURNS {
             let reply = self.ask_model(&messages).await.map_err(failure)?;
             let Some(call) = reply["tool_calls"].get(0) else {
-                if reply["content"] != topic.value {
+                if reply["content"] != topic.answer {
                     return Err(DemoError::new(format!("the agent answered {}", reply["content"])));
                 }
-                run.turns.push(format!("answers {}", topic.value));
+                run.turns.push(format!("answers {}", topic.answer));
                 return Ok(run);
             };
-            let name = call["function"]["name"].as_str().unwrap_or_default();
-            let argument = argument_of(call);
-            let result = call_tool(name, &argument);
-            run.turns.push(format!("{name}({argument})"));
-            let result = json!({"role": "tool", "tool_call_id": call["id"], "content": result.to_string()});
+            let result = self.make_call(call, &mut run).await.map_err(failure)?;
+            let result = json!({"role": "tool", "tool_call_id": call["id"], "content": result});
             messages.extend([reply, result]);
         }
         Err(DemoError::new(format!("the agent had no answer after {MAX_TURNS} turns")))
     }
 
     async fn ask_model(&self, messages: &[Value]) -> reqwest::Result<Value> {
-        let request = json!({"model": "scripted", "messages": messages, "tools": tools()});
-        let response = self.http.post(&self.endpoint).json(&request).send().await?.error_for_status()?;
+        let request = json!({"model": "scripted", "messages": messages, "tools": self.tools()});
+        let response = self.post("v1/chat/completions", &request).await?;
         Ok(response.json::<Value>().await?["choices"][0]["message"].take())
     }
-}
 
-fn tools() -> Value {
-    let tool = |name: &str, properties: Value| {
-        let parameters = json!({"type": "object", "properties": properties});
-        json!({"type": "function", "function": {"name": name, "parameters": parameters}})
-    };
-    json!([
-        tool("list_tables", json!({})),
-        tool("describe_table", json!({"table": {"type": "string"}})),
-        tool("run_query", json!({"sql": {"type": "string"}})),
-    ])
-}
+    /// Returns the call's result, and adds its turn to `run`.
+    async fn make_call(&self, call: &Value, run: &mut Run) -> reqwest::Result<String> {
+        let name = call["function"]["name"].as_str().unwrap_or_default();
+        let arguments = call["function"]["arguments"].as_str().unwrap_or_default();
+        let arguments: Value = serde_json::from_str(arguments).unwrap_or_default();
+        let argument = only_argument(&arguments);
+        if name != SCRIPT_TOOL {
+            run.tool_calls += 1;
+            run.turns.push(format!("{name}({argument})"));
+            return Ok(shop::call_tool(name, argument));
+        }
+        let (text, calls) = self.run_script(argument).await?;
+        run.tool_calls += calls;
+        let code = match argument.lines().count() {
+            1 => argument.to_owned(),
+            lines => format!("{lines} lines of its own"),
+        };
+        run.turns.push(format!("{name}({code}): {calls} calls"));
+        Ok(text)
+    }
 
-/// No tool has more than one argument.
-fn argument_of(call: &Value) -> String {
-    let arguments = call["function"]["arguments"].as_str().unwrap_or_default();
-    let arguments: Value = serde_json::from_str(arguments).unwrap_or_default();
-    let first = arguments.as_object().and_then(|fields| fields.values().next());
-    first.and_then(Value::as_str).unwrap_or_default().to_owned()
-}
-
-fn call_tool(name: &str, argument: &str) -> Value {
-    match name {
-        "list_tables" => json!(TABLES),
-        "describe_table" => match TOPICS.into_iter().find(|topic| topic.table == argument) {
-            Some(topic) => json!(["order_id", topic.column]),
-            None => json!(["order_id", "name"]),
-        },
-        _ => {
-            let is_queried =
-                |topic: &&Topic| argument.starts_with(&format!("select {} from {} ", topic.column, topic.table));
-            json!(Vec::from_iter(TOPICS.into_iter().filter(is_queried).map(|topic| topic.value)))
+    /// The loop of every client: Folklore runs the code, and the agent makes its calls. Returns the text and their count.
+    async fn run_script(&self, code: &str) -> reqwest::Result<(String, usize)> {
+        let mut request = json!({"code": code, "tools": [SEARCH_DOCS, FETCH]});
+        let mut made = 0;
+        loop {
+            let response: ScriptResponse = self.post("folklore/script", &request).await?.json().await?;
+            if let Some(text) = response.text {
+                return Ok((text, made));
+            }
+            let mut results = Vec::new();
+            for call in response.calls {
+                let arguments = Value::Object(call.arguments);
+                results.push(json!({"text": shop::call_tool(&call.tool, only_argument(&arguments))}));
+            }
+            made += results.len();
+            request = json!({"script": response.script, "round": response.round, "results": results});
         }
     }
+
+    async fn post(&self, path: &str, body: &Value) -> reqwest::Result<reqwest::Response> {
+        self.http.post(format!("{}/{path}", self.base_url)).json(body).send().await?.error_for_status()
+    }
+
+    fn tools(&self) -> Vec<Value> {
+        let mut tools = vec![
+            tool(SEARCH_DOCS, "Finds the API's paths and their fields.", "query"),
+            tool(FETCH, "Reads one record.", "path"),
+        ];
+        if self.has_script_tool {
+            tools.push(tool(SCRIPT_TOOL, SCRIPT_DESCRIPTION, "code"));
+        }
+        tools
+    }
+}
+
+fn tool(name: &str, description: &str, parameter: &str) -> Value {
+    let parameters = json!({"type": "object", "properties": {parameter: {"type": "string"}}});
+    json!({"type": "function", "function": {"name": name, "description": description, "parameters": parameters}})
+}
+
+/// Every tool has one argument.
+fn only_argument(arguments: &Value) -> &str {
+    let first = arguments.as_object().and_then(|fields| fields.values().next());
+    first.and_then(Value::as_str).unwrap_or_default()
 }
 
 fn failure(error: reqwest::Error) -> DemoError {
-    DemoError::new(format!("the agent cannot call its model: {}", error.without_url()))
+    DemoError::new(format!("the agent's request has failed: {}", error.without_url()))
 }

@@ -1,54 +1,71 @@
-//! The scripted model of the playbook's scene. It plays the agent's model and the writer, and reads only its prompt.
-
-use std::collections::BTreeSet;
+//! The scripted model of the routines' scene. It plays the agent's model and the writer, and reads only its prompt.
 
 use serde_json::{Value, json};
 
 use super::{
     model_server::{prompt_of, reply},
-    orders_agent::TOPICS,
+    shop::{FETCH, SEARCH_DOCS, TOPICS, Topic},
 };
+use crate::scripts::SCRIPT_TOOL;
 
 pub(super) fn respond(request: &Value) -> Value {
     let prompt = prompt_of(request);
     if request.get("tools").is_some() {
-        next_turn(request, &prompt)
+        next_turn(request, &prompt).unwrap_or_else(|| reply("I cannot answer that."))
     } else if let Some((_, notes)) = prompt.split_once("\nNOTES\n") {
         pass_screening(notes)
     } else {
-        write_playbook(&prompt)
+        write_routines(&prompt)
     }
 }
 
-/// Describes one table after another until it has found the task's column, unless a lesson names the table.
-fn next_turn(request: &Value, prompt: &str) -> Value {
-    let task = prompt.lines().find(|line| line.ends_with('?') && !line.starts_with('|')).unwrap_or_default();
-    let Some(column) = TOPICS.into_iter().map(|topic| topic.column).find(|column| task.contains(column)) else {
-        return reply("I cannot answer that.");
-    };
-    let order: String = task.chars().filter(char::is_ascii_digit).collect();
-    let query = |table: &str| {
-        call("run_query", &json!({"sql": format!("select {column} from {table} where order_id = {order}")}))
-    };
+/// Calls a routine if it is given one. Otherwise it reads the docs, and then writes a script if it has that tool.
+fn next_turn(request: &Value, prompt: &str) -> Option<Value> {
+    let (topic, ticket) = TOPICS.into_iter().find_map(|topic| Some((topic, ticket_in(prompt, topic)?)))?;
     let results = tool_results(request);
-    if let Some(table) = table_in_lesson(prompt, column) {
-        return results.first().map_or_else(|| query(table), |rows| reply(&rows.join(", ")));
+    if let Some(text) = results.last().filter(|text| text.starts_with("[script ")) {
+        // The first line is Folklore's account of the calls.
+        return Some(reply(text.lines().nth(1)?));
     }
-    let Some((tables, later)) = results.split_first() else { return call("list_tables", &json!({})) };
-    let Some(found) = later.iter().position(|columns| columns.iter().any(|name| name == column)) else {
-        return call("describe_table", &json!({"table": tables.get(later.len())}));
+    if let Some(name) = call_name_in(prompt, topic) {
+        return Some(call(SCRIPT_TOOL, &json!({"code": format!("return yield* {name}({{ ticket: {ticket} }})")})));
+    }
+    let Some((_docs, records)) = results.split_first() else {
+        return Some(call(SEARCH_DOCS, &json!({"query": topic.name})));
     };
-    match later.get(found + 1) {
-        Some(rows) => reply(&rows.join(", ")),
-        None => query(tables.get(found).map_or("", String::as_str)),
+    if request["tools"].as_array()?.iter().any(|tool| tool["function"]["name"] == SCRIPT_TOOL) {
+        return Some(call(SCRIPT_TOOL, &json!({"code": format!("const ticket = {ticket};\n{}", code(topic))})));
+    }
+    next_step(topic, ticket, records)
+}
+
+/// Opens the ticket, then one order after another until it has found the ticket's item, and then the linked record.
+fn next_step(topic: &Topic, ticket: usize, results: &[&str]) -> Option<Value> {
+    let fetch = |path: String| Some(call(FETCH, &json!({"path": path})));
+    let records: Vec<Value> = results.iter().map(|text| serde_json::from_str(text).ok()).collect::<Option<_>>()?;
+    let Some((ticket, opened)) = records.split_first() else { return fetch(format!("tickets/{ticket}")) };
+    match opened {
+        [.., last] if last.get(topic.field).is_some() => last[topic.field].as_str().map(reply),
+        [.., order] if order["item"] == ticket["item"] => fetch(format!("{}s/{}", topic.link, order[topic.link])),
+        _ => fetch(format!("orders/{}", ticket["orders"].get(opened.len())?)),
     }
 }
 
-/// Every tool returns a list of strings.
-fn tool_results(request: &Value) -> Vec<Vec<String>> {
+/// The same steps as code, which opens all orders at once. It needs the variable `ticket`.
+fn code(Topic { link, field, .. }: &Topic) -> String {
+    let lines = [
+        r#"const get = (path) => ["fetch", { path }];"#,
+        "const { item, orders } = JSON.parse((yield [get(`tickets/${ticket}`)])[0]);",
+        "const opened = yield orders.map((id) => get(`orders/${id}`));",
+        "const order = opened.map((text) => JSON.parse(text)).find((it) => it.item === item);",
+        &format!("return JSON.parse((yield [get(`{link}s/${{order.{link}}}`)])[0]).{field};"),
+    ];
+    lines.join("\n")
+}
+
+fn tool_results(request: &Value) -> Vec<&str> {
     let messages = request["messages"].as_array().into_iter().flatten();
-    let results = messages.filter(|message| message["role"] == "tool").filter_map(|it| it["content"].as_str());
-    results.map(|text| serde_json::from_str(text).unwrap_or_default()).collect()
+    messages.filter(|message| message["role"] == "tool").filter_map(|it| it["content"].as_str()).collect()
 }
 
 fn call(tool: &str, arguments: &Value) -> Value {
@@ -58,40 +75,40 @@ fn call(tool: &str, arguments: &Value) -> Value {
     json!({"role": "assistant", "content": null, "tool_calls": [call]})
 }
 
-fn lesson(column: &str, table: &str) -> String {
-    format!("`{column}` is a column of `{table}`. Query it at once, by `order_id`.")
+/// The ticket of the prompt's first question about this topic.
+fn ticket_in(prompt: &str, topic: &Topic) -> Option<usize> {
+    let (_, rest) = prompt.split_once(topic.question)?;
+    rest.split_once('?')?.0.trim().parse().ok()
 }
 
-fn table_in_lesson<'p>(prompt: &'p str, column: &str) -> Option<&'p str> {
-    let (_, rest) = prompt.split_once(&format!("`{column}` is a column of `"))?;
-    Some(rest.split_once('`')?.0)
+fn routine_name(topic: &Topic) -> String {
+    format!("{}_{}", topic.link, topic.field)
 }
 
-/// Notes the table of each column that the runs have queried, unless the playbook has it already.
-fn write_playbook(prompt: &str) -> Value {
-    let queried: BTreeSet<_> = prompt.split("select ").skip(1).filter_map(column_and_table).collect();
+/// The routine's name with the digits of its version.
+fn call_name_in<'p>(prompt: &'p str, topic: &Topic) -> Option<&'p str> {
+    let start = format!("{}_", routine_name(topic));
+    prompt.split(|c: char| !c.is_alphanumeric() && c != '_').find(|word| word.starts_with(&start))
+}
+
+/// Turns the runs' script into a routine, unless there is one already.
+fn write_routines(prompt: &str) -> Value {
     let mut operations = Vec::new();
-    for (column, table) in queried {
-        if table_in_lesson(prompt, column).is_none() {
-            operations.push(json!({
-                "action": "add",
-                "kind": "strategy",
-                "title": format!("The table {table}"),
-                "text": lesson(column, table),
-                "quote": format!("select {column} from {table}"),
-                "when": [],
-            }));
-        }
+    for topic in TOPICS.into_iter().filter(|topic| call_name_in(prompt, topic).is_none()) {
+        let Some(ticket) = ticket_in(prompt, topic) else { continue };
+        let name = routine_name(topic);
+        operations.push(json!({
+            "action": "add",
+            "kind": "routine",
+            "place": "agent",
+            "title": name,
+            "text": format!("Takes {{ticket}}, finds its order, and returns the {}'s {}.", topic.link, topic.field),
+            "code": format!("function* {name}({{ ticket }}) {{\n{}\n}}", code(topic)),
+            "runs": [1],
+            "example": json!({"ticket": ticket}).to_string(),
+        }));
     }
     reply(&json!({"operations": operations}).to_string())
-}
-
-/// Reads what follows `select` in a query.
-fn column_and_table(query: &str) -> Option<(&str, &str)> {
-    match Vec::from_iter(query.split(' ').take(3))[..] {
-        [column, "from", table] => Some((column, table)),
-        _ => None,
-    }
 }
 
 /// Each site's model screens the other sites' lessons, which come one to a line.

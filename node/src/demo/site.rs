@@ -8,6 +8,7 @@ use std::{
     process::{Output, Stdio},
 };
 
+use folklore_protocol::LessonDraft;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::{Value, json, value::RawValue};
 use tokio::{
@@ -18,8 +19,8 @@ use tokio::{
 use super::{DemoError, Step};
 use crate::{
     api::{
-        ApiResult, BankInviteResponse, BeginResponse, BlockRequest, ContextResponse, DoctorResponse, LessonTrail,
-        ListResponse, ShowResponse, Status, TeachResponse,
+        ApiResult, BankInviteResponse, BeginResponse, BlockRequest, ContextResponse, DoctorResponse, LessonPage,
+        LessonTrail, ShowResponse, Status, TeachResponse,
     },
     config::home::{DEFAULT_BANK, Home},
     interfaces::client::{Client, detach, lifeline::Lifeline, typed},
@@ -191,13 +192,14 @@ impl Site {
         Ok(self.status().await?.banks.iter().find(|b| b.id == bank).map_or(0, |b| b.lessons))
     }
 
-    pub(super) async fn lesson_texts(&self) -> Step<Vec<String>> {
-        let listed: ListResponse = self.parse(self.client.post("list", &json!({})).await)?;
-        let mut texts = Vec::new();
-        for lesson in listed.lessons {
-            texts.push(self.show(&lesson.id).await?.lesson.fields.content);
+    /// The routines that wait for no check.
+    pub(super) async fn usable_routines(&self) -> Step<Vec<LessonDraft>> {
+        let listed: LessonPage = self.parse(self.client.post("lessons", &json!({})).await)?;
+        let mut routines = Vec::new();
+        for entry in listed.lessons.iter().filter(|entry| entry.call_name.is_some() && entry.held.is_none()) {
+            routines.push(self.show(&entry.summary.id).await?.lesson.fields);
         }
-        Ok(texts)
+        Ok(routines)
     }
 
     pub(super) async fn bytes_in(&self) -> Step<u64> {
