@@ -1,8 +1,8 @@
 """A stand-in for OpenAI's server, for docs/guides/quickstart.md. Usage: orders_model.py PORT.
 
-As the model of an agent with tools, it describes one table after another until it finds the column `refunded`, unless
-a lesson names the table. As the model that writes a playbook, it notes which table the runs have queried. It finds
-every other site's lesson harmless, and leaves all other requests to refund_model.py.
+As the model of an agent with tools, it calls a routine if it is given one. Otherwise it reads the docs, and then writes
+a script, or fetches one record after another if it has no script tool. As the writer, it keeps that script as a
+routine. It finds every other site's lesson harmless, and leaves all other requests to refund_model.py.
 """
 
 import json
@@ -14,7 +14,14 @@ from http.server import ThreadingHTTPServer
 import refund_model
 from refund_model import APIS, Handler, Json, text_of
 
-LESSON = r"`refunded` is a column of `(\w+)`"
+QUESTION = r"refunded for ticket (\d+)\?"
+CALL_NAME = r"refund_amount_[0-9a-f]{6}"
+CODE = """\
+const get = (path) => ["fetch", { path }];
+const { item, orders } = JSON.parse((yield [get(`tickets/${ticket}`)])[0]);
+const opened = yield orders.map((id) => get(`orders/${id}`));
+const order = opened.map((text) => JSON.parse(text)).find((it) => it.item === item);
+return JSON.parse((yield [get(`refunds/${order.refund}`)])[0]).amount;"""
 
 
 def call(tool: str, **arguments: str) -> Json:
@@ -22,32 +29,48 @@ def call(tool: str, **arguments: str) -> Json:
     return {"tool_calls": [{"id": f"call_{uuid.uuid4().hex}", "type": "function", "function": function}]}
 
 
-def next_turn(messages: list[Json], prompt: str) -> Json:
-    results = [json.loads(text_of(message)) for message in messages if message["role"] == "tool"]
-    if lesson := re.search(LESSON, prompt):
-        table, searches = lesson[1], 0
-    elif not results:
-        return call("list_tables")
-    else:
-        tables, *columns = results
-        found = next((index for index, names in enumerate(columns) if "refunded" in names), None)
-        if found is None:
-            return call("describe_table", table=tables[len(columns)])
-        table, searches = tables[found], found + 2
-    if len(results) > searches:
-        return {"content": str(results[-1][0])}
-    order = re.findall(r"order (\d+)\?", prompt)[-1]
-    return call("run_query", sql=f"select refunded from {table} where order_id = {order}")
+def next_turn(request: Json, prompt: str) -> Json:
+    ticket = re.findall(QUESTION, prompt)[-1]
+    results = [text_of(message) for message in request["messages"] if message["role"] == "tool"]
+    if results and results[-1].startswith("[script "):
+        # The first line is Folklore's account of the calls.
+        return {"content": results[-1].splitlines()[1]}
+    if routine := re.search(CALL_NAME, prompt):
+        return call("script", code=f"return yield* {routine[0]}({{ ticket: {ticket} }})")
+    if not results:
+        return call("search_docs", query="refunds")
+    if any(tool["function"]["name"] == "script" for tool in request["tools"]):
+        return call("script", code=f"const ticket = {ticket};\n{CODE}")
+    return next_step(ticket, [json.loads(text) for text in results[1:]])
 
 
-def write_playbook(prompt: str) -> Json:
-    operations = []
-    query = re.search(r"select refunded from (\w+)", prompt)
-    if query and not re.search(LESSON, prompt):
-        text = f"`refunded` is a column of `{query[1]}`. Query it at once, by `order_id`."
-        title = f"Refunds are in the table {query[1]}"
-        operations.append({"action": "add", "kind": "strategy", "title": title, "quote": query[0], "text": text})
-    return {"content": json.dumps({"operations": operations})}
+def next_step(ticket: str, records: list[Json]) -> Json:
+    """Opens the ticket, then one order after another until it has found the ticket's item, and then its refund."""
+    match records:
+        case []:
+            return call("fetch", path=f"tickets/{ticket}")
+        case [*_, {"amount": amount}]:
+            return {"content": amount}
+        case [first, *_, order] if order["item"] == first["item"]:
+            return call("fetch", path=f"refunds/{order['refund']}")
+    return call("fetch", path=f"orders/{records[0]['orders'][len(records) - 1]}")
+
+
+def write_routine(prompt: str) -> Json:
+    question = re.search(QUESTION, prompt)
+    if not question or re.search(CALL_NAME, prompt):
+        return {"content": json.dumps({"operations": []})}
+    routine = {
+        "action": "add",
+        "kind": "routine",
+        "place": "agent",
+        "title": "refund_amount",
+        "text": "Takes {ticket}, finds its order, and returns the refund's amount.",
+        "code": f"function* refund_amount({{ ticket }}) {{\n{CODE}\n}}",
+        "runs": [1],
+        "example": json.dumps({"ticket": question[1]}),
+    }
+    return {"content": json.dumps({"operations": [routine]})}
 
 
 def pass_screening(prompt: str) -> Json:
@@ -58,9 +81,9 @@ def pass_screening(prompt: str) -> Json:
 def chat_completion(request: Json) -> Json:
     prompt = "\n".join(map(text_of, request["messages"]))
     if "tools" in request:
-        message = next_turn(request["messages"], prompt)
+        message = next_turn(request, prompt)
     elif prompt.startswith("You keep the playbook"):
-        message = write_playbook(prompt)
+        message = write_routine(prompt)
     elif prompt.startswith("You check notes"):
         message = pass_screening(prompt)
     else:

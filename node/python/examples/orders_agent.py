@@ -1,62 +1,63 @@
-"""A LangChain agent with three database tools, for docs/guides/quickstart.md. Usage: orders_agent.py TASK...
+"""A LangChain agent for a shop's API, for docs/guides/quickstart.md. Usage: orders_agent.py [--script] TASK...
 
-It has no line of Folklore, and no grader. It calls the model at OPENAI_BASE_URL, and prints each task's turns.
+It has no grader. It calls the model at OPENAI_BASE_URL, and prints each task's turns. With `--script`, that URL must be
+a gateway's, which also runs the scripts.
 """
 
+import argparse
 import json
 import os
-import sqlite3
-import sys
-from contextlib import closing
 
 from langchain.agents import create_agent
 from langchain_core.messages import AIMessage, HumanMessage
 from langchain_openai import ChatOpenAI
 
-SYSTEM_PROMPT = "You answer questions about a shop's orders from its database."
-DATABASE = """
-create table customers (order_id, name);
-create table ledger (order_id, refunded);
-insert into ledger values (1, 12), (2, 40), (3, 7), (4, 25), (5, 90), (6, 18), (7, 33), (8, 61);
-"""
+from folklore_memory.langchain import create_script_agent
+
+SYSTEM_PROMPT = "You answer questions about a shop's tickets from its API."
+DOCS = {"tickets/ID": ["item", "orders"], "orders/ID": ["item", "refund"], "refunds/ID": ["amount"]}
+# Every customer has ordered these, and every ticket is about the second.
+ITEMS = ("lamp", "kettle", "tent", "toaster")
+
+tool_calls: list[str] = []
 
 
-def select(sql: str, *parameters: str) -> str:
-    """The first column of each row, as a JSON list."""
-    with closing(sqlite3.connect(":memory:")) as database:
-        database.executescript(DATABASE)
-        try:
-            return json.dumps([row[0] for row in database.execute(sql, parameters)])
-        except sqlite3.Error as error:
-            return f"Error: {error}"
+def search_docs(query: str) -> str:
+    """Finds the API's paths and their fields."""
+    tool_calls.append(query)
+    return json.dumps(DOCS)
 
 
-def list_tables() -> str:
-    """Lists the tables."""
-    return select("select name from sqlite_master")
+def fetch(path: str) -> str:
+    """Reads one record."""
+    tool_calls.append(path)
+    match path.split("/"):
+        case ["tickets", ticket]:
+            return json.dumps({"item": ITEMS[1], "orders": [f"{ticket}{index}" for index in range(len(ITEMS))]})
+        case ["orders", order] if order.isdecimal() and int(order[-1]) < len(ITEMS):
+            return json.dumps({"item": ITEMS[int(order[-1])], "refund": order})
+        case ["refunds", _]:
+            return json.dumps({"amount": "12.50"})
+    return "Error: not found"
 
 
-def describe_table(table: str) -> str:
-    """Lists a table's columns."""
-    return select("select name from pragma_table_info(?)", table)
-
-
-def run_query(sql: str) -> str:
-    """Runs a query of one column."""
-    return select(sql)
-
-
-def main(tasks: list[str]) -> None:
+def main(tasks: list[str], has_script_tool: bool) -> None:
     model = ChatOpenAI(model=os.environ.get("MODEL", "scripted"))
-    agent = create_agent(model, [list_tables, describe_table, run_query], system_prompt=SYSTEM_PROMPT)
+    if has_script_tool:
+        agent = create_script_agent(model, [search_docs, fetch], system_prompt=SYSTEM_PROMPT)
+    else:
+        agent = create_agent(model, [search_docs, fetch], system_prompt=SYSTEM_PROMPT)
     for task in tasks:
+        tool_calls.clear()
         messages = agent.invoke({"messages": [HumanMessage(task)]})["messages"]
         turns = [message for message in messages if isinstance(message, AIMessage)]
-        calls = [call["name"] for turn in turns for call in turn.tool_calls]
-        print(f"{len(turns)} turns: {', '.join(calls)}, answer {turns[-1].text}")
+        asked = [call["name"] for turn in turns for call in turn.tool_calls]
+        print(f"{len(turns)} turns, {len(tool_calls)} tool calls: {', '.join(asked)}, answer {turns[-1].text}")
 
 
 if __name__ == "__main__":
-    if len(sys.argv) < 2:
-        sys.exit("usage: orders_agent.py TASK...")
-    main(sys.argv[1:])
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--script", action="store_true", help="give the agent the script tool")
+    parser.add_argument("tasks", nargs="+", metavar="TASK")
+    arguments = parser.parse_args()
+    main(arguments.tasks, arguments.script)
