@@ -85,22 +85,22 @@ impl Selector<'_> {
     }
 
     /// Selects the nearest lessons, and leaves in `facts` those that may follow them. A fleet's model writes hundreds
-    /// of routine lessons, and few of them apply to any one task.
+    /// of ordinary lessons, and few of them apply to any one task.
     fn brief_fleet(&mut self, task: &str, facts: &mut Vec<Candidate>, room: usize) {
         let standing = facts.iter().filter(|it| !it.is_ordinary()).map(|it| compact::size(it.lesson.fields()));
         self.take_nearest(task, room.saturating_sub(standing.sum::<usize>().min(STANDING_CHARS)));
-        let (mut routine, others): (Vec<_>, Vec<_>) =
+        let (mut ordinary, others): (Vec<_>, Vec<_>) =
             std::mem::take(facts).into_iter().partition(Candidate::is_ordinary);
         // A stopped or held lesson takes no place, but the selection still notes it.
         let mut places = FILLED_LESSONS.saturating_sub(self.selection.injected.len());
-        routine.retain(|it| {
+        ordinary.retain(|it| {
             let has_place = places > 0;
             if has_place && self.is_new(&it.lesson) && self.eligibility.status(it) == Status::Eligible {
                 places -= 1;
             }
             has_place
         });
-        *facts = [others, routine].concat();
+        *facts = [others, ordinary].concat();
     }
 
     /// False if the briefing for `task` cannot have a lesson that belongs to a project. This needs no search.

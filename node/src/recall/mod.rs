@@ -82,6 +82,7 @@ pub(crate) mod retraction;
 pub(crate) mod review;
 pub(crate) mod revisions;
 mod rivals;
+mod routine_index;
 pub(crate) mod routine_record;
 mod routines;
 mod rule_record;

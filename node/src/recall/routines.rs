@@ -3,24 +3,10 @@
 //! A routine comes only with the other parts of its place, so no search gives it. A script names exact versions, and
 //! may run one that has been replaced since its run began.
 
-use std::collections::HashMap;
-
-use folklore_protocol::{BankId, Basis, Disclosure, Lesson, LessonId, VoteKind};
-use parking_lot::{Mutex, MutexGuard};
+use folklore_protocol::{BankId, Basis, Disclosure, Lesson, LessonId, Record, Standing};
 
 use super::{Candidate, Eligibility, Library, Seen, redacted};
-use crate::scripts::routine::{self, ROUTINE_TAG, Version, call_name, is_routine};
-
-/// The ids of all stored routines, in any state. It reads each lesson once.
-#[derive(Default)]
-pub(super) struct RoutineIndex(Mutex<Indexed>);
-
-#[derive(Default)]
-struct Indexed {
-    /// The position of the first lesson that has not been read.
-    read: usize,
-    by_version: HashMap<Version, Vec<LessonId>>,
-}
+use crate::scripts::routine::{self, ROUTINE_TAG, call_name, is_routine};
 
 /// Why a call name runs nothing. The model reads it.
 #[derive(Debug, thiserror::Error)]
@@ -42,29 +28,13 @@ impl Library {
 
     /// The ids of all stored routines, which a search must leave out.
     pub fn routine_ids(&self) -> Vec<LessonId> {
-        self.indexed_routines().by_version.values().flatten().copied().collect()
+        self.routines.all(&self.store, &self.catalogue)
     }
 
     fn routines_called(&self, name: &str) -> Vec<Lesson> {
-        let version = routine::version_in(name);
-        let ids = version.and_then(|it| self.indexed_routines().by_version.get(&it).cloned()).unwrap_or_default();
+        let Some(version) = routine::version_in(name) else { return Vec::new() };
+        let ids = self.routines.with_version(&self.store, &self.catalogue, version);
         ids.iter().filter_map(|id| self.catalogue.lesson(id).ok()?).filter(|it| call_name(it) == name).collect()
-    }
-
-    fn indexed_routines(&self) -> MutexGuard<'_, Indexed> {
-        let mut index = self.routines.0.lock();
-        let (ids, next) = self.catalogue.tagged_ids_from(ROUTINE_TAG, index.read);
-        let reads = self.store.watch_reads();
-        for lesson in ids.iter().filter_map(|id| self.catalogue.lesson(id).ok()?).filter(|it| is_routine(it)) {
-            let known = index.by_version.entry(routine::version_of(&lesson.id())).or_default();
-            if !known.contains(&lesson.id()) {
-                known.push(lesson.id());
-            }
-        }
-        if reads.check().is_ok() {
-            index.read = next;
-        }
-        index
     }
 }
 
@@ -136,15 +106,28 @@ impl Eligibility<'_> {
         let assessment = catalogue.assess(&bank, &id)?;
         let is_replaced = assessment.basis == Basis::Replaced && assessment.disclosure != Disclosure::Erased;
         let has_ended = catalogue.rule_status(&bank, &id).is_some_and(|it| it.is_void() || it.ending.is_some());
-        let has_author = assessment.votes.iter().any(|it| it.kind == VoteKind::Taught && it.discount.is_none());
-        let is_doubted = assessment.standing.disputed > 0 || catalogue.kept_back_by(&id).is_some();
         let is_in_use = |later: &LessonId| self.trusts(bank, later) && catalogue.holds(later);
         let has_successor = catalogue.current_versions(&bank, &id).iter().any(is_in_use);
-        if is_replaced && has_successor && has_author && !has_ended && !is_doubted {
+        if is_replaced && has_successor && !has_ended && self.was_trusted(&bank, &id, &assessment.standing) {
             Some(Candidate { lesson: lesson.clone(), bank, standing: assessment.standing })
         } else {
             None
         }
+    }
+
+    /// Whether a replaced lesson would be trusted otherwise. Its assessment says only that it is replaced.
+    fn was_trusted(&self, bank: &BankId, id: &LessonId, standing: &Standing) -> bool {
+        let catalogue = &self.library.catalogue;
+        let (Some(roster), Ok(records)) = (catalogue.roster(bank), catalogue.claims(bank, id)) else { return false };
+        let distrusted = catalogue.distrusted(bank);
+        let is_by_member = |record: &Record| {
+            record.claim().body().is_some()
+                && roster.admits(record).is_ok()
+                && !distrusted.contains(&roster.role(&record.author()).voice)
+        };
+        let awaits_review = roster.policy().endorsed_only && !standing.endorsed_by_curator;
+        let is_doubted = standing.disputed > 0 || standing.hurt > standing.helped;
+        records.iter().any(is_by_member) && !awaits_review && !is_doubted && catalogue.kept_back_by(id).is_none()
     }
 }
 

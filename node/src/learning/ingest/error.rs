@@ -22,6 +22,8 @@ pub(crate) enum IngestError {
          'folklore token create NAME --scope admin'"
     )]
     NeedsAdminToken { bank: String, action: &'static str },
+    #[error("a write token cannot write a routine. Use a token from 'folklore token create NAME --scope admin'")]
+    RoutineByWriteToken,
     #[error(transparent)]
     InvalidLesson(#[from] LessonError),
     #[error(transparent)]
@@ -54,9 +56,10 @@ impl From<IngestError> for ApiError {
     fn from(error: IngestError) -> Self {
         match error {
             IngestError::UnknownBank(_) => Self::not_found(error.to_string()),
-            IngestError::Forbidden(..) | IngestError::NeedsAdminToken { .. } | IngestError::TooManyWaiting(_) => {
-                Self::refused(error.to_string())
-            }
+            IngestError::Forbidden(..)
+            | IngestError::NeedsAdminToken { .. }
+            | IngestError::RoutineByWriteToken
+            | IngestError::TooManyWaiting(_) => Self::refused(error.to_string()),
             IngestError::InvalidLesson(_) | IngestError::PrivateWords(_) => Self::bad_request(error.to_string()),
             IngestError::Queue(_) => Self::unavailable(error.to_string()),
             IngestError::Read(error) => error.into(),

@@ -27,6 +27,7 @@ use crate::{
         results::wording::bank_argument,
     },
     scope::EXCEPTION_PREFIX,
+    scripts::routine::is_routine,
 };
 
 /// The `induced_by` of an agent's lesson. Earlier releases also keep such a lesson waiting.
@@ -46,6 +47,10 @@ impl WriteTokens<'_> {
             return Ok(batch);
         }
         for lesson in batch.claims.iter().filter_map(|(_, lesson)| lesson.as_ref()) {
+            // Agents hold such tokens, and this site's own code is not screened.
+            if is_routine(lesson) {
+                return Err(IngestError::RoutineByWriteToken);
+            }
             if let Some(other) = self.overridden_bank(bank, lesson) {
                 return Err(IngestError::NeedsAdminToken { bank: brief(&other.name), action: WITHDRAW });
             }

@@ -78,7 +78,7 @@ impl Lessons {
         let mut is_project_lesson = is_about_project(&lesson.tags);
         if let Some(first) = old.first() {
             let bank = self.banks.resolve(Some(&lesson.bank.clone().unwrap_or_else(|| first.bank.to_string())))?;
-            let mut draft = Draft { fields: lesson.draft(), evidence: Evidence::told(PERSON) };
+            let mut draft = Draft { fields: lesson.draft(), evidence: evidence(PERSON, lesson.evidence.clone()) };
             triggers::set_phrases(&mut draft.fields, &request.when)?;
             let inherited = self.teacher.successor(bank.id, draft, &stated, &old)?.draft.fields.tags;
             is_project_lesson |= is_about_project(&inherited);
