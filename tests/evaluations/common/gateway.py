@@ -7,8 +7,6 @@ from contextlib import contextmanager
 
 import httpx
 
-from folklore_memory import Memory
-
 from .chat import Chat, Json, added_text, serve
 from .nodes import BANK, Node, SiteError
 
@@ -25,11 +23,6 @@ class Gateway:
     def url(self) -> str:
         """The base URL that an agent is given."""
         return str(self._client.base_url.join("/v1"))
-
-    def script_route(self, node: Node) -> str | Memory:
-        """The node's own route serves a build whose gateway has none."""
-        has_route = self._client.post("/folklore/script", json={"code": "", "tools": []}).is_success
-        return self.url if has_route else node.memory
 
     def set_project(self, project: str) -> None:
         self._client.headers["Folklore-Project"] = project

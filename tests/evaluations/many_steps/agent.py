@@ -11,8 +11,6 @@ from itertools import groupby
 from pathlib import Path
 from typing import NamedTuple
 
-from folklore_memory import Memory
-
 from ..common.chat import Chat, Json, arguments_of, text_of, tool_result
 from ..common.gateway import open_gateway
 from ..common.jobs import side_by_side, write_whole
@@ -30,7 +28,7 @@ MAX_TURNS = 50
 
 class Connection(NamedTuple):
     chat: Chat
-    script_gateway: str | Memory | None = None
+    script_gateway: str | None = None
     """The URL of the gateway that runs the agent's scripts. Without one, the agent has no script tool."""
 
 
@@ -48,7 +46,7 @@ def through_site(program: str, home: Path, *, script: bool = False) -> Route:
     @contextmanager
     def open_route(model: Chat) -> Iterator[Connection]:
         with disposable_copy(program, home) as node, open_gateway(node, model, GATEWAY_OPTIONS) as gateway:
-            yield Connection(partial(gateway.chat, "task"), gateway.script_route(node) if script else None)
+            yield Connection(partial(gateway.chat, "task"), gateway.url if script else None)
 
     return open_route
 
@@ -123,7 +121,7 @@ def do_task(environment: Environment, model: Chat, route: Route) -> Run:
     return run
 
 
-def _results(calls: list[Json], environment: Environment, script_gateway: str | Memory | None, run: Run) -> list[str]:
+def _results(calls: list[Json], environment: Environment, script_gateway: str | None, run: Run) -> list[str]:
     """Makes the calls of one turn in order, and records those of its scripts in `run`."""
     results = []
     for is_script, group in groupby(calls, lambda call: call["function"]["name"] == SCRIPT_TOOL):

@@ -9,7 +9,6 @@ from .runs import DONE, Player, Run
 LIMIT = ("--limit", "1000")
 HOST_TAG = "scope:host:"
 HIDDEN_MARK = "#"
-ROUTINE_TAG = "routine"
 GENERATOR = re.compile(r"\bfunction\s*\*")
 UNLIKE_TASK = {"role": "user", "content": "Please take care of the next item."}
 
@@ -26,11 +25,11 @@ def current_lessons(node: Node) -> list[Json]:
 
 
 def is_routine(lesson: Json) -> bool:
-    return ROUTINE_TAG in lesson["tags"]
+    return lesson["call_name"] is not None
 
 
 def call_name(routine: Json) -> str:
-    return str(routine["call_name"] or routine["title"])
+    return str(routine["call_name"])
 
 
 def routines_text(lessons: list[Json]) -> str:

@@ -5,7 +5,7 @@ import re
 from collections import deque
 from collections.abc import Callable
 
-from folklore_memory import Memory, ScriptTool
+from folklore_memory import ScriptTool
 from folklore_memory._script import DESCRIPTION, NAME
 from folklore_memory._script_route import ScriptRoute
 
@@ -29,7 +29,7 @@ def with_script_tool(tools: list[Json]) -> list[Json]:
     return [*_plain(tools), tool(SCRIPT_TOOL, DESCRIPTION, code="string")]
 
 
-def run_script(gateway: str | Memory, tools: list[Json], call: Json, turn: Turn) -> tuple[str, Rounds]:
+def run_script(gateway: str, tools: list[Json], call: Json, turn: Turn) -> tuple[str, Rounds]:
     """Returns the text for the model, and the calls that were made."""
     script = _TurnwiseTool(gateway, [definition["function"]["name"] for definition in _plain(tools)], turn)
     text = script(str(arguments_of(call).get("code", "")))
@@ -41,7 +41,7 @@ def run_script(gateway: str | Memory, tools: list[Json], call: Json, turn: Turn)
     return text, script.rounds
 
 
-def replay_script(gateway: str | Memory, tools: list[Json], call: Json, rounds: Rounds) -> str | None:
+def replay_script(gateway: str, tools: list[Json], call: Json, rounds: Rounds) -> str | None:
     """The text with the new script's id, or None if the script did not make the recorded calls."""
     recorded = iter(rounds)
 
@@ -74,10 +74,9 @@ class _WatchedRoute(ScriptRoute):
 class _TurnwiseTool(ScriptTool):
     """Gives a round's calls to the environment as one turn, since a web page is numbered anew after each turn."""
 
-    def __init__(self, gateway: str | Memory, names: list[str], turn: Turn) -> None:
-        memory, url = (gateway, None) if isinstance(gateway, Memory) else (None, gateway)
-        super().__init__(dict.fromkeys(names, self._next_result), memory=memory, gateway=url)
-        self._route = self._runner._route = _WatchedRoute(memory, url, None, TIMEOUT_S)
+    def __init__(self, gateway: str, names: list[str], turn: Turn) -> None:
+        super().__init__(dict.fromkeys(names, self._next_result), gateway=gateway)
+        self._route = self._runner._route = _WatchedRoute(None, gateway, None, TIMEOUT_S)
         self._turn = turn
         self._results: deque[str] = deque()
         self.rounds: Rounds = []
