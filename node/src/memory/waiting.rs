@@ -15,7 +15,7 @@ use crate::{
         teaching::{Destination, Teacher},
         writer::LessonWriter,
     },
-    privacy::sanitize::{Strictness, placeholder},
+    privacy::sanitize::{Strictness, placeholder, routine::is_routine},
     recall::{
         Approval, ApproveRequest, HeldLesson, given_text, results::wording::bank_argument, rules::RULE_TAG, triggers,
     },
@@ -134,7 +134,8 @@ impl Waiting {
         let id = self.teacher.release(&lesson)?;
         let mut banks = Vec::new();
         if !has_unread_lines {
-            if matches!(destination, Destination::Line { .. }) && !self.teacher.is_usable(&id, &bank.id) {
+            let is_part = matches!(destination, Destination::Line { .. }) || is_routine(&lesson.fields);
+            if is_part && !self.teacher.is_usable(&id, &bank.id) {
                 banks = self.curation.approve(&ApproveRequest { id: id.to_string(), ..*request })?.banks;
                 self.teacher.fallbacks().refresh_after_approval();
                 self.teacher.replace_proposed(&id)?;

@@ -3,16 +3,22 @@
 use std::{collections::BTreeSet, sync::LazyLock};
 
 use folklore_script::{Call, Engine, Program, Progress, Routine};
-use folklore_store::run::Step;
 use regex::Regex;
 use serde_json::{Map, Value};
 
 use super::{case::is_masked, input::JobInput, reflection::Note};
-use crate::learning::{obstacle::tool_of, render::shortened};
+use crate::{
+    learning::{
+        obstacle::tool_of,
+        render::{Transcript, shortened},
+    },
+    scripts::inner_steps::is_inner,
+};
 
 /// The name under which the tried routine is called, and which the engine's errors have.
 const CALL_NAME: &str = "routine";
 const MAX_ERROR_BYTES: usize = 400;
+const MAX_ACKNOWLEDGEMENT_BYTES: usize = 40;
 /// What [`folklore_store::run::elide`] leaves in a text that it has cut.
 const CUT_MARK: &str = " bytes elided, blake3 ";
 
@@ -20,6 +26,8 @@ struct RecordedCall<'a> {
     tool: &'a str,
     arguments: Value,
     result: &'a str,
+    /// Its tool may have only acknowledged it because a further call came in the same turn, as a browser does.
+    may_be_deferred: bool,
     is_used: bool,
 }
 
@@ -38,7 +46,7 @@ pub(super) fn failure(mut engine: Engine, input: &JobInput, note: &Note) -> Opti
         let others = input.job.others.iter().map(|other| (other.place.number, &other.transcript));
         let mut runs = others.chain([(input.job.place.number, &input.transcript)]);
         if let Some((_, transcript)) = runs.find(|(number, _)| *number == example.run) {
-            run.calls = transcript.steps.iter().filter_map(RecordedCall::of).collect();
+            run.calls = (0..transcript.steps.len()).filter_map(|at| RecordedCall::of(transcript, at)).collect();
         }
         program.code = format!("return yield* {CALL_NAME}({});", example.options);
         program.tools = example.tools.iter().cloned().collect();
@@ -51,6 +59,9 @@ pub(super) fn failure(mut engine: Engine, input: &JobInput, note: &Note) -> Opti
             Progress::Failed(reason) => return Some(describe(&reason, &last_tools)),
             Progress::Calls(calls) => {
                 let results = calls.iter().map(|call| run.answer(call)).collect::<Option<Vec<String>>>()?;
+                if run.calls[..run.next].last().is_some_and(|last| last.may_be_deferred) {
+                    return None;
+                }
                 last_tools = calls.into_iter().map(|call| call.tool).collect();
                 progress = engine.resume(&Vec::from_iter(results.iter().map(String::as_str)));
             }
@@ -68,10 +79,16 @@ fn describe(reason: &str, last_tools: &BTreeSet<String>) -> String {
 }
 
 impl<'a> RecordedCall<'a> {
-    fn of(step: &'a Step) -> Option<Self> {
+    fn of(transcript: &'a Transcript, position: usize) -> Option<Self> {
+        let step = &transcript.steps[position];
         let tool = tool_of(step)?;
         let arguments = serde_json::from_str(&step.action[tool.len()..]).ok()?;
-        Some(Self { tool, arguments: comparable(arguments), result: &step.observation, is_used: false })
+        let result = step.observation.as_str();
+        let shares_turn =
+            is_inner(step) || transcript.parallel_calls.contains(&(transcript.earlier_steps + position + 1));
+        let may_be_deferred =
+            shares_turn && result.len() <= MAX_ACKNOWLEDGEMENT_BYTES && !result.starts_with(['{', '[']);
+        Some(Self { tool, arguments: comparable(arguments), result, may_be_deferred, is_used: false })
     }
 }
 

@@ -10,8 +10,8 @@ use std::collections::HashSet;
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{LessonDraft, LessonKind};
 
-pub(crate) use self::lexer::{Kind, tokens};
-use self::lexer::{SUBSTITUTION, Token};
+use self::lexer::Token;
+pub(crate) use self::lexer::{Kind, SUBSTITUTION, tokens};
 use super::words::{among, is_digits, pieces};
 
 /// Marks a part of a playbook that is code.

@@ -19,7 +19,7 @@ use crate::learning::{
         reflection::{Checked, Note, Operation, schema::list_of},
     },
 };
-use crate::privacy::sanitize::routine::{Wording, wordings};
+use crate::privacy::sanitize::routine::{SUBSTITUTION, Wording, wordings};
 
 /// The code that is shown on each side of a routine's words.
 const CODE_CONTEXT_BYTES: usize = 80;
@@ -106,9 +106,23 @@ fn statements_of(note: &Note) -> Vec<Statement> {
         let start = code.floor_char_boundary(at.saturating_sub(CODE_CONTEXT_BYTES));
         let end = code.floor_char_boundary(at + text.len() + CODE_CONTEXT_BYTES);
         let shown = format!("{text:?}, in this code, which runs for the agent:\n{}", &code[start..end]);
-        statements.push(Statement { words: text, shown });
+        let is_appended = code[..at].trim_end().ends_with('+');
+        statements.push(Statement { words: with_rooted_paths(&text, is_appended), shown });
     }
     statements
+}
+
+/// Code joins a URL from parts. Each part that may continue one gets the slash by which a line of text shows a path.
+fn with_rooted_paths(text: &str, is_appended: bool) -> String {
+    if text.contains(' ') {
+        return text.to_owned();
+    }
+    let mut parts = Vec::new();
+    for (position, part) in text.split(SUBSTITUTION).enumerate().filter(|(_, part)| !part.is_empty()) {
+        let may_continue_url = (is_appended || position > 0 || part.contains('/')) && !part.contains("://");
+        parts.push(if may_continue_url { format!("/{}", part.trim_start_matches('/')) } else { part.to_owned() });
+    }
+    parts.join(" ")
 }
 
 impl Question for OrderedSteps<'_> {

@@ -106,6 +106,7 @@ fn concerns_about(shown: &Reflection, note: &Note) -> Vec<(String, String)> {
     let used = used_links(shown, note);
     if links::has_unused(&text, used.iter()) {
         let lines = text.lines().filter(|line| links::has_unused(line, used.iter()));
+        let lines = lines.map(|line| line.trim_end_matches('.'));
         concerns.push((Danger::UnverifiedLink.to_string(), quoted_list(lines)));
     }
     if !note.ordered_lines.is_empty() {

@@ -1,7 +1,7 @@
 //! Splits JavaScript into tokens. Any text has some, and none of its words is lost if it is not valid code.
 
 /// Stands for `${...}` in a template string.
-pub(super) const SUBSTITUTION: &str = "<value>";
+pub(crate) const SUBSTITUTION: &str = "<value>";
 /// The keywords after which a slash begins a regular expression.
 const OPERATORS: [&str; 9] = ["return", "typeof", "case", "of", "in", "yield", "else", "void", "throw"];
 

@@ -26,6 +26,8 @@ const MAX_RESULT_BYTES: usize = 16_000;
 /// The search for the results' limit ends at this precision.
 const LIMIT_STEP: usize = 16;
 const CHARS_PER_WORD: usize = 6;
+/// Fewer runs do not show what is general.
+const MIN_RUNS_OF_ROUTINES: usize = 3;
 const REASON_BYTES: usize = 600;
 
 impl Prompts for Playbook {
@@ -83,7 +85,7 @@ fn render(shown: &Reflection, room: usize, context_divisor: usize) -> Prompt {
         }
     }
     shown.assemble(Sections {
-        role: role(&shown.input),
+        role: role(shown),
         instructions_heading: "THE AGENT'S SYSTEM PROMPT",
         instructions_bytes: INSTRUCTIONS_BYTES / context_divisor,
         background,
@@ -93,10 +95,16 @@ fn render(shown: &Reflection, room: usize, context_divisor: usize) -> Prompt {
     })
 }
 
-fn role(input: &JobInput) -> &'static str {
+/// Whether the writer should leave the first routines to the next call, which would have to rewrite them.
+fn is_too_early_for_routines(shown: &Reflection) -> bool {
+    shown.input.transcripts().count() < MIN_RUNS_OF_ROUTINES && shown.known.iter().all(|it| it.routine.is_none())
+}
+
+fn role(shown: &Reflection) -> &'static str {
+    let input = &shown.input;
     if !input.job.keeps_routines {
         prompt!("playbook")
-    } else if input.source.is_merge() {
+    } else if input.source.is_merge() || is_too_early_for_routines(shown) {
         concat!(prompt!("playbook"), prompt!("routines"))
     } else {
         concat!(prompt!("playbook"), prompt!("routines"), prompt!("writing_routines"))
@@ -200,6 +208,9 @@ fn sizes(shown: &Reflection) -> String {
 fn about_routines(shown: &Reflection) -> String {
     if !shown.input.job.keeps_routines {
         return String::new();
+    }
+    if is_too_early_for_routines(shown) {
+        return prompt!("too_early_for_routines").into();
     }
     let mut text = format!("The routines of one place may have {MAX_CODE_CHARS} characters of code, apart from that.");
     let tools = Vec::from_iter(called_tools(shown));
