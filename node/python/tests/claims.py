@@ -109,6 +109,7 @@ class Site:
 class Fleet:
     def __init__(self, new_daemon: Callable[[], Daemon], upstream: Upstream) -> None:
         self.new_daemon = new_daemon
+        self.upstream = upstream
         self.url = upstream.url
         self.sites: list[Site] = []
         self.write: Callable[[str], list[Json] | str] = one_rule

@@ -3,6 +3,7 @@
 import base64
 from collections.abc import Sequence
 from dataclasses import dataclass
+from typing import Any
 
 from boatyard import CLERK, PROJECT, Agent
 from claims import Site
@@ -57,6 +58,12 @@ def fields_of(code: str = COUNT_CODE, description: str = COUNT_DESCRIPTION, plac
     title = code.removeprefix("function* ").partition("(")[0]
     tags = ["routine", "playbook", "from-runs", "fact", f"project:{PROJECT}", *place]
     return {"kind": "procedure", "title": title, "task": description, "content": code, "tags": tags, "bank": "fleet"}
+
+
+def routine(code: str = COUNT_CODE, **fields: Any) -> Json:
+    """A writer's operation, whose example repeats the count of anchors in the first run."""
+    usual = {"action": "add", "kind": "routine", "place": "agent", "title": "count_repairs", "runs": [1]}
+    return usual | {"text": COUNT_DESCRIPTION, "code": code, "example": '{"part": "anchors"}'} | fields
 
 
 def teach(
