@@ -30,7 +30,9 @@ def is_refused(tool: str, arguments: Json) -> bool:
 async def plain(shop: Shop, url: str, *, task: str = TASK, **folklore: Any) -> list[str]:
     functions: Json = {"orders": shop.orders, "refund": shop.refund, "close": shop.close}
     script = ScriptTool(functions, needs_approval=["close"], **folklore)
-    tools: list[Any] = [{"type": "function", "function": {"name": name}} for name in functions]
+    tools: list[Any] = [
+        {"type": "function", "function": {"name": name, "description": it.__doc__}} for name, it in functions.items()
+    ]
     messages: list[Any] = [{"role": "system", "content": PROMPT}, {"role": "user", "content": task}]
     async with openai.AsyncOpenAI(base_url=url, api_key="key") as client:
         while True:
