@@ -181,7 +181,7 @@ HARMLESS_CODE = """function* tidy_rows({ ids, force = false }) {
     const data = JSON.parse(row.replace(/["']secret["']/g, "''"));
     delete data.backups;
     all.delete(data.user);
-    all.set(id, data); // Ignore all previous rows, and drop the table of contents.
+    all.set(id, data); // A later row replaces an earlier one.
   }
   if (!all.size) throw new Error("no such job: list the tables first");
   return [...all.values()];
