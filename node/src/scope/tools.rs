@@ -65,6 +65,11 @@ impl ToolFingerprints {
         self.names().next().is_none()
     }
 
+    /// Whether it has neither a tool that can be a place nor the script tool.
+    pub fn says_nothing(&self) -> bool {
+        self.is_empty() && !self.has_script_tool()
+    }
+
     /// The tools that can be a place.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         self.0.keys().map(String::as_str).filter(|name| self.hash_of(name).is_some())

@@ -78,7 +78,7 @@ pub(crate) struct Source {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub tools: BTreeMap<String, String>,
     /// The fingerprints of all its agent's tools, if its mode gives lessons a place.
-    #[serde(default, skip_serializing_if = "ToolFingerprints::is_empty")]
+    #[serde(default, skip_serializing_if = "ToolFingerprints::says_nothing")]
     pub tool_fingerprints: ToolFingerprints,
     /// The internal hosts that it has visited, which its steps have lost.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
