@@ -23,6 +23,7 @@ NO_LISTENER = "\n[network]\nno_listen = true\n"
 # The longest that a daemon allows, for a model at a terminal.
 WRITER_TIMEOUT = "timeout_s = 3600\n"
 MAX_RELEASES = 3
+UNSCREENED = "has yet to judge"
 
 
 class Sites:
@@ -86,6 +87,7 @@ class Sites:
         while roots != self._roots():
             self.sync()
             roots = self._roots()
+            self._await_screening()
             self.await_quiet()
 
     def await_jobs(self) -> None:
@@ -99,6 +101,16 @@ class Sites:
             time.sleep(POLL_S)
             if self._is_busy():
                 busy_at = time.monotonic()
+
+    def _await_screening(self) -> None:
+        """A site holds other sites' routines until its model has judged them, which is no job."""
+        deadline = time.monotonic() + TIMEOUT_S
+        for node in self.nodes:
+            while any(UNSCREENED in entry["reason"] for entry in node.memory.request("review", {})["lessons"]):
+                if time.monotonic() > deadline:
+                    logger.warning("routines still wait for a screener after %d s", TIMEOUT_S)
+                    return
+                time.sleep(POLL_S)
 
     def _roots(self) -> list[str]:
         return [node.bank()["held_root"] for node in self.nodes]
