@@ -15,7 +15,7 @@ use crate::{
         teaching::{Destination, Teacher},
         writer::LessonWriter,
     },
-    privacy::sanitize::{Strictness, placeholder, routine::is_routine},
+    privacy::sanitize::{Strictness, placeholder},
     recall::{
         Approval, ApproveRequest, HeldLesson, given_text, results::wording::bank_argument, rules::RULE_TAG, triggers,
     },
