@@ -46,6 +46,8 @@ class Case(Job):
     system: str = ""
     score: float | None = None
     reason: str | None = None
+    tools: tuple[Json, ...] = ()
+    """The definitions in a gateway's request. By default, it has the names of the called tools."""
 
     def grade(self) -> Json:
         verdict = {"outcome": self.outcome} if self.score is None else {"score": self.score, "pass_mark": 1}
@@ -315,6 +317,7 @@ def through_gateway(site: RecordedSite, case: Case) -> None:
     headers = {"Folklore-Run": case.name}
     names = sorted({call.tool for call in case.calls if call.tool})
     tools = [{"type": "function", "function": {"name": name, "parameters": {"type": "object"}}} for name in names]
+    tools = list(case.tools) or tools
     for end, message in enumerate(messages):
         if message["role"] == "assistant":
             body = {"model": "writer", "messages": messages[:end], "tools": tools, "reply": message}

@@ -15,6 +15,7 @@ from claims import SYSTEM, one_rule
 from gateways import Json
 from recordings import Case, Recording, Step, add, induced, operations, recording, replace, verdict
 from routes import PROJECT
+from routines import COUNT_CODE, SCRIPTING_CLERK, routine
 
 EXPECTED = Path(__file__).with_name("writer_recordings")
 CUSTOMER = "Oriel Vantongeren"
@@ -108,8 +109,26 @@ def induction(recorded: Recording) -> None:
             site.daemon.cli("induce", *runs, "--ask", ask)
 
 
+def count(part: str) -> Case:
+    calls = [
+        Step("list_tables", {}, '["berths", "yard_jobs"]'),
+        Step("run_query", {"sql": f"select count(*) from yard_jobs where part = '{part}'"}, "[[7]]"),
+    ]
+    tools = tuple(SCRIPTING_CLERK.tools)
+    task = f"Count the repairs of {part}."
+    return Case(part, task, calls, "Seven.", "unknown", system=SCRIPTING_CLERK.system, tools=tools)
+
+
+def routines(recorded: Recording) -> None:
+    site = recorded.add_site()
+    tables = add("list_tables", "Repairs are in `yard_jobs`.", title="Tables", place="agent")
+    misreading = routine(COUNT_CODE.replace("[0][0]", ".rows.length"))
+    site.play("gateway", count("anchors"), writer=[operations(tables, misreading), operations(tables, routine())])
+    site.play("gateway", count("keels"))
+
+
 @pytest.mark.usefixtures("program")
-@pytest.mark.parametrize("scenario", [reflection, rules, induction], ids=lambda scenario: scenario.__name__)
+@pytest.mark.parametrize("scenario", [reflection, rules, induction, routines], ids=lambda scenario: scenario.__name__)
 def test_requests_and_lessons_are_as_recorded(scenario: Callable[[Recording], None], tmp_path: Path) -> None:
     with recording(tmp_path) as recorded:
         scenario(recorded)
