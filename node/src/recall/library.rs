@@ -23,7 +23,7 @@ use super::{
     path_index::{PathIndex, best_specificity},
     project_agents::ProjectAgents,
     routine_index::RoutineIndex,
-    routine_record::Pauses,
+    routine_pauses::Pauses,
     rule_versions::RecordCache,
     run_places::RunPlaces,
     sightings::LessonSightings,

@@ -83,6 +83,7 @@ pub(crate) mod review;
 pub(crate) mod revisions;
 mod rivals;
 mod routine_index;
+mod routine_pauses;
 pub(crate) mod routine_record;
 mod routines;
 mod rule_record;

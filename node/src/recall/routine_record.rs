@@ -6,27 +6,19 @@
 //! A tool may be down, or broken at one site only. So a site's own latest runs outweigh the other sites', and a
 //! suspension is a circuit breaker: after a pause, the routine is offered until a run has tried it.
 
-use std::{
-    collections::{BTreeMap, HashMap},
-    time::{Duration, Instant},
-};
+use std::collections::BTreeMap;
 
 use folklore_protocol::{BankId, Lesson, LessonId, results::Series};
-use parking_lot::Mutex;
 
 use super::{Library, results::BankView};
 use crate::{
     api::{RoutineRecord, RoutineState, short_id},
     scripts::routine::{ROUTINE_TAG, is_routine},
     stats::run_ledger::{BankLesson, RunKey},
-    timing,
 };
 
 /// A routine keeps failing at a site once it has failed in so many of the site's runs in a row.
 const FAILED_RUNS_TO_SUSPEND: u32 = 3;
-/// The pause before a suspended routine is tried again. It doubles with each try that fails.
-const FIRST_PAUSE: Duration = Duration::from_mins(15);
-const MAX_DOUBLINGS: u32 = 6;
 
 /// The id under which the ledger and the bank have a routine's results.
 pub(crate) fn results_key(routine: &LessonId) -> LessonId {
@@ -40,54 +32,6 @@ pub(crate) struct FailedRoutine {
     pub key: LessonId,
     /// Whether it has failed in enough of this site's runs to be suspended.
     pub keeps_failing: bool,
-}
-
-/// The pauses of the routines that keep failing. A restart begins them anew.
-#[derive(Default)]
-pub(super) struct Pauses(Mutex<HashMap<LessonId, Pause>>);
-
-struct Pause {
-    /// This site's runs with the routine when the pause began.
-    runs: Series,
-    began: Instant,
-    doublings: u32,
-    is_ended_by_person: bool,
-}
-
-impl Pause {
-    fn new(runs: Series, doublings: u32) -> Self {
-        Self { runs, began: Instant::now(), doublings, is_ended_by_person: false }
-    }
-
-    fn is_over(&self) -> bool {
-        self.is_ended_by_person || self.began.elapsed() >= timing::interval(FIRST_PAUSE * 2_u32.pow(self.doublings))
-    }
-}
-
-impl Pauses {
-    /// Whether a failing routine has paused long enough since the last of this site's `runs` with it.
-    fn is_over(&self, routine: LessonId, runs: Series) -> bool {
-        let mut pauses = self.0.lock();
-        let pause = pauses.entry(routine).or_insert_with(|| Pause::new(runs, 0));
-        if pause.runs != runs {
-            // A run that began before the suspension is no new try.
-            let doublings = (pause.doublings + u32::from(pause.is_over())).min(MAX_DOUBLINGS);
-            *pause = Pause::new(runs, doublings);
-        }
-        pause.is_over()
-    }
-
-    /// Returns whether the routine had a pause.
-    fn cut_short(&self, routine: &LessonId) -> bool {
-        let mut pauses = self.0.lock();
-        let Some(pause) = pauses.get_mut(routine) else { return false };
-        pause.is_ended_by_person = true;
-        true
-    }
-
-    fn forget(&self, routine: &LessonId) {
-        self.0.lock().remove(routine);
-    }
 }
 
 /// The runs that have called a routine.
