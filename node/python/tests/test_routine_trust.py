@@ -196,6 +196,8 @@ def test_the_danger_rules_read_a_description_and_strings_but_no_keywords(yard: Y
     assert held(yard.site).keys() == {described.id, ordering.id}
     assert harmless.name in yard.briefing(SCRIPTING_CLERK)
     assert HELD in outcome(yard.site, described)
+    deleting = teach(yard.site, HARMLESS_CODE.replace("select * from yard_jobs where", "drop table yard_jobs; --"))
+    assert "drop table" in held(yard.site)[deleting.id]["held_words"]
 
 
 def test_an_agent_can_neither_write_nor_replace_a_routine(yard: Yard) -> None:

@@ -25,6 +25,7 @@ use crate::{
         service::Banks,
         views::{to_claim, voice_name},
     },
+    privacy::sanitize::routine::effective_words,
     recall::{
         Approvals, Audience, Eligibility, Library, Recipients,
         backlogs::Backlog,
@@ -315,7 +316,13 @@ impl Review {
         let approved = danger.as_ref().is_some_and(|held| held.approved);
         let actions = self.actions(bank, waiting, danger.is_some() && !approved);
         let conflict = party.as_ref().map(|party| self.describe_conflict(bank, id, party));
-        let held_words = danger.as_ref().and_then(|held| held_words(&held.text));
+        let held_words = danger.as_ref().and_then(|held| {
+            if is_routine(&lesson) {
+                held_words(&effective_words(&lesson.task, &lesson.content))
+            } else {
+                held_words(&held.text)
+            }
+        });
         let awaits_verdict = danger.is_some() && !approved && self.approvals.awaits_verdict(&lesson);
         let mut reasons = Vec::from_iter(danger.map(|held| held.reason));
         if approved && self.approvals.is_cleared(&lesson) {
