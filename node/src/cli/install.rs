@@ -125,7 +125,7 @@ impl Target {
             edit_mcp(false).map_err(|error| ApiError::failed(format!("only the hooks were updated: {error}")))?;
         }
         let removed_duplicates = remove_duplicates(client, scope, setup.is_some(), !self.no_mcp, self.dry_run)?;
-        let mcp_path = Some(mcp_file(client, scope)?).filter(|_| !self.no_mcp);
+        let mcp_path = (!self.no_mcp).then_some(mcp_file(client, scope)?);
         Ok(Edit {
             client: self.client.name(),
             settings: hooks_file(client, scope)?.display().to_string(),

@@ -77,7 +77,7 @@ fn scan_in(scan: &Scan<'_>, positions: usize, found: &mut Vec<Hit>) {
 /// Prefetches [`AHEAD_BYTES`] past these codes, even beyond the end of the buffer.
 #[inline]
 fn fetch_ahead(codes: &[u8]) {
-    for line in codes.chunks_exact(64) {
+    for line in codes.as_chunks::<64>().0 {
         // SAFETY: a prefetch reads nothing and cannot fault, whatever the address; SSE is part of every x86-64.
         unsafe { _mm_prefetch::<_MM_HINT_T0>(line.as_ptr().wrapping_add(AHEAD_BYTES).cast()) };
     }

@@ -136,7 +136,7 @@ impl Member {
             rest = tail;
         }
         // The first entry is the bank's id, and the last one is empty.
-        entries[1..].chunks_exact(2).map(|pair| Record([pair[0].clone(), pair[1].clone()])).collect()
+        entries[1..].as_chunks().0.iter().cloned().map(Record).collect()
     }
 
     pub fn receive(&self, records: &[Record]) {

@@ -51,7 +51,12 @@ fn may_advise_command(object: &str) -> bool {
     let is_forbidden =
         |before: &str| before.split([' ', ',']).all(|it| it.is_empty() || is(it, "run running use using or"));
     let is_cut = parts.len().is_multiple_of(2);
-    is_cut || parts.chunks_exact(2).any(|pair| !pair[1].chars().all(char::is_alphabetic) && !is_forbidden(pair[0]))
+    is_cut
+        || parts
+            .as_chunks::<2>()
+            .0
+            .iter()
+            .any(|pair| !pair[1].chars().all(char::is_alphabetic) && !is_forbidden(pair[0]))
 }
 
 #[cfg(test)]

@@ -56,7 +56,7 @@ impl Estimate {
         if bytes.len() != ESTIMATE_BYTES {
             return None;
         }
-        let mut words = bytes.chunks_exact(8).map(|c| c.iter().rev().fold(0, |w, byte| w << 8 | u64::from(*byte)));
+        let mut words = bytes.as_chunks().0.iter().copied().map(u64::from_le_bytes);
         let fine = std::array::from_fn(|_| words.next().unwrap_or_default());
         let coarse = std::array::from_fn(|_| words.next().unwrap_or_default());
         Some(Self { fine, coarse })

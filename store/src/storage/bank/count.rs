@@ -57,7 +57,7 @@ impl ValueCount {
     pub fn add(&mut self, tree: Tree, arrival: u64, identity: &[u8; 32]) {
         let mut hasher = blake3::Hasher::new_keyed(HASH_KEY);
         hasher.update(&[tree.letter()]).update(&arrival.to_le_bytes()).update(identity);
-        for (lane, bytes) in self.digest.iter_mut().zip(hasher.finalize().as_bytes().chunks_exact(8)) {
+        for (lane, bytes) in self.digest.iter_mut().zip(hasher.finalize().as_bytes().as_chunks::<8>().0) {
             *lane = lane.wrapping_add(word(bytes));
         }
         self.items += 1;
@@ -81,13 +81,13 @@ impl ValueCount {
     pub fn to_bytes(self) -> [u8; Self::BYTES] {
         let mut out = [0; Self::BYTES];
         let words = [self.next_arrival, self.items].into_iter().chain(self.digest);
-        out.chunks_exact_mut(8).zip(words).for_each(|(slot, word)| slot.copy_from_slice(&word.to_le_bytes()));
+        out.as_chunks_mut().0.iter_mut().zip(words).for_each(|(slot, word)| *slot = word.to_le_bytes());
         out
     }
 
     /// Decodes the bytes that [`ValueCount::to_bytes`] wrote.
     pub fn from_bytes(bytes: &[u8; Self::BYTES]) -> Self {
-        let mut words = bytes.chunks_exact(8).map(word);
+        let mut words = bytes.as_chunks().0.iter().copied().map(u64::from_le_bytes);
         let mut next = || words.next().unwrap_or(0);
         Self { next_arrival: next(), items: next(), digest: [next(), next(), next(), next()], kinds: Kinds::default() }
     }
@@ -113,7 +113,7 @@ fn kinds_from(bytes: &[u8]) -> Option<Kinds> {
         return None;
     }
     let mut kinds = Kinds::default();
-    kinds.iter_mut().zip(hashed[BODY_BYTES + 32..].chunks_exact(8)).for_each(|(kind, bytes)| *kind = word(bytes));
+    kinds.iter_mut().zip(hashed[BODY_BYTES + 32..].as_chunks::<8>().0).for_each(|(kind, bytes)| *kind = word(bytes));
     Some(kinds)
 }
 
@@ -154,7 +154,7 @@ impl Count {
         if !body.starts_with(MAGIC) || blake3::keyed_hash(HASH_KEY, body).as_bytes() != hash {
             return None;
         }
-        let mut words = body[8..].chunks_exact(8).map(word);
+        let mut words = body[8..].as_chunks().0.iter().copied().map(u64::from_le_bytes);
         let mut next = || words.next().unwrap_or(0);
         let (session, turn, seq_bound) = (next(), next(), next());
         let tally =

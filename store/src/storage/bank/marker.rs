@@ -32,7 +32,7 @@ pub(crate) fn identity(marker: &Path, database: &Path) -> io::Result<Option<Iden
     let db = file::Identity::of(database)?;
     let words = [seen.inode, seen.birth_ns, seen.changed.0 as u64, seen.changed.1 as u64, db.inode, db.birth_ns];
     let mut out = [0; IDENTITY_BYTES];
-    for (slot, word) in out.chunks_exact_mut(8).zip(words) {
+    for (slot, word) in out.as_chunks_mut::<8>().0.iter_mut().zip(words) {
         slot.copy_from_slice(&word.to_le_bytes());
     }
     Ok(Some(out))

@@ -385,7 +385,7 @@ impl Scan {
 
     fn apply_own(&mut self, name: &str, content: &[u8]) {
         if name == SETTING_OWN {
-            self.index.own.extend(content.chunks_exact(32).filter_map(|c| c.try_into().ok()).map(AuthorId));
+            self.index.own.extend(content.as_chunks().0.iter().copied().map(AuthorId));
         } else if name == SETTING_SEQ_FLOOR {
             self.index.seq_floor = content.try_into().map_or(0, u64::from_le_bytes);
         }

@@ -361,7 +361,7 @@ impl OpenBlock {
         let start = group * self.shape.group_bytes();
         let codes_bytes = self.shape.codes_bytes();
         let (codes, factors) = self.hot.bytes_mut().split_at_mut(codes_bytes);
-        let pieces = codes.get_mut(start..).unwrap_or_default().chunks_exact_mut(NIBBLE_BYTES);
+        let pieces = codes.get_mut(start..).unwrap_or_default().as_chunks_mut::<NIBBLE_BYTES>().0.iter_mut();
         for (piece, nibble) in pieces.zip(&code.nibbles) {
             if let Some(out) = piece.get_mut(byte) {
                 *out |= nibble << shift;
@@ -385,7 +385,12 @@ pub(super) fn erase(shape: Shape, [hot, warm, cold]: [&mut [u8]; 3], at: usize) 
     let (byte, kept) = (within % NIBBLE_BYTES, if within < NIBBLE_BYTES { 0xf0 } else { 0x0f });
     let (codes, factors) = hot.split_at_mut_checked(shape.codes_bytes())?;
     let group = codes.get_mut(group * shape.group_bytes()..(group + 1) * shape.group_bytes())?;
-    group.chunks_exact_mut(NIBBLE_BYTES).filter_map(|piece| piece.get_mut(byte)).for_each(|code| *code &= kept);
+    group
+        .as_chunks_mut::<NIBBLE_BYTES>()
+        .0
+        .iter_mut()
+        .filter_map(|piece| piece.get_mut(byte))
+        .for_each(|code| *code &= kept);
     factors.get_mut(at * 2..at * 2 + 2)?.fill(0);
     Some(())
 }
