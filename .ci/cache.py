@@ -11,7 +11,6 @@ import contextlib
 import fcntl
 import filecmp
 import os
-import re
 import shutil
 import signal
 import stat
@@ -19,7 +18,6 @@ import subprocess
 import sys
 import time
 import zlib
-from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import NoReturn
@@ -29,9 +27,8 @@ MB = 1 << 20
 DEFAULT_LIMIT_MB = 16_000
 # A compiler that runs out of space deletes its output, so a disk that was full has some room again.
 FULL_BELOW_MB = 256
-# The folders of target/debug that hold units. The names of a unit's files and folders share a hash.
-UNIT_FOLDERS = (".fingerprint", "build", "deps", "examples")
-UNIT_HASH = re.compile(r"-([0-9a-f]{16})\b")
+# Cargo keeps each unit in a folder of its own, build/PACKAGE/HASH.
+UNITS = "target/debug/build/*/*"
 # If the output of any of these changes, no build is kept. Cargo would miss a new C compiler or a new clippy.toml.
 TOOLCHAIN = ("rustc -vV", "cargo -V", "cc --version", "git ls-files *clippy.toml")
 # These may be relative to the checkout.
@@ -112,11 +109,11 @@ def toolchain() -> bytes:
     return description
 
 
-def checksum(unit: list[Path], seed: bytes) -> str | None:
+def checksum(unit: Path, seed: bytes) -> str | None:
     """Covers the paths, modes, times and content of a unit's files. None if the unit must not be kept."""
     crc = zlib.crc32(seed)
     try:
-        for path in (path for entry in unit for path in walk(entry)):
+        for path in walk(unit):
             status = path.lstat()
             # After the clock was set back, a changed source would look older than its build.
             if status.st_mtime_ns > time.time_ns():
@@ -128,7 +125,7 @@ def checksum(unit: list[Path], seed: bytes) -> str | None:
                         crc = zlib.crc32(block, crc)
     except OSError:
         return None
-    return f"{unit[0].name}:{crc:08x}"
+    return f"{unit.name}:{crc:08x}"
 
 
 class Cache:
@@ -151,15 +148,10 @@ class Cache:
             # Waiting for a whole run would take longer than building.
             raise UnusableCacheError(f"another run is using {self.folder}") from None
 
-    def units(self) -> dict[str, list[Path]]:
-        """The files and folders of each unit, by its checksum."""
-        by_hash = defaultdict(list)
-        for folder in UNIT_FOLDERS:
-            for path in sorted(self.copy.glob(f"target/debug/{folder}/*")):
-                if match := UNIT_HASH.search(path.name):
-                    by_hash[match[1]].append(path)
+    def units(self) -> dict[str, Path]:
+        """The folder of each unit, by its checksum."""
         seed = toolchain()
-        return {its_checksum: unit for unit in by_hash.values() if (its_checksum := checksum(unit, seed))}
+        return {its_checksum: unit for unit in sorted(self.copy.glob(UNITS)) if (its_checksum := checksum(unit, seed))}
 
     def intact_builds(self) -> set[Path]:
         try:
@@ -167,7 +159,7 @@ class Cache:
         except OSError:
             remove(self.checksums)
             return set()
-        return {path for its_checksum, unit in self.units().items() if its_checksum in recorded for path in unit}
+        return {unit for its_checksum, unit in self.units().items() if its_checksum in recorded}
 
     def unchanged_sources(self, names: list[str]) -> set[Path]:
         unchanged = set()
@@ -244,7 +236,7 @@ def say(message: str) -> None:
 
 
 def run_in_cache(command: list[str]) -> int:
-    if os.environ.get("CARGO_TARGET_DIR") or any(CHECKOUT.glob("target/*/deps")):
+    if os.environ.get("CARGO_TARGET_DIR") or any(CHECKOUT.glob("target/*/build")):
         raise UnusableCacheError("the checkout has a target directory of its own")
     if not (CHECKOUT / ".git").exists():
         raise UnusableCacheError("this is not a git checkout")

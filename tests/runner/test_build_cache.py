@@ -162,7 +162,7 @@ def replace_with_file(folder: Path) -> None:
 
 DAMAGE: dict[str, tuple[Callable[[Machine], object], set[str]]] = {
     "corrupt program": (lambda it: zero_the_middle(it.artefact("app")), {"app"}),
-    "truncated library": (lambda it: os.truncate(it.artefact("deps/libbase-*.rlib"), 10), {"app", "base"}),
+    "truncated library": (lambda it: os.truncate(it.artefact("build/base/*/out/libbase-*.rlib"), 10), {"app", "base"}),
     "corrupt source": (lambda it: zero_the_middle(it.copy / WORDS), {"app"}),
     "corrupt checksums": (lambda it: (it.cache / "checksums").write_bytes(b"\xff\0"), {"app", "base"}),
     "no folder": (lambda it: replace_with_file(it.copy), {"app", "base"}),
@@ -222,7 +222,7 @@ def test_a_terminated_run_ends_its_command(cold: Machine) -> None:
 
 def test_a_cache_over_its_limit_is_emptied(warm: Machine) -> None:
     warm.env["CI_BUILD_CACHE_MB"] = "1"
-    assert warm.run(f"{CARGO_RUN} && head -c 2000000 /dev/zero > target/debug/deps/old").word == "one"
+    assert warm.run(f"{CARGO_RUN} && head -c 2000000 /dev/zero > target/debug/build/old").word == "one"
     assert [path.name for path in warm.cache.iterdir()] == ["lock"]
 
 
@@ -234,7 +234,7 @@ def test_the_command_runs_once_in_the_clone_if_the_cache_does_not_apply(cold: Ma
     elif obstacle == "no folder":
         cold.cache.parent.touch()
     elif obstacle == "own builds":
-        (clone / "target/debug/deps").mkdir(parents=True)
+        (clone / "target/debug/build").mkdir(parents=True)
     else:
         cold.env["CARGO_TARGET_DIR"] = str(cold.folder / "elsewhere")
     result = cold.run("pwd -P; exit 3", clone)
