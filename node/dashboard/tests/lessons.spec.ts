@@ -164,7 +164,7 @@ test("a held lesson looks trusted nowhere until it is approved", async ({ ui, da
   await looksHeld("Lessons");
   await search(ui, LINK_ERROR);
   await looksHeld("Matches");
-  await card(ui, "Matches").getByRole("link").click();
+  await card(ui, "Matches").getByRole("link", { name: "Overwrite the branch" }).click();
   await looksHeld("Reputation");
   await button(ui, "Approve").click();
   await submit(ui, "Approve");

@@ -135,7 +135,7 @@ test("the keyboard alone teaches, finds and rates a lesson, and switches the the
   await ui.goBack();
   await tabTo(ui.getByLabel("Task or error"));
   await keyboard.type("Pin Rust\n");
-  await activate(card(ui, "Matches").getByRole("link"));
+  await activate(card(ui, "Matches").getByRole("link", { name: "Pin Rust" }));
   await activate(button(ui, "It helped"));
   await expect(card(ui, "Evidence and history")).toContainText("helped");
   await activate(button(ui, "Switch theme"), "Shift+Tab");
