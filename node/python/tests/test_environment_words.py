@@ -54,18 +54,15 @@ def test_a_word_of_shared_addresses_is_no_secret_after_a_failed_login(fleet: Fle
     assert given(fleet, yard, lines, [SHEET], [REFUSED, searching("spreadsheet")]) == lines
 
 
-@pytest.mark.parametrize(
-    ("number", "terms", "is_given"), [(2026, ["2026"], True), (2026, [], False), (4821, ["4821"], False)]
-)
-def test_only_a_cleared_year_is_no_pin_after_a_failed_login(
-    fleet: Fleet, yard: Yard, number: int, terms: list[str], is_given: bool
+@pytest.mark.parametrize("number", [1987, 4821])
+def test_a_number_after_a_failed_login_may_be_a_pin_even_if_it_looks_like_a_year(
+    fleet: Fleet, yard: Yard, number: int
 ) -> None:
-    line = f"The costs are in the tab named {number}."
-    fleet.write = writes(lesson(PLAIN, line, quote="look_around"), terms=terms)
+    fleet.write = writes(lesson(PLAIN, f"The costs are in the tab named {number}.", quote="look_around"))
     play(yard, [SHEET], [REFUSED, Call("encode", {"text": f"To: the yard\nSubject: {number} budget"}, "Done.")])
     briefing = yard.briefing(CLERK)
     assert PLAIN in briefing
-    assert (str(number) in briefing) == is_given
+    assert str(number) not in briefing
 
 
 def test_a_failed_login_makes_no_secret_of_a_search_at_another_host(fleet: Fleet, yard: Yard) -> None:

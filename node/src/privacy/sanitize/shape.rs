@@ -100,10 +100,6 @@ pub(super) fn is_wording(value: &str) -> bool {
     value.chars().all(|c| c.is_alphabetic() || " _-".contains(c)) && Shape::of(value) != Shape::Opaque
 }
 
-pub(super) fn is_year(value: &str) -> bool {
-    value.len() == 4 && value.parse::<u16>().is_ok_and(|year| (1900..2100).contains(&year))
-}
-
 fn is_letters(text: &str) -> bool {
     !text.is_empty() && text.chars().all(char::is_alphabetic)
 }

@@ -33,7 +33,7 @@ use super::{
     operator::Operator,
     render,
     scan::{Syntax, public_ids, scan, tool_operands},
-    shape::{is_plain, is_wording, is_year},
+    shape::{is_plain, is_wording},
     sources::Sources,
     span::{Reason, Span},
     steps::{proposals, reads_manual},
@@ -185,8 +185,7 @@ impl Supplied {
             let Context { vocabulary_sources, caller, writers_input, memo, .. } = &*self.context;
             let identifiers =
                 Identifiers::of(vocabulary_sources, &caller.operator, lesson, writers_input.is_some(), memo);
-            // A year may be a PIN, so it still needs the writer's clearance, like any number of the run.
-            self.forget_suspected(|value| is_year(value) || is_wording(value) && identifiers.is_shared_word(value));
+            self.forget_suspected(|value| identifiers.is_shared_word(value));
             // A manual's "password, agenda" reads as if it stated one.
             segments(lesson).filter(|word| identifiers.is_field_name(word)).for_each(|word| self.forget(word));
             self.context_mut().caller.identifiers = Some(Arc::new(identifiers));
@@ -203,7 +202,7 @@ impl Supplied {
         if !self.context.caller.has_caller {
             return;
         }
-        self.forget_suspected(|value| is_wording(value) && operator.defines_all(value));
+        self.forget_suspected(|value| operator.defines_all(value));
         self.forget_all(|value| operator.defines_all(value));
         self.context_mut().caller.operator = operator;
     }
@@ -231,7 +230,7 @@ impl Supplied {
             let fingerprint = Fingerprint::of(value);
             let is_only_suspected =
                 self.values.suspected.contains(&fingerprint) && !self.context.commanded.contains(&fingerprint);
-            is_only_suspected && is_environments(value)
+            is_only_suspected && is_wording(value) && is_environments(value)
         };
         for value in Vec::from_iter(self.values.texts.iter().filter(is_cleared).cloned()) {
             self.values.credentials.remove(&Fingerprint::of(&value));
