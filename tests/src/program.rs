@@ -8,7 +8,7 @@ use std::{
     time::SystemTime,
 };
 
-/// The `folklore` program, beside the test executable's directory. It is built first when it is absent, or older than one
+/// The `folklore` program, in the folder of the test's profile. It is built first when it is absent, or older than one
 /// of the files it was built from, so that `cargo test` alone is enough.
 ///
 /// `FOLKLORE_PROGRAM` names another one, for instance a release build.
@@ -31,9 +31,9 @@ pub fn simulator() -> PathBuf {
 
 /// An up-to-date executable of a package, in this test's profile.
 fn built(package: &str, name: &str) -> PathBuf {
-    // target/<profile>/deps/<test>-<hash>
+    // target/<profile>/build/<package>/<hash>/out/<test>-<hash>
     let test = env::current_exe().expect("a test knows its own path");
-    let profile_dir = test.ancestors().nth(2).expect("a test lies in target/<profile>/deps").to_owned();
+    let profile_dir = test.ancestors().nth(5).expect("a test lies below target/<profile>").to_owned();
     let program = profile_dir.join(name).with_extension(env::consts::EXE_EXTENSION);
     if !is_fresh(&program) {
         build(&profile_dir, package, name);
