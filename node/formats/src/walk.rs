@@ -232,8 +232,9 @@ mod tests {
         let shown: Vec<_> = found.iter().map(|f| (file_name(&f.path), f.walked, f.problem.is_some())).collect();
         let want = [
             ("a.traj", true, false),
-            ("c.JSONL", true, false),
+            // What cannot be read comes first in its folder.
             ("dangling.json", true, true),
+            ("c.JSONL", true, false),
             ("manifest.json", true, true),
             ("readme.md", true, false),
             ("z.json", true, false),
