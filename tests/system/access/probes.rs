@@ -154,6 +154,7 @@ impl Fixture {
             "list" | "bank/invite" | "bank/resolve" => in_bank(&[json!({}), json!({"bank": "hooks-local"})]),
             "begin" => in_bank(&[json!({"task": "t"}), json!({"task": "t", "name": bank.run_name()})]),
             "step" => vec![json!({"run": run, "n": 2, "action": "ls"})],
+            "script" => in_bank(&[json!({"code": "return 1;"})]),
             "end" => vec![json!({"run": run, "outcome": "success"})],
             "resume" => vec![json!({"run": run}), json!({"task": "open", "k": 20})],
             "runs" => vec![json!({"all": true})],
