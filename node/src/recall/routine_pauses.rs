@@ -14,7 +14,7 @@ use crate::timing;
 const FIRST_PAUSE: Duration = Duration::from_mins(15);
 const MAX_DOUBLINGS: u32 = 6;
 
-/// The pauses of the routines that keep failing. A restart begins them anew.
+/// The pauses of the routines that keep failing. A restart resets them.
 #[derive(Default)]
 pub(super) struct Pauses(Mutex<HashMap<LessonId, Pause>>);
 

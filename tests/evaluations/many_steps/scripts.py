@@ -72,7 +72,7 @@ class _WatchedRoute(ScriptRoute):
 
 
 class _TurnwiseTool(ScriptTool):
-    """Gives a round's calls to the environment as one turn, since a web page is numbered anew after each turn."""
+    """Gives a round's calls to the environment as one turn, since a page's element ids change after each turn."""
 
     def __init__(self, gateway: str, names: list[str], turn: Turn) -> None:
         super().__init__(dict.fromkeys(names, self._next_result), gateway=gateway)
