@@ -47,7 +47,7 @@ const DOMAIN: &str = r"((?:[\w-]+\.)+\p{L}{2,}(?::[0-9]{1,5})?)";
 pub(crate) struct Host(String);
 
 /// A hash of a host's name. Unlike a keyed one, it confirms a guess, so it stays within a site.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct HostDigest(String);
 
 /// Hides hosts from all but the members of one private bank.
@@ -131,6 +131,13 @@ impl Host {
         self.tag().len() > MAX_TAG_BYTES || redact(&url, Classes::ALL).text != url
     }
 
+    /// The hosts of a text that its `redacted` form does not give. Besides those that must be hidden, redaction masks a
+    /// name that looks like an id or repeats a secret, which depends on the text around it.
+    pub fn lost(mut original: Vec<Self>, redacted: &[Self]) -> Vec<Self> {
+        original.retain(|host| !redacted.contains(host) || host.must_be_hidden());
+        original
+    }
+
     /// Whether it is a domain name, and not an IP address or a name for one machine or one network.
     pub fn is_domain(&self) -> bool {
         let name = self.0.split(':').next().unwrap_or_default();
@@ -176,9 +183,9 @@ impl fmt::Display for Host {
 }
 
 impl HostDigest {
-    /// The digests of the `hosts` that redaction will take out of a step.
-    pub fn of_hidden(hosts: &[Host]) -> Vec<Self> {
-        hosts.iter().filter(|host| host.must_be_hidden()).map(Host::digest).collect()
+    /// The digests of the domains above some `hosts`.
+    pub fn of_parents(hosts: &[Host]) -> Vec<Self> {
+        hosts.iter().flat_map(|host| host.and_parents().into_iter().skip(1)).map(|parent| parent.digest()).collect()
     }
 }
 

@@ -135,7 +135,12 @@ def test_the_same_words_are_kept_for_two_hosts(fleet: Fleet, yard: Yard) -> None
 
 
 @pytest.mark.parametrize(
-    ("host", "label"), [("wiki.yard.corp", "internal-1-1"), ("brandvold-7731.example", "brandvold-7731.example")]
+    ("host", "label"),
+    [
+        ("wiki.yard.corp", "internal-1-1"),
+        ("chandler988.example", "internal-1-1"),
+        ("brandvold-7731.example", "brandvold-7731.example"),
+    ],
 )
 def test_an_internal_or_a_customers_host_matches_but_is_never_named(
     fleet: Fleet, yard: Yard, host: str, label: str

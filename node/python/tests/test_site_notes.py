@@ -77,6 +77,16 @@ def test_a_visit_gets_the_sites_notes_whole_and_a_visit_elsewhere_gets_none(note
     assert "tide-table" not in notes.yard.work("Read the table of the high tides today.", agent=BUYER).requests[0]
 
 
+@pytest.mark.parametrize("host", ["chandler988.example", "eu.chandler988.example", "pier-88104573.example"])
+def test_a_host_whose_name_looks_like_an_id_gets_its_notes(notes: Notes, host: str) -> None:
+    text = "The basket is `aside.basket`."
+    notes.write("chandler/basket.md", f"---\nhosts: {host.removeprefix('eu.')}\n---\n{text}\n")
+    notes.load()
+    assert notes.given_at(host) == [text]
+    assert notes.given_at("chandler989.example", "pier-88104574.example") == []
+    assert text in notes.yard.work(f"Buy a rope at https://{host}/.", agent=BUYER).requests[0]
+
+
 def test_a_sites_ids_and_codes_stay_and_credentials_go(notes: Notes) -> None:
     kept = [
         "| Bergen | `104020300` | and Oslo is 104020100.",

@@ -103,9 +103,13 @@ impl Advisor<'_> {
         if hosts.is_empty() && hidden.is_empty() {
             return Vec::new();
         }
-        let key = self.audience.bank.and_then(|bank| self.ingest.library().host_key(&bank));
+        let library = self.ingest.library();
+        let key = self.audience.bank.and_then(|bank| library.host_key(&bank));
         let mut forms = Vec::from_iter(hosts.iter().flat_map(|host| host.forms(key)));
-        forms.extend(hidden.iter().filter_map(|digest| Some(key?.hide(digest))));
+        for digest in hidden {
+            forms.extend(library.named_host(digest));
+            forms.extend(key.map(|key| key.hide(digest)));
+        }
         forms
     }
 

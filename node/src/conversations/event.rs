@@ -101,9 +101,12 @@ pub(crate) struct Event {
     /// A hash of the images, recordings and files that came with a prompt. It is recorded only for examples.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) attachments: Option<u32>,
-    /// Digests of the internal hosts that the prompt names or the call visits, which redaction takes out of their texts.
+    /// Digests of the hosts that the prompt names or the call visits, and that redaction has taken out of their texts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) hidden_hosts: Vec<HostDigest>,
+    /// Digests of the domains above the hidden hosts.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) hidden_domains: Vec<HostDigest>,
     /// The work tags of its agent, which the daemon derives from `operator`.
     #[serde(skip)]
     pub work: Vec<String>,
@@ -243,6 +246,7 @@ impl Event {
             handoff: None,
             attachments: None,
             hidden_hosts: Vec::new(),
+            hidden_domains: Vec::new(),
             work: Vec::new(),
             has_new_agent: false,
             is_inner: false,
@@ -350,14 +354,25 @@ impl Event {
         self.instructions.clear();
     }
 
-    fn note_hidden_hosts(&mut self) {
-        let hosts = match &self.kind {
+    /// The hosts that an unattended agent's prompt names, or its call visits.
+    fn hosts(&self) -> Vec<Host> {
+        match &self.kind {
+            _ if !self.origin.unattended => Vec::new(),
             Kind::Prompt { text } => Host::named_in(text),
             Kind::Tool { action, observation } => Host::visited_by(action, observation),
             _ => Vec::new(),
-        };
-        self.hidden_hosts.extend(HostDigest::of_hidden(&hosts));
+        }
+    }
+
+    /// Notes those of the hosts `before` redaction that it has taken.
+    fn note_hidden_hosts(&mut self, before: Vec<Host>) {
+        if !before.is_empty() {
+            let lost = Host::lost(before, &self.hosts());
+            self.hidden_hosts.extend(lost.iter().map(Host::digest));
+            self.hidden_domains.extend(HostDigest::of_parents(&lost));
+        }
         self.hidden_hosts.truncate(MAX_NAMES);
+        self.hidden_domains.truncate(MAX_NAMES);
     }
 
     /// Normalises, redacts and shortens the texts, as they are written to disk.
@@ -396,9 +411,7 @@ impl Event {
             strip_injected(text);
             *text = clean(&without_escapes(text));
         }
-        if self.origin.unattended {
-            self.note_hidden_hosts();
-        }
+        let hosts = self.hosts();
         let (names, kind) = self.names_and_kind();
         names.for_each(redact_name);
         match kind {
@@ -406,6 +419,7 @@ impl Event {
             Kind::Tool { action, observation } => redact_step(action, observation, Some(MAX_STEP_TEXT_BYTES)),
             Kind::SessionStart | Kind::TurnEnd | Kind::SessionEnd | Kind::Compacted => {}
         }
+        self.note_hidden_hosts(hosts);
     }
 
     /// The names, and the prompt or the tool call with its output.

@@ -17,12 +17,12 @@ use super::{
     decisions::{ChangeIndex, DecisionIndex, Decisions, has_decisions},
     exception_index::ExceptionCache,
     fallback_cache::FallbackCache,
+    lesson_index::{LessonIndex, NamedHosts, RoutineVersions},
     local_pins::Pins,
     neighbor_cache::NeighborCache,
     package_banks::PackageBankIndex,
     path_index::{PathIndex, best_specificity},
     project_agents::ProjectAgents,
-    routine_index::RoutineIndex,
     routine_pauses::Pauses,
     rule_versions::RecordCache,
     run_places::RunPlaces,
@@ -39,7 +39,7 @@ use crate::{
         sanitize::{OperatorText, Strictness},
     },
     prompts::Templates,
-    scope::{HostKey, PATHS_TAG, PLACED_TAG, ToolFingerprints},
+    scope::{Host, HostDigest, HostKey, PATHS_TAG, PLACED_TAG, ToolFingerprints},
     scripts::Scripts,
     stats::run_ledger::RunLedger,
 };
@@ -75,7 +75,8 @@ pub(crate) struct Library {
     pub setups: Arc<AgentSetups>,
     pub places: Arc<RunPlaces>,
     pub scripts: Arc<Scripts>,
-    pub(super) routines: Arc<RoutineIndex>,
+    pub(super) routines: Arc<LessonIndex<RoutineVersions>>,
+    named_hosts: Arc<LessonIndex<NamedHosts>>,
     pub precedents: Arc<Precedents>,
     /// The setting `bank.share_results`.
     pub(super) shares_public_results: bool,
@@ -117,6 +118,7 @@ impl Library {
             places: Arc::default(),
             scripts: Arc::default(),
             routines: Arc::default(),
+            named_hosts: Arc::default(),
             precedents,
             shares_public_results: home.config().bank.share_results,
             extra_room: if has_wide_window { RULES_EXTRA_CHARS } else { 0 },
@@ -152,6 +154,11 @@ impl Library {
 
     pub fn host_key(&self, bank: &BankId) -> Option<HostKey> {
         HostKey::of(&self.bank_info(bank)?)
+    }
+
+    /// The host with this digest, if a part of a playbook names it.
+    pub fn named_host(&self, digest: &HostDigest) -> Option<Host> {
+        self.named_hosts.updated(&self.store, &self.catalogue).0.get(digest).cloned()
     }
 
     /// The task in the `prompt` of a run with these tags, without its agent's fixed text.

@@ -28,12 +28,12 @@ impl Library {
 
     /// The ids of all stored routines, which a search must leave out.
     pub fn routine_ids(&self) -> Vec<LessonId> {
-        self.routines.all(&self.store, &self.catalogue)
+        self.routines.updated(&self.store, &self.catalogue).0.values().flatten().copied().collect()
     }
 
     fn routines_called(&self, name: &str) -> Vec<Lesson> {
         let Some(version) = routine::version_in(name) else { return Vec::new() };
-        let ids = self.routines.with_version(&self.store, &self.catalogue, version);
+        let ids = self.routines.updated(&self.store, &self.catalogue).0.get(&version).cloned().unwrap_or_default();
         ids.iter().filter_map(|id| self.catalogue.lesson(id).ok()?).filter(|it| call_name(it) == name).collect()
     }
 }

@@ -280,7 +280,7 @@ impl Injector {
             failure: call.analysis.as_failure(),
             has_shell: event.tools.is_empty(),
         });
-        let hidden_hosts = &event.hidden_hosts;
+        let hidden_hosts = &[&event.hidden_hosts[..], &event.hidden_domains].concat();
         self.consult(
             draft,
             &mut advisor,

@@ -1,6 +1,6 @@
 //! The hosts that the runs of a call have visited.
 
-use super::input::JobInput;
+use super::{case::is_masked, input::JobInput};
 use crate::{learning::render::Transcript, scope::Host};
 
 /// The hosts that are kept of one call's runs, those with the most runs first.
@@ -64,5 +64,7 @@ fn visited(transcript: &Transcript) -> impl Iterator<Item = Host> {
         let action = if step.is_call() { step.action.as_str() } else { "" };
         Host::visited_by(action, &step.observation)
     });
-    Host::visited_by("", &transcript.task).into_iter().chain(of_steps).filter(|host| !host.must_be_hidden())
+    // The run's hidden hosts have what redaction has masked.
+    let is_named = |host: &Host| !host.must_be_hidden() && !is_masked(&host.to_string());
+    Host::visited_by("", &transcript.task).into_iter().chain(of_steps).filter(is_named)
 }

@@ -9,11 +9,7 @@ use folklore_store::{
 
 use super::{Runs, convert::to_run, lookup::redacted_classes};
 use crate::{
-    api::ApiResult,
-    privacy::sanitize::Redactions,
-    recall::results::TrialRun,
-    scope::{Host, HostDigest},
-    stats::errors::Source,
+    api::ApiResult, privacy::sanitize::Redactions, recall::results::TrialRun, scope::Host, stats::errors::Source,
 };
 
 impl Runs {
@@ -39,7 +35,8 @@ impl Runs {
         self.ingest.values.note_call(run, step)?;
         self.note_credentials(run, &given.action, &step.action)?;
         if let Some(info) = info {
-            let hidden = HostDigest::of_hidden(&Host::visited_by(&given.action, &given.observation));
+            let [before, after] = [given, step].map(|it| Host::visited_by(&it.action, &it.observation));
+            let hidden = Vec::from_iter(Host::lost(before, &after).iter().map(Host::digest));
             self.lesson_writer.note_hidden_hosts(run, &info.bank, &hidden);
         }
         Ok(())
