@@ -16,7 +16,7 @@ fn the_demo_tells_its_story_with_numbers() {
     }
     let (routines, rest) = story.split_once("2. Precedents").expect("the scene of the precedents");
     let (cut_off, healed) = routines.split_once("The links heal").expect("the heal");
-    for words in ["model is scripted", "turn 6: answers", "lines of its own", "Nobody grades", "north: refund_amount"] {
+    for words in ["model is scripted", "turn 6: answers", "lines of its own", "no grades", "north: refund_amount"] {
         assert!(cut_off.contains(words), "the cut does not tell of {words}");
     }
     for words in ["turn 1: script(return yield* refund_amount_", "turn 2: answers", "Tool calls rise"] {

@@ -122,8 +122,8 @@ pub(super) async fn learn_apart_and_share(
     say(&format!("\n{}", script_alone[0].transcript()));
     say(&format!(
         "\nMeanwhile north has done {RUNS_PER_SITE} tasks about refunds, and south {RUNS_PER_SITE} about deliveries. \
-         Nobody grades them. At each, a model called the writer reads the runs, and keeps their code as a routine. \
-         Agents read only its description:"
+         The runs have no grades. At each site, a model called the writer reads the runs, and keeps their code as a \
+         routine. Agents read only its description:"
     ));
     say("");
     for site in [&fleet.north, &fleet.south] {
