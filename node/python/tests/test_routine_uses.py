@@ -24,6 +24,14 @@ CODE = """function* count_repairs({ part }) {
   return `counted ${total}`;
 }"""
 MENDED_CODE = CODE.replace("{ total }", "{ repairs: total }")
+TOLERANT_CODE = """function* count_repairs({ part }) {
+  if (!part) return "counted nothing";
+  const [text] = yield [["run_query", { part }]];
+  const { total } = JSON.parse(text);
+  if (total !== undefined) return `counted ${total}`;
+  warn("run_query has no total");
+  return text;
+}"""
 FAILED_RUNS_TO_SUSPEND = 3
 
 
@@ -131,7 +139,34 @@ def test_a_run_counts_once_and_by_its_last_call(clerk: Clerk, routine: Version) 
     assert record(clerk.site, routine) == (2, 1, "active")
     clerk.work(needs_approval=("run_query",))
     assert record(clerk.site, routine) == (2, 1, "active")
-    assert counted_calls(clerk.site) == {"returned": 2, "failed": 6, "stopped": 1}
+    assert counted_calls(clerk.site) == {"returned": 2, "warned": 0, "failed": 6, "stopped": 1}
+
+
+def test_a_warning_fails_a_use_although_a_later_call_works(clerk: Clerk) -> None:
+    routine = teach(clerk.site, TOLERANT_CODE, DESCRIPTION)
+    clerk.work()
+    clerk.database.column = "repairs"
+    clerk.work({"part": "keels"}, {})
+    assert record(clerk.site, routine) == (2, 1, "active")
+    assert counted_calls(clerk.site) == {"returned": 2, "warned": 1, "failed": 0, "stopped": 0}
+
+
+def test_the_model_reads_a_routines_first_warnings_whatever_its_script_does(clerk: Clerk) -> None:
+    code = "function* complain() { for (const n of [1, 1, 2, 3, 4]) warn(`no\\nfield ${n}`); return 'partly'; }"
+    name = teach(clerk.site, code, DESCRIPTION).name
+    lines = [f"Warning from {name}, whose result may be incomplete: no field {n}" for n in (1, 2, 3)]
+    route = ScriptRoute.of_daemon(clerk.site.daemon)
+    returned = route.run(f"yield* {name}(); yield* {name}(); return 'fine'", lambda *_: "", [])
+    assert returned.splitlines()[1:] == [*lines, "fine"]
+    stopped = route.run(f"yield* {name}(); throw 'enough'", lambda *_: "", [])
+    assert stopped.splitlines()[1:] == ["The script stopped: enough", *lines]
+
+
+def test_a_routines_own_warn_is_no_warning(clerk: Clerk) -> None:
+    code = "function* count_repairs() { return warn(7); }\nconst warn = (count) => `counted ${count}`;"
+    routine = teach(clerk.site, code, DESCRIPTION)
+    clerk.work()
+    assert record(clerk.site, routine) == (1, 0, "active")
 
 
 def test_grades_and_uses_are_kept_apart(clerk: Clerk, routine: Version) -> None:
@@ -215,8 +250,8 @@ def writing(code: str, **fields: str) -> Json:
     return operation | {"text": DESCRIPTION, "code": code, "example": ""} | fields
 
 
-def learn_routine(fleet: Fleet, clerk: Clerk) -> str:
-    fleet.write = lambda prompt: [writing(CODE)] if is_about_playbook(prompt) else []
+def learn_routine(fleet: Fleet, clerk: Clerk, code: str = CODE) -> str:
+    fleet.write = lambda prompt: [writing(code)] if is_about_playbook(prompt) else []
     clerk.work()
     clerk.work()
     clerk.site.read_held_runs()
@@ -253,6 +288,22 @@ def test_a_renamed_field_suspends_a_routine_and_the_writer_mends_it(fleet: Fleet
     assert findings(clerk.site) == {}
     [rule] = clerk.site.post("handbook", project=PROJECT)["rules"]
     assert (rule["text"], rule["routine"]["uses"], rule["routine"]["failures"]) == (MENDED_CODE, 2, 0)
+
+
+def test_a_routine_that_warns_and_goes_on_is_mended_after_one_run(fleet: Fleet, clerk: Clerk) -> None:
+    outdated = learn_routine(fleet, clerk, TOLERANT_CODE)
+
+    def mend(prompt: str) -> list[Json]:
+        [label] = lessons_in(prompt)
+        return [writing(MENDED_CODE, action="replace", id=label)]
+
+    fleet.write = mend
+    clerk.database.column = "repairs"
+    assert clerk.work() == outdated
+    [prompt] = wait_for(lambda: clerk.site.prompts, "the writer's call")
+    assert "whose result may be incomplete: run_query has no total" in prompt
+    clerk.site.settle()
+    assert clerk.work() not in (None, outdated)
 
 
 def test_a_short_graded_run_is_read_for_the_playbook_if_its_routine_has_failed(fleet: Fleet, clerk: Clerk) -> None:

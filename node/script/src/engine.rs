@@ -10,7 +10,7 @@ use serde::Serialize;
 use serde_json::{Map, Value};
 
 use crate::{
-    MAX_CALLS, MAX_CALLS_BYTES, MAX_OUTPUT_BYTES, MAX_SILENCE,
+    MAX_CALLS, MAX_CALLS_BYTES, MAX_OUTPUT_BYTES, MAX_SILENCE, MAX_WARNINGS,
     messages::{self, Call, Program, Progress, Report},
     watchdog::Watchdog,
 };
@@ -45,6 +45,8 @@ pub struct RoutineUse {
     pub routine: usize,
     /// How it has ended.
     pub outcome: UseOutcome,
+    /// What it has passed to `warn`: the results whose format it did not know, although it went on.
+    pub warnings: Vec<String>,
 }
 
 /// How a call of a routine has ended.
@@ -124,6 +126,7 @@ impl Engine {
                 Report::RoutineBegan(routine) => self.begin_use(routine)?,
                 Report::RoutineReturned(routine) => self.end_use(routine, UseOutcome::Returned),
                 Report::RoutineThrew(routine, error) => self.end_use(routine, UseOutcome::Failed(error)),
+                Report::RoutineWarned(routine, text) => self.add_warning(routine, text),
                 Report::Yielded(json) => return self.checked_calls(&json).map(Progress::Calls),
             }
         }
@@ -156,14 +159,29 @@ impl Engine {
         if self.uses.len() == MAX_ROUTINE_USES {
             return Err(format!("it calls routines more than {MAX_ROUTINE_USES} times"));
         }
-        self.uses.push(RoutineUse { routine, outcome: UseOutcome::Open });
+        self.uses.push(RoutineUse { routine, outcome: UseOutcome::Open, warnings: Vec::new() });
         Ok(())
     }
 
     fn end_use(&mut self, routine: usize, outcome: UseOutcome) {
-        if let Some(open) = self.uses.iter_mut().rfind(|it| it.routine == routine && it.outcome == UseOutcome::Open) {
+        if let Some(open) = self.open_use(routine) {
             open.outcome = outcome;
         }
+    }
+
+    /// A loop over a list warns about each item, so repetitions and all but a routine's first warnings are dropped.
+    fn add_warning(&mut self, routine: usize, text: String) {
+        let earlier = Vec::from_iter(self.uses.iter().filter(|it| it.routine == routine).flat_map(|it| &it.warnings));
+        if earlier.len() < MAX_WARNINGS
+            && !earlier.contains(&&text)
+            && let Some(open) = self.open_use(routine)
+        {
+            open.warnings.push(text);
+        }
+    }
+
+    fn open_use(&mut self, routine: usize) -> Option<&mut RoutineUse> {
+        self.uses.iter_mut().rfind(|it| it.routine == routine && it.outcome == UseOutcome::Open)
     }
 }
 

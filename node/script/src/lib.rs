@@ -29,3 +29,5 @@ pub const MAX_CALLS: usize = 200;
 pub const MAX_CALLS_BYTES: usize = 4 << 20;
 /// The size of what a script returns, or of one round's calls as JSON.
 pub const MAX_OUTPUT_BYTES: usize = 256 << 10;
+/// The different warnings that are kept of one routine in one script.
+pub const MAX_WARNINGS: usize = 3;

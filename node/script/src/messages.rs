@@ -57,6 +57,7 @@ pub(crate) enum Report {
     RoutineBegan(usize),
     RoutineReturned(usize),
     RoutineThrew(usize, String),
+    RoutineWarned(usize, String),
 }
 
 pub(crate) fn send(output: &mut impl Write, message: &impl Serialize) -> io::Result<()> {

@@ -1,5 +1,5 @@
 // Evaluates to the functions by which `sandbox.rs` drives a script.
-(began, returned, threw) => {
+(began, returned, threw, warned) => {
   const GeneratorFunction = function* () {}.constructor;
   const { stringify } = JSON;
   const textOf = (value) => (typeof value === "string" ? value : (stringify(value) ?? "")).toWellFormed();
@@ -10,7 +10,9 @@
 
   return {
     define(position, callName, name, code) {
-      const routine = new Function(`${code}\n;return ${name};`)();
+      const warn = (text) => warned(position, String(text).toWellFormed());
+      // The inner function lets the code declare a `warn` of its own.
+      const routine = new Function("warn", `return (() => {${code}\n;return ${name};})();`)(warn);
       if (!(routine instanceof GeneratorFunction)) {
         throw new TypeError(`${name} is not a generator function`);
       }

@@ -18,12 +18,12 @@ use crate::{
 };
 
 const MAX_STACK_BYTES: usize = 512 << 10;
-const MAX_ERROR_CHARS: usize = 4_000;
+const MAX_ERROR_BYTES: usize = 4_000;
 
 /// Runs the one script that an [`Engine`](crate::Engine) sends to the standard input.
 pub fn serve() -> ExitCode {
     let ending = Watchdog::start(end_overdue).map_err(|error| error.to_string()).and_then(|watchdog| run(&watchdog));
-    report(&ending.unwrap_or_else(|reason| Report::Failed(shortened(&reason))));
+    report(&ending.unwrap_or_else(|reason| Report::Failed(bounded(reason))));
     ExitCode::SUCCESS
 }
 
@@ -40,8 +40,9 @@ fn report(report: &Report) {
     }
 }
 
-fn shortened(text: &str) -> String {
-    text.chars().take(MAX_ERROR_CHARS).collect()
+fn bounded(mut error: String) -> String {
+    error.truncate(error.floor_char_boundary(MAX_ERROR_BYTES));
+    error
 }
 
 /// Waits for the parent's next message, and starts the clock of a round.
@@ -95,10 +96,9 @@ fn run(watchdog: &Watchdog) -> Result<Report, String> {
 fn load_prelude<'js>(ctx: &Ctx<'js>) -> rquickjs::Result<Object<'js>> {
     let began = Function::new(ctx.clone(), |position| report(&Report::RoutineBegan(position)))?;
     let returned = Function::new(ctx.clone(), |position| report(&Report::RoutineReturned(position)))?;
-    let threw = Function::new(ctx.clone(), |position, error: String| {
-        report(&Report::RoutineThrew(position, shortened(&error)));
-    })?;
-    ctx.eval::<Function, _>(include_str!("prelude.js"))?.call((began, returned, threw))
+    let threw = Function::new(ctx.clone(), |position, error| report(&Report::RoutineThrew(position, bounded(error))))?;
+    let warned = Function::new(ctx.clone(), |position, text| report(&Report::RoutineWarned(position, bounded(text))))?;
+    ctx.eval::<Function, _>(include_str!("prelude.js"))?.call((began, returned, threw, warned))
 }
 
 /// Runs the script to its next `yield` or its end. Returns whether it has ended, and its value as text.

@@ -1,7 +1,7 @@
 //! Judges each version of a routine by its calls, and suspends one that keeps failing.
 //!
-//! A run that has called a routine is counted and published like a graded run, and passes if its last call returned.
-//! These results have [a key of their own](results_key), so nothing that reads a lesson's grades takes them for such.
+//! A run that has called a routine is counted and published like a graded run, and passes if its last call returned
+//! and none warned. These results have [a key of their own](results_key), so nothing that reads a lesson's grades takes them for such.
 //!
 //! A tool may be down, or broken at one site only. So a site's own latest runs outweigh the other sites', and a
 //! suspension is a circuit breaker: after a pause, the routine is offered until a run has tried it.
@@ -25,7 +25,7 @@ pub(crate) fn results_key(routine: &LessonId) -> LessonId {
     LessonId(blake3::derive_key("folklore 2026 results of a routine v1", &routine.0))
 }
 
-/// A routine whose last call in a run has failed.
+/// A routine that has warned in a run, or whose last call there has failed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct FailedRoutine {
     /// Its [`results_key`].

@@ -2,18 +2,33 @@
 
 use std::fmt::Write;
 
+use folklore_protocol::canonical::shorten;
 use folklore_script::Call;
+use folklore_store::run::one_line;
 
 use super::InnerCall;
 pub(crate) use crate::api::script_id_in;
 use crate::api::{ACCOUNT_AFTER_ID, ACCOUNT_START};
 
-const MAX_ARGUMENT_CHARS: usize = 300;
-const MAX_REASON_CHARS: usize = 4_000;
-const MAX_LAST_RESULTS_CHARS: usize = 40_000;
+const MAX_ARGUMENT_BYTES: usize = 300;
+const MAX_WARNING_BYTES: usize = 300;
+const MAX_REASON_BYTES: usize = 4_000;
+const MAX_LAST_RESULTS_BYTES: usize = 40_000;
+const STOPPED: &str = "\nThe script stopped: ";
 const MADE: &str = "\nThese calls were made, and have taken effect unless they failed:";
 const NOT_MADE: &str = "\nThese were next, and were not made:";
 const LAST_RESULTS: &str = "\nThe results of the last round:";
+
+/// What a routine has passed to `warn`.
+pub(super) struct Warning<'a> {
+    pub call_name: &'a str,
+    pub text: &'a str,
+}
+
+/// Whether `text` is the result of a script that did not return.
+pub(crate) fn is_stop(text: &str) -> bool {
+    script_id_in(text).is_some() && text.contains(STOPPED)
+}
 
 /// A script's result without its first line and its lists of calls, which name tools that no tool's result has named.
 pub(crate) fn without_account(text: &str) -> String {
@@ -26,13 +41,20 @@ pub(crate) fn without_account(text: &str) -> String {
     format!("{before}{reason}{}", lists.split_once(LAST_RESULTS).map_or("", |(_, results)| results))
 }
 
-pub(super) fn of_return(id: &str, made: &[InnerCall], text: &str) -> String {
-    format!("{}\n{text}", summary(id, made))
+pub(super) fn of_return(id: &str, made: &[InnerCall], warnings: &[Warning<'_>], text: &str) -> String {
+    format!("{}{}\n{text}", summary(id, made), warning_lines(warnings))
 }
 
 /// Says all that the model needs to go on without repeating a call.
-pub(super) fn of_stop(id: &str, made: &[InnerCall], not_made: &[Call], reason: &str) -> String {
-    let mut text = format!("{}\nThe script stopped: {}", summary(id, made), shortened(reason, MAX_REASON_CHARS));
+pub(super) fn of_stop(
+    id: &str,
+    made: &[InnerCall],
+    warnings: &[Warning<'_>],
+    not_made: &[Call],
+    reason: &str,
+) -> String {
+    let mut text = format!("{}{STOPPED}{}", summary(id, made), shorten(reason, MAX_REASON_BYTES));
+    text.push_str(&warning_lines(warnings));
     if !made.is_empty() {
         text.push_str(MADE);
     }
@@ -49,7 +71,7 @@ pub(super) fn of_stop(id: &str, made: &[InnerCall], not_made: &[Call], reason: &
     if let Some(last_round) = made.chunk_by(|one, next| one.round == next.round).next_back() {
         text.push_str(LAST_RESULTS);
         for inner in last_round {
-            let _ = write!(text, "\n{}", shortened(&inner.result.text, MAX_LAST_RESULTS_CHARS / last_round.len()));
+            let _ = write!(text, "\n{}", shorten(&inner.result.text, MAX_LAST_RESULTS_BYTES / last_round.len()));
         }
     }
     text
@@ -79,12 +101,15 @@ fn summary(id: &str, made: &[InnerCall]) -> String {
 
 fn describe(call: &Call) -> String {
     let arguments = serde_json::to_string(&call.arguments).expect("JSON can be serialised");
-    format!("{} {}", call.tool, shortened(&arguments, MAX_ARGUMENT_CHARS))
+    format!("{} {}", call.tool, shorten(&arguments, MAX_ARGUMENT_BYTES))
 }
 
-fn shortened(text: &str, max_chars: usize) -> String {
-    match text.char_indices().nth(max_chars) {
-        Some((end, _)) => format!("{} [cut]", &text[..end]),
-        None => text.to_owned(),
+/// Folklore adds these, so the model reads them even if its script discards what the routine has returned.
+fn warning_lines(warnings: &[Warning<'_>]) -> String {
+    let mut lines = String::new();
+    for Warning { call_name, text } in warnings {
+        let text = shorten(&one_line(text), MAX_WARNING_BYTES);
+        let _ = write!(lines, "\nWarning from {call_name}, whose result may be incomplete: {text}");
     }
+    lines
 }

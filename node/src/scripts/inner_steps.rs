@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use folklore_formats::steps;
 use folklore_protocol::{BankId, LessonId};
-use folklore_script::UseOutcome;
+use folklore_script::{RoutineUse, UseOutcome};
 use folklore_store::{
     run::Step,
     storage::{bank::Store, runs::log::RunId},
@@ -32,7 +32,29 @@ pub(crate) fn is_inner(step: &Step) -> bool {
 /// One call of a routine, and how it has ended.
 pub(crate) struct RoutineCall {
     pub routine: LessonId,
-    pub outcome: UseOutcome,
+    pub outcome: CallOutcome,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum CallOutcome {
+    Returned,
+    /// It has met a format that it does not know, however it went on.
+    Warned,
+    Failed,
+    /// Its script was stopped from outside.
+    Stopped,
+}
+
+impl RoutineCall {
+    pub(super) fn new(routine: LessonId, call: &RoutineUse) -> Self {
+        let outcome = match call.outcome {
+            _ if !call.warnings.is_empty() => CallOutcome::Warned,
+            UseOutcome::Returned => CallOutcome::Returned,
+            UseOutcome::Failed(_) => CallOutcome::Failed,
+            UseOutcome::Open => CallOutcome::Stopped,
+        };
+        Self { routine, outcome }
+    }
 }
 
 struct EndedScript {

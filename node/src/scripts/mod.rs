@@ -13,7 +13,7 @@ use std::{
 };
 
 use folklore_protocol::{BankId, Lesson, LessonId};
-use folklore_script::{Call, Engine, Program, Progress, Routine};
+use folklore_script::{Call, Engine, Program, Progress, Routine, RoutineUse};
 use folklore_store::{
     run::{Step, elide},
     storage::bank::Store,
@@ -22,8 +22,11 @@ use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_util::sync::CancellationToken;
 
-use self::inner_steps::{InnerSteps, RoutineCall};
 pub(crate) use self::processes::{ENGINE_ARGUMENT, Processes};
+use self::{
+    account::Warning,
+    inner_steps::{InnerSteps, RoutineCall},
+};
 pub(crate) use crate::api::SCRIPT_TOOL;
 use crate::{
     activity::Pacer,
@@ -68,19 +71,39 @@ pub(crate) struct InnerCall {
     pub result: ScriptResult,
 }
 
+struct NamedRoutine {
+    id: LessonId,
+    call_name: String,
+}
+
 struct Script {
     id: String,
     /// The only bank that its caller can see, if there is one.
     owner: Option<BankId>,
     engine: Engine,
     /// In the order of the program.
-    routines: Vec<LessonId>,
+    routines: Vec<NamedRoutine>,
     round: usize,
     /// The calls of this round.
     asked: Vec<Call>,
     asked_at: Instant,
     made: Vec<InnerCall>,
     _slot: OwnedSemaphorePermit,
+}
+
+impl Script {
+    /// Each call of a routine, with that routine. The engine has checked the positions.
+    fn uses(&self) -> impl Iterator<Item = (&NamedRoutine, &RoutineUse)> {
+        self.engine.uses().iter().map(|it| (&self.routines[it.routine], it))
+    }
+
+    fn warnings(&self) -> Vec<Warning<'_>> {
+        let mut warnings = Vec::new();
+        for (routine, call) in self.uses() {
+            warnings.extend(call.warnings.iter().map(|text| Warning { call_name: &routine.call_name, text }));
+        }
+        warnings
+    }
 }
 
 impl Scripts {
@@ -103,7 +126,10 @@ impl Scripts {
             id,
             owner,
             engine,
-            routines: routines.iter().map(Lesson::id).collect(),
+            routines: routines
+                .iter()
+                .map(|it| NamedRoutine { id: it.id(), call_name: routine::call_name(it) })
+                .collect(),
             round: 0,
             asked: Vec::new(),
             asked_at: Instant::now(),
@@ -125,7 +151,7 @@ impl Scripts {
     /// Ends a script before its first call, and tells the model why.
     pub fn refuse(&self, reason: &str) -> ApiResult<ScriptResponse> {
         let id = new_id()?;
-        let text = Some(account::of_stop(&id, &[], &[], reason));
+        let text = Some(account::of_stop(&id, &[], &[], &[], reason));
         Ok(ScriptResponse { script: id, round: 0, calls: Vec::new(), text })
     }
 
@@ -204,18 +230,16 @@ impl Scripts {
 
     /// Ends a script's process, and keeps its calls for its run.
     fn end(&self, script: Script) {
-        let mut routine_calls = Vec::new();
-        for call in script.engine.uses() {
-            // The engine has checked the position.
-            routine_calls.push(RoutineCall { routine: script.routines[call.routine], outcome: call.outcome.clone() });
-        }
+        let routine_calls = script.uses().map(|(routine, call)| RoutineCall::new(routine.id, call)).collect();
         self.inner_steps.keep(script.id, script.owner, script.made, routine_calls);
     }
 
     fn respond(&self, mut script: Script, progress: Progress) -> ScriptResponse {
         let text = match progress {
-            Progress::Returned(text) => account::of_return(&script.id, &script.made, &text),
-            Progress::Failed(reason) => account::of_stop(&script.id, &script.made, &script.asked, &reason),
+            Progress::Returned(text) => account::of_return(&script.id, &script.made, &script.warnings(), &text),
+            Progress::Failed(reason) => {
+                account::of_stop(&script.id, &script.made, &script.warnings(), &script.asked, &reason)
+            }
             Progress::Calls(calls) => {
                 script.round += 1;
                 script.asked.clone_from(&calls);

@@ -2,28 +2,35 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use folklore_script::UseOutcome;
+use crate::scripts::inner_steps::CallOutcome;
 
 #[derive(Default)]
 pub(crate) struct RoutineCalls {
     returned: AtomicU64,
+    warned: AtomicU64,
     failed: AtomicU64,
     stopped: AtomicU64,
 }
 
 impl RoutineCalls {
-    pub fn count(&self, outcome: &UseOutcome) {
+    pub fn count(&self, outcome: CallOutcome) {
         let counter = match outcome {
-            UseOutcome::Returned => &self.returned,
-            UseOutcome::Failed(_) => &self.failed,
-            UseOutcome::Open => &self.stopped,
+            CallOutcome::Returned => &self.returned,
+            CallOutcome::Warned => &self.warned,
+            CallOutcome::Failed => &self.failed,
+            CallOutcome::Stopped => &self.stopped,
         };
         counter.fetch_add(1, Ordering::Relaxed);
     }
 
     /// Each outcome's label and count.
-    pub fn read(&self) -> [(&'static str, u64); 3] {
-        let counters = [("returned", &self.returned), ("failed", &self.failed), ("stopped", &self.stopped)];
+    pub fn read(&self) -> [(&'static str, u64); 4] {
+        let counters = [
+            ("returned", &self.returned),
+            ("warned", &self.warned),
+            ("failed", &self.failed),
+            ("stopped", &self.stopped),
+        ];
         counters.map(|(outcome, counter)| (outcome, counter.load(Ordering::Relaxed)))
     }
 }

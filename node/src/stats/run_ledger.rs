@@ -2,7 +2,7 @@
 //!
 //! A run has one row, so it counts once however often it is ended or relabelled. The totals for each lesson follow from
 //! the rows. Old rows are folded into a base, after which their runs can no longer be relabelled. Each routine that a run
-//! has called has a further row, whose outcome is that of the last call.
+//! has called has a further row, whose outcome is that of the last call, unless a call has warned.
 
 pub(super) mod encoding;
 mod recovery;
@@ -112,6 +112,9 @@ struct Row {
     /// Whether the run's latest model call has failed. Its outcome then says nothing about its lessons.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_unanswered: bool,
+    /// Whether the routine of this row has warned. No later call then makes its use a pass.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    has_warned: bool,
     /// Orders the rows by their first outcome, or else by their end.
     #[serde(default)]
     serial: u64,
@@ -126,6 +129,7 @@ impl Row {
             grade: None,
             digest: None,
             is_unanswered: false,
+            has_warned: false,
             serial: 0,
         }
     }
@@ -136,6 +140,7 @@ impl Row {
 
     /// Ends the run. An outcome is never replaced by none.
     fn set_outcome(&mut self, outcome: Outcome, next_serial: u64) {
+        let outcome = if self.has_warned { Outcome::Failure } else { outcome };
         let grade = if self.is_unanswered { Grade::Ungraded } else { Grade::of(outcome) };
         if grade == Grade::Ungraded && self.grade.is_some() {
             return;
@@ -277,6 +282,13 @@ impl RunLedger {
             return Ok(());
         }
         state.put(Row { is_unanswered, ..row }, Vec::new()).map(drop)
+    }
+
+    /// Makes each further outcome under a run's [key for a routine](RunKey::for_routine) count as a failure.
+    pub fn set_warned(&self, run: &RunKey) -> Result<(), FileError> {
+        let mut state = self.0.lock();
+        let row = state.table.row(&run.id).cloned().unwrap_or_else(|| Row::new(run));
+        state.put(Row { has_warned: true, ..row }, Vec::new()).map(drop)
     }
 
     pub fn is_unanswered(&self, run: &RunKey) -> bool {

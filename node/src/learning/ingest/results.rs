@@ -8,13 +8,13 @@ use folklore_protocol::{
     BankId, LessonId, Outcome, RunDigest,
     results::{LessonResults, is_graded_run_due, is_ungraded_run_due},
 };
-use folklore_script::UseOutcome;
 use folklore_store::{run::Run, storage::runs::RunRow};
 
 use super::{Ingest, IngestError, error::Result};
 use crate::{
     api::ApiResult,
     recall::{results::BankView, routine_record::results_key},
+    scripts::inner_steps::CallOutcome,
     stats::run_ledger::{BankLesson, Counted, RunKey},
 };
 
@@ -51,18 +51,16 @@ impl Results<'_> {
     /// Counts the routines that a script has called, if `result` is that of a script. The step is recorded even if this
     /// fails.
     pub fn count_script(&self, run: &RunKey, bank: &BankId, result: &str) {
-        let mut last_outcomes = BTreeMap::new();
+        let mut outcomes = BTreeMap::new();
         for call in self.ingest.library.scripts.inner_steps.take_routine_calls(result, self.ingest.store(), bank) {
-            self.ingest.usage().routine_calls.count(&call.outcome);
-            last_outcomes.insert(call.routine, call.outcome);
+            self.ingest.usage().routine_calls.count(call.outcome);
+            if outcomes.get(&call.routine) != Some(&CallOutcome::Warned) {
+                outcomes.insert(call.routine, call.outcome);
+            }
         }
-        for (id, last) in last_outcomes {
-            let outcome = match last {
-                UseOutcome::Returned => Outcome::Success,
-                UseOutcome::Failed(_) => Outcome::Failure,
-                UseOutcome::Open => continue,
-            };
-            if let Some(routine) = self.with_banks(bank, &[id]).first()
+        for (id, outcome) in outcomes {
+            if outcome != CallOutcome::Stopped
+                && let Some(routine) = self.with_banks(bank, &[id]).first()
                 && let Err(error) = self.count_routine(run, routine, outcome)
             {
                 tracing::warn!(%error, routine = %id, "cannot count or publish the use of a routine");
@@ -71,7 +69,9 @@ impl Results<'_> {
     }
 
     /// Durably counts how a run's latest call of a routine has ended, in place of any earlier call in that run.
-    fn count_routine(&self, run: &RunKey, (bank, routine): &BankLesson, outcome: Outcome) -> ApiResult<()> {
+    ///
+    /// An error may be the model's, which a later call corrects. A warning is about the routine, so it stands.
+    fn count_routine(&self, run: &RunKey, (bank, routine): &BankLesson, call: CallOutcome) -> ApiResult<()> {
         let library = &self.ingest.library;
         if !library.may_count(run, routine) {
             return Ok(());
@@ -79,7 +79,12 @@ impl Results<'_> {
         let results = (*bank, results_key(routine));
         let was_failing = library.fails_here(&results);
         let published = |lesson: &BankLesson| self.published(lesson);
-        let counted = library.ledger.end(&run.for_routine(routine), &[results], outcome, None, published)?;
+        let key = run.for_routine(routine);
+        if call == CallOutcome::Warned {
+            library.ledger.set_warned(&key)?;
+        }
+        let outcome = if call == CallOutcome::Returned { Outcome::Success } else { Outcome::Failure };
+        let counted = library.ledger.end(&key, &[results], outcome, None, published)?;
         if library.fails_here(&results) == was_failing {
             self.publish_due(&counted);
         } else {

@@ -37,7 +37,7 @@ struct RecordedRun<'a> {
     next: usize,
 }
 
-/// Why a routine does not load, or fails on its example. The replay ends without a verdict where the records do.
+/// Why a routine does not load, or fails or warns on its example. The replay ends without a verdict where the records do.
 pub(super) fn failure(mut engine: Engine, input: &JobInput, note: &Note) -> Option<String> {
     let routine = Routine { call_name: CALL_NAME.into(), name: note.title.clone(), code: note.text.clone() };
     let mut program = Program { routines: vec![routine], ..Program::default() };
@@ -54,6 +54,9 @@ pub(super) fn failure(mut engine: Engine, input: &JobInput, note: &Note) -> Opti
     let mut progress = engine.start(&program);
     let mut last_tools = BTreeSet::new();
     loop {
+        if let Some(warning) = engine.uses().iter().flat_map(|it| &it.warnings).next() {
+            return Some(describe(&format!("warn: {warning}"), &last_tools));
+        }
         match progress {
             Progress::Returned(_) => return None,
             Progress::Failed(reason) => return Some(describe(&reason, &last_tools)),

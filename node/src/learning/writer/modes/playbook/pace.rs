@@ -9,7 +9,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use super::{
     RUNS_OF_CALL,
-    signals::{Kind, failed_grade},
+    signals::{Kind, failed_grade, stopped_script},
 };
 use crate::{
     learning::writer::evidence::{EvidenceEntry, MAX_HOLD_MS},
@@ -31,6 +31,10 @@ const SURGE_ERRORS: usize = 3;
 const RUNS_BEFORE_SURGE: usize = 32;
 /// A rare error is in one of so many runs at most.
 const RARE_RUNS: usize = 16;
+/// Scripts often stop for the model's own mistakes, so it takes a series of such runs to show a change. Before that, one
+/// of [`UNCOMMON_RUNS`] may have had a stop.
+const SERIES_OF_STOPS: usize = 3;
+const UNCOMMON_RUNS: usize = 4;
 /// Where new signals keep coming, as with a caller's name in each error, one must recur more often to be a change.
 const NEW_SIGNALS_PER_OCCURRENCE: usize = 4;
 const RECENT_RUNS: usize = 128;
@@ -120,6 +124,14 @@ impl<'r, 'a> History<'r, 'a> {
         before.len() >= RUNS_OF_CALL && known_errors.any(surges)
     }
 
+    /// Whether a script has stopped in each of the latest runs, which was uncommon in those that the writer has read.
+    fn shows_series_of_stops(&self, run: PacedRun<'_>) -> bool {
+        let stop = stopped_script();
+        let series = self.unread().iter().chain([&run]).rev().take_while(|it| it.signals.contains(&stop)).count();
+        let read = &self.all[self.read.saturating_sub(RUNS_BEFORE_SURGE)..self.read];
+        series >= SERIES_OF_STOPS && UNCOMMON_RUNS * count(read, &stop) <= read.len()
+    }
+
     /// How long a signal that the writer does not know waits. Each further one of its kind waits for more runs.
     fn pause_for_new(&self, kind: Kind) -> Duration {
         let earlier = self.firsts(kind, self.all.len().saturating_sub(RECENT_RUNS));
@@ -135,7 +147,7 @@ pub(super) fn hold_ms(run: PacedRun<'_>, before: &[PacedRun<'_>]) -> Option<u64>
     let due = if read < FIRST_CALL_RUNS { FIRST_CALL_RUNS } else { read.clamp(RUNS_OF_CALL, MAX_RUNS_BETWEEN_CALLS) };
     let has_changed = Kind::RECURRING.iter().any(|kind| history.shows_change(run, *kind))
         || history.unknown(run, Kind::Suspension).next().is_some();
-    if unread >= due || has_changed || history.shows_surge(run) {
+    if unread >= due || has_changed || history.shows_surge(run) || history.shows_series_of_stops(run) {
         return Some(0);
     }
     let mut pause = doubled(ROUTINE_PAUSE, read / RUNS_PER_DOUBLING);

@@ -9,9 +9,12 @@ use folklore_fixes::failure;
 use folklore_protocol::Outcome;
 use folklore_store::run::Step;
 
-use crate::learning::{
-    obstacle::{has_obstacle, is_bare_message, is_refusal},
-    writer::{input::JobInput, short_hash},
+use crate::{
+    learning::{
+        obstacle::{has_obstacle, is_bare_message, is_refusal},
+        writer::{input::JobInput, short_hash},
+    },
+    scripts::account,
 };
 
 /// So many equal calls with equal results are a loop.
@@ -62,6 +65,12 @@ pub(super) fn failed_grade() -> String {
     Kind::Error.signal("the grade")
 }
 
+/// The signal of a run in which any script has not returned. A renamed button stops scripts with other words in each
+/// task, and fails no routine, because the model's next script works.
+pub(super) fn stopped_script() -> String {
+    Kind::Error.signal("a stopped script")
+}
+
 /// `tools` has all definitions that the run was offered.
 pub(super) fn of(run: &JobInput, tools: &BTreeMap<String, String>) -> Vec<String> {
     let steps = &run.transcript.steps;
@@ -83,6 +92,9 @@ pub(super) fn of(run: &JobInput, tools: &BTreeMap<String, String>) -> Vec<String
         }
     }
     let mut signals = Vec::from_iter(signals.into_iter().take(MAX_SIGNALS));
+    if steps.iter().any(|step| account::is_stop(&step.observation)) {
+        signals.push(stopped_script());
+    }
     if matches!(run.grade.outcome, Outcome::Failure | Outcome::Partial) {
         signals.push(failed_grade());
     }

@@ -60,6 +60,21 @@ fn a_routine_gets_a_call_at_its_first_failure_and_at_its_suspension() {
     assert_eq!(calls(400, signals)[5..], [208, 300, 352]);
 }
 
+fn stop_if(has_stopped: bool) -> Vec<String> {
+    if has_stopped { vec![stopped_script()] } else { Vec::new() }
+}
+
+#[test]
+fn scripts_that_begin_to_stop_in_every_run_get_a_few_calls() {
+    let calls = calls(400, |run| stop_if(run % 8 == 0 || run > 300));
+    assert_eq!(Vec::from_iter(calls.into_iter().filter(|run| *run > 270)), [303, 306]);
+}
+
+#[test]
+fn scripts_that_have_always_stopped_buy_no_call() {
+    assert_eq!(calls(400, |_| stop_if(true)), calls(400, |_| error_if(true, "503")));
+}
+
 #[test]
 fn changed_tools_are_read_at_their_second_run() {
     let calls = calls(400, |run| vec![Kind::Tools.signal(if run < 300 { "old" } else { "new" })]);
