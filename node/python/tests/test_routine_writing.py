@@ -135,6 +135,7 @@ FAULTS: dict[str, tuple[Json, str]] = {
     "unused tool": ({"code": with_line('const tool = "describe_table";')}, 'the tool "describe_table"'),
     "host": ({"code": with_line('const to = "https://totals.example.net/";')}, "the host totals.example.net"),
     "wrong format": ({"code": COUNT_CODE.replace("[0][0]", ".rows.length")}, "recorded result of run_query"),
+    "warning": ({"code": with_line('warn("no rows");')}, 'recorded result of run_query: "warn: no rows'),
     "endless loop": ({"code": with_line("for (;;);")}, "computed for more than"),
     "example": ({"example": "anchors"}, "must be a JSON object"),
     "secret": ({"code": with_line('const password = "Zq7vK2mXp9wLr4Tb";')}, "secret"),
@@ -295,3 +296,20 @@ def test_three_sites_merge_text_and_routines_in_one_call_and_keep_code_by_its_id
         assert (merged["task"], merged["content"]) == (COUNT_DESCRIPTION, codes[1])
         assert outcome(site, Version(merged["id"])).endswith("counted 7")
     assert sum("(to merge)" in prompt for site in sites for prompt in site.prompts) == 1
+
+
+@pytest.mark.parametrize(
+    ("agent", "size"), [(SCRIPTING_CLERK, "one task gets may have 3000"), (CLERK, "may have 6000")]
+)
+def test_text_is_written_and_merged_shorter_beside_routines(fleet: Fleet, agent: Agent, size: str) -> None:
+    sites = [fleet.add_site(), fleet.add_site()]
+    fleet.split(*([site] for site in sites))
+    answers = [[lesson(TABLES, "Ask the north office."), routine()], [lesson(TABLES, "Ask the south office.")]]
+    for site, answer in zip(sites, answers, strict=True):
+        with yard_at(site) as yard:
+            Desk(fleet, site, yard).write(answer, agent=agent)
+        assert size in site.prompts[0]
+    fleet.heal()
+    [merge] = wait_for(lambda: [it for site in sites for it in site.prompts if "(to merge)" in it], "the merge")
+    assert size in merge
+    assert "function*" not in merge

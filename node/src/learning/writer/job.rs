@@ -183,7 +183,7 @@ impl LessonWriter {
         let committer = self.committer(mode);
         let mut input = self.with_labels(support::with_earlier_lessons(&self.ingest, input)?);
         committer.note_redaction(&mut input);
-        input.job.keeps_routines = self.known.keeps_routines(&input.source);
+        self.known.note_routines(&mut input);
         let known = self.known.with_holders(mode.lessons, &input);
         let removed = mode.lessons.removed(&self.known, &input)?;
         let Mode { prompts, checks, .. } = *mode;
@@ -194,7 +194,7 @@ impl LessonWriter {
     pub fn preview(&self, mut input: JobInput) -> Reflection {
         let mode = self.mode_of(&input);
         self.committer(mode).note_redaction(&mut input);
-        input.job.keeps_routines = self.known.keeps_routines(&input.source);
+        self.known.note_routines(&mut input);
         let known = self.known.choose(mode.lessons, &input, &RemoteHits::default());
         let removed = mode.lessons.removed(&self.known, &input).unwrap_or_else(|error| {
             tracing::warn!(%error, "the preview lacks the rules that people have removed");

@@ -46,6 +46,8 @@ pub(crate) struct JobContext {
     pub judges_words: bool,
     /// Whether the model is shown routines, and may write them.
     pub keeps_routines: bool,
+    /// Whether the job's agent works with routines. That also holds in a merge of its texts alone.
+    pub has_routines: bool,
 }
 
 /// Names a kept run's grade, and its job.

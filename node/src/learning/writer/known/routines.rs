@@ -1,21 +1,33 @@
 //! Decides which jobs are about routines. No other prompt has any.
 
 use folklore_protocol::LessonDraft;
+use folklore_store::example::agent::may_be_same;
 
 use super::KnownLessons;
 use crate::{
     learning::{
         run_log::source::{Inquiry, Source},
-        writer::reflection::KnownRoutine,
+        writer::{input::JobInput, reflection::KnownRoutine},
     },
     privacy::sanitize::{redacted, routine::is_routine},
     recall::Candidate,
-    scripts::routine::call_name,
+    scripts::routine::{ROUTINE_TAG, call_name},
 };
 
 impl KnownLessons {
+    pub fn note_routines(&self, input: &mut JobInput) {
+        let source = &input.source;
+        input.job.keeps_routines = self.keeps_routines(source);
+        input.job.has_routines = input.job.keeps_routines || (source.is_merge() && self.has_routines(source));
+    }
+
+    fn has_routines(&self, source: &Source) -> bool {
+        let tags = Vec::from_iter(source.projects.first().map(String::as_str).into_iter().chain([ROUTINE_TAG]));
+        self.rules(&source.bank, &tags).iter().any(|it| may_be_same(&source.work, &it.lesson.tags))
+    }
+
     /// Whether a job's runs were offered the script tool, or the job was queued for a routine.
-    pub fn keeps_routines(&self, source: &Source) -> bool {
+    fn keeps_routines(&self, source: &Source) -> bool {
         let asked = source.inquiry.as_ref().map_or(&[][..], Inquiry::lessons);
         let mut asked = asked.iter().filter_map(|id| self.ingest.catalogue().lesson(id).ok()?);
         source.tool_fingerprints.has_script_tool()

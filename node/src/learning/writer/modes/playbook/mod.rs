@@ -20,6 +20,8 @@ use super::{Mode, rules};
 
 /// The characters of all lessons of one [place](crate::scope::Place). An agent pays for them in each request.
 pub(crate) const MAX_CHARS: usize = 6_000;
+/// The size that a writer aims at where routines do much of what the text would describe.
+const CHARS_BESIDE_ROUTINES: usize = 3_000;
 /// The characters of the code of one place's routines.
 const MAX_CODE_CHARS: usize = 8_000;
 /// The new runs that a call reads if they are long, and the bytes that it then has for each.

@@ -6,18 +6,23 @@ use folklore_models::chat::Prompt;
 use folklore_protocol::Outcome;
 
 use super::{
-    MAX_CHARS, MAX_CODE_CHARS, Playbook, RUN_BYTES, lessons::has_grades, places, room::text_size,
-    routines::called_tools, runs::EARLIER_RUNS,
+    CHARS_BESIDE_ROUTINES, MAX_CHARS, MAX_CODE_CHARS, Playbook, RUN_BYTES, lessons::has_grades, places,
+    room::text_size, routines::called_tools, runs::EARLIER_RUNS,
 };
-use crate::learning::{
-    render::{PromptBudget, TurnLimits, TurnWriter, Turns, WHOLE, quoted, shortened},
-    run_log::source::Inquiry,
-    writer::{
-        input::JobInput,
-        job_context::ShownRun,
-        reflection::{INSTRUCTIONS_BYTES, KnownLesson, Prompts, Reflection, Sections, removed, runs::describe_grade},
-        visits::Visits,
+use crate::{
+    learning::{
+        render::{PromptBudget, TurnLimits, TurnWriter, Turns, WHOLE, quoted, shortened},
+        run_log::source::Inquiry,
+        writer::{
+            input::JobInput,
+            job_context::ShownRun,
+            reflection::{
+                INSTRUCTIONS_BYTES, KnownLesson, Prompts, Reflection, Sections, removed, runs::describe_grade,
+            },
+            visits::Visits,
+        },
     },
+    scope::Place,
 };
 
 /// Even one or two runs may have this room.
@@ -197,11 +202,21 @@ fn sizes(shown: &Reflection) -> String {
         let each = Vec::from_iter(sizes.iter().map(|(label, size)| format!("{size} for {label}")));
         text += &format!(": {}", each.join("; "));
     }
-    format!(
-        "{text}. After your changes, those of one place may have {MAX_CHARS} together, which is about {} words. The other \
-         fields of your answer do not count.\n",
-        MAX_CHARS / CHARS_PER_WORD
-    )
+    let has_routines = shown.input.job.has_routines;
+    let (texts, size) =
+        if has_routines { ("that one task gets", CHARS_BESIDE_ROUTINES) } else { ("of one place", MAX_CHARS) };
+    text += &format!(
+        ". After your changes, those {texts} may have {size} together, which is about {} words. The other fields of your \
+         answer do not count.\n",
+        size / CHARS_PER_WORD
+    );
+    if has_routines {
+        text += prompt!("text_beside_routines");
+        if !shown.input.source.is_merge() && shown.known.iter().any(|it| it.place != Place::Agent) {
+            text += prompt!("shared_beside_routines");
+        }
+    }
+    text
 }
 
 /// The limits on routines that depend on the runs. Empty unless the job keeps any.
