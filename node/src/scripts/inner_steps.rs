@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use folklore_formats::steps;
 use folklore_protocol::{BankId, LessonId};
-use folklore_script::{RoutineUse, UseOutcome};
 use folklore_store::{
     run::Step,
     storage::{bank::Store, runs::log::RunId},
@@ -13,7 +12,7 @@ use parking_lot::Mutex;
 use serde_json::Value;
 
 use super::{InnerCall, account::script_id_in, recent::Recent};
-use crate::{banks::shards::is_within, scope::Host};
+use crate::{banks::shards::is_within, scope::Host, stats::routine_calls::CallOutcome};
 
 /// The `think` of a call that a script has made. A [`Step`] cannot gain a field, because its encoding defines digests.
 pub(crate) const INNER_MARK: &str = "[called by the script]";
@@ -33,28 +32,6 @@ pub(crate) fn is_inner(step: &Step) -> bool {
 pub(crate) struct RoutineCall {
     pub routine: LessonId,
     pub outcome: CallOutcome,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum CallOutcome {
-    Returned,
-    /// It has met a format that it does not know, however it went on.
-    Warned,
-    Failed,
-    /// Its script was stopped from outside.
-    Stopped,
-}
-
-impl RoutineCall {
-    pub(super) fn new(routine: LessonId, call: &RoutineUse) -> Self {
-        let outcome = match call.outcome {
-            _ if !call.warnings.is_empty() => CallOutcome::Warned,
-            UseOutcome::Returned => CallOutcome::Returned,
-            UseOutcome::Failed(_) => CallOutcome::Failed,
-            UseOutcome::Open => CallOutcome::Stopped,
-        };
-        Self { routine, outcome }
-    }
 }
 
 struct EndedScript {

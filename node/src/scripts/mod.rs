@@ -32,6 +32,7 @@ use crate::{
     activity::Pacer,
     api::{ApiError, ApiResult, SCRIPT_ID_LETTERS, ScriptCall, ScriptResponse, ScriptResult},
     banks::shards::is_within,
+    stats::routine_calls::CallOutcome,
     timing,
 };
 
@@ -230,7 +231,10 @@ impl Scripts {
 
     /// Ends a script's process, and keeps its calls for its run.
     fn end(&self, script: Script) {
-        let routine_calls = script.uses().map(|(routine, call)| RoutineCall::new(routine.id, call)).collect();
+        let mut routine_calls = Vec::new();
+        for (routine, call) in script.uses() {
+            routine_calls.push(RoutineCall { routine: routine.id, outcome: CallOutcome::of(call) });
+        }
         self.inner_steps.keep(script.id, script.owner, script.made, routine_calls);
     }
 

@@ -12,7 +12,7 @@ pub(crate) mod errors;
 pub(crate) mod given_counts;
 pub(crate) mod line_log;
 pub mod metrics;
-mod routine_calls;
+pub(crate) mod routine_calls;
 pub(crate) mod run_ledger;
 mod token_counters;
 pub(crate) mod turn_files;

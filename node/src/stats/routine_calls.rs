@@ -2,7 +2,29 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use crate::scripts::inner_steps::CallOutcome;
+use folklore_script::{RoutineUse, UseOutcome};
+
+/// How one call of a routine counts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum CallOutcome {
+    Returned,
+    /// It has met a format that it does not know, however it went on.
+    Warned,
+    Failed,
+    /// Its script was stopped from outside.
+    Stopped,
+}
+
+impl CallOutcome {
+    pub fn of(call: &RoutineUse) -> Self {
+        match call.outcome {
+            _ if !call.warnings.is_empty() => Self::Warned,
+            UseOutcome::Returned => Self::Returned,
+            UseOutcome::Failed(_) => Self::Failed,
+            UseOutcome::Open => Self::Stopped,
+        }
+    }
+}
 
 #[derive(Default)]
 pub(crate) struct RoutineCalls {

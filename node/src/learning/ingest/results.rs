@@ -14,8 +14,10 @@ use super::{Ingest, IngestError, error::Result};
 use crate::{
     api::ApiResult,
     recall::{results::BankView, routine_record::results_key},
-    scripts::inner_steps::CallOutcome,
-    stats::run_ledger::{BankLesson, Counted, RunKey},
+    stats::{
+        routine_calls::CallOutcome,
+        run_ledger::{BankLesson, Counted, RunKey},
+    },
 };
 
 /// This node's counts of runs for their lessons.

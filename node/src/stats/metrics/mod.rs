@@ -448,7 +448,7 @@ mod tests {
             ("folklore_bodies_received_total{kind=\"duplicate\"}", Box::new(|| m.pushed_body(true))),
             ("folklore_added_tokens_total", Box::new(move || m.usage.sent_to_model(bank, 40))),
             ("folklore_routine_calls_total{outcome=\"returned\"}", {
-                Box::new(|| m.usage.routine_calls.count(crate::scripts::inner_steps::CallOutcome::Returned))
+                Box::new(|| m.usage.routine_calls.count(crate::stats::routine_calls::CallOutcome::Returned))
             }),
             ("folklore_sessions_total", Box::new(|| m.session())),
             ("folklore_sessions_ended_total{kind=\"circuit-ended\"}", Box::new(|| m.session_ended("circuit-ended"))),
