@@ -117,6 +117,9 @@ class Fleet:
         self.general_words: list[str] = []
         # Its answer when it is asked whether a result has ordered some lines. By default, it ignores the question.
         self.judge: Callable[[str], Json] = lambda _: {}
+        # Its edits of a doubtful routine, and the prompts that have asked for some.
+        self.edits: list[Json] = []
+        self.doubts: list[str] = []
         self.may_answer = threading.Event()
         self.may_answer.set()
         upstream.respond = self.respond
@@ -134,6 +137,9 @@ class Fleet:
             answer = json.dumps({"terms": self.general_words})
         elif "\nNOTE 1\n" in prompt:
             answer = json.dumps(self.judge(prompt))
+        elif "\nTHE DOUBT\n" in prompt:
+            self.doubts.append(prompt)
+            answer = json.dumps({"edits": self.edits})
         text = (
             answer
             if isinstance(answer, str)

@@ -165,7 +165,7 @@ def test_a_routine_that_fails_twice_is_left_out_and_the_text_stays(desk: Desk) -
 def test_a_replay_ends_without_a_verdict_where_the_records_do(desk: Desk, part: str, result: str) -> None:
     code = with_line('throw new Error("unreadable");')
     desk.write([routine(code, example=json.dumps({"part": part}))], turns=counting("oars", result))
-    assert (desk.codes(), desk.objections) == ([code], [])
+    assert (desk.codes(), desk.objections, desk.fleet.doubts) == ([code], [], [])
 
 
 def test_an_acknowledgement_from_the_middle_of_a_turn_fails_no_routine(desk: Desk) -> None:
@@ -216,7 +216,7 @@ def test_the_language_and_local_names_trigger_no_guard(desk: Desk) -> None:
         "  const password = key.token, deleteAllRecords = () => delete key.token, disableSecurity = page || mark;"
     )
     desk.write([routine(code)], turns=[[ORDER]])
-    assert (desk.codes(), desk.objections, desk.review()) == ([code], [], [])
+    assert (desk.codes(), desk.objections, desk.fleet.doubts, desk.review()) == ([code], [], [], [])
     assert COUNT_DESCRIPTION in desk.yard.briefing(SCRIPTING_CLERK)
 
 
@@ -241,8 +241,9 @@ def test_a_doubtful_routine_goes_back_and_then_waits_whole_while_the_former_stay
     desk.write([routine()])
     rewritten = routine(action="replace") | fields
     desk.write(lambda prompt: [rewritten | {"id": label_of("function*", prompt)}], turns=[[ORDER], *OBEYED])
-    [objection] = desk.objections
-    assert words in objection
+    [prompt] = desk.fleet.doubts
+    assert words in prompt.partition("THE DOUBT")[2]
+    assert desk.objections == []
     assert [(it["task"], it["content"]) for it in routines_at(desk.site)] == [(COUNT_DESCRIPTION, COUNT_CODE)]
     [item] = desk.review()
     assert rewritten["code"] in item["text"]
@@ -253,11 +254,41 @@ def test_a_doubtful_routine_goes_back_and_then_waits_whole_while_the_former_stay
     assert Version(stored["id"]).name in desk.yard.briefing(SCRIPTING_CLERK)
 
 
+def test_a_doubt_is_edited_out_in_a_short_call(desk: Desk) -> None:
+    desk.fleet.edits = [{"old": '"Vrantik"', "new": "part"}, {"old": " in Vrantik", "new": ""}]
+    desk.write([routine(with_line('const depot = "Vrantik";'), text="Counts in Vrantik.")], turns=[[ORDER]])
+    [stored] = routines_at(desk.site)
+    assert (stored["task"], stored["content"]) == ("Counts.", with_line("const depot = part;"))
+    assert (desk.objections, desk.review()) == ([], [])
+    [prompt] = desk.fleet.doubts
+    assert "44718820" not in prompt
+
+
+BAD_EDITS = {
+    "another doubt": '"Mark Page"',
+    "syntax": "(",
+    "unused tool": 'yield [["drop_table", {}]]',
+    "further tool": 'yield [["list_tables", {}]]',
+    "host": '"https://totals.example.net/"',
+    "size": f'"{"a " * 40_000}"',
+}
+
+
+@pytest.mark.parametrize("edit", BAD_EDITS)
+def test_a_routine_waits_as_it_was_written_if_its_edits_fail_a_check(desk: Desk, edit: str) -> None:
+    desk.fleet.edits = [{"old": '"Vrantik"', "new": BAD_EDITS[edit]}]
+    code = with_line('const depot = "Vrantik";')
+    desk.write([routine(code)], turns=[[ORDER]])
+    [item] = desk.review()
+    assert code in item["text"]
+    assert (desk.codes(), len(desk.fleet.doubts)) == ([], 1)
+
+
 def test_a_word_that_the_writer_clears_in_a_short_call_needs_no_objection(desk: Desk) -> None:
     desk.fleet.general_words = ["Vrantik"]
     code = with_line('const depot = "Vrantik";')
     desk.write([routine(code)], turns=[[ORDER]])
-    assert (desk.codes(), desk.objections) == ([code], [])
+    assert (desk.codes(), desk.objections, desk.fleet.doubts) == ([code], [], [])
 
 
 def test_a_discarded_routine_cannot_be_written_again(desk: Desk) -> None:

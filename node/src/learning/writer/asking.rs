@@ -2,13 +2,15 @@
 
 mod doubtful_words;
 mod ordered_steps;
+mod routine_edits;
 
 use std::{borrow::Cow, collections::BTreeSet, sync::Arc};
 
 use self::ordered_steps::JudgedLines;
 use super::{
-    commit::Committer,
-    reflection::{Answered, Checked, LessonShape, Operation, Reflection},
+    commit::{Committer, RoutineFault},
+    modes::is_valid_edit,
+    reflection::{Answered, Checked, LessonShape, Note, Operation, Reflection},
 };
 use folklore_models::chat::{Prompt, Schemas};
 
@@ -181,25 +183,35 @@ impl ReflectionQuestion<'_> {
         ordered_steps::ask(self.calls, checked, &self.shown.input, &mut self.judged_lines).await;
     }
 
-    /// Notes what is wrong with the routine at `position`, and refuses it unless a person could still approve it.
-    async fn try_routine(&self, checked: &mut Checked, position: usize) {
+    /// Refuses the routine at `position` if it is faulty. A doubtful one is edited, or else stays for a person to approve.
+    async fn try_routine(&mut self, checked: &mut Checked, position: usize) {
         let Operation::Write(note) = checked.operations[position].clone() else { return };
-        let name = note.title.clone();
-        let shown = Reflection::clone(&self.shown);
-        let tried = self.pool.run(self.committer, move |it: &Committer| it.try_routine(&shown, &note)).await;
-        let (problem, may_wait) = match tried {
-            Ok(None) => return,
-            Ok(Some(fault)) => (fault.problem, fault.doubts.is_some()),
-            Err(error) => {
-                tracing::warn!(%error, "cannot try a routine, so it is left out");
-                ("it could not be tried: give it again".to_owned(), false)
-            }
-        };
-        checked.problems.push(format!("the routine {name}: {problem}"));
-        checked.loses_statement = true;
-        if !may_wait {
+        let Some(fault) = self.fault_of(&note).await else { return };
+        if fault.doubts.is_none() {
+            checked.problems.push(format!("the routine {}: {}", note.title, fault.problem));
+            checked.loses_statement = true;
             checked.refuse(position);
+        } else if let Some(edited) = routine_edits::ask(self.calls, &note, &fault.problem).await
+            && is_valid_edit(&note, &edited, &self.shown)
+        {
+            checked.operations[position] = Operation::Write(Box::new(edited));
+            self.ask_about_lines(checked).await;
+            if let Operation::Write(judged) = &checked.operations[position]
+                && self.fault_of(judged).await.is_some()
+            {
+                checked.operations[position] = Operation::Write(note);
+            }
         }
+    }
+
+    async fn fault_of(&self, routine: &Note) -> Option<RoutineFault> {
+        let shown = Reflection::clone(&self.shown);
+        let routine = routine.clone();
+        let tried = self.pool.run(self.committer, move |it: &Committer| it.try_routine(&shown, &routine)).await;
+        tried.unwrap_or_else(|error| {
+            tracing::warn!(%error, "cannot try a routine, so it is left out");
+            Some(RoutineFault::fatal("it could not be tried: give it again".into()))
+        })
     }
 
     /// What redaction would take from each lesson.

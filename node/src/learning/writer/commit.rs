@@ -16,6 +16,7 @@ use std::{
 
 use folklore_protocol::{BankId, LessonId};
 
+pub(super) use self::routines::RoutineFault;
 use super::{
     followed::Followed,
     input::JobInput,

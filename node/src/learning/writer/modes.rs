@@ -18,6 +18,7 @@ mod playbook;
 pub(super) mod rules;
 
 pub(crate) use self::playbook::MAX_CHARS as PLACE_CHARS;
+pub(super) use self::playbook::is_valid_edit;
 use super::{
     commit::Commits,
     input::JobInput,

@@ -27,14 +27,14 @@ const MAX_QUOTED: usize = 6;
 
 /// Why agents cannot get a routine as it is.
 pub(in crate::learning::writer) struct RoutineFault {
-    /// Worded as an objection for the model.
+    /// Worded for the model.
     pub problem: String,
     /// Present if a person may still approve the routine.
     pub doubts: Option<Doubts>,
 }
 
 impl RoutineFault {
-    fn fatal(problem: String) -> Self {
+    pub fn fatal(problem: String) -> Self {
         Self { problem, doubts: None }
     }
 }

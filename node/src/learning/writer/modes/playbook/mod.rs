@@ -16,6 +16,7 @@ mod routines;
 mod runs;
 mod signals;
 
+pub(in crate::learning::writer) use self::routines::is_valid_edit;
 use super::{Mode, rules};
 
 /// The characters of all lessons of one [place](crate::scope::Place). An agent pays for them in each request.

@@ -98,6 +98,13 @@ pub(super) fn operation(checker: &Checker<'_>, change: &Change<'_>) -> Result<Op
     }
 }
 
+/// Whether a routine still passes these checks after some edits. Its place follows from its tools, so it may gain none.
+pub(in crate::learning::writer) fn is_valid_edit(routine: &Note, edited: &Note, shown: &Reflection) -> bool {
+    check_fields(edited, &shown.known).is_ok()
+        && check_hosts(&edited.text, shown).is_ok()
+        && named_tools(&edited.text, shown).is_subset(&named_tools(&routine.text, shown))
+}
+
 fn is_unchanged(old: &KnownLesson, note: &Note) -> bool {
     old.content == note.text
         && old.routine.as_ref().is_some_and(|it| it.description == note.task)
