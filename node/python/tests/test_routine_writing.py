@@ -12,7 +12,7 @@ from boatyard import CLERK, TABLES, Agent, Call, Turn, Yard, counting, lesson, y
 from claims import Fleet, Site, is_about_playbook, lessons_in
 from daemons import Daemon, wait_for
 from gateways import Json, Upstream
-from routines import COUNT_CODE, COUNT_DESCRIPTION, SCRIPTING_CLERK, Version, outcome, routine
+from routines import COUNT_CODE, COUNT_DESCRIPTION, SCRIPTING_CLERK, Scripting, Version, outcome, routine
 
 ORDER = Call(
     "run_query",
@@ -344,3 +344,11 @@ def test_text_is_written_and_merged_shorter_beside_routines(fleet: Fleet, agent:
     [merge] = wait_for(lambda: [it for site in sites for it in site.prompts if "(to merge)" in it], "the merge")
     assert size in merge
     assert "function*" not in merge
+
+
+def test_only_another_agents_notes_on_a_tool_are_kept_from_cuts(desk: Desk) -> None:
+    desk.write([lesson(TABLES, place="tools run_query")])
+    desk.write([])
+    auditor = Scripting("Check last year's figures for the tax office, and never change any data.", CLERK.tool_names)
+    desk.write([], agent=auditor)
+    assert ["Other agents rely on L1." in prompt for prompt in desk.site.prompts] == [False, False, True]

@@ -173,6 +173,7 @@ impl KnownLessons {
             record: self.record_to_show(&input.source, candidate),
             is_shown: true,
             is_own: standing.authors.contains(&self.ingest.author()),
+            is_from_agent: input.source.gets_rule(&lesson.tags),
             has_rivals: !self.ingest.catalogue().rivals(bank, &lesson.id()).is_empty(),
             is_disputed: self.ingest.library().is_in_disagreement(bank, &lesson.id()),
             is_unconfirmed_fix: self.ingest.library().is_unconfirmed_fix(bank, lesson, standing),

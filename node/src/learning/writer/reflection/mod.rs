@@ -85,6 +85,8 @@ pub(crate) struct KnownLesson {
     pub is_shown: bool,
     /// This node teaches it.
     pub is_own: bool,
+    /// It was learned from the job's agent, and not from another that shares its tools or its host.
+    pub is_from_agent: bool,
     pub has_rivals: bool,
     /// It is one site's version of a rule on which graders disagree.
     pub is_disputed: bool,

@@ -212,8 +212,11 @@ fn sizes(shown: &Reflection) -> String {
     );
     if has_routines {
         text += prompt!("text_beside_routines");
-        if !shown.input.source.is_merge() && shown.known.iter().any(|it| it.place != Place::Agent) {
-            text += prompt!("shared_beside_routines");
+        let numbered = shown.known.iter().zip(1..);
+        let shared = numbered.filter(|(it, _)| it.is_shown && it.place != Place::Agent && !it.is_from_agent);
+        let labels = Vec::from_iter(shared.map(|(_, number)| format!("L{number}")));
+        if !labels.is_empty() {
+            text += &format!("Other agents rely on {}. Cut no line of theirs for size.\n", labels.join(", "));
         }
     }
     text
