@@ -39,13 +39,18 @@ class Browser(BackOfficeModel):
         return super().reply(request, input_tokens)
 
 
+def name_of(host: int) -> str:
+    """All names have four digits, because redaction does more work on one that looks like an id."""
+    return f"chandler{1000 + host}"
+
+
 def address_of(host: int) -> str:
-    return f"https://chandler{host}.example/"
+    return f"https://{name_of(host)}.example/"
 
 
 def write_notes(folder: Path, hosts: int) -> None:
     for host in range(hosts):
-        path = folder / f"chandler{host}" / "orders.md"
+        path = folder / name_of(host) / "orders.md"
         path.parent.mkdir(parents=True)
         path.write_text(f"# Orders\n\nOpen {address_of(host)} and press `#button-of-{host}`.\n\n{prose(NOTE_BYTES)}\n")
 
