@@ -5,7 +5,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 export HF_HUB_OFFLINE=1
 
-readonly release=04cef0c
+readonly release=84972d6
 part=${1:-all}
 [[ $part =~ ^(sync|upgrade|rules|all)$ ]] || { echo "usage: $0 [sync|upgrade|rules]" >&2; exit 2; }
 target=${CARGO_TARGET_DIR:-target}

@@ -1,7 +1,5 @@
 """A fleet's rules while its sites upgrade. `tests/check-release.sh` runs it, with the release's program."""
 
-import json
-import socket
 from collections.abc import Callable
 
 import pytest
@@ -48,27 +46,21 @@ def rejoin(site: Site) -> None:
     site.daemon.start()
 
 
-def warnings(site: Site) -> list[str]:
-    checks = json.loads(site.daemon._run("doctor").stdout)["checks"]
-    return [check["detail"] for check in checks if check["name"] == "rules in fleet"]
-
-
-def test_doctor_names_a_site_until_it_upgrades_and_rewrites_travel_both_ways(fleet: Fleet) -> None:
+def test_rewrites_travel_both_ways_and_an_upgrade_adds_no_revision(fleet: Fleet) -> None:
     new, old = fleet.sites
     write(old, "kettle", "repair")
     all_give(fleet, FIRST)
     upgrade(new)
-    wait_for(lambda: warnings(new), "the warning")
-    assert f"upgrade {socket.gethostname()}" in warnings(new)[0]
     write(new, "toaster", "refund")
     all_give(fleet, SECOND)
     write(old, "mixer", "reject")
     all_give(fleet, THIRD)
-    assert len(revisions_in(items_of(new.daemon))) == 1
+    revisions = revisions_in(items_of(new.daemon))
+    assert len(revisions) == 2
     upgrade(old)
-    wait_for(lambda: not warnings(new), "the end of the warning")
+    catch_up(fleet)
     fleet.agree_on(THIRD)
-    assert len(revisions_in(items_of(new.daemon))) == 2
+    assert revisions_in(items_of(new.daemon)) == revisions
 
 
 @pytest.mark.parametrize("upgraded", [0, 1])
@@ -92,7 +84,7 @@ def test_removals_rollbacks_and_erasures_reach_the_release(fleet: Fleet, upgrade
     fleet.agree_on({"toaster": "refund"})
 
 
-def test_sites_that_convert_apart_agree_and_a_persons_edit_wins(fleet: Fleet) -> None:
+def test_sites_that_upgrade_apart_agree_and_a_persons_edit_wins(fleet: Fleet) -> None:
     owner, member = fleet.sites
     first = write(owner, "kettle", "repair")
     all_give(fleet, FIRST)
@@ -113,7 +105,7 @@ def test_sites_that_convert_apart_agree_and_a_persons_edit_wins(fleet: Fleet) ->
     assert owner.post("show/history", id=first)["total"] == 5
 
 
-def test_an_erasure_at_the_release_takes_a_later_revision_along_once_it_is_converted(fleet: Fleet) -> None:
+def test_an_erasure_at_the_release_takes_a_later_revision_along(fleet: Fleet) -> None:
     new, old = fleet.sites
     write(old, "kettle", "repair")
     all_give(fleet, FIRST)

@@ -26,7 +26,7 @@ from folklore_memory import Memory
 from folklore_memory.langgraph import FolkloreSaver
 from graphs import counter, refund
 
-RELEASES = ["657bd4d", "1c6277c", "afba5ee", "a364124", "8ea12d7", "25a9932", "04cef0c"]
+RELEASES = ["657bd4d", "1c6277c", "afba5ee", "a364124", "8ea12d7", "25a9932", "04cef0c", "84972d6"]
 FIXTURES = ROOT / "tests/fixtures/compat"
 SHARED_THREADS = ["finished", "interrupted", "moved", "encrypted"]
 # The random bytes are long enough to be stored in several chunks.
