@@ -8,7 +8,7 @@ import re
 import secrets
 import subprocess
 from collections.abc import Callable
-from dataclasses import asdict, dataclass
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -20,7 +20,7 @@ from langchain_core.outputs import ChatResult
 from langchain_core.tools import StructuredTool, ToolException
 from mcp import Client, StdioServerParameters
 
-from daemons import PROGRAM, ROOT, TIMEOUT, Daemon
+from daemons import PROGRAM, ROOT, TIMEOUT, Daemon, wait_for
 from folklore_memory import Memory, report_outcome, tool_action
 from folklore_memory.langchain import FolkloreMiddleware
 from gateways import Json, gateway, serving
@@ -45,6 +45,14 @@ class Call:
 
 
 @dataclass
+class Interruption:
+    """Happens in the middle of a job, once Folklore has its first calls. Only the `LIVE_ROUTES` have a middle."""
+
+    after_calls: int
+    act: Callable[[], None]
+
+
+@dataclass
 class Job:
     name: str
     task: str
@@ -53,6 +61,14 @@ class Job:
     outcome: str
     correction: str | None = None
     expected: str | None = None
+    system_prompt: str = ""
+    tools: list[Json] | None = None
+    """The definitions that its agent names, on the routes that can."""
+    interruption: Interruption | None = None
+
+    def before_call(self, number: int) -> None:
+        if self.interruption and self.interruption.after_calls == number:
+            self.interruption.act()
 
     def steps(self) -> list[Json]:
         steps = [{"action": call.action, "observation": call.result} for call in self.calls]
@@ -81,11 +97,15 @@ class Site:
         command = [str(PROGRAM), "--data", str(self.daemon.home), *args]
         return self.run(command, stdin)
 
+    @property
+    def variables(self) -> dict[str, str]:
+        """The environment variables of its commands."""
+        variables = {"HOME": str(self.checkout.parent), "PATH": os.environ["PATH"]}
+        return variables | {"FOLKLORE_TEST_WAIT_FACTOR": "25", "FOLKLORE_TEST_LIMIT_FACTOR": "25"}
+
     def run(self, command: list[str], stdin: str = "") -> str:
-        env = {"HOME": str(self.checkout.parent), "PATH": os.environ["PATH"]}
-        env |= {"FOLKLORE_TEST_WAIT_FACTOR": "25", "FOLKLORE_TEST_LIMIT_FACTOR": "25"}
         done = subprocess.run(
-            command, input=stdin, cwd=self.checkout, env=env, capture_output=True, text=True, timeout=TIMEOUT
+            command, input=stdin, cwd=self.checkout, env=self.variables, capture_output=True, text=True, timeout=TIMEOUT
         )
         assert done.returncode == 0, done.stdout + done.stderr
         return done.stdout
@@ -104,7 +124,8 @@ class Site:
 
 
 def through_gateway(site: Site, job: Job) -> str:
-    messages = job.messages()
+    system = [{"role": "system", "content": job.system_prompt}] if job.system_prompt else []
+    messages = [*system, *job.messages()]
     names = ("refund", "request_review", "get_ticket")
     tools = [{"type": "function", "function": {"name": name, "parameters": {"type": "object"}}} for name in names]
     with serving() as model, gateway(site.daemon, model.url, "--project", PROJECT) as url:
@@ -116,9 +137,10 @@ def through_gateway(site: Site, job: Job) -> str:
 
         model.respond = respond
         with httpx.Client(headers={"Folklore-Run": job.name}, timeout=TIMEOUT, trust_env=False) as client:
-            for end in range(1, len(messages), 2):
-                body = {"model": "m", "messages": messages[:end], "tools": tools}
+            for number, end in enumerate(range(len(system) + 1, len(messages), 2)):
+                body = {"model": "m", "messages": messages[:end], "tools": job.tools or tools}
                 client.post(f"{url}/v1/chat/completions", json=body).raise_for_status()
+                job.before_call(number)
         assert report_outcome(
             job.name, job.outcome, correction=job.correction, expected=job.expected, gateway=url, timeout=TIMEOUT
         )
@@ -132,6 +154,7 @@ def through_hooks(site: Site, job: Job) -> str:
 
     given = hook("UserPromptSubmit", prompt=job.task)
     for number, call in enumerate(job.calls):
+        job.before_call(number)
         tool = {"tool_name": call.tool, "tool_input": call.arguments, "tool_use_id": f"call-{number}"}
         if call.has_failed:
             given += hook("PostToolUseFailure", error=call.result, **tool)
@@ -143,8 +166,14 @@ def through_hooks(site: Site, job: Job) -> str:
 
 
 def through_python(site: Site, job: Job) -> str:
-    with site.memory() as memory, memory.run(job.task, name=job.name) as run:
-        given = run.context.text + "".join(run.step(**step).text for step in job.steps())
+    with (
+        site.memory() as memory,
+        memory.run(job.task, name=job.name, system_prompt=job.system_prompt, tools=job.tools or ()) as run,
+    ):
+        given = run.context.text
+        for number, step in enumerate(job.steps()):
+            job.before_call(number)
+            given += run.step(**step).text
         run.end(job.outcome, correction=job.correction, expected=job.expected)
     return given
 
@@ -179,15 +208,19 @@ def through_langchain(site: Site, job: Job) -> str:
 
 
 TYPESCRIPT_AGENT = """
-const [module, options, job, steps] = JSON.parse(process.argv[1]);
+const [module, options, task, runOptions, steps, outcome, grade] = JSON.parse(process.argv[1]);
 const { Memory } = await import(module);
-const run = await new Memory(options).run(job.task, { name: job.name });
-console.log(run.context.text);
+const { createInterface } = await import("node:readline");
+const permissions = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
+const run = await new Memory(options).run(task, runOptions);
+console.log(JSON.stringify(run.context.text));
 for (const step of steps) {
-  console.log((await run.step(step.action, step.observation)).text);
+  await permissions.next();
+  console.log(JSON.stringify((await run.step(step.action, step.observation)).text));
 }
-await run.end(job.outcome, { correction: job.correction, expected: job.expected });
+await run.end(outcome, grade);
 """
+"""Prints each text that it is given as one line, and takes a step for each line that it reads."""
 
 
 def through_typescript(site: Site, job: Job) -> str:
@@ -198,8 +231,22 @@ def through_typescript(site: Site, job: Job) -> str:
         site.run([*compiler, "--project", str(package / "tsconfig.build.json"), "--outDir", str(built)])
         (built / "package.json").write_text('{"type": "module"}')
     options = {"home": str(site.daemon.home), "bank": BANK, "project": PROJECT}
-    argument = json.dumps([(built / "index.js").as_uri(), options, asdict(job), job.steps()])
-    return site.run(["node", "--input-type=module", "--eval", TYPESCRIPT_AGENT, argument])
+    run_options = {"name": job.name, "systemPrompt": job.system_prompt, "tools": job.tools or []}
+    grade = {"correction": job.correction, "expected": job.expected}
+    arguments = [(built / "index.js").as_uri(), options, job.task, run_options, job.steps(), job.outcome, grade]
+    command = ["node", "--input-type=module", "--eval", TYPESCRIPT_AGENT, json.dumps(arguments)]
+    with subprocess.Popen(
+        command, cwd=site.checkout, env=site.variables, stdin=subprocess.PIPE, stdout=subprocess.PIPE, encoding="utf-8"
+    ) as agent:
+        assert agent.stdin
+        assert agent.stdout
+        given: str = json.loads(agent.stdout.readline())
+        for number in range(len(job.steps())):
+            job.before_call(number)
+            print(file=agent.stdin, flush=True)
+            given += json.loads(agent.stdout.readline())
+    assert agent.returncode == 0
+    return given
 
 
 def through_mcp(site: Site, job: Job) -> str:
@@ -215,6 +262,7 @@ def through_mcp(site: Site, job: Job) -> str:
             given = await call("begin_run", task=job.task, name=job.name)
             [run] = re.findall(r"Began run (\S+)\.", given)
             for number, step in enumerate(job.steps(), 1):
+                job.before_call(number - 1)
                 given += await call("record_step", run=run, n=number, **step)
             await call("end_run", run=run, outcome=job.outcome, correction=job.correction, expected=job.expected)
             return given
@@ -227,6 +275,7 @@ def through_command_line(site: Site, job: Job) -> str:
     # Without a hit, `recall` does not exit with 0.
     given = site.daemon._run("recall", "--run", run, job.task).stdout
     for number, step in enumerate(job.steps(), 1):
+        job.before_call(number - 1)
         given += site.command("step", run, "--recall", stdin=json.dumps({"n": number, **step}))
     site.grade(run, job)
     return given
@@ -239,25 +288,34 @@ def through_otlp(site: Site, job: Job) -> str:
     def attributes(values: dict[str, str]) -> list[Json]:
         return [{"key": f"gen_ai.{key}", "value": {"stringValue": value}} for key, value in values.items()]
 
+    def export(chat: dict[str, str], *events: Json) -> None:
+        chat |= {"operation.name": "chat", "input.messages": json.dumps(history)}
+        if job.interruption:
+            chat["conversation.id"] = job.name
+        ids = {"traceId": secrets.token_hex(16), "spanId": secrets.token_hex(8)}
+        span = {**ids, "name": "chat", "startTimeUnixNano": "1", "attributes": attributes(chat), "events": events}
+        headers = site.daemon.headers | {"Folklore-Project": PROJECT}
+        body = {"resourceSpans": [{"scopeSpans": [{"spans": [span]}]}]}
+        url = f"{site.daemon.url}/v1/traces"
+        httpx.post(url, json=body, headers=headers, timeout=TIMEOUT, trust_env=False).raise_for_status()
+
     history = [message("user", type="text", content=job.task)]
     for number, call in enumerate(job.calls):
+        if job.interruption and job.interruption.after_calls == number:
+            export({})
+            wait_for(lambda: not any((site.daemon.home / "hooks/traces").glob("*.json")), "the first trace")
+            job.interruption.act()
         history.append(
             message("assistant", type="tool_call", id=f"c{number}", name=call.tool, arguments=call.arguments)
         )
         history.append(message("tool", type="tool_call_response", id=f"c{number}", response=call.result))
     answer = [message("assistant", type="text", content=job.answer)]
-    chat = {"operation.name": "chat", "input.messages": json.dumps(history), "output.messages": json.dumps(answer)}
     grade = {"evaluation.name": "correctness", "evaluation.score.label": job.outcome}
     if job.correction:
         grade["evaluation.explanation"] = job.correction
     expected = {"key": "folklore.expected", "value": {"stringValue": job.expected or ""}}
-    ids = {"traceId": secrets.token_hex(16), "spanId": secrets.token_hex(8)}
     event = {"name": "gen_ai.evaluation.result", "timeUnixNano": "2", "attributes": [*attributes(grade), expected]}
-    span = {**ids, "name": "chat", "startTimeUnixNano": "1", "attributes": attributes(chat), "events": [event]}
-    headers = site.daemon.headers | {"Folklore-Project": PROJECT}
-    body = {"resourceSpans": [{"scopeSpans": [{"spans": [span]}]}]}
-    url = f"{site.daemon.url}/v1/traces"
-    httpx.post(url, json=body, headers=headers, timeout=TIMEOUT, trust_env=False).raise_for_status()
+    export({"output.messages": json.dumps(answer)}, event)
     return ""
 
 
@@ -286,3 +344,6 @@ ROUTES: dict[str, Callable[[Site, Job], str]] = {
     "import": through_import,
 }
 """Each function does the job, has it graded, and returns the text that its agent saw."""
+
+LIVE_ROUTES = ("gateway", "Python", "TypeScript", "MCP", "hooks", "OTLP")
+"""The routes on which Folklore follows a run while it is open."""
