@@ -27,7 +27,7 @@ pub(crate) use self::{
     pattern::{PathPattern, split_patterns},
     place::{PLACED_TAG, Place, USUAL_HOST_TAG},
     stated::StatedScope,
-    tools::{ToolFingerprints, ToolSet},
+    tools::{SCHEMA_PATHS, ToolFingerprints, ToolSet},
 };
 pub(crate) use crate::host::{Host, HostDigest, HostKey};
 use crate::{

@@ -139,7 +139,7 @@ def test_a_run_counts_once_and_by_its_last_call(clerk: Clerk, routine: Version) 
     assert record(clerk.site, routine) == (2, 1, "active")
     clerk.work(needs_approval=("run_query",))
     assert record(clerk.site, routine) == (2, 1, "active")
-    assert counted_calls(clerk.site) == {"returned": 2, "warned": 0, "failed": 6, "stopped": 1}
+    assert counted_calls(clerk.site) == {"returned": 2, "warned": 0, "failed": 6, "not_found": 0, "stopped": 1}
 
 
 def test_a_warning_fails_a_use_although_a_later_call_works(clerk: Clerk) -> None:
@@ -148,7 +148,57 @@ def test_a_warning_fails_a_use_although_a_later_call_works(clerk: Clerk) -> None
     clerk.database.column = "repairs"
     clerk.work({"part": "keels"}, {})
     assert record(clerk.site, routine) == (2, 1, "active")
-    assert counted_calls(clerk.site) == {"returned": 2, "warned": 1, "failed": 0, "stopped": 0}
+    assert counted_calls(clerk.site) == {"returned": 2, "warned": 1, "failed": 0, "not_found": 0, "stopped": 0}
+
+
+FINDING_CODE = """function* count_repairs({ part }) {
+  const [text] = yield [["run_query", { part }]];
+  if (!/^[[{]/.test(text)) return text;
+  const found = JSON.parse(text);
+  const row = (found.rows ?? found).find((it) => it.part === part);
+  if (!row) throw new Error(`there are no ${part}`);
+  if (!row.total) throw new Error(`the row of ${part} has no total`);
+  return `counted ${row.total}`;
+}"""
+# For each result of the routine's call, what that adds to its uses and its failures.
+JUDGEMENTS = {
+    '[{"part": "keels", "total": 7}]': (1, 0),
+    "[]": (0, 0),
+    '{"rows": [], "total": 0}': (0, 0),
+    '[{"part": "masts", "total": 2}]': (0, 0),
+    "Error: 404 Not Found": (0, 0),
+    "Error: unknown parameter part": (1, 1),
+    '[{"part": "keels", "repairs": 7}]': (1, 1),
+    '{"items": [{"part": "keels", "total": 7}]}': (1, 1),
+}
+
+
+def test_a_tools_error_fails_a_use_and_a_missing_record_does_not(clerk: Clerk) -> None:
+    routine = teach(clerk.site, FINDING_CODE, DESCRIPTION)
+    route = ScriptRoute.of_daemon(clerk.site.daemon)
+    code = f"return yield* {routine.name}({{ part: 'keels' }})"
+    counted = {}
+    for result in JUDGEMENTS:
+        uses, failures, _ = record(clerk.site, routine)
+        with clerk.memory.run("Count the repairs of keels.", resume=False) as run:
+            run.step("script {}", route.run(code, lambda *_, result=result: result, ["run_query"]))
+        after = record(clerk.site, routine)
+        counted[result] = (after[0] - uses, after[1] - failures)
+    assert counted == JUDGEMENTS
+
+
+def test_a_tool_that_a_request_rules_out_fails_no_use(clerk: Clerk, routine: Version) -> None:
+    code = f"return yield* {routine.name}({{ part: 'keels' }})"
+    reply = ScriptRoute.of_daemon(clerk.site.daemon).post(code=code, tools=["run_query"], tool_choice=["script"])
+    with clerk.memory.run("Count the repairs of keels.", resume=False) as run:
+        run.step("script {}", reply.json()["text"])
+    assert counted_calls(clerk.site)["stopped"] == 1
+    assert record(clerk.site, routine) == (0, 0, "untried")
+
+
+def test_an_error_names_the_line_of_its_routine(clerk: Clerk, routine: Version) -> None:
+    text = ScriptRoute.of_daemon(clerk.site.daemon).run(f"yield* {routine.name}({{}})")
+    assert text.endswith(f"Error: name a part (line 2 of {routine.name})")
 
 
 def test_the_model_reads_a_routines_first_warnings_whatever_its_script_does(clerk: Clerk) -> None:

@@ -62,8 +62,9 @@ def test_a_script_carries_results_into_later_rounds(route: ScriptRoute) -> None:
     """
     results = {"search": "[1, 2]", "fetch1": "Grüße 🛟", "fetch2": "Error: gone"}
     text = route.run(code, lambda tool, arguments: results[f"{tool}{arguments.get('id', '')}"], ["search", "fetch"])
-    account, returned = text.split("\n")
+    account, *failures, returned = text.split("\n")
     assert account.endswith(" called: search 1, fetch 2 (1 failed)]")
+    assert failures == ["These calls failed:", '- fetch {"id":2} (failed): Error: gone', "The script returned:"]
     assert returned == '{"none":[],"pages":["Grüße 🛟","Error: gone"]}'
 
 
@@ -86,17 +87,20 @@ FAILURES = {
     "yields one pair": ('yield ["look", {}]', MALFORMED),
     "no arguments": ('yield [["look"]]', MALFORMED),
     "text as arguments": ('yield [["look", "{}"]]', MALFORMED),
-    "deep arguments": ('let a = {}; for (let n = 0; n < 150; n++) a = {a}; yield [["look", a]]', MALFORMED),
+    "deep arguments": ('let a = {}; for (let n = 0; n < 150; n++) a = {a}; yield [["look", a]]', "recursion limit"),
     "cycle": ('const a = {}; a.a = a; yield [["look", a]]', "circular"),
     "generator": ("yield (function* () {})()", "call a routine with yield*"),
-    "unknown tool": ('yield [["look", {}], ["pay", {}]]', '"pay" is not a tool'),
-    "itself": ('yield [["script", {code: ""}]]', '"script" is not a tool'),
     "many calls": ('yield Array(200).fill(["look", {}])', "more than 200 calls"),
     "long call": ('yield [["look", {a: "x".repeat(3e5)}]]', "the limit is 262144"),
     "long result": ('return "x".repeat(3e5)', "the limit is 262144"),
     "throws": ('throw new Error("no such row")', "Error: no such row"),
     "throws no text": ("throw Object.create(null)", "it threw a value that is no text"),
-    "clock": ("Date.now()", "Date is not defined"),
+    "clock": ("Date.now()", "no clock"),
+    "current date": ("new (new Date(0).constructor)()", "no clock"),
+    "current date as text": ("Date(0)", "no clock"),
+    "locale": ('"a9".localeCompare("a10", "en", {numeric: true})', "no Intl"),
+    "local date": ('new Date(0).toLocaleDateString("en-CA")', "no Intl"),
+    "routines in a callback": ("return [1].map(function* () {})", "call a routine with yield*"),
     "timer": ("performance.now()", "performance is not defined"),
     "randomness": ("Math.random()", "no randomness"),
     "files": ('std.open("notes.txt", "r")', "std is not defined"),
@@ -123,6 +127,69 @@ def test_a_faulty_script_ends_with_its_reason_and_its_calls_while_another_goes_o
 @pytest.mark.parametrize("code", ["return (", "await look()", 'import os from "os"'])
 def test_code_that_is_not_the_body_of_a_generator_makes_no_call(route: ScriptRoute, code: str) -> None:
     assert " called: nothing]\nThe script stopped: " in route.run(code)
+
+
+SLIPS = {
+    "fence": (f"```javascript\n{ONE_CALL}\n```", "]\nTern"),
+    "await": ('const [seen] = await [["look", {}]];', "(line 1). A script cannot await: call tools with"),
+    "await of a function": ("const name = 1;\nawait look();", "(line 2). A script cannot await: call tools with"),
+    "yield in a callback": ('[1].forEach(() => { yield [["look", {}]]; });', "not in a callback"),
+    "wrapped function": (f"function* main() {{ {ONE_CALL} }}", "The script returned nothing. Its code is already"),
+    "last expression": (f"{LOOK} seen;", "end with `return VALUE`"),
+    "set and map": ("return [new Set([1]), new Map([[2, 3]]).keys(), new Map([[2, 3]])];", '[[1],[2],{"2":3}]'),
+    "not a number": ("return {mean: 0 / 0};", '{"mean":"NaN"}'),
+    "no function": (f"{LOOK}\nconst n = 1; seen.forEach(it => it);", "not a function (line 2, at seen.forEach)"),
+    "syntax": (f"{LOOK}\nconst n = 1;\nseen.slice(0, 2;\nreturn n;", "(line 3)"),
+    "unclosed block": ("const n = 1;\nif (n) {", "(line 2)"),
+    "no JSON": (f"{LOOK}\n\nJSON.parse(seen);", "(line 3)"),
+}
+
+
+def test_a_common_slip_works_or_is_explained(route: ScriptRoute) -> None:
+    texts = {name: route.run(code, lambda *_: "Tern") for name, (code, _) in SLIPS.items()}
+    assert {name: text for name, text in texts.items() if SLIPS[name][1] not in text} == {}
+
+
+HELPERS = {
+    'new Date(Date.parse("2026-03-01T23:30:00-05:00") + 30 * 864e5).toISOString()': "2026-04-01T04:30:00.000Z",
+    'new Date("2026-07-01T10:00").toISOString()': "2026-07-01T10:00:00.000Z",
+    "new Date(2026, 0, 31) instanceof Date": "true",
+    '[btoa("Tern é"), atob("VGVybg")]': '["VGVybiDp","Tern"]',
+    'new TextEncoder().encode("Grüße").toBase64()': "R3LDvMOfZQ==",
+    'new TextDecoder().decode(Uint8Array.fromBase64("R3LDvMOfZQ=="))': "Grüße",
+    'String(new URLSearchParams({q: "a b&c", page: 2}))': "q=a+b%26c&page=2",
+    'new URL("../jobs?page=3#top", "https://yard.example/a/b/c").searchParams.get("page")': "3",
+    '{const u = new URL("http://y.example?a=1&b=2&a=3"); u.searchParams.set("a", "ü"); return u.href}': (
+        "http://y.example/?a=%C3%BC&b=2"
+    ),
+    '[URL.canParse("yard"), new URL("https://yard.example:8443/a").origin]': '[false,"https://yard.example:8443"]',
+    "structuredClone({at: new Date(0), ids: new Set([1])})": '{"at":"1970-01-01T00:00:00.000Z","ids":[1]}',
+}
+
+
+def test_a_script_has_the_standard_helpers_that_need_no_clock(route: ScriptRoute) -> None:
+    assert {code: route.run(f"return (() => {code})()").partition("\n")[2] for code in HELPERS} == HELPERS
+
+
+def test_the_model_reads_which_calls_have_failed_whatever_the_script_returns(route: ScriptRoute) -> None:
+    results = ["saved", '{"error": {"code": 429, "message": "Too many requests"}}', '{"error": null}', "ValueError: no"]
+    results.append(results[-1])
+    reply = route.start('yield [0, 1, 2, 3, 4].map(n => ["save", {n}]); return "All are saved.";', ["save"])
+    text = route.answer(reply, results=[{"text": text} for text in results]).json()["text"]
+    assert text.splitlines()[1:] == [
+        "These calls failed:",
+        f'- save {{"n":1}} (failed): {results[1]}',
+        '- save {"n":3} (failed): ValueError: no',
+        '- save {"n":4} (failed): the same error',
+        "The script returned:",
+        "All are saved.",
+    ]
+
+
+def test_a_call_that_is_left_to_the_model_has_all_its_arguments(route: ScriptRoute) -> None:
+    reply = route.start('yield [["look", {ids: Array.from({length: 900}, (_, n) => n)}]]')
+    text = route.answer(reply, stop="look needs approval").json()["text"]
+    assert text.endswith(f'\n- look {{"ids":[{",".join(map(str, range(900)))}]}}')
 
 
 def test_the_limits_count_over_all_rounds(route: ScriptRoute) -> None:
@@ -187,12 +254,12 @@ def test_a_killed_daemon_leaves_no_process_and_no_state(daemon: Daemon, route: S
 
 
 @on_linux
-def test_a_scripts_process_has_only_its_pipes_and_no_variables(daemon: Daemon, route: ScriptRoute) -> None:
+def test_a_scripts_process_has_only_its_pipes_and_its_time_zone(daemon: Daemon, route: ScriptRoute) -> None:
     process = spare_of(daemon)
     route.start(ONE_CALL)
     files = {path.name: str(path.readlink()).partition(":")[0] for path in Path(f"/proc/{process}/fd").iterdir()}
     assert files == {"0": "pipe", "1": "pipe", "2": "/dev/null"}
-    assert Path(f"/proc/{process}/environ").read_bytes() == b""
+    assert Path(f"/proc/{process}/environ").read_bytes() == b"TZ=UTC0\0"
 
 
 @on_linux

@@ -7,20 +7,18 @@ use std::{
 };
 
 use serde::Serialize;
-use serde_json::{Map, Value};
 
 use crate::{
-    MAX_CALLS, MAX_CALLS_BYTES, MAX_OUTPUT_BYTES, MAX_SILENCE, MAX_WARNINGS,
-    messages::{self, Call, Program, Progress, Report},
+    MAX_CALLS, MAX_CALLS_BYTES, MAX_OUTPUT_BYTES, MAX_SILENCE,
+    gate::{Call, Gate},
+    messages::{self, Program, Report},
+    stop::{Limit, Refusal, StopReason},
+    uses::{RoutineUse, UseOutcome, Uses},
     watchdog::Watchdog,
 };
 
 /// An escape in JSON takes up to six bytes for one.
 const MAX_REPORT_BYTES: usize = 6 * MAX_OUTPUT_BYTES + 64;
-const MAX_ROUTINE_USES: usize = 1_000;
-const MAX_QUOTED_NAME_CHARS: usize = 100;
-const MALFORMED: &str = r#"yield a list of calls, each a tool's name and an object: [["TOOL", {...}], ...]"#;
-const CRASHED: &str = "its process has ended unexpectedly";
 
 /// A process for one script, which is killed when this is dropped. The methods block.
 pub struct Engine {
@@ -28,43 +26,44 @@ pub struct Engine {
     watchdog: Watchdog,
     input: ChildStdin,
     output: BufReader<ChildStdout>,
-    tools: Vec<String>,
+    gate: Gate,
     routines: usize,
     calls: usize,
     calls_bytes: usize,
-    uses: Vec<RoutineUse>,
+    uses: Uses,
 }
 
 /// A child process that the watchdog can kill while the engine waits for it.
 struct Process(Mutex<Child>);
 
-/// One call of a routine.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct RoutineUse {
-    /// Its position in the program.
-    pub routine: usize,
-    /// How it has ended.
-    pub outcome: UseOutcome,
-    /// What it has passed to `warn`: the results whose format it did not know, although it went on.
-    pub warnings: Vec<String>,
+/// How far a script has come.
+#[derive(Debug, Clone)]
+pub enum Progress {
+    /// It waits for the results of one or more calls, which have passed the gate.
+    Calls(Vec<Call>),
+    /// It has ended with this text, or without a value.
+    Returned(Option<String>),
+    /// It has ended early.
+    Stopped {
+        /// Why.
+        reason: StopReason,
+        /// The calls that it had asked for, and that the model may want to make itself.
+        not_made: Vec<Call>,
+    },
 }
 
-/// How a call of a routine has ended.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum UseOutcome {
-    /// It is still running, or its script was stopped from outside.
-    Open,
-    /// It has returned.
-    Returned,
-    /// It has thrown this error, or its script has failed for this reason meanwhile.
-    Failed(String),
+impl From<StopReason> for Progress {
+    fn from(reason: StopReason) -> Self {
+        Self::Stopped { reason, not_made: Vec::new() }
+    }
 }
 
 impl Engine {
-    /// Starts a process that calls [`serve`](crate::serve). It gets no environment variables.
+    /// Starts a process that calls [`serve`](crate::serve). Its only environment variable makes local time UTC, so that
+    /// a routine gives the same dates at every site.
     pub fn spawn(command: &mut Command) -> io::Result<Self> {
-        let mut child =
-            command.env_clear().stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?;
+        command.env_clear().env("TZ", "UTC0");
+        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?;
         let input = child.stdin.take().expect("the input is piped");
         let output = BufReader::new(child.stdout.take().expect("the output is piped"));
         let process = Arc::new(Process(Mutex::new(child)));
@@ -75,11 +74,11 @@ impl Engine {
             watchdog,
             input,
             output,
-            tools: Vec::new(),
+            gate: Gate::default(),
             routines: 0,
             calls: 0,
             calls_bytes: 0,
-            uses: Vec::new(),
+            uses: Uses::default(),
         })
     }
 
@@ -89,8 +88,8 @@ impl Engine {
     }
 
     /// Runs a program to its first calls, or to its end.
-    pub fn start(&mut self, program: &Program) -> Progress {
-        self.tools.clone_from(&program.tools);
+    pub fn start(&mut self, program: &Program, gate: Gate) -> Progress {
+        self.gate = gate;
         self.routines = program.routines.len();
         self.advance(program)
     }
@@ -102,86 +101,54 @@ impl Engine {
 
     /// The calls of routines so far, in the order in which they began.
     pub fn uses(&self) -> &[RoutineUse] {
-        &self.uses
+        self.uses.all()
     }
 
     fn advance(&mut self, message: &impl Serialize) -> Progress {
         self.watchdog.arm(MAX_SILENCE);
-        let progress = self.exchange(message);
+        let progress = self.exchange(message).unwrap_or_else(Progress::from);
         self.watchdog.disarm();
-        progress.unwrap_or_else(|reason| {
-            for open in self.uses.iter_mut().filter(|it| it.outcome == UseOutcome::Open) {
-                open.outcome = UseOutcome::Failed(reason.clone());
-            }
-            Progress::Failed(reason)
-        })
+        if let Progress::Stopped { reason, .. } = &progress {
+            self.uses.stop(reason);
+        }
+        progress
     }
 
-    fn exchange(&mut self, message: &impl Serialize) -> Result<Progress, String> {
-        messages::send(&mut self.input, message).map_err(|_| CRASHED)?;
+    fn exchange(&mut self, message: &impl Serialize) -> Result<Progress, StopReason> {
+        messages::send(&mut self.input, message).map_err(|_| StopReason::Crashed)?;
         loop {
-            match messages::receive(&mut self.output, MAX_REPORT_BYTES).map_err(|_| CRASHED)? {
+            match messages::receive(&mut self.output, MAX_REPORT_BYTES).map_err(|_| StopReason::Crashed)? {
                 Report::Returned(text) => return Ok(Progress::Returned(text)),
-                Report::Failed(reason) => return Err(reason),
-                Report::RoutineBegan(routine) => self.begin_use(routine)?,
-                Report::RoutineReturned(routine) => self.end_use(routine, UseOutcome::Returned),
-                Report::RoutineThrew(routine, error) => self.end_use(routine, UseOutcome::Failed(error)),
-                Report::RoutineWarned(routine, text) => self.add_warning(routine, text),
-                Report::Yielded(json) => return self.checked_calls(&json).map(Progress::Calls),
+                Report::Stopped(reason) => return Err(reason),
+                Report::RoutineBegan(routine, _) if routine >= self.routines => return Err(StopReason::Crashed),
+                Report::RoutineBegan(routine, inputs) => self.uses.begin(routine, inputs, self.calls)?,
+                Report::RoutineReturned(routine) => self.uses.end(routine, UseOutcome::Returned, self.calls),
+                Report::RoutineThrew(routine, error) => self.uses.end(routine, UseOutcome::Threw(error), self.calls),
+                Report::RoutineWarned(routine, text) => self.uses.add_warning(routine, text),
+                Report::Yielded(json) => return self.admit(&json),
             }
         }
     }
 
-    fn checked_calls(&mut self, json: &str) -> Result<Vec<Call>, String> {
-        let pairs: Vec<(String, Map<String, Value>)> = serde_json::from_str(json).map_err(|_| MALFORMED)?;
-        if pairs.is_empty() {
-            return Err(MALFORMED.into());
+    /// A round passes as a whole, so that a refusal never leaves it half done.
+    fn admit(&mut self, json: &str) -> Result<Progress, StopReason> {
+        let calls = Call::parse_round(json)?;
+        if self.calls + calls.len() > MAX_CALLS {
+            return Err(Limit::Calls.into());
         }
-        if let Some((unknown, _)) = pairs.iter().find(|(tool, _)| !self.tools.contains(tool)) {
-            let unknown: String = unknown.chars().take(MAX_QUOTED_NAME_CHARS).collect();
-            return Err(format!("{unknown:?} is not a tool that this script can call"));
+        if self.calls_bytes + json.len() > MAX_CALLS_BYTES {
+            return Err(Limit::CallsBytes.into());
         }
-        self.calls += pairs.len();
-        if self.calls > MAX_CALLS {
-            return Err(format!("it would make more than {MAX_CALLS} calls"));
+        match calls.iter().try_for_each(|call| self.gate.check(call)) {
+            Ok(()) => {
+                self.calls += calls.len();
+                self.calls_bytes += json.len();
+                Ok(Progress::Calls(calls))
+            }
+            Err(refusal @ Refusal::RuledOut(_)) => Err(refusal.into()),
+            // The client may have kept an unknown tool for the model.
+            Err(refusal) => Ok(Progress::Stopped { reason: refusal.into(), not_made: calls }),
         }
-        self.calls_bytes += json.len();
-        if self.calls_bytes > MAX_CALLS_BYTES {
-            return Err(format!("its calls would have more than {MAX_CALLS_BYTES} bytes"));
-        }
-        Ok(pairs.into_iter().map(|(tool, arguments)| Call { tool, arguments }).collect())
-    }
-
-    fn begin_use(&mut self, routine: usize) -> Result<(), String> {
-        if routine >= self.routines {
-            return Err(CRASHED.into());
-        }
-        if self.uses.len() == MAX_ROUTINE_USES {
-            return Err(format!("it calls routines more than {MAX_ROUTINE_USES} times"));
-        }
-        self.uses.push(RoutineUse { routine, outcome: UseOutcome::Open, warnings: Vec::new() });
-        Ok(())
-    }
-
-    fn end_use(&mut self, routine: usize, outcome: UseOutcome) {
-        if let Some(open) = self.open_use(routine) {
-            open.outcome = outcome;
-        }
-    }
-
-    /// A loop over a list warns about each item, so repetitions and all but a routine's first warnings are dropped.
-    fn add_warning(&mut self, routine: usize, text: String) {
-        let earlier = Vec::from_iter(self.uses.iter().filter(|it| it.routine == routine).flat_map(|it| &it.warnings));
-        if earlier.len() < MAX_WARNINGS
-            && !earlier.contains(&&text)
-            && let Some(open) = self.open_use(routine)
-        {
-            open.warnings.push(text);
-        }
-    }
-
-    fn open_use(&mut self, routine: usize) -> Option<&mut RoutineUse> {
-        self.uses.iter_mut().rfind(|it| it.routine == routine && it.outcome == UseOutcome::Open)
     }
 }
 

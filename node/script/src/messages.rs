@@ -3,15 +3,14 @@
 use std::io::{self, BufRead, Read, Write};
 
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
-use serde_json::{Map, Value};
 
-/// A script, and all that it may call.
+use crate::stop::StopReason;
+
+/// A script, and the routines that it may call.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Program {
     /// The body of a generator function.
     pub code: String,
-    /// The names of the tools.
-    pub tools: Vec<String>,
     /// The routines, which cannot see each other's helper functions.
     pub routines: Vec<Routine>,
 }
@@ -27,34 +26,16 @@ pub struct Routine {
     pub code: String,
 }
 
-/// A tool call that a script asks for.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct Call {
-    /// One of the program's tools.
-    pub tool: String,
-    /// Not checked against the tool's schema.
-    pub arguments: Map<String, Value>,
-}
-
-/// How far a script has come.
-#[derive(Debug, Clone, PartialEq)]
-pub enum Progress {
-    /// It waits for the results of one or more calls.
-    Calls(Vec<Call>),
-    /// It has ended with this text.
-    Returned(String),
-    /// It has ended for this reason.
-    Failed(String),
-}
-
 /// A message from a script's process. A routine is named by its position in the program.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Report {
     /// The JSON of the value, which the parent checks.
     Yielded(String),
-    Returned(String),
-    Failed(String),
-    RoutineBegan(usize),
+    /// `None` for `undefined`.
+    Returned(Option<String>),
+    Stopped(StopReason),
+    /// With the strings and numbers among its options.
+    RoutineBegan(usize, Vec<String>),
     RoutineReturned(usize),
     RoutineThrew(usize, String),
     RoutineWarned(usize, String),

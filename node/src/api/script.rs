@@ -2,7 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, value::RawValue};
 
 /// The size of one round's results.
 pub(crate) const MAX_SCRIPT_BODY_BYTES: usize = 16 << 20;
@@ -37,8 +37,12 @@ pub(crate) struct ScriptRequest {
     /// The body of a JavaScript generator function.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub code: Option<String>,
-    /// The names of the tools that the script may call.
-    pub tools: Vec<String>,
+    /// The tools that the client can call for the script: each one's name, or its definition as the model's request has
+    /// it. The arguments of a tool with `strict: true` must match its schema.
+    pub tools: Vec<Value>,
+    /// That request's choice of tools, in any provider's form, or the list of the allowed tools' names.
+    #[serde(skip_serializing_if = "Value::is_null")]
+    pub tool_choice: Value,
     /// The bank whose routines it may call, and whose runs may take its calls as steps. Without one,
     /// any bank that the token can read.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -61,7 +65,7 @@ pub(crate) struct ScriptRequest {
 pub(crate) struct ScriptResult {
     /// The text that the model would have read.
     pub text: String,
-    /// Whether the call has failed.
+    /// Whether the tool or its framework has marked the call as failed. Folklore reads the text for errors itself.
     #[serde(default)]
     pub is_error: bool,
 }
@@ -85,6 +89,9 @@ pub(crate) struct ScriptResponse {
 pub(crate) struct ScriptCall {
     /// One of the request's `tools`.
     pub tool: String,
-    /// Validate them as you do a model's.
-    pub arguments: Map<String, Value>,
+    /// With the script's own digits and order of keys. Validate them as you do a model's.
+    #[schemars(with = "Map<String, Value>")]
+    pub arguments: Box<RawValue>,
+    /// The same as text, for a client whose JSON parser would round a number or reorder keys.
+    pub arguments_json: String,
 }

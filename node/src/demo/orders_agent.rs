@@ -12,7 +12,8 @@ use crate::{api::ScriptResponse, scripts::SCRIPT_TOOL};
 const SYSTEM_PROMPT: &str = "You answer questions about a shop's tickets from its API.";
 const SCRIPT_DESCRIPTION: &str = "Run the body of a JavaScript generator function, to do several turns' work in one. \
     `const results = yield [[TOOL, ARGUMENTS], ...]` calls your other tools in order, and gives their results as \
-    strings. You see only the string that it returns, or its error and last results.";
+    strings. You see only the string that it returns, any failed calls, or its error and last results. Dates, URLs and \
+    base64 work, but there is no current time, randomness, Intl, console, await or I/O.";
 const MAX_TURNS: usize = 12;
 
 /// What a run took.
@@ -122,7 +123,7 @@ impl OrdersAgent {
             }
             let mut results = Vec::new();
             for call in response.calls {
-                let arguments = Value::Object(call.arguments);
+                let arguments: Value = serde_json::from_str(&call.arguments_json).unwrap_or_default();
                 results.push(json!({"text": shop::call_tool(&call.tool, only_argument(&arguments))}));
             }
             made += results.len();

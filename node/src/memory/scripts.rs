@@ -6,7 +6,7 @@ use super::Services;
 use crate::{
     api::{ApiError, ApiResult, OtherBanks, ScriptRequest, ScriptResponse},
     recall::Audience,
-    scripts::routine::call_names_in,
+    scripts::{permissions::gate_of, routine::call_names_in},
 };
 
 impl Services {
@@ -19,7 +19,7 @@ impl Services {
         };
         match (request.code, request.script) {
             (Some(code), None) => match self.routines_in(&code, self.script_audience(request.bank.as_deref())?) {
-                Ok(routines) => scripts.start(owner, code, request.tools, &routines),
+                Ok(routines) => scripts.start(owner, &code, gate_of(&request.tools, &request.tool_choice)?, &routines),
                 Err(reason) => scripts.refuse(&reason),
             },
             (None, Some(id)) => scripts.resume(owner, &id, request.round, request.results, request.stop),

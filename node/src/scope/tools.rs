@@ -16,7 +16,7 @@ const MAX_TOOLS: usize = 2;
 const SCRIPT_MARK: &str = "script";
 const NAME_ONLY_MARK: &str = "";
 /// Where the providers and MCP have the schema of a tool's arguments.
-const SCHEMAS: [&str; 6] = [
+pub(crate) const SCHEMA_PATHS: [&str; 6] = [
     "/parameters",
     "/input_schema",
     "/inputSchema/json",
@@ -44,7 +44,7 @@ impl ToolFingerprints {
         for (name, definition) in definitions {
             let json: Json = serde_json::from_str(definition).unwrap_or_default();
             let description = Vec::from_iter(json["description"].as_str().unwrap_or_default().split_whitespace());
-            let properties = SCHEMAS.iter().find_map(|path| json.pointer(path)?["properties"].as_object());
+            let properties = SCHEMA_PATHS.iter().find_map(|path| json.pointer(path)?["properties"].as_object());
             let mut parameters = Vec::from_iter(properties.into_iter().flat_map(|it| it.keys()).map(String::as_str));
             parameters.sort_unstable();
             let description = description.join(" ");

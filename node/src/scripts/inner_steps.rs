@@ -146,7 +146,7 @@ impl InnerSteps {
 fn to_step(InnerCall { call, result, .. }: InnerCall) -> Step {
     Step {
         think: INNER_MARK.into(),
-        action: steps::action(&call.tool, &Value::Object(call.arguments)),
+        action: steps::action(&call.tool, &call.parsed_arguments),
         observation: steps::observation(&Value::String(result.text), result.is_error),
     }
 }

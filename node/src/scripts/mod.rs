@@ -2,9 +2,12 @@
 
 pub(crate) mod account;
 pub(crate) mod inner_steps;
+mod judgement;
+pub(crate) mod permissions;
 mod processes;
 mod recent;
 pub(crate) mod routine;
+pub(crate) mod source;
 
 use std::{
     collections::HashMap,
@@ -12,13 +15,16 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_fixes::step::StepStatus;
+use folklore_formats::steps;
 use folklore_protocol::{BankId, Lesson, LessonId};
-use folklore_script::{Call, Engine, Program, Progress, Routine, RoutineUse};
+use folklore_script::{Call, Engine, Gate, Program, Progress, Routine, RoutineUse, StopReason};
 use folklore_store::{
     run::{Step, elide},
     storage::bank::Store,
 };
 use parking_lot::Mutex;
+use serde_json::Value;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_util::sync::CancellationToken;
 
@@ -32,7 +38,6 @@ use crate::{
     activity::Pacer,
     api::{ApiError, ApiResult, SCRIPT_ID_LETTERS, ScriptCall, ScriptResponse, ScriptResult},
     banks::shards::is_within,
-    stats::routine_calls::CallOutcome,
     timing,
 };
 
@@ -70,6 +75,22 @@ pub(crate) struct InnerCall {
     pub round: usize,
     pub call: Call,
     pub result: ScriptResult,
+    /// By its client's flag, or by its result's own words, which are read as for any step of a run.
+    pub has_failed: bool,
+}
+
+impl InnerCall {
+    fn new(round: usize, call: Call, mut result: ScriptResult) -> Self {
+        if result.text.len() > MAX_KEPT_RESULT_BYTES {
+            result.text = elide(&result.text, MAX_KEPT_RESULT_BYTES);
+        }
+        let action = steps::action(&call.tool, &call.parsed_arguments);
+        let observation = steps::observation(&Value::String(result.text.clone()), result.is_error);
+        let has_failed = result.is_error
+            || StepStatus::of(&observation).is_failure()
+            || folklore_fixes::failure(&action, &observation).is_some();
+        Self { round, call, result, has_failed }
+    }
 }
 
 struct NamedRoutine {
@@ -108,20 +129,20 @@ impl Script {
 }
 
 impl Scripts {
-    /// Starts `code`, which may call `tools` and `routines`.
+    /// Starts `code`, which may call `routines` and the tools that `gate` allows.
     pub fn start(
         &self,
         owner: Option<BankId>,
-        code: String,
-        mut tools: Vec<String>,
+        code: &str,
+        gate: Gate,
         routines: &[Lesson],
     ) -> ApiResult<ScriptResponse> {
         let is_full = |_| ApiError::unavailable(format!("{MAX_RUNNING} scripts are running already; try again later"));
         let slot = self.slots.clone().try_acquire_owned().map_err(is_full)?;
-        tools.retain(|tool| tool != SCRIPT_TOOL);
-        let program = Program { code, tools, routines: routines.iter().map(routine::code_of).collect() };
+        let program =
+            Program { code: source::prepared(code), routines: routines.iter().map(routine::code_of).collect() };
         let mut engine = self.processes.take()?;
-        let progress = engine.start(&program);
+        let progress = engine.start(&program, gate);
         let id = new_id()?;
         let script = Script {
             id,
@@ -129,7 +150,8 @@ impl Scripts {
             engine,
             routines: routines
                 .iter()
-                .map(|it| NamedRoutine { id: it.id(), call_name: routine::call_name(it) })
+                .zip(program.routines)
+                .map(|(lesson, code)| NamedRoutine { id: lesson.id(), call_name: code.call_name })
                 .collect(),
             round: 0,
             asked: Vec::new(),
@@ -143,8 +165,9 @@ impl Scripts {
     /// Why no script could call a routine, if so.
     pub fn load_error(&self, lesson: &Lesson) -> ApiResult<Option<String>> {
         let routine = Routine { call_name: lesson.title.clone(), ..routine::code_of(lesson) };
-        match self.processes.take()?.start(&Program { routines: vec![routine], ..Program::default() }) {
-            Progress::Failed(reason) => Ok(Some(reason)),
+        let program = Program { routines: vec![routine], ..Program::default() };
+        match self.processes.take()?.start(&program, Gate::default()) {
+            Progress::Stopped { reason, .. } => Ok(Some(reason.to_string())),
             Progress::Calls(_) | Progress::Returned(_) => Ok(None),
         }
     }
@@ -176,15 +199,13 @@ impl Scripts {
                 "script {id} needed {calls} results of round {round}, and has ended"
             )));
         }
+        let not_made = script.asked.split_off(results.len());
         let progress = match stop {
-            Some(reason) => Progress::Failed(reason),
+            Some(reason) => Progress::Stopped { reason: StopReason::Cancelled(reason), not_made },
             None => script.engine.resume(&Vec::from_iter(results.iter().map(|it| it.text.as_str()))),
         };
-        for (call, mut result) in script.asked.drain(..results.len()).zip(results) {
-            if result.text.len() > MAX_KEPT_RESULT_BYTES {
-                result.text = elide(&result.text, MAX_KEPT_RESULT_BYTES);
-            }
-            script.made.push(InnerCall { round, call, result });
+        for (call, result) in script.asked.drain(..).zip(results) {
+            script.made.push(InnerCall::new(round, call, result));
         }
         Ok(self.respond(script, progress))
     }
@@ -233,22 +254,24 @@ impl Scripts {
     fn end(&self, script: Script) {
         let mut routine_calls = Vec::new();
         for (routine, call) in script.uses() {
-            routine_calls.push(RoutineCall { routine: routine.id, outcome: CallOutcome::of(call) });
+            routine_calls.push(RoutineCall { routine: routine.id, outcome: judgement::outcome_of(call, &script.made) });
         }
         self.inner_steps.keep(script.id, script.owner, script.made, routine_calls);
     }
 
     fn respond(&self, mut script: Script, progress: Progress) -> ScriptResponse {
         let text = match progress {
-            Progress::Returned(text) => account::of_return(&script.id, &script.made, &script.warnings(), &text),
-            Progress::Failed(reason) => {
-                account::of_stop(&script.id, &script.made, &script.warnings(), &script.asked, &reason)
+            Progress::Returned(text) => {
+                account::of_return(&script.id, &script.made, &script.warnings(), text.as_deref())
+            }
+            Progress::Stopped { reason, not_made } => {
+                account::of_stop(&script.id, &script.made, &script.warnings(), &not_made, &reason.to_string())
             }
             Progress::Calls(calls) => {
                 script.round += 1;
                 script.asked.clone_from(&calls);
                 script.asked_at = Instant::now();
-                let calls = calls.into_iter().map(|Call { tool, arguments }| ScriptCall { tool, arguments }).collect();
+                let calls = calls.into_iter().map(to_api).collect();
                 let response = ScriptResponse { script: script.id.clone(), round: script.round, calls, text: None };
                 self.waiting.lock().insert(script.id.clone(), script);
                 return response;
@@ -259,6 +282,10 @@ impl Scripts {
         self.end(script);
         response
     }
+}
+
+fn to_api(Call { tool, arguments, .. }: Call) -> ScriptCall {
+    ScriptCall { tool, arguments_json: arguments.get().to_owned(), arguments }
 }
 
 /// Letters only, and short, so that redaction takes it for neither a secret nor a customer's number.

@@ -2,8 +2,6 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use folklore_script::{RoutineUse, UseOutcome};
-
 /// How one call of a routine counts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum CallOutcome {
@@ -11,18 +9,16 @@ pub(crate) enum CallOutcome {
     /// It has met a format that it does not know, however it went on.
     Warned,
     Failed,
+    /// It has failed, but the record that it was asked for may not exist.
+    NotFound,
     /// Its script was stopped from outside.
     Stopped,
 }
 
 impl CallOutcome {
-    pub fn of(call: &RoutineUse) -> Self {
-        match call.outcome {
-            _ if !call.warnings.is_empty() => Self::Warned,
-            UseOutcome::Returned => Self::Returned,
-            UseOutcome::Failed(_) => Self::Failed,
-            UseOutcome::Open => Self::Stopped,
-        }
+    /// Whether it shows that the routine works, or that it does not.
+    pub fn is_conclusive(self) -> bool {
+        !matches!(self, Self::NotFound | Self::Stopped)
     }
 }
 
@@ -31,6 +27,7 @@ pub(crate) struct RoutineCalls {
     returned: AtomicU64,
     warned: AtomicU64,
     failed: AtomicU64,
+    not_found: AtomicU64,
     stopped: AtomicU64,
 }
 
@@ -40,17 +37,19 @@ impl RoutineCalls {
             CallOutcome::Returned => &self.returned,
             CallOutcome::Warned => &self.warned,
             CallOutcome::Failed => &self.failed,
+            CallOutcome::NotFound => &self.not_found,
             CallOutcome::Stopped => &self.stopped,
         };
         counter.fetch_add(1, Ordering::Relaxed);
     }
 
     /// Each outcome's label and count.
-    pub fn read(&self) -> [(&'static str, u64); 4] {
+    pub fn read(&self) -> [(&'static str, u64); 5] {
         let counters = [
             ("returned", &self.returned),
             ("warned", &self.warned),
             ("failed", &self.failed),
+            ("not_found", &self.not_found),
             ("stopped", &self.stopped),
         ];
         counters.map(|(outcome, counter)| (outcome, counter.load(Ordering::Relaxed)))

@@ -61,7 +61,7 @@ impl Results<'_> {
             }
         }
         for (id, outcome) in outcomes {
-            if outcome != CallOutcome::Stopped
+            if outcome.is_conclusive()
                 && let Some(routine) = self.with_banks(bank, &[id]).first()
                 && let Err(error) = self.count_routine(run, routine, outcome)
             {

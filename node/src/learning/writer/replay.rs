@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, sync::LazyLock};
 
-use folklore_script::{Call, Engine, Program, Progress, Routine};
+use folklore_script::{Call, Engine, Gate, Permission, Program, Progress, Routine};
 use regex::Regex;
 use serde_json::{Map, Value};
 
@@ -12,7 +12,7 @@ use crate::{
         obstacle::tool_of,
         render::{Transcript, shortened},
     },
-    scripts::inner_steps::is_inner,
+    scripts::{inner_steps::is_inner, source},
 };
 
 /// The name under which the tried routine is called, and which the engine's errors have.
@@ -42,16 +42,17 @@ pub(super) fn failure(mut engine: Engine, input: &JobInput, note: &Note) -> Opti
     let routine = Routine { call_name: CALL_NAME.into(), name: note.title.clone(), code: note.text.clone() };
     let mut program = Program { routines: vec![routine], ..Program::default() };
     let mut run = RecordedRun { calls: Vec::new(), next: 0 };
+    let mut gate = Gate::default();
     if let Some(example) = &note.example {
         let others = input.job.others.iter().map(|other| (other.place.number, &other.transcript));
         let mut runs = others.chain([(input.job.place.number, &input.transcript)]);
         if let Some((_, transcript)) = runs.find(|(number, _)| *number == example.run) {
             run.calls = (0..transcript.steps.len()).filter_map(|at| RecordedCall::of(transcript, at)).collect();
         }
-        program.code = format!("return yield* {CALL_NAME}({});", example.options);
-        program.tools = example.tools.iter().cloned().collect();
+        program.code = source::prepared(&format!("return yield* {CALL_NAME}({});", example.options));
+        gate = example.tools.iter().map(|tool| (tool.clone(), Permission::AnyArguments)).collect();
     }
-    let mut progress = engine.start(&program);
+    let mut progress = engine.start(&program, gate);
     let mut last_tools = BTreeSet::new();
     loop {
         if let Some(warning) = engine.uses().iter().flat_map(|it| &it.warnings).next() {
@@ -59,7 +60,7 @@ pub(super) fn failure(mut engine: Engine, input: &JobInput, note: &Note) -> Opti
         }
         match progress {
             Progress::Returned(_) => return None,
-            Progress::Failed(reason) => return Some(describe(&reason, &last_tools)),
+            Progress::Stopped { reason, .. } => return Some(describe(&reason.to_string(), &last_tools)),
             Progress::Calls(calls) => {
                 let results = calls.iter().map(|call| run.answer(call)).collect::<Option<Vec<String>>>()?;
                 if run.calls[..run.next].last().is_some_and(|last| last.may_be_deferred) {
@@ -99,8 +100,8 @@ impl RecordedRun<'_> {
     /// A record answers once, because the same call may find another state later. One without arguments reads nothing
     /// but that state, so no earlier record answers it.
     fn answer(&mut self, call: &Call) -> Option<String> {
-        let arguments = comparable(Value::Object(call.arguments.clone()));
-        let earlier = if call.arguments.is_empty() { 0..0 } else { 0..self.next };
+        let arguments = comparable(call.parsed_arguments.clone());
+        let earlier = if call.arguments.get() == "{}" { 0..0 } else { 0..self.next };
         let position = (self.next..self.calls.len()).chain(earlier).find(|at| {
             let recorded = &self.calls[*at];
             !recorded.is_used && recorded.tool == call.tool && recorded.arguments == arguments

@@ -52,8 +52,7 @@ impl Overview {
     }
 
     fn encode_routine_calls(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
-        let help =
-            "Calls of routines in this site's runs since startup: returned, warned, failed, or stopped by the client";
+        let help = "Calls of routines in this site's runs since startup: returned, warned, failed, found no record, or stopped by the client";
         let mut family = encoder.encode_descriptor("folklore_routine_calls", help, None, MetricType::Counter)?;
         for (outcome, count) in self.0.routine_calls.read() {
             ConstCounter::new(count).encode(family.encode_family(&[("outcome", outcome)])?)?;
