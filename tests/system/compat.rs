@@ -3,6 +3,7 @@
 mod advice;
 mod clients;
 mod corrections;
+mod environments;
 mod examples;
 mod fleet;
 mod jobs;
@@ -32,7 +33,7 @@ const ADVICE_RELEASE: &str = "657bd4d";
 const FLEET_RELEASE: &str = "1c6277c";
 const EXAMPLES_RELEASE: &str = "afba5ee";
 /// The releases' commits, oldest first. The lists below are its ends.
-const RELEASES: [&str; 11] = [
+const RELEASES: [&str; 12] = [
     "7ebee13",
     HOOKS_RELEASE,
     "624cd1d",
@@ -44,27 +45,30 @@ const RELEASES: [&str; 11] = [
     "8ea12d7",
     "25a9932",
     "04cef0c",
+    "84972d6",
 ];
 /// They have hooks, tokens, invitations, bundles, backups and an MCP server.
-const RELEASES_WITH_HOOKS: [&str; 10] = latest_releases();
+const RELEASES_WITH_HOOKS: [&str; 11] = latest_releases();
 /// They have teams, episodes, pins and compressed homes.
-const RELEASES_WITH_TEAMS: [&str; 9] = latest_releases();
+const RELEASES_WITH_TEAMS: [&str; 10] = latest_releases();
 /// They have phrases, further owners and receipts.
-const RELEASES_WITH_OWNERS: [&str; 8] = latest_releases();
+const RELEASES_WITH_OWNERS: [&str; 9] = latest_releases();
 /// They have scopes, reports, rivals, curators' decisions, corrected runs and lesson files.
-const RELEASES_WITH_ADVICE: [&str; 7] = latest_releases();
+const RELEASES_WITH_ADVICE: [&str; 8] = latest_releases();
 /// They have fleets, results, waiting lessons and shards.
-const RELEASES_WITH_FLEETS: [&str; 6] = latest_releases();
+const RELEASES_WITH_FLEETS: [&str; 7] = latest_releases();
 /// They have examples, checksums in plain files and shard histories.
-const RELEASES_WITH_EXAMPLES: [&str; 5] = latest_releases();
+const RELEASES_WITH_EXAMPLES: [&str; 6] = latest_releases();
 /// They have scores, package scopes and the redaction rule `identifiers`.
-const RELEASES_WITH_SCORES: [&str; 4] = latest_releases();
+const RELEASES_WITH_SCORES: [&str; 5] = latest_releases();
 /// They have rules, verdicts and approvals.
-const RELEASES_WITH_RULES: [&str; 3] = latest_releases();
+const RELEASES_WITH_RULES: [&str; 4] = latest_releases();
 /// They have precedents, pooled cases, imported cases and sites' exceptions.
-const RELEASES_WITH_PRECEDENTS: [&str; 2] = latest_releases();
+const RELEASES_WITH_PRECEDENTS: [&str; 3] = latest_releases();
 /// They have playbooks, and the usage of runs.
-const RELEASES_WITH_PLAYBOOKS: [&str; 1] = latest_releases();
+const RELEASES_WITH_PLAYBOOKS: [&str; 2] = latest_releases();
+/// They have revisions, run logs, places, environments and routines.
+const RELEASES_WITH_ENVIRONMENTS: [&str; 1] = latest_releases();
 
 const fn latest_releases<const COUNT: usize>() -> [&'static str; COUNT] {
     *RELEASES.last_chunk().unwrap()
@@ -114,12 +118,14 @@ fn now_ms() -> u64 {
 /// The writer's evidence expires by the time inside its files, so a fixture would lose it 7 or 30 days after it was
 /// recorded. The rewritten files lose their checksums, which a test in [`stored`] checks on the originals.
 fn refresh_grades(node: &Node) {
-    refresh_grades_in(node, &["episodes/attempts", "episodes/digests", "episodes/cases"]);
+    refresh_grades_in(node, &["episodes/attempts", "episodes/digests", "episodes/cases", "hooks/runs"]);
 }
 
 /// Like [`refresh_grades`], for the files in `folders`. Each of their lines is a record, or blank after an erasure.
 fn refresh_grades_in(node: &Node, folders: &[&str]) {
-    const GRADE_TIMES: [&str; 3] = ["/graded_ms", "/run/digest/source/graded_ms", "/source/graded_ms"];
+    const GRADE_TIMES: [&str; 4] =
+        ["/graded_ms", "/run/digest/source/graded_ms", "/source/graded_ms", "/case/stored/grade/graded_ms"];
+    let grade_times = |record: &Value| GRADE_TIMES.map(|pointer| record.pointer(pointer)?.as_u64());
     let mut records_by_file = BTreeMap::<PathBuf, Vec<Value>>::new();
     for folder in folders {
         for (path, bytes) in files::contents(&node.data().join(folder)).unwrap_or_default() {
@@ -127,8 +133,8 @@ fn refresh_grades_in(node: &Node, folders: &[&str]) {
             records_by_file.insert(path, records.collect());
         }
     }
-    let times = records_by_file.values().flatten().filter_map(|record| record["graded_ms"].as_u64());
-    let Some(latest_ms) = times.max() else { return };
+    records_by_file.retain(|_, records| records.iter().flat_map(grade_times).any(|time| time.is_some()));
+    let Some(latest_ms) = records_by_file.values().flatten().flat_map(grade_times).flatten().max() else { return };
     let now_ms = now_ms();
     for (path, records) in records_by_file {
         let mut lines = String::new();
@@ -142,6 +148,11 @@ fn refresh_grades_in(node: &Node, folders: &[&str]) {
             lines += &format!("{record}\n");
         }
         fs::write(path, lines).unwrap();
+    }
+    // Without their checksums, the logs would count as cut off.
+    let lengths = node.data().join("log-lengths.json");
+    if lengths.exists() {
+        fs::remove_file(lengths).unwrap();
     }
 }
 
