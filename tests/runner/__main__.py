@@ -43,7 +43,7 @@ def plan(suites: Sequence[str], name_filter: str, executables: list[dict[str, An
     if "dashboard" in suites:
         jobs.append(Job("dashboard", "dashboard", partial(junit.run_dashboard, name_filter)))
     if "python" in suites:
-        jobs += [Job("python", file, partial(junit.run_python, file, name_filter)) for file in junit.python_files()]
+        jobs += junit.plan_python(name_filter)
     if "rust" in suites and not name_filter:
         jobs.append(Job("rust", "doc tests", rust.run_doc_tests))
     for binary in rust.test_binaries(executables):

@@ -5,9 +5,12 @@ import re
 import shutil
 import sys
 import tempfile
+from functools import partial
 from pathlib import Path
 from xml.etree import ElementTree
 
+from .long_jobs import divide
+from .pool import Job
 from .process import ROOT, Finished, run, succeeds
 from .tally import Tally
 
@@ -21,6 +24,8 @@ BROWSERS = (
 )
 PYTEST = (sys.executable, "-m", "tests.runner.pytest_main")
 PYTEST_FOUND_NOTHING = 5
+# Starting pytest takes most of a second, and importing an agent framework several.
+FILES_PER_JOB = 4
 
 
 def parse_junit(report: Path) -> Tally:
@@ -37,8 +42,8 @@ def parse_junit(report: Path) -> Tally:
     return tally
 
 
-def python_files() -> list[str]:
-    """The files that a plain `pytest` would collect."""
+def python_files() -> list[list[str]]:
+    """The files that a plain `pytest` would collect, for each of its folders."""
     # The quick part runs on the system's Python, which may lack this module.
     import tomllib
 
@@ -48,19 +53,25 @@ def python_files() -> list[str]:
         found = [*(ROOT / folder).rglob("test_*.py"), *(ROOT / folder).rglob("*_test.py")]
         if not found:
             sys.exit(f"tests/run: pyproject.toml lists {folder} in testpaths, but that is no folder with tests")
-        files += sorted(path.relative_to(ROOT).as_posix() for path in found)
+        files.append(sorted(path.relative_to(ROOT).as_posix() for path in found))
     return files
 
 
-def run_python(file: str, name_filter: str) -> tuple[Tally, Finished]:
+def plan_python(name_filter: str) -> list[Job]:
+    """The files of a job are from one folder, so that no other folder's `conftest.py` affects them."""
+    groups = [group for files in python_files() for group in divide(files, FILES_PER_JOB).items()]
+    return [Job("python", name, partial(run_python, name, files, name_filter)) for name, files in groups]
+
+
+def run_python(job_name: str, files: list[str], name_filter: str) -> tuple[Tally, Finished]:
     with tempfile.TemporaryDirectory() as folder:
         report = Path(folder, "report.xml")
-        command = [*PYTEST, "-q", "--tb=short", f"--junitxml={report}", "-k", name_filter, file]
+        command = [*PYTEST, "-q", "--tb=short", f"--junitxml={report}", "-k", name_filter, *files]
         # Without cached bytecode, every subprocess would compile the frameworks again.
         finished = run(command, PYTHONDONTWRITEBYTECODE="")
         if finished.status == PYTEST_FOUND_NOTHING and name_filter:
             return Tally(), finished
-        return parse_junit(report).require_failure(file, finished), finished
+        return parse_junit(report).require_failure(job_name, finished), finished
 
 
 def run_dashboard(name_filter: str) -> tuple[Tally, Finished]:

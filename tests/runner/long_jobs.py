@@ -13,6 +13,14 @@ def is_long(name: str) -> bool:
     return name in NAMES
 
 
+def divide(names: Sequence[str], size: int, prefix: str = "") -> dict[str, list[str]]:
+    """Return the tests or files of each job, by the job's name. One that is listed has a job of its own."""
+    groups = [[name] for name in names if is_long(prefix + name)]
+    short = [name for name in names if not is_long(prefix + name)]
+    groups += [short[start : start + size] for start in range(0, len(short), size)]
+    return {prefix + first + (f" and {len(more)} more" if more else ""): [first, *more] for first, *more in groups}
+
+
 def first(jobs: Sequence[Job]) -> list[Job]:
     """The listed jobs come in the list's order, and the others keep theirs."""
     return sorted(jobs, key=lambda job: NAMES.index(job.name) if is_long(job.name) else len(NAMES))

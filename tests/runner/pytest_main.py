@@ -1,4 +1,4 @@
-"""`python -m pytest` with a cheaper start, which the runner pays once for each file."""
+"""`python -m pytest` with a cheaper start, which the runner pays once for each job."""
 
 import gc
 import sys

@@ -9,7 +9,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from .long_jobs import is_long
+from .long_jobs import divide
 from .needs import MANUAL, is_met
 from .pool import Job
 from .process import ROOT, Finished, run
@@ -82,13 +82,8 @@ class TestBinary:
         chosen = [name for name in wanted if name not in skipped and name not in entry_points]
 
         size = 1 if self.source == SYSTEM_TESTS else TESTS_PER_JOB
-        groups = [[name] for name in chosen if is_long(f"{self.source} {name}")]
-        short = [name for name in chosen if [name] not in groups]
-        groups += [short[start : start + size] for start in range(0, len(short), size)]
-        jobs = []
-        for names in groups:
-            more = f" and {len(names) - 1} more" if len(names) > 1 else ""
-            jobs.append(Job("rust", f"{self.source} {names[0]}{more}", partial(self.run_tests, names)))
+        groups = divide(chosen, size, prefix=f"{self.source} ")
+        jobs = [Job("rust", job_name, partial(self.run_tests, names)) for job_name, names in groups.items()]
         return jobs, Tally(skipped=list(skipped.items()))
 
     def run_tests(self, names: list[str]) -> tuple[Tally, Finished]:

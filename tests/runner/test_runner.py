@@ -172,4 +172,14 @@ def test_a_programs_processes_are_found_until_they_end() -> None:
 
 
 def test_the_python_jobs_include_nested_and_own_files() -> None:
-    assert {"tests/runner/test_runner.py", "tests/integrations/team/test_team.py"} <= set(junit.python_files())
+    files = {file for folder in junit.python_files() for file in folder}
+    assert {"tests/runner/test_runner.py", "tests/integrations/team/test_team.py"} <= files
+
+
+def test_each_python_file_is_in_one_job_and_a_long_one_is_alone(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(long_jobs, "NAMES", ["a/2"])
+    monkeypatch.setattr(junit, "FILES_PER_JOB", 2)
+    monkeypatch.setattr(junit, "python_files", lambda: [["a/1", "a/2", "a/3", "a/4"], ["b/1"]])
+    monkeypatch.setattr(junit, "run_python", lambda _name, files, _filter: files)
+    ran: dict[str, object] = {job.name: job.run() for job in junit.plan_python("")}
+    assert ran == {"a/2": ["a/2"], "a/1 and 1 more": ["a/1", "a/3"], "a/4": ["a/4"], "b/1": ["b/1"]}
