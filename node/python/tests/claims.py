@@ -62,6 +62,9 @@ class Site:
         self.prompts: list[str] = []
         self.client = httpx.Client(timeout=TIMEOUT, trust_env=False, verify=False)
 
+    def get(self, route: str) -> Any:
+        return self.client.get(f"{self.daemon.url}/v1/{route}", headers=self.daemon.headers).json()
+
     def post(self, route: str, **body: Any) -> Any:
         response = self.client.post(f"{self.daemon.url}/v1/{route}", json=body, headers=self.daemon.headers)
         assert response.is_success, response.text
@@ -88,7 +91,7 @@ class Site:
         self.settle()
 
     def jobs(self) -> Json:
-        return self.client.get(f"{self.daemon.url}/v1/jobs", headers=self.daemon.headers).json()
+        return self.get("jobs")
 
     def settle(self) -> None:
         wait_for(lambda: not self.jobs()["waiting"], "the writer")

@@ -221,7 +221,7 @@ def attempt(site: Site, route: str, **body: object) -> Json | None:
 
 
 def is_level(group: list[Site]) -> bool:
-    statuses = [site.client.get(f"{site.daemon.url}/v1/status", headers=site.daemon.headers).json() for site in group]
+    statuses = [site.get("status") for site in group]
     roots = {bank["known_root"] for status in statuses for bank in status["banks"] if bank["default"]}
     if len(roots) > 1:
         random.choice(group).post("sync")

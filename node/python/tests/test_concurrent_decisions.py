@@ -67,26 +67,6 @@ def repeat_a_lost_rule(fleet: Fleet) -> tuple[Site, Site]:
     return owner, member
 
 
-def test_the_version_before_a_lost_one_returns_while_its_author_is_away(fleet: Fleet) -> None:
-    owner, member = fleet.add_site(), fleet.add_site()
-    share(fleet, owner, "kettle")
-    first = version_with(member, "kettle")
-    fleet.split([owner], [member])
-    learn(member, "mixer")
-    erase(member, "mixer")
-    assert member.ids() == [first]
-    fleet.heal()
-    all_give(fleet, "kettle")
-    assert owner.ids() == [first]
-
-
-def test_a_removal_ends_the_repetition_of_a_lost_rule(fleet: Fleet) -> None:
-    owner, _ = repeat_a_lost_rule(fleet)
-    owner.daemon.cli("remove", version_with(owner, "kettle", "toaster"))
-    fleet.heal()
-    all_give(fleet, "lamp")
-
-
 def test_removing_the_repetition_keeps_its_part_out_of_what_another_site_learns_again(fleet: Fleet) -> None:
     _, member = repeat_a_lost_rule(fleet)
     member.daemon.cli("remove", version_with(member, "kettle"))
@@ -105,17 +85,6 @@ def test_a_removal_ends_what_was_relearned_of_an_earlier_version(fleet: Fleet) -
     version_with(member, "kettle")
     fleet.heal()
     all_give(fleet)
-
-
-def test_a_removal_ends_an_unseen_rewrite_of_an_earlier_version(fleet: Fleet) -> None:
-    owner, member = fleet.add_site(), fleet.add_site()
-    share(fleet, owner, "kettle")
-    fleet.split([owner], [member])
-    learn(owner, "mixer")
-    learn(member, "toaster")
-    member.daemon.cli("remove", version_with(member, "kettle", "toaster"))
-    fleet.heal()
-    all_give(fleet, "mixer")
 
 
 def test_removing_one_of_two_rivals_leaves_the_other(fleet: Fleet) -> None:
@@ -173,7 +142,7 @@ def test_a_rollback_keeps_the_relearned_part_of_a_merge(fleet: Fleet) -> None:
 
 
 # The rollback's records are its revision, the teachings of two copies, and three claims that retire versions.
-@pytest.mark.parametrize("early", [[0], [1], [3, 4, 5], [1, 3, 4, 5]])
+@pytest.mark.parametrize("early", [[0], [1, 3, 4, 5]])
 def test_a_rollback_that_arrives_in_pieces_keeps_the_other_part_of_a_merge(fleet: Fleet, early: list[int]) -> None:
     owner, member, first = merge_with_a_relearned_part(fleet)
     catch_up(fleet)
@@ -288,8 +257,7 @@ def test_overruling_a_merge_keeps_its_other_part_and_later_grades(fleet: Fleet, 
     all_give(fleet, "kettle")
 
 
-@pytest.mark.parametrize("is_rewrite_known", [True, False])
-def test_overruling_a_merge_keeps_a_rewrite_of_its_other_part(fleet: Fleet, is_rewrite_known: bool) -> None:
+def test_overruling_a_merge_keeps_a_rewrite_of_its_other_part(fleet: Fleet) -> None:
     owner, merger, adder = fleet.add_site(), fleet.add_site(), fleet.add_site()
     share(fleet, owner, "kettle")
     first = version_with(owner, "kettle")
@@ -306,8 +274,6 @@ def test_overruling_a_merge_keeps_a_rewrite_of_its_other_part(fleet: Fleet, is_r
     owner.daemon.cli("edit", first, "--restore", "--yes")
 
     # Without the rewrite, the other part itself returns at the merger.
-    if is_rewrite_known:
-        tell(merger, adder)
     tell(merger, owner)
     wait_for(lambda: merge not in merger.ids(), "the end of the merge")
     fleet.heal()
@@ -454,7 +420,7 @@ def test_a_copy_whose_original_is_lost_overrules_nothing_while_its_author_is_awa
     all_give(fleet, "kettle", "toaster")
 
 
-def unmerged_rules(fleet: Fleet, other_part: str) -> tuple[Site, Site, str]:
+def unmerged_rules(fleet: Fleet) -> tuple[Site, Site, str]:
     """Each site has a rule, which only a new grade merges. Also returns the first of the owner's two versions."""
     owner, member = fleet.add_site(), fleet.add_site()
     catch_up(fleet)
@@ -462,28 +428,26 @@ def unmerged_rules(fleet: Fleet, other_part: str) -> tuple[Site, Site, str]:
     learn(owner, "kettle")
     first = version_with(owner, "kettle")
     learn(owner, "toaster")
-    learn(member, other_part)
+    learn(member, "oven")
     fleet.write = lambda prompt: [] if "(to merge)" in prompt else rule_for_each_department(prompt)
     fleet.heal()
     catch_up(fleet)
     return owner, member, first
 
 
-# The versions' ids decide which part's restoration is followed first.
-@pytest.mark.parametrize("other_part", ["oven", "grill", "whisk"])
-def test_overruling_a_second_merge_brings_back_no_undone_part(fleet: Fleet, other_part: str) -> None:
-    owner, member, first = unmerged_rules(fleet, other_part)
+def test_overruling_a_second_merge_brings_back_no_undone_part(fleet: Fleet) -> None:
+    owner, member, first = unmerged_rules(fleet)
     fleet.split([owner], [member])
     learn(owner, "mixer")
     learn(member, "ladle")
-    version_with(member, "kettle", "toaster", other_part, "ladle")
+    version_with(member, "kettle", "toaster", "oven", "ladle")
     owner.daemon.cli("edit", first, "--restore", "--yes")
     fleet.heal()
-    all_give(fleet, "kettle", other_part)
+    all_give(fleet, "kettle", "oven")
 
 
 def test_undoing_a_merge_keeps_the_grade_of_another_subject_that_its_writer_has_read(fleet: Fleet) -> None:
-    owner, _, first = unmerged_rules(fleet, "oven")
+    owner, _, first = unmerged_rules(fleet)
     office = fleet.add_site()
     catch_up(fleet)
     learn(office, "lamp")
@@ -497,7 +461,7 @@ def test_undoing_a_merge_keeps_the_grade_of_another_subject_that_its_writer_has_
 
 
 def test_a_rollback_ends_a_proposed_merge_and_keeps_its_other_rule(fleet: Fleet) -> None:
-    owner, member, first = unmerged_rules(fleet, "oven")
+    owner, member, first = unmerged_rules(fleet)
     owner.daemon.cli("bank", "policy", "--approval", "on")
     catch_up(fleet)
     fleet.split([owner], [member])

@@ -60,7 +60,7 @@ def write(site: Site, part: str, expected: str) -> str:
 def catch_up(fleet: Fleet) -> None:
     def is_level() -> bool:
         fleet.sync()
-        banks = [bank for site in fleet.sites for bank in site.daemon.cli("status")["banks"] if bank["default"]]
+        banks = [bank for site in fleet.sites for bank in site.get("status")["banks"] if bank["default"]]
         return len({bank["held_root"] for bank in banks}) == 1
 
     wait_for(is_level, "equal records")

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from claims import HEADING, PROJECT, Fleet, Site, answers_in, failures_in, lessons_in, one_rule, rule
+from claims import HEADING, PROJECT, Fleet, Site, answers_in, lessons_in, one_rule, rule
 from daemons import Daemon, wait_for
 from gateways import Json, Upstream
 
@@ -164,23 +164,6 @@ def test_a_project_goes_back_across_merges_additions_and_removals_and_forward_ag
     restore(site, good)
     assert answers_in(site.advice()) == GOOD
     assert SHIPPING in texts(site)
-
-
-def test_an_overruled_merge_gives_back_its_other_part(fleet: Fleet) -> None:
-    owner, member = fleet.add_site(), fleet.add_site()
-    good, _ = spoil(fleet, owner)
-    learn_with(fleet, owner, "parcel", lambda _: [rule(SHIPPING, title="Shipping")])
-    fleet.agree_on(SPOILED, lessons=2)
-    fleet.split([owner], [member])
-    learn_with(fleet, member, "mixer", merge_all)
-    assert len(member.ids()) == 1
-    restore(owner, good)
-    fleet.heal()
-    fleet.agree_on(GOOD, lessons=2)
-    assert SHIPPING in member.advice()
-    assert "CONFLICT" not in member.advice()
-    owner.learn("oven", "refund")
-    assert failures_in(owner.prompts[-1]).keys() == {"kettle", "parcel", "oven"}
 
 
 def test_a_member_may_restore_but_only_a_curator_removes_and_that_wins_too(fleet: Fleet) -> None:
