@@ -74,6 +74,14 @@ const fn latest_releases<const COUNT: usize>() -> [&'static str; COUNT] {
     *RELEASES.last_chunk().unwrap()
 }
 
+/// Leaves out the releases that have changed only what a fleet's writer stores.
+///
+/// Their other homes, tickets and installed settings have no file or field that the remaining releases lack. So the first
+/// test of such a home opens it for every release, and those that go on to use it need not.
+fn distinct<const COUNT: usize>(releases: [&'static str; COUNT]) -> impl Iterator<Item = &'static str> {
+    releases.into_iter().filter(|release| !["a364124", "8ea12d7", "25a9932"].contains(release))
+}
+
 fn fixtures() -> PathBuf {
     workspace().join("tests/fixtures/compat")
 }

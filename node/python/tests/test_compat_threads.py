@@ -27,6 +27,8 @@ from folklore_memory.langgraph import FolkloreSaver
 from graphs import counter, refund
 
 RELEASES = ["657bd4d", "1c6277c", "afba5ee", "a364124", "8ea12d7", "25a9932", "04cef0c", "84972d6"]
+# The clients of the other releases have the saver of afba5ee, so their threads are only read back.
+DISTINCT_RELEASES = ["657bd4d", "1c6277c", "afba5ee", "84972d6"]
 FIXTURES = ROOT / "tests/fixtures/compat"
 SHARED_THREADS = ["finished", "interrupted", "moved", "encrypted"]
 # The random bytes are long enough to be stored in several chunks.
@@ -112,7 +114,7 @@ def save_threads(writer: Path, holder: Path) -> None:
     client(writer).request("sync", {"wait": True})
 
 
-@pytest.fixture(params=RELEASES)
+@pytest.fixture(params=DISTINCT_RELEASES)
 def release(request: pytest.FixtureRequest) -> Path:
     return FIXTURES / request.param
 
@@ -128,6 +130,7 @@ def start(program: Path, release: Path, tmp_path: Path) -> Iterator[Callable[[st
         daemon.stop()
 
 
+@pytest.mark.parametrize("release", RELEASES, indirect=True)
 @pytest.mark.parametrize(("name", "threads"), [("writer", ["local", *SHARED_THREADS]), ("holder", SHARED_THREADS)])
 def test_threads_read_back_whole(release: Path, start: Callable[[str], Path], name: str, threads: list[str]) -> None:
     recorded = dict(map(json.loads, (release / "threads.jsonl").read_text().splitlines()))
@@ -154,15 +157,15 @@ def test_threads_go_on_without_repeating_a_step(start: Callable[[str], Path], na
     assert steps == [4, 5]
 
 
-@pytest.mark.parametrize("thread", ["local", *SHARED_THREADS])
-def test_history_stays_whole_after_the_first_write(release: Path, start: Callable[[str], Path], thread: str) -> None:
+def test_history_stays_whole_after_the_first_write(release: Path, start: Callable[[str], Path]) -> None:
     recorded = dict(map(json.loads, (release / "threads.jsonl").read_text().splitlines()))
     home = start("writer")
-    saver(home, thread).put(recorded[thread][-1]["config"], empty_checkpoint(), {}, {})
-    assert history(home, thread)[1:] == recorded[thread]
+    for thread in ["local", *SHARED_THREADS]:
+        saver(home, thread).put(recorded[thread][-1]["config"], empty_checkpoint(), {}, {})
+        assert history(home, thread)[1:] == recorded[thread], thread
 
 
-@pytest.mark.parametrize("release", [FIXTURES / "657bd4d"], ids=["657bd4d"])
+@pytest.mark.parametrize("release", ["657bd4d"], indirect=True)
 def test_late_steps_of_an_old_client_become_a_fork(
     start: Callable[[str], Path], memory: Memory, caplog: pytest.LogCaptureFixture
 ) -> None:

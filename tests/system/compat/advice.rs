@@ -6,7 +6,7 @@ use folklore_tests::{Node, node::text};
 use serde_json::json;
 
 use super::{
-    RELEASES_WITH_ADVICE, assert_same_answers, recorded,
+    RELEASES_WITH_ADVICE, assert_same_answers, distinct, recorded,
     team::{CHECKOUT, briefing, in_checkout, join, released_member},
 };
 use crate::hooks::conversation::Conversation;
@@ -35,7 +35,7 @@ fn lessons_are_shown_as_the_release_showed_them() {
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix")]
 fn scopes_still_say_where_a_lesson_applies() {
-    for release in RELEASES_WITH_ADVICE {
+    for release in distinct(RELEASES_WITH_ADVICE) {
         let member = member(release);
         let limited = ["codesign", "with tabs", "four spaces", "CRLF"];
         for (os, expected) in [
@@ -62,7 +62,7 @@ fn scopes_still_say_where_a_lesson_applies() {
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix")]
 fn reports_add_up_with_new_ones_and_reach_a_new_member() {
-    for release in RELEASES_WITH_ADVICE {
+    for release in distinct(RELEASES_WITH_ADVICE) {
         let member = member(release);
         member.json(["rate", "--wrong", &id(release, "wrong")]);
         in_checkout(&member, &["team", "sync"]);
@@ -80,7 +80,7 @@ fn reports_add_up_with_new_ones_and_reach_a_new_member() {
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix")]
 fn an_anchor_still_warns_of_a_lost_script() {
-    for release in RELEASES_WITH_ADVICE {
+    for release in distinct(RELEASES_WITH_ADVICE) {
         let member = member(release);
         let warning = "lacks `seed.sh`";
         assert!(!briefing(&member).contains(warning));
@@ -92,7 +92,7 @@ fn an_anchor_still_warns_of_a_lost_script() {
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix")]
 fn rivals_are_given_together_until_one_lesson_replaces_both() {
-    for release in RELEASES_WITH_ADVICE {
+    for release in distinct(RELEASES_WITH_ADVICE) {
         let member = member(release);
         let ask = || Conversation::new(&member, CHECKOUT).prompt("Handle the gateway timeout");
         let reply = ask();
@@ -113,7 +113,7 @@ fn rivals_are_given_together_until_one_lesson_replaces_both() {
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix")]
 fn a_curators_pin_and_approval_apply_and_those_taken_back_do_not() {
-    for release in RELEASES_WITH_ADVICE {
+    for release in distinct(RELEASES_WITH_ADVICE) {
         let member = member(release);
         let newcomer = join(&member);
         for (node, accepts_approvals) in [(&member, true), (&newcomer, false)] {
@@ -131,7 +131,7 @@ fn a_curators_pin_and_approval_apply_and_those_taken_back_do_not() {
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix")]
 fn merged_lesson_files_are_taken_in() {
-    for release in RELEASES_WITH_ADVICE {
+    for release in distinct(RELEASES_WITH_ADVICE) {
         let member = member(release);
         let mailbox = in_checkout(&member, &["team", "sync"])["mailboxes"][0].take();
         assert!(mailbox["problem"].is_null() && mailbox["warnings"] == json!([]), "{mailbox}");

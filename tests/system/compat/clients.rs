@@ -12,7 +12,7 @@ use folklore_tests::{
 };
 use serde_json::{Value, json};
 
-use super::{RELEASES_WITH_HOOKS, recorded, released_home};
+use super::{RELEASES_WITH_HOOKS, distinct, recorded, released_home};
 
 /// Writes a client's recorded files below a new `HOME`, and returns that folder and the files' paths.
 fn write_settings(node: &Node, install: &Value) -> (PathBuf, Vec<PathBuf>) {
@@ -45,7 +45,7 @@ fn hook_command<'a>(files: &[PathBuf], events: &[&'a str]) -> (&'a str, String) 
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix")]
 fn installed_hook_commands_still_inject_a_fix() {
-    for release in RELEASES_WITH_HOOKS {
+    for release in distinct(RELEASES_WITH_HOOKS) {
         let mut node = released_home(release);
         node.up();
         for install in recorded(release, "installs.jsonl") {
@@ -76,7 +76,7 @@ fn installed_hook_commands_still_inject_a_fix() {
 
 #[test]
 fn uninstall_removes_what_the_release_installed() {
-    for release in RELEASES_WITH_HOOKS {
+    for release in distinct(RELEASES_WITH_HOOKS) {
         let node = released_home(release);
         for install in recorded(release, "installs.jsonl") {
             let (user, files) = write_settings(&node, &install);

@@ -5,7 +5,7 @@ use std::fs;
 use folklore_tests::{Node, files::files, node::text};
 use serde_json::json;
 
-use super::{RELEASES_WITH_EXAMPLES, assert_same_answers, fixtures, unpack};
+use super::{RELEASES_WITH_EXAMPLES, assert_same_answers, distinct, fixtures, unpack};
 
 fn site(release: &str) -> Node {
     let node = Node::unmade("site");
@@ -55,7 +55,7 @@ fn the_site_and_its_backup_open_whole_and_give_their_examples() {
 
 #[test]
 fn new_grades_change_released_examples_but_do_not_revive_a_removed_one() {
-    for release in RELEASES_WITH_EXAMPLES {
+    for release in distinct(RELEASES_WITH_EXAMPLES) {
         let mut node = site(release);
         node.up();
         node.json(["end", "regraded", "--outcome", "failure", "--expected", "electrics"]);
@@ -71,7 +71,7 @@ fn new_grades_change_released_examples_but_do_not_revive_a_removed_one() {
 
 #[test]
 fn a_further_pass_replaces_only_a_released_pass() {
-    for release in RELEASES_WITH_EXAMPLES {
+    for release in distinct(RELEASES_WITH_EXAMPLES) {
         for mut node in [site(release), restored_site(release)] {
             node.up();
             for (task, answer) in [
@@ -93,7 +93,7 @@ fn a_further_pass_replaces_only_a_released_pass() {
 
 #[test]
 fn a_new_table_replaces_a_released_row_but_no_reviewers_answer() {
-    for release in RELEASES_WITH_EXAMPLES {
+    for release in distinct(RELEASES_WITH_EXAMPLES) {
         let mut node = site(release);
         node.up();
         let table = node.scratch().join("new.csv");
@@ -108,7 +108,7 @@ fn a_new_table_replaces_a_released_row_but_no_reviewers_answer() {
 
 #[test]
 fn importing_the_table_again_adds_nothing() {
-    for release in RELEASES_WITH_EXAMPLES {
+    for release in distinct(RELEASES_WITH_EXAMPLES) {
         let mut node = site(release);
         node.up();
         let released = node.json(["list", "--examples"]);
@@ -119,7 +119,7 @@ fn importing_the_table_again_adds_nothing() {
 
 #[test]
 fn the_released_imports_can_be_undone() {
-    for release in RELEASES_WITH_EXAMPLES {
+    for release in distinct(RELEASES_WITH_EXAMPLES) {
         for mut node in [site(release), restored_site(release)] {
             node.up();
             assert_eq!(node.json(["import", "--undo"])["withdrawn"], 2);
@@ -132,7 +132,7 @@ fn the_released_imports_can_be_undone() {
 
 #[test]
 fn a_released_checksum_reveals_a_change_that_leaves_valid_json() {
-    for release in RELEASES_WITH_EXAMPLES {
+    for release in distinct(RELEASES_WITH_EXAMPLES) {
         let node = site(release);
         let report = || node.run(["doctor", "--verify"]).stdout;
         assert!(!report().contains("checksum mismatch"));

@@ -4,7 +4,7 @@ use folklore_tests::{Node, node::text};
 use serde_json::Value;
 
 use super::{
-    RELEASES_WITH_OWNERS, extends, fixtures, recorded,
+    RELEASES_WITH_OWNERS, distinct, extends, fixtures, recorded,
     team::{briefing, released_member},
 };
 use crate::hooks::conversation::Conversation;
@@ -45,7 +45,7 @@ fn corrections_of_the_release_replace_lessons_and_mute_no_teammate() {
 
 #[test]
 fn a_receipt_of_the_release_is_still_found() {
-    for release in RELEASES_WITH_OWNERS {
+    for release in distinct(RELEASES_WITH_OWNERS) {
         let receipt = facts(release)["receipt"].take();
         let node = released_member(release, "owners.tar.gz", "member");
         let (_, reply) = node.http().post("hook/receipts/find", &receipt["search"]);

@@ -5,7 +5,9 @@ use std::fs;
 use folklore_tests::{Node, PATIENCE, node::text, until};
 use serde_json::{Value, json};
 
-use super::{ADVICE_RELEASE, FLEET_RELEASE, RELEASES_WITH_FLEETS, assert_same_answers, dial, recorded, unpack};
+use super::{
+    ADVICE_RELEASE, FLEET_RELEASE, RELEASES_WITH_FLEETS, assert_same_answers, dial, distinct, recorded, unpack,
+};
 
 const HOLDERS: [&str; 2] = ["first", "second"];
 
@@ -37,7 +39,7 @@ fn each_holder_keeps_its_shard_and_another_import_picks_the_same_lessons() {
 
 #[test]
 fn the_released_ticket_lets_a_new_member_search_every_shard() {
-    for release in RELEASES_WITH_FLEETS {
+    for release in distinct(RELEASES_WITH_FLEETS) {
         let holders = HOLDERS.map(|name| holder(release, name));
         let whole = ticket(release);
         // A copy with a history notices that its home was unpacked, and then counts as restored.

@@ -5,7 +5,9 @@ use std::{fs, path::PathBuf};
 use folklore_tests::{Node, PATIENCE, command::call, files::files, http_client::HttpClient, node::text, until};
 use serde_json::{Value, json};
 
-use super::{RELEASES, RELEASES_WITH_HOOKS, assert_same_answers, dial, fixtures, recorded, released_home, unpack};
+use super::{
+    RELEASES, RELEASES_WITH_HOOKS, assert_same_answers, dial, distinct, fixtures, recorded, released_home, unpack,
+};
 
 fn fixture(release: &str, name: &str) -> PathBuf {
     fixtures().join(release).join(name)
@@ -31,7 +33,7 @@ fn send_event(node: &Node, session: &str, id: &str, kind: &Value) -> Value {
 
 #[test]
 fn an_open_conversation_continues_and_teaches_the_fix_for_its_recorded_failure() {
-    for release in RELEASES_WITH_HOOKS {
+    for release in distinct(RELEASES_WITH_HOOKS) {
         let mut node = released_home(release);
         node.up();
         for action in ["chmod +x build.sh", "./build.sh"] {
@@ -49,7 +51,7 @@ fn an_open_conversation_continues_and_teaches_the_fix_for_its_recorded_failure()
 
 #[test]
 fn a_new_conversation_gets_the_projects_recorded_rule_and_fix() {
-    for release in RELEASES_WITH_HOOKS {
+    for release in distinct(RELEASES_WITH_HOOKS) {
         let mut node = released_home(release);
         node.up();
         let error = "<returncode>1</returncode>\nplot.c:(.text+0x9a): undefined reference to `sqrt'";
@@ -64,7 +66,7 @@ fn a_new_conversation_gets_the_projects_recorded_rule_and_fix() {
 
 #[test]
 fn spooled_events_are_learned_from() {
-    for release in RELEASES_WITH_HOOKS {
+    for release in distinct(RELEASES_WITH_HOOKS) {
         let mut node = released_home(release);
         let spool = node.data().join("hooks/spool");
         fs::create_dir(&spool).unwrap();
@@ -78,7 +80,7 @@ fn spooled_events_are_learned_from() {
 
 #[test]
 fn tokens_keep_their_scope_bank_and_revocation() {
-    for release in RELEASES_WITH_HOOKS {
+    for release in distinct(RELEASES_WITH_HOOKS) {
         let mut node = released_home(release);
         node.up();
         let [reader, revoked] =
@@ -93,7 +95,7 @@ fn tokens_keep_their_scope_bank_and_revocation() {
 
 #[test]
 fn an_invitation_still_admits_a_member() {
-    for release in RELEASES_WITH_HOOKS {
+    for release in distinct(RELEASES_WITH_HOOKS) {
         let mut owner = released_home(release);
         owner.reserve_peer_port();
         owner.up();
@@ -107,7 +109,7 @@ fn an_invitation_still_admits_a_member() {
 
 #[test]
 fn a_bundle_gives_a_new_member_the_whole_bank() {
-    for release in RELEASES_WITH_HOOKS {
+    for release in distinct(RELEASES_WITH_HOOKS) {
         let node = Node::started("member");
         let bank = text(&node.json(["bank", "join", &credential(release, "plain_ticket")])["bank"]);
         node.json(["bundle", "read", fixture(release, "team.bundle").to_str().unwrap()]);

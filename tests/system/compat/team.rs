@@ -10,7 +10,7 @@ use folklore_tests::{
 };
 use serde_json::{Value, json};
 
-use super::{RELEASES_WITH_TEAMS, extends, recorded, unpack};
+use super::{RELEASES_WITH_TEAMS, distinct, extends, recorded, unpack};
 use crate::hooks::conversation::Conversation;
 
 const REMOTE: &str = "git@example.invalid:acme/shop.git";
@@ -97,7 +97,7 @@ fn the_owner_keeps_its_members_and_exchanges_what_was_pending() {
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix")]
 fn a_pin_still_leads_the_briefing() {
-    for release in RELEASES_WITH_TEAMS {
+    for release in distinct(RELEASES_WITH_TEAMS) {
         let (owner, facts) = released_team(release);
         let first = in_checkout(&owner, &["pin"])["lessons"][0].take();
         assert_eq!((&first["id"], &first["pinned"]), (&facts["answer"], &json!(true)), "{first}");
@@ -109,7 +109,7 @@ fn a_pin_still_leads_the_briefing() {
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix")]
 fn episodes_keep_their_steps_and_can_be_answered() {
-    for release in RELEASES_WITH_TEAMS {
+    for release in distinct(RELEASES_WITH_TEAMS) {
         let (owner, facts) = released_team(release);
         let waiting = || owner.http().post("episodes", &json!({})).1["episodes"].take();
         assert!(extends(&waiting(), &facts["episodes"]), "{}", waiting());
