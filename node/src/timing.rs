@@ -1,8 +1,8 @@
-//! Lets tests shorten the program's intervals and extend its deadlines.
+//! Lets tests shorten the program's intervals, extend its deadlines and lower its size limits.
 //!
 //! Each function reads a whole factor from a variable. Release builds ignore these variables, which are no settings.
 
-use std::{env, time::Duration};
+use std::{env, sync::LazyLock, time::Duration};
 
 const MAX_FACTOR: u32 = 100;
 
@@ -20,6 +20,12 @@ pub(crate) fn wait(normal: Duration) -> Duration {
 /// without racing this limit.
 pub(crate) fn limit(normal: Duration) -> Duration {
     normal * factor("FOLKLORE_TEST_LIMIT_FACTOR")
+}
+
+/// A number of items or bytes that a test would need long to reach.
+pub(crate) fn size(normal: usize) -> usize {
+    static DIVISOR: LazyLock<u32> = LazyLock::new(|| factor("FOLKLORE_TEST_SIZE_DIVISOR"));
+    normal.div_ceil(*DIVISOR as usize)
 }
 
 fn factor(variable: &str) -> u32 {

@@ -55,12 +55,14 @@ impl Ran {
     }
 }
 
-/// Divides the pauses between a debug build's background jobs. `node/src/timing.rs` reads these three variables.
+/// Divides the pauses between a debug build's background jobs. `node/src/timing.rs` reads these variables.
 pub const SPEEDUP: &str = "FOLKLORE_TEST_SPEEDUP";
 /// Multiplies a debug build's short waits, such as a hook's for the daemon. Remove it where that wait must expire.
 pub const WAIT_FACTOR: &str = "FOLKLORE_TEST_WAIT_FACTOR";
 /// Multiplies the time after which a hook or the demo of a debug build gives up.
 pub const LIMIT_FACTOR: &str = "FOLKLORE_TEST_LIMIT_FACTOR";
+/// Divides the size limits of a debug build that a test would need long to reach.
+pub const SIZE_DIVISOR: &str = "FOLKLORE_TEST_SIZE_DIVISOR";
 /// Long enough for a busy machine, and short enough that a hook ends within [`PATIENCE`].
 const DEADLINE_FACTOR: &str = "25";
 

@@ -16,7 +16,7 @@ use tempfile::TempDir;
 
 use crate::{
     PATIENCE, Ran,
-    command::{KilledOnDrop, bare, call, finish, folklore},
+    command::{KilledOnDrop, SIZE_DIVISOR, bare, call, finish, folklore},
     http_client::HttpClient,
     ports::reserved_port,
     program::program,
@@ -126,6 +126,11 @@ impl Node {
     /// Has the daemon listen for peers on a [reserved port](reserved_port), which it keeps across restarts.
     pub fn reserve_peer_port(&mut self) {
         self.up_args.extend(["--listen".into(), format!("127.0.0.1:{}", reserved_port()).into()]);
+    }
+
+    /// Has the daemon reach some size limits sooner, from its next start on. See [`SIZE_DIVISOR`].
+    pub fn divide_size_limits(&mut self, divisor: u32) {
+        self.env.push((SIZE_DIVISOR.into(), divisor.to_string().into()));
     }
 
     /// The command line of this home's daemon.

@@ -237,7 +237,20 @@ fn open_and_use_compressed_home(release: &str) {
 
 #[test]
 fn a_released_home_that_grows_large_moves_to_the_compressed_layout_and_loses_nothing() {
+    assert_large_home_is_compressed(20);
+}
+
+#[test]
+#[ignore = "takes minutes"]
+fn manual_a_released_home_moves_to_the_compressed_layout_at_the_full_size() {
+    assert_large_home_is_compressed(1);
+}
+
+fn assert_large_home_is_compressed(divisor: u32) {
+    let large = 20_000 / divisor;
+    let total = large + large / 10;
     let mut node = released_home(HOOKS_RELEASE);
+    node.divide_size_limits(divisor);
     let manifest = node.data().join("home.json");
     let layout = || serde_json::from_slice::<Value>(&fs::read(&manifest).unwrap()).unwrap()["version"].clone();
     let import = |node: &Node, numbers: std::ops::Range<u32>| {
@@ -249,17 +262,17 @@ fn a_released_home_that_grows_large_moves_to_the_compressed_layout_and_loses_not
     };
     node.up();
     let (before, bank) = (node.lesson_ids(), node.json(["bank", "create", "large"]));
-    import(&node, 0..1_000);
+    import(&node, 0..large / 20);
     assert_eq!((layout(), has_compressed_packs(&node)), (json!(1), false), "{bank}");
-    import(&node, 1_000..20_000);
+    import(&node, large / 20..large);
     until("the home moves to layout 2", PATIENCE, || (layout() == 2).then_some(()));
     node.stop();
     node.up();
-    import(&node, 20_000..22_000);
+    import(&node, large..total);
     node.kill();
     node.up();
     assert!(has_compressed_packs(&node));
-    assert_eq!(node.json(["list", "--bank", "large"])["total"], 22_000);
+    assert_eq!(node.json(["list", "--bank", "large"])["total"], total);
     assert!(!before.is_empty() && before.iter().all(|id| node.show(id).is_object()));
 }
 

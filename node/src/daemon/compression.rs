@@ -9,6 +9,7 @@ use tokio_util::sync::CancellationToken;
 use crate::{
     activity::Pacer,
     config::home::{Home, HomeLock},
+    timing,
 };
 
 /// About 30 MB of database.
@@ -22,7 +23,7 @@ pub(super) async fn enable_once_large(home: Home, lock: Arc<HomeLock>, store: St
     loop {
         let (home, lock, store) = (home.clone(), lock.clone(), store.clone());
         let enable = move || {
-            let is_large = store.counts().lessons >= LARGE_LESSONS;
+            let is_large = store.counts().lessons >= timing::size(LARGE_LESSONS);
             is_large.then(|| home.allow_compression(&lock).map(|()| store.compress_packs()))
         };
         match spawn_blocking(enable).await {

@@ -61,18 +61,20 @@ fn the_oldest_runs_go_when_the_size_limit_is_passed() {
 #[test]
 fn a_very_long_turn_keeps_learning_in_bounded_space() {
     // An unoptimised build redacts dots much faster than words.
-    assert_long_turn_is_bounded(&".".repeat(8_400));
+    assert_long_turn_is_bounded(&".".repeat(420), 20, 700_000);
 }
 
 #[test]
 #[ignore = "takes minutes"]
-fn manual_a_very_long_turn_of_words_keeps_learning_in_bounded_space() {
-    assert_long_turn_is_bounded(&"one more file\n".repeat(600));
+fn manual_a_very_long_turn_keeps_learning_in_bounded_space_at_the_full_size() {
+    assert_long_turn_is_bounded(&"one more file\n".repeat(600), 1, 10_000_000);
 }
 
 /// The turn has more steps than a run keeps, and more bytes than a journal grows by before it is compacted.
-fn assert_long_turn_is_bounded(output: &str) {
-    let node = Node::started("a");
+fn assert_long_turn_is_bounded(output: &str, divisor: u32, max_bytes: u64) {
+    let mut node = Node::unmade("a");
+    node.divide_size_limits(divisor);
+    node.up();
     let agent = Conversation::new(&node, "app");
     agent.fail("zip");
     agent.fix("zip");
@@ -86,5 +88,5 @@ fn assert_long_turn_is_bounded(output: &str) {
     agent.end();
     assert_eq!(node.lessons().len(), 2);
     assert!(agent.run()["steps"].as_u64() >= Some(2_204));
-    assert!(files(&node.data().join("hooks/runs")).unwrap()[0].metadata().unwrap().len() < 10_000_000);
+    assert!(files(&node.data().join("hooks/runs")).unwrap()[0].metadata().unwrap().len() < max_bytes);
 }

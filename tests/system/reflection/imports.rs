@@ -115,6 +115,18 @@ fn only_a_later_transcript_replaces_a_decision_and_its_undo_restores_that() {
 
 #[test]
 fn no_job_of_a_large_import_loses_its_digest() {
+    assert_digests_outlast_a_sweep(50);
+}
+
+#[test]
+#[ignore = "takes minutes"]
+fn manual_no_job_of_an_import_of_the_full_size_loses_its_digest() {
+    assert_digests_outlast_a_sweep(1);
+}
+
+/// There are more jobs than the sweep keeps episodes.
+fn assert_digests_outlast_a_sweep(divisor: u32) {
+    let part_size = 300 / divisor;
     // Once the budget is spent, the daemon no longer searches the growing queue for a job that it could start.
     let mut site = Site::with("a", "calls_an_hour = 1");
     site.model.away(true);
@@ -122,20 +134,21 @@ fn no_job_of_a_large_import_loses_its_digest() {
     let calls = [("make", "Error: stale")];
     // In parts, because a dev build on a busy machine needs longer for all than a test waits for one command.
     for part in 0..7 {
-        for session in part * 300..(part + 1) * 300 {
+        for session in part * part_size..(part + 1) * part_size {
             write_transcript(&site, &format!("s{session}"), &format!("Build volume {session}"), &calls, 0);
         }
-        assert_eq!(import(&site, "openai")["queued"], 300);
+        assert_eq!(import(&site, "openai")["queued"], part_size);
         fs::remove_dir_all(site.node.scratch().join("history")).unwrap();
     }
     // A daemon sweeps when it starts.
     let orphan = site.node.data().join("episodes/digests/orphan.json");
     fs::write(&orphan, "").unwrap();
     site.node.kill();
+    site.node.divide_size_limits(divisor);
     site.node.up();
     until("the sweep", PATIENCE, || (!orphan.exists()).then_some(()));
-    assert_eq!(fs::read_dir(orphan.parent().unwrap()).unwrap().count(), 2_100);
-    assert_eq!(site.node.json(["jobs"])["waiting"], 2_100);
+    assert_eq!(fs::read_dir(orphan.parent().unwrap()).unwrap().count(), 7 * part_size as usize);
+    assert_eq!(site.node.json(["jobs"])["waiting"], 7 * part_size);
 }
 
 #[test]

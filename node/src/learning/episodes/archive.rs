@@ -5,7 +5,7 @@ use std::{fs, path::PathBuf, time::Duration};
 use super::record::{Episode, HALF_ID_CHARS, half_id};
 use crate::{
     config::private_files::{self as files, FileError},
-    integrity,
+    integrity, timing,
 };
 
 const MAX_EPISODES: usize = 2_000;
@@ -60,7 +60,7 @@ impl Archive {
         let mut all: Vec<_> = self.ids()?.into_iter().filter_map(aged).collect();
         all.sort_unstable();
         for (rank, (age, id)) in all.iter().enumerate() {
-            if rank >= MAX_EPISODES || *age > MAX_AGE {
+            if rank >= timing::size(MAX_EPISODES) || *age > MAX_AGE {
                 files::remove(&self.path(id))?;
             }
         }

@@ -33,12 +33,12 @@ use self::{
     session::Session,
 };
 use super::render::Transcript;
-use crate::{api::ApiResult, banks::grade_questions::NameHash, config::private_files::FileError, integrity};
+use crate::{api::ApiResult, banks::grade_questions::NameHash, config::private_files::FileError, integrity, timing};
 
 /// The directory in a home.
 pub(crate) const DIR: &str = "hooks/runs";
 /// A conversation that has grown by this much is replaced by a snapshot, which holds only the recent steps.
-const COMPACT_AFTER_BYTES: u64 = 16 * 1024 * 1024;
+const COMPACT_AFTER_BYTES: usize = 16 * 1024 * 1024;
 
 /// One run and its file.
 pub(crate) type RunFile = folklore_store::run_log::RunFile<LoggedRun>;
@@ -111,7 +111,7 @@ impl RunLog {
     }
 
     pub fn is_compaction_due(&self, id: &str) -> bool {
-        self.log.growth(id) > COMPACT_AFTER_BYTES
+        self.log.growth(id) > timing::size(COMPACT_AFTER_BYTES) as u64
     }
 
     /// Replaces a conversation's entries by a snapshot. No case may refer to its steps.
