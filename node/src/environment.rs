@@ -1,4 +1,7 @@
-//! The environment of a run, such as staging. See `docs/concepts/environments.md`.
+//! The environment of a request or a run, such as staging. See `docs/concepts/environments.md`.
+//!
+//! A request's [`Environment`] is resolved when its caller is authorised, and services read it from their
+//! [`View`](crate::banks::visibility::View). The functions here spell it in what is stored.
 //!
 //! Each environment of a project is a project of its own, named like `shop [env:staging]`, or `[env:staging]` for runs
 //! without a project. Whatever is kept by project therefore stays apart: evidence, rules, merges, cases and statistics.
@@ -6,6 +9,8 @@
 //! [`Audience::shared_projects`](crate::recall::Audience::shared_projects), which nothing is written to.
 //!
 //! The names are stored in signed lessons, so their spelling is fixed.
+
+use std::fmt;
 
 use folklore_fixes::tags::{PROJECT_PREFIX, Tags};
 use folklore_protocol::{
@@ -27,6 +32,70 @@ const OPENING: &str = "[env:";
 const MAX_NAME_BYTES: usize = 24;
 const NAME_HASH_DIGITS: usize = 8;
 const PROJECT_HASH_DIGITS: usize = 16;
+
+/// Where a request or a run takes place. The default is production.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Hash)]
+pub(crate) struct Environment {
+    /// The stored form of its name, padded with zeros. It is inline so that a view can be copied.
+    name: [u8; MAX_NAME_BYTES],
+}
+
+impl Environment {
+    pub const PRODUCTION: Self = Self { name: [0; MAX_NAME_BYTES] };
+    /// Names the environment of a request to the daemon or to a gateway.
+    pub const HEADER: &str = "Folklore-Environment";
+    /// Names the environment of a command.
+    pub const VARIABLE: &str = "FOLKLORE_ENVIRONMENT";
+
+    /// The environment that a client calls `given`.
+    pub fn named(given: &str) -> Self {
+        Self::stored(named(given).as_deref())
+    }
+
+    /// The environment of a lesson or a run with these tags.
+    pub fn of(tags: &[String]) -> Self {
+        Self::stored(environment_of(tags))
+    }
+
+    /// The environment in a project's name, such as `shop [env:staging]`.
+    pub fn of_project(project: &str) -> Self {
+        Self::stored(split(project).1)
+    }
+
+    fn stored(name: Option<&str>) -> Self {
+        let bytes = name.unwrap_or_default().as_bytes();
+        Self { name: std::array::from_fn(|at| bytes.get(at).copied().unwrap_or(0)) }
+    }
+
+    /// `None` for production.
+    pub fn name(&self) -> Option<&str> {
+        let length = self.name.iter().position(|byte| *byte == 0).unwrap_or(MAX_NAME_BYTES);
+        str::from_utf8(&self.name[..length]).ok().filter(|name| !name.is_empty())
+    }
+
+    pub fn is_production(self) -> bool {
+        self == Self::PRODUCTION
+    }
+
+    /// Whether a caller in this environment may change a run or a lesson of `other`, given its id.
+    ///
+    /// Operators name no environment, and so are production's callers. They look after every environment.
+    pub fn reaches(self, other: Self) -> bool {
+        self.is_production() || self == other
+    }
+}
+
+impl fmt::Display for Environment {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name().unwrap_or("production"))
+    }
+}
+
+impl fmt::Debug for Environment {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}
 
 /// The stored form of a name that a client has given. `None` for the shared environment.
 pub(crate) fn named(given: &str) -> Option<String> {
@@ -143,6 +212,7 @@ mod tests {
         for given in ["Staging", "QA 1", "a] [env:b", "测试", "preview-of-pull-request-1234", "ann@example.com"] {
             let name = named(given).unwrap();
             assert_eq!(named(&name).as_ref(), Some(&name));
+            assert_eq!(Environment::named(given).name(), Some(name.as_str()));
             for project in [None, Some("project:shop"), Some(long_project.as_str())] {
                 let tags = [tag(project, &name)];
                 assert!(tags[0].len() <= MAX_TAG_BYTES, "{tags:?}");

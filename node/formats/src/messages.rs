@@ -107,6 +107,9 @@ fn read_row(mut row: Value, mut chat: Chat, file: &str, parts: &mut Parts) -> Pa
     read.details.usage = usage;
     let mut agent_names = levels.iter().map(|level| string(level, &["agent_name", "agentName"]));
     read.details.agent_name = agent_names.find(|name| !name.is_empty()).map(str::to_owned);
+    for level in levels {
+        read.read_environment(&level["environment"]);
+    }
     if !has_expected && has_other_answer(&row, &read.run) {
         read.notes.push((NoteKind::UnreadGrade, OTHER_ANSWER.to_owned()));
     }

@@ -59,7 +59,8 @@ class Memory:
         bank: The bank to use. Naming one also copies open runs to its members, and leaves out followed banks.
         project: Tags what runs teach, and adds the project's corrections to their context.
         environment: Where the runs take place, such as "staging". They get production's lessons too, and what they
-            teach stays there. Defaults to production.
+            teach stays there, as do their names, grades and threads. Defaults to $FOLKLORE_ENVIRONMENT, or else to
+            production.
         autostart: Whether to start the local daemon when none runs, and to restart an outdated one.
         timeout: Seconds for a call, including its retries.
         retries: How often to repeat a call while the daemon is unavailable.
@@ -90,8 +91,8 @@ class Memory:
         connections = Connections(ca_file or os.environ.get("FOLKLORE_CA_FILE"), proxy_for(url) if url else None)
         self.bank = bank
         self.project = project
-        self.environment = environment
-        self._transport = Transport(target, connections, timeout, retries)
+        self.environment = (environment or os.environ.get("FOLKLORE_ENVIRONMENT", "")).strip() or None
+        self._transport = Transport(target, connections, timeout, retries, self.environment)
 
     def run(
         self,
@@ -113,7 +114,8 @@ class Memory:
         """Begin a run, or resume one of the same task and agent that crashed on this machine.
 
         Args:
-            name: Identifies the run, such as by a job id. An open run of this name is resumed wherever it began.
+            name: Identifies the run, such as by a job id. The environment's open run of this name is resumed,
+                at whichever site it began.
             resume: If false, always begin a new run.
             take_over: Also resume the task's open run from another machine or node, even if its agent still works.
             recall: Whether to fill `Run.context`.
@@ -164,7 +166,7 @@ class Memory:
         pass_mark: float | None = None,
         expected: object = None,
     ) -> RunResult:
-        """Grade any run of the fleet, or change its grade. With `pass_mark`, the outcome is a score.
+        """Grade a run of this environment at any site, or change its grade. With `pass_mark`, the outcome is a score.
 
         `run` is its name, its listed id or its trace id. `UnavailableError` means that its node may be out of reach.
         `expected` is the right answer, which becomes an example if the bank has those on.

@@ -64,6 +64,8 @@ class Transport:
     connections: Connections
     timeout: float
     retries: int
+    environment: str | None = None
+    """Every request names it, so that no call reaches the runs, threads or lessons of another."""
     cooldown: float = 0
     """Circuit breaker: for this many seconds after the daemon was unavailable, calls fail at once."""
     blocked_until: float = 0
@@ -101,10 +103,13 @@ class Transport:
             "Content-Type": "application/json",
             "Idempotency-Key": key,
         }
+        if self.environment:
+            headers["Folklore-Environment"] = self.environment
         method, url = "GET" if content is None else "POST", f"{endpoint.url}/v1/{route}"
         client = self.connections.client()
+        encoded = httpx.Headers(headers, encoding="utf-8")
         try:
-            response = client.request(method, url, content=content, headers=headers, timeout=_remaining(deadline))
+            response = client.request(method, url, content=content, headers=encoded, timeout=_remaining(deadline))
         except (httpx.HTTPError, httpx.InvalidURL) as error:
             # `Proxy.url` has no credentials.
             via = f" through the proxy {proxy.url}" if (proxy := self.connections.proxy) else ""

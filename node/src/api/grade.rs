@@ -241,7 +241,7 @@ pub(crate) struct GradeRequest {
     /// The `Folklore-Project` of a gateway's run or of a trace, if several projects use the run's name.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub project: Option<String>,
-    /// Likewise, its environment, unless that is production.
+    /// The environment in which the run has its name, in place of the header. The default is `production`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub environment: Option<String>,
     #[serde(flatten)]

@@ -15,7 +15,7 @@ pub struct BeginRequest {
     /// The key that groups runs of the same task. Derived from the task text by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub task_key: Option<String>,
-    /// A name for the run, unique on this node. Random by default.
+    /// A name for the run, unique in its environment on this node. Random by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
     /// Name or id of the bank that receives the run's lessons and whose readers may take the run over. If omitted, the
@@ -43,7 +43,7 @@ pub struct BeginRequest {
 /// Response of `begin`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct BeginResponse {
-    /// The handle for `step` and `end`, as `NAME@LEASE`.
+    /// The handle for `step` and `end`, as `NAME@LEASE`. Outside production, the name in it has a suffix.
     pub run: String,
     /// The run's name.
     pub name: String,

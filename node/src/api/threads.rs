@@ -87,7 +87,7 @@ pub(crate) struct CheckpointName {
 pub(crate) struct WriteThreadRequest {
     /// Name or id of the private bank whose members get copies. If omitted, a new thread stays on this node.
     pub bank: Option<String>,
-    /// Names the thread in its bank: up to 64 letters, digits and dashes.
+    /// Names the thread in its bank and environment: up to 64 letters, digits and dashes, or 51 outside production.
     pub key: String,
     /// The write is a conflict if the thread is in another generation.
     pub generation: Option<u32>,
@@ -266,7 +266,7 @@ pub(crate) struct ThreadList {
     pub threads: Vec<ListedThread>,
     /// The cursor of the next page, if there is one.
     pub next: Option<String>,
-    /// The number of the bank's threads on this node.
+    /// The number of the bank's threads on this node, in all environments.
     pub total: u64,
     /// As in `status`, for this bank.
     pub too_few_copies: u64,

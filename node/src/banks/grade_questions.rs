@@ -8,7 +8,10 @@ use folklore_store::run::digest_hex;
 use serde::{Deserialize, Serialize};
 
 use super::archive;
-use crate::api::ApiResult;
+use crate::{
+    api::ApiResult,
+    environment::{self, Environment},
+};
 
 /// An X25519 public key.
 pub(crate) type ExchangeKey = [u8; 32];
@@ -23,6 +26,12 @@ impl NameHash {
         let hash = || blake3::derive_key("folklore 2026 run name v1", name.as_bytes());
         Self(archive::parse_digest(name).unwrap_or_else(hash))
     }
+
+    /// Turns a mark into the one that it has in an environment, and back. Production's stay as they are.
+    pub fn in_environment(self, environment: Environment) -> Self {
+        let Some(Self(mask)) = environment.name().map(Self::of) else { return self };
+        Self(std::array::from_fn(|at| self.0[at] ^ mask[at]))
+    }
 }
 
 impl fmt::Display for NameHash {
@@ -35,7 +44,8 @@ impl fmt::Display for NameHash {
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub(crate) struct RunQuery {
     pub name: NameHash,
-    /// The run's project, or a mark that selects the other parts of a gateway's run. Earlier releases match no mark.
+    /// The run's project in its environment, or a mark that selects the other parts of a gateway's run. Earlier
+    /// releases match no mark.
     pub project: Option<NameHash>,
 }
 
@@ -43,6 +53,26 @@ impl RunQuery {
     pub fn in_any_project(name: &str) -> Self {
         Self { name: NameHash::of(name), project: None }
     }
+
+    pub fn new(name: &str, project: Option<&str>, environment: Environment) -> Self {
+        let project = environment::join(project.unwrap_or_default(), environment.name());
+        Self { name: NameHash::of(name), project: (!project.is_empty()).then(|| NameHash::of(&project)) }
+    }
+
+    /// Selects only the recorded runs of an environment, whose project does not matter.
+    pub fn for_recorded_runs(self, environment: Environment) -> Self {
+        Self { project: Some(recorded_mark(environment)), ..self }
+    }
+
+    /// Whether it selects the recorded runs of an environment. The hash of a project's name does not tell a member
+    /// which environment is meant, so such a query selects none.
+    pub fn selects_recorded_runs(&self, environment: Environment) -> bool {
+        self.project == Some(recorded_mark(environment)) || self.project == Self::new("", None, environment).project
+    }
+}
+
+fn recorded_mark(environment: Environment) -> NameHash {
+    NameHash::of(&format!("\0recorded in {environment}"))
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]

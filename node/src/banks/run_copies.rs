@@ -60,14 +60,25 @@ impl RunCopy {
         (self.info.steps, self.info.uncertain)
     }
 
+    /// The run's tags, which a member's listing leaves out. `None` if the member does not deliver them.
+    pub fn tags(&self, banks: &Banks) -> ApiResult<Option<Vec<String>>> {
+        if self.route.is_empty() {
+            return Ok(Some(self.info.tags.clone()));
+        }
+        Ok(self.head(banks)?.map(|(_, about)| about.tags))
+    }
+
+    fn head(&self, banks: &Banks) -> ApiResult<Option<(RunHead, RunAbout)>> {
+        let question = Question::Head(self.branch);
+        Ok(wait(banks.engine.ask_member(self.info.bank, &self.route, &question, PIECE_TIMEOUT_MS))?)
+    }
+
     /// Reads or downloads the steps. `None` if the member does not deliver them, or they are invalid.
     pub fn read(&self, banks: &Banks) -> ApiResult<Option<Checkpoint>> {
         if self.route.is_empty() {
             return Ok(Some(banks.store.checkpoint_of(&self.info.id)?));
         }
-        let question = Question::Head(self.branch);
-        let reply = wait(banks.engine.ask_member(self.info.bank, &self.route, &question, PIECE_TIMEOUT_MS))?;
-        let Some((head, about)): Option<(RunHead, RunAbout)> = reply else { return Ok(None) };
+        let Some((head, about)) = self.head(banks)? else { return Ok(None) };
         let Some(steps) = self.download_steps(banks, head.steps.min(MAX_RUN_STEPS) as usize)? else { return Ok(None) };
         Ok(Checkpoint::from_peer(self.info.clone(), &head, about, &steps))
     }

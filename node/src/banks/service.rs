@@ -174,8 +174,7 @@ impl Banks {
     /// Parses `NAME@LEASE` of a visible run.
     pub fn lease(&self, text: &str) -> ApiResult<Lease> {
         let lease: Lease = text.parse()?;
-        self.view.run(&self.store, &lease.name)?;
-        Ok(lease)
+        Ok(Lease { name: self.view.run(&self.store, &lease.name)?.name, ..lease })
     }
 
     /// The bank of a visible run, given as `NAME@LEASE`.

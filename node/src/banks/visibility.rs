@@ -7,8 +7,11 @@ use folklore_store::storage::{
     runs::log::{RunError, RunInfo},
 };
 
-use super::shards::{Shards, is_within};
-use crate::api::MIN_ID_PREFIX;
+use super::{
+    shards::{Shards, is_within},
+    stored_names::marked_name,
+};
+use crate::{api::MIN_ID_PREFIX, environment::Environment};
 
 const SHORT_ID_DIGITS: usize = 16;
 
@@ -28,6 +31,8 @@ pub(crate) struct View {
     pub short_ids: bool,
     /// Whether the caller lacks the admin scope, and so must not skip a bank's approval.
     pub below_admin: bool,
+    /// The request's environment. The caller sees only the runs that it [reaches](Environment::reaches).
+    pub environment: Environment,
 }
 
 impl View {
@@ -54,13 +59,25 @@ impl View {
     }
 
     pub(crate) fn runs(&self, store: &Store) -> Vec<RunInfo> {
-        store.runs_here().into_iter().filter(|run| self.shows(store, &run.bank)).collect()
+        store.runs_here().into_iter().filter(|run| self.shows_run(store, run)).collect()
     }
 
+    /// The run with this stored name, as in a handle. Outside production, the name that it was given works too.
     pub(crate) fn run(&self, store: &Store, name: &str) -> Result<RunInfo, RunError> {
-        match store.run_info(name)? {
-            run if self.shows(store, &run.bank) => Ok(run),
+        let marked = self.environment.name().and_then(|_| store.run_info(&marked_name(name, self.environment)).ok());
+        match marked.map_or_else(|| store.run_info(name), Ok)? {
+            run if self.shows_run(store, &run) => Ok(run),
             _ => Err(RunError::Unknown(name.into())),
         }
+    }
+
+    /// State logs have no environment.
+    fn shows_run(&self, store: &Store, run: &RunInfo) -> bool {
+        self.shows(store, &run.bank) && (self.reaches(&run.tags) || run.is_state())
+    }
+
+    /// Whether the caller may change the run or the lesson with these tags.
+    pub(crate) fn reaches(&self, tags: &[String]) -> bool {
+        self.environment.reaches(Environment::of(tags))
     }
 }

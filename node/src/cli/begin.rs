@@ -37,9 +37,6 @@ pub(super) struct BeginArgs {
     /// The name of the agent whose lessons the run gets and teaches
     #[arg(long, value_name = "NAME", value_parser = AgentName::parse)]
     agent_name: Option<AgentName>,
-    /// Where the run takes place, such as staging; what it teaches stays there [default: production]
-    #[arg(long, value_name = "NAME")]
-    environment: Option<String>,
     /// Tag for filtering; repeatable
     #[arg(long, value_name = "TAG")]
     tag: Vec<String>,
@@ -49,7 +46,8 @@ pub(super) async fn run(args: BeginArgs, context: &mut Context) -> ApiResult<u8>
     let client = context.client()?;
     let words = args.task.join(" ");
     let task = if words == "-" { read_text(&mut context.input, MAX_BODY_BYTES / 2, "the task")? } else { words };
-    let BeginArgs { task: _, name, task_key, bank, domain, agent, agent_name, environment, tag: tags } = args;
+    let BeginArgs { task: _, name, task_key, bank, domain, agent, agent_name, tag: tags } = args;
+    let environment = context.environment.name().map(String::from);
     let agent_name = agent_name.as_ref().map(ToString::to_string);
     let request = BeginRequest { task, task_key, name, bank, domain, agent, agent_name, environment, tags };
     let answer = client.post("begin", &request).await?;

@@ -87,7 +87,13 @@ fn respond(HookArgs { client, mut bank, checkout }: HookArgs, context: &mut Cont
         progress.omit(1);
     }
     let source = if checkout { Source::Repository } else { Source::Machine };
-    let options = client::Options { bank, remote, source, sandbox_teams: SandboxTeams::default() };
+    let options = client::Options {
+        bank,
+        remote,
+        environment: context.environment,
+        source,
+        sandbox_teams: SandboxTeams::default(),
+    };
     let result = input.and_then(|input| {
         let output = handle(client, options, home, input, start, progress.clone())?;
         output.map_or(Ok(()), |output| print(&output, context).map_err(Failure::Error))

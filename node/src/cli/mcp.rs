@@ -19,6 +19,7 @@ use crate::{
     banks::engine::local_bank,
     config::{environment::STARTED_BY_MCP, home::Home},
     embedding::reranker::download_notice,
+    environment::Environment,
     interfaces::{
         client::{Client, detach::Invocation, outdated, remote::Remote, typed},
         mcp::{Backend, Operation, Server, Workspace},
@@ -54,7 +55,7 @@ pub(super) async fn run(mut args: McpArgs, context: &mut Context) -> ApiResult<u
         None => Location::Home(context.data()?),
     };
     let home = if let Location::Home(home) = &location { Some(home.clone()) } else { None };
-    let daemon = Daemon { location, client: Mutex::default() };
+    let daemon = Daemon { location, environment: context.environment, client: Mutex::default() };
     serve(Server::new(daemon, args.bank).in_workspace(Workspace::new(args.project, home))).await
 }
 
@@ -88,6 +89,7 @@ async fn serve(server: impl ServerHandler) -> ApiResult<u8> {
 /// Connects on first use, so the handshake never waits for a large store to open.
 struct Daemon {
     location: Location,
+    environment: Environment,
     client: Mutex<Option<Client>>,
 }
 
@@ -140,7 +142,7 @@ impl Backend for Daemon {
                 response => return typed(&response?),
             }
         }
-        let client = self.connect().await?;
+        let client = self.connect().await?.in_environment(self.environment);
         *self.client.lock() = Some(client.clone());
         typed(&client.post(Q::PATH, &request).await?)
     }

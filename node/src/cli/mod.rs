@@ -90,7 +90,7 @@ use std::{
     process::ExitCode,
 };
 
-use clap::{ArgAction, Args, CommandFactory, FromArgMatches, Parser, Subcommand};
+use clap::{ArgAction, ArgMatches, Args, CommandFactory, FromArgMatches, Parser, Subcommand, parser::ValueSource};
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::value::RawValue;
@@ -98,6 +98,7 @@ use serde_json::value::RawValue;
 use crate::{
     api::{ApiError, ApiResult, ErrorBody, ErrorCode, version},
     config::home::Home,
+    environment::Environment,
     interfaces::client::{self, Client, lifeline, outdated, remote::Remote},
 };
 use output::Output;
@@ -133,6 +134,9 @@ struct Global {
     data: Option<PathBuf>,
     #[command(flatten)]
     remote: RemoteArgs,
+    /// Act in an environment such as staging, which has its own runs and lessons [default: production]
+    #[arg(long, global = true, env = Environment::VARIABLE, hide_env_values = true, value_name = "NAME")]
+    environment: Option<String>,
     /// Print the result as one JSON object
     #[arg(long, global = true)]
     json: bool,
@@ -291,6 +295,20 @@ enum Command {
 }
 
 impl Command {
+    /// Refuses an environment that the command would not pass on, because its runs would then teach production.
+    fn check_environment(&self, environment: Environment, matches: &ArgMatches) -> ApiResult<()> {
+        let is_flag = matches.value_source("environment") == Some(ValueSource::CommandLine);
+        let remedy = match self {
+            _ if environment.is_production() => return Ok(()),
+            Self::Gateway(_) => format!("have its clients send the header {}", Environment::HEADER),
+            Self::Install(_) if is_flag => format!("set {} for the coding agent", Environment::VARIABLE),
+            Self::Import(_) => format!("give --project 'NAME [env:{environment}]'"),
+            _ => return Ok(()),
+        };
+        let command = matches.subcommand_name().unwrap_or_default();
+        Err(ApiError::bad_request(format!("'{command}' takes no --environment or {}: {remedy}", Environment::VARIABLE)))
+    }
+
     /// Whether an outdated daemon is restarted before this command runs. `hook` and `mcp` choose their own moment.
     fn needs_current_daemon(&self) -> bool {
         match self {
@@ -330,6 +348,7 @@ fn run_process(launch: up::BoxedLaunch) -> ExitCode {
         progress: io::stderr().is_terminal(),
         data: None,
         remote: RemoteArgs::default(),
+        environment: Environment::PRODUCTION,
     };
     ExitCode::from(run(std::env::args_os(), launch, &mut context))
 }
@@ -342,6 +361,7 @@ struct Context {
     progress: bool,
     data: Option<PathBuf>,
     remote: RemoteArgs,
+    environment: Environment,
 }
 
 impl Context {
@@ -361,10 +381,11 @@ impl Context {
     }
 
     fn client(&self) -> ApiResult<Client> {
-        match self.remote()? {
-            Some(remote) => Ok(Client::remote(&remote)?),
-            None => Client::find(&self.data()?),
-        }
+        let client = match self.remote()? {
+            Some(remote) => Client::remote(&remote)?,
+            None => Client::find(&self.data()?)?,
+        };
+        Ok(client.in_environment(self.environment))
     }
 
     /// Whether a person is watching stderr.
@@ -456,6 +477,7 @@ fn run(args: impl IntoIterator<Item = OsString>, launch: up::BoxedLaunch, contex
     };
     context.out.set_json(cli.global.json);
     context.data = cli.global.data;
+    context.environment = cli.global.environment.as_deref().map(Environment::named).unwrap_or_default();
     match cli.command {
         // A daemon's log depends on its flags too.
         Command::Up(_) => {}
@@ -468,6 +490,7 @@ fn run(args: impl IntoIterator<Item = OsString>, launch: up::BoxedLaunch, contex
     }
     let result = cli.global.remote.select(&cli.command, &matches).and_then(|remote| {
         context.remote = remote;
+        cli.command.check_environment(context.environment, &matches)?;
         if cli.command.needs_current_daemon()
             && let (Ok(None), Ok(dir)) = (context.remote(), context.data())
             && let Some(warning) = outdated::restart(&dir)

@@ -481,6 +481,7 @@ mod tests {
             progress: false,
             data: None,
             remote: Default::default(),
+            environment: Default::default(),
         };
         request(Command::try_parse_from(args).unwrap().args, &mut context).unwrap()
     }

@@ -45,6 +45,7 @@ fn command_with(data: &Path, args: &[&str], input: &str, launch: impl Launch) ->
         progress: false,
         data: None,
         remote: Default::default(),
+        environment: Default::default(),
     };
     let data = data.display().to_string();
     let args = ["folklore", "--data", &data].iter().chain(args).map(OsString::from).collect::<Vec<_>>();

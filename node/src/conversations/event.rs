@@ -422,6 +422,15 @@ impl Event {
         self.note_hidden_hosts(hosts);
     }
 
+    /// Moves the event into an environment. Production leaves it where its origin says that it is.
+    pub(crate) fn enter(&mut self, environment: crate::environment::Environment) {
+        let first = self.origin.visit.as_mut().and_then(|visit| visit.from.first_mut());
+        let below = self.checkouts.iter_mut().map(|checkout| &mut checkout.project);
+        for project in below.chain(first).chain([&mut self.origin.project]) {
+            *project = crate::environment::join(project, environment.name());
+        }
+    }
+
     /// The names, and the prompt or the tool call with its output.
     fn texts(&mut self) -> impl Iterator<Item = &mut String> {
         let (names, kind) = self.names_and_kind();

@@ -8,6 +8,8 @@ use crate::config::settings::HookSettings;
 
 /// Every file counts at least one disk block, so the size limit also bounds the number of runs.
 const MIN_FILE_BYTES: u64 = 4096;
+/// The runs outside production may always take one part in this many of the size limit, beside production's.
+const OUTSIDE_SHARE: u64 = 4;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Expiry {
@@ -21,14 +23,26 @@ impl HookSettings {
     }
 
     /// The ids of the runs that are due. Open runs have the first claim on space, then recent ones.
-    pub(super) fn expired(&self, mut files: Vec<FileInfo>) -> Vec<(String, Expiry)> {
+    ///
+    /// The runs of other environments never take production's space. They get what it leaves, or a share of their own.
+    pub(super) fn expired(&self, files: Vec<FileInfo>, is_outside: impl Fn(&str) -> bool) -> Vec<(String, Expiry)> {
+        // Finding the environments reads every file, which is of no use below the limit.
+        let is_full = size(&files) > self.max_bytes;
+        let (outside, production): (Vec<_>, Vec<_>) = files.into_iter().partition(|it| is_full && is_outside(&it.id));
+        let room = self.max_bytes.saturating_sub(size(&production)).max(self.max_bytes / OUTSIDE_SHARE);
+        let mut expired = self.expired_within(production, self.max_bytes);
+        expired.extend(self.expired_within(outside, room));
+        expired
+    }
+
+    fn expired_within(&self, mut files: Vec<FileInfo>, max_bytes: u64) -> Vec<(String, Expiry)> {
         files.sort_by_key(|file| (file.ended, file.idle));
         let mut total = 0;
         let mut expired = Vec::new();
         for file in files {
             total += file.bytes.max(MIN_FILE_BYTES);
             let idle_seconds = file.idle.as_secs();
-            if total > self.max_bytes || file.ended && idle_seconds >= self.keep_seconds {
+            if total > max_bytes || file.ended && idle_seconds >= self.keep_seconds {
                 expired.push((file.id, Expiry::Delete));
             } else if !file.ended && idle_seconds >= self.idle_seconds {
                 expired.push((file.id, Expiry::End));
@@ -36,6 +50,10 @@ impl HookSettings {
         }
         expired
     }
+}
+
+fn size(files: &[FileInfo]) -> u64 {
+    files.iter().map(|file| file.bytes.max(MIN_FILE_BYTES)).sum()
 }
 
 #[cfg(test)]
@@ -59,7 +77,8 @@ mod tests {
             (true, 99, None),
             (true, 100, Some(Expiry::Delete)),
         ] {
-            let expiry = settings().expired(vec![file("id", ended, idle_seconds)]).pop().map(|(_, expiry)| expiry);
+            let expiry =
+                settings().expired(vec![file("id", ended, idle_seconds)], |_| false).pop().map(|(_, expiry)| expiry);
             assert_eq!(expiry, expected, "{ended}, {idle_seconds}");
         }
     }
@@ -67,6 +86,15 @@ mod tests {
     #[test]
     fn the_oldest_ended_conversation_makes_room_first() {
         let files = vec![file("old", true, 2), file("recent", true, 1), file("open", false, 3)];
-        assert_eq!(settings().expired(files), [("old".to_owned(), Expiry::Delete)]);
+        assert_eq!(settings().expired(files, |_| false), [("old".to_owned(), Expiry::Delete)]);
+    }
+
+    #[test]
+    fn staging_has_a_share_of_its_own_beside_a_production_that_is_full() {
+        let settings = HookSettings { max_bytes: 4 * MIN_FILE_BYTES, ..settings() };
+        let mut files = Vec::from_iter(["a", "b", "c", "d"].map(|id| file(id, true, 9)));
+        files.extend([file("staging-old", true, 2), file("staging-new", true, 1)]);
+        let expired = settings.expired(files, |id| id.starts_with("staging"));
+        assert_eq!(expired, [("staging-old".to_owned(), Expiry::Delete)]);
     }
 }

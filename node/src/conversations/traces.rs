@@ -155,7 +155,9 @@ impl WaitingTraces {
         if !is_known && !spans.is_gen_ai() {
             return Ok(None);
         }
-        if self.index.lock().bytes >= self.max_bytes {
+        // The other environments leave half of the room to production.
+        let max_bytes = if spans.environment.is_some() { self.max_bytes / 2 } else { self.max_bytes };
+        if self.index.lock().bytes >= max_bytes {
             return Err(StoreError::Full);
         }
         let mut trace = self.read(&name)?.map(|waiting| waiting.trace).unwrap_or_default();

@@ -304,8 +304,8 @@ impl Daemon {
         let (http, id) = (local.local_addr().map_err(system)?, plan.key.author().to_string());
 
         let node = Node::open(&home, lock, plan, http).await?;
-        let ingest = node.memory.ingest().clone();
-        blocking("convert rules", move || crate::migrations::with_open_banks(&ingest)).await?;
+        let memory = node.memory.clone();
+        blocking("convert rules", move || crate::migrations::with_open_banks(&memory)).await?;
         let memory = node.memory.clone();
         let tokens = blocking("join a bank", move || provision.apply(&memory, &tokens).map(|()| tokens)).await?;
         let tokens = tokens.map_err(system)?;

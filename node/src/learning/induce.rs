@@ -176,7 +176,9 @@ impl Inducer {
 pub(crate) fn check_client(backend: &Backend, induction: &Induction, view: View, dry_run: bool) -> ApiResult<()> {
     let Backend::Model(plan) = backend else { return Ok(()) };
     let Some(client) = plan.target.client() else { return Ok(()) };
-    if induction.configured.client() != Some(client) && view != View::default() {
+    if induction.configured.client() != Some(client)
+        && (View { environment: Default::default(), ..view }) != View::default()
+    {
         let name = client.name();
         return Err(ApiError::refused(format!(
             "this token may not start {name}: set induction.provider on the daemon"

@@ -180,6 +180,13 @@ impl RunFinder {
             [one] if !is_id(one) => self.runs_of_task(one, ask, ask_peers).await?,
             _ => (self.runs_by_id(names, ask_peers).await?, api::AskedPeers::default()),
         };
+        let view = self.banks.view;
+        if !selected.iter().all(|it| view.reaches(&it.run.tags)) {
+            return Err(ApiError::refused(format!(
+                "a selected run is of another environment than {}: name that one's runs by their ids",
+                view.environment
+            )));
+        }
         let silent = format!("{}{}", silent_peers_note(&peers), withheld_imports_note(&peers));
         let selected = self.pool.run(self, move |this| this.check_selection(selected, ask, &silent)).await?;
         Ok((selected, peers))

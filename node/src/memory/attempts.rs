@@ -222,11 +222,11 @@ impl Attempts {
         }
         let lease = match name == text {
             true => Lease { name: info.name, number: info.lease },
-            false => text.parse()?,
+            false => Lease { name: info.name, ..text.parse::<Lease>()? },
         };
         // Fails if another agent has taken the lease.
         self.banks.store.note_given(&lease, &[])?;
-        let stored = self.banks.store.checkpoint(name)?;
+        let stored = self.banks.store.checkpoint(&lease.name)?;
         let started = stored.uncertain.iter().map(|uncertain| Step {
             observation: "It was started, and nobody recorded what came of it: find out before you do it again.".into(),
             ..uncertain.what.clone()

@@ -21,7 +21,7 @@ use crate::{
     advisor::{Advice, Advisor, Briefing, CHARS_PER_TOKEN, Call, Occasion},
     api::{self, ApiError, ApiResult, ContextRequest, ContextResponse},
     banks::{engine::local_bank, service::Banks},
-    environment::{self, environment_of, names_project},
+    environment::{self, Environment, names_project},
     learning::{ingest::Ingest, teaching::Teacher},
     privacy::{
         personal,
@@ -215,7 +215,7 @@ impl Contexts {
     }
 
     fn audience<'a>(&self, request: &'a ContextRequest, run: Option<&RunInfo>) -> ApiResult<Audience<'a>> {
-        let (projects, shared_projects) = projects_of(request, run);
+        let (projects, shared_projects) = projects_of(request, run, self.banks.view.environment);
         let team_projects = if shared_projects.is_empty() { &projects } else { &shared_projects };
         let team = if self.banks.view.bank.is_none() { self.mailboxes.of_project(team_projects) } else { None };
         if let Some(team) = &team {
@@ -290,19 +290,15 @@ impl Contexts {
 }
 
 /// The tags of a request's project in its environment, and for one outside production also those in production.
-fn projects_of(request: &ContextRequest, run: Option<&RunInfo>) -> (Vec<String>, Vec<String>) {
-    let upcoming = request.upcoming_run.as_ref().and_then(|run| run.begin.environment.as_deref());
-    let environment = match run {
-        Some(run) => environment_of(&run.tags).map(String::from),
-        None => upcoming.or(request.environment.as_deref()).and_then(environment::named),
-    };
+fn projects_of(request: &ContextRequest, run: Option<&RunInfo>, of_request: Environment) -> (Vec<String>, Vec<String>) {
+    let environment = run.map_or(of_request, |run| Environment::of(&run.tags));
     let run_tags = run.map_or(&[][..], |run| &run.tags);
-    let name = match (&request.project, &environment) {
+    let name = match (&request.project, environment.name()) {
         (Some(name), _) => name.clone(),
         (None, Some(_)) => project::main_name(run_tags),
         (None, None) => return (run_tags.projects().cloned().collect(), Vec::new()),
     };
-    let name = environment::join(&name, environment.as_deref());
+    let name = environment::join(&name, environment.name());
     (project::tags(&name, &request.project_aliases), project::shared_tags(&name, &request.project_aliases))
 }
 

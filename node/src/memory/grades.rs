@@ -21,16 +21,15 @@ use serde::{Deserialize, Serialize};
 use tokio_util::sync::CancellationToken;
 
 pub(super) use self::evaluations::{EVALUATIONS_DIR, EvaluationQueue};
-use self::{local::Grader, receiving::Receiver};
-use super::Memory;
+use self::receiving::Receiver;
+use super::{Memory, run_names::Asker};
 use crate::{
     api::{ApiError, ApiResult, EndResponse, Grade, GradeRequest, Graded, InBank, NODE_REFUSED, NoLesson},
     banks::{
-        grade_questions::{GradeReceiver, NameHash, RunQuery},
+        grade_questions::{GradeReceiver, RunQuery},
         visibility::View,
     },
     conversations::{Conversations, Verdicts},
-    environment,
 };
 
 /// A grade on its way to its run.
@@ -52,10 +51,8 @@ pub(crate) struct Grades {
 impl Grades {
     /// Succeeds once the node that has the run has stored the grade.
     pub async fn grade(mut self, request: GradeRequest) -> ApiResult<Graded> {
-        let GradeRequest { run, bank, mut project, environment, grade } = request;
-        if let Some(name) = environment.as_deref().and_then(environment::named) {
-            project = Some(environment::join(&project.unwrap_or_default(), Some(&name)));
-        }
+        let GradeRequest { run, bank, project, grade, .. } = request;
+        let environment = self.memory.banks().view.environment;
         let grade = grade.checked()?;
         if bank.is_some() {
             self = self.blocking(move |this| Ok(this.within(this.memory.bank(bank.as_deref())?.id))).await?;
@@ -67,12 +64,12 @@ impl Grades {
                 return Ok(Graded { ended, site: None });
             }
         }
-        let query = RunQuery { name: NameHash::of(&run), project: project.as_deref().map(NameHash::of) };
+        let query = RunQuery::new(&run, project.as_deref(), environment);
         let submission = Submission { grade, verdicts: Verdicts::default() };
         self.deliver(query, submission).await?.map_err(|missing| match lease {
             // An agent must not wait for other members when its own node has lost its run.
             Some(lease) => RunError::Unknown(lease.name).into(),
-            None => missing.into_error(&run),
+            None => missing.into_error(&run, environment),
         })
     }
 
@@ -83,11 +80,16 @@ impl Grades {
             return self.send(holder, &submission).await.map(Ok);
         }
         let warning = settled.warning;
-        if let Some(found) = self.blocking(move |this| this.find(&query, Grader::Caller)).await? {
+        if let Some(found) = self.blocking(move |this| this.find(&query, Asker::Caller)).await? {
             let ended = self.blocking(move |this| this.apply(found, submission, warning)).await?;
             return Ok(Ok(Graded { ended, site: None }));
         }
-        match self.find_holder(query).await? {
+        let environment = self.memory.banks().view.environment;
+        let mut found = self.find_holder(query).await?;
+        if found.is_err() && !query.selects_recorded_runs(environment) {
+            found = self.find_holder(query.for_recorded_runs(environment)).await?;
+        }
+        match found {
             Ok(holder) => self.send(holder, &submission).await.map(Ok),
             Err(_) if settled.may_follow => Err(ApiError::unavailable(whole_run::STILL_QUEUED)),
             Err(missing) => Ok(Err(missing)),
@@ -116,7 +118,10 @@ impl Grades {
 
     /// The service for the runs of one bank.
     fn within(&self, bank: BankId) -> Self {
-        let view = View { bank: Some(bank), ..self.memory.banks().view };
+        self.seen_through(View { bank: Some(bank), ..self.memory.banks().view })
+    }
+
+    fn seen_through(&self, view: View) -> Self {
         Self { memory: self.memory.restricted(view), conversations: self.conversations.clone() }
     }
 

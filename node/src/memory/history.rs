@@ -19,7 +19,7 @@ pub(super) use self::dropping::Selection;
 pub(crate) use self::search::{Readable, RunSearches};
 use super::{
     jobs::Jobs,
-    run_names::{self, NamedRuns},
+    run_names::{self, Asker, NamedRuns},
     runs::{Runs, current_outcome},
 };
 use crate::{
@@ -73,8 +73,14 @@ impl History {
         run.agent_name = self.finder.ingest.library().agents.name_of(run.agent_tag.as_slice());
     }
 
+    /// The runs of the request's environment come before those of others.
     fn resolve(&self, conversations: &Conversations, name: &str) -> ApiResult<NamedRuns> {
-        run_names::resolve(&self.banks, conversations, &RunQuery::in_any_project(name), |_| true)
+        let query = RunQuery::new(name, None, self.banks.view.environment);
+        let own = run_names::resolve(&self.banks, conversations, &query, Asker::Caller, |_| true)?;
+        if own.recorded.is_some() || own.conversation.is_some() {
+            return Ok(own);
+        }
+        run_names::resolve(&self.banks, conversations, &query, Asker::Operator, |_| true)
     }
 
     /// Finds a finished run by a prefix of its digest.

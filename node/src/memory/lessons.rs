@@ -46,7 +46,6 @@ use crate::{
         views::{to_author, to_claim, to_standing, to_summary, to_view},
     },
     config::home::files::{self, Eraser},
-    environment,
     learning::{episodes::Episodes, ingest::Ingest, teaching::Teacher, writer::LessonWriter},
     privacy::sanitize::{Redactions, redacted},
     recall::{authorship, review::Review, rules::evidence_in},
@@ -123,16 +122,29 @@ impl Lessons {
         let rating = Claim::Rated { lesson_id: id, verdict: request.verdict, run };
         // A retry that goes unnoticed costs a record, but does not change the standing.
         let is_retry = run.is_some() && self.last_own_claim(&bank.id, &id)?.as_ref() == Some(&rating);
-        if !is_retry && self.may_judge(request.environment.as_deref(), &id) {
+        if !is_retry && self.may_judge(&id) {
             self.ingest.claim(&bank.id, vec![rating])?;
         }
         self.standing_of(id, &bank)
     }
 
     /// A caller outside production judges only its own environment's lessons.
-    fn may_judge(&self, environment: Option<&str>, id: &LessonId) -> bool {
-        let name = environment.and_then(environment::named);
-        name.is_none() || self.ingest.library().is_of_environment(id, name.as_deref())
+    fn may_judge(&self, id: &LessonId) -> bool {
+        let environment = self.banks.view.environment;
+        environment.is_production() || self.ingest.library().is_of_environment(id, environment.name())
+    }
+
+    /// Like [`Self::resolve`], for a lesson that the caller wants to change or to decide about.
+    fn resolve_to_change(&self, text: &str) -> ApiResult<LessonId> {
+        let id = self.resolve(text)?;
+        if !self.may_judge(&id) {
+            let environment = self.banks.view.environment;
+            return Err(ApiError::refused(format!(
+                "lesson {id} is of another environment than {environment}: teach what holds there instead, which \
+                 outranks it"
+            )));
+        }
+        Ok(id)
     }
 
     /// This node's latest claim among a lesson's last [`RECENT_CLAIMS`].
@@ -144,7 +156,7 @@ impl Lessons {
     }
 
     pub fn withdraw(&self, ForBank { request, bank }: ForBank<api::WithdrawRequest>) -> ApiResult<NewStanding> {
-        let id = self.resolve(&request.id)?;
+        let id = self.resolve_to_change(&request.id)?;
         let bank = self.banks.of_lesson(&id, bank.as_deref())?;
         let (_, _, standing) =
             self.banks.catalogue.standing(&id, Some(&bank.id)).ok_or_else(|| ApiError::not_found("no such lesson"))?;
@@ -189,14 +201,14 @@ impl Lessons {
     }
 
     pub fn dispute(&self, request: api::DisputeRequest) -> ApiResult<NewStanding> {
-        let id = self.resolve(&request.id)?;
+        let id = self.resolve_to_change(&request.id)?;
         let bank = self.banks.of_lesson(&id, request.bank.as_deref())?;
         let dispute = |reason| Ok(self.ingest.claim(&bank.id, vec![Claim::Disputed { lesson_id: id, reason }])?);
         self.decide_with_reason(id, &bank, request.reason, dispute)
     }
 
     pub fn endorse(&self, request: &api::EndorseRequest) -> ApiResult<NewStanding> {
-        let id = self.resolve(&request.id)?;
+        let id = self.resolve_to_change(&request.id)?;
         let bank = self.banks.of_lesson(&id, request.bank.as_deref())?;
         self.ingest.claim(&bank.id, vec![Claim::Endorsed { lesson_id: id }])?;
         self.standing_of(id, &bank)

@@ -171,7 +171,7 @@ impl Recall {
         let query = query.rerank_within(timing::wait(RERANK_EXPLICIT));
         let gathered = responses.judge(catalogue, &query);
         let run = lease.as_ref().map(|lease| self.deliveries.leased_run(lease)).transpose()?;
-        let environment = run.as_ref().and_then(|run| environment_of(&run.tags));
+        let environment = run.as_ref().map_or(self.banks.view.environment.name(), |run| environment_of(&run.tags));
         let eligibility = self.eligibility(options.bank, environment).with_remote(gathered.hits.clone());
         let shards = options.bank.map(|bank| Shards::of(&self.banks.store, &bank));
         options.bank = shards.as_ref().map(Shards::whole_id);

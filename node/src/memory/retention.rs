@@ -4,6 +4,7 @@ mod case_report;
 mod cases;
 
 use std::{
+    collections::HashSet,
     path::Path,
     sync::Arc,
     time::{Duration, Instant},
@@ -22,6 +23,7 @@ use crate::{
     api::{ApiError, ApiResult, RetentionPolicy, RetentionReport, RetentionRequest},
     banks::archive,
     conversations::Conversations,
+    environment,
     learning::{ingest::Ingest, writer::LessonWriter},
     precedents::CaseId,
 };
@@ -75,6 +77,7 @@ struct Candidate {
     location: Location,
     age: Duration,
     bytes: u64,
+    is_outside_production: bool,
 }
 
 #[derive(Clone)]
@@ -201,10 +204,12 @@ impl Retention {
         Ok(report)
     }
 
-    /// Finds the runs beyond the limits of `policy`. The newest have the first claim on space.
+    /// Finds the runs beyond the limits of `policy`. Production's have the first claim on space, the newest first.
     fn select(&self, policy: RetentionPolicy) -> ApiResult<(RetentionReport, Vec<Location>)> {
         let (mut report, mut expired) = (RetentionReport { policy, ..Default::default() }, Vec::new());
-        for Candidate { location, age, bytes } in self.newest_first()? {
+        let mut candidates = self.newest_first()?;
+        candidates.sort_by_key(|run| run.is_outside_production);
+        for Candidate { location, age, bytes, .. } in candidates {
             let runs = if let Location::Rows(_, rows) = location { rows } else { 1 };
             let total = report.kept_bytes + bytes;
             let is_old = policy.keep_seconds.is_some_and(|keep| age.as_secs() >= keep.get());
@@ -221,20 +226,33 @@ impl Retention {
     fn newest_first(&self) -> ApiResult<Vec<Candidate>> {
         let (store, now_ms) = (self.ingest.store(), self.ingest.now_ms());
         let timeline: Timeline = load(store, TIMELINE);
+        let mut outside = self.ingest.usage().ended.newest_first();
+        outside.retain(|run| environment::split(&run.project).1.is_some());
+        let outside_digests = HashSet::<_>::from_iter(outside.iter().filter_map(|run| run.digest));
+        let outside_ids = HashSet::<_>::from_iter(outside.iter().map(|run| run.id.as_str()));
         let (mut runs, mut stored_ms) = (Vec::new(), now_ms);
         for run in store.finished_runs().into_iter().rev() {
             // A run was stored no later than its successors.
             stored_ms = timeline.stored_by(run.position).into_iter().chain(run.ended_ms).fold(stored_ms, u64::min);
             let age = Duration::from_millis(now_ms.saturating_sub(run.ended_ms.unwrap_or(stored_ms)));
-            runs.push(Candidate { location: Location::Store(run.digest), age, bytes: run.bytes });
+            let is_outside_production = outside_digests.contains(&run.digest);
+            runs.push(Candidate {
+                location: Location::Store(run.digest),
+                age,
+                bytes: run.bytes,
+                is_outside_production,
+            });
         }
         for file in self.conversations.listing.ended_runs()? {
-            runs.push(Candidate { location: Location::Conversation(file.id), age: file.idle, bytes: file.bytes });
+            let is_outside_production = outside_ids.contains(file.id.as_str());
+            let location = Location::Conversation(file.id);
+            runs.push(Candidate { location, age: file.idle, bytes: file.bytes, is_outside_production });
         }
         // Of one table, the files with the later rows come first.
         for file in self.lesson_writer.row_files().into_iter().rev() {
             let age = Duration::from_millis(now_ms.saturating_sub(file.arrived_ms));
-            runs.push(Candidate { location: Location::Rows(file.path, file.rows), age, bytes: file.bytes });
+            let location = Location::Rows(file.path, file.rows);
+            runs.push(Candidate { location, age, bytes: file.bytes, is_outside_production: false });
         }
         runs.sort_by_key(|run| run.age);
         Ok(runs)

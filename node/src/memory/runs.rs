@@ -16,7 +16,7 @@ mod states;
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use folklore_protocol::{AuthorId, BankId, Lesson, LessonId, Outcome};
+use folklore_protocol::{BankId, Lesson, LessonId, Outcome};
 use folklore_store::{
     catalogue::QueryOptions,
     run::{self, Run, Step},
@@ -31,7 +31,7 @@ use self::{
     convert::{step_view, to_branch, to_step, without_state},
     failover::Wanted,
     inner_calls::redacted_step,
-    lookup::{copies_named, only_one, redacted_classes},
+    lookup::{copies_named, name_to_store, only_one, redacted_classes},
 };
 pub(super) use self::{
     convert::{to_detail, to_run, to_summary},
@@ -43,9 +43,13 @@ pub(super) use self::{
 use super::recall::Recall;
 use crate::{
     api::{self, ApiError, ApiResult, TimeMs},
-    banks::{service::Banks, views::to_view},
+    banks::{
+        service::Banks,
+        stored_names::{given_name, is_marked},
+        views::to_view,
+    },
     config::home::refuse_secret,
-    environment::{self, environment_of},
+    environment::{self, Environment, environment_of},
     learning::{ingest::Ingest, writer::LessonWriter},
     privacy::sanitize::{OperatorText, Redactions, altered, brief, placeholder, redacted},
     recall::{agent_setups::Setup, deliveries::Deliveries, results::TrialRun},
@@ -55,6 +59,8 @@ use crate::{
 
 /// Earlier lessons that `resume` delivers again.
 const MAX_REDELIVERED: usize = 16;
+/// The open runs of all environments other than production, so that a load test leaves production room.
+const MAX_OPEN_OUTSIDE_PRODUCTION: usize = MAX_OPEN_RUNS / 2;
 
 pub(crate) struct Runs {
     pub(super) ingest: Ingest,
@@ -82,7 +88,8 @@ impl Runs {
             }
             _ => Vec::new(),
         };
-        let project = project::main_name(&tags_of(&begin)?);
+        let project = project::main_name(&tags_of(&begin, self.banks.view.environment)?);
+        let chosen_name = begin.name.clone();
         let begun = self.begin_tagged(begin, key, work.clone())?;
         if let Some(text) = operator {
             self.ingest.redaction().note_operator(bank.id, &text);
@@ -95,7 +102,7 @@ impl Runs {
                 self.ingest.library().setups.note(&project, setup, text, self.ingest.now_ms());
             }
         }
-        Ok(begun)
+        Ok(api::BeginResponse { name: chosen_name.unwrap_or(begun.name), ..begun })
     }
 
     /// The tags `work` are no part of the request, because an upcoming run's id is derived without them.
@@ -108,8 +115,8 @@ impl Runs {
         let shared = request.bank.is_some();
         let bank = self.banks.resolve(request.bank.as_deref())?;
         self.ingest.check_may_write(&bank.id)?;
-        let id = key.map_or_else(run_id, |key| Ok(derived_run_id(self.banks.me, bank.id, key, &request)))?;
-        let tags = tags_of(&request)?;
+        let id = key.map_or_else(run_id, |key| Ok(derived_run_id(&self.banks, bank.id, key, &request)))?;
+        let tags = tags_of(&request, self.banks.view.environment)?;
         let mut run = Run {
             task_key: request.task_key.unwrap_or_default(),
             task: request.task,
@@ -141,11 +148,17 @@ impl Runs {
         if name.starts_with(STATE_PREFIX) {
             return Err(RunError::BadName(brief(&name)).into());
         }
+        // The check must see the name before a mark shortens it.
+        format!("{name}@1").parse::<Lease>()?;
+        let environment = Environment::of(&run.tags);
+        let name = name_to_store(&self.banks, &name, environment);
         self.note_credentials(&name, &given_task, &run.task)?;
         let (task_key, task, tags) = (run.task_key, run.task, run.tags);
         let new =
             NewRun { id, name, bank: bank.id, shared, task_key, task, domain: run.domain, agent: run.agent, tags };
-        self.make_room()?;
+        if self.banks.store.run_info(&new.name).is_err() {
+            self.make_room(environment)?;
+        }
         let lease = match self.banks.store.begin_run(new, self.ingest.now_ms()) {
             // Always the first lease: a late retry must not undo a takeover.
             Err(RunError::Taken { name, .. }) if self.banks.store.run_info(&name).is_ok_and(|run| run.id == id) => {
@@ -258,6 +271,10 @@ impl Runs {
     }
 
     pub fn resume(&self, request: &api::ResumeRequest) -> ApiResult<api::ResumeResponse> {
+        self.resume_in(self.banks.view.environment, request)
+    }
+
+    fn resume_in(&self, environment: Environment, request: &api::ResumeRequest) -> ApiResult<api::ResumeResponse> {
         if request.k > api::MAX_K {
             return Err(ApiError::bad_request(format!("k is 0 to {}", api::MAX_K)));
         }
@@ -266,7 +283,7 @@ impl Runs {
             (None, Some(task)) => Wanted::Task(task),
             _ => return Err(ApiError::bad_request("name either a run or its task")),
         };
-        let (lease, mut notes) = self.acquire(&wanted)?;
+        let (lease, mut notes) = self.acquire(environment, &wanted)?;
         let Checkpoint { info, steps, uncertain, beyond } = without_state(self.banks.store.checkpoint(&lease.name)?);
         let options = QueryOptions { k: request.k, bank: Some(info.bank), ..QueryOptions::default() };
         let mut answer = (request.k > 0).then(|| self.recall.for_resume(&info.task, options, &lease)).transpose()?;
@@ -282,7 +299,7 @@ impl Runs {
         let next = info.steps.saturating_add(1);
         Ok(api::ResumeResponse {
             run: lease.to_string(),
-            name: lease.name,
+            name: given_name(&lease.name).to_owned(),
             lease: lease.number,
             bank: info.bank.to_string(),
             began: TimeMs(info.began_ms),
@@ -329,28 +346,56 @@ impl Runs {
     }
 
     /// At the limit on open runs, closes the longest idle one that another branch has replaced.
-    fn make_room(&self) -> ApiResult<()> {
+    fn make_room(&self, environment: Environment) -> ApiResult<()> {
         let open = self.failover.open_runs();
-        if open.len() < MAX_OPEN_RUNS {
+        let outside = open.iter().filter(|run| environment_of(&run.tags).is_some()).count();
+        let is_share_used = !environment.is_production() && outside >= MAX_OPEN_OUTSIDE_PRODUCTION;
+        if open.len() < MAX_OPEN_RUNS && !is_share_used {
             return Ok(());
         }
-        for info in open.into_iter().rev().filter(|run| self.banks.view.shows(&self.banks.store, &run.bank)) {
+        let view = self.banks.view;
+        let visible = open.into_iter().rev().filter(|run| view.shows(&self.banks.store, &run.bank));
+        for info in visible.filter(|run| environment.reaches(Environment::of(&run.tags))) {
             if self.failover.successor(&info)?.is_some() {
                 let lease = Lease { name: info.name, number: info.lease };
                 return self.grade(lease.to_string(), Outcome::Unknown.into()).map(drop);
             }
         }
+        if is_share_used {
+            return Err(ApiError::refused(format!(
+                "the limit of {MAX_OPEN_OUTSIDE_PRODUCTION} open runs outside production is reached: end an abandoned \
+                 one ('folklore runs' lists them)"
+            )));
+        }
         Ok(())
     }
 
     /// Takes a lease on the wanted run, wherever it is. Also returns warnings for the agent.
-    fn acquire(&self, wanted: &Wanted<'_>) -> ApiResult<(Lease, Vec<String>)> {
-        if let Some(run) = unshared_run(&self.banks, wanted)? {
+    fn acquire(&self, environment: Environment, wanted: &Wanted<'_>) -> ApiResult<(Lease, Vec<String>)> {
+        if let Wanted::Named(given) = wanted
+            && !wanted.is_unique()
+            && let stored = name_to_store(&self.banks, given, environment)
+            && is_marked(&stored)
+        {
+            match self.acquire_stored(environment, &Wanted::Named(&stored)) {
+                // At another member, or from an earlier release, the run may have the plain name.
+                Err(error) if error.code == api::ErrorCode::NotFound => {}
+                result => return result,
+            }
+        }
+        self.acquire_stored(environment, wanted)
+    }
+
+    fn acquire_stored(&self, environment: Environment, wanted: &Wanted<'_>) -> ApiResult<(Lease, Vec<String>)> {
+        if let Some(run) = unshared_run(&self.banks, environment, wanted)? {
             return Ok((self.banks.store.take_lease(&run.name, self.ingest.now_ms())?, Vec::new()));
         }
-        self.make_room()?;
-        let search = self.failover.search(wanted)?;
+        let room = self.make_room(environment);
+        let search = self.failover.search_in(environment, wanted)?;
         let found = choose(&self.banks, wanted, &search)?;
+        if !found.is_open_here() {
+            room?;
+        }
         let (lease, mut warnings) = self.failover.acquire(found)?;
         if warnings.is_empty() {
             warnings.extend(search.doubt(self.banks.me, found));
@@ -376,23 +421,25 @@ impl Runs {
 /// The key that the run of this `begin` will have in trials.
 pub(super) fn upcoming_key(banks: &Banks, key: &str, request: &api::BeginRequest) -> ApiResult<RunKey> {
     let bank = banks.resolve(request.bank.as_deref())?.id;
-    let mut run = Run { agent: request.agent.clone(), tags: tags_of(request)?, ..Run::default() };
+    let mut run =
+        Run { agent: request.agent.clone(), tags: tags_of(request, banks.view.environment)?, ..Run::default() };
     run.tidy();
     Redactions::default().sanitize_run(&mut run, run::MAX_STEP_TEXT_BYTES);
-    Ok(TrialRun::key(derived_run_id(banks.me, bank, key, request), &bank, &run.agent, &run.tags))
+    Ok(TrialRun::key(derived_run_id(banks, bank, key, request), &bank, &run.agent, &run.tags))
 }
 
 /// The tags of a new run, in its environment.
-fn tags_of(request: &api::BeginRequest) -> ApiResult<Vec<String>> {
+fn tags_of(request: &api::BeginRequest, environment: Environment) -> ApiResult<Vec<String>> {
     let mut tags = request.tags.clone();
-    if let Some(name) = request.environment.as_deref().and_then(environment::named) {
-        environment::enter_recorded(&mut tags, &name)?;
+    if let Some(name) = environment.name() {
+        environment::enter_recorded(&mut tags, name)?;
     }
     Ok(tags)
 }
 
-fn derived_run_id(node: AuthorId, bank: BankId, key: &str, request: &api::BeginRequest) -> RunId {
-    let input = serde_json::json!([node.to_string(), bank.to_string(), key, request]).to_string();
+fn derived_run_id(banks: &Banks, bank: BankId, key: &str, request: &api::BeginRequest) -> RunId {
+    let request = api::BeginRequest { environment: banks.view.environment.name().map(String::from), ..request.clone() };
+    let input = serde_json::json!([banks.me.to_string(), bank.to_string(), key, request]).to_string();
     let hash = blake3::derive_key("folklore 2026 idempotent run id v1", input.as_bytes());
     RunId(std::array::from_fn(|at| hash[at]))
 }

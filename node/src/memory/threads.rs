@@ -1,5 +1,6 @@
 //! The thread service: the checkpoints of agent frameworks, which every holder of a private bank keeps.
 
+mod adoption;
 mod counts;
 mod envelope;
 mod read;
@@ -24,6 +25,7 @@ use crate::{
     banks::{
         engine::local_bank::is_local,
         service::Banks,
+        stored_names::thread_prefix,
         threads::{Locked, LogError, Space, ThreadStore},
     },
     learning::ingest::Ingest,
@@ -38,6 +40,7 @@ pub(crate) struct Threads {
 /// The thread that a request is about.
 struct Target {
     bank: BankInfo,
+    /// As it is stored, with the mark of its environment.
     key: ThreadKey,
     /// Whether the request has named a bank whose members get copies.
     shares: bool,
@@ -53,7 +56,11 @@ impl Threads {
     }
 
     fn target(&self, bank: Option<&str>, key: &str) -> ApiResult<Target> {
-        let key = ThreadKey::try_from(key.to_owned()).map_err(invalid)?;
+        let given = ThreadKey::try_from(key.to_owned()).map_err(invalid)?;
+        let prefix = thread_prefix(self.banks.view.environment);
+        let key = ThreadKey::try_from(format!("{prefix}{given}")).map_err(|_| {
+            ApiError::bad_request(format!("outside production, 'key' must leave room for {} more bytes", prefix.len()))
+        })?;
         let is_named = bank.is_some();
         let bank = self.states.bank(bank)?;
         Ok(Target { shares: is_named && can_share(&bank), bank, key })

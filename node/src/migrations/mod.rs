@@ -17,7 +17,8 @@ use crate::{
         home::{Home, HomeLock},
         toml_file,
     },
-    learning::{ingest::Ingest, writer::move_into_run_log},
+    learning::writer::move_into_run_log,
+    memory::Memory,
 };
 
 /// Called by each command that reads the settings, because it would misread them otherwise. `flags` are those of `up`.
@@ -36,8 +37,11 @@ pub(crate) fn at_start(home: &Home, _lock: &HomeLock) -> ApiResult<()> {
 }
 
 /// Called by the daemon once its banks are open, and before it takes requests.
-pub(crate) fn with_open_banks(ingest: &Ingest) {
-    if let Err(error) = rule_records::convert(ingest) {
+pub(crate) fn with_open_banks(memory: &Memory) {
+    if let Err(error) = memory.services().threads.note_upgrade() {
+        tracing::warn!(%error, "cannot note which threads an earlier release has written; the next start retries");
+    }
+    if let Err(error) = rule_records::convert(memory.ingest()) {
         tracing::warn!(%error, "cannot convert this site's rules into revisions; they stay in use, and the next start retries");
     }
 }

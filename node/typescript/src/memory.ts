@@ -26,7 +26,7 @@ export interface MemoryOptions {
   project?: string;
   /**
    * Where the runs take place, such as "staging". They get production's lessons too, and what they teach stays there.
-   * Defaults to production.
+   * So do their names and grades. Defaults to `FOLKLORE_ENVIRONMENT`, or else to production.
    */
   environment?: string;
   /** The time for a call, including its retries. Defaults to 30 seconds. */
@@ -51,11 +51,12 @@ export class Memory {
   readonly #scope: Pick<RequestOf<"/v1/context">, "bank" | "project" | "environment" | "other_banks">;
 
   constructor(options: MemoryOptions = {}) {
-    const { bank, project, environment, timeoutMs = 30_000, retries = 3 } = options;
+    const { bank, project, timeoutMs = 30_000, retries = 3 } = options;
+    const environment = (options.environment || process.env.FOLKLORE_ENVIRONMENT)?.trim() || undefined;
     if (project && Buffer.byteLength(project) > MAX_PROJECT_BYTES) {
       throw new TypeError(`a project name has at most ${MAX_PROJECT_BYTES} bytes`);
     }
-    this.#transport = new Transport(endpointFinder(options), timeoutMs, retries);
+    this.#transport = new Transport(endpointFinder(options), timeoutMs, retries, environment);
     this.#scope = { bank, project, environment, other_banks: bank ? "none" : "followed" };
   }
 
@@ -88,7 +89,7 @@ export class Memory {
     return selectLessons(this.#transport, { ...this.#scope, query: clip(query), error });
   }
 
-  /** Grades any run of the fleet, or changes its grade. `run` is its name, its listed id or its trace id. */
+  /** Grades a run of this environment at any site, or changes its grade. `run` is its name, listed id or trace id. */
   async grade(
     run: string,
     outcome: Outcome | boolean | number | null,

@@ -15,6 +15,8 @@ export class Transport {
     private readonly findEndpoint: () => Promise<Endpoint>,
     private readonly timeoutMs: number,
     private readonly retries: number,
+    /** Every request names it, so that no call reaches the runs or lessons of another. */
+    private readonly environment?: string,
   ) {}
 
   /** The daemon recognises a repeated request, so a retry stores nothing twice. */
@@ -43,7 +45,11 @@ export class Transport {
     extraHeaders: Record<string, string> = {},
   ): Promise<ResponseOf<R>> {
     const { url, token } = await this.findEndpoint();
-    const headers = { Authorization: `Bearer ${token}`, ...extraHeaders };
+    const headers: Record<string, string> = { Authorization: `Bearer ${token}`, ...extraHeaders };
+    if (this.environment) {
+      // A header's value is a string of bytes.
+      headers["Folklore-Environment"] = Buffer.from(this.environment).toString("latin1");
+    }
     return (await requestJson(url + route, { headers, body, signal })) as ResponseOf<R>;
   }
 }

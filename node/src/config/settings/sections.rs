@@ -274,7 +274,8 @@ section! {
         pub idle_seconds: u64 = 30 * 60,
         /// An ended conversation is deleted after this time. Its lessons stay.
         pub keep_seconds: u64 = 7 * 24 * 3600,
-        /// Above this total, the oldest conversations are deleted, ended ones first. The gateway's receipts and the
+        /// Above this total, the oldest conversations are deleted, ended ones first. Other environments than
+        /// production get what it leaves, or else a quarter of this size on top. The gateway's receipts and the
         /// OpenTelemetry traces that wait for more spans each have a limit of the same size.
         pub max_bytes: u64 = 256 * 1024 * 1024,
     }

@@ -7,6 +7,7 @@ use crate::{
     api::{ApiError, ApiResult},
     banks::grade_questions::{NameHash, RunQuery},
     conversations::{gateways::RunTag, traces::WaitingTrace},
+    environment::Environment,
     learning::run_log::{
         names::{given_name, listed_name},
         origin::Origin,
@@ -104,9 +105,11 @@ impl Conversations {
         let recorded = heads.into_iter().rev().map(|head| (head.origin.clone(), head.began_ms, None));
         Ok(waiting.chain(recorded).filter_map(move |(origin, began_ms, unrecorded)| {
             let bank = self.routing.bank_of(&origin);
+            let environment = Environment::of_project(&origin.project);
             let has_mark = |mark| matches!(self.run_log.read(&origin.run_id(), |it| it.has_mark(mark)), Ok(Some(true)));
             let has_selector = |hash| origin.project_selectors().iter().any(|it| NameHash::of(it) == hash);
-            let is_in_project = query.project.is_none_or(|it| has_selector(it) || has_mark(it));
+            let is_in_project =
+                query.project.is_none_or(|it| has_selector(it) || has_mark(it.in_environment(environment)));
             let is_selected = is_in_project && is_visible(&origin, &bank);
             is_selected.then_some(NamedConversation { bank, began_ms, origin, unrecorded })
         }))
@@ -117,6 +120,7 @@ impl Conversations {
         if found.gateway_tag().is_none() {
             return Ok(None);
         }
+        let environment = Environment::of_project(&found.origin.project);
         self.run_log.read(&found.id(), |session| RunPart {
             bank: found.bank,
             began_ms: session.began_ms,
@@ -125,8 +129,8 @@ impl Conversations {
             looks_complete: session.final_message().is_some(),
             lacks_answer: session.answer.is_none()
                 && !self.ingest.library().ledger.is_unanswered(&self.routing.run_key(session)),
-            opening_mark: session.opening_mark(),
-            continuation_mark: session.continuation_mark(),
+            opening_mark: session.opening_mark().in_environment(environment),
+            continuation_mark: session.continuation_mark().in_environment(environment),
         })
     }
 

@@ -383,6 +383,7 @@ impl Injector {
                 None => own_bank,
             };
             advisor.audience.projects = origin.projects();
+            advisor.audience.shared_projects = crate::workspace::project::shared_tags(&origin.project, &origin.aliases);
             let is_briefed = self.has_lessons_of(draft, &advisor.audience.projects);
             let briefing = if is_briefed { None } else { Some((Briefing::Project, session.task.as_str())) };
             self.consult(

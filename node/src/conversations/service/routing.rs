@@ -42,7 +42,11 @@ impl Routing {
         if origin.confined || origin.is_mixed() || self.mailboxes.all().is_empty() {
             return None;
         }
-        let team = self.mailboxes.of_project(&origin.projects())?;
+        let projects = match origin.environment() {
+            Some(_) => project::shared_tags(&origin.project, &origin.aliases),
+            None => origin.projects(),
+        };
+        let team = self.mailboxes.of_project(&projects)?;
         if is_bound_to_bank(origin) && self.bank_of(origin).to_string() != team.settings.bank {
             return None;
         }

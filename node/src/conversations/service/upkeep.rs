@@ -117,7 +117,8 @@ impl Conversations {
     }
 
     fn sweep(&self, stop: &CancellationToken) -> ApiResult<()> {
-        for (id, expiry) in self.settings.expired(self.run_log.files()?).iter().take_while(|_| !stop.is_cancelled()) {
+        let expired = self.settings.expired(self.run_log.files()?, |id| self.run_log.is_outside_production(id));
+        for (id, expiry) in expired.iter().take_while(|_| !stop.is_cancelled()) {
             logged("expire a run", self.run_log.learning(id, || self.ender.expire(id, *expiry)));
         }
         logged("erase the copies of lessons, and old receipts", self.erase_copies());

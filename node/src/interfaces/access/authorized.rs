@@ -13,8 +13,9 @@ use super::{
 };
 use crate::{
     api::ApiResult,
-    banks::visibility::short_bank_id,
+    banks::visibility::{View, short_bank_id},
     conversations::{Conversations, Event},
+    environment::Environment,
     learning::ingest::upload::Uploads,
     memory::{Grades, Memory, Services},
 };
@@ -49,7 +50,7 @@ impl Authority {
     /// The holder of a lasting token, a login code or a dashboard session, if it is valid.
     pub(crate) fn authenticate(&self, secret: &[u8]) -> Option<Caller> {
         let grant = self.0.tokens.grant(secret).or_else(|| self.0.logins.grant(secret))?;
-        Some(Caller(Authorized { memory: self.0.memory.restricted(grant.view()), grant, ..self.0.clone() }))
+        Some(Caller(Authorized { grant, ..self.0.clone() }))
     }
 
     /// Why the node should be sent no traffic. A partitioned node is ready, because it keeps serving its agents.
@@ -69,8 +70,16 @@ impl Authority {
 pub(crate) struct Caller(Authorized);
 
 impl Caller {
-    pub(crate) fn authorize(self, action: Action) -> ApiResult<Authorized> {
-        self.0.require(action).map(|()| Authorized { action, ..self.0 })
+    /// Fails as [`Self::authorize`] will, for a request whose body has yet to be read.
+    pub(crate) fn check(&self, action: Action) -> ApiResult<()> {
+        self.0.require(action)
+    }
+
+    /// The services as the caller's token and the request's environment show them.
+    pub(crate) fn authorize(self, action: Action, environment: Environment) -> ApiResult<Authorized> {
+        self.check(action)?;
+        let memory = self.0.memory.restricted(View { environment, ..self.0.grant.view() });
+        Ok(Authorized { action, memory, ..self.0 })
     }
 
     /// Whether the caller's rights come from the per-start token, and so hold only on the loopback listener.
@@ -103,6 +112,10 @@ impl Authorized {
     /// Checks a further action, for an option or a part of a response that needs more than its operation.
     pub(crate) fn require(&self, action: Action) -> ApiResult<()> {
         self.grant.require(action)
+    }
+
+    pub(crate) fn environment(&self) -> Environment {
+        self.banks.view.environment
     }
 
     /// Fails if the token was revoked since it was authorised.
@@ -159,6 +172,7 @@ impl Authorized {
         } else if view.short_ids {
             self.banks.resolve(event.bank())?;
         }
+        event.enter(self.environment());
         Ok(event)
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! Network interfaces never hold a bare `Memory`. The [`Authority`] exchanges a token for a [`Caller`], whose one
 //! method checks an [`Action`] against the table in `policy`. Only its result, [`Authorized`], reaches the services,
-//! through a view in which other banks do not exist.
+//! through a view that has the request's environment, and in which other banks do not exist.
 
 mod authorized;
 mod logins;

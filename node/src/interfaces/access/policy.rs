@@ -217,10 +217,11 @@ impl Grant {
         self.revoked.store(true, Ordering::SeqCst);
     }
 
+    /// The view of a request in production.
     pub(super) fn view(&self) -> View {
         let below_admin = self.scope < TokenScope::Admin;
         let short_ids = below_admin || !matches!(self.holder, Holder::Token);
-        View { bank: self.bank, read_only: self.scope < TokenScope::Write, short_ids, below_admin }
+        View { bank: self.bank, read_only: self.scope < TokenScope::Write, short_ids, below_admin, ..View::default() }
     }
 
     pub(super) fn require(&self, action: Action) -> ApiResult<()> {

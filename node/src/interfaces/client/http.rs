@@ -19,6 +19,7 @@ use super::{
 use crate::{
     api::{ApiError, ApiResult, BankRequest, ErrorBody, ResolvedBank},
     config::home::{Home, HomeError},
+    environment::Environment,
 };
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -74,6 +75,7 @@ pub(crate) struct Client {
     rotating: Option<Arc<RotatingToken>>,
     daemon: Daemon,
     liveness: Liveness,
+    environment: Environment,
 }
 
 #[derive(Clone)]
@@ -128,7 +130,15 @@ impl Client {
         if let Some(roots) = roots {
             http = http.tls_certs_only(roots);
         }
-        Ok(Self { http: http.build()?, base_url, token, rotating: None, daemon, liveness: LIVENESS })
+        Ok(Self {
+            http: http.build()?,
+            base_url,
+            token,
+            rotating: None,
+            daemon,
+            liveness: LIVENESS,
+            environment: Environment::PRODUCTION,
+        })
     }
 
     pub fn base_url(&self) -> &str {
@@ -188,8 +198,16 @@ impl Client {
         Self { token: token.to_owned(), rotating: None, ..self.clone() }
     }
 
+    /// A client whose requests all name an environment.
+    pub fn in_environment(self, environment: Environment) -> Self {
+        Self { environment, ..self }
+    }
+
     pub(super) fn request(&self, method: Method, route: &str) -> RequestBuilder {
-        let request = self.http.request(method, format!("{}/v1/{route}", self.base_url));
+        let mut request = self.http.request(method, format!("{}/v1/{route}", self.base_url));
+        if let Some(name) = self.environment.name() {
+            request = request.header(Environment::HEADER, name.as_bytes());
+        }
         match &self.rotating {
             Some(token) => request.bearer_auth(token.secret.read().as_str()),
             None => request.bearer_auth(&self.token),

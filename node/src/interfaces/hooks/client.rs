@@ -21,6 +21,7 @@ use super::{
 use crate::{
     api::json::strip_bom,
     conversations::{CheckoutBelow, DropCause, Event, Kind, Origin, Reply, digest},
+    environment::Environment,
     interfaces::client::remote::Remote,
     recall::{CorrectWith, warn_of_lost_anchors},
     scope::Os,
@@ -52,6 +53,7 @@ pub(crate) const PROJECT_VARIABLES: [&str; 4] =
 pub(crate) struct Options {
     pub bank: Option<String>,
     pub remote: Option<Remote>,
+    pub environment: Environment,
     pub source: Source,
     pub sandbox_teams: SandboxTeams,
 }
@@ -88,11 +90,14 @@ pub(crate) fn run(
         let Some(entered) = Sandbox::enter(home, bank, &input, options.source, start.into()) else { return Ok(None) };
         sandbox = Some(entered);
     }
-    let mut deferred = Deferred::new(Daemon { home, remote: options.remote.as_ref() }, sandbox.is_some());
+    let mut deferred =
+        Deferred::new(Daemon { home, remote: options.remote.as_ref() }, options.environment, sandbox.is_some());
     let reports = input.reports(home, &project, progress)?;
     let history = ProjectHistory::new(home);
     let bank = options.bank.as_deref();
     let mut events = events(reports, bank, &input, &project, &history, sandbox.is_some(), &mut deferred)?;
+    // An event that waits in the spool has no request that could name its environment.
+    events.iter_mut().for_each(|placed| placed.event.enter(options.environment));
     let lost_replies = progress.track(&events.iter().map(|it| &it.event).collect::<Vec<_>>());
     let placed = |event| Placed { event, project: project.clone(), below: Vec::new() };
     events.splice(..0, lost_replies.into_iter().map(placed));

@@ -21,6 +21,7 @@ use super::client_error::ClientError;
 use crate::{
     api::ErrorCode,
     conversations::Reply,
+    environment::Environment,
     timing,
     workspace::project::{Project, native},
 };
@@ -35,6 +36,7 @@ const NOT_REPEATED: &str = "Folklore could not repeat a command outside the sand
 /// The deferred commands of one hook call.
 pub(super) struct Deferred<'a> {
     daemon: Daemon<'a>,
+    environment: Environment,
     wait: Duration,
     /// The time that they took.
     pub spent: Duration,
@@ -43,9 +45,9 @@ pub(super) struct Deferred<'a> {
 }
 
 impl<'a> Deferred<'a> {
-    pub fn new(daemon: Daemon<'a>, is_ci: bool) -> Self {
+    pub fn new(daemon: Daemon<'a>, environment: Environment, is_ci: bool) -> Self {
         let wait = timing::wait(if is_ci { CI_WAIT } else { WAIT });
-        Self { daemon, wait, spent: Duration::ZERO, replies: Vec::new() }
+        Self { daemon, environment, wait, spent: Duration::ZERO, replies: Vec::new() }
     }
 
     /// Repeats the deferred commands of a step that began in `folder`. Their errors leave its `observation`, so that
@@ -61,7 +63,7 @@ impl<'a> Deferred<'a> {
         calls.retain(|(_, folder)| Project::of(folder).root == project.root);
         for (call, folder) in calls {
             let name = format!("`folklore {}`", call.subcommand());
-            self.replies.push(match process::run(&call, self.daemon, &folder, deadline) {
+            self.replies.push(match process::run(&call, self.daemon, self.environment, &folder, deadline) {
                 Ok(Outcome::Succeeded(output)) => format!("Folklore completed {name} outside the sandbox:\n{output}"),
                 Ok(Outcome::Failed(output)) => format!("{name} failed outside the sandbox too:\n{output}"),
                 Ok(Outcome::Running) => {

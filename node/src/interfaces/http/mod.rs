@@ -5,13 +5,14 @@
 //! `{"error":{"code":…,"message":…}}` with the matching HTTP status.
 //!
 //! A request passes through `connections`, then `guard`, which exchanges its token for a caller, and then its row of
-//! the table in `routes`, which checks the caller's permission and calls a service.
+//! the table in `routes`, which checks the caller's permission, resolves its environment and calls a service.
 
 mod body;
 mod budget;
 mod calls;
 mod connections;
 mod dashboard;
+mod environments;
 mod guard;
 mod http2;
 mod import;
@@ -31,6 +32,7 @@ use std::{io, net::SocketAddr, time::Duration};
 use folklore_store::storage::runs::log::MAX_STEP_BYTES;
 use tokio::net::TcpListener;
 
+pub(crate) use environments::in_header as environment_in;
 pub(crate) use proxy::ProxyListener;
 pub(crate) use remote::RemoteListener;
 pub(crate) use routes::call;

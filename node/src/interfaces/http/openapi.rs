@@ -7,10 +7,11 @@ use schemars::{Schema, SchemaGenerator, generate::SchemaSettings, transform::Rec
 use serde_json::{Map, Value, json};
 
 use super::{
+    environments::Treatment,
     import::NDJSON,
     operation::{Content, Operation, Route},
 };
-use crate::{api::ErrorBody, interfaces::access::Access};
+use crate::{api::ErrorBody, environment::Environment, interfaces::access::Access};
 
 /// The status, component name and meaning of each error response.
 const ERRORS: [(u16, &str, &str); 9] = [
@@ -25,6 +26,7 @@ const ERRORS: [(u16, &str, &str); 9] = [
     (503, "Unavailable", "The daemon is busy or stopping. Retry later."),
 ];
 
+const ENVIRONMENT_MEANING: &str = "Where the request takes place, such as `staging`. The default is `production`.";
 const BINARY: &str = "application/octet-stream";
 
 pub(super) fn document(routes: &[Route]) -> Value {
@@ -76,11 +78,18 @@ fn describe(operation: &Operation, requests: &mut SchemaGenerator, responses: &m
     if matches!(operation.access, Access::Public) {
         described["security"] = json!([]);
     }
-    if !operation.headers.is_empty() {
+    let mut headers = operation.headers.clone();
+    if let Some(treatment) = operation.environments {
+        described["description"] = format!("{} {treatment}", operation.access).into();
+        if matches!(treatment, Treatment::Within | Treatment::WithinNamed) {
+            headers.push((Environment::HEADER, ENVIRONMENT_MEANING));
+        }
+    }
+    if !headers.is_empty() {
         let schema = json!({"type": "string", "minLength": 1});
         let parameter =
             |&(name, meaning)| json!({"name": name, "in": "header", "description": meaning, "schema": schema});
-        described["parameters"] = operation.headers.iter().map(parameter).collect();
+        described["parameters"] = headers.iter().map(parameter).collect();
     }
     if let Some(request) = &operation.request {
         described["requestBody"] = json!({

@@ -17,9 +17,11 @@ use super::{
     body::{LimitedBody, Reply, json_response, parse_json, to_json},
     budget,
     calls::Calls,
+    environments::{self, Treatment},
 };
 use crate::{
     api::{ApiError, ApiResult},
+    environment::Environment,
     interfaces::access::{Access, Action, Authorized, Caller},
 };
 
@@ -49,6 +51,8 @@ pub(crate) struct Operation {
     pub path: &'static str,
     pub summary: &'static str,
     pub access: Access,
+    /// `None` only for a route that reads, which then sees what the request's environment reaches.
+    pub environments: Option<Treatment>,
     pub body_limit: usize,
     /// The name and meaning of each optional request header.
     pub headers: Vec<(&'static str, &'static str)>,
@@ -180,8 +184,17 @@ impl Route {
             Handler::Json(action, _) | Handler::Streamed(action, _) => (action.access(), action.only_reads()),
         };
         let (method, body_limit) = (Method::GET, MAX_BODY_BYTES);
-        let operation =
-            Operation { method, path, summary, access, body_limit, headers: Vec::new(), request: None, response };
+        let operation = Operation {
+            method,
+            path,
+            summary,
+            access,
+            environments: None,
+            body_limit,
+            headers: Vec::new(),
+            request: None,
+            response,
+        };
         Self { operation, handler, watch_reads, waits_its_turn: false, has_large_response: false }
     }
 
@@ -189,6 +202,19 @@ impl Route {
     pub fn request(mut self, content: Content) -> Self {
         (self.operation.method, self.operation.request) = (Method::POST, Some(content));
         self
+    }
+
+    pub fn environments(mut self, treatment: Treatment) -> Self {
+        self.operation.environments = Some(treatment);
+        self
+    }
+
+    /// Whether the route may change anything.
+    #[cfg(test)]
+    pub fn writes(&self) -> bool {
+        let (Handler::Json(action, _) | Handler::Streamed(action, _)) = &self.handler else { return false };
+        let inspects = matches!(action, Action::InspectNode | Action::ReadTidyWork);
+        self.operation.method == Method::POST && !action.only_reads() && !inspects
     }
 
     pub fn body_limit(mut self, bytes: usize) -> Self {
@@ -220,18 +246,21 @@ impl Route {
         tracing::info_span!("request", route = %self.operation.path)
     }
 
-    /// Authorises before reading the body, so that a refused request is not waited for.
+    /// Checks the permission before reading the body, so that a refused request is not waited for.
     pub async fn handle(&'static self, mut request: Request, calls: Calls) -> Reply {
         let mut extensions = std::mem::take(request.extensions_mut());
         let caller = extensions.remove::<Caller>().ok_or_else(|| ApiError::refused("no token"));
         let call = Call::new(self, request, calls);
+        let named = environments::in_header(&call.headers);
         match &self.handler {
             Handler::Public(respond) => Ok(respond(&extensions)),
-            Handler::Streamed(action, handler) => handler(caller?.authorize(*action)?, call).await,
+            Handler::Streamed(action, handler) => handler(self.authorize(caller?, *action, named, &[])?, call).await,
             Handler::Json(action, handler) => {
-                let services = caller?.authorize(*action)?;
+                let caller = caller?;
+                caller.check(*action)?;
                 let room = budget::reserve_request(call.body.max_bytes()?).await?;
                 let input = Input { headers: call.headers, body: call.body.read_all().await? };
+                let services = self.authorize(caller, *action, named, &input.body)?;
                 let work = async move {
                     let _room = room;
                     self.run(handler, services, input).await
@@ -248,10 +277,21 @@ impl Route {
     }
 
     /// Calls a JSON route without HTTP.
-    pub async fn call(&self, caller: Caller, body: Vec<u8>) -> ApiResult<String> {
+    pub async fn call(&self, caller: Caller, named: Option<Environment>, body: Vec<u8>) -> ApiResult<String> {
         let Handler::Json(action, handler) = &self.handler else { return Err(ApiError::failed("not a JSON route")) };
-        let input = Input { headers: HeaderMap::new(), body };
-        self.run(handler, caller.authorize(*action)?, input).instrument(self.span()).await
+        let services = self.authorize(caller, *action, named, &body)?;
+        self.run(handler, services, Input { headers: HeaderMap::new(), body }).instrument(self.span()).await
+    }
+
+    fn authorize(
+        &self,
+        caller: Caller,
+        action: Action,
+        named: Option<Environment>,
+        body: &[u8],
+    ) -> ApiResult<Authorized> {
+        let treatment = self.operation.environments.unwrap_or(Treatment::Within);
+        caller.authorize(action, treatment.resolve(self.operation.path, named, body)?)
     }
 
     async fn run(&self, handler: &JsonHandler, services: Authorized, input: Input) -> ApiResult<String> {

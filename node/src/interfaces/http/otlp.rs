@@ -12,6 +12,7 @@ use super::{
     MAX_BODY_BYTES,
     body::{LimitedBody, Reply, RequestError, reply_error, with_type},
     budget,
+    environments::{self, Treatment},
     operation::{Call, Content, Route, streamed},
 };
 use crate::{
@@ -34,7 +35,6 @@ const JSON: &str = "application/json";
 const MAX_RESERVED_BYTES: usize = 32 * 1024 * 1024;
 const PROJECT_HEADER: &str = "Folklore-Project";
 const MAX_PROJECT_BYTES: usize = 200;
-const ENVIRONMENT_HEADER: &str = "Folklore-Environment";
 const PASS_MARK_HEADER: &str = "Folklore-Pass-Mark";
 
 /// A small request can expand to `hooks.otlp_request_bytes`, so only this many are decoded at once.
@@ -49,11 +49,10 @@ pub(super) fn routes() -> Vec<Route> {
         streamed(LOGS_PATH, RecordRuns, logs, message, |s, call| receive(s, call, Signal::Logs).boxed()),
     ];
     let project = "The project that the lessons belong to. The default is `gateway`.";
-    let environment = "The runs' environment, in place of their attribute `deployment.environment.name`.";
     let pass_mark = "The lowest score that is a success, for evaluations whose label does not say.";
     let default_limit = HookSettings::default().otlp_request_bytes as usize;
     let routes = routes.map(|route| route.request(message).body_limit(default_limit));
-    let routes = routes.map(|route| route.header(PROJECT_HEADER, project).header(ENVIRONMENT_HEADER, environment));
+    let routes = routes.map(|route| route.header(PROJECT_HEADER, project).environments(Treatment::Within));
     routes.map(|route| route.header(PASS_MARK_HEADER, pass_mark)).into()
 }
 
@@ -92,9 +91,10 @@ async fn store_export(s: Authorized, Call { headers, mut body, calls }: Call, si
         })?;
         let mut export =
             Export::decode(&body, encoding, signal).map_err(|error| ApiError::bad_request(error.to_string()))?;
-        if let Some(environment) = environment(&headers) {
+        // Without the header, each trace names its own.
+        if environments::in_header(&headers).is_some() {
             for (trace, _) in export.traces.values_mut() {
-                trace.environment = Some(environment.clone());
+                trace.environment = Some(s.environment().to_string());
             }
         }
         s.grades().receive_evaluations(&mut export, pass_mark)?;
@@ -136,12 +136,6 @@ fn project(headers: &HeaderMap) -> ApiResult<String> {
         Some(value) if value.len() <= MAX_PROJECT_BYTES => Ok(String::from_utf8_lossy(value.as_bytes()).into_owned()),
         Some(_) => Err(ApiError::bad_request(format!("{PROJECT_HEADER} may have at most {MAX_PROJECT_BYTES} bytes"))),
     }
-}
-
-fn environment(headers: &HeaderMap) -> Option<String> {
-    let values = [headers.get(ENVIRONMENT_HEADER), headers.get(format!("x-{ENVIRONMENT_HEADER}"))];
-    let value = values.into_iter().flatten().find(|value| !value.is_empty())?;
-    Some(String::from_utf8_lossy(value.as_bytes()).into_owned())
 }
 
 fn pass_mark(headers: &HeaderMap) -> ApiResult<Option<f64>> {

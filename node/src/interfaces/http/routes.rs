@@ -1,7 +1,8 @@
 //! The route table, from which the router, the OpenAPI description and the MCP tools' calls are all served.
 //!
-//! A row names the action that a caller must be permitted, and the service method that it calls. The functions below
-//! the table are for rows that read a header, or whose options need a further permission.
+//! A row names the action that a caller must be permitted, the service method that it calls, and how it treats
+//! environments if it writes. The functions below the table are for rows that read a header, or whose options need a
+//! further permission.
 
 use std::{
     sync::{Arc, LazyLock},
@@ -22,6 +23,7 @@ use super::{
     MAX_ANSWER_BODY_BYTES, MAX_PROMPT_BODY_BYTES, MAX_RECALL_BODY_BYTES, MAX_SCANNED_BODY_BYTES, MAX_STATE_BODY_BYTES,
     MAX_STEP_BODY_BYTES, MAX_TEACH_BYTES, MAX_THREAD_BODY_BYTES,
     body::{Reply, error_response, parse_json, reply, with_type},
+    environments::Treatment::{ProductionOnly, Unaffected, Within, WithinNamed},
     import, openapi,
     operation::{Call, Content, Input, Route, deletion, get, post, post_async, post_input, public, streamed},
     otlp, transfer,
@@ -33,6 +35,7 @@ use crate::{
         gateways::{GatewayReply, GatewayRequest},
         receipts::{FindReceipt, ReceiptSearch, SaveReceipt},
     },
+    environment::Environment,
     interfaces::access::{
         Action::{
             self, Approve, ChooseModel, CloseEpisodes, CreateLoginLink, Endorse, EraseRuns, Explain, GradeRuns,
@@ -68,33 +71,44 @@ pub(super) static TABLE: LazyLock<Vec<Route>> = LazyLock::new(|| {
 });
 
 /// Calls the JSON route `/v1/{operation}` from within the daemon, and returns the body of its response.
-pub(crate) async fn call(caller: Caller, operation: &str, body: Vec<u8>) -> ApiResult<String> {
+pub(crate) async fn call(
+    caller: Caller,
+    environment: Option<Environment>,
+    operation: &str,
+    body: Vec<u8>,
+) -> ApiResult<String> {
     let route = TABLE.iter().find(|route| route.operation.path.strip_prefix("/v1/") == Some(operation));
-    route.ok_or_else(|| ApiError::not_found(format!("no operation {operation}")))?.call(caller, body).await
+    route.ok_or_else(|| ApiError::not_found(format!("no operation {operation}")))?.call(caller, environment, body).await
 }
 
 fn lessons() -> Vec<Route> {
     vec![
         post_input::<api::RecallRequest, _, _>("/v1/recall", ReadBank, "Find lessons for a task or an error", recall)
-            .body_limit(MAX_RECALL_BODY_BYTES),
-        post("/v1/context", ReadBank, "Select lessons for a prompt", context).body_limit(MAX_RECALL_BODY_BYTES),
+            .body_limit(MAX_RECALL_BODY_BYTES)
+            .environments(Within),
+        post("/v1/context", ReadBank, "Select lessons for a prompt", context)
+            .body_limit(MAX_RECALL_BODY_BYTES)
+            .environments(WithinNamed),
         post("/v1/context/fill", ReadBank, "Fill in the references to a system prompt", |_, q: api::FillRequest| {
             Ok(api::FilledText { text: resolve_references(&q.text, || q.system_prompt).into_owned() })
         })
         .body_limit(MAX_PROMPT_BODY_BYTES),
         post("/v1/teach", WriteLessons, "Store a lesson", |s, q| s.lessons.teach(Some(&s.conversations), q))
-            .body_limit(MAX_TEACH_BYTES),
+            .body_limit(MAX_TEACH_BYTES)
+            .environments(WithinNamed),
         post("/v1/show", ReadBank, "Show a lesson and its claims", show),
         post("/v1/list", ReadBank, "List lessons", |s, q| s.lessons.list(q)),
         post("/v1/lessons", ReadBank, "Filter and sort lessons, with dates, authors and use", |s, q| {
             s.lessons.browse(&q)
         }),
         post("/v1/lessons/edit", WriteLessons, "Reword a lesson and its copies", |s, q| s.lessons.edit(&q))
-            .body_limit(MAX_TEACH_BYTES),
+            .body_limit(MAX_TEACH_BYTES)
+            .environments(Within),
         post("/v1/lessons/restore", Approve, "Preview or restore earlier versions", |s, q| {
             crate::memory::restoration::restore(s, &q)
         })
-        .large_response(),
+        .large_response()
+        .environments(ProductionOnly),
         post("/v1/lessons/export", ReadBank, "Get a project's rules for a folder of files", |s, q| {
             s.lessons.export_folder(&q)
         })
@@ -102,13 +116,16 @@ fn lessons() -> Vec<Route> {
         .large_response(),
         post("/v1/lessons/import", WriteLessons, "Preview or apply the edits of such a folder", import_folder)
             .body_limit(api::MAX_RULE_FOLDER_BYTES)
-            .large_response(),
+            .large_response()
+            .environments(ProductionOnly),
         deletion("/v1/lessons/remove", WriteLessons, "Remove lessons and their copies", remove)
-            .body_limit(MAX_TEACH_BYTES),
-        post("/v1/rate", WriteLessons, "Rate a lesson", |s, q| s.lessons.rate(q)),
-        post("/v1/feedback", WriteLessons, "Report which lessons mattered", |s, q| s.lessons.report(&q)),
-        deletion("/v1/withdraw", WriteLessons, "Retract a lesson", |s, q| s.lessons.withdraw(q)),
-        deletion("/v1/forget", ManageNode, "Erase a lesson's text", forget),
+            .body_limit(MAX_TEACH_BYTES)
+            .environments(Within),
+        post("/v1/rate", WriteLessons, "Rate a lesson", |s, q| s.lessons.rate(q)).environments(WithinNamed),
+        post("/v1/feedback", WriteLessons, "Report which lessons mattered", |s, q| s.lessons.report(&q))
+            .environments(WithinNamed),
+        deletion("/v1/withdraw", WriteLessons, "Retract a lesson", |s, q| s.lessons.withdraw(q)).environments(Within),
+        deletion("/v1/forget", ManageNode, "Erase a lesson's text", forget).environments(ProductionOnly),
     ]
 }
 
@@ -116,36 +133,55 @@ fn runs() -> Vec<Route> {
     vec![
         post_input::<api::PromptedBeginRequest, _, _>("/v1/begin", RecordRuns, "Begin a run", begin)
             .body_limit(MAX_PROMPT_BODY_BYTES)
-            .header("Idempotency-Key", "Random text. Repeating a request with the same key returns the same run."),
-        post("/v1/step", RecordRuns, "Record a step", |s, q| s.runs.metered_step(q)).body_limit(MAX_STEP_BODY_BYTES),
+            .header("Idempotency-Key", "Random text. Repeating a request with the same key returns the same run.")
+            .environments(WithinNamed),
+        post("/v1/step", RecordRuns, "Record a step", |s, q| s.runs.metered_step(q))
+            .body_limit(MAX_STEP_BODY_BYTES)
+            .environments(Within),
         post("/v1/script", RecordRuns, "Start a script, or give it a round's results", |s, q| s.run_script(q))
-            .body_limit(api::MAX_SCRIPT_BODY_BYTES),
-        post_async("/v1/end", GradeRuns, "End or grade a run, and learn from it", |s, q| s.grades().grade(q)),
+            .body_limit(api::MAX_SCRIPT_BODY_BYTES)
+            .environments(Within),
+        post_async("/v1/end", GradeRuns, "End or grade a run, and learn from it", |s, q| s.grades().grade(q))
+            .environments(WithinNamed),
         post("/v1/resume", RecordRuns, "Resume or take over a run", |s, q| {
             s.runs.resume_listed(&s.conversations, &q, s.require(ReadConversations))
-        }),
+        })
+        .environments(Within),
         post("/v1/agents/rename", ManageNode, "Rename an agent, or join two", |s, q: api::RenameAgentRequest| {
             s.ingest.library().agents.rename(&q.old, &q.new)
-        }),
+        })
+        .environments(ProductionOnly),
         post("/v1/runs", ReadBank, "List runs", |s, q| s.history.list(&s.conversations, &q)),
         deletion("/v1/runs/drop", RecordRuns, "Erase a finished run, or a copy", |s, q| {
             crate::memory::erasure::drop_run(s, &s.conversations, &q, s.require(EraseRuns))
-        }),
+        })
+        .environments(ProductionOnly),
         deletion("/v1/runs/erase", EraseRuns, "Find and erase runs, or all that has some words", |s, q| {
             crate::memory::erasure::erase(s, &s.conversations, &q, s.require(ManageNode))
-        }),
-        post("/v1/runs/retention", ManageNode, "Show or set the limits on runs", |s, q| retention(s).configure(&q)),
+        })
+        .environments(ProductionOnly),
+        post("/v1/runs/retention", ManageNode, "Show or set the limits on runs", |s, q| retention(s).configure(&q))
+            .environments(ProductionOnly),
         post("/v1/state/read", ReadSteps, "Read an agent's saved state", |s, q| s.states.read(&q)).large_response(),
         post("/v1/state/write", RecordRuns, "Add to an agent's saved state", |s, q| s.states.write(q))
-            .body_limit(MAX_STATE_BODY_BYTES),
-        deletion("/v1/state/delete", RecordRuns, "Delete an agent's saved state", |s, q| s.threads.delete_state(&q)),
+            .body_limit(MAX_STATE_BODY_BYTES)
+            .environments(ProductionOnly),
+        deletion("/v1/state/delete", RecordRuns, "Delete an agent's saved state", |s, q| s.threads.delete_state(&q))
+            .environments(ProductionOnly),
         post("/v1/state/list", ReadSteps, "List the saved states on this node", |s, q| s.states.list(&q)),
-        post("/v1/threads/read", ReadSteps, "Read a thread's checkpoints", |s, q| s.threads.read(&q)).large_response(),
-        post("/v1/threads/chunks", ReadSteps, "Read a thread's chunks", |s, q| s.threads.chunks(&q)).large_response(),
+        post("/v1/threads/read", ReadSteps, "Read a thread's checkpoints", |s, q| s.threads.read(&q))
+            .large_response()
+            .environments(Within),
+        post("/v1/threads/chunks", ReadSteps, "Read a thread's chunks", |s, q| s.threads.chunks(&q))
+            .large_response()
+            .environments(Within),
         post("/v1/threads/write", RecordRuns, "Add to a thread", |s, q| s.threads.write(q))
-            .body_limit(MAX_THREAD_BODY_BYTES),
-        deletion("/v1/threads/delete", RecordRuns, "Delete a thread at every member", |s, q| s.threads.delete(&q)),
-        post("/v1/threads/list", ReadSteps, "List the threads on this node", |s, q| s.threads.list(&q)),
+            .body_limit(MAX_THREAD_BODY_BYTES)
+            .environments(Within),
+        deletion("/v1/threads/delete", RecordRuns, "Delete a thread at every member", |s, q| s.threads.delete(&q))
+            .environments(Within),
+        post("/v1/threads/list", ReadSteps, "List the threads on this node", |s, q| s.threads.list(&q))
+            .environments(Within),
         post_async("/v1/attempts", ReadBank, "List the runs of a task", |s, q| async move { s.attempts.list(q).await }),
         post_async(
             "/v1/refine",
@@ -153,23 +189,32 @@ fn runs() -> Vec<Route> {
             "Build a self-review prompt",
             |s, q| async move { s.attempts.refine(q).await },
         )
-        .watch_reads(true),
+        .watch_reads(true)
+        .environments(Within),
         post("/v1/episodes/request", RecordRuns, "Ask a run's agent for a lesson", |s, q| {
             s.attempts.lesson_request(&q)
-        }),
+        })
+        .environments(Within),
         post_input::<conversations::Event, _, _>("/v1/hook", RecordRuns, "Record a coding agent's event", hook)
             .body_limit(MAX_EVENT_BYTES)
             .header(conversations::Event::WAIT_HEADER, "How long the caller waits. Slow searches are cut short to fit.")
-            .in_turn(),
-        post("/v1/hook/end", RecordRuns, "End a conversation with its outcome", hook_end).body_limit(MAX_EVENT_BYTES),
-        post("/v1/hook/receipts/save", RecordRuns, "Save what a gateway added to a request", save_receipt),
-        post("/v1/hook/receipts/find", RecordRuns, "Find what a gateway added to a request", find_receipt),
+            .in_turn()
+            .environments(Within),
+        post("/v1/hook/end", RecordRuns, "End a conversation with its outcome", hook_end)
+            .body_limit(MAX_EVENT_BYTES)
+            .environments(Within),
+        post("/v1/hook/receipts/save", RecordRuns, "Save what a gateway added to a request", save_receipt)
+            .environments(Within),
+        post("/v1/hook/receipts/find", RecordRuns, "Find what a gateway added to a request", find_receipt)
+            .environments(Within),
         post_async("/v1/hook/gateways", RecordRuns, "Order grades after the steps that gateways hold", gateway_call)
-            .body_limit(MAX_EVENT_BYTES),
+            .body_limit(MAX_EVENT_BYTES)
+            .environments(Within),
         post_async("/v1/hook/why", ReadConversations, "Explain a conversation or a run", why),
         get("/v1/hook/held", InspectNode, "List dangerous lessons", |s| s.conversations.approvals.list())
             .watch_reads(true),
-        post("/v1/review/discard", Approve, "Discard a lesson or a line that waits on this node", discard),
+        post("/v1/review/discard", Approve, "Discard a lesson or a line that waits on this node", discard)
+            .environments(ProductionOnly),
         post("/v1/hook/approve", Approve, "Approve a held lesson", |s, q: crate::recall::ApproveRequest| {
             if let Some(stored) = s.waiting.approve(&q)? {
                 return Ok(stored);
@@ -180,7 +225,8 @@ fn runs() -> Vec<Route> {
                 s.lessons.replace_proposed(&approval.lesson.id)?;
             }
             Ok(approval)
-        }),
+        })
+        .environments(ProductionOnly),
     ]
 }
 
@@ -190,23 +236,28 @@ fn learning() -> Vec<Route> {
         streamed("/v1/import", ReadServerPath, "Import files from the daemon's file system", events, |s, call| {
             import::paths(s, call).boxed()
         })
-        .request(Content::json::<api::ImportRequest>()),
+        .request(Content::json::<api::ImportRequest>())
+        .environments(ProductionOnly),
         streamed("/v1/import/upload", WriteLessons, "Import files from the request body", events, |s, call| {
             import::upload(s, call).boxed()
         })
         .request(Content::of::<api::UploadManifest>("application/octet-stream"))
-        .body_limit(api::MAX_UPLOAD_BYTES),
-        post("/v1/import/private", ReadServerPath, "Import runs that no peer can fetch", import::private),
+        .body_limit(api::MAX_UPLOAD_BYTES)
+        .environments(ProductionOnly),
+        post("/v1/import/private", ReadServerPath, "Import runs that no peer can fetch", import::private)
+            .environments(ProductionOnly),
         get("/v1/imports", WriteLessons, "List recent imports", |s| Ok(s.importer.history())),
         deletion("/v1/import/undo", EraseRuns, "Take back what an import added", |s, q| {
             with_files_updated(s, s.importer.undo(&q)?)
-        }),
-        post_async("/v1/induce", WriteLessons, "Extract lessons from runs", induce),
+        })
+        .environments(ProductionOnly),
+        post_async("/v1/induce", WriteLessons, "Extract lessons from runs", induce).environments(Within),
         post_async("/v1/induce/answer", WriteLessons, "Submit a model's answer to an induction prompt", induce_answer)
-            .body_limit(MAX_ANSWER_BODY_BYTES),
+            .body_limit(MAX_ANSWER_BODY_BYTES)
+            .environments(Within),
         get("/v1/jobs", ReadBank, "List model jobs", |s| Ok(s.jobs.report())),
-        post("/v1/jobs/retry", ManageJobs, "Retry model jobs", |s, q| s.jobs.retry(&q)),
-        deletion("/v1/jobs/drop", ManageJobs, "Drop model jobs", |s, q| s.jobs.remove(&q)),
+        post("/v1/jobs/retry", ManageJobs, "Retry model jobs", |s, q| s.jobs.retry(&q)).environments(Unaffected),
+        deletion("/v1/jobs/drop", ManageJobs, "Drop model jobs", |s, q| s.jobs.remove(&q)).environments(ProductionOnly),
     ]
 }
 
@@ -218,33 +269,38 @@ fn tidy() -> Vec<Route> {
         .watch_reads(true),
         post("/v1/tidy/ask", Tidy, "Have the configured model plan the next batch", |s, q| {
             s.tidy.ask(&s.conversations, permitted_pass(s, &q)?)
-        }),
+        })
+        .environments(ProductionOnly),
         post("/v1/tidy/apply", Tidy, "Preview or apply a plan", |s, q: api::ApplyPlanRequest| {
             permitted_pass(s, &q.pass)?;
             with_files_updated(s, s.tidy.apply(&s.conversations, &q)?)
         })
-        .body_limit(MAX_ANSWER_BODY_BYTES),
+        .body_limit(MAX_ANSWER_BODY_BYTES)
+        .environments(ProductionOnly),
         post("/v1/tidy/undo", Tidy, "Take back a project's latest pass", |s, q| {
             with_files_updated(s, s.tidy.undo(&s.conversations, permitted_pass(s, &q)?)?)
-        }),
+        })
+        .environments(ProductionOnly),
         post("/v1/tidy/proposal", Tidy, "List the lines proposed for AGENTS.md", |s, q| {
             s.tidy.proposal(&s.conversations, permitted_pass(s, &q)?)
-        }),
+        })
+        .environments(ProductionOnly),
     ]
 }
 
 fn sharing() -> Vec<Route> {
     vec![
         get("/v1/banks", ReadBank, "List banks", |s| s.banks.list()).watch_reads(false),
-        post("/v1/bank/create", ManageNode, "Create a bank", |s, q| s.joining.create(&q)),
-        post("/v1/bank/invite", Invite, "Create a ticket for a bank", |s, q| s.invitations.invite(&q)),
-        post("/v1/bank/join", JoinBank, "Join a bank", |s, q| s.joining.join(&q)),
-        post("/v1/bank/use", ManageNode, "Pin the default bank", |s, q| s.banks.pin(&q)),
+        post("/v1/bank/create", ManageNode, "Create a bank", |s, q| s.joining.create(&q)).environments(Unaffected),
+        post("/v1/bank/invite", Invite, "Create a ticket for a bank", |s, q| s.invitations.invite(&q))
+            .environments(Unaffected),
+        post("/v1/bank/join", JoinBank, "Join a bank", |s, q| s.joining.join(&q)).environments(Unaffected),
+        post("/v1/bank/use", ManageNode, "Pin the default bank", |s, q| s.banks.pin(&q)).environments(Unaffected),
         post("/v1/bank/resolve", ReadBank, "Look up a bank", |s, q| s.banks.describe(&q)),
         get("/v1/peers", InspectNode, "List peers", |s| s.peers.list()),
         get("/v1/health", InspectNode, "Show each bank's peers and lag, and the load", |s| s.admin.full_health()),
-        post_async("/v1/sync", Action::Sync, "Sync with peers now", sync_peers),
-        post("/v1/block", ManageNode, "Block or unblock a peer", |s, q| s.peers.block(&q)),
+        post_async("/v1/sync", Action::Sync, "Sync with peers now", sync_peers).environments(Unaffected),
+        post("/v1/block", ManageNode, "Block or unblock a peer", |s, q| s.peers.block(&q)).environments(Unaffected),
     ]
 }
 
@@ -259,61 +315,76 @@ fn membership() -> Vec<Route> {
             let set = |bank| s.governance.set_policy(&api::PolicyUpdate { bank, ..q.clone() });
             let change = s.governance.in_all_shards(q.bank.clone(), set)?;
             s.teacher.release_declared().map(|()| change)
-        }),
+        })
+        .environments(Unaffected),
         post("/v1/bank/remove", ManageBank, "Remove a member", |s, q: api::RemoveRequest| {
             s.governance
                 .in_all_shards(q.bank.clone(), |bank| s.governance.remove(&api::RemoveRequest { bank, ..q.clone() }))
-        }),
+        })
+        .environments(Unaffected),
         post("/v1/bank/admit", ManageBank, "Admit a node", |s, q: api::AdmitRequest| {
             s.governance
                 .in_all_shards(q.bank.clone(), |bank| s.governance.admit(&api::AdmitRequest { bank, ..q.clone() }))
-        }),
+        })
+        .environments(Unaffected),
         post("/v1/bank/revoke", ManageBank, "Revoke an invitation", |s, q: api::RevokeRequest| {
             s.governance
                 .in_all_shards(q.bank.clone(), |bank| s.governance.revoke(&api::RevokeRequest { bank, ..q.clone() }))
-        }),
+        })
+        .environments(Unaffected),
         post("/v1/bank/owner", Action::NameOwner, "Make a member an owner", |s, q: api::OwnerRequest| {
             s.governance
                 .in_all_shards(q.bank.clone(), |bank| s.governance.name_owner(&api::OwnerRequest { bank, ..q.clone() }))
-        }),
-        deletion("/v1/bank/leave", ManageNode, "Leave a bank", |s, q| s.teams.leave(&q)),
-        post("/v1/peers/drop", ManageNode, "Forget a peer", |s, q| s.joining.drop_peer(&q)),
+        })
+        .environments(Unaffected),
+        deletion("/v1/bank/leave", ManageNode, "Leave a bank", |s, q| s.teams.leave(&q)).environments(Unaffected),
+        post("/v1/peers/drop", ManageNode, "Forget a peer", |s, q| s.joining.drop_peer(&q)).environments(Unaffected),
         post("/v1/review", ReadBank, "List lessons to review", review),
-        post("/v1/endorse", Endorse, "Vouch for a lesson", |s, q| s.lessons.endorse(&q)),
+        post("/v1/endorse", Endorse, "Vouch for a lesson", |s, q| s.lessons.endorse(&q)).environments(Within),
         post("/v1/dispute", WriteLessons, "Mark a lesson as wrong", |s, q| {
             s.community.with_contribution(s.lessons.dispute(q)?)
-        }),
+        })
+        .environments(Within),
     ]
 }
 
 fn mailboxes() -> Vec<Route> {
     vec![
-        post("/v1/team/init", RunGit, "Start a team for a checkout", |s, q| s.teams.init(&q)),
-        post("/v1/team/join", RunGit, "Join a checkout's team", |s, q| s.teams.join(&q)),
+        post("/v1/team/init", RunGit, "Start a team for a checkout", |s, q| s.teams.init(&q)).environments(Unaffected),
+        post("/v1/team/join", RunGit, "Join a checkout's team", |s, q| s.teams.join(&q)).environments(Unaffected),
         post("/v1/team/status", InspectNode, "Show the banks that sync through git", |s, q| s.teams.status(&q)),
-        post("/v1/team/sync", Action::Sync, "Sync with git remotes now", sync_mailboxes),
-        post("/v1/team/owner", RunGit, "Make a team's member an owner", |s, q| s.teams.name_owner(&q)),
-        post("/v1/team/remove", RunGit, "Remove a team's member by name", |s, q| s.teams.remove(&q)),
-        post("/v1/bank/follow", RunGit, "Join the public bank in a git repository", |s, q| s.community.follow(&q)),
-        post("/v1/bank/publish", RunGit, "Keep a public bank in a git repository", |s, q| s.community.publish(&q)),
+        post("/v1/team/sync", Action::Sync, "Sync with git remotes now", sync_mailboxes).environments(Unaffected),
+        post("/v1/team/owner", RunGit, "Make a team's member an owner", |s, q| s.teams.name_owner(&q))
+            .environments(Unaffected),
+        post("/v1/team/remove", RunGit, "Remove a team's member by name", |s, q| s.teams.remove(&q))
+            .environments(Unaffected),
+        post("/v1/bank/follow", RunGit, "Join the public bank in a git repository", |s, q| s.community.follow(&q))
+            .environments(Unaffected),
+        post("/v1/bank/publish", RunGit, "Keep a public bank in a git repository", |s, q| s.community.publish(&q))
+            .environments(Unaffected),
         post("/v1/bank/publish-folder", RunGit, "Publish a folder of lessons as a public bank", |s, q| {
             crate::sharing::folder_publishing::publish(&s.community, q)
-        }),
+        })
+        .environments(ProductionOnly),
         post("/v1/share", ManageNode, "Contribute a lesson to a public bank", |s, q: api::ShareRequest| {
             s.community.share(&s.lessons.resolve(&q.id)?, &q)
-        }),
+        })
+        .environments(ProductionOnly),
         post("/v1/share/playbook", ManageNode, "Publish the playbook of tools or hosts to a public bank", |s, q| {
             crate::sharing::playbook_publishing::share(&s.community, &q)
-        }),
+        })
+        .environments(ProductionOnly),
     ]
 }
 
 fn dashboard() -> Vec<Route> {
     vec![
-        post("/v1/ui/link", CreateLoginLink, "Create a login code", |s, q| s.logins.create_link(&s.grant, &q)),
+        post("/v1/ui/link", CreateLoginLink, "Create a login code", |s, q| s.logins.create_link(&s.grant, &q))
+            .environments(Unaffected),
         post("/v1/ui/login", LogIn, "Exchange a login code, sent as the token, for a session", |s, _: Empty| {
             s.logins.redeem(&s.grant)
-        }),
+        })
+        .environments(Unaffected),
         post("/v1/ui/logout", ReadBank, "End the calling session", |s, _: Empty| s.logins.log_out(&s.grant))
             .watch_reads(false),
         post("/v1/cure", ReadBank, "Draft a task that removes an error's cause", |s, q| {
@@ -322,9 +393,11 @@ fn dashboard() -> Vec<Route> {
         .body_limit(MAX_RECALL_BODY_BYTES),
         post("/v1/stats", ReadBank, "Show usage statistics", stats),
         post("/v1/stats/scanned", ManageNode, "Count the errors that a scan found", count_scanned)
-            .body_limit(MAX_SCANNED_BODY_BYTES),
+            .body_limit(MAX_SCANNED_BODY_BYTES)
+            .environments(ProductionOnly),
         post_async("/v1/search", ReadBank, "Recall without counting the hits as given", search)
-            .body_limit(MAX_RECALL_BODY_BYTES),
+            .body_limit(MAX_RECALL_BODY_BYTES)
+            .environments(Within),
         post("/v1/list/recent", ReadBank, "List lessons, newest first", |s, q| s.lessons.newest(q)),
         post("/v1/runs/recent", ReadBank, "List a page of runs", recent_runs),
         post("/v1/runs/show", ReadSteps, "Show a run's steps", |s, q| {
@@ -349,11 +422,13 @@ fn dashboard() -> Vec<Route> {
         .watch_reads(true),
         post("/v1/briefing/pin", Pin, "Pin or unpin a lesson", |s, q| {
             s.briefings.pin(&s.conversations, &s.lessons, &q)
-        }),
+        })
+        .environments(ProductionOnly),
         post("/v1/episodes", ReadConversations, "List episodes without a lesson", |s, q| {
             s.inbox.list(&s.conversations, &q)
         }),
-        post("/v1/episodes/close", CloseEpisodes, "Answer or dismiss an episode", |s, q| s.inbox.close(&q)),
+        post("/v1/episodes/close", CloseEpisodes, "Answer or dismiss an episode", |s, q| s.inbox.close(&q))
+            .environments(ProductionOnly),
     ]
 }
 
@@ -371,10 +446,11 @@ fn administration() -> Vec<Route> {
             let last_run = Vec::from_iter(s.history.check_last_run(&s.conversations));
             let precedents = Vec::from_iter(s.history.check_precedents(retention(s).limits_cases()));
             s.admin.doctor(q, [last_run, precedents, s.waiting.checks()?, s.tokens.problems()].concat())
-        }),
+        })
+        .environments(Unaffected),
         get("/v1/tokens", ManageNode, "List tokens", |s| Ok(api::TokenList { tokens: s.tokens.list() })),
-        post("/v1/token/create", ManageNode, "Create a token", |s, q| s.tokens.create(s, q)),
-        post("/v1/token/revoke", ManageNode, "Revoke a token", revoke_token),
+        post("/v1/token/create", ManageNode, "Create a token", |s, q| s.tokens.create(s, q)).environments(Unaffected),
+        post("/v1/token/revoke", ManageNode, "Revoke a token", revoke_token).environments(Unaffected),
     ]
 }
 
@@ -684,4 +760,21 @@ fn ready(extensions: &Extensions) -> Response {
 fn description(_: &Extensions) -> Response {
     static JSON: LazyLock<String> = LazyLock::new(|| openapi::document(&TABLE).to_string());
     with_type(StatusCode::OK, "application/json", Body::from(JSON.as_str()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn undeclared(routes: &[Route]) -> Vec<&'static str> {
+        let silent = routes.iter().filter(|route| route.writes() && route.operation.environments.is_none());
+        silent.map(|route| route.operation.path).collect()
+    }
+
+    #[test]
+    fn every_route_that_writes_says_how_it_treats_environments() {
+        assert_eq!(undeclared(&TABLE), [""; 0], "add `.environments(…)` to these rows");
+        let forgetful = post("/v1/new", WriteLessons, "Change a lesson", |_, _: Empty| Ok(Empty {}));
+        assert_eq!(undeclared(&[forgetful]), ["/v1/new"]);
+    }
 }

@@ -16,6 +16,7 @@ use tracing::Instrument;
 use super::{
     body::{Reply, parse_json, reply, with_type},
     calls::Calls,
+    environments::Treatment,
     import::NDJSON,
     operation::{Call, Content, Route, streamed},
 };
@@ -47,12 +48,14 @@ pub(super) fn routes() -> Vec<Route> {
         streamed("/v1/bundle/write", UseBundles, "Download a bank's signed records", binary(BUNDLE), |s, call| {
             write_bundle(s, call).boxed()
         })
-        .request(Content::json::<api::BundleRequest>()),
+        .request(Content::json::<api::BundleRequest>())
+        .environments(Treatment::Unaffected),
         streamed("/v1/bundle/read", UseBundles, "Admit the records of a bundle", report, |s, call| {
             read_bundle(s, call).boxed()
         })
         .request(binary(BUNDLE))
-        .body_limit(api::MAX_BUNDLE_BYTES),
+        .body_limit(api::MAX_BUNDLE_BYTES)
+        .environments(Treatment::Unaffected),
         streamed("/v1/backup", BackUp, back_up, binary(BACKUP), |s, call| {
             send(s, call.calls, BACKUP, false, |s, out| backup::write(&s.banks.home, s.ingest.store(), out)).boxed()
         }),

@@ -16,15 +16,23 @@ use serde::Deserialize;
 use super::{Backend, Operation, Server};
 use crate::{
     api::{ApiError, ApiResult},
-    interfaces::access::Caller,
+    environment::Environment,
+    interfaces::{access::Caller, http},
 };
 
+/// The caller of one MCP request.
+#[derive(Clone)]
+struct McpCaller {
+    caller: Caller,
+    environment: Option<Environment>,
+}
+
 /// A tool has exactly the rights of the routes that it calls.
-impl Backend for Caller {
+impl Backend for McpCaller {
     async fn execute<Q: Operation>(&self, request: Q) -> ApiResult<Q::Response> {
         let failed = |error| ApiError::failed(format!("cannot convert the JSON of {}: {error}", Q::PATH));
         let body = serde_json::to_vec(&request).map_err(failed)?;
-        serde_json::from_str(&crate::interfaces::http::call(self.clone(), Q::PATH, body).await?).map_err(failed)
+        serde_json::from_str(&http::call(self.caller.clone(), self.environment, Q::PATH, body).await?).map_err(failed)
     }
 }
 
@@ -33,6 +41,7 @@ impl Backend for Caller {
 #[serde(deny_unknown_fields)]
 struct Options {
     bank: Option<String>,
+    environment: Option<String>,
 }
 
 /// The `/mcp` route. A middleware must check Host, Origin and token, and add the [`Caller`] to the request.
@@ -42,13 +51,16 @@ pub(crate) fn router() -> Router {
 
 async fn handle(
     Extension(caller): Extension<Caller>,
-    Query(Options { bank }): Query<Options>,
+    Query(Options { bank, environment }): Query<Options>,
     request: Request,
 ) -> Response {
     let config = StreamableHttpServerConfig::default()
         .with_legacy_session_mode(false)
         .with_json_response(true)
         .disable_allowed_hosts();
+    let environment =
+        environment.as_deref().map(Environment::named).or_else(|| http::environment_in(request.headers()));
+    let caller = McpCaller { caller, environment };
     let server = move || Ok(Server::new(caller.clone(), bank.clone()));
     let service = StreamableHttpService::new(server, Arc::new(NeverSessionManager::default()), config);
     service.handle(request).await.into_response()

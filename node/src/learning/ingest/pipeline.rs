@@ -480,7 +480,8 @@ impl<'a> Pipeline<'a> {
         {
             dry.estimate(&work, runs);
         }
-        self.jobs.push(work);
+        let is_outside_production = work.runs.first().is_some_and(|run| self.is_outside_production(run));
+        self.jobs.push(Work { is_outside_production, ..work });
     }
 
     /// Withholds supplied values. Redacts again, because extraction can join two harmless fragments into a secret.

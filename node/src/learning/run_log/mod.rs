@@ -184,6 +184,11 @@ impl RunLog {
         Ok(self.named(&NameHash::of(id))?.into_iter().find(|head| head.origin.run_id() == id))
     }
 
+    /// False also for a conversation that cannot be read.
+    pub fn is_outside_production(&self, id: &str) -> bool {
+        self.head(id).is_ok_and(|head| head.is_some_and(|head| head.origin.environment().is_some()))
+    }
+
     /// The first call reads the first line of every conversation.
     fn index_names(&self) -> Result<(), FileError> {
         #[derive(Deserialize)]

@@ -29,6 +29,15 @@ pub(crate) fn given_name(origin: &Origin) -> Option<&str> {
     if origin.unattended { run_name(&origin.session) } else { None }
 }
 
+/// Whether its client has chosen this name, so that a run of another environment may have it too.
+pub(crate) fn is_clients_name(origin: &Origin, name: &NameHash) -> bool {
+    if origin.unattended {
+        given_name(origin).is_some_and(|given| NameHash::of(given) == *name)
+    } else {
+        [&origin.session, &listed_name(origin)].into_iter().any(|chosen| NameHash::of(chosen) == *name)
+    }
+}
+
 /// `why` shows this much of the id of a conversation that has no name.
 const SHOWN_ID_CHARS: usize = 12;
 

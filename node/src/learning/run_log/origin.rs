@@ -74,6 +74,11 @@ impl Origin {
         let id = digest(&[&self.agent, &self.session, self.bank.as_deref().unwrap_or_default()]);
         // A confined caller must not continue a conversation that can reach other banks.
         let id = if self.confined { digest(&[&id, "confined"]) } else { id };
+        // A gateway gives each environment its own sessions, but a hook has its client's.
+        let id = match self.environment() {
+            Some(name) if !self.unattended => digest(&[&id, "environment", name]),
+            _ => id,
+        };
         let id = match &self.branch {
             Some(branch) => digest(&[&id, "branch", branch]),
             None => id,

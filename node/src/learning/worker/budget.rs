@@ -3,7 +3,8 @@
 //! Each call reserves tokens for its prompt and the longest possible reply, then settles against the usage that the
 //! service reports. Usage is persisted with each job's result, so a restart does not reset it.
 //!
-//! Routine calls stop before the hour's limit, so that the rest is left for corrections.
+//! Routine calls stop before the hour's limit, so that the rest is left for corrections. Calls about other
+//! environments than production are routine calls, and have only a share of the hour.
 
 use std::{collections::BTreeMap, fmt};
 
@@ -15,10 +16,12 @@ use serde::{Deserialize, Serialize};
 pub const SETTING: &str = "induction-spent";
 /// The most imports that can have their own limit at once. All are saved with each job's result.
 pub const MAX_IMPORTS: usize = 16;
-/// The saved usage has three numbers for the hour and five for each import, of at most nine bytes each.
+/// The saved usage has five numbers for the hour and five for each import, of at most nine bytes each.
 const MAX_SAVED_BYTES: usize = 64 * (MAX_IMPORTS + 1);
 /// One part in this many of the hourly limit is kept for corrections.
 const CORRECTION_SHARE: u64 = 5;
+/// All other environments than production together get one part in this many of the hourly limit.
+const OUTSIDE_SHARE: u64 = 4;
 
 /// Calls and tokens, used or allowed.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -70,10 +73,20 @@ impl Account {
     }
 }
 
+/// What a call is for, which decides how much of the hour's limit it may use.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    Correction,
+    Routine,
+    OutsideProduction,
+}
+
 /// The budget of an hour, and those of imports.
 #[derive(Debug)]
 pub struct Budget {
     hour: Account,
+    /// The part of `hour` that other environments than production have.
+    outside: Account,
     began: Hour,
     /// A routine call was refused because the rest of the hour's limit is kept for corrections.
     is_routine_spent: bool,
@@ -92,22 +105,32 @@ struct Saved {
     imports: Vec<(u64, Amount, Amount)>,
 }
 
+impl Saved {
+    /// The usage outside production follows it, if there is any.
+    fn decode(bytes: &[u8]) -> Option<(Self, Amount)> {
+        let alone = canonical::decode::<Self, MAX_SAVED_BYTES>(bytes).map(|saved| (saved, Amount::default()));
+        alone.or_else(|_| canonical::decode::<(Self, Amount), MAX_SAVED_BYTES>(bytes)).ok()
+    }
+}
+
 impl Budget {
     /// A budget with an hourly `limit`. `saved` is the value of [`SETTING`], and is ignored if it is damaged.
     #[must_use]
     pub fn new(limit: Amount, saved: Option<&[u8]>, now_ms: u64) -> Self {
+        let share = Amount { calls: limit.calls.div_ceil(OUTSIDE_SHARE), tokens: limit.tokens.div_ceil(OUTSIDE_SHARE) };
         let mut budget = Self {
             hour: Account::of(limit, Amount::default()),
+            outside: Account::of(share, Amount::default()),
             began: Hour::begin(),
             is_routine_spent: false,
             is_routine_blocked: false,
             imports: BTreeMap::new(),
         };
-        let saved = saved.and_then(|bytes| canonical::decode::<Saved, MAX_SAVED_BYTES>(bytes).ok());
-        let Some(Saved { began_ms, hour, imports }) = saved else { return budget };
+        let Some((Saved { began_ms, hour, imports }, outside)) = saved.and_then(Saved::decode) else { return budget };
         budget.imports = imports.into_iter().map(|(id, limit, used)| (id, Account::of(limit, used))).collect();
         if let Some(began) = Hour::resume(began_ms, now_ms) {
             budget.hour.used = hour;
+            budget.outside.used = outside;
             budget.began = began;
         }
         budget
@@ -116,11 +139,15 @@ impl Budget {
     /// Encodes the value of [`SETTING`].
     #[must_use]
     pub fn to_bytes(&self, now_ms: u64) -> Vec<u8> {
-        canonical::encode(&Saved {
+        let saved = Saved {
             began_ms: self.began.began_ms(now_ms),
             hour: self.hour.used,
             imports: self.imports.iter().map(|(id, account)| (*id, account.limit, account.used)).collect(),
-        })
+        };
+        match self.outside.used {
+            Amount { calls: 0, .. } => canonical::encode(&saved),
+            outside => canonical::encode(&(saved, outside)),
+        }
     }
 
     fn accounts(&mut self, import: Option<u64>) -> impl Iterator<Item = &mut Account> {
@@ -155,8 +182,72 @@ impl Budget {
         Account { limit: Amount { calls: calls - calls / CORRECTION_SHARE, tokens: tokens - kept_tokens }, ..self.hour }
     }
 
+    /// Like [`Self::take`], within the part of the hour that a call for `purpose` may use.
+    pub(crate) fn take_for(&mut self, purpose: Purpose, import: Option<u64>, tokens: u64) -> bool {
+        if purpose == Purpose::Correction {
+            return self.take(import, tokens);
+        }
+        if !self.is_outside(purpose, import) {
+            return self.take_routine(import, tokens);
+        }
+        let reservation = self.outside.reservation(tokens);
+        if self.outside.lacks_room(tokens) {
+            self.outside.is_spent = true;
+            return false;
+        }
+        if self.outside.exceeds(self.outside.reserved.saturating_add(reservation)) {
+            self.outside.is_blocked = true;
+            return false;
+        }
+        let fits = self.take_routine(import, tokens);
+        if fits {
+            self.outside.used.calls += 1;
+            self.outside.reserved += reservation;
+        }
+        fits
+    }
+
+    /// Likewise, for [`Self::take_again`].
+    pub(crate) fn take_again_for(&mut self, purpose: Purpose, import: Option<u64>, tokens: u64, used: u64) -> bool {
+        if purpose == Purpose::Correction {
+            return self.take_again(import, tokens, used);
+        }
+        if !self.is_outside(purpose, import) {
+            return self.take_routine_again(import, tokens, used);
+        }
+        if self.outside.lacks_room_again(tokens, used) {
+            self.outside.is_spent = true;
+            return false;
+        }
+        let fits = self.take_routine_again(import, tokens, used);
+        if fits {
+            self.outside.used.calls += 1;
+            self.outside.used.tokens = self.outside.used.tokens.saturating_add(used);
+        }
+        fits
+    }
+
+    /// Likewise, for [`Self::settle`].
+    pub(crate) fn settle_for(&mut self, purpose: Purpose, import: Option<u64>, tokens: u64, used: u64) {
+        if self.is_outside(purpose, import) {
+            self.outside.reserved = self.outside.reserved.saturating_sub(self.outside.reservation(tokens));
+            self.outside.used.tokens = self.outside.used.tokens.saturating_add(used);
+        }
+        self.outside.is_blocked = false;
+        self.settle(import, tokens, used);
+    }
+
+    fn is_outside(&self, purpose: Purpose, import: Option<u64>) -> bool {
+        purpose == Purpose::OutsideProduction && !self.is_exempt(import)
+    }
+
+    /// Whether only production's runs may be read for now. Call [`Self::is_closed`] first, which begins a new hour.
+    pub(crate) fn is_closed_outside_production(&self) -> bool {
+        self.outside.is_spent || self.outside.is_blocked || self.is_closed_to_routine()
+    }
+
     /// Like [`Self::take`], for a call that must leave the share of corrections.
-    pub(crate) fn take_routine(&mut self, import: Option<u64>, tokens: u64) -> bool {
+    fn take_routine(&mut self, import: Option<u64>, tokens: u64) -> bool {
         if self.is_exempt(import) {
             return self.take(import, tokens);
         }
@@ -173,7 +264,7 @@ impl Budget {
     }
 
     /// Like [`Self::take_again`], for a call that must leave the share of corrections.
-    pub(crate) fn take_routine_again(&mut self, import: Option<u64>, tokens: u64, used: u64) -> bool {
+    fn take_routine_again(&mut self, import: Option<u64>, tokens: u64, used: u64) -> bool {
         if !self.is_exempt(import) && self.routine().lacks_room_again(tokens, used) {
             self.is_routine_spent = true;
             return false;
@@ -255,6 +346,8 @@ impl Budget {
             self.began = Hour::begin();
             self.hour.used = Amount::default();
             self.hour.is_spent = false;
+            self.outside.used = Amount::default();
+            self.outside.is_spent = false;
             self.is_routine_spent = false;
         }
         self.hour.is_blocked || self.hour.is_spent
@@ -317,6 +410,18 @@ impl Budget {
             format!(
                 "{} calls and about {} tokens were used within an hour, of {} and {} allowed{reserve}; jobs will \
                  resume automatically",
+                used.calls, used.tokens, limit.calls, limit.tokens
+            )
+        })
+    }
+
+    /// A message for the user, if the other environments than production have used their share.
+    pub(crate) fn shortage_outside_production(&self) -> Option<String> {
+        let Account { limit, used, is_spent, .. } = self.outside;
+        is_spent.then(|| {
+            format!(
+                "{} calls and about {} tokens were used outside production within an hour, of {} and {} allowed, and \
+                 the rest is kept for production; jobs will resume automatically",
                 used.calls, used.tokens, limit.calls, limit.tokens
             )
         })
@@ -385,6 +490,21 @@ mod tests {
             assert!(!budget.is_closed() && budget.is_closed_to_routine());
             assert!(budget.hour_shortage().unwrap().contains("kept for corrections"));
             assert!(budget.take(None, 10_000));
+        }
+    }
+
+    #[test]
+    fn other_environments_get_a_quarter_of_the_hour_also_after_a_restart() {
+        for limit in [Amount { calls: 8, tokens: u64::MAX }, Amount { calls: 100, tokens: 80_000 }] {
+            let mut budget = Budget::new(limit, None, 0);
+            while budget.take_for(Purpose::OutsideProduction, None, 10_000) {
+                budget.settle_for(Purpose::OutsideProduction, None, 10_000, 10_000);
+            }
+            let mut budget = Budget::new(limit, Some(&budget.to_bytes(0)), 0);
+            assert_eq!(budget.of_hour().0.calls, 2);
+            assert!(!budget.take_again_for(Purpose::OutsideProduction, None, 10_000, 0));
+            assert!(budget.is_closed_outside_production() && budget.shortage_outside_production().is_some());
+            assert!(budget.take_for(Purpose::Routine, None, 10_000));
         }
     }
 

@@ -10,7 +10,7 @@ use folklore_models::{
 };
 use folklore_store::storage::jobs::JobId;
 
-use super::{Induction, budget::Budget, model::Model, work::Work};
+use super::{Induction, budget::Purpose, model::Model, work::Work};
 use crate::{
     api::{TokenUsage, UsageByModel},
     config::induction::{DEFAULT_TIMEOUT_S, SELF_HOSTED_TIMEOUT_S},
@@ -135,6 +135,14 @@ impl ModelCalls<'_> {
         }
     }
 
+    fn purpose(&self) -> Purpose {
+        match (self.work.is_outside_production, self.is_correction) {
+            (true, _) => Purpose::OutsideProduction,
+            (false, true) => Purpose::Correction,
+            (false, false) => Purpose::Routine,
+        }
+    }
+
     /// The tokens available to a prompt.
     fn prompt_room(&self) -> u64 {
         self.context_window().map_or(u64::MAX, room_in_window)
@@ -173,8 +181,7 @@ impl ModelCalls<'_> {
         tokens: u64,
     ) -> Result<String, ModelError> {
         let limit = reservation(tokens);
-        let take = if self.is_correction { Budget::take } else { Budget::take_routine };
-        if !take(&mut self.induction.state().budget, self.work.import, limit) {
+        if !self.induction.state().budget.take_for(self.purpose(), self.work.import, limit) {
             return Err(ModelError::OverBudget);
         }
         self.induction.state().used.calls += 1;
@@ -185,7 +192,7 @@ impl ModelCalls<'_> {
         };
         call.end(&billed).await;
         let mut state = self.induction.state();
-        state.budget.settle(self.work.import, limit, charged);
+        state.budget.settle_for(self.purpose(), self.work.import, limit, charged);
         if answer.as_ref().is_err_and(ModelError::reached_no_model) {
             state.budget.reached_nobody(self.work.import);
         }
@@ -217,8 +224,7 @@ impl ModelCalls<'_> {
             // A try that never reached the service is not charged to the import.
             let import = if error.reached_nobody() { None } else { self.work.import };
             let mut state = self.induction.state();
-            let take_again = if self.is_correction { Budget::take_again } else { Budget::take_routine_again };
-            let may_retry = take_again(&mut state.budget, import, reservation(tokens), used);
+            let may_retry = state.budget.take_again_for(self.purpose(), import, reservation(tokens), used);
             if may_retry {
                 state.used.calls += 1;
                 state.used.tokens += used;

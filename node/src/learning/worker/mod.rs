@@ -308,7 +308,8 @@ impl Induction {
         let error = commit_error
             .or_else(|| state.budget.hour_shortage())
             .or_else(|| held.iter().find_map(|id| state.budget.import_shortage(*id)))
-            .or_else(|| backoff.map(|backoff| backoff.error.clone()));
+            .or_else(|| backoff.map(|backoff| backoff.error.clone()))
+            .or_else(|| state.budget.shortage_outside_production());
         let rests_s = backoff.map(|backoff| backoff.until.duration_since(now).as_secs());
         Progress { waiting, failed, error, rests_s }
     }

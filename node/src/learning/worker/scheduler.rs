@@ -126,6 +126,7 @@ impl<L: JobLoader> Scheduler<L> {
             let delayed: BTreeSet<BackoffKey> = backoffs.map(|(key, _)| key.clone()).collect();
             (delayed, state.budget.full_imports(), state.budget.is_closed_to_routine())
         };
+        let only_production = self.induction.state().budget.is_closed_outside_production();
         let mut slots = self.slots.lock();
         let saturated = slots.saturated(&self.induction.tuning);
         let is_held = |work: Work| {
@@ -140,8 +141,11 @@ impl<L: JobLoader> Scheduler<L> {
             slots.reflecting.is_empty()
                 || Work::subject(&job.work).is_none_or(|it| !slots.reflecting.contains(it.project()))
         };
+        let is_exempt = |job: &Job| exempts_bulk && self.induction.work_of(job).is_ok_and(|work| is_bulk(&work));
+        let is_over_share = |job: &Job| only_production && Work::is_outside(&job.work) && !is_exempt(job);
         let is_ready = |job: &Job| {
-            (is_unhindered || !(self.induction.work_of(job).is_ok_and(is_held) || is_delayed(job)))
+            !is_over_share(job)
+                && (is_unhindered || !(self.induction.work_of(job).is_ok_and(is_held) || is_delayed(job)))
                 && is_next_in_project(job)
         };
         let jobs = &self.induction.jobs;
@@ -151,7 +155,7 @@ impl<L: JobLoader> Scheduler<L> {
             } else if !is_closed && !only_corrections {
                 jobs.take(is_wanted)
             } else if exempts_bulk {
-                jobs.take(|job| is_wanted(job) && self.induction.work_of(job).is_ok_and(|work| is_bulk(&work)))
+                jobs.take(|job| is_wanted(job) && is_exempt(job))
             } else {
                 None
             }

@@ -1,6 +1,8 @@
 //! Load shedding: a run that has just ended never waits for room in the queue, because old routine jobs give way.
+//!
+//! The jobs of other environments than production have a part of the queue, and make room only among themselves.
 
-use folklore_store::storage::jobs::{Jobs, QueueError, Queued};
+use folklore_store::storage::jobs::{Jobs, MAX_JOBS, QueueError, Queued};
 
 use super::{Induction, work::Work};
 use crate::api::{Incidents, TimeMs};
@@ -9,6 +11,7 @@ use crate::api::{Incidents, TimeMs};
 const SETTING: &str = "induction-dropped";
 /// The count returns to zero once it has not grown for this long.
 const COUNT_EXPIRY_MS: u64 = 24 * 3600 * 1000;
+const MAX_JOBS_OUTSIDE_PRODUCTION: usize = MAX_JOBS / 4;
 
 impl Induction {
     /// Like [`Jobs::queue`], but a full queue drops as many routine jobs as there are new ones.
@@ -16,12 +19,15 @@ impl Induction {
         let are_corrections = works.iter().all(|work| Work::is_correction(work));
         let queue = if are_corrections { Jobs::queue_urgent } else { Jobs::queue };
         let _alone = self.shedding.lock();
-        match queue(&self.jobs, works.clone(), now_ms) {
-            Err(QueueError::Full) => {}
-            other => return other,
-        }
         let wanted = works.len();
-        let dropped = self.drop_routine_jobs(wanted);
+        let are_outside = works.iter().all(|work| Work::is_outside(work));
+        if !are_outside || self.has_room_outside_production(wanted) {
+            match queue(&self.jobs, works.clone(), now_ms) {
+                Err(QueueError::Full) => {}
+                other => return other,
+            }
+        }
+        let dropped = self.drop_routine_jobs(wanted, are_outside);
         // The queue does not grow by this, so the slots that are kept for corrections stay theirs.
         let queued = if dropped == wanted { self.jobs.queue_urgent(works, now_ms) } else { Err(QueueError::Full) };
         let refused = if queued.is_err() && !are_corrections { wanted } else { 0 };
@@ -36,11 +42,20 @@ impl Induction {
         saved.filter(|it| it.latest.is_some_and(is_recent)).unwrap_or_default()
     }
 
-    /// Drops the sampled reflections first, and otherwise the oldest jobs. Returns how many it has dropped.
-    fn drop_routine_jobs(&self, wanted: usize) -> usize {
+    fn has_room_outside_production(&self, wanted: usize) -> bool {
+        let fits = |queued: usize| queued + wanted <= MAX_JOBS_OUTSIDE_PRODUCTION;
+        let (waiting, failed) = self.jobs.counts();
+        // Listing the jobs copies them, which a short queue is spared.
+        fits(waiting + failed) || fits(self.jobs.list().iter().filter(|(job, _)| Work::is_outside(&job.work)).count())
+    }
+
+    /// Drops the jobs outside production first, then the sampled reflections, and otherwise the oldest jobs. Returns how
+    /// many it has dropped.
+    fn drop_routine_jobs(&self, wanted: usize, only_outside: bool) -> usize {
         let mut candidates = self.jobs.list();
         candidates.retain(|(job, is_running)| !is_running && !Work::is_correction(&job.work));
-        candidates.sort_by_cached_key(|(job, _)| !Work::is_sample(&job.work));
+        candidates.retain(|(job, _)| !only_outside || Work::is_outside(&job.work));
+        candidates.sort_by_cached_key(|(job, _)| (!Work::is_outside(&job.work), !Work::is_sample(&job.work)));
         let mut dropped = 0;
         for (job, _) in candidates {
             if dropped == wanted {
@@ -90,7 +105,26 @@ mod tests {
     fn reflection_job(id: &str) -> Vec<u8> {
         let options = InductionOptions { model: Some("writer".into()), ..InductionOptions::default() };
         let plan = Plan::of(&options.with_provider("openai").unwrap()).unwrap();
-        plan.work(BankId([1; 32]), Ask::Lessons, Vec::new()).to_bytes_about(&Subject::Input(id.into()))
+        let work = plan.work(BankId([1; 32]), Ask::Lessons, Vec::new());
+        Work { is_outside_production: id.starts_with("staging"), ..work }.to_bytes_about(&Subject::Input(id.into()))
+    }
+
+    #[test]
+    fn staging_gives_way_first_and_never_drops_a_job_of_production() {
+        let dir = tempfile::tempdir().unwrap();
+        let store = Store::open(dir.path(), OpenOptions::default()).unwrap().store;
+        let induction = Induction::new(InductionOptions::default(), Jobs::open(store.clone()).0, store);
+        let queue = |id: &str| induction.queue_making_room(vec![reflection_job(id)], 0).map(Queued::keep);
+        let has = |id: &str| induction.jobs.list().iter().any(|(job, _)| job.work == reflection_job(id));
+        for id in ["pass-sample", "staging-old"] {
+            queue(id).unwrap();
+        }
+        let others = (2..MAX_JOBS + RESERVED_JOBS).map(|number| number.to_le_bytes().to_vec()).collect();
+        let _reserved = induction.jobs.queue_urgent(others, 0).unwrap();
+
+        queue("new").unwrap();
+        assert!(queue("staging-new").is_err() && queue("staging-correction").is_err());
+        assert_eq!(["pass-sample", "staging-old", "new"].map(has), [true, false, true]);
     }
 
     #[test]

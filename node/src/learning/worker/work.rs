@@ -11,6 +11,8 @@ use crate::{
 
 /// Tells an input's id from an episode's in a job.
 const INPUT_PREFIX: &str = "digest:";
+/// Begins the bytes of a job about runs outside production. Other jobs begin with their bank's id, which is a hash.
+const OUTSIDE_PREFIX: &[u8] = b"outside production:";
 /// Ends the id of an input that has a correction.
 pub(crate) const CORRECTION_SUFFIX: &str = "-correction";
 /// Ends the id of the input of a routine run that is in the sample.
@@ -52,16 +54,28 @@ pub struct Work {
     /// The import whose budget the job is charged to, if any.
     #[serde(skip)]
     pub import: Option<u64>,
+    /// Whether its runs are of another environment than production, and so have only a share of the budget and the queue.
+    #[serde(skip)]
+    pub is_outside_production: bool,
 }
 
 impl Work {
     /// Encodes the job. An import is appended only if there is one, so that it does not affect the ids of other jobs.
     #[must_use]
     pub fn to_bytes(&self) -> Vec<u8> {
-        match self.import {
+        self.marked(match self.import {
             Some(import) => canonical::encode(&(self, import)),
             None => canonical::encode(self),
-        }
+        })
+    }
+
+    fn marked(&self, bytes: Vec<u8>) -> Vec<u8> {
+        if self.is_outside_production { [OUTSIDE_PREFIX, &bytes].concat() } else { bytes }
+    }
+
+    /// Whether a job reads runs outside production.
+    pub(super) fn is_outside(bytes: &[u8]) -> bool {
+        bytes.starts_with(OUTSIDE_PREFIX)
     }
 
     /// The bytes of a job that reflects on `subject` instead of runs.
@@ -70,7 +84,7 @@ impl Work {
             Subject::Input(id) => format!("{INPUT_PREFIX}{id}"),
             Subject::Episode(id) => id.clone(),
         };
-        canonical::encode(&(self, self.import, name))
+        self.marked(canonical::encode(&(self, self.import, name)))
     }
 
     /// What a job reflects on. `None` for a job about runs.
@@ -93,6 +107,7 @@ impl Work {
     }
 
     fn with_subject(bytes: &[u8]) -> Option<(Self, String)> {
+        let bytes = bytes.strip_prefix(OUTSIDE_PREFIX).unwrap_or(bytes);
         let (work, import, name) = canonical::decode::<(Self, Option<u64>, String), MAX_WORK_BYTES>(bytes).ok()?;
         Some((Self { import, ..work }, name))
     }
@@ -102,6 +117,11 @@ impl Work {
     /// # Errors
     /// A message, if the bytes are in none of a job's encodings.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, String> {
+        let work = Self::decode(bytes.strip_prefix(OUTSIDE_PREFIX).unwrap_or(bytes))?;
+        Ok(Self { is_outside_production: Self::is_outside(bytes), ..work })
+    }
+
+    fn decode(bytes: &[u8]) -> Result<Self, String> {
         let error = match canonical::decode::<Self, MAX_WORK_BYTES>(bytes) {
             Ok(work) => return Ok(work),
             Err(error) => error,
@@ -155,6 +175,7 @@ impl Plan {
             procedures: self.procedures,
             prompt_bytes: u32::try_from(self.prompt_bytes).unwrap_or(u32::MAX),
             import: self.import,
+            is_outside_production: false,
         }
     }
 }

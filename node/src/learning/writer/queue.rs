@@ -86,7 +86,7 @@ impl Queue {
                 Some(reference) => files::replace_json(&self.path(&id), reference)?,
                 None => self.write_input(&id, &input)?,
             }
-            jobs.push(job_about(plan, source.bank, id.clone()));
+            jobs.push(job_about(plan, source, id.clone()));
             ids.push(id);
         }
         let settings = self.undoable(source.import_stamp_ms, ledger)?;
@@ -115,7 +115,7 @@ impl Queue {
     /// Writes an input's file, and returns the job that reads it.
     pub(super) fn save_input(&self, plan: &Plan, id: String, input: &JobInput) -> ApiResult<Vec<u8>> {
         self.write_input(&id, input)?;
-        Ok(job_about(plan, input.source.bank, id))
+        Ok(job_about(plan, &input.source, id))
     }
 
     /// Adds jobs to the queue, atomically with `settings`.
@@ -298,8 +298,10 @@ impl Queue {
     }
 }
 
-fn job_about(plan: &Plan, bank: BankId, input_id: String) -> Vec<u8> {
-    plan.work(bank, Ask::Lessons, Vec::new()).to_bytes_about(&Subject::Input(input_id))
+fn job_about(plan: &Plan, source: &Source, input_id: String) -> Vec<u8> {
+    let is_outside_production = source.environment().is_some();
+    Work { is_outside_production, ..plan.work(source.bank, Ask::Lessons, Vec::new()) }
+        .to_bytes_about(&Subject::Input(input_id))
 }
 
 /// The project, the conversation and the part. The worker runs one job of a project at a time.

@@ -22,9 +22,10 @@ use super::{Grades, Submission};
 use crate::{
     activity,
     api::{self, ApiError, ApiResult, ErrorCode, Grade, TimeMs},
-    banks::grade_questions::{NameHash, RunQuery},
+    banks::{grade_questions::RunQuery, visibility::View},
     config::private_files::{self as files, FileError},
     conversations::{DropCause, Losses, Verdict, Verdicts, digest},
+    environment::Environment,
     integrity,
     privacy::sanitize::{brief, redacted},
     timing,
@@ -49,6 +50,9 @@ const KEEP_UNDELIVERED: Duration = Duration::from_secs(7 * 24 * 3600);
 struct Queued {
     run: String,
     bank: BankId,
+    /// Its exporter's. `None` for production.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    environment: Option<String>,
     received_ms: u64,
     submission: Submission,
     /// The name of the graded response and its submission, in case `run` is the trace of the grader.
@@ -148,7 +152,8 @@ impl Grades {
             }
             let by_response = response.map(|name| (name.clone(), to_submission(&name, &evaluations)));
             let submission = to_submission(&run, &evaluations);
-            let queued = Queued { run, bank, received_ms: TimeMs::now().0, submission, by_response };
+            let environment = self.memory.banks().view.environment.name().map(String::from);
+            let queued = Queued { run, bank, environment, received_ms: TimeMs::now().0, submission, by_response };
             // Exporters retry on this error.
             self.queue().push(&queued).map_err(|error| ApiError::unavailable(error.to_string()))?;
         }
@@ -190,8 +195,9 @@ impl Grades {
     }
 
     async fn deliver_queued(&self, queued: &Queued) -> ApiResult<()> {
-        let query = |name: &str| RunQuery { name: NameHash::of(name), project: None };
-        let grades = self.within(queued.bank);
+        let environment = queued.environment.as_deref().map(Environment::named).unwrap_or_default();
+        let query = |name: &str| RunQuery::new(name, None, environment);
+        let grades = self.seen_through(View { bank: Some(queued.bank), environment, ..self.memory.banks().view });
         let mut delivered = grades.deliver(query(&queued.run), queued.submission.clone()).await?;
         if delivered.is_err()
             && queued.age() >= timing::interval(PREFER_TRACE)
@@ -199,7 +205,7 @@ impl Grades {
         {
             delivered = grades.deliver(query(response), submission.clone()).await?.or(delivered);
         }
-        let graded = delivered.map_err(|missing| missing.into_error(&queued.run))?;
+        let graded = delivered.map_err(|missing| missing.into_error(&queued.run, environment))?;
         activity::note();
         for none in graded.ended.response.no_lesson.iter().filter(|none| api::is_about_correction(&none.reason)) {
             tracing::warn!(trace = queued.run, "{}", none.reason);

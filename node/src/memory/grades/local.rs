@@ -13,20 +13,13 @@ use crate::{
     banks::{
         archive,
         grade_questions::{NameHash, RunQuery},
+        stored_names,
     },
     conversations::{Alias, Ending, Event, Kind, NamedConversation, Origin, gateways::RunTag},
-    memory::run_names,
+    environment::Environment,
+    memory::run_names::{self, Asker},
     privacy::readers::PRIVATE_TAG,
 };
-
-/// Who sends a grade.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Grader {
-    /// A client of this node.
-    Caller,
-    /// Another member of the run's bank.
-    Member,
-}
 
 pub(super) struct Found {
     began_ms: u64,
@@ -43,17 +36,15 @@ impl Grades {
     /// Ends a run for the agent that has its lease. `None` if this node has no such run.
     pub(super) fn end_leased(&self, lease: &Lease, grade: Grade) -> ApiResult<Option<InBank<EndResponse>>> {
         let banks = self.memory.banks();
-        if banks.view.run(&banks.store, &lease.name).is_err() {
-            return Ok(None);
-        }
-        let found = Found { began_ms: 0, target: Target::Open(lease.clone()) };
+        let Ok(run) = banks.view.run(&banks.store, &lease.name) else { return Ok(None) };
+        let found = Found { began_ms: 0, target: Target::Open(Lease { name: run.name, number: lease.number }) };
         self.apply(found, Submission { grade, verdicts: Default::default() }, None).map(Some)
     }
 
     fn end_recorded(&self, lease: &Lease, grade: Grade) -> ApiResult<InBank<EndResponse>> {
         let ended = self.memory.services().runs.grade(lease.to_string(), grade)?;
         self.conversations.aliases.add(Alias {
-            name: NameHash::of(&lease.name),
+            name: stored_names::alias_of(&lease.name),
             target: NameHash::of(&ended.response.digest),
             at_ms: self.memory.ingest().now_ms(),
         });
@@ -61,26 +52,26 @@ impl Grades {
     }
 
     /// The latest visible run that matches `query`.
-    pub(super) fn find(&self, query: &RunQuery, grader: Grader) -> ApiResult<Option<Found>> {
+    pub(super) fn find(&self, query: &RunQuery, grader: Asker) -> ApiResult<Option<Found>> {
         let banks = self.memory.banks();
         let is_visible = |origin: &Origin| {
             // Choosing a bank for hooks shares their lessons, but not the user's conversations.
-            let is_own = grader == Grader::Caller && (origin.confined || banks.view.bank.is_none());
+            let is_own = grader == Asker::Caller && (origin.confined || banks.view.bank.is_none());
             origin.unattended || is_own
         };
-        let named = run_names::resolve(banks, &self.conversations, query, is_visible)?;
+        let named = run_names::resolve(banks, &self.conversations, query, grader, is_visible)?;
         let conversation =
             named.conversation.map(|it| Found { began_ms: it.began_ms, target: Target::Conversation(it.into()) });
         let recorded = match named.recorded {
             Some(run) => self.gradable(run, grader)?,
-            None => self.find_finished(&query.name, grader)?,
+            None => self.find_finished(query, grader)?,
         };
         Ok(conversation.into_iter().chain(recorded).max_by_key(|found| found.began_ms))
     }
 
     /// How gateways refer to the run of `query`. `None` if it is known to be none of theirs.
     pub(super) fn gateway_tag(&self, query: &RunQuery) -> ApiResult<Option<RunTag>> {
-        Ok(match self.find(query, Grader::Caller)?.map(|found| found.target) {
+        Ok(match self.find(query, Asker::Caller)?.map(|found| found.target) {
             Some(Target::Conversation(conversation)) => conversation.gateway_tag(),
             Some(Target::Open(_) | Target::Finished(_)) => None,
             None => Some(query.name.into()),
@@ -96,8 +87,8 @@ impl Grades {
         Ok(self.memory.ingest().now_ms().saturating_sub(part.map_or(found.began_ms, |part| part.touched_ms)))
     }
 
-    fn gradable(&self, run: RunInfo, grader: Grader) -> ApiResult<Option<Found>> {
-        let is_hidden = grader == Grader::Member && run.tags.has(PRIVATE_TAG);
+    fn gradable(&self, run: RunInfo, grader: Asker) -> ApiResult<Option<Found>> {
+        let is_hidden = grader == Asker::Member && run.tags.has(PRIVATE_TAG);
         // After a takeover, the grade belongs to the other node's branch.
         if is_hidden || self.memory.services().runs.failover.successor(&run)?.is_some() {
             return Ok(None);
@@ -110,14 +101,23 @@ impl Grades {
     }
 
     /// Finds a finished run by its digest, or by a name that the store has forgotten.
-    fn find_finished(&self, name: &NameHash, grader: Grader) -> ApiResult<Option<Found>> {
+    fn find_finished(&self, query: &RunQuery, grader: Asker) -> ApiResult<Option<Found>> {
         let banks = self.memory.banks();
-        let aliases = self.conversations.aliases.of(name).into_iter().rev();
-        for (NameHash(digest), began_ms) in aliases.map(|alias| (alias.target, alias.at_ms)).chain([(*name, 0)]) {
+        let names = stored_names::aliases_for(&query.name, banks.view.environment);
+        let aliases = names.iter().flat_map(|name| self.conversations.aliases.of(name).into_iter().rev());
+        for (target, began_ms) in aliases.map(|alias| (alias.target, alias.at_ms)).chain([(query.name, 0)]) {
+            let NameHash(digest) = target;
             let Some(row) = banks.store.run(&digest)? else { continue };
             let is_visible =
                 banks.all().iter().any(|bank| row.task_key.starts_with(&archive::task_in_bank(&bank.id, "")));
-            if is_visible && (grader == Grader::Caller || is_open_to_members(&archive::decode(&row)?)) {
+            if !is_visible {
+                continue;
+            }
+            let run = archive::decode(&row)?;
+            let is_asked_for = if target == query.name { Asker::uses_ids_of } else { Asker::uses_names_of };
+            if is_asked_for(grader, Environment::of(&run.tags), banks, query)
+                && (grader == Asker::Caller || is_open_to_members(&run))
+            {
                 return Ok(Some(Found { began_ms, target: Target::Finished(digest) }));
             }
         }
@@ -139,6 +139,7 @@ impl Grades {
             Target::Finished(digest) => self.memory.services().runs.grade(digest_hex(&digest), submission.grade),
             Target::Conversation(conversation) => self.end_conversation(*conversation, submission),
         }?;
+        ended.response.name = stored_names::given_name(&ended.response.name).to_owned();
         if !is_plain_end {
             self.add_warnings(&mut ended, warning);
         }

@@ -8,7 +8,6 @@ use parking_lot::Mutex;
 use super::{
     Grades, Submission,
     envelope::{MAX_ENVELOPE_BYTES, OneTimeKey, Opened},
-    local::Grader,
 };
 use crate::{
     activity::Busy,
@@ -17,6 +16,7 @@ use crate::{
         blocking::wait,
         grade_questions::{ExchangeKey, GradeQuestion, GradeReceiver, Offer, RunQuery},
     },
+    memory::run_names::Asker,
 };
 
 /// Beyond this the oldest offer is dropped, and its sender is told to try again.
@@ -55,7 +55,7 @@ impl Receiver {
     }
 
     fn offer(&self, bank: BankId, query: RunQuery) -> ApiResult<Option<Offer>> {
-        let age_ms = match self.grades.within(bank).find(&query, Grader::Member)? {
+        let age_ms = match self.grades.within(bank).find(&query, Asker::Member)? {
             Some(found) => self.grades.age_ms(&found)?,
             None if self.grades.conversations.gateways.may_bring(query.name.into(), bank) => UNRECORDED_AGE_MS,
             None => return Ok(None),
@@ -105,7 +105,7 @@ impl Receiver {
         submission.grade = submission.grade.checked()?;
         let _busy = Busy::begin();
         let settled = wait(grades.settle(*query, None))?;
-        let found = grades.find(query, Grader::Member)?;
+        let found = grades.find(query, Asker::Member)?;
         let found =
             found.ok_or_else(|| ApiError::unavailable("the run is not recorded there: send the grade again"))?;
         let mut ended = grades.apply(found, submission, settled.warning)?.response;

@@ -21,6 +21,7 @@ use crate::{
         names::SiteNames,
         run_questions::Question,
     },
+    environment::Environment,
     privacy::sanitize::{brief, redacted},
     timing,
 };
@@ -57,7 +58,7 @@ pub(super) struct Missing {
 }
 
 impl Missing {
-    pub fn into_error(self, run: &str) -> ApiError {
+    pub fn into_error(self, run: &str, environment: Environment) -> ApiError {
         let run = brief(&redacted(run));
         if self.silent.is_empty() && self.is_query_only {
             return ApiError::not_found(format!(
@@ -66,7 +67,8 @@ impl Missing {
         }
         if self.silent.is_empty() {
             return ApiError::not_found(format!(
-                "no run is named '{run}', here or at a connected full member: 'folklore runs --all' lists a node's runs"
+                "no run is named '{run}', here or at a connected full member, among those of {environment}: \
+                 'folklore runs --all' lists a node's runs"
             ));
         }
         let mut members = self.silent[..self.silent.len().min(MAX_NAMED)].join(", ");
@@ -138,7 +140,9 @@ impl Grades {
 
     /// The name of another site that has a run of this name, if one answers.
     pub async fn site_of(&self, run: &str) -> ApiResult<Option<String>> {
-        let Ok(holder) = self.find_holder(RunQuery::in_any_project(run)).await? else { return Ok(None) };
+        let Ok(holder) = self.find_holder(RunQuery::new(run, None, self.memory.banks().view.environment)).await? else {
+            return Ok(None);
+        };
         self.name_of(holder).await.map(Some)
     }
 

@@ -19,6 +19,7 @@ use crate::{
         Origin, RunPart,
         gateways::{GapCause, GatewayCall, GatewayId, GatewayReply, Gateways, RunTag},
     },
+    memory::run_names::is_meant,
     timing,
 };
 
@@ -127,7 +128,9 @@ impl Grades {
 
     fn part(&self, query: &RunQuery) -> ApiResult<Option<RunPart>> {
         let banks = self.memory.banks();
-        let found = self.conversations.find_named(query, |_, bank| banks.view.shows(&banks.store, bank))?;
+        let found = self
+            .conversations
+            .find_named(query, |origin, bank| is_meant(origin, query) && banks.view.shows(&banks.store, bank))?;
         found.map_or(Ok(None), |found| self.conversations.part_of(&found))
     }
 

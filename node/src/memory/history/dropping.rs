@@ -67,14 +67,16 @@ impl History {
         selection: &mut Selection,
     ) -> ApiResult<Vec<DropRunResponse>> {
         let query = RunQuery::in_any_project(name);
-        let recorded = run_names::recorded(&self.banks, &query.name);
-        if recorded.as_ref().is_some_and(|run| run.ended.is_none()) {
-            if !self.resolve(conversations, name)?.has_stale_continuation {
+        let recorded = run_names::recorded(&self.banks, &query, run_names::Asker::Operator);
+        if recorded.iter().any(|run| run.ended.is_none()) {
+            // A run under way in one environment does not keep another's finished run from being erased.
+            let has_finished = recorded.iter().any(|run| run.ended.is_some());
+            if !has_finished && !self.resolve(conversations, name)?.has_stale_continuation {
                 return Ok(Vec::new());
             }
             selection.under_way.insert(name.into());
         }
-        let mut keys = Vec::from_iter(recorded.and_then(|run| run.ended).map(|ended| ended.digest));
+        let mut keys = Vec::from_iter(recorded.iter().filter_map(|run| run.ended).map(|ended| ended.digest));
         // The store forgets the names of older runs, which can then be used again.
         for alias in conversations.aliases.of(&query.name).iter().rev() {
             if !keys.contains(&alias.target.0) {

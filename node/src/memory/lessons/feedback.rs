@@ -20,7 +20,7 @@ impl Lessons {
         for bank in self.banks.preferred(request.bank.as_deref())? {
             let mut in_bank = verdicts.clone();
             in_bank.retain(|id, _| catalogue.standing(id, Some(&bank.id)).is_some());
-            in_bank.retain(|id, _| self.may_judge(request.environment.as_deref(), id));
+            in_bank.retain(|id, _| self.may_judge(id));
             if !in_bank.is_empty() && self.ingest.library().takes_reports(&bank.id) {
                 self.teacher.report(&bank.id, &in_bank)?;
                 current.extend(in_bank.keys().copied().filter(|id| catalogue.teaches(&bank.id, id)));

@@ -128,7 +128,7 @@ impl Lessons {
         let mut targets = Vec::new();
         let mut known = BTreeSet::new();
         for text in ids {
-            let id = self.resolve(text)?;
+            let id = self.resolve_to_change(text)?;
             let lesson = match catalogue.lesson(&id)? {
                 Some(lesson) if catalogue.kept_back_by(&id).is_none() => Some(lesson),
                 _ => None,

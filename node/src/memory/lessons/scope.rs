@@ -40,8 +40,8 @@ impl Lessons {
             let tag = project::tags(name, &[]).into_iter().next().filter(|tag| !tags.has(tag));
             tags.extend(tag);
         }
-        if let Some(name) = request.environment.as_deref().and_then(environment::named) {
-            environment::enter(tags, &name);
+        if let Some(name) = self.banks.view.environment.name() {
+            environment::enter(tags, name);
         }
         environment::hide_from_old_releases(tags);
         if request.decision {

@@ -145,7 +145,7 @@ impl Lessons {
             return Err(supersede::implicit_public_bank(&bank.name));
         }
         self.ingest.check_may_write(&bank.id)?;
-        if !self.may_judge(request.environment.as_deref(), &known) {
+        if !self.may_judge(&known) {
             return Err(ApiError::refused("that lesson is of another environment: teach your text without same_as"));
         }
         self.conclude(self.teacher.teach_same(&bank.id, &known, request.lesson.content.trim())?, bank)
@@ -277,6 +277,9 @@ impl Lessons {
         stated: Stated,
     ) -> ApiResult<SupersedeResponse> {
         let mut episode = self.episodes.find(id)?;
+        if !self.banks.view.reaches(&episode.projects) {
+            return Err(unknown_episode(id));
+        }
         let bank = self.banks.all().into_iter().find(|bank| bank.id == episode.bank);
         let bank = bank.ok_or_else(|| unknown_episode(id))?;
         let named = self.replaced(request.supersedes.as_deref(), Some(&bank.id.to_string()))?;

@@ -8,15 +8,17 @@ use super::{
 };
 use crate::{
     api::{ApiError, ApiResult},
-    banks::service::Banks,
+    banks::{service::Banks, stored_names::given_name},
+    environment::Environment,
     privacy::sanitize::brief,
 };
 
 /// The wanted run, if it is open and stays on this node.
-pub(super) fn unshared_run(banks: &Banks, wanted: &Wanted<'_>) -> ApiResult<Option<RunInfo>> {
+pub(super) fn unshared_run(banks: &Banks, environment: Environment, wanted: &Wanted<'_>) -> ApiResult<Option<RunInfo>> {
     let open = match wanted {
         Wanted::Named(name) => {
-            banks.view.run(&banks.store, name).into_iter().filter(|run| run.ended.is_none()).collect()
+            let named = banks.view.run(&banks.store, name).into_iter().filter(|run| run.ended.is_none());
+            named.filter(|run| wanted.is_unique() || Environment::of(&run.tags) == environment).collect()
         }
         Wanted::Task(task) | Wanted::Key(_, task) => open_runs_of_task(banks, task),
     };
@@ -43,10 +45,12 @@ pub(super) fn choose<'a>(banks: &Banks, wanted: &Wanted<'_>, search: &'a Search)
 fn missing(banks: &Banks, wanted: &Wanted<'_>, search: &Search) -> ApiError {
     let text = match wanted {
         Wanted::Named(name) => match banks.view.run(&banks.store, name) {
-            Ok(RunInfo { name, steps, ended: Some(ended), .. }) => {
+            Ok(RunInfo { name, steps, ended: Some(ended), tags, .. })
+                if wanted.is_unique() || Environment::of(&tags) == banks.view.environment =>
+            {
                 return RunError::Ended { name, outcome: ended.outcome, steps }.into();
             }
-            _ => RunError::Unknown((*name).to_owned()).to_string(),
+            _ => RunError::Unknown(given_name(name).to_owned()).to_string(),
         },
         Wanted::Task(task) | Wanted::Key(_, task) => {
             format!("no run of the task '{}' is under way here: 'folklore runs' lists those that are", brief(task))

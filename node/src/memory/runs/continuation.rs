@@ -10,12 +10,13 @@ use folklore_store::{
     },
 };
 
-use super::Runs;
+use super::{Runs, lookup::name_to_store};
 use crate::{
     api::{self, ApiError, ApiResult, ErrorCode, ResumeRequest, ResumeResponse},
     banks::grade_questions::RunQuery,
     conversations::{Conversations, Handover},
-    memory::run_names::{self, continuation_id},
+    environment::Environment,
+    memory::run_names::{self, Asker, continuation_id},
     privacy::sanitize::redacted,
 };
 
@@ -34,7 +35,8 @@ impl Runs {
         let (Some(name), None, 0..=api::MAX_K) = (&request.run, &request.task, request.k) else {
             return self.resume(request);
         };
-        let named = run_names::resolve(&self.banks, conversations, &RunQuery::in_any_project(name), |_| true)?;
+        let query = RunQuery::new(name, None, self.banks.view.environment);
+        let named = run_names::resolve(&self.banks, conversations, &query, Asker::Caller, |_| true)?;
         let resume_recorded = || match &named.recorded {
             // The id of a shared run selects one branch, which its name does not.
             Some(run) if !run.shared && run.name != *name => self.resume_named(&run.name, request.k),
@@ -57,8 +59,10 @@ impl Runs {
             .ok_or_else(|| RunError::Unknown(name.clone()).into())
     }
 
+    /// Resumes a run that stays on this node, by its stored name. It may have been found by an id, in any environment.
     fn resume_named(&self, name: &str, k: usize) -> ApiResult<ResumeResponse> {
-        self.resume(&ResumeRequest { run: Some(name.to_owned()), task: None, k })
+        let environment = Environment::of(&self.banks.view.run(&self.banks.store, name)?.tags);
+        self.resume_in(environment, &ResumeRequest { run: Some(name.to_owned()), task: None, k })
     }
 
     /// `None` if the conversation is not stored.
@@ -112,13 +116,14 @@ impl Runs {
             agent: run.agent,
             tags: run.tags,
         };
-        self.make_room()?;
+        self.make_room(Environment::of(&unnamed.tags))?;
         let begin = |new| self.banks.store.begin_run(new, self.ingest.now_ms());
         if let Some(name) = &handover.name
             && !name.starts_with(STATE_PREFIX)
-            && self.banks.store.run_info(name).ok().is_none_or(|run| run.id == id)
+            && let name = name_to_store(&self.banks, name, Environment::of(&unnamed.tags))
+            && self.banks.store.run_info(&name).ok().is_none_or(|run| run.id == id)
         {
-            match begin(NewRun { name: name.clone(), ..unnamed.clone() }) {
+            match begin(NewRun { name, ..unnamed.clone() }) {
                 // A header allows more characters than a recorded run's name.
                 Err(RunError::BadName(_)) => {}
                 result => return Ok(result?),

@@ -230,7 +230,7 @@ impl Runs {
                 || self.ingest.library().precedents.is_in_use());
         let has_new_answer = (expected.is_some() || grade.replaces_corrections())
             && *expected != self.ingest.examples().of_run(&digest).expected;
-        let origin = Origin::Recorded { name: response.name.clone() };
+        let origin = Origin::Recorded { name: crate::banks::stored_names::given_name(&response.name).to_owned() };
         let live = LiveRun { origin, key: response.name.clone(), follows_exception: facts.follows_exception };
         let answers = has_answers.then(|| GradedRun::new(digest, run, run.outcome.status.into(), grade, live));
 

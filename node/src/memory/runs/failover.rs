@@ -74,10 +74,7 @@ impl Failover {
                 return Ok(checkpoint);
             }
         }
-        Err(ApiError::failed(format!(
-            "the newest copy of run '{}' ({} steps) could not be downloaded: try again",
-            found.info.name, found.info.steps
-        )))
+        Err(found.download_error())
     }
 
     /// Takes the next lease of this node's own run, or takes another's over. Also returns warnings for the agent.

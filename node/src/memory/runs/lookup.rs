@@ -8,9 +8,18 @@ use folklore_store::{
 
 use crate::{
     api::{ApiError, ApiResult},
-    banks::service::Banks,
+    banks::{service::Banks, stored_names::marked_name},
+    environment::Environment,
     privacy::sanitize::redacted,
 };
+
+/// The stored name that a run with this given name has in an environment, or would get there.
+pub(super) fn name_to_store(banks: &Banks, given: &str, environment: Environment) -> String {
+    let marked = marked_name(given, environment);
+    let is_own = |name: &str| banks.store.run_info(name).ok().map(|run| Environment::of(&run.tags) == environment);
+    let is_plain = is_own(&marked).is_none() && is_own(given).unwrap_or(environment.is_production());
+    if is_plain { given.to_owned() } else { marked }
+}
 
 /// A task's text as an open run stores it.
 pub(super) fn stored_task(task: &str, shared: bool) -> String {
@@ -23,7 +32,7 @@ fn tidied(task: &str) -> String {
     run.task
 }
 
-/// The open local runs of a task or, if there are none, the copies of peers' runs.
+/// In the request's environment, the open local runs of a task or, if there are none, the copies of peers' runs.
 pub(crate) fn open_runs_of_task(banks: &Banks, task: &str) -> Vec<RunInfo> {
     let asked = tidied(task);
     // Compare in stored form: only unshared runs can differ in personal data alone.
@@ -35,6 +44,7 @@ pub(crate) fn open_runs_of_task(banks: &Banks, task: &str) -> Vec<RunInfo> {
         false => run.task == of_own || redacted(&run.task) == asked,
     };
     let open = banks.view.runs(&banks.store).into_iter().filter(|run| run.ended.is_none());
+    let open = open.filter(|run| Environment::of(&run.tags) == banks.view.environment);
     let of_task = open.filter(|run| run.task_key == key || is_asked(run));
     let (copies, own): (Vec<RunInfo>, Vec<RunInfo>) = of_task.partition(|run| run.copy_of.is_some());
     if own.is_empty() { copies } else { own }

@@ -6,7 +6,11 @@ use folklore_store::storage::{bank::BankInfo, runs::state::MAX_STATE_LOGS};
 use super::{Threads, bad_cursor, can_share, page_size};
 use crate::{
     api::{self, ApiResult, Check, MAX_THREAD_PAGE},
-    banks::{blocking::wait, threads::Space},
+    banks::{
+        blocking::wait,
+        stored_names::{given_key, thread_prefix},
+        threads::Space,
+    },
     privacy::sanitize::brief,
 };
 
@@ -31,14 +35,26 @@ impl Threads {
         let limit = page_size(request.limit, MAX_THREAD_PAGE)?;
         let before = request.cursor.as_deref().map(|cursor| parse_cursor(cursor).ok_or_else(bad_cursor)).transpose()?;
         let store = self.store()?;
-        let mut threads = spaces(bank.id).map(|space| store.newest(space, before.as_ref(), limit + 1)).concat();
+        let prefix = thread_prefix(self.banks.view.environment);
+        let newest_of_environment = |space| {
+            let mut found = Vec::new();
+            let mut before = before.clone();
+            while found.len() <= limit {
+                let page = store.newest(space, before.as_ref(), limit + 1);
+                let Some((key, listing)) = page.last() else { break };
+                before = Some((listing.updated_ms, key.clone()));
+                found.extend(page.into_iter().filter(|(key, _)| given_key(key.as_str(), &prefix).is_some()));
+            }
+            found
+        };
+        let mut threads = spaces(bank.id).map(newest_of_environment).concat();
         threads.sort_by(|(a, first), (b, second)| (second.updated_ms, b).cmp(&(first.updated_ms, a)));
         let has_more = threads.len() > limit;
         threads.truncate(limit);
         let last = threads.last().filter(|_| has_more);
         let next = last.map(|(key, listing)| format!("{}-{key}", listing.updated_ms));
         let threads = threads.into_iter().map(|(key, listing)| api::ListedThread {
-            key: key.into(),
+            key: key.as_str()[prefix.len()..].to_owned(),
             updated_ms: listing.updated_ms,
             digest: listing.summary.digest.to_string(),
         });

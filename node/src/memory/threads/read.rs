@@ -28,6 +28,7 @@ impl Threads {
         let limit = page_size(request.limit, 1)?;
         let have = parse_ids(&request.have)?;
         let is_fresh = request.refresh == Some(false) || self.refresh(&target)?;
+        self.adopt(&target, &request.key)?;
         let locked = self.store()?.lock(&target.key);
         let space = self.locate(&locked, &target)?;
         let mut page = locked.with(space, |log| {

@@ -18,15 +18,15 @@ const ITEMS_PER_BATCH: usize = 128;
 
 /// The checked contents of a write.
 #[derive(Default)]
-struct Batch {
-    chunks: Vec<(ItemId, ThreadItem)>,
+pub(super) struct Batch {
+    pub chunks: Vec<(ItemId, ThreadItem)>,
     /// Writes come first, because a checkpoint may build on those of its parent.
-    contents: Vec<(Content, Order)>,
+    pub contents: Vec<(Content, Order)>,
 }
 
 /// Where an entry goes in the order of its thread.
 #[derive(Clone, Copy)]
-enum Order {
+pub(super) enum Order {
     Last,
     /// After its parent as far as possible, but before the latest checkpoint of its namespace.
     Fork,
@@ -149,6 +149,7 @@ impl Threads {
         let target = self.target(request.bank.as_deref(), &request.key)?;
         self.ingest.check_may_write(&target.bank.id)?;
         let mut batch = Batch::parse(&request)?;
+        self.adopt(&target, &request.key)?;
         let locked = self.store()?.lock(&target.key);
         let mut space = self.locate(&locked, &target)?;
         locked.with(space, |log| {
@@ -172,7 +173,7 @@ impl Threads {
     }
 
     /// Signs and durably stores a batch.
-    fn append(&self, log: &mut ThreadLog, generation: u32, batch: Batch) -> ApiResult<()> {
+    pub(super) fn append(&self, log: &mut ThreadLog, generation: u32, batch: Batch) -> ApiResult<()> {
         let (bank, key) = log.name();
         let at_ms = self.ingest.now_ms();
         let mut items = batch.chunks;

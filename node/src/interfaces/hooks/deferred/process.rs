@@ -10,7 +10,10 @@ use std::{
 use folklore_os::process;
 
 use super::call::{Call, Daemon};
-use crate::interfaces::client::{detach, remote::Remote};
+use crate::{
+    environment::Environment,
+    interfaces::client::{detach, remote::Remote},
+};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 const MAX_OUTPUT_BYTES: u64 = 4 * 1024;
@@ -21,12 +24,19 @@ pub(super) enum Outcome {
     Running,
 }
 
-pub(super) fn run(call: &Call, daemon: Daemon<'_>, folder: &Path, deadline: Instant) -> io::Result<Outcome> {
+pub(super) fn run(
+    call: &Call,
+    daemon: Daemon<'_>,
+    environment: Environment,
+    folder: &Path,
+    deadline: Instant,
+) -> io::Result<Outcome> {
     let mut output = tempfile::tempfile()?;
     let mut command = detach::command(daemon.home)?;
     command.args(daemon.remote.map(Remote::flags).unwrap_or_default()).args(call.words()).current_dir(folder);
     // A rule that is taught like this must not count as the user's own.
     command.env("AI_AGENT", Call::REPEATING_AGENT);
+    command.env(Environment::VARIABLE, environment.to_string());
     command.stdout(output.try_clone()?).stderr(output.try_clone()?);
     let mut child = process::spawn_background(process::own_group(&mut command))?;
     let status = loop {

@@ -21,7 +21,9 @@ use crate::{
         handovers::{End, HandoverChain, RecordedBranch},
         run_copies::{RemoteCopies, RunCopy, await_first_sync, find_remote},
         run_questions::{MAX_FILTER_IDS, RunFilter},
+        stored_names::is_marked,
     },
+    environment::Environment,
     memory::runs::lookup::stored_task,
 };
 
@@ -41,6 +43,11 @@ impl Wanted<'_> {
     fn id(&self) -> Option<RunId> {
         let Self::Named(text) = self else { return None };
         Some(RunId(HEXLOWER.decode(text.as_bytes()).ok()?.try_into().ok()?))
+    }
+
+    /// Whether no run of another environment can have the same name.
+    pub fn is_unique(&self) -> bool {
+        self.id().is_some() || matches!(self, Self::Named(name) if is_marked(name))
     }
 
     fn filter(&self, lineage: &HandoverChain) -> RunFilter {
@@ -126,6 +133,11 @@ impl Found {
                 Err(ApiError::refused(text))
             }
         }
+    }
+
+    pub(super) fn download_error(&self) -> ApiError {
+        let RunInfo { name, steps, .. } = &self.info;
+        ApiError::failed(format!("the newest copy of run '{name}' ({steps} steps) could not be downloaded: try again"))
     }
 
     /// The number of nodes that have the best copy.
@@ -242,6 +254,39 @@ impl Failover {
             }
         }
         Ok(search)
+    }
+
+    /// Like [`Self::search`], without the runs of other environments.
+    pub(in crate::memory::runs) fn search_in(
+        &self,
+        environment: Environment,
+        wanted: &Wanted<'_>,
+    ) -> ApiResult<Search> {
+        let mut search = self.search(wanted)?;
+        for found in std::mem::take(&mut search.runs) {
+            let is_wanted = match self.environment_of(&found)? {
+                Some(other) if wanted.is_unique() => environment.reaches(other),
+                Some(other) => environment == other,
+                None => environment.is_production() || wanted.is_unique(),
+            };
+            if is_wanted {
+                search.runs.push(found);
+            }
+        }
+        Ok(search)
+    }
+
+    /// `None` for a run that cannot be resumed, and of which this node has no copy.
+    fn environment_of(&self, found: &Found) -> ApiResult<Option<Environment>> {
+        let is_resumable = matches!(found.state, State::Resumable);
+        let local = found.copies.iter().filter(|copy| copy.route.is_empty());
+        let remote: &[RunCopy] = if is_resumable { &found.sources } else { &[] };
+        for copy in local.chain(remote) {
+            if let Some(tags) = copy.tags(&self.banks)? {
+                return Ok(Some(Environment::of(&tags)));
+            }
+        }
+        if is_resumable { Err(found.download_error()) } else { Ok(None) }
     }
 
     fn search_bank(&self, bank: &BankInfo, wanted: &Wanted<'_>, search: &mut Search) -> ApiResult<()> {
