@@ -8,13 +8,17 @@ mod run;
 mod stream;
 #[cfg(test)]
 mod tests;
+mod tier;
 mod tokens;
 
-pub(crate) use self::nested::{CallSpan, CallSpans};
 pub use self::{
-    by_model::{ModelTokens, UsageByModel},
+    by_model::{ModelTokens, ServedBy, UsageByModel},
     reasoning::reasoning_bytes,
     run::{ModelCall, RunUsage, UsageTotal, call_id},
     stream::UsageReader,
     tokens::TokenUsage,
+};
+pub(crate) use self::{
+    nested::{CallSpan, CallSpans},
+    tier::Tier,
 };

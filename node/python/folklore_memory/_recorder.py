@@ -51,11 +51,11 @@ class Recorder:
         return self._unrecorded_lessons(self.steps[-1]) if recall else Context()
 
     def add_usage(
-        self, usage: object, *, model: str | None = None, seconds: float | None = None, began: float | None = None
+        self, usage: object, *, model: str | None = None, tier: str | None = None, seconds: float | None = None, began: float | None = None
     ) -> None:
         """See `Run.add_usage`."""
         if self.run:
-            self._guard.call(self.run.add_usage, usage, model=model, seconds=seconds, began=began)
+            self._guard.call(self.run.add_usage, usage, model=model, tier=tier, seconds=seconds, began=began)
 
     def user_turn(self, text: str, *, after: str = "") -> None:
         """See `Run.user_turn`."""

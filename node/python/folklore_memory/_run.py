@@ -130,16 +130,17 @@ class Run:
         return Context()
 
     def add_usage(
-        self, usage: object, *, model: str | None = None, seconds: float | None = None, began: float | None = None
+        self, usage: object, *, model: str | None = None, tier: str | None = None, seconds: float | None = None, began: float | None = None
     ) -> None:
         """Count one call of the model, by the usage object of its response. It is sent with the next step or the end.
 
-        `model` is the name by which the call is priced. `seconds` is how long it took, and `began` its Unix time if it
-        did not end just now. `None` counts nothing. A usage that cannot be counted is logged as a warning.
+        `model` is the name by which the call is priced, and `tier` the response's `service_tier`, unless the usage has
+        it. `seconds` is how long the call took, and `began` its Unix time if it did not end just now. `None` counts
+        nothing. A usage that cannot be counted is logged as a warning.
         """
         if usage is not None:
             with self._mutex:
-                self._unsent_usage.append((len(self.steps), usage_fields(usage, model, seconds, began)))
+                self._unsent_usage.append((len(self.steps), usage_fields(usage, model, seconds, began, tier)))
 
     def user_turn(self, text: str, *, after: str = "") -> None:
         """Record the user's own reply to the agent's message `after`. A standing correction in it becomes a lesson."""

@@ -9,12 +9,13 @@ from ._types import Json
 
 # A response, its usage, an iteration in that, and its details.
 MAX_DEPTH = 4
-# The only lists and texts that are sent. The texts say whose the counts are, and of which kind.
+# The only lists and texts that are sent. The texts say whose the counts are, of which kind, and in which tier.
 LISTS = ("iterations", "cacheDetails")
-LABELS = ("model", "model_name", "modelVersion", "model_version", "type", "ttl")
+TIER_LABELS = ("speed", "service_tier", "serviceTier", "traffic_type", "trafficType")
+LABELS = ("model", "model_name", "modelVersion", "model_version", "type", "ttl", *TIER_LABELS)
 
 
-def usage_fields(usage: object, model: str | None, seconds: float | None, began: float | None) -> Json:
+def usage_fields(usage: object, model: str | None, seconds: float | None, began: float | None, tier: str | None = None) -> Json:
     call: Json = {"id": uuid.uuid4().hex}
     if seconds is not None:
         call["duration_ms"] = max(round(seconds * 1000), 0)
@@ -22,7 +23,7 @@ def usage_fields(usage: object, model: str | None, seconds: float | None, began:
     if began is not None:
         moment = datetime.fromtimestamp(began, timezone.utc)
         call["began"] = moment.isoformat(timespec="milliseconds").replace("+00:00", "Z")
-    named = {"model": model} if model else {}
+    named = {label: text for label, text in [("model", model), ("service_tier", tier)] if text}
     return {"usage": named | _counts(usage, MAX_DEPTH), "call": call}
 
 

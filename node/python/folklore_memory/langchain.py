@@ -317,7 +317,8 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
             if isinstance(message, AIMessage):
                 metadata = message.response_metadata
                 model = metadata.get("model_name") or metadata.get("model")
-                recorder.add_usage(message.usage_metadata, model=model, **metadata.get(TIMING_KEY, {}))
+                tier = _tier_of(metadata)
+                recorder.add_usage(message.usage_metadata, model=model, tier=tier, **metadata.get(TIMING_KEY, {}))
                 actions = {call["id"]: tool_action(call["name"], call["args"]) for call in message.tool_calls}
                 think = message.text
                 if think and not actions:
@@ -327,6 +328,13 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
                 failed = metadata.get(FAILED_KEY, True) if LESSONS_KEY in metadata else self._is_failure(message)
                 recorder.step(action, message.text, returncode=int(failed), think=think, recall=False)
                 think = ""
+
+
+def _tier_of(metadata: Json) -> str | None:
+    """OpenAI names the tier in its response, and Anthropic in its own usage."""
+    usage = metadata.get("usage")
+    stated = [usage.get("speed"), usage.get("service_tier")] if isinstance(usage, dict) else []
+    return next((tier for tier in [metadata.get("service_tier"), *stated] if tier and tier != "standard"), None)
 
 
 def _timed(response: ModelResponse[Any], began: float) -> ModelResponse[Any]:

@@ -39,6 +39,12 @@ pub(crate) struct AgentStats {
     pub work: Option<String>,
     /// The sum of `trend`.
     pub totals: CostTotals,
+    /// The runs whose last call the provider did not answer. They are in no other figure of the agent.
+    #[serde(default)]
+    pub unanswered_runs: u64,
+    /// What the tokens of `totals` have cost in US dollars. Null unless all have `prices` in the settings.
+    #[serde(default)]
+    pub dollars: Option<f64>,
     /// The tokens of this node's own model in the period: its calls about this agent, and a part of those about
     /// no agent.
     #[serde(default)]
@@ -134,7 +140,7 @@ pub(crate) struct CostComparison {
     /// for an hour or longer, twice, and output five times.
     #[serde(default)]
     pub weighted_tokens: Measure,
-    /// `net_tokens` in US dollars. Null unless each of their models has `prices` in the settings.
+    /// `net_tokens` in US dollars. Null unless all of them have `prices` in the settings.
     #[serde(default)]
     pub net_dollars: Option<Measure>,
     /// The conversations with estimated tokens.

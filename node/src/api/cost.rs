@@ -20,6 +20,10 @@ pub(crate) struct RunCost {
     pub tokens: UsageByModel,
     /// The steps that failed.
     pub errors: u32,
+    /// Whether the provider has not answered the latest call of its model. Such a run is in no average and no
+    /// comparison, but the tokens of its earlier calls count as spent. Only the gateway can tell. Absent if it is false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unanswered: bool,
 }
 
 /// One call of a run's model.

@@ -84,7 +84,7 @@ pub(crate) struct RecentRunsRequest {
 }
 
 /// The order of a list of runs. The highest figure comes first, and among equals the latest run. Runs that were not
-/// measured come last.
+/// measured, or that lack a price, come last.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum RunOrder {
@@ -94,6 +94,7 @@ pub(crate) enum RunOrder {
     Tokens,
     Errors,
     Duration,
+    Dollars,
 }
 
 /// Response of `runs/recent`.
@@ -107,6 +108,9 @@ pub(crate) struct RecentRuns {
     /// The costs of those that were measured, by id.
     #[serde(default)]
     pub costs: std::collections::BTreeMap<String, RunCost>,
+    /// What their tokens have cost, by id. Empty if the settings have no `prices`.
+    #[serde(default)]
+    pub prices: std::collections::BTreeMap<String, super::RunPrice>,
     /// Total number of matching runs.
     pub total: usize,
     /// Up to 256 projects that have runs, whatever the other filters.
@@ -182,6 +186,9 @@ pub(crate) struct RunDetail {
     /// Null if it was not measured, as for the copy of another node's run.
     #[serde(default)]
     pub cost: Option<RunCost>,
+    /// What its tokens have cost. Null if the settings have no `prices`.
+    #[serde(default)]
+    pub price: Option<super::RunPrice>,
     /// Its latest 256 calls of the model, oldest first.
     #[serde(default)]
     pub turns: Vec<ModelTurn>,

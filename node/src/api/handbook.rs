@@ -106,7 +106,7 @@ pub(crate) struct Playbook {
     pub agent_name: Option<String>,
     /// The lessons that its next run begins with, in that order: its own, its tools' and its usual hosts'.
     pub sections: Vec<PlaybookSection>,
-    /// Their size as they are given, at four characters a token.
+    /// Their size as they are given, with the headers and the notes of their blocks, at four bytes a token.
     pub tokens: usize,
     /// The room of its own parts.
     pub room: PlaceRoom,

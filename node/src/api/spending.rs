@@ -5,17 +5,32 @@ use serde::{Deserialize, Serialize};
 
 use super::{Difference, TokenUsage};
 
-/// The tokens of one model in one role.
+/// The tokens of one model in one tier and one role.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct ModelSpending {
     /// Its name, or `unknown` for the tokens that name no model.
     pub model: String,
+    /// The tier that the provider has reported, such as `fast`, `priority` or `flex`. Absent for the standard one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tier: Option<String>,
     /// Who has called it.
     pub role: ModelRole,
     #[serde(flatten)]
     pub tokens: TokenUsage,
-    /// At today's `prices` in the settings. Null if it has none there.
+    /// At today's `prices` in the settings. Null if any kind of its tokens has none there.
     pub dollars: Option<f64>,
+    /// The settings that `dollars` lacks, such as `prices."large".cache_read`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub missing_prices: Vec<String>,
+}
+
+/// What the tokens of one run have cost, at today's `prices` in the settings.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct RunPrice {
+    /// US dollars. Null if any of its tokens has no price.
+    pub dollars: Option<f64>,
+    /// The settings that `dollars` lacks, such as `prices."large".cache_read`.
+    pub missing_prices: Vec<String>,
 }
 
 /// `agent` stands for the runs that have ended on this node, and `writer` for this node's own calls.
@@ -44,8 +59,11 @@ pub(crate) struct Money {
     pub writer: f64,
     /// Null until each group of the control comparison has 30 conversations, and all their models have a price.
     pub saved: Option<Saving>,
-    /// The models that have no price, and are in neither sum.
+    /// The models that lack a price for some of their tokens, and are in neither sum. A tier follows in parentheses.
     pub unpriced: Vec<String>,
+    /// The settings that those lack, such as `prices."large".cache_read`.
+    #[serde(default)]
+    pub missing_prices: Vec<String>,
 }
 
 /// What the conversations with lessons have cost less than they would have in the control group.
@@ -62,6 +80,11 @@ pub(crate) fn dollar_text(amount: f64) -> String {
     let amount = amount.abs();
     let digits = if amount >= 1e-7 { (1.0 - amount.log10().floor()).max(2.0) as usize } else { 2 };
     format!("${amount:.digits$}")
+}
+
+/// Tells the operator which prices to set.
+pub(crate) fn missing_prices_text(missing_prices: &[String]) -> String {
+    format!("Set {} in the home's folklore.toml, and restart the daemon.", missing_prices.join(", "))
 }
 
 /// Like [`dollar_text`], with a sign.

@@ -331,8 +331,14 @@ pub(crate) enum ControlVerdict {
 /// The conversations of one group.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct GroupSize {
-    /// Those that have ended.
+    /// Those that have ended, apart from `unanswered`.
     pub conversations: u64,
+    /// Those of `conversations` that have an outcome.
+    #[serde(default)]
+    pub graded: u64,
+    /// Those that have ended without the provider's answer to their last call, and are not compared.
+    #[serde(default)]
+    pub unanswered: u64,
     /// Those that have not ended yet, and are not compared.
     pub open: u64,
     /// The ended ones whose agent called `recall` itself.

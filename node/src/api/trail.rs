@@ -26,6 +26,9 @@ pub(crate) struct LessonTrail {
     pub record: Option<String>,
     /// Its part in the bank's trials.
     pub trial: TrialStatus,
+    /// How often this node gave it to an agent, as in a list of lessons. Not all of these are `uses`.
+    #[serde(default)]
+    pub given: u64,
     /// What a person can do about the finding.
     pub remedy: Option<String>,
     /// Up to 50 sites that have used or withheld it: this node first, then those that count, the busiest first.
@@ -64,7 +67,7 @@ pub(crate) struct TrialStatus {
     pub on: bool,
     /// Whether the lesson is never withheld or stopped.
     pub exempt: bool,
-    /// The share of this node's graded runs that are denied it now, from 0 to 1.
+    /// The share of this node's graded runs on its subject that are denied it now, from 0 to 1.
     pub withheld_share: f64,
     /// The same in plain words.
     pub summary: String,
@@ -75,7 +78,7 @@ pub(crate) struct TrialStatus {
 pub(crate) struct SiteResults {
     /// The node. Its name may be one that it chose itself.
     pub site: Author,
-    /// The ended runs that got the lesson, graded or not.
+    /// The ended runs on its subject that got the lesson, graded or not.
     pub uses: u64,
     /// The graded runs that got it.
     pub with: GradedRuns,

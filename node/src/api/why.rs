@@ -43,6 +43,9 @@ pub(crate) struct RunReport {
     /// Its turns, time and tokens. Null if they were not measured.
     #[serde(default)]
     pub cost: Option<RunCost>,
+    /// What those tokens have cost. Null if the settings have no `prices`.
+    #[serde(default)]
+    pub price: Option<super::RunPrice>,
     /// The bank that gets its lessons. Null if they stay on this node.
     pub bank: Option<BankLabel>,
     /// The daemon's model for ended runs, if it has one.

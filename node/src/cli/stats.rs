@@ -58,7 +58,7 @@ pub(super) async fn run(args: StatsArgs, context: &mut Context) -> ApiResult<u8>
 
 fn agent_text(stats: &Stats, name: &str) -> String {
     let period = count(len(&stats.days), "day");
-    let mut sections = agents::sections(&stats.agents, &period);
+    let mut sections = agents::sections(&stats.agents, stats.money.is_some(), &period);
     sections.extend(stats.agents.iter().filter_map(control::agent_section));
     if sections.is_empty() {
         return format!("no run of an agent called '{name}' has ended (this site, {period}): see 'folklore stats'");
@@ -75,7 +75,7 @@ fn text(stats: &Stats, advice: &Advice) -> String {
     if has_grades {
         sections.push(overview::grades_text(&stats.grades, &period));
     }
-    sections.extend(agents::sections(&stats.agents, &period));
+    sections.extend(agents::sections(&stats.agents, stats.money.is_some(), &period));
     let has_trend = has_grades || stats.agents.iter().any(|agent| agent.trend.len() > 1);
     if has_trend && stats.control.is_none() {
         sections.push(format!("{TREND_CAVEAT}\n{control_hint}"));

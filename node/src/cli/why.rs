@@ -238,7 +238,7 @@ fn conversation(report: &ConversationReport, whole: &Report) -> Vec<String> {
     let gateway_run = whole.run.as_ref().filter(|_| RunKind::of_agent(&report.agent) == RunKind::Gateway);
     let head = match gateway_run {
         Some(run) => run::head(run, Some(&report.project)),
-        None => with_lines(head(report), whole.run.iter().flat_map(|run| &run.cost).map(run::cost)),
+        None => with_lines(head(report), whole.run.iter().flat_map(run::cost)),
     };
     let mut parts = vec![head, section("Given", &given(report))];
     parts.extend(whole.run.iter().flat_map(examples));

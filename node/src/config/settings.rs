@@ -15,7 +15,7 @@ use serde::Deserialize;
 
 pub(crate) use self::{
     embedder::{EMBEDDERS, EmbedderKeys},
-    prices::{Price, PriceSettings, Prices},
+    prices::{PriceSettings, Prices, TOKEN_KINDS, priced_name},
     sections::{
         BankSettings, DEFAULT_BANK_NAME, GatewaySettings, HookSettings, LOG_FORMATS, LogFormat, LogSettings,
         MailboxSettings, McpSettings, NodeSettings, PrecedentSettings, RecallSettings, ServeSettings, ThreadSettings,

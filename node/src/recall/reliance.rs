@@ -202,6 +202,8 @@ fn confirmation(lesson: &Lesson, standing: &Standing, is_team: bool) -> String {
         "Written by a person.".into()
     } else if members > 0 {
         format!("Confirmed by {members} {}.", if members == 1 { "member" } else { "members" })
+    } else if runs > 1 && lesson.tags.has(RULE_TAG) {
+        format!("From {runs} runs.")
     } else if runs > 1 {
         // A replacement inherits the count of the lesson that it replaces, so the count does not confirm its text.
         format!("Seen {runs} times, counting earlier versions.")

@@ -65,6 +65,14 @@ impl Place {
         }
     }
 
+    /// The same for all places that are [like](Self::is_like) each other.
+    pub fn likeness(self) -> Self {
+        match self {
+            Self::Tools(tools) => Self::Tools(ToolSet { definitions: String::new(), ..tools }),
+            Self::Agent | Self::Host(_) => self,
+        }
+    }
+
     /// The words that follow "Only" before a lesson's text. `None` if there is nothing that a reader could check.
     pub fn condition(&self) -> Option<String> {
         match self {

@@ -3,19 +3,19 @@
 use std::ops::{Add, Sub};
 
 use crate::{
-    api::{TokenUsage, UsageByModel},
-    config::settings::{Price, Prices},
+    api::{RunPrice, TokenUsage, UsageByModel},
+    config::settings::{Prices, TOKEN_KINDS, priced_name},
 };
 
 /// Stands for the model of tokens that name none, in reports and in the settings.
 const UNKNOWN_MODEL: &str = "unknown";
 const TOKENS_PER_PRICE: f64 = 1e6;
 
-/// The names of the kinds of token that are billed apart.
-pub(super) const KINDS: [&str; 5] = ["input", "cache_read", "cache_write", "cache_write_long", "output"];
+/// The weight of each of [`TOKEN_KINDS`] in a comparison without prices. No amount of money is derived from these.
+pub(super) const USUAL_RATIOS: [f64; TOKEN_KINDS.len()] = [1.0, 0.1, 1.25, 2.0, 5.0];
 
-/// The tokens of each of [`KINDS`]. No token is in two.
-pub(super) type KindCounts = [u64; KINDS.len()];
+/// The tokens of each of [`TOKEN_KINDS`]. No token is in two.
+pub(super) type KindCounts = [u64; TOKEN_KINDS.len()];
 
 pub(super) fn by_kind(tokens: &TokenUsage) -> KindCounts {
     [
@@ -27,26 +27,67 @@ pub(super) fn by_kind(tokens: &TokenUsage) -> KindCounts {
     ]
 }
 
-/// The tokens of each model, under the name by which it is priced.
-pub(super) fn by_model(usage: &UsageByModel) -> impl Iterator<Item = (&str, TokenUsage)> {
-    usage.parts().map(|(model, tokens)| (model.unwrap_or(UNKNOWN_MODEL), tokens))
+/// A model in one of its provider's tiers, which has one set of prices.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct BilledModel {
+    pub model: String,
+    pub tier: Option<String>,
 }
 
-/// `None` if the model has no price.
-pub(super) fn dollars(prices: &Prices, model: &str, counts: KindCounts) -> Option<f64> {
-    Some(weigh(counts, prices.of(model)?) / TOKENS_PER_PRICE)
+impl BilledModel {
+    pub fn name(&self) -> String {
+        priced_name(&self.model, self.tier.as_deref())
+    }
+
+    /// Fails with the settings that are missing to price these tokens.
+    pub fn dollars(&self, prices: &Prices, counts: KindCounts) -> Result<f64, Vec<String>> {
+        let table = prices.of(&self.model, self.tier.as_deref());
+        let mut sum = 0.0;
+        let mut missing = Vec::new();
+        for (at, (kind, count)) in TOKEN_KINDS.into_iter().zip(counts).enumerate() {
+            match table.and_then(|table| table.prices[at]) {
+                Some(price) => sum += count as f64 * price,
+                None if count > 0 || ["input", "output"].contains(&kind) => {
+                    let name = table.map_or_else(|| self.name(), |table| table.name.clone());
+                    missing.push(format!("prices.\"{name}\".{kind}"));
+                }
+                None => {}
+            }
+        }
+        if missing.is_empty() { Ok(sum / TOKENS_PER_PRICE) } else { Err(missing) }
+    }
 }
 
-fn weigh(counts: KindCounts, price: Price) -> f64 {
-    let weights = [price.input, price.cache_read, price.cache_write, price.cache_write_long, price.output];
-    counts.into_iter().zip(weights).map(|(count, weight)| count as f64 * weight).sum()
+pub(super) fn by_model(usage: &UsageByModel) -> impl Iterator<Item = (BilledModel, TokenUsage)> {
+    usage.parts().map(|(served_by, tokens)| {
+        let model = served_by.model.unwrap_or(UNKNOWN_MODEL).to_owned();
+        (BilledModel { model, tier: served_by.tier.map(String::from) }, tokens)
+    })
+}
+
+/// What one run's tokens have cost. `None` if the settings have no price at all.
+pub(crate) fn run_price(usage: &UsageByModel, prices: &Prices) -> Option<RunPrice> {
+    if prices.is_empty() {
+        return None;
+    }
+    let mut sum = 0.0;
+    let mut missing_prices = Vec::new();
+    for (model, tokens) in by_model(usage) {
+        match model.dollars(prices, by_kind(&tokens)) {
+            Ok(dollars) => sum += dollars,
+            Err(missing) => missing_prices.extend(missing),
+        }
+    }
+    missing_prices.sort();
+    missing_prices.dedup();
+    Some(RunPrice { dollars: missing_prices.is_empty().then_some(sum), missing_prices })
 }
 
 /// What some calls have cost, or a share of that.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Charge {
     pub tokens: f64,
-    /// By [`Price::USUAL_RATIOS`], whatever the model.
+    /// By [`USUAL_RATIOS`], whatever the model.
     pub weighted_tokens: f64,
     /// It leaves out `unpriced_tokens`.
     pub dollars: f64,
@@ -55,12 +96,13 @@ pub(super) struct Charge {
 
 impl Charge {
     pub fn of(usage: &UsageByModel, prices: &Prices) -> Self {
-        let weighted_tokens = weigh(by_kind(&usage.sum), Price::USUAL_RATIOS);
+        let weighted_tokens =
+            by_kind(&usage.sum).into_iter().zip(USUAL_RATIOS).map(|(count, weight)| count as f64 * weight).sum();
         let mut charge = Self { tokens: usage.total() as f64, weighted_tokens, ..Self::default() };
         for (model, tokens) in by_model(usage) {
-            match dollars(prices, model, by_kind(&tokens)) {
-                Some(dollars) => charge.dollars += dollars,
-                None => charge.unpriced_tokens += tokens.total() as f64,
+            match model.dollars(prices, by_kind(&tokens)) {
+                Ok(dollars) => charge.dollars += dollars,
+                Err(_) => charge.unpriced_tokens += tokens.total() as f64,
             }
         }
         charge

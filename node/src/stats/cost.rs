@@ -34,6 +34,8 @@ pub(crate) struct CostMeter {
     tool_calls: u32,
     errors: u32,
     error_causes: Vec<String>,
+    /// See [`RunCost::unanswered`].
+    is_unanswered: bool,
 }
 
 /// What a meter has added up.
@@ -119,17 +121,30 @@ impl<'a> MeteredStep<'a> {
 impl CostMeter {
     /// Adds a call of the model. One with the `id` of a recent call gives that its tokens and its end.
     pub fn add_turn(&mut self, id: u64, turn: ModelTurn) {
-        if !self.is_reported {
-            self.is_reported = true;
-            self.turns = TurnLog::default();
-            self.contexts.clear();
-        }
+        self.stop_inferring();
         match self.turns.recent.iter_mut().rfind(|(known, _)| *known == id) {
             Some((_, known)) => {
                 known.duration_ms = turn.duration_ms.map(|_| turn.ended_ms().saturating_sub(known.began.0));
                 known.tokens = turn.tokens;
             }
-            None => self.turns.push(id, turn),
+            None => {
+                self.is_unanswered = false;
+                self.turns.push(id, turn);
+            }
+        }
+    }
+
+    /// Notes that the provider has not answered the latest call, which is no turn and has cost nothing.
+    pub fn add_unanswered_call(&mut self) {
+        self.stop_inferring();
+        self.is_unanswered = true;
+    }
+
+    fn stop_inferring(&mut self) {
+        if !self.is_reported {
+            self.is_reported = true;
+            self.turns = TurnLog::default();
+            self.contexts.clear();
         }
     }
 
@@ -222,12 +237,13 @@ impl CostMeter {
     pub fn cost(&self) -> Option<RunCost> {
         let mut totals = self.turns.earlier.clone();
         self.turns.recent.iter().for_each(|(_, turn)| totals.add(turn));
-        (totals.turns > 0).then(|| RunCost {
+        (totals.turns > 0 || self.is_unanswered).then(|| RunCost {
             turns: totals.turns,
             tool_calls: self.tool_calls,
             duration_ms: totals.ended_ms.saturating_sub(totals.began_ms),
             tokens: totals.tokens,
             errors: self.errors,
+            unanswered: self.is_unanswered,
         })
     }
 

@@ -87,6 +87,11 @@ pub(crate) struct EndedRun {
 }
 
 impl EndedRun {
+    /// See [`RunCost::unanswered`].
+    pub fn is_unanswered(&self) -> bool {
+        self.cost.as_ref().is_some_and(|cost| cost.unanswered)
+    }
+
     fn counts(&self) -> Option<GradeCounts> {
         let is_counted = self.outcome != Outcome::Unknown && self.kind != EndedKind::Replaced;
         is_counted.then_some(GradeCounts { graded: 1, passed: u64::from(self.outcome == Outcome::Success) })

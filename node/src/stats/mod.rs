@@ -3,7 +3,7 @@
 //! [`metrics`] is served to Prometheus.
 
 pub(crate) mod agents;
-mod billing;
+pub(crate) mod billing;
 pub(crate) mod cost;
 pub(crate) mod counts_file;
 mod days;

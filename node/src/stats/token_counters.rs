@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
 
-use super::billing::{KindCounts, by_kind, by_model};
+use super::billing::{BilledModel, KindCounts, by_kind, by_model};
 use crate::api::{TokenUsage, UsageByModel};
 
 /// Further models are counted together, which bounds the labels.
@@ -12,7 +12,7 @@ const MAX_MODELS: usize = 64;
 const OTHER_MODELS: &str = "(others)";
 
 #[derive(Default)]
-pub(crate) struct TokenCounters(Mutex<BTreeMap<String, Counter>>);
+pub(crate) struct TokenCounters(Mutex<BTreeMap<BilledModel, Counter>>);
 
 #[derive(Default)]
 struct Counter {
@@ -34,7 +34,7 @@ impl TokenCounters {
     }
 
     /// By model. No count is lower than at an earlier call.
-    pub fn read(&self) -> Vec<(String, KindCounts)> {
+    pub fn read(&self) -> Vec<(BilledModel, KindCounts)> {
         let mut counts = Vec::new();
         for (model, Counter { tokens, highest_shown }) in self.0.lock().iter_mut() {
             for (shown, count) in highest_shown.iter_mut().zip(by_kind(tokens)) {
@@ -46,7 +46,7 @@ impl TokenCounters {
     }
 }
 
-fn counter_of<'a>(counters: &'a mut BTreeMap<String, Counter>, model: &str) -> &'a mut Counter {
-    let has_room = counters.len() < MAX_MODELS || counters.contains_key(model);
-    counters.entry(if has_room { model } else { OTHER_MODELS }.to_owned()).or_default()
+fn counter_of(counters: &mut BTreeMap<BilledModel, Counter>, model: BilledModel) -> &mut Counter {
+    let has_room = counters.len() < MAX_MODELS || counters.contains_key(&model);
+    counters.entry(if has_room { model } else { BilledModel { model: OTHER_MODELS.into(), tier: None } }).or_default()
 }

@@ -31,6 +31,7 @@ export interface EndOptions {
 export interface ModelStep {
   text: string;
   usage?: unknown;
+  providerMetadata?: Record<string, Record<string, unknown>> | undefined;
   model?: { provider: string };
   response?: { modelId?: string; messages?: readonly Message[] };
   content: readonly {
@@ -120,10 +121,11 @@ export class Run {
   }
 
   /** Records a step of the Vercel AI SDK: pass `onStepEnd: (step) => run.record(step)`. It looks up no lessons. */
-  async record({ text, content, usage, model, response }: ModelStep): Promise<void> {
+  async record({ text, content, usage, providerMetadata, model, response }: ModelStep): Promise<void> {
     // The SDK has a usage object even if the provider reports none.
     if (Object.keys(counts(usage)).length > 0) {
-      this.addUsage(usage, { model: response?.modelId });
+      const tiers = Object.values(providerMetadata ?? {}).map((fields) => fields.serviceTier);
+      this.addUsage(usage, { model: response?.modelId, tier: tiers.find((tier) => typeof tier === "string") });
     }
     const steps: Step[] = [];
     for (const part of content) {

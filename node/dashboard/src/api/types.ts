@@ -79,6 +79,7 @@ export type Rule = Schemas["HandbookRule"];
 export type RuleHistory = Schemas["RuleHistory"];
 export type Run = Schemas["RunSummary"];
 export type RunCost = Schemas["RunCost"];
+export type RunPrice = Schemas["RunPrice"];
 export type RunDetail = Schemas["RunDetail"];
 export type RunExample = Schemas["RunExample"];
 export type RunOrder = Schemas["RunOrder"];

@@ -1,9 +1,10 @@
 import type { AgentStats, ControlComparison, CostTotals } from "../api/types";
-import { fixed, number } from "../format";
+import { fixed, number, plural } from "../format";
 import { useParam } from "../router";
 import { Card } from "../ui/Card";
 import { Comparison } from "./Comparison";
 import { CostChart } from "./CostChart";
+import { dollars } from "./dollars";
 
 const TOKEN_VERDICTS = {
   saves: ["Saves tokens", "good"],
@@ -19,12 +20,14 @@ interface Props {
   agents: AgentStats[];
   /** The comparison of all agents together. */
   control: ControlComparison | null | undefined;
+  hasPrices: boolean;
 }
 
-export function AgentCosts({ agents, control }: Props) {
+export function AgentCosts({ agents, control, hasPrices }: Props) {
   const [selected, setSelected] = useParam("agent");
   const shown = agents.find(({ name }) => name === selected) ?? agents[0];
   if (!shown) return null;
+  const unanswered = agents.reduce((sum, agent) => sum + (agent.unanswered_runs ?? 0), 0);
   return (
     <Card title="Turns and tokens" aside={<span class="meta">An average run of each agent</span>}>
       <div class="scroll" role="group" aria-label="Averages by agent" tabIndex={0}>
@@ -39,6 +42,7 @@ export function AgentCosts({ agents, control }: Props) {
               <th>Tokens</th>
               <th class="wide-only">Of them cached</th>
               <th class="wide-only">Writer's tokens</th>
+              {hasPrices && <th>Cost</th>}
               {control && <th>Memory</th>}
             </tr>
           </thead>
@@ -55,6 +59,7 @@ export function AgentCosts({ agents, control }: Props) {
                   )}
                 </td>
                 <Averages agent={agent} />
+                {hasPrices && <td>{meanCost(agent)}</td>}
                 {control && <TokenVerdict agent={agent} />}
               </tr>
             ))}
@@ -71,6 +76,8 @@ export function AgentCosts({ agents, control }: Props) {
       <p class="meta">
         Tasks and models change too, so only a control group shows what memory has caused.
         {agents.some(({ totals }) => totals.estimated) && " Tokens with ~ include estimates."}
+        {control && " The writer's tokens are for each run outside the control group."}
+        {unanswered > 0 && ` Left out: ${plural(unanswered, "run")} whose last call the provider did not answer.`}
       </p>
       {control && shown.control && ended(shown.control) < ended(control) && (
         <Comparison comparison={shown.control} label="Comparison of this agent's groups" />
@@ -79,7 +86,7 @@ export function AgentCosts({ agents, control }: Props) {
   );
 }
 
-function Averages({ agent: { totals, writer_tokens = 0 } }: { agent: AgentStats }) {
+function Averages({ agent: { totals, writer_tokens_per_run } }: { agent: AgentStats }) {
   const mean = (sum: number, digits: number) => (totals.runs ? fixed(sum / totals.runs, digits) : "–");
   return (
     <>
@@ -92,9 +99,14 @@ function Averages({ agent: { totals, writer_tokens = 0 } }: { agent: AgentStats 
         {mean(tokensOf(totals), 0)}
       </td>
       <td class="wide-only">{mean(totals.cached_input_tokens ?? 0, 0)}</td>
-      <td class="wide-only">{mean(writer_tokens, 0)}</td>
+      <td class="wide-only">{fixed(writer_tokens_per_run, 0)}</td>
     </>
   );
+}
+
+function meanCost({ totals, dollars: sum }: AgentStats): string {
+  if (totals.runs === 0) return "–";
+  return typeof sum === "number" ? `${totals.estimated ? "~" : ""}${dollars(sum / totals.runs)}` : "No price";
 }
 
 function TokenVerdict({ agent: { control } }: { agent: AgentStats }) {

@@ -35,7 +35,7 @@ export function Comparison({ comparison, label }: { comparison: ControlCompariso
             {cost && cost.tokens.with_lessons !== null && <CostRows cost={cost} />}
             <MeasureRow label="Repeated errors each" measure={comparison.repeated_errors} digits={2} />
             <MeasureRow label="Steps each" measure={comparison.steps} digits={1} />
-            <MeasureRow label={successLabel(comparison.success)} measure={comparison.success} scale={100} />
+            <MeasureRow label={successLabel(comparison)} measure={comparison.success} scale={100} />
           </tbody>
         </table>
       </div>
@@ -78,8 +78,8 @@ function CostRows({ cost }: { cost: CostComparison }) {
   );
 }
 
-function successLabel({ compared_with, compared_without }: Measure): string {
-  return `Success in % (${plural(compared_with + compared_without, "outcome")})`;
+function successLabel({ with_lessons, without_lessons }: ControlComparison): string {
+  return `Success in % (${plural((with_lessons.graded ?? 0) + (without_lessons.graded ?? 0), "outcome")})`;
 }
 
 interface RowProps {

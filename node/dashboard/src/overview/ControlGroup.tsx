@@ -1,4 +1,4 @@
-import type { ControlComparison, Measure } from "../api/types";
+import type { ControlComparison } from "../api/types";
 import { number, plural } from "../format";
 import { Card } from "../ui/Card";
 import { Comparison } from "./Comparison";
@@ -14,7 +14,11 @@ export function ControlGroup({ comparison }: { comparison: ControlComparison }) 
 }
 
 /** What lessons change in the pass rate. */
-export function Gain({ success: { difference, compared_with, compared_without } }: { success: Measure }) {
+export function Gain({ comparison: { success, with_lessons, without_lessons } }: { comparison: ControlComparison }) {
+  const { difference } = success;
+  // No run is compared while one group has no grade, but the other's grades have arrived all the same.
+  const served = difference ? success.compared_with : (with_lessons.graded ?? 0);
+  const withheld = difference ? success.compared_without : (without_lessons.graded ?? 0);
   const points = (value: number) => `${value < 0 ? "−" : "+"}${Math.abs(100 * value).toFixed(1)}`;
   return (
     <Card title="Gain from lessons" aside={<span class="meta">This site</span>}>
@@ -32,7 +36,7 @@ export function Gain({ success: { difference, compared_with, compared_without } 
         <p>Too little data: each group needs 30 graded runs.</p>
       )}
       <p class="meta">
-        {plural(compared_with, "run")} with lessons, against a random {number(compared_without)} without
+        {plural(served, "graded run")} with lessons, against a random {number(withheld)} without
       </p>
     </Card>
   );

@@ -47,12 +47,12 @@ export function OverviewPage() {
         {({ totals, days, grades, examples, top_errors, control, agents = [], models = [], money, ranking }) => (
           <>
             {control && <ControlGroup comparison={control} />}
-            <AgentCosts agents={agents} control={control} />
+            <AgentCosts agents={agents} control={control} hasPrices={!!money} />
             <Spending models={models} money={money} hasControlGroup={!!control} />
             <div class="columns uneven level">
               <PassRate grades={grades} />
               <div class="stack">
-                {control ? grades.graded > 0 && <Gain success={control.success} /> : <ControlGroupOff />}
+                {control ? grades.graded > 0 && <Gain comparison={control} /> : <ControlGroupOff />}
                 <Cost totals={totals} />
               </div>
             </div>

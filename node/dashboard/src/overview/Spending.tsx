@@ -2,6 +2,7 @@ import type { ModelSpending, Money } from "../api/types";
 import { number, plural } from "../format";
 import { Card } from "../ui/Card";
 import { dollars, signedDollars } from "./dollars";
+import { MissingPrices, pricedName } from "./prices";
 
 interface Props {
   models: ModelSpending[];
@@ -30,7 +31,7 @@ export function Spending({ models, money, hasControlGroup }: Props) {
           </thead>
           <tbody>
             {models.map((spending) => (
-              <ModelRow key={`${spending.role} ${spending.model}`} spending={spending} hasPrices={!!money} />
+              <ModelRow key={`${spending.role} ${pricedName(spending)}`} spending={spending} hasPrices={!!money} />
             ))}
           </tbody>
         </table>
@@ -46,7 +47,7 @@ export function Spending({ models, money, hasControlGroup }: Props) {
 }
 
 function Sums({
-  money: { agents, writer, saved, unpriced },
+  money: { agents, writer, saved, unpriced, missing_prices = [] },
   hasControlGroup,
 }: {
   money: Money;
@@ -62,7 +63,7 @@ function Sums({
             {saved && savingText(saved)}
             {!saved &&
               (hasControlGroup
-                ? "Each group needs 30 conversations, and each model a price"
+                ? "Each group needs 30 conversations, and each model its prices"
                 : "Only a control group can tell")}
           </dd>
         </div>
@@ -76,7 +77,9 @@ function Sums({
         </div>
       </dl>
       {unpriced.length > 0 && (
-        <p class="notice warn">Without a price, and so in none of these sums: {unpriced.join(", ")}.</p>
+        <p class="notice warn">
+          Without all their prices, and so in none of these sums: {unpriced.join(", ")}. <MissingPrices settings={missing_prices} />
+        </p>
       )}
     </>
   );
@@ -92,7 +95,7 @@ function ModelRow({ spending, hasPrices }: { spending: ModelSpending; hasPrices:
   const about = spending.estimated ? "~" : "";
   return (
     <tr>
-      <td>{spending.model}</td>
+      <td>{pricedName(spending)}</td>
       <td>{spending.role}</td>
       <td>{about + number(spending.input_tokens ?? 0)}</td>
       <td class="wide-only">{number(spending.cached_input_tokens ?? 0)}</td>

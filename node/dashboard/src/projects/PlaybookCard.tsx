@@ -27,7 +27,7 @@ export function PlaybookCard({ playbook, handbook }: { playbook: Playbook; handb
         <p class="meta">
           <span>
             {sections.length > 0
-              ? `Each run begins with about ${number(tokens)} tokens.`
+              ? `It adds about ${number(tokens)} tokens to the start of each run.`
               : "This agent gets none of it so far."}
             {sections.length > 0 && left_out.length + waiting.length > 0 && " Shaded lines are left out."}
           </span>

@@ -1,12 +1,14 @@
-import type { RunCost } from "../api/types";
+import type { RunCost, RunPrice } from "../api/types";
 import { number } from "../format";
+import { MissingPrices, pricedName } from "../overview/prices";
 import { Card } from "../ui/Card";
-import { elapsed, EstimateNote, tokenCount } from "./cost";
+import { elapsed, EstimateNote, priceText, tokenCount } from "./cost";
 
-export function CostCard({ cost }: { cost: RunCost }) {
+export function CostCard({ cost, price }: { cost: RunCost; price?: RunPrice | null }) {
   const { input_tokens = 0, cached_input_tokens = 0 } = cost;
   const share = Math.floor((100 * cached_input_tokens) / input_tokens);
   const figures = {
+    Money: price && priceText(price, cost),
     Turns: number(cost.turns),
     // An earlier release has not counted them.
     "Tool calls": !!cost.tool_calls && number(cost.tool_calls),
@@ -31,7 +33,12 @@ export function CostCard({ cost }: { cost: RunCost }) {
             ),
         )}
       </dl>
-      {cost.models && <p class="meta">By {cost.models.map(({ model }) => model).join(", ")}</p>}
+      {cost.models && <p class="meta">By {cost.models.map(pricedName).join(", ")}</p>}
+      {price && price.missing_prices.length > 0 && (
+        <p class="notice warn">
+          <MissingPrices settings={price.missing_prices} />
+        </p>
+      )}
       {cost.estimated && <EstimateNote />}
     </Card>
   );

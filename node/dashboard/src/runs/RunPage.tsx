@@ -10,6 +10,7 @@ import { Page } from "../ui/Page";
 import { Answer } from "./Answer";
 import { CorrectionActions } from "./CorrectionActions";
 import { correctionText } from "./corrections";
+import { hasUsage } from "./cost";
 import { CostCard } from "./CostCard";
 import type { RunFilters } from "./filters";
 import { GradeForm } from "./GradeForm";
@@ -39,7 +40,12 @@ export function RunPage({ id, filters }: { id: string; filters: RunFilters }) {
                 <LongText text={detail.run.task || "No prompt was recorded."} />
               </Card>
               <Answer detail={detail} />
-              {detail.cost && <CostCard cost={detail.cost} />}
+              {detail.cost?.unanswered && (
+                <p class="notice warn">
+                  The provider did not answer this run's last call, so it is in no average and no comparison.
+                </p>
+              )}
+              {detail.cost && hasUsage(detail.cost) && <CostCard cost={detail.cost} price={detail.price} />}
               <Steps detail={detail} offset={offset} onPage={setOffset} />
               <RunLessons title="What it was given" ids={detail.given} examples={detail.given_examples}>
                 {nothingGiven(detail)}

@@ -1,24 +1,27 @@
-import type { Routes, RunCost, RunOrder } from "../api/types";
+import type { Routes, RunCost, RunOrder, RunPrice } from "../api/types";
 import { number } from "../format";
 import { href } from "../router";
-import { elapsed, tokenCount, totalTokens } from "./cost";
+import { elapsed, hasUsage, priceText, tokenCount, totalTokens } from "./cost";
 import { changedList, type RunFilters } from "./filters";
 import { RunFacts } from "./RunFacts";
 
 interface Column {
   order: RunOrder;
   label: string;
-  figure: (cost: RunCost) => string;
+  figure: (cost: RunCost, price?: RunPrice) => string;
 }
 
 const COLUMNS: Column[] = [
   { order: "turns", label: "Turns", figure: (cost) => number(cost.turns) },
   { order: "tokens", label: "Tokens", figure: (cost) => tokenCount(totalTokens(cost), cost) },
+  { order: "dollars", label: "Cost", figure: (cost, price) => priceText(price, cost) },
   { order: "errors", label: "Errors", figure: (cost) => number(cost.errors) },
   { order: "duration", label: "Time", figure: (cost) => elapsed(cost.duration_ms) },
 ];
 
 export function RunTable({ page, filters }: { page: Routes["runs/recent"][1]; filters: RunFilters }) {
+  const hasPrices = Object.keys(page.prices ?? {}).length > 0;
+  const columns = COLUMNS.filter(({ order }) => hasPrices || order !== "dollars");
   const sortBy = (order: RunOrder) =>
     location.assign(changedList(filters, { order: order === filters.order ? "" : order }));
   return (
@@ -26,7 +29,7 @@ export function RunTable({ page, filters }: { page: Routes["runs/recent"][1]; fi
       <thead>
         <tr>
           <th>Run</th>
-          {COLUMNS.map(({ order, label }) => (
+          {columns.map(({ order, label }) => (
             <th key={order} class={order} aria-sort={order === filters.order ? "descending" : undefined}>
               <button class="link" onClick={() => sortBy(order)}>
                 {label}
@@ -43,9 +46,10 @@ export function RunTable({ page, filters }: { page: Routes["runs/recent"][1]; fi
               <a href={href(`runs/${run.id}`, filters)}>{run.task || run.name}</a>
               <p class="meta">
                 <RunFacts run={run} score={page.scores?.[run.id]} isBrief />
+                {page.costs?.[run.id]?.unanswered && <span class="badge warn">no answer from the provider</span>}
               </p>
             </td>
-            <Figures cost={page.costs?.[run.id]} />
+            <Figures columns={columns} cost={page.costs?.[run.id]} price={page.prices?.[run.id]} />
           </tr>
         ))}
       </tbody>
@@ -53,16 +57,16 @@ export function RunTable({ page, filters }: { page: Routes["runs/recent"][1]; fi
   );
 }
 
-function Figures({ cost }: { cost?: RunCost }) {
-  if (!cost)
+function Figures({ columns, cost, price }: { columns: Column[]; cost?: RunCost; price?: RunPrice }) {
+  if (!cost || !hasUsage(cost))
     return (
-      <td class="aside" colSpan={COLUMNS.length}>
-        not measured
+      <td class="aside" colSpan={columns.length}>
+        {cost ? "no turn" : "not measured"}
       </td>
     );
-  return COLUMNS.map(({ order, label, figure }) => (
+  return columns.map(({ order, label, figure }) => (
     <td key={order} data-label={label} class={order === "errors" && cost.errors > 0 ? "bad" : undefined}>
-      {figure(cost)}
+      {figure(cost, price)}
     </td>
   ));
 }

@@ -1,10 +1,16 @@
-import type { ModelTurn, RunCost } from "../api/types";
+import type { ModelTurn, RunCost, RunPrice } from "../api/types";
 import { duration, number } from "../format";
+import { dollars } from "../overview/dollars";
 
 type Usage = RunCost | ModelTurn;
 
 export function totalTokens({ input_tokens = 0, output_tokens = 0 }: Usage): number {
   return input_tokens + output_tokens;
+}
+
+/** False for a run whose first call got no answer. */
+export function hasUsage(cost: RunCost): boolean {
+  return cost.turns > 0 || totalTokens(cost) > 0;
 }
 
 /** Finer than `duration`, because most turns take a few seconds. */
@@ -20,6 +26,10 @@ export function elapsed(ms: number): string {
 /** A number of tokens, with a mark if `usage` is an estimate. */
 export function tokenCount(count: number | undefined, { estimated }: Usage): string {
   return `${estimated ? "≈" : ""}${number(count ?? 0)}`;
+}
+
+export function priceText(price: RunPrice | undefined, { estimated }: Usage): string {
+  return typeof price?.dollars === "number" ? `${estimated ? "≈" : ""}${dollars(price.dollars)}` : "No price";
 }
 
 export function EstimateNote() {

@@ -22,6 +22,7 @@ export const ORDERS: Record<RunOrder, string> = {
   latest: "Latest",
   turns: "Most turns",
   tokens: "Most tokens",
+  dollars: "Highest cost",
   errors: "Most errors",
   duration: "Longest",
 };

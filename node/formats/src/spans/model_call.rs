@@ -7,10 +7,13 @@ use super::{
     span::Span,
     turn::{Key, Turn, key},
 };
-use crate::usage::{CallSpan, TokenUsage, UsageByModel};
+use crate::usage::{CallSpan, Tier, TokenUsage, UsageByModel};
 
 /// The attributes that name a span's model.
 pub(super) const MODELS: [&str; 3] = ["gen_ai.response.model", "gen_ai.request.model", "llm.model_name"];
+/// The attributes that name the tier which has served a call.
+const TIERS: [&str; 3] =
+    ["openai.response.service_tier", "gen_ai.openai.response.service_tier", "gen_ai.response.service_tier"];
 /// The operations and the kinds of span that are one call of a model.
 const CALLS: [&str; 6] = ["chat", "text_completion", "generate_content", "call_llm", "LLM", "completion"];
 /// Parts of the operations and the kinds whose tokens are no model's turn.
@@ -40,13 +43,14 @@ pub(super) fn of(span: &Span, turns: &[(u64, Turn)]) -> Option<(Key, CallSpan)> 
     // The spans of some files have no ids.
     let own_key = span.key().unwrap_or_else(|| key(&[&span.name, &span.start.to_string()]));
     let response = span.text(&[RESPONSE_ID, "ai.response.id"]);
+    let tokens = UsageByModel::from(tokens).or_model(&span.text(&MODELS)).or_model(&span.text(&["ai.model.id"]));
     let call = CallSpan {
         id: key(&[&span.trace_id.to_ascii_lowercase(), &own_key.to_string()]),
         name: key(&[&span.name]),
         response: (!response.is_empty()).then(|| key(&[&response])),
         start: span.start,
         end: span.end,
-        tokens: UsageByModel::from(tokens).or_model(&span.text(&MODELS)).or_model(&span.text(&["ai.model.id"])),
+        tokens: tokens.or_tier(&Tier::of_names([&*span.text(&TIERS)])),
         is_total: !kinds.is_empty() && !is_named_call,
     };
     Some((own_key, call))

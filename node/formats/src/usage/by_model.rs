@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use super::TokenUsage;
+use super::{Tier, TokenUsage};
 use crate::value::{list, string};
 
 /// The tokens of further models count only in the sum.
@@ -24,25 +24,43 @@ pub struct UsageByModel {
     /// The tokens of all models, also of those whose name is not known.
     #[serde(flatten)]
     pub sum: TokenUsage,
-    /// The part of each model whose name is known, by name. Absent if there is none.
+    /// The part of each model whose name is known, by name and tier. Absent if there is none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     models: Vec<ModelTokens>,
 }
 
-/// The tokens of one model.
+/// The tokens of one model in one tier.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ModelTokens {
-    /// Its name in the response, or else in the request.
+    /// Its name in the response, or else in the request. Empty if only the tier is known.
     pub model: String,
+    /// The tier that the provider has reported, such as `fast`, `priority` or `flex`. Absent for the standard one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tier: Option<String>,
     /// Its counts.
     #[serde(flatten)]
     pub tokens: TokenUsage,
 }
 
+impl ModelTokens {
+    fn served_by(&self) -> ServedBy<'_> {
+        ServedBy { model: Some(self.model.as_str()).filter(|name| !name.is_empty()), tier: self.tier.as_deref() }
+    }
+}
+
+/// What the price of some tokens depends on, besides their kind.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ServedBy<'a> {
+    /// `None` if the model's name is not known.
+    pub model: Option<&'a str>,
+    /// `None` for the standard tier.
+    pub tier: Option<&'a str>,
+}
+
 impl UsageByModel {
     /// The usage in a response, a message or an event of a stream.
     pub fn of_response(response: &Value) -> Option<Self> {
-        Some(Self::reports_in(response).find_map(Self::of_report)?.or_model(model_of(response)))
+        Some(Self::reports_in(response).find_map(Self::of_report)?.or_stated_in(response))
     }
 
     /// The objects of a response that may hold its counts, the most trusted first.
@@ -70,7 +88,7 @@ impl UsageByModel {
         }
         usage += &besides;
         usage.add_model(ADVISOR, advisor_in_details(report).unwrap_or_default());
-        (usage.total() > 0).then(|| usage.or_model(model_of(report)))
+        (usage.total() > 0).then(|| usage.or_stated_in(report))
     }
 
     /// Reads an object that has a report under the name of each model. `report_of` finds it in such a field.
@@ -86,15 +104,40 @@ impl UsageByModel {
 
     /// Gives the tokens without a model to `model`.
     #[must_use]
-    pub fn or_model(mut self, model: &str) -> Self {
-        self.assign(model, self.unnamed());
-        self
+    pub fn or_model(self, model: &str) -> Self {
+        self.filled_in(ServedBy { model: checked_name(model), tier: None })
+    }
+
+    /// Gives the tokens without a tier to the one that `response` names.
+    #[must_use]
+    pub fn or_tier_of(self, response: &Value) -> Self {
+        self.or_tier(&Tier::of(response))
+    }
+
+    pub(crate) fn or_tier(self, tier: &Tier) -> Self {
+        self.filled_in(ServedBy { model: None, tier: tier.name() })
+    }
+
+    /// Takes the model and the tier that a response or a report names, for the tokens that lack them.
+    pub(super) fn or_stated_in(self, object: &Value) -> Self {
+        self.or_model(model_of(object)).or_tier_of(object)
+    }
+
+    pub(super) fn filled_in(self, default: ServedBy<'_>) -> Self {
+        if default == ServedBy::default() {
+            return self;
+        }
+        let mut filled = Self::from(self.sum);
+        for (ServedBy { model, tier }, tokens) in self.parts() {
+            filled.assign(ServedBy { model: model.or(default.model), tier: tier.or(default.tier) }, tokens);
+        }
+        filled
     }
 
     /// Adds tokens of `model`, which is empty if it is not known.
     pub fn add_model(&mut self, model: &str, tokens: TokenUsage) {
         self.sum += tokens;
-        self.assign(model, tokens);
+        self.assign(ServedBy { model: checked_name(model), tier: None }, tokens);
     }
 
     /// Input and output together.
@@ -102,10 +145,10 @@ impl UsageByModel {
         self.sum.total()
     }
 
-    /// The tokens of each model that has any, and under `None` those whose model is not known.
-    pub fn parts(&self) -> impl Iterator<Item = (Option<&str>, TokenUsage)> {
-        let named = self.models.iter().map(|part| (Some(part.model.as_str()), part.tokens));
-        named.chain([(None, self.unnamed())]).filter(|(_, tokens)| tokens.total() > 0)
+    /// The tokens of each model and tier that has any. Those of which neither is known come last.
+    pub fn parts(&self) -> impl Iterator<Item = (ServedBy<'_>, TokenUsage)> {
+        let named = self.models.iter().map(|part| (part.served_by(), part.tokens));
+        named.chain([(ServedBy::default(), self.unnamed())]).filter(|(_, tokens)| tokens.total() > 0)
     }
 
     fn unnamed(&self) -> TokenUsage {
@@ -114,17 +157,21 @@ impl UsageByModel {
         rest
     }
 
-    /// Notes the model of tokens that are in the sum.
-    fn assign(&mut self, model: &str, tokens: TokenUsage) {
-        if tokens.total() == 0 || !is_model_name(model) {
+    /// Notes the model and the tier of tokens that are in the sum.
+    fn assign(&mut self, served_by: ServedBy<'_>, tokens: TokenUsage) {
+        // A gateway's names come over HTTP, and have not been checked.
+        let served_by =
+            ServedBy { model: served_by.model.and_then(checked_name), tier: served_by.tier.and_then(checked_name) };
+        if tokens.total() == 0 || served_by == ServedBy::default() {
             return;
         }
-        match self.models.binary_search_by(|part| part.model.as_str().cmp(model)) {
+        match self.models.binary_search_by(|part| part.served_by().cmp(&served_by)) {
             Ok(at) => self.models[at].tokens += tokens,
             Err(at) if self.models.len() < MAX_MODELS => {
+                let model = served_by.model.unwrap_or_default().to_owned();
                 // Most have one model, and thousands are kept in memory.
                 self.models.reserve_exact(1);
-                self.models.insert(at, ModelTokens { model: model.to_owned(), tokens });
+                self.models.insert(at, ModelTokens { model, tier: served_by.tier.map(String::from), tokens });
             }
             Err(_) => {}
         }
@@ -140,7 +187,7 @@ impl From<TokenUsage> for UsageByModel {
 impl AddAssign<&Self> for UsageByModel {
     fn add_assign(&mut self, other: &Self) {
         self.sum += other.sum;
-        other.models.iter().for_each(|part| self.assign(&part.model, part.tokens));
+        other.models.iter().for_each(|part| self.assign(part.served_by(), part.tokens));
     }
 }
 
@@ -148,6 +195,10 @@ impl AddAssign<&Self> for UsageByModel {
 fn is_model_name(name: &str) -> bool {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.:/@+%[]".contains(&byte);
     (1..=MAX_NAME_BYTES).contains(&name.len()) && name.bytes().all(is_plain)
+}
+
+fn checked_name(model: &str) -> Option<&str> {
+    is_model_name(model).then_some(model)
 }
 
 /// Empty if the object names none.

@@ -161,7 +161,7 @@ const TOTALS: [&str; 4] = ["/total_tokens", "/totalTokens", "/totalTokenCount", 
 const TOTAL_OF_ALL_UNITS: &str = "/total";
 
 // These names mean the same in every convention.
-const CACHE_WRITES: [&str; 19] = [
+const CACHE_WRITES: [&str; 21] = [
     "/cache_creation_input_tokens",
     "/cache_write_tokens",
     "/cache_write_input_tokens",
@@ -171,6 +171,8 @@ const CACHE_WRITES: [&str; 19] = [
     "/input_tokens_details/cache_write_tokens",
     "/input_tokens_details/0/cache_write_tokens",
     "/input_token_details/cache_creation",
+    "/input_token_details/priority_cache_creation",
+    "/input_token_details/flex_cache_creation",
     "/input_token_details/ephemeral_5m_input_tokens",
     "/input_tokens_cache_write",
     "/input_cache_creation",
@@ -228,6 +230,8 @@ const CONVENTIONS: &[Convention] = &[
             "/input_tokens_details/cached_tokens",
             "/input_tokens_details/0/cached_tokens",
             "/input_token_details/cache_read",
+            "/input_token_details/priority_cache_read",
+            "/input_token_details/flex_cache_read",
             "/cached_input_tokens",
             "/cache_read_tokens",
             "/input_tokens_cache_read",

@@ -123,8 +123,8 @@ fn pass_down(mut tokens: UsageByModel, inner: &[u64], spans: &mut BTreeMap<u64, 
     }
     calls.sort_by_key(|(_, call)| call.start);
     for (key, call) in calls.into_iter().rev() {
-        let model = call.tokens.parts().find_map(|(model, _)| model).unwrap_or_default();
-        let tokens = std::mem::take(&mut tokens).or_model(model);
+        let served_by = call.tokens.parts().next().map(|(served_by, _)| served_by).unwrap_or_default();
+        let tokens = std::mem::take(&mut tokens).filled_in(served_by);
         spans.insert(key, CallSpan { tokens, ..call });
     }
 }

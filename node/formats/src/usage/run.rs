@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::{UsageByModel, by_model::model_of};
+use super::UsageByModel;
 use crate::{timestamp::epoch_ms, value::string};
 
 /// Further calls are only added up.
@@ -103,7 +103,9 @@ impl RunUsage {
             let after_step = steps.try_into().unwrap_or(u32::MAX);
             // Some servers give every response the same id, but the calls of a run differ in their input.
             let id = (!id.is_empty()).then(|| call_id(&format!("{id} {}", tokens.sum.input_tokens)));
-            let tokens = tokens.or_model(model_of(message)).or_model(model_of(&message["response_metadata"]));
+            let tokens = tokens.or_stated_in(message).or_stated_in(&message["response_metadata"]);
+            // LangChain's counts for Anthropic leave out the speed, which the provider's own have.
+            let tokens = tokens.or_tier_of(&message["response_metadata"]["usage"]);
             return self.add(ModelCall { id, after_step, began_ms: self.latest_ms(), tokens, ..ModelCall::default() });
         }
     }
@@ -148,5 +150,5 @@ impl RunUsage {
 
 fn usage_of(response: &Value) -> Option<UsageByModel> {
     let elsewhere = || REPORTS.iter().find_map(|name| UsageByModel::of_report(&response[name]));
-    Some(UsageByModel::of_response(response).or_else(elsewhere)?.or_model(model_of(response)))
+    Some(UsageByModel::of_response(response).or_else(elsewhere)?.or_stated_in(response))
 }

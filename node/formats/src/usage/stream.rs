@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value};
 
-use super::{UsageByModel, by_model::model_of};
+use super::{Tier, UsageByModel, by_model::model_of};
 
 /// The fields under which a stream's events hold a response. Groq has one of its own.
 const WRAPPERS: [&str; 4] = ["message", "response", "interaction", "x_groq"];
@@ -16,6 +16,8 @@ const MAX_DEPTH: u8 = 3;
 pub struct UsageReader {
     report: Value,
     model: String,
+    /// The latest that was stated, because a stream may begin with the tier that was only asked for.
+    tier: Tier,
     usage: Option<UsageByModel>,
 }
 
@@ -29,6 +31,10 @@ impl UsageReader {
         for response in WRAPPERS.iter().filter_map(|name| event.get(name)).chain([event]) {
             if self.model.is_empty() {
                 model_of(response).clone_into(&mut self.model);
+            }
+            match Tier::of(response) {
+                Tier::Unstated => {}
+                stated => self.tier = stated,
             }
             UsageByModel::reports_in(response).for_each(|report| self.add(report));
         }
@@ -47,7 +53,7 @@ impl UsageReader {
         if is_all_cached {
             self.report["input_tokens"] = 0.into();
         }
-        self.usage = UsageByModel::of_report(&self.report).map(|usage| usage.or_model(&self.model));
+        self.usage = UsageByModel::of_report(&self.report).map(|usage| usage.or_model(&self.model).or_tier(&self.tier));
     }
 }
 

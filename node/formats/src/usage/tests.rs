@@ -76,5 +76,5 @@ fn a_sum_keeps_a_bounded_number_of_plain_names_and_all_tokens() {
     usage.add_model("a \"name\"\n", TokenUsage::reported(1, 0, 0));
     (0..100).for_each(|number| usage.add_model(&format!("model-{number}"), TokenUsage::reported(1, 0, 0)));
     assert_eq!(usage.parts().count(), 33);
-    assert_eq!(usage.parts().last(), Some((None, TokenUsage::reported(69, 0, 0))));
+    assert_eq!(usage.parts().last(), Some((ServedBy::default(), TokenUsage::reported(69, 0, 0))));
 }

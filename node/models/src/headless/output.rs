@@ -49,6 +49,7 @@ fn error(event: &Value) -> Option<String> {
 /// Claude Code and Gemini CLI list each model that they have called. Codex has only a sum.
 fn usage(event: &Value) -> Option<UsageByModel> {
     UsageByModel::of_models(&event["modelUsage"], |model| model)
+        .map(|usage| usage.or_tier_of(&event["usage"]))
         .or_else(|| UsageByModel::of_models(&event["stats"]["models"], |model| &model["tokens"]))
         .or_else(|| UsageByModel::of_response(event))
 }

@@ -2,7 +2,7 @@
 
 use super::overview::{MAX_TREND_ROWS, step_start};
 use crate::{
-    api::{AgentStats, CostTotals},
+    api::{AgentStats, CostTotals, dollar_text},
     cli::words::{count, indent, table, with_lines},
 };
 
@@ -10,28 +10,57 @@ use crate::{
 const MAX_TRENDS: usize = 3;
 const COLUMNS: [&str; 6] = ["runs", "turns", "tool calls", "seconds", "tokens", "of them cached"];
 
-pub(super) fn sections(agents: &[AgentStats], period: &str) -> Vec<String> {
-    let agents: Vec<_> = agents.iter().filter(|agent| agent.totals.runs > 0).collect();
+/// Their cost is shown if the site `has_prices`.
+pub(super) fn sections(agents: &[AgentStats], has_prices: bool, period: &str) -> Vec<String> {
+    let agents: Vec<_> = agents.iter().filter(|agent| agent.totals.runs + agent.unanswered_runs > 0).collect();
     if agents.is_empty() {
         return Vec::new();
     }
     let mut rows = vec![header("agent", "writer's tokens")];
+    if has_prices {
+        rows[0].push("cost".to_owned());
+    }
     if agents.iter().any(|agent| !agent.tools.is_empty()) {
         rows[0].push("tools".to_owned());
     }
     for agent in &agents {
-        let writer_tokens = format!("{:.0}", agent.writer_tokens / agent.totals.runs as f64);
-        let mut cells = row(agent.name.clone(), &agent.totals, writer_tokens);
+        let mut cells = row(agent.name.clone(), &agent.totals, format!("{:.0}", agent.writer_tokens_per_run));
+        if has_prices {
+            cells.push(mean_cost(agent));
+        }
         cells.push(agent.tools.clone());
         rows.push(cells);
     }
-    let has_estimates = agents.iter().any(|agent| agent.totals.tokens.estimated);
-    let text = with_lines(table(rows), has_estimates.then(|| "~ includes estimates".to_owned()));
+    let text = with_lines(table(rows), notes(&agents));
     let mut sections = vec![format!("an average run (this site, {period}):\n{}", indent(&text, "  "))];
     for agent in agents.iter().filter(|agent| agent.trend.len() > 1).take(MAX_TRENDS) {
         sections.push(format!("an average run of {} over time:\n{}", agent.name, indent(&trend_table(agent), "  ")));
     }
     sections
+}
+
+fn mean_cost(AgentStats { totals, dollars, .. }: &AgentStats) -> String {
+    match dollars {
+        _ if totals.runs == 0 => "-".into(),
+        Some(dollars) if totals.tokens.estimated => format!("~{}", dollar_text(dollars / totals.runs as f64)),
+        Some(dollars) => dollar_text(dollars / totals.runs as f64),
+        None => "no price".into(),
+    }
+}
+
+fn notes(agents: &[&AgentStats]) -> Vec<String> {
+    let mut notes = Vec::new();
+    if agents.iter().any(|agent| agent.totals.tokens.estimated) {
+        notes.push("~ includes estimates".to_owned());
+    }
+    if agents.iter().any(|agent| agent.control.is_some()) {
+        notes.push("The writer's tokens are for each run outside the control group.".to_owned());
+    }
+    let unanswered = agents.iter().map(|agent| agent.unanswered_runs).sum();
+    if unanswered > 0 {
+        notes.push(format!("Left out: {} whose last call the provider did not answer.", count(unanswered, "run")));
+    }
+    notes
 }
 
 fn trend_table(agent: &AgentStats) -> String {

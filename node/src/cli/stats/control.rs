@@ -43,7 +43,7 @@ fn figures(comparison: &ControlComparison) -> String {
     if let Some(cost) = cost.as_ref().filter(|cost| cost.tokens.with_lessons.is_some()) {
         rows.extend(cost_rows(cost));
     }
-    let outcomes = success.compared_with + success.compared_without;
+    let outcomes = with_lessons.graded + without_lessons.graded;
     rows.extend([
         measure_row("repeated errors each", repeated_errors, 1.0, 2),
         measure_row("steps each", steps, 1.0, 1),

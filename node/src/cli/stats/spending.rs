@@ -1,8 +1,9 @@
 //! Each model's tokens, and the money, in `folklore stats`.
 
 use crate::{
-    api::{ModelSpending, Money, Saving, Stats, dollar_text, signed_dollar_text},
+    api::{ModelSpending, Money, Saving, Stats, dollar_text, missing_prices_text, signed_dollar_text},
     cli::words::{count, indent, table, with_lines},
+    config::settings::priced_name,
 };
 
 const PRICES_HINT: &str = "To see money, give each model `input` and `output` under [prices.\"MODEL\"] in the home's \
@@ -23,10 +24,10 @@ fn models_text(stats: &Stats) -> String {
     let has_prices = stats.money.is_some();
     let header = ["model", "used by", "input", "of it cached", "cache writes", "output"];
     let mut rows = vec![header.into_iter().chain(has_prices.then_some("cost")).map(String::from).collect()];
-    for ModelSpending { model, role, tokens, dollars } in &stats.models {
+    for ModelSpending { model, tier, role, tokens, dollars, .. } in &stats.models {
         let about = if tokens.estimated { "~" } else { "" };
         let mut row = vec![
-            model.clone(),
+            priced_name(model, tier.as_deref()),
             role.as_str().to_owned(),
             format!("{about}{}", tokens.input_tokens),
             tokens.cached_input_tokens.to_string(),
@@ -48,11 +49,14 @@ fn money_text(money: &Money, stats: &Stats) -> String {
         match &money.saved {
             Some(saving) => saving_row(saving),
             None if stats.control.is_none() => vec!["-".into(), "saved: only a control group can tell".into()],
-            None => vec!["-".into(), "saved: each group needs 30 conversations, and each model a price".into()],
+            None => vec!["-".into(), "saved: each group needs 30 conversations, and each model its prices".into()],
         },
     ];
-    let unpriced = format!("Without a price, and so in none of these sums: {}.", money.unpriced.join(", "));
-    with_lines(table(rows), (!money.unpriced.is_empty()).then_some(unpriced))
+    if money.unpriced.is_empty() {
+        return table(rows);
+    }
+    let unpriced = format!("Without all their prices, and so in none of these sums: {}.", money.unpriced.join(", "));
+    with_lines(table(rows), [unpriced, missing_prices_text(&money.missing_prices)])
 }
 
 fn saving_row(Saving { dollars, conversations }: &Saving) -> Vec<String> {

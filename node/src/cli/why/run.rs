@@ -3,7 +3,7 @@
 use folklore_protocol::Outcome;
 
 use crate::{
-    api::{JobState, JobView, RunCost, RunReport},
+    api::{JobState, JobView, RunCost, RunPrice, RunReport, dollar_text, missing_prices_text},
     backtest::wording::grouped,
     cli::words::{bank_label, count, indent, short_hash, with_lines},
 };
@@ -27,7 +27,7 @@ pub(super) fn head(run: &RunReport, project: Option<&str>) -> String {
         Some(Outcome::Unknown) => "Outcome: none was reported".to_owned(),
         Some(outcome) => format!("Outcome: {outcome}"),
     });
-    lines.extend(run.cost.as_ref().map(cost));
+    lines.extend(cost(run));
     lines.push(match &run.bank {
         Some(bank) => format!("Its lessons go to {}.", bank_label(bank)),
         None => "Its lessons stay on this machine. To share later ones, run 'folklore fleet init', or start the \
@@ -39,8 +39,28 @@ pub(super) fn head(run: &RunReport, project: Option<&str>) -> String {
     with_lines(format!("Run {}{place}: {steps}{last}", run.name), lines)
 }
 
+/// The lines about a run's calls of its model, and their price.
+pub(super) fn cost(run: &RunReport) -> Vec<String> {
+    let Some(cost) = &run.cost else { return Vec::new() };
+    let mut lines = Vec::new();
+    if cost.unanswered {
+        lines.push("The provider did not answer its last call, so it is in no average and no comparison.".to_owned());
+    }
+    if cost.turns == 0 && cost.tokens.total() == 0 {
+        return lines;
+    }
+    lines.push(turns_and_tokens(cost));
+    let about = if cost.tokens.sum.estimated { "about " } else { "" };
+    match &run.price {
+        Some(RunPrice { dollars: Some(dollars), .. }) => lines.push(format!("Price: {about}{}", dollar_text(*dollars))),
+        Some(price) => lines.push(format!("Price: not known. {}", missing_prices_text(&price.missing_prices))),
+        None => {}
+    }
+    lines
+}
+
 /// As in "Cost: 2 turns in 1.4 s; 80,711 tokens read (39,936 from the cache) and 717 written; 5 tool calls; 1 error".
-pub(super) fn cost(cost: &RunCost) -> String {
+fn turns_and_tokens(cost: &RunCost) -> String {
     let tokens = &cost.tokens.sum;
     let turns = count(cost.turns.into(), "turn");
     let seconds = cost.duration_ms as f64 / 1e3;

@@ -9,7 +9,8 @@ use crate::config::{declare::section, kind::Kind};
 
 section! {
     /// [What a model costs](../guides/control-group.md#money), in US dollars for a million tokens. `NAME` is the
-    /// model's name as `folklore stats` lists it, in quotes, and may leave out a date at its end.
+    /// model's name as `folklore stats` lists it, in quotes, and may leave out the model's date. A tier has its own prices, as
+    /// in `"gpt-6 (flex)"`. No price is derived from another, except that a cache is free if `input` is.
     #[derive(Deserialize)]
     #[serde(default)]
     pub(crate) struct PriceSettings {
@@ -19,32 +20,28 @@ section! {
         /// Output, with reasoning. It is required.
         #[setting(kind = Kind::Price)]
         output: Option<f64>,
-        /// Input from the provider's cache. The default is a tenth of `input`.
+        /// Input from the provider's cache.
         #[setting(kind = Kind::Price)]
         cache_read: Option<f64>,
-        /// Input that is written to that cache. The default is 1.25 times `input`.
+        /// Input that is written to that cache.
         #[setting(kind = Kind::Price)]
         cache_write: Option<f64>,
-        /// Input that is written to it for an hour or longer. The default is twice `input`.
+        /// Input that is written to it for an hour or longer.
         #[setting(kind = Kind::Price)]
         cache_write_long: Option<f64>,
     }
 }
 
-/// What each kind of token costs.
-#[derive(Debug, Clone, Copy, PartialEq)]
-pub(crate) struct Price {
-    pub input: f64,
-    pub cache_read: f64,
-    pub cache_write: f64,
-    pub cache_write_long: f64,
-    pub output: f64,
-}
+/// The keys of a model's prices, which are the kinds of token that are billed apart.
+pub(crate) const TOKEN_KINDS: [&str; 5] = ["input", "cache_read", "cache_write", "cache_write_long", "output"];
 
-impl Price {
-    /// In relation to plain input, as Anthropic and OpenAI bill their main models.
-    pub const USUAL_RATIOS: Self =
-        Self { input: 1.0, cache_read: 0.1, cache_write: 1.25, cache_write_long: 2.0, output: 5.0 };
+/// The prices under one name in the settings.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct PriceTable {
+    /// As the settings spell it.
+    pub name: String,
+    /// For each of [`TOKEN_KINDS`].
+    pub prices: [Option<f64>; TOKEN_KINDS.len()],
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -55,43 +52,49 @@ pub(crate) enum PriceError {
     Repeated,
 }
 
-/// Dollars for a million tokens, by model.
+/// Dollars for a million tokens, by model and tier.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Prices(BTreeMap<String, Price>);
+pub(crate) struct Prices(BTreeMap<String, PriceTable>);
 
 impl Prices {
     pub fn checked(settings: BTreeMap<String, PriceSettings>) -> Result<Self, PriceError> {
-        let mut prices = BTreeMap::new();
-        for (model, given) in settings {
-            let (input, output) = given.input.zip(given.output).ok_or(PriceError::Incomplete)?;
-            let usual = Price::USUAL_RATIOS;
-            let price = Price {
-                input,
-                cache_read: given.cache_read.unwrap_or(usual.cache_read * input),
-                cache_write: given.cache_write.unwrap_or(usual.cache_write * input),
-                cache_write_long: given.cache_write_long.unwrap_or(usual.cache_write_long * input),
-                output,
-            };
-            if prices.insert(key_of(&model), price).is_some() {
+        let mut tables = BTreeMap::new();
+        for (name, PriceSettings { input, output, cache_read, cache_write, cache_write_long }) in settings {
+            if input.is_none() || output.is_none() {
+                return Err(PriceError::Incomplete);
+            }
+            // A local model reports cached tokens too.
+            let free = input.filter(|price| *price == 0.0);
+            let prices = [input, cache_read.or(free), cache_write.or(free), cache_write_long.or(free), output];
+            if tables.insert(key_of(&name), PriceTable { name, prices }).is_some() {
                 return Err(PriceError::Repeated);
             }
         }
-        Ok(Self(prices))
+        Ok(Self(tables))
     }
 
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// A snapshot has the price of its model. Any other ending, such as `-mini`, is another model.
-    pub fn of(&self, model: &str) -> Option<Price> {
+    /// A snapshot has the prices of its model. Any other ending, such as `-mini`, is another model.
+    pub fn of(&self, model: &str, tier: Option<&str>) -> Option<&PriceTable> {
         static DATE: LazyLock<Regex> =
             LazyLock::new(|| Regex::new("_20[0-9]{2}_?[0-9]{2}_?[0-9]{2}$").expect("the pattern is valid"));
         if self.is_empty() {
             return None;
         }
+        let table_of = |model: &str| self.0.get(&key_of(&priced_name(model, tier)));
         let key = key_of(model);
-        self.0.get(&key).or_else(|| self.0.get(&key[..DATE.find(&key)?.start()])).copied()
+        table_of(&key).or_else(|| table_of(&key[..DATE.find(&key)?.start()]))
+    }
+}
+
+/// The name under which the settings have the prices of a model in a tier, and under which reports list it.
+pub(crate) fn priced_name(model: &str, tier: Option<&str>) -> String {
+    match tier {
+        Some(tier) => format!("{model} ({tier})"),
+        None => model.to_owned(),
     }
 }
 

@@ -48,11 +48,17 @@ impl Receipts {
     pub(crate) fn save_receipt(&self, scope: &Event, keys: &[u64], mut receipt: Receipt) -> ApiResult<()> {
         let sent = receipt.sent_bytes.take().map(|bytes| (event_of(scope, &receipt).origin, bytes));
         if let Some(reply) = receipt.reply.take() {
+            let is_missing = reply == ModelReply::Missing;
             logged("record a model's reply", self.record_reply(scope, &receipt, reply));
+            if is_missing {
+                logged("record an unanswered call", self.record_calls(scope, &receipt, vec![LogEntry::Unanswered]));
+            }
         }
         let turns = std::mem::take(&mut receipt.turns);
         if !turns.is_empty() {
-            logged("record a model's usage", self.record_turns(scope, &receipt, &turns));
+            let entries =
+                turns.into_iter().take(MAX_CALLS).map(|ReportedTurn { id, turn }| LogEntry::Turn { id, turn });
+            logged("record a model's usage", self.record_calls(scope, &receipt, entries.collect()));
         }
         receipt.after = None;
         let Receipt { session, branch, subagent, project, model: (provider, model), calls, .. } = &mut receipt;
@@ -161,15 +167,18 @@ impl Receipts {
     }
 
     /// A stream may report its tokens after the reply that has ended the run, which stays ended.
-    fn record_turns(&self, scope: &Event, receipt: &Receipt, turns: &[ReportedTurn]) -> ApiResult<()> {
+    fn record_calls(&self, scope: &Event, receipt: &Receipt, entries: Vec<LogEntry>) -> ApiResult<()> {
         let id = self.as_recorded(event_of(scope, receipt)).origin.run_id();
         let has_ended = self.run_log.with(&id, |file| {
             if !file.exists() {
                 return Ok(false);
             }
-            let entries =
-                turns.iter().take(MAX_CALLS).cloned().map(|ReportedTurn { id, turn }| LogEntry::Turn { id, turn });
-            file.append_without_reopening(entries.collect())?;
+            let overtaken = receipt.after.map(|chain| file.session().overtaken(receipt.subagent.as_deref(), chain));
+            // Another gateway has meanwhile answered the request again.
+            if matches!(entries[..], [LogEntry::Unanswered]) && overtaken == Some(Overtaken::ByOwnTurns) {
+                return Ok(false);
+            }
+            file.append_without_reopening(entries)?;
             if file.is_ended() {
                 self.counters.index_ended(&id, file.session());
             }

@@ -254,6 +254,8 @@ pub(crate) enum LogEntry {
         id: u64,
         turn: ModelTurn,
     },
+    /// The provider has not answered a call of the model.
+    Unanswered,
     /// A call of the model that is reported apart from its steps, and so knows its own place among them.
     TracedTurn {
         id: u64,
@@ -506,6 +508,7 @@ impl Session {
             LogEntry::Work { tag } => self.work.push(tag),
             LogEntry::OutageReported => self.outage_reported = true,
             LogEntry::Turn { id, turn } => self.meter.add_turn(id, ModelTurn { after_step: self.steps, ..turn }),
+            LogEntry::Unanswered => self.meter.add_unanswered_call(),
             LogEntry::TracedTurn { id, turn } => self.meter.add_turn(id, turn),
             LogEntry::Added { bytes } => self.meter.add_text(subagent, bytes),
             LogEntry::Failed { causes } => self.meter.add_error(causes),

@@ -197,7 +197,7 @@ impl Committer {
                 Err(error) if error.code == ErrorCode::NotFound => return Ok(()),
                 confirmed => confirmed?,
             }
-            self.record(source, vec![(counted(source, id), 1), (ledger::supports(&source.id()), 1)])?;
+            self.record(source, vec![(counted(source, id), 1)])?;
         }
         Ok(self.ingest.sources().link(&source.bank, id, &input.ids(), Relation::Confirmed)?)
     }

@@ -408,6 +408,8 @@ impl Evidence {
 
     fn is_stored(&self, run: &EvidenceEntry) -> bool {
         match &run.id {
+            // A dry run stores nothing, and shows what the import would read.
+            _ if matches!(run.location, entry::Location::Memory(..)) => true,
             SourceId::Run(key) => self.ingest.store().run_outcome(key).is_some(),
             SourceId::Conversation(_) => true,
         }

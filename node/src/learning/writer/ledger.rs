@@ -105,11 +105,6 @@ pub(super) fn verified(own: &LessonId) -> Key {
     key(&format!("verified {own}"))
 }
 
-/// Set once a run counts in the support of a rule.
-pub(super) fn supports(source: &SourceId) -> Key {
-    key(&format!("supports {source}"))
-}
-
 /// Set once the remaining runs of a rule that was erased with another run are queued.
 pub(super) fn relearned(lesson: &LessonId) -> Key {
     key(&format!("relearned {lesson}"))

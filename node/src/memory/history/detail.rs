@@ -30,6 +30,7 @@ impl History {
     ) -> ApiResult<RunDetail> {
         let mut detail = self.find_detail(conversations, request, may_read_conversations)?;
         self.name_agent(&mut detail.run);
+        detail.price = detail.cost.as_ref().and_then(|cost| self.finder.ingest.usage().price_of(cost));
         Ok(detail)
     }
 
@@ -209,6 +210,7 @@ fn page(summary: RunSummary, run: &Run, offset: usize) -> RunDetail {
         examples: Vec::new(),
         comparison: None,
         cost: None,
+        price: None,
         turns: Vec::new(),
     }
 }

@@ -38,6 +38,14 @@ enum FleetRun {
 
 impl History {
     pub fn why(&self, conversations: &Conversations, request: &api::WhyRequest) -> ApiResult<api::WhyResponse> {
+        let mut response = self.find_report(conversations, request)?;
+        if let Some(run) = &mut response.run {
+            run.price = run.cost.as_ref().and_then(|cost| self.finder.ingest.usage().price_of(cost));
+        }
+        Ok(response)
+    }
+
+    fn find_report(&self, conversations: &Conversations, request: &api::WhyRequest) -> ApiResult<api::WhyResponse> {
         let mut response = api::WhyResponse::default();
         let mut id = None;
         if let Some(name) = &request.conversation {
@@ -255,6 +263,7 @@ impl History {
             left_out: left_out.into_iter().map(|reason| reason.explanation().to_owned()).collect(),
             teach: None,
             cost: None,
+            price: None,
             summary,
         })
     }

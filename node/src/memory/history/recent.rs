@@ -49,7 +49,8 @@ impl History {
             self.open_runs(conversations, only, needs_costs(request))?
         };
         let mut response = api::RecentRuns { projects: latest_projects(&all), ..Default::default() };
-        sort(&mut all, request.order);
+        let usage = self.finder.ingest.usage();
+        sort(&mut all, request.order, usage);
         let mut matches: Vec<(usize, &Listed)> = all.iter().enumerate().collect();
         matches.retain(|(_, run)| run.passes(request, readable));
         if let Some(agent) = &request.agent {
@@ -75,6 +76,7 @@ impl History {
                 response.scores.insert(summary.id.clone(), score);
             }
             if let Some(cost) = self.listed_cost(run) {
+                response.prices.extend(usage.price_of(&cost).map(|price| (summary.id.clone(), price)));
                 response.costs.insert(summary.id.clone(), cost);
             }
             response.runs.push(summary);

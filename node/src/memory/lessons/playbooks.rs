@@ -14,7 +14,7 @@ use crate::{
     learning::{ingest::WaitingLesson, writer::PLACE_CHARS},
     memory::agents::{Agent, ProjectAgents},
     privacy::sanitize::redacted,
-    recall::{Candidate, compact, results::may_be_persons_word, rules::PLAYBOOK_TAG},
+    recall::{Candidate, results::may_be_persons_word, rules::PLAYBOOK_TAG},
     scope::{PLACED_TAG, Place},
     scripts::routine::{call_name, is_routine},
 };
@@ -71,16 +71,18 @@ impl PlaybookReader<'_> {
 
     fn playbook(&self, agent: Agent, stored: &[Lesson], waiting: &[&WaitingLesson]) -> ApiResult<api::Playbook> {
         let Agent { name, next } = agent;
+        let mut bytes = 0;
         let given = self.given(&next, |advisor| {
             advisor.audience.gets_playbook = true;
-            advisor.playbook("")
+            let advice = advisor.playbook("")?;
+            bytes = advice.fixed.followed_by(advice.text.as_deref()).map_or(0, |text| text.len());
+            Some(advice)
         })?;
         let is_agents = |tags: &[String]| may_be_same(&next.work, tags);
         let own = Vec::from_iter(stored.iter().filter(|it| is_agents(&it.tags)));
-        let size: usize = given.iter().map(|it| compact::size(it.lesson.fields())).sum();
         Ok(api::Playbook {
             sections: given.iter().map(|it| self.section(it)).collect(),
-            tokens: size.div_ceil(CHARS_PER_TOKEN),
+            tokens: bytes.div_ceil(CHARS_PER_TOKEN),
             room: self.room(&Place::Agent, own.iter().copied()),
             left_out: left_out(own.iter().copied(), &given),
             waiting: waiting.iter().filter(|it| is_agents(&it.fields.tags)).map(|it| waiting_lines(it)).collect(),

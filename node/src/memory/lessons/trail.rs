@@ -2,6 +2,7 @@
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
+use folklore_fixes::tags::Tags;
 use folklore_protocol::{
     AuthorId, BankId, Claim, Evidence, Lesson, LessonId, Outcome,
     results::{Evaluation, Finding, LessonResults},
@@ -17,8 +18,13 @@ use crate::{
         authorship::Writer,
         reliance::{self, LessonRecord},
         results::{FROM_CONVERSATION, FROM_CORRECTION, FROM_PAST_CASES, wording},
+        rules::PLAYBOOK_TAG,
     },
+    scope::PLACED_TAG,
+    scripts::routine::is_routine,
 };
+
+const WHICH_RUNS: &str = "on its subject, once their agent has reported outcomes";
 
 /// Finds the runs behind a lesson. Only a caller that may read conversations has one.
 pub(crate) type RunLookup<'a> = &'a dyn Fn(&LessonId) -> ApiResult<Vec<api::RunSummary>>;
@@ -41,7 +47,9 @@ impl Lessons {
     ) -> ApiResult<api::LessonTrail> {
         let names = SiteNames::new(&self.banks, bank);
         let evaluation = self.ingest.library().read_results(&bank.id, |mut view| view.evaluation(id))?;
-        let trial = self.trial(bank, id, &evaluation)?;
+        let lesson = self.banks.catalogue.lesson(id)?;
+        let is_part = lesson.as_ref().is_some_and(|lesson| self.is_given_whatever_the_task(bank, lesson));
+        let trial = self.trial(bank, id, &evaluation, is_part)?;
         let stopped = self.ingest.library().is_stopped(&bank.id, id, Recipients::ThisNode);
         let sites = self.sites(&bank.id, id)?;
         let mut notes = self.caveats(bank, &sites);
@@ -55,7 +63,9 @@ impl Lessons {
         let is_current = self.banks.catalogue.standing(id, Some(&bank.id)).is_some_and(|(.., it)| !it.withdrawn);
         notes.extend(self.ingest.library().regressions(&bank.id).get(id).map(|it| it.warning(id)));
         notes.extend(self.review.exception_notes(&bank.id, id));
-        let lesson = self.banks.catalogue.lesson(id)?;
+        let given = self.ingest.usage().times_given(id);
+        let own_uses = sites.iter().find(|site| site.member == self.banks.me).map_or(0, |site| site.results.uses());
+        notes.extend(given_note(given, own_uses, is_part));
         let record = match &lesson {
             Some(lesson) => self.record(&bank.id, lesson).map(LessonRecord::advice),
             None => reliance::record(&evaluation),
@@ -72,6 +82,7 @@ impl Lessons {
             record,
             remedy: if is_current { remedy(bank, id, evaluation.finding, &trial, &sites) } else { None },
             trial,
+            given,
             total_sites: sites.len(),
             sites: sites.iter().take(MAX_TRAIL_SITES).map(|site| describe(site, &names)).collect(),
             notes,
@@ -105,14 +116,30 @@ impl Lessons {
         Ok(sites)
     }
 
-    fn trial(&self, bank: &BankInfo, id: &LessonId, evaluation: &Evaluation) -> ApiResult<api::TrialStatus> {
+    /// Whether a lesson comes as a [part of a playbook](crate::recall::Selection::unrelated), for which no grade counts.
+    fn is_given_whatever_the_task(&self, bank: &BankInfo, lesson: &Lesson) -> bool {
+        let library = self.ingest.library();
+        let is_given_whole = library.has_playbooks && library.is_fleet_bank(&bank.id);
+        is_routine(lesson) || lesson.tags.has(PLACED_TAG) || (lesson.tags.has(PLAYBOOK_TAG) && is_given_whole)
+    }
+
+    fn trial(
+        &self,
+        bank: &BankInfo,
+        id: &LessonId,
+        evaluation: &Evaluation,
+        is_part: bool,
+    ) -> ApiResult<api::TrialStatus> {
         let library = self.ingest.library();
         let on = library.decisions(bank)?.trials.is_on;
-        let exempt = !library.may_withhold(&bank.id, id, Recipients::ThisNode);
+        let exempt = is_part || !library.may_withhold(&bank.id, id, Recipients::ThisNode);
         let is_withdrawn = self.banks.catalogue.standing(id, Some(&bank.id)).is_none_or(|(.., it)| it.withdrawn);
         let switch = if on { "Trials are on" } else { "Trials are off" };
         let (withheld_share, summary) = if is_withdrawn {
             (0.0, format!("{switch}. The lesson is withdrawn, and takes no part in any."))
+        } else if is_part {
+            let reason = "because it is part of a playbook. Only a control group measures those";
+            (0.0, format!("{switch}. It is never withheld, {reason}."))
         } else if exempt {
             (
                 0.0,
@@ -128,7 +155,7 @@ impl Lessons {
             (0.0, format!("{switch}, but this node takes no part in them."))
         } else {
             let share = evaluation.withheld_share();
-            (share, format!("{switch}. It is now withheld from {:.0}% of graded runs.", 100.0 * share))
+            (share, format!("{switch}. It is now withheld from {:.0}% of graded runs {WHICH_RUNS}.", 100.0 * share))
         };
         Ok(api::TrialStatus { on, exempt, withheld_share, summary })
     }
@@ -169,6 +196,21 @@ impl Lessons {
             site,
         }))
     }
+}
+
+/// Explains why a list shows a lesson as given more often than its results show uses.
+fn given_note(given: u64, uses: u64, is_part: bool) -> Option<String> {
+    if given <= uses {
+        return None;
+    }
+    let times = if given == 1 { "once".to_owned() } else { format!("{given} times") };
+    let reason = if is_part {
+        "A part of a playbook comes whatever the task, so those runs are no uses, and their grades do not count for it."
+    } else {
+        "Only the ended runs on its subject are uses. In a fleet, runs on other subjects may get it too, and no trial \
+         withholds it from those."
+    };
+    Some(format!("This node has given it {times}. {reason}"))
 }
 
 fn describe(site: &Site, names: &SiteNames<'_>) -> api::SiteResults {

@@ -1,6 +1,9 @@
 //! Writes a folder's files. A rule keeps its file, whatever a person has renamed it to.
 
-use std::{collections::BTreeMap, fs, io, slice};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs, io, slice,
+};
 
 use folklore_os::Replacement;
 use folklore_store::example::agent::may_be_same;
@@ -51,11 +54,10 @@ impl PlaybookFolder {
     /// Has the imported files name their new versions, so that they can be edited again.
     pub fn record_import(&mut self, changes: &[FileChange]) -> io::Result<()> {
         let Some(mut manifest) = self.manifest.take() else { return Ok(()) };
-        for FileChange { file, action, ended, stored, .. } in changes {
-            let is_waiting = *action == FileAction::Replace && stored.is_none();
-            if !is_waiting {
-                manifest.files.retain(|_, version| Some(&*version) != ended.as_ref());
-            }
+        let is_waiting = |change: &FileChange| change.action == FileAction::Replace && change.stored.is_none();
+        let ended = BTreeSet::from_iter(changes.iter().filter(|it| !is_waiting(it)).filter_map(|it| it.ended.as_ref()));
+        manifest.files.retain(|_, version| !ended.contains(&*version));
+        for FileChange { file, stored, .. } in changes {
             if let Some(rule) = stored {
                 self.rewrite(file, rule)?;
                 manifest.files.insert(file.clone(), rule.version.clone());

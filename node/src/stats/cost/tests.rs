@@ -18,7 +18,10 @@ fn reported_turns_replace_inferred_ones_and_a_late_report_replaces_its_estimate(
     meter.add_step(&step(1, 40, 400));
     meter.add_turn(2, turn(7_000, TokenUsage::reported(1_000, 896, 8)));
     let tokens = TokenUsage::reported(1_900, 896, 20).into();
-    assert_eq!(meter.cost(), Some(RunCost { turns: 2, tool_calls: 0, duration_ms: 2_100, tokens, errors: 0 }));
+    assert_eq!(
+        meter.cost(),
+        Some(RunCost { turns: 2, tool_calls: 0, duration_ms: 2_100, tokens, ..RunCost::default() })
+    );
 }
 
 #[test]
@@ -46,7 +49,7 @@ fn a_long_run_keeps_its_totals_and_only_its_latest_turns() {
     let tokens = TokenUsage::reported(10_000, 4_000, 1_000).into();
     assert_eq!(
         meter.cost(),
-        Some(RunCost { turns: 1_000, tool_calls: 0, duration_ms: 999_100, tokens, errors: 1_000 })
+        Some(RunCost { turns: 1_000, tool_calls: 0, duration_ms: 999_100, tokens, errors: 1_000, unanswered: false })
     );
     assert_eq!(meter.turns().len(), MAX_TURNS);
     assert_eq!(meter.error_causes().len(), MAX_ERROR_CAUSES);

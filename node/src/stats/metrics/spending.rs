@@ -9,10 +9,8 @@ use prometheus_client::{
 
 use crate::{
     api::{ModelRole, Money},
-    stats::{
-        billing::{KINDS, dollars},
-        usage::Usage,
-    },
+    config::settings::TOKEN_KINDS,
+    stats::usage::Usage,
 };
 
 pub(super) fn encode(usage: &Usage, money: Option<&Money>, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
@@ -20,15 +18,15 @@ pub(super) fn encode(usage: &Usage, money: Option<&Money>, encoder: &mut Descrip
     let mut models = Vec::new();
     for (role, counters) in [(ModelRole::Agent, &usage.ended.spent), (ModelRole::Writer, &usage.writer_spent)] {
         for (model, counts) in counters.read() {
-            let dollars = dollars(&prices, &model, counts);
-            models.push((vec![("role", role.as_str().to_owned()), ("model", model)], counts, dollars));
+            let dollars = model.dollars(&prices, counts).ok();
+            models.push((vec![("role", role.as_str().to_owned()), ("model", model.name())], counts, dollars));
         }
     }
 
     let help = "Tokens of ended runs and of the writer since startup, by the kinds that are billed apart";
     let mut family = encoder.encode_descriptor("folklore_model_tokens", help, None, MetricType::Counter)?;
     for (labels, counts, _) in &models {
-        for (kind, count) in KINDS.into_iter().zip(counts) {
+        for (kind, count) in TOKEN_KINDS.into_iter().zip(counts) {
             let labels = [labels.as_slice(), &[("kind", kind.to_owned())]].concat();
             ConstCounter::new(*count).encode(family.encode_family(&labels)?)?;
         }

@@ -36,8 +36,9 @@ pub(crate) struct AgentReport {
 
 #[derive(Default)]
 struct Activity<'a> {
-    /// Oldest first.
+    /// Oldest first, without the unanswered ones.
     runs: Vec<&'a EndedRun>,
+    unanswered_runs: u64,
     rows: Vec<&'a Row>,
     writer: Charge,
 }
@@ -46,7 +47,7 @@ impl Activity<'_> {
     /// The runs that could get lessons, from `first_day` on.
     fn served_runs(&self, first_day: Day) -> usize {
         let is_counted = |at_ms: u64| day_of(TimeMs(at_ms)) >= first_day;
-        let rows = || self.rows.iter().filter(|row| row.ended && is_counted(row.began_ms));
+        let rows = || self.rows.iter().filter(|row| row.ended && !row.is_unanswered() && is_counted(row.began_ms));
         let withheld = rows().filter(|row| row.counts.withheld).count();
         let runs = self.runs.iter().filter(|run| is_counted(run.at_ms)).count();
         runs.saturating_sub(withheld).max(rows().count() - withheld)
@@ -91,10 +92,10 @@ impl Usage {
         for (((agent, activity), tools), own) in by_agent.agents.iter().zip(tools).zip(own) {
             let samples = samples(activity, shared + own, prices);
             all_samples.extend(&samples);
-            let stats = agent_stats(agent, tools, activity, (shared + own).tokens, now);
+            let stats = agent_stats(agent, tools, activity, (shared + own).tokens, now, prices);
             let is_wanted =
                 only.is_none_or(|name| [&agent.name, &stats.name].iter().any(|own| are_same_name(name.trim(), own)));
-            if is_wanted && (stats.totals.runs > 0 || !samples.is_empty()) {
+            if is_wanted && (stats.totals.runs + stats.unanswered_runs > 0 || !samples.is_empty()) {
                 agents.push((stats, samples));
             }
         }
@@ -122,7 +123,12 @@ fn sort_by_agent<'a>(
     for run in runs.iter().rev() {
         // A run of an earlier release names no agent.
         let key = run.cost.as_ref().map(|_| AgentKey { project: run.project.clone(), work: run.work.clone() });
-        key.and_then(|key| by_agent.entry(key)).unwrap_or(&mut unknown).runs.push(run);
+        let activity = key.and_then(|key| by_agent.entry(key)).unwrap_or(&mut unknown);
+        if run.is_unanswered() {
+            activity.unanswered_runs += 1;
+        } else {
+            activity.runs.push(run);
+        }
     }
     for row in rows {
         row.agent.clone().and_then(|key| by_agent.entry(key)).unwrap_or(&mut unknown).rows.push(row);
@@ -161,13 +167,18 @@ fn agent_stats(
     activity: &Activity<'_>,
     writer_tokens: f64,
     now: TimeMs,
+    prices: &Prices,
 ) -> AgentStats {
+    let costs = activity.runs.iter().filter_map(|run| run.cost.as_ref());
+    let charge = costs.fold(Charge::default(), |sum, cost| sum + Charge::of(&cost.tokens, prices));
     let mut stats = AgentStats {
         name: environment::join(name, environment::split(&key.project).1),
         tools,
         project: key.project.clone(),
         work: key.work.clone(),
         totals: CostTotals::default(),
+        unanswered_runs: activity.unanswered_runs,
+        dollars: (!prices.is_empty() && charge.is_priced()).then_some(charge.dollars),
         writer_tokens: writer_tokens * activity.served_runs(0) as f64,
         writer_tokens_per_run: writer_tokens,
         step_seconds: 0,

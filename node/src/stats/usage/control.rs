@@ -178,6 +178,11 @@ impl ControlGroup {
 }
 
 impl Row {
+    /// Whether the provider's silence has ended all its parts, so that it says nothing about lessons.
+    pub(super) fn is_unanswered(&self) -> bool {
+        !self.costs.is_empty() && self.costs.values().all(|cost| cost.unanswered)
+    }
+
     /// Keeps the agent and the other files' costs from the conversation's earlier row.
     fn inherit(&mut self, earlier: &Self) {
         if earlier.agent.is_some() {

@@ -40,6 +40,7 @@ pub(crate) use self::{
 use self::{context_sizes::ContextSizes, fix_cache::FixCache, ledger::Ledger};
 use super::{
     agents::NameOf,
+    billing::run_price,
     counts_file::read_counts,
     ended_runs::EndedRuns,
     errors::{Occurrence, Place, Source, failed_tool},
@@ -49,7 +50,7 @@ use super::{
 };
 use crate::{
     activity::{self, Pacer},
-    api::{ApiError, ApiResult, LessonView, MAX_TOP_ERRORS, ScannedError, TimeMs, UsageCounts},
+    api::{ApiError, ApiResult, LessonView, MAX_TOP_ERRORS, RunCost, RunPrice, ScannedError, TimeMs, UsageCounts},
     config::{
         home::{Home, HomeError},
         settings::Prices,
@@ -124,6 +125,11 @@ impl Usage {
 
     pub fn prices(&self) -> Prices {
         self.home.get().map(|home| home.config().prices.clone()).unwrap_or_default()
+    }
+
+    /// `None` if the settings have no price at all.
+    pub fn price_of(&self, cost: &RunCost) -> Option<RunPrice> {
+        run_price(&cost.tokens, &self.home.get()?.config().prices)
     }
 
     pub fn control(&self) -> Option<&ControlGroup> {

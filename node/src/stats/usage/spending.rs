@@ -1,11 +1,15 @@
 //! Adds up what each model was used for in a period, and prices that.
 
-use std::{borrow::Borrow, cmp::Reverse, collections::BTreeMap};
+use std::{
+    borrow::Borrow,
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use crate::{
     api::{ControlComparison, Difference, ModelRole, ModelSpending, Money, Saving, TokenUsage, UsageByModel},
-    config::settings::Prices,
-    stats::billing::{by_kind, by_model, dollars},
+    config::settings::{Prices, priced_name},
+    stats::billing::{BilledModel, by_kind, by_model},
 };
 
 /// The models in one role, those with the most tokens first.
@@ -14,15 +18,18 @@ pub(super) fn models(
     usages: impl IntoIterator<Item = impl Borrow<UsageByModel>>,
     prices: &Prices,
 ) -> Vec<ModelSpending> {
-    let mut sums = BTreeMap::<String, TokenUsage>::new();
+    let mut sums = BTreeMap::<BilledModel, TokenUsage>::new();
     for usage in usages {
         for (model, tokens) in by_model(usage.borrow()) {
-            *sums.entry(model.to_owned()).or_default() += tokens;
+            *sums.entry(model).or_default() += tokens;
         }
     }
-    let spending = |(model, tokens): (String, TokenUsage)| {
-        let dollars = dollars(prices, &model, by_kind(&tokens));
-        ModelSpending { model, role, tokens, dollars }
+    let spending = |(billed, tokens): (BilledModel, TokenUsage)| {
+        let (dollars, missing_prices) = match billed.dollars(prices, by_kind(&tokens)) {
+            Ok(dollars) => (Some(dollars), Vec::new()),
+            Err(missing) => (None, missing),
+        };
+        ModelSpending { model: billed.model, tier: billed.tier, role, tokens, dollars, missing_prices }
     };
     let mut models: Vec<_> = sums.into_iter().map(spending).collect();
     models.sort_by_key(|spending| Reverse(spending.tokens.total()));
@@ -35,14 +42,15 @@ pub(super) fn money(models: &[ModelSpending], control: Option<&ControlComparison
         return None;
     }
     let spent = |role| models.iter().filter(|it| it.role == role).fold(0.0, |sum, it| sum + it.dollars.unwrap_or(0.0));
-    let mut unpriced: Vec<_> = models.iter().filter(|it| it.dollars.is_none()).map(|it| it.model.clone()).collect();
-    unpriced.sort();
-    unpriced.dedup();
+    let unpriced = models.iter().filter(|it| it.dollars.is_none());
+    let name = |it: &ModelSpending| priced_name(&it.model, it.tier.as_deref());
+    let missing_prices = BTreeSet::from_iter(unpriced.clone().flat_map(|it| &it.missing_prices).cloned());
     Some(Money {
         agents: spent(ModelRole::Agent),
         writer: spent(ModelRole::Writer),
         saved: control.and_then(saving),
-        unpriced,
+        unpriced: BTreeSet::from_iter(unpriced.map(name)).into_iter().collect(),
+        missing_prices: missing_prices.into_iter().collect(),
     })
 }
 

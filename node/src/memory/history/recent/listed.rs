@@ -21,6 +21,7 @@ use crate::{
     stats::{
         cost::RunFigures,
         ended_runs::{EndedKind, EndedRun},
+        usage::Usage,
     },
 };
 
@@ -156,13 +157,18 @@ pub(super) fn needs_costs(request: &api::RecentRunsRequest) -> bool {
 }
 
 /// `runs` come with the latest first, and the sort is stable.
-pub(super) fn sort(runs: &mut [Listed], order: RunOrder) {
-    let figure: fn(RunCost) -> u64 = match order {
-        RunOrder::Latest => return,
-        RunOrder::Turns => |cost| cost.turns.into(),
-        RunOrder::Tokens => |cost| cost.tokens.total(),
-        RunOrder::Errors => |cost| cost.errors.into(),
-        RunOrder::Duration => |cost| cost.duration_ms,
+pub(super) fn sort(runs: &mut [Listed], order: RunOrder, usage: &Usage) {
+    if order == RunOrder::Latest {
+        return;
+    }
+    let figure = |cost: RunCost| match order {
+        RunOrder::Latest => None,
+        RunOrder::Turns => Some(cost.turns.into()),
+        RunOrder::Tokens => Some(cost.tokens.total()),
+        RunOrder::Errors => Some(cost.errors.into()),
+        RunOrder::Duration => Some(cost.duration_ms),
+        // No amount is negative, so their bits are in the same order.
+        RunOrder::Dollars => usage.price_of(&cost)?.dollars.map(f64::to_bits),
     };
-    runs.sort_by_cached_key(|run| Reverse(run.cost().map(figure)));
+    runs.sort_by_cached_key(|run| Reverse(run.cost().and_then(figure)));
 }

@@ -3,7 +3,7 @@
 //! A file is known by the version that it names, so its own name means nothing. A file that was imported before may
 //! still name an older version, or none. It is then known by its text.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Lesson, LessonId};
@@ -12,7 +12,7 @@ use folklore_store::{
     storage::bank::BankInfo,
 };
 
-use super::{Lessons, text};
+use super::{Lessons, place::KnownPlaces, text};
 use crate::{
     api::{ApiError, ApiResult, RuleFile, RuleFolder, RuleText},
     privacy::sanitize::brief,
@@ -28,8 +28,9 @@ pub(super) struct Rules<'a> {
     pub project: Option<&'a str>,
     /// All versions whose text this node has, oldest first.
     pub versions: Vec<Lesson>,
-    /// Positions in `versions`, by the checksum of their text.
-    by_text: HashMap<String, Vec<usize>>,
+    pub places: KnownPlaces,
+    /// Positions in `versions`, by the [likeness](Place::likeness) of their place and the checksum of their text.
+    by_text: BTreeMap<(Place, String), Vec<usize>>,
 }
 
 /// How a file relates to the bank.
@@ -64,11 +65,24 @@ impl<'a> Rules<'a> {
                 bank.name
             )));
         }
-        let mut rules = Self { lessons, bank, project, versions: Vec::new(), by_text: HashMap::new() };
+        let mut rules = Self {
+            lessons,
+            bank,
+            project,
+            versions: Vec::new(),
+            places: KnownPlaces::default(),
+            by_text: BTreeMap::new(),
+        };
         for id in project.map(|name| lessons.tagged_with_project(name)).unwrap_or_default() {
             let is_projects = |it: &Lesson| !is_example(it) && it.tags.has_project() == (project != Some(""));
             if let Some(lesson) = rules.lesson(&id)?.filter(is_projects) {
-                rules.by_text.entry(text::of(&lesson).checksum()).or_default().push(rules.versions.len());
+                let place = Place::of(&lesson.tags);
+                rules.places.add(&place);
+                rules
+                    .by_text
+                    .entry((place.likeness(), text::of(&lesson).checksum()))
+                    .or_default()
+                    .push(rules.versions.len());
                 rules.versions.push(lesson);
             }
         }
@@ -194,18 +208,20 @@ impl<'a> Rules<'a> {
 
     /// The version at the place of a new file that has its text, a current one if possible.
     fn with_text_of(&self, file: &RuleFile) -> Option<LessonId> {
-        let same = self.by_text.get(&text::redact(&file.text).checksum())?.iter().map(|at| &self.versions[*at]);
-        same.filter(|it| self.is_at_place_of_new(it, file)).map(Lesson::id).max_by_key(|id| self.is_current(id))
+        let key = (self.likeness_of_new(file)?, text::redact(&file.text).checksum());
+        let same = self.by_text.get(&key)?.iter().map(|at| &self.versions[*at]);
+        same.filter(|it| has_readers_of_new(it, file)).map(Lesson::id).max_by_key(|id| self.is_current(id))
     }
 
-    /// Whether a lesson belongs to the tools, the host or the agent that a new file is for.
-    pub fn is_at_place_of_new(&self, lesson: &Lesson, file: &RuleFile) -> bool {
-        match self.place_in(file).map(Option::unwrap_or_default) {
-            Ok(Place::Agent) => !lesson.tags.has(PLACED_TAG) && is_for(lesson, file.agent.as_ref()),
-            Ok(place) => place.is_like(&Place::of(&lesson.tags)),
-            Err(_) => false,
-        }
+    /// The [likeness](Place::likeness) of the place that a new file is for. `None` if it names no valid one.
+    pub fn likeness_of_new(&self, file: &RuleFile) -> Option<Place> {
+        Some(self.place_in(file).ok()?.unwrap_or_default().likeness())
     }
+}
+
+/// Whether a lesson at the place of a new file is for the same agents. A part of tools or of a host is for all.
+pub(super) fn has_readers_of_new(lesson: &Lesson, file: &RuleFile) -> bool {
+    lesson.tags.has(PLACED_TAG) || is_for(lesson, file.agent.as_ref())
 }
 
 /// Whether a lesson belongs in an agent's folder, or with `None` in that for all agents.

@@ -1,8 +1,13 @@
 //! The line `place:` of a rule's file: `host NAME`, `tools NAME, NAME`, or `agent`.
 
+use std::collections::{BTreeSet, HashMap};
+
 use folklore_protocol::Lesson;
 
-use super::{matching::Rules, text::place_line};
+use super::{
+    matching::Rules,
+    text::{line_of, place_line},
+};
 use crate::{
     api::{ApiError, ApiResult, RuleFile},
     privacy::sanitize::brief,
@@ -10,6 +15,22 @@ use crate::{
 };
 
 const AGENT: &str = "agent";
+
+/// The places of a project's versions.
+#[derive(Default)]
+pub(super) struct KnownPlaces {
+    all: BTreeSet<Place>,
+    /// Tools keep their line when their definitions change, and the latest ones count.
+    by_line: HashMap<String, Place>,
+}
+
+impl KnownPlaces {
+    /// The oldest version's comes first.
+    pub fn add(&mut self, place: &Place) {
+        self.by_line.extend(line_of(place).map(|line| (line, place.clone())));
+        self.all.insert(place.clone());
+    }
+}
 
 impl Rules<'_> {
     /// The place that a file names, if it names one.
@@ -35,21 +56,15 @@ impl Rules<'_> {
             || self.place_in(file).is_ok_and(|place| place.is_none_or(|it| it.is_like(&Place::of(&lesson.tags))))
     }
 
-    /// The places of the project's versions, the latest first.
-    fn known_places(&self) -> impl Iterator<Item = Place> {
-        self.versions.iter().rev().map(|lesson| Place::of(&lesson.tags))
-    }
-
     /// A host stays hidden if the project's parts hide it.
     fn host_named(&self, name: &str) -> ApiResult<Place> {
         let Some(host) = Host::parse(name) else {
-            let is_hidden_host = |place: &Place| matches!(place, Place::Host(host) if host.to_string() == name);
             let unknown = || ApiError::bad_request(format!("'{}' is no host: give its name or a URL", brief(name)));
-            return self.known_places().find(is_hidden_host).ok_or_else(unknown);
+            return self.places.by_line.get(&format!("host {name}")).cloned().ok_or_else(unknown);
         };
         let key = self.lessons.ingest.library().host_key(&self.bank.id);
         let hidden = key.map(|key| Place::Host(key.hide(&host.digest())));
-        let hidden = hidden.filter(|hidden| host.must_be_hidden() || self.known_places().any(|it| it == *hidden));
+        let hidden = hidden.filter(|hidden| host.must_be_hidden() || self.places.all.contains(hidden));
         Ok(hidden.unwrap_or(Place::Host(host)))
     }
 
@@ -57,8 +72,7 @@ impl Rules<'_> {
     fn tools_named(&self, names: &str) -> ApiResult<Place> {
         let mut wanted = Vec::from_iter(names.split(',').map(str::trim));
         wanted.sort_unstable();
-        let is_wanted = |place: &Place| matches!(place, Place::Tools(tools) if tools.names() == wanted.as_slice());
-        self.known_places().find(is_wanted).ok_or_else(|| {
+        self.places.by_line.get(&format!("tools {}", wanted.join(", "))).cloned().ok_or_else(|| {
             ApiError::bad_request(format!(
                 "no part of this project has belonged to the tools '{}', so their definitions are unknown: copy \
                  another file's place, or delete the line to give the part to its agent",

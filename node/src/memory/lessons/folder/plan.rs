@@ -12,7 +12,7 @@ use folklore_store::example::{
 
 use super::{
     REMOVAL_REASON,
-    matching::{FileState, MatchedFile, Rules, is_misplaced},
+    matching::{FileState, MatchedFile, Rules, has_readers_of_new, is_misplaced},
     text,
 };
 use crate::{
@@ -244,18 +244,22 @@ impl<'a> Planner<'a> {
 
     /// A new file with a known title is most likely an edit of a file that was added before, or a copy.
     fn refuse_repeated_titles(&mut self, files: &[MatchedFile<'_>]) {
-        let staying = self.staying();
+        let subject = |lesson: &Lesson| (Place::of(&lesson.tags).likeness(), lesson.title.clone());
+        let staying = grouped(self.staying(), |lesson| subject(lesson));
+        let written = grouped(&self.plan.writes, |write| subject(&write.new));
         let mut refusals = Vec::new();
         for MatchedFile { file, .. } in files.iter().filter(|it| matches!(it.state, FileState::New)) {
-            let is_same = |it: &Lesson| it.title == file.text.title && self.rules.is_at_place_of_new(it, file);
-            if let Some(known) = staying.iter().find(|it| is_same(it)) {
+            let Some(place) = self.rules.likeness_of_new(file) else { continue };
+            let subject = (place, file.text.title.clone());
+            let mut others = written.get(&subject).into_iter().flatten().filter(|it| it.file != file.name);
+            if let Some(known) = staying.get(&subject).into_iter().flatten().find(|it| has_readers_of_new(it, file)) {
                 let message = format!(
                     "its agent or its place already has a rule with this title. Choose another, or to replace that rule, begin the \
                      file with the three lines '---', 'version: {}' and '---'",
                     short(&known.id())
                 );
                 refusals.push((&file.name, ApiError::new(ErrorCode::Conflict, message)));
-            } else if let Some(other) = self.plan.writes.iter().find(|it| it.file != file.name && is_same(&it.new)) {
+            } else if let Some(other) = others.find(|it| has_readers_of_new(&it.new, file)) {
                 let message = format!("{} has the same title: delete one, or choose another", other.file);
                 refusals.push((&file.name, ApiError::bad_request(message)));
             }
@@ -279,6 +283,7 @@ impl<'a> Planner<'a> {
         let mut parts = self.staying();
         parts.extend(writes.iter().map(|it| &it.new));
         parts.retain(|it| it.tags.has(PLAYBOOK_TAG));
+        let parts = grouped(parts, |part| Place::of(&part.tags).likeness());
         let mut checked = BTreeSet::new();
         let mut warnings = Vec::new();
         for Write { file, new, .. } in writes.iter().filter(|it| it.new.tags.has(PLAYBOOK_TAG)) {
@@ -292,10 +297,8 @@ impl<'a> Planner<'a> {
                 Place::Tools(_) => (format!("the playbook for {place}"), PLAYBOOK_BUDGET),
                 Place::Host(_) => (format!("the playbook for {place}"), RUN_BUDGET),
             };
-            let is_there = |part: &Lesson| {
-                Place::of(&part.tags).is_like(&place) && (place != Place::Agent || may_be_same(&new.tags, &part.tags))
-            };
-            let own = parts.iter().filter(|it| is_there(it));
+            let there = parts.get(&place.clone().likeness()).into_iter().flatten();
+            let own = there.filter(|part| place != Place::Agent || may_be_same(&new.tags, &part.tags));
             let size: usize = own.map(|it| compact::size(it)).sum();
             if size > budget {
                 warnings.push(format!(
@@ -333,6 +336,15 @@ impl<'a> Planner<'a> {
         lessons.ingest.write_tokens().check_token_may_claim(&bank.id, claims)?;
         Ok(self.plan)
     }
+}
+
+/// A folder may have thousands of files, so none is compared with all others. Each group keeps the items' order.
+fn grouped<T, K: Ord>(items: impl IntoIterator<Item = T>, key_of: impl Fn(&T) -> K) -> BTreeMap<K, Vec<T>> {
+    let mut groups = BTreeMap::<K, Vec<T>>::new();
+    for item in items {
+        groups.entry(key_of(&item)).or_default().push(item);
+    }
+    groups
 }
 
 fn move_to(place: &Place, tags: &mut Vec<String>) -> ApiResult<()> {

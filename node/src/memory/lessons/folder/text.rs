@@ -87,7 +87,11 @@ pub(super) fn shown(text: &RuleText) -> String {
 
 /// `None` for an agent's own part, whose folder says whose it is.
 pub(super) fn place_line(lesson: &Lesson) -> Option<String> {
-    match Place::of(&lesson.tags) {
+    line_of(&Place::of(&lesson.tags))
+}
+
+pub(super) fn line_of(place: &Place) -> Option<String> {
+    match place {
         Place::Agent => None,
         Place::Tools(tools) => Some(format!("tools {}", tools.names().join(", "))),
         Place::Host(host) => Some(format!("host {host}")),

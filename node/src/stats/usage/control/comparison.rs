@@ -32,6 +32,7 @@ const MIN_SECONDS: f64 = 0.1;
 pub(in crate::stats::usage) struct Sample<'a> {
     counts: &'a ConversationCounts,
     ended: bool,
+    is_unanswered: bool,
     cost: Option<CostTotals>,
     /// For the tokens in `cost`.
     charge: Charge,
@@ -44,7 +45,12 @@ impl<'a> Sample<'a> {
         let mut cost = CostTotals::default();
         row.costs.values().for_each(|part| cost.add_run(part));
         let charge = row.costs.values().fold(Charge::default(), |sum, part| sum + Charge::of(&part.tokens, prices));
-        Self { counts: &row.counts, ended: row.ended, cost: (cost.runs > 0).then_some(cost), charge, writer }
+        let cost = (cost.runs > 0).then_some(cost);
+        Self { counts: &row.counts, ended: row.ended, is_unanswered: row.is_unanswered(), cost, charge, writer }
+    }
+
+    fn is_compared(&self) -> bool {
+        self.ended && !self.is_unanswered
     }
 }
 
@@ -56,7 +62,7 @@ impl Experiment {
         agents: &[(&str, &[Sample<'_>])],
     ) -> (ControlComparison, Vec<Option<ControlComparison>>) {
         // An agent with all the conversations repeats the overall comparison, and one with too few gets no verdict.
-        let ended = |samples: &[Sample<'_>]| samples.iter().filter(|it| it.ended).count() as u64;
+        let ended = |samples: &[Sample<'_>]| samples.iter().filter(|it| it.is_compared()).count() as u64;
         let tested = agents.iter().filter(|(_, samples)| (2 * MIN_GROUP..ended(all)).contains(&ended(samples))).count();
         let overall_risk = if tested == 0 { RISK } else { RISK / 2.0 };
         let agent_risk = overall_risk / tested.max(1) as f64;
@@ -74,7 +80,7 @@ impl Experiment {
 /// `share` is the current setting, `older` counts the conversations before the period, and `risk` is the accepted
 /// chance of a false verdict.
 fn compare(samples: &[Sample<'_>], share: f64, older: usize, risk: f64) -> ControlComparison {
-    let ended: Vec<_> = samples.iter().filter(|it| it.ended).collect();
+    let ended: Vec<_> = samples.iter().filter(|it| it.is_compared()).collect();
     let series = AllSeries::of(&ended);
     let z = z_for(risk / series.tested().max(1) as f64);
     let cost = series.cost(&ended, z);
@@ -105,9 +111,11 @@ fn compare(samples: &[Sample<'_>], share: f64, older: usize, risk: f64) -> Contr
 fn group_size(samples: &[Sample<'_>], withheld: bool) -> GroupSize {
     let group = || samples.iter().filter(move |it| it.counts.withheld == withheld);
     GroupSize {
-        conversations: group().filter(|it| it.ended).count() as u64,
+        conversations: group().filter(|it| it.is_compared()).count() as u64,
+        graded: group().filter(|it| it.is_compared() && it.counts.succeeded.is_some()).count() as u64,
+        unanswered: group().filter(|it| it.ended && it.is_unanswered).count() as u64,
         open: group().filter(|it| !it.ended).count() as u64,
-        recalled: group().filter(|it| it.ended && it.counts.recalled).count() as u64,
+        recalled: group().filter(|it| it.is_compared() && it.counts.recalled).count() as u64,
     }
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::{MAX_ROWS, MIN_GROUP};
 use crate::{
     api::{ControlComparison, ControlVerdict, CostComparison, Measure, TokenVerdict, dollar_text},
-    config::settings::Price,
+    stats::billing::USUAL_RATIOS,
 };
 
 /// The differences that chance does not explain, in words.
@@ -208,6 +208,12 @@ pub(super) fn notes(comparison: &ControlComparison, older: usize) -> Vec<String>
     if open > 0 {
         notes.push(format!("Open conversations, which count once they end: {open}."));
     }
+    if with.unanswered + without.unanswered > 0 {
+        notes.push(format!(
+            "Conversations left out because the provider did not answer their last call: {} with lessons, {} without.",
+            with.unanswered, without.unanswered
+        ));
+    }
     if older > 0 {
         notes.push(format!("Conversations before this period, which a longer one would add: {older}."));
     }
@@ -249,11 +255,11 @@ fn cost_notes(cost: &CostComparison, conversations: u64) -> Vec<String> {
     if cost.net_dollars.is_some() {
         notes.push("The verdict weighs each model's tokens by its `prices` in the settings.".into());
     } else if cost.tokens.with_lessons.is_some() {
-        let Price { cache_read, cache_write, cache_write_long, output, .. } = Price::USUAL_RATIOS;
+        let [_, cache_read, cache_write, cache_write_long, output] = USUAL_RATIOS;
         notes.push(format!(
             "The verdict weighs tokens as providers usually bill them: cached input counts {cache_read} times, a cache \
              write {cache_write} times ({cache_write_long} for an hour or longer), and output {output} times. With \
-             `prices` for every model in the settings, it compares money."
+             `prices` for all these tokens in the settings, it compares money."
         ));
     }
     notes

@@ -2,7 +2,7 @@
 
 use folklore_protocol::{BankId, Evidence, LessonId, MAX_INJECTED, MAX_TAGS};
 
-use super::Rules;
+use super::{Rules, support};
 use crate::{
     api::ApiResult,
     learning::{
@@ -135,27 +135,8 @@ fn make_rule(committer: &Committer, lesson: &mut ProjectLesson, answer: &Answere
     if has_room && follows_correction(&answer.shown.input, note) {
         lesson.fields.tags.push(CORRECTED_TAG.into());
     }
-    lesson.evidence.attempts = support(committer, answer, note);
+    lesson.evidence.attempts = support::count(committer, answer, note);
     lesson.evidence.injected = kept_apart(answer).take(MAX_INJECTED).collect();
-}
-
-/// A lower bound. A run counts for one rule only, and rivals have their ancestor's runs in common.
-fn support(committer: &Committer, Answered { shown, .. }: &Answered, note: &Note) -> u32 {
-    let source = &shown.input.source;
-    let old = shown.known.iter().filter(|known| note.replaces.contains(&known.id));
-    // Proposals have no rivals yet, but may have a common ancestor too.
-    let is_proposed = |id| committer.ingest.library().is_proposed(&source.bank, &id);
-    let (rivals, others): (Vec<_>, Vec<_>) = old.partition(|known| known.has_rivals || is_proposed(known.id));
-    let most = rivals.iter().map(|it| it.support).max().unwrap_or(0);
-    let inherited = others.iter().map(|it| it.support).fold(most, u32::saturating_add);
-    let mut supporters = shown.input.runs();
-    supporters.retain(|run| note.rests_on(source, run));
-    if source.relearning().is_some() {
-        return inherited.max(supporters.len() as u32).max(1);
-    }
-    let ledger = Ledger::new(committer.ingest.store());
-    let uncounted = supporters.iter().filter(|run| ledger.get(&ledger::supports(&run.id)) == 0);
-    inherited.saturating_add(uncounted.count() as u32).max(1)
 }
 
 /// Links a rule to every run that its writer has read, because its words may come from any of them.
@@ -167,14 +148,11 @@ fn link_rule(committer: &Committer, input: &JobInput, note: &Note, rule: &Lesson
         if note.rests_on(source, &run) { supporters.push(ids) } else { others.push(ids) }
     }
     committer.ingest.sources().link_rule(&source.bank, rule, &supporters, &others)?;
-    let ledger = Ledger::new(committer.ingest.store());
-    let keys = supporters.iter().map(|ids| ledger::supports(&ids[0])).filter(|key| ledger.get(key) == 0);
-    let mut entries = Vec::from_iter(keys.map(|key| (key, 1)));
-    if !input.has_run() {
-        // Only new grades lead to a verification, so that the sites' calls come to an end.
-        entries.push((ledger::verified(rule), 1));
+    if input.has_run() {
+        return Ok(());
     }
-    committer.record(source, entries)
+    // Only new grades lead to a verification, so that the sites' calls come to an end.
+    committer.record(source, vec![(ledger::verified(rule), 1)])
 }
 
 /// Deletes the waiting drafts of a rule that is now stored, if its writer has read the runs behind them.

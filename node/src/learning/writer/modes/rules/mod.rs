@@ -15,6 +15,7 @@ mod prompt;
 mod relearning;
 mod rule_test;
 mod runs;
+mod support;
 
 pub(in crate::learning::writer) use self::runs::fill_history;
 pub(super) use self::{
