@@ -23,7 +23,9 @@ FIRST_PAGE = "orders"
 
 def run(program: Path, home: Path, *words: str | Path, stdin: str = "") -> Json:
     command = [program, "--data", home, "--json", *words]
-    answer: Json = json.loads(subprocess.run(command, input=stdin, text=True, check=True, stdout=subprocess.PIPE).stdout)
+    answer: Json = json.loads(
+        subprocess.run(command, input=stdin, text=True, check=True, stdout=subprocess.PIPE).stdout
+    )
     return answer
 
 

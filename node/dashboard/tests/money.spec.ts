@@ -1,10 +1,11 @@
+import { randomUUID } from "node:crypto";
 import type { RequestListener } from "node:http";
 import { text } from "node:stream/consumers";
 import { expect } from "@playwright/test";
 import type { Daemon } from "./daemon";
-import { card, expectAccessible, SCREENS, test } from "./fixtures";
+import { card, expectAccessible, open, SCREENS, test } from "./fixtures";
 
-const PRICES = '[prices."large-4.5"]\ninput = 3\noutput = 15\n';
+const PRICES = '[prices."large-4.5"]\ninput = 3\noutput = 15\ncache_read = 0.3\ncache_write = 3.75\n';
 const USAGE = {
   prompt_tokens: 1_000_000,
   prompt_tokens_details: { cached_tokens: 600_000, cache_write_tokens: 200_000 },
@@ -12,17 +13,22 @@ const USAGE = {
 };
 
 const agentModel: RequestListener = (request, response) =>
-  void text(request).then(() => {
+  void text(request).then((body) => {
+    if (body.includes("Ask busy")) {
+      response.statusCode = 503;
+      response.end(JSON.stringify({ error: { message: "Overloaded." } }));
+      return;
+    }
+    const service_tier = body.includes("in a hurry") ? "priority" : "default";
     const message = { role: "assistant", content: "Done." };
     response.setHeader("content-type", "application/json");
-    response.end(JSON.stringify({ choices: [{ message, finish_reason: "stop" }], usage: USAGE }));
+    response.end(JSON.stringify({ choices: [{ message, finish_reason: "stop" }], usage: USAGE, service_tier }));
   });
 
-async function play(daemon: Daemon, upstream: string, models: string[]): Promise<void> {
-  const gateway = await daemon.startGateway(upstream, "home");
+async function play(gateway: string, models: string[], manner = ""): Promise<void> {
   for (const model of models) {
-    const headers = { "content-type": "application/json", "Folklore-Run": model };
-    const body = JSON.stringify({ model, messages: [{ role: "user", content: `Ask ${model}` }] });
+    const headers = { "content-type": "application/json", "Folklore-Run": randomUUID() };
+    const body = JSON.stringify({ model, messages: [{ role: "user", content: `Ask ${model}${manner}` }] });
     await (await fetch(`${gateway}/v1/chat/completions`, { method: "POST", headers, body })).text();
     expect((await fetch(`${gateway}/folklore/end`, { method: "POST", headers, body: "{}" })).status).toBe(200);
   }
@@ -34,7 +40,7 @@ for (const [name, screen] of Object.entries(SCREENS)) {
 
     test("money is added up by model, and a model without a price is named", async ({ ui, daemon, serve }, info) => {
       await daemon.configure(PRICES);
-      await play(daemon, await serve(agentModel), ["large-4.5", "small"]);
+      await play(await daemon.startGateway(await serve(agentModel), "home"), ["large-4.5", "small"]);
       await ui.goto("about:blank");
       await ui.goto(daemon.cli("ui"));
       const money = card(ui, "Money");
@@ -44,6 +50,35 @@ for (const [name, screen] of Object.entries(SCREENS)) {
       await expect(money.getByRole("definition")).toHaveText(["Not known", /control group/, "$1.68", "$0.00"]);
       await expectAccessible(ui);
       await ui.screenshot({ path: info.outputPath("money.png"), fullPage: true });
+    });
+
+    test("a run shows its money, the price that it lacks, or that it got no answer", async ({ ui, daemon, serve }, info) => {
+      await daemon.configure(PRICES);
+      const gateway = await daemon.startGateway(await serve(agentModel), "home");
+      await play(gateway, ["large-4.5", "busy"]);
+      await play(gateway, ["large-4.5"], " in a hurry");
+      await ui.goto("about:blank");
+      await ui.goto(daemon.cli("ui"));
+      await expect(card(ui, "Money")).toContainText('prices."large-4.5 (priority)".input');
+      await expect(card(ui, "Money")).not.toContainText("unknown");
+      await expect(card(ui, "Turns and tokens")).toContainText("Left out: 1 run whose last call");
+      await ui.screenshot({ path: info.outputPath("overview.png"), fullPage: true });
+
+      await open(ui, "Agents");
+      await ui.getByLabel("Sort by").selectOption("Highest cost");
+      const rows = ui.getByRole("row", { name: "Ask" });
+      await expect(rows).toHaveText([/\$1\.68/, /in a hurry.*No price/, /no answer from the provider/]);
+      await expectAccessible(ui);
+      await ui.screenshot({ path: info.outputPath("runs.png"), fullPage: true });
+
+      await ui.getByRole("link", { name: "in a hurry" }).click();
+      await expect(card(ui, "Cost")).toContainText('prices."large-4.5 (priority)".output');
+      await expectAccessible(ui);
+      await ui.screenshot({ path: info.outputPath("unpriced.png"), fullPage: true });
+      await ui.goBack();
+      await ui.getByRole("link", { name: "Ask busy" }).click();
+      await expect(ui.getByText("The provider did not answer this run's last call")).toBeVisible();
+      await ui.screenshot({ path: info.outputPath("unanswered.png"), fullPage: true });
     });
   });
 }

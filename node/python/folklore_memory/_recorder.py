@@ -51,7 +51,13 @@ class Recorder:
         return self._unrecorded_lessons(self.steps[-1]) if recall else Context()
 
     def add_usage(
-        self, usage: object, *, model: str | None = None, tier: str | None = None, seconds: float | None = None, began: float | None = None
+        self,
+        usage: object,
+        *,
+        model: str | None = None,
+        tier: str | None = None,
+        seconds: float | None = None,
+        began: float | None = None,
     ) -> None:
         """See `Run.add_usage`."""
         if self.run:

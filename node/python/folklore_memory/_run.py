@@ -130,7 +130,13 @@ class Run:
         return Context()
 
     def add_usage(
-        self, usage: object, *, model: str | None = None, tier: str | None = None, seconds: float | None = None, began: float | None = None
+        self,
+        usage: object,
+        *,
+        model: str | None = None,
+        tier: str | None = None,
+        seconds: float | None = None,
+        began: float | None = None,
     ) -> None:
         """Count one call of the model, by the usage object of its response. It is sent with the next step or the end.
 

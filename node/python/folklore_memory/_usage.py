@@ -15,7 +15,9 @@ TIER_LABELS = ("speed", "service_tier", "serviceTier", "traffic_type", "trafficT
 LABELS = ("model", "model_name", "modelVersion", "model_version", "type", "ttl", *TIER_LABELS)
 
 
-def usage_fields(usage: object, model: str | None, seconds: float | None, began: float | None, tier: str | None = None) -> Json:
+def usage_fields(
+    usage: object, model: str | None, seconds: float | None, began: float | None, tier: str | None = None
+) -> Json:
     call: Json = {"id": uuid.uuid4().hex}
     if seconds is not None:
         call["duration_ms"] = max(round(seconds * 1000), 0)

@@ -83,7 +83,10 @@ class FolkloreAgent(DefaultAgent):
         response = message.get("extra", {}).get("response", message)
         if self.recorder and isinstance(response, dict):
             self.recorder.add_usage(
-                response.get("usage"), model=response.get("model"), tier=response.get("service_tier"), seconds=time.monotonic() - began
+                response.get("usage"),
+                model=response.get("model"),
+                tier=response.get("service_tier"),
+                seconds=time.monotonic() - began,
             )
         return message
 

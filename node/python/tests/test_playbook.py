@@ -183,13 +183,16 @@ def test_an_import_of_ungraded_traces_writes_a_playbook_until_it_is_undone(
         site.settle()
         return report
 
-    assert load("--dry-run")["queued"] == 1
+    preview = load("--dry-run")
+    assert preview["queued"] == 1
     assert not site.prompts
     assert not site.daemon.has_on_disk(b"The yard's own")
 
     assert load()["queued"] == 1
     [prompt] = site.prompts
     assert len(new_runs_in(prompt)) == 6
+    assert json.dumps(preview["dry_run"]["prompt"]).count("Count the repairs of") == 6
+    assert preview["dry_run"]["estimated_tokens"] > len(prompt) / 5
     assert CLERK.system in prompt
     assert "The yard's own run_query." in prompt
     assert TABLES in yard.briefing()

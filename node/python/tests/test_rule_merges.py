@@ -50,7 +50,7 @@ def test_one_site_merges_after_a_heal_and_no_run_travels_or_counts_twice(fleet: 
     fleet.agree_on({"kettle": "repair", "toaster": "refund"})
     wait_for(lambda: fleet.calls() == 4, "the other site's verification")
     assert sorted("(to verify)" in site.prompts[-1] for site in (a, b)) == [False, True]
-    assert "Seen 2 times" in a.advice()
+    assert "(From 2 runs.)" in a.advice()
     assert not a.daemon.has_on_disk(b"southwards")
     assert not b.daemon.has_on_disk(b"northwards")
     assert a.daemon.cli("review")["total"] == 0
@@ -86,7 +86,7 @@ def test_a_site_steps_in_for_one_that_is_away_and_two_merges_at_once_settle(flee
     fleet.heal()
     fleet.agree_on({"kettle": "repair", "toaster": "refund"})
     assert fleet.calls() == 5
-    assert "Seen 2 times" in a.advice()
+    assert "(From 2 runs.)" in a.advice()
 
 
 def test_rules_that_a_writer_keeps_apart_are_no_longer_called_a_conflict(fleet: Fleet) -> None:

@@ -184,7 +184,8 @@ def test_a_price_applies_to_its_snapshots_and_a_model_without_one_is_named(
 ) -> None:
     daemon = new_daemon().start()
     daemon.stop()
-    (daemon.home / "folklore.toml").write_text('[prices."large-4.5"]\ninput = 3\noutput = 15\ncache_write = 4\n')
+    prices = "input = 3\noutput = 15\ncache_read = 0.3\ncache_write = 4\ncache_write_long = 6"
+    (daemon.home / "folklore.toml").write_text(f'[prices."large-4.5"]\n{prices}\n')
     daemon.start()
     usage = tokens(100_000, 10_000, cache_read_input_tokens=1_000_000, cache_creation_input_tokens=300_000)
     usage["cache_creation"] = {"ephemeral_1h_input_tokens": 100_000}
@@ -193,7 +194,8 @@ def test_a_price_applies_to_its_snapshots_and_a_model_without_one_is_named(
             play(url, upstream, "/v1/messages", CHAT, CLAUDE | {"model": model, "usage": usage})
     each = 0.1 * 3 + 1 * 0.3 + 0.2 * 4 + 0.1 * 6 + 0.01 * 15
     money = daemon.cli("stats")["money"]
-    assert money == {"agents": pytest.approx(2 * each), "writer": 0, "saved": None, "unpriced": ["large-4.5-mini"]}
+    assert (money["agents"], money["writer"], money["saved"]) == (pytest.approx(2 * each), 0, None)
+    assert money["unpriced"] == ["large-4.5-mini"]
     text = daemon.text("stats")
     assert re.search(r"\$4\.30 +spent by agents", text), text
     assert "in none of these sums: large-4.5-mini." in text
