@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """The time that Folklore adds to a round of a script, at the daemon and through a gateway.
 
-Each round has one call, which is answered at once. Also compares one script of 100 rounds with ten of 10.
-Exits with 1 if a script returns a wrong result.
+Each round has one call, which is checked against its tool's strict schema and answered at once. Also compares one
+script of 100 rounds with ten of 10. Exits with 1 if a script returns a wrong result.
 """
 
 import argparse
@@ -39,6 +39,7 @@ class Route:
     connection: HTTPConnection
     path: str
     headers: dict[str, str]
+    tools: list[Json | str]
 
     def timed(self, body: Json) -> tuple[Json, float]:
         start = time.perf_counter()
@@ -46,11 +47,19 @@ class Route:
         return json.loads(reply), 1000 * (time.perf_counter() - start)
 
 
+def strict_tool(name: str) -> Json:
+    """A definition of about 1 kB, whose only needed argument is `id`."""
+    optional = {f"filter_{n}": {"type": ["string", "null"], "description": prose(80)} for n in range(6)}
+    properties = {"id": {"type": "integer", "minimum": 0}, **optional}
+    schema = {"type": "object", "properties": properties, "required": list(properties), "additionalProperties": False}
+    return {"type": "function", "function": {"name": name, "parameters": schema, "strict": True}}
+
+
 def timed_script(route: Route, rounds: int) -> list[float]:
     """The milliseconds of each request, from the one that starts the script to the one that ends it."""
     time.sleep(PAUSE_SECONDS)
     text = prose(RESULT_BYTES)
-    reply, milliseconds = route.timed({"code": CODE.replace("ROUNDS", str(rounds)), "tools": ["read_row"]})
+    reply, milliseconds = route.timed({"code": CODE.replace("ROUNDS", str(rounds)), "tools": route.tools})
     times = [milliseconds]
     while reply["calls"]:
         results = [{"text": json.dumps({**call["arguments"], "text": text})} for call in reply["calls"]]
@@ -81,7 +90,10 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("program", type=Path)
     parser.add_argument("--repeats", type=int, default=20, help="at least 2 [default: 20]")
+    parser.add_argument("--schemas", type=int, default=50, help="the agent's tools; 0 gives one name [default: 50]")
     options = parser.parse_args()
+    names = ["read_row", *(f"other_{n}" for n in range(1, options.schemas))]
+    tools: list[Json | str] = [strict_tool(name) if options.schemas else name for name in names]
     times: dict[str, dict[str, list[float]]] = defaultdict(lambda: defaultdict(list))
     with tempfile.TemporaryDirectory() as scratch, upstream() as model, ExitStack() as stack:
         home = Path(scratch, "home")
@@ -92,8 +104,8 @@ def main() -> None:
         to_daemon = stack.enter_context(closing(HTTPConnection(notice["http"])))
         to_gateway = stack.enter_context(closing(HTTPConnection(address)))
         routes = {
-            "daemon": Route(to_daemon, "/v1/script", {"Authorization": f"Bearer {notice['token']}"}),
-            "gateway": Route(to_gateway, "/folklore/script", {}),
+            "daemon": Route(to_daemon, "/v1/script", {"Authorization": f"Bearer {notice['token']}"}, tools),
+            "gateway": Route(to_gateway, "/folklore/script", {}, tools),
         }
         for _ in range(options.repeats):
             for name, route in routes.items():
