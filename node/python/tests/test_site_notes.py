@@ -133,6 +133,24 @@ def test_the_import_says_which_hosts_each_file_is_for_and_which_got_none(notes: 
     assert notes.given_at("marina.example") == ["See https://maps.example/a."]
 
 
+def test_a_file_is_for_the_domain_that_it_states_or_is_named_after(notes: Notes) -> None:
+    notes.write("flat/ropes.md", "Buy at https://www.ropes.example/buy.\n")
+    notes.write("flat/heights.md", "---\ndomain: tides.example\n---\nIt links to https://ropes.example/a.\n")
+    notes.write("flat/berths.example.md", "---\ndomain: boating\n---\nThe map loads late.\n")
+    notes.write("flat/node.js.md", "Use the long-term release.\n")
+    notes.write("sails.example/search.md", "The search needs three letters.\n")
+    said = notes.load()
+    for decision in [
+        "flat/ropes.md: for ropes.example\n",
+        "flat/heights.md: for tides.example\n",
+        "flat/berths.example.md: for berths.example\n",
+        "sails.example/search.md: for sails.example\n",
+        "no host was found: flat/node.js.md.",
+    ]:
+        assert decision in said
+    assert notes.given_at("ropes.example") == ["Buy at https://www.ropes.example/buy."]
+
+
 def test_importing_again_updates_the_notes_and_their_hosts_and_undo_goes_back(notes: Notes) -> None:
     first, second = long_note(100), long_note(150).replace("button.next", "button.onward")
     notes.write("tide-tables/forms.md", first)

@@ -122,7 +122,16 @@ impl FrontMatter {
 
     /// The web sites that the note says it is about.
     pub fn hosts(&self) -> Vec<String> {
-        let items = self.lists(&["host", "hosts"]);
+        self.names_under(&["host", "hosts"])
+    }
+
+    /// The values of the keys that often have a web site, but may also have a subject or a title.
+    pub fn possible_hosts(&self) -> Vec<String> {
+        self.names_under(&["domain", "domains", "site", "sites", "website", "hostname", "url", "urls"])
+    }
+
+    fn names_under(&self, keys: &[&str]) -> Vec<String> {
+        let items = self.lists(keys);
         let names = items.iter().flat_map(|item| without_comment(item).split([',', ' ']));
         names.filter(|name| !name.is_empty()).map(str::to_owned).collect()
     }

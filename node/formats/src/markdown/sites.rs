@@ -30,6 +30,8 @@ pub struct SiteNote {
     pub text: String,
     /// The values of `hosts` in its front matter.
     pub declared_hosts: Vec<String>,
+    /// The values of `domain`, `site` and the like, which need not be hosts.
+    pub possible_hosts: Vec<String>,
     /// Whether the file has invisible characters, which its text lacks.
     pub is_respelled: bool,
 }
@@ -54,7 +56,7 @@ pub fn read(path: &Path) -> Result<SiteNote, FileError> {
     let whole = NoteBytes(bytes).text().map_err(|error| FileError::broken(&file, error))?;
     let (front, body) = FrontMatter::split(&whole).map_err(|error| FileError::broken(&file, error))?;
     let text = format!("{}\n{body}", front.get("description")).trim().to_owned();
-    Ok(SiteNote { text, declared_hosts: front.hosts(), is_respelled })
+    Ok(SiteNote { text, declared_hosts: front.hosts(), possible_hosts: front.possible_hosts(), is_respelled })
 }
 
 /// The lessons that have all of a redacted `text`. Their titles begin with `name`, and sort in the text's order.
