@@ -230,8 +230,9 @@ def test_the_operator_renames_and_joins_agents_for_good(site: Site, yard: Yard) 
     learn_launching(yard)
     names = names_of_lessons(site)
     assert site.daemon.cli("rename-agent", names["Tables"], "clerk") == {"name": "clerk", "joined": False}
+    assert "add --yes" in site.daemon.text("rename-agent", names["Launching"], "clerk", may_fail=True)
     assert CRANE not in yard.briefing()
-    assert site.daemon.cli("rename-agent", names["Launching"], "clerk")["joined"]
+    assert site.daemon.cli("rename-agent", names["Launching"], "clerk", "--yes")["joined"]
     site.daemon.cli("rename-agent", "clerk", "office")
     assert runs_by_agent(site, 5) == {"office": 5}
     assert "no agent called 'cook'" in site.daemon.text("rename-agent", "cook", "chef", may_fail=True)
@@ -263,10 +264,37 @@ def test_agents_that_share_a_preamble_have_their_own_playbooks(site: Site, yard:
     assert [TABLES in yard.briefing(agent) for agent in (clerk, docker)] == [True, False]
 
 
-def test_notes_on_customers_do_not_split_an_agent(site: Site, yard: Yard) -> None:
+def test_recurring_jobs_after_one_preamble_are_two_agents_although_they_share_their_tools(
+    site: Site, yard: Yard
+) -> None:
+    preamble = " ".join(f"Mind rule {one}{other} of the harbour master." for one in "abcd" for other in "efg")
+    jobs = [
+        "Look up what is owed, and send the right invoice to whoever asks for one before noon.",
+        "Check old bills for mistakes, report them to your manager, and never write to a customer.",
+    ]
+    clerk, auditor = (replace(CLERK, system=f"{preamble} {job}") for job in jobs)
+    learn_tables(yard, clerk)
+    assert TABLES in yard.briefing(clerk)
+    [name] = runs_by_agent(site, 3)
+    assert TABLES not in [yard.briefing(auditor) for _ in range(3)][-1]
+    learn_launching(yard, auditor)
+    names = names_of_lessons(site)
+    assert names["Tables"] == name != names["Launching"]
+
+    site.daemon.stop()
+    site.daemon.start()
+    with yard_at(site) as yard:
+        texts = [yard.briefing(agent) for agent in (clerk, auditor)]
+        assert [(TABLES in text, CRANE in text) for text in texts] == [(True, False), (False, True)]
+        site.daemon.cli("rename-agent", names["Launching"], name, "--yes")
+        assert TABLES in yard.briefing(auditor)
+
+
+@pytest.mark.parametrize("layout", ["{system}\nWhat you know about this customer:\n- {notes}", "{notes}\n\n{system}"])
+def test_notes_on_customers_do_not_split_an_agent(site: Site, yard: Yard, layout: str) -> None:
     def serving(subject: str) -> Agent:
         notes = " ".join(f"{subject}{letter} {letter}{subject}" for letter in "abcdefghijklmnopqrstuvwxyz")
-        return replace(CLERK, system=f"{CLERK.system}\nWhat you know about this customer:\n- {notes}")
+        return replace(CLERK, system=layout.format(system=CLERK.system, notes=notes))
 
     for subject in SUBJECTS[:6]:
         yard.work(f"Count the repairs of {subject}.", counting(subject), serving(subject))

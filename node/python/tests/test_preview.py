@@ -121,7 +121,7 @@ def test_a_preview_has_the_precedents_of_an_agent_without_tools(site: Site, yard
 
 def test_a_preview_follows_a_join_before_the_agents_next_run(fleet: Fleet, site: Site, yard: Yard) -> None:
     learn(fleet, yard)
-    site.daemon.cli("rename-agent", "auditor", "clerk")
+    site.daemon.cli("rename-agent", "auditor", "clerk", "--yes")
     preview = site.post("briefing", project=PROJECT, agent="clerk", task="Good morning!")
     assert preview["agents"] == ["browser", "clerk"]
     assert TABLES in preview["text"]

@@ -11,8 +11,11 @@ use super::{ChangeMark, ControlComparison, Measure, RunCost, TimeMs, TokenUsage}
 pub(crate) struct RenameAgentRequest {
     /// The name of an agent that has run at this site.
     pub old: String,
-    /// Its new name. If another agent has that name, the two become one.
+    /// Its new name.
     pub new: String,
+    /// If another agent has that name, make the two one for good. Otherwise such a request fails with `conflict`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub join: bool,
 }
 
 /// Response of `agents/rename`.

@@ -4,6 +4,7 @@
 //! name. Either way the result is a list of [work tags](super::kind_of_work), which the run's lessons inherit.
 
 mod given_names;
+mod jobs;
 mod name;
 mod prompts;
 
@@ -15,7 +16,7 @@ pub(crate) use self::name::AgentName;
 use self::{given_names::GivenNames, prompts::KnownPrompts};
 use super::kind_of_work::work_tags;
 use crate::{
-    api::{ApiError, ApiResult, RenamedAgent},
+    api::{ApiError, ApiResult, ErrorCode, RenameAgentRequest, RenamedAgent},
     config::private_files::FileError,
     environment::{self, environment_of},
     privacy::sanitize::{OperatorText, brief, redacted},
@@ -39,7 +40,7 @@ impl Agents {
     /// An import's prompts are compared only with each other, so that a repeated import finds the same agents.
     pub fn for_import(&self, is_dry_run: bool) -> Self {
         let names = if is_dry_run { Arc::new(self.names.copy_in_memory()) } else { self.names.clone() };
-        Self { prompts: KnownPrompts::in_memory(), names }
+        Self { prompts: KnownPrompts::for_import(), names }
     }
 
     /// The work tags of a run, its agent's own first. Empty if nothing names or describes the agent.
@@ -93,15 +94,23 @@ impl Agents {
         descriptions.map(|tag| self.names.of_description(tag).unwrap_or_else(|| self.prompts.name_of(tag))).collect()
     }
 
-    /// Durably renames an agent. If another agent is called `new`, the two become one.
-    pub fn rename(&self, old: &str, new: &str) -> ApiResult<RenamedAgent> {
-        let old = old.trim();
-        let new = AgentName::parse(new).map_err(|error| ApiError::bad_request(error.to_string()))?;
+    /// Durably renames an agent. If another agent has the new name, the two become one, but only on request.
+    pub fn rename(&self, request: &RenameAgentRequest) -> ApiResult<RenamedAgent> {
+        let old = request.old.trim();
+        let new = AgentName::parse(&request.new).map_err(|error| ApiError::bad_request(error.to_string()))?;
         if !self.is_known(old) {
             let message = format!("no agent called '{}' has run at this site: see 'folklore stats'", brief(old));
             return Err(ApiError::not_found(message));
         }
-        let joined = self.is_known(new.as_str()) && !are_same_name(old, new.as_str());
+        let is_own_name = are_same_name(&self.names.current(old), &self.names.current(new.as_str()));
+        let joined = self.is_known(new.as_str()) && !is_own_name;
+        if joined && !request.join {
+            let message = format!(
+                "another agent is called '{new}', and joining it with '{}' cannot be undone, so nothing was renamed",
+                brief(old)
+            );
+            return Err(ApiError::new(ErrorCode::Conflict, message));
+        }
         let descriptions = [self.inferred_as(old), self.inferred_as(new.as_str())].concat();
         let name = self.names.rename(old, &new, descriptions);
         self.names.save()?;

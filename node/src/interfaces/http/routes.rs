@@ -148,7 +148,7 @@ fn runs() -> Vec<Route> {
         })
         .environments(Within),
         post("/v1/agents/rename", ManageNode, "Rename an agent, or join two", |s, q: api::RenameAgentRequest| {
-            s.ingest.library().agents.rename(&q.old, &q.new)
+            s.ingest.library().agents.rename(&q)
         })
         .environments(ProductionOnly),
         post("/v1/runs", ReadBank, "List runs", |s, q| s.history.list(&s.conversations, &q)),
