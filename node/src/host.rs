@@ -145,6 +145,15 @@ impl Host {
         top_level.starts_with(char::is_alphabetic) && !LOCAL_DOMAINS.contains(&top_level)
     }
 
+    /// Whether it is the visitor's own machine, where each project runs another application.
+    pub fn is_loopback(&self) -> bool {
+        let name = self.0.split(':').next().unwrap_or_default();
+        let is_own_address = name.parse::<Ipv4Addr>().is_ok_and(|it| it.is_loopback() || it.is_unspecified());
+        is_own_address
+            || ["localhost", "localhost.localdomain", "host.docker.internal"].contains(&name)
+            || name.ends_with(".localhost")
+    }
+
     /// Whether it is the same host for everyone, and may be named to anyone.
     pub fn is_public(&self) -> bool {
         self.is_domain() && !self.must_be_hidden()

@@ -181,6 +181,17 @@ def test_the_writer_sees_and_rewrites_only_the_visited_hosts_parts_of_any_agent(
     assert first_request_with("without tax", yard, "Look.", visiting("shop.example")) == 1
 
 
+@pytest.mark.parametrize("host", ["localhost:3000", "127.0.0.1:8080", "host.docker.internal:3000", "shop.example"])
+def test_only_its_own_project_gets_or_rewrites_the_part_of_a_loopback_host(fleet: Fleet, yard: Yard, host: str) -> None:
+    learn(fleet, yard, [host] * 2, part(SHOP, f"host {host}"))
+    assert first_request_with(SHOP, yard, "Look at the orders.", visiting(host)) is not None
+    other = yard.labelled(project="payroll")
+    is_shared = host == "shop.example"
+    assert (first_request_with(SHOP, other, "Open the wages.", visiting(host), BUYER) is not None) == is_shared
+    learn(fleet, other, [host] * 2)
+    assert (SHOP in yard.site.prompts[-1]) == is_shared
+
+
 def test_a_persons_edit_keeps_the_place(fleet: Fleet, yard: Yard) -> None:
     learn_two_sites(fleet, yard)
     [shop] = [it for it in stored(yard.site) if it["content"] == SHOP]

@@ -122,6 +122,10 @@ impl Eligibility<'_> {
             self.unconfirmed.borrow_mut().extend(packages);
             return Some(detail);
         }
+        let place = Place::of(&lesson.tags);
+        if place.is_projects_own() && self.is_foreign(lesson) {
+            return Some(format!("{place} in another project"));
+        }
         (lesson.tags.has(TEAM_TAG) && self.is_foreign(lesson)).then(|| "another team's repositories".to_owned())
     }
 

@@ -19,7 +19,7 @@ pub(crate) enum Place {
     Agent,
     /// Every agent that is offered all of them gets it.
     Tools(ToolSet),
-    /// Every agent that goes there gets it.
+    /// Every agent that goes there gets it, unless the host [is a project's own](Self::is_projects_own).
     Host(Host),
 }
 
@@ -55,6 +55,11 @@ impl Place {
     pub fn is_tag(tag: &str) -> bool {
         [PLACED_TAG, USUAL_HOST_TAG].contains(&tag)
             || [HOST_PREFIX, TOOL_PREFIX, DEFINITIONS_PREFIX].iter().any(|prefix| tag.starts_with(prefix))
+    }
+
+    /// Whether other projects mean another place by the same name, as they do by `localhost:3000`.
+    pub fn is_projects_own(&self) -> bool {
+        matches!(self, Self::Host(host) if host.is_loopback())
     }
 
     /// Whether two places are one, whatever versions their tools have.

@@ -151,6 +151,14 @@ impl Source {
             || (!tags.has_project() && self.projects.is_empty())
     }
 
+    /// Whether both it and a lesson with these tags have projects, and share none in any environment.
+    pub fn is_of_other_project(&self, tags: &[String]) -> bool {
+        let plain =
+            |tags: &[String]| Vec::from_iter(tags.project_names().map(|it| environment::split(it).0.to_owned()));
+        let own = plain(&self.projects);
+        names_project(tags) && names_project(&self.projects) && !plain(tags).iter().any(|name| own.contains(name))
+    }
+
     /// `None` for production.
     pub fn environment(&self) -> Option<&str> {
         environment_of(&self.projects)

@@ -73,7 +73,8 @@ impl Committer {
         let Place::Host(host) = &place else { return Ok(place) };
         let earlier = Vec::from_iter(self.replaced_by(note)?.iter().map(|old| Place::of(&old.tags)));
         let Some(probe) = note.host_probe().filter(|_| !earlier.contains(&place)) else { return Ok(place) };
-        let key = self.ingest.library().host_key(&input.source.bank);
+        // A hash would not show that the host is the project's own, so such a note stays with its agent.
+        let key = self.ingest.library().host_key(&input.source.bank).filter(|_| !place.is_projects_own());
         let hidden = key.map_or(Place::Agent, |key| Place::Host(key.hide(&host.digest())));
         let is_private = host.must_be_hidden() || self.damage(input, &probe)?.is_some();
         Ok(if is_private || (hidden != Place::Agent && earlier.contains(&hidden)) { hidden } else { place })

@@ -62,6 +62,7 @@ impl JobPlaces<'_> {
         match &place {
             Place::Agent if self.source.is_merge() && self.asked.iter().any(|it| *it != Place::Agent) => false,
             Place::Agent => is_from_agent,
+            _ if place.is_projects_own() && self.source.is_of_other_project(tags) => false,
             _ if self.asked.contains(&place) => true,
             Place::Tools(tools) => offered.has(tools) || (offered.has_names_of(tools) && is_from_agent),
             Place::Host(host) => self.visited_form(host).is_some(),
