@@ -92,7 +92,8 @@ impl RunPolicy {
             RunKind::Gateway | RunKind::Unattended => (true, true),
             _ if is_coding || run.tags.has(REASONING_TRACE) => (false, false),
             _ if kind.is_fleet(|| bank) => (true, !mostly_calls(run, is_shell_command)),
-            _ => (is_own_work(run) && !mostly_calls(run, is_local_work), false),
+            _ if is_own_work(run) || is_chat(run) => (!mostly_calls(run, is_local_work), false),
+            _ => (false, false),
         };
         let mut caller = Self::caller(serves_callers, &run.agent, &run.steps);
         // A lesson about a plain question is of no use without the question's words.
@@ -136,7 +137,7 @@ impl RunPolicy {
 
     /// The caller of some work, from the fields that a queued reflection stores.
     pub fn caller(serves_callers: bool, agent: &str, steps: &[Step]) -> Caller {
-        let has_reply = steps.iter().any(|step| step.is_message() && !step.observation.is_empty());
+        let has_reply = steps.iter().any(is_reply);
         if RunKind::of_agent(agent) == RunKind::Gateway || (serves_callers && has_reply) {
             Caller::Customer
         } else if serves_callers {
@@ -188,6 +189,15 @@ pub(crate) fn recorded_name(run: &Run) -> Option<&str> {
 /// Whether a run was recorded or privately imported.
 fn is_own_work(run: &Run) -> bool {
     run.is_private() || run.source.starts_with(&Run::recorded("", true))
+}
+
+/// Whether a run has calls or a caller's replies. Other imported runs are the questions and answers of a data set.
+fn is_chat(run: &Run) -> bool {
+    run.steps.iter().any(|step| step.is_call() || is_reply(step))
+}
+
+fn is_reply(step: &Step) -> bool {
+    step.is_message() && !step.observation.is_empty()
 }
 
 /// Whether most calls are like those of a coding agent, which may name no domain.

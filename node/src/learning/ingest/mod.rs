@@ -169,8 +169,9 @@ impl Ingest {
         if is_automatic(&evidence) {
             return self.teach_from(bank, Draft { fields: draft, evidence }, Supplied::default());
         }
-        let draft = self.redaction().for_readers(bank, draft, &evidence);
+        let mut draft = self.redaction().for_readers(bank, draft, &evidence);
         let mut redactions = Redactions::default();
+        self.redaction().remove_personal_details(bank, &mut draft, &mut redactions);
         self.commit_taught(bank, redactions.lesson(draft)?, redactions.evidence(evidence), redactions)
     }
 

@@ -501,7 +501,9 @@ impl<'a> Pipeline<'a> {
         }
         let supplied = self.ingest.redaction().unknown_to_readers(&self.bank, &draft.fields, supplied.clone());
         let text = draft.fields.content.clone();
-        match redact_whole(draft, &supplied, &mut Redactions::default()) {
+        let mut redactions = Redactions::default();
+        self.ingest.redaction().remove_personal_details(&self.bank, &mut draft.fields, &mut redactions);
+        match redact_whole(draft, &supplied, &mut redactions) {
             Ok(valid) => return Some(valid),
             Err(IngestError::PrivateWords(_)) => self.leave_out(runs.first()?, session, &text),
             Err(error) => self.report.explain("", error),

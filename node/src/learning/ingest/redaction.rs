@@ -10,6 +10,7 @@ use super::{
     writer::Ingest,
 };
 use crate::privacy::{
+    personal,
     readers::public,
     run_policy::{RunPolicy, recorded_name},
     sanitize::{OperatorText, Redactions, Strictness, Supplied, placeholder, routine},
@@ -52,8 +53,21 @@ impl Redaction<'_> {
         supplied: Supplied,
         redactions: &mut Redactions,
     ) -> Result<(Lesson, Evidence)> {
-        let (draft, supplied) = self.for_redaction(bank, draft, supplied);
+        let (mut draft, supplied) = self.for_redaction(bank, draft, supplied);
+        if !supplied.is_approved() {
+            self.remove_personal_details(bank, &mut draft.fields, redactions);
+        }
         damage::redact_whole(draft, &supplied, redactions)
+    }
+
+    /// Takes people's addresses and dates of birth out of a lesson under strict redaction, as in a team's repository.
+    /// A new fleet's lessons lose their customers' identifiers instead, and may need an address, such as that for returns.
+    pub(super) fn remove_personal_details(&self, bank: &BankId, draft: &mut LessonDraft, redactions: &mut Redactions) {
+        let strictness = self.ingest.library.strictness(bank);
+        let is_strict = matches!(strictness, Strictness::CustomerData | Strictness::CorrectionWords);
+        if is_strict && !personal::is_personal(draft) && !routine::is_routine(draft) {
+            redactions.remove_personal_details(draft);
+        }
     }
 
     /// A draft for the readers of `bank`, and all values that it must not repeat there.

@@ -30,7 +30,10 @@ fn another_bank_exempts_only_data_sets_and_shell_work() {
         (recorded(&[REFUND, "ls"]), Caller::Program),
         (recorded(&[REFUND, "respond: Which card?"]), Caller::Customer),
         (recorded(&["make", "make test", REFUND]), Caller::Team),
-        (imported(&[REFUND]), Caller::Team),
+        (imported(&[REFUND]), Caller::Program),
+        (imported(&["respond: Which card?"]), Caller::Customer),
+        (imported(&["make", "make test", REFUND]), Caller::Team),
+        (imported(&[]), Caller::Team),
     ] {
         assert_eq!(RunPolicy::of(&run, BankUse::General).caller, caller, "{run:?}");
     }

@@ -32,6 +32,7 @@ mod names;
 mod numbered_labels;
 mod operator;
 mod passages;
+mod personal_details;
 mod persons;
 pub(crate) mod placeholder;
 mod redactions;

@@ -11,7 +11,7 @@ use folklore_store::{
     run::Run,
 };
 
-use super::{injected::strip_injected, placeholder, routine, supplied::Supplied};
+use super::{injected::strip_injected, personal_details, placeholder, routine, supplied::Supplied};
 use crate::api;
 
 /// The name under which withheld values are counted and reported.
@@ -80,6 +80,13 @@ impl Redactions {
             *self.0.entry(SUPPLIED_VALUE).or_default() += withheld.count;
         }
         withheld.words
+    }
+
+    /// Replaces the home addresses and the dates of birth in a lesson.
+    pub fn remove_personal_details(&mut self, draft: &mut LessonDraft) {
+        for kind in personal_details::remove(draft) {
+            *self.0.entry(kind).or_default() += 1;
+        }
     }
 
     /// Sanitizes the fields of evidence that a user supplies.

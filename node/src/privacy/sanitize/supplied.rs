@@ -102,6 +102,10 @@ impl Supplied {
         supplied
     }
 
+    pub fn is_approved(&self) -> bool {
+        self.context.strictness == Strictness::Approved
+    }
+
     /// Applies a bank's strictness, unless the lesson is approved.
     pub fn set_strictness(&mut self, strictness: Strictness) {
         if ![strictness, Strictness::Approved].contains(&self.context.strictness) {
