@@ -214,6 +214,40 @@ def test_a_lost_home_keeps_its_erasures_only_with_a_copy_of_their_log(
     assert bool(holders(new)) != has_log
 
 
+def test_a_fleet_returns_the_erasures_of_a_site_that_has_lost_its_disk(
+    new_daemon: NewDaemon, upstream: Upstream, tmp_path: Path
+) -> None:
+    fleet = Fleet(new_daemon, upstream)
+    site, other = Site(fleet.add_site().daemon), fleet.add_site().daemon
+    daemon = site.daemon
+    site.work(TASK, "heron")
+    site.work(GLAZE, "otter")
+    for session in ("erased", "reused"):
+        prompt(daemon, session, TASK)
+    (tmp_path / "cases.csv").write_text('input,answer\n"My wheel squeaks.",oil\n')
+    daemon.cli("import", str(tmp_path / "cases.csv"), "--bank", BANK)
+    with site.memory() as memory:
+        memory.request("begin", {"name": "open", "task": TASK, "bank": BANK})
+        backup = back_up(daemon)
+        memory.request("end", {"run": "open@1", "outcome": "unknown"})
+    daemon.cli("import", "--undo")
+    daemon.cli("runs", "drop", "--words", WORD, "--lessons", "--yes")
+    daemon.cli("sync", "--wait")
+    assert not other.has_on_disk(WORD.encode())
+
+    daemon.stop()
+    shutil.rmtree(daemon.home)
+    daemon.cli("restore", backup)
+    daemon.start()
+    wait_for(lambda: not found(daemon, WORD) and not holders(site), "the erasure that the fleet returns")
+    assert [it["undone"] for it in daemon.cli("import", "--list")["imports"]] == [True]
+    assert "run" in found(daemon, GLAZE)
+    prompt(daemon, "reused", TASK)
+    daemon.stop()
+    daemon.start().cli("sync", "--wait")
+    assert found(daemon, WORD) == ["conversation"]
+
+
 def test_deleted_threads_and_state_logs_stay_deleted(daemon: Daemon) -> None:
     daemon.cli("bank", "create", "team")
     daemon.cli("bank", "use", "team")

@@ -179,6 +179,33 @@ def test_sharing_again_publishes_only_the_new_replaced_and_withdrawn_parts(
     assert "run_query`" not in briefing_after_sync(follower)
 
 
+@pytest.mark.parametrize("end", ["remove", "withdraw", "edit", "forget", "erase"])
+def test_a_sites_own_public_copy_ends_for_its_agents_with_the_original(follower: Organisation, end: str) -> None:
+    follower.learn(pitfall())
+    follower.share("--tool", "run_query")
+    original, copy = follower.own()[PITFALL]["id"], follower.lessons()[PITFALL]["id"]
+    assert PITFALL in follower.yard.briefing(STRANGER)
+    commands = {
+        "edit": ["edit", original, REWRITTEN],
+        "erase": ["runs", "drop", "--words", "Count the repairs", "--lessons", "--yes"],
+    }
+    said = follower.daemon.text(*commands.get(end, [end, original]))
+    if end in ("remove", "forget", "erase"):
+        assert copy[:12] in said
+    assert PITFALL not in follower.yard.briefing(STRANGER)
+    assert (PITFALL in follower.lessons()) == (end != "erase")
+
+
+def test_the_public_copy_of_a_single_lesson_ends_with_its_original_too(follower: Organisation) -> None:
+    taught = {"kind": "strategy", "title": "Cranes", "content": CRANE, "tags": ["project:slipway"]}
+    original = follower.daemon.cli("teach", "--bank", "fleet", stdin=json.dumps(taught))["id"]
+    follower.daemon.cli("share", original, "--bank", "commons", "--yes")
+    with Memory(home=follower.daemon.home, autostart=False, project="harbour") as memory:
+        assert CRANE in memory.context(CRANE).text
+        assert "followers of bank commons" in follower.daemon.text("remove", original)
+        assert CRANE not in memory.context(CRANE).text
+
+
 def test_a_confirmation_holds_only_for_the_changes_that_were_shown(publisher: Organisation) -> None:
     publisher.learn(pitfall())
     preview = publisher.yard.site.post("share/playbook", all_tools=True)

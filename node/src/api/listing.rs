@@ -209,7 +209,7 @@ pub(crate) struct RemoveLessonsRequest {
 pub(crate) struct RemovedLessons {
     /// One entry for each lesson and bank.
     pub removed: Vec<RemovedLesson>,
-    /// Where an erased text may remain on this node's disk.
+    /// Where an erased text may remain on this node's disk, and the copies that public banks keep.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub left: Vec<String>,
 }

@@ -7,6 +7,7 @@ pub(crate) mod archive;
 pub(crate) mod blocking;
 pub(crate) mod completeness;
 pub mod engine;
+pub(crate) mod erased_runs;
 pub(crate) mod grade_questions;
 pub(crate) mod handovers;
 pub(crate) mod members;

@@ -228,7 +228,9 @@ enum Command {
     Edit(edit::EditArgs),
     /// Remove lessons, so that agents no longer get them
     ///
-    /// Unlike 'withdraw', any member may use it. Unlike 'forget', it erases no text.
+    /// Unlike 'withdraw', any member may use it. Your own lesson is withdrawn for everyone, as is any lesson in a bank
+    /// that you own or curate, and members keep its text. Any other lesson is erased from this machine only, as by
+    /// 'forget'.
     Remove(remove::RemoveArgs),
     /// Find lessons for a task or an error
     Recall(recall::RecallArgs),

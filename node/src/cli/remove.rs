@@ -16,8 +16,6 @@ use crate::{
     interfaces::client::typed,
 };
 
-/// Your own lesson is withdrawn for everyone, as is any lesson in a bank that you own or curate. A teammate's lesson is
-/// otherwise erased from this machine only.
 #[derive(Debug, Args)]
 pub(super) struct RemoveArgs {
     /// Lesson ids, as 'folklore list' prints them

@@ -185,7 +185,7 @@ impl Node {
     }
 
     /// Starts the background tasks. Each comes with the warning to log if it fails.
-    fn spawn_tasks(&self, conversations: &Arc<Conversations>, stop: &CancellationToken) -> [Task; 23] {
+    fn spawn_tasks(&self, conversations: &Arc<Conversations>, stop: &CancellationToken) -> [Task; 24] {
         let (memory, catalogue, until) = (&self.memory, self.catalogue.clone(), stop.clone());
         let retention = Retention::new(memory.services(), conversations.clone());
         let grades = Grades { memory: memory.clone(), conversations: conversations.clone() };
@@ -202,6 +202,10 @@ impl Node {
             (spawn(memory.services().jobs.clone().revise_lessons(stop.clone())), "revising lessons failed"),
             (spawn(memory.clone().maintain_rules(stop.clone())), "merging rules failed"),
             (spawn(memory.clone().publish_backlogs(stop.clone())), "counting lessons for review failed"),
+            (
+                spawn(memory.clone().follow_own_erasures(conversations.clone(), stop.clone())),
+                "repeating erasures after a restore failed",
+            ),
             (spawn(conversations.clone().maintain(stop.clone())), "hook maintenance failed"),
             (spawn(memory.mailboxes().clone().maintain(stop.clone())), "syncing with git remotes failed"),
             (spawn(memory.services().governance.clone().renew_guest_quotas(stop.clone())), "renewing quotas failed"),
@@ -282,7 +286,7 @@ type Task = (JoinHandle<()>, &'static str);
 struct Daemon {
     node: Node,
     server: JoinHandle<std::io::Result<()>>,
-    tasks: [Task; 23],
+    tasks: [Task; 24],
     stop: CancellationToken,
 }
 

@@ -9,6 +9,7 @@ mod plan;
 mod queues;
 mod repeats;
 mod restored;
+mod returned;
 mod rules;
 mod search;
 
@@ -73,6 +74,8 @@ pub(crate) fn erase(
     }
     let lost = rules::to_relearn(&services.ingest, &learned, &found.lessons);
     found.lessons.extend(rules::reasons_about(&services.ingest, &found.lessons));
+    let public_copies = services.ingest.library().public_copies(&found.lessons);
+    found.lessons.extend(public_copies.iter().map(|(_, copy)| *copy));
     let mut report = ErasureReport {
         dry_run: request.dry_run,
         rules: rules::count_in_use(&services.ingest, &lost),
@@ -80,7 +83,7 @@ pub(crate) fn erase(
         lessons: learned.difference(&found.lessons).map(ToString::to_string).collect(),
         left: found.left.clone(),
         incomplete: !found.left.is_empty(),
-        elsewhere: elsewhere::warnings(&services.banks)?,
+        elsewhere: elsewhere::warnings(&services.banks, &public_copies)?,
     };
     let is_masked = found.may_be_incomplete;
     if !request.dry_run {
@@ -134,7 +137,8 @@ pub(crate) fn drop_run(
         ErasureReport { left: found.left.clone(), incomplete: !found.left.is_empty(), ..Default::default() };
     let plan = Plan { found, lessons: ErasedLessons::default() };
     plan.log_and_carry_out(services, conversations, &queues, None, &mut report)?;
-    let ErasureReport { left, incomplete, .. } = report;
+    let ErasureReport { mut left, incomplete, elsewhere, .. } = report;
+    left.extend(elsewhere);
     Ok(DroppedRun { run, others: named.map(|other| other.id).collect(), lessons, left, incomplete })
 }
 

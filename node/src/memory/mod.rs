@@ -14,6 +14,7 @@ mod context;
 mod curation;
 mod cure;
 pub(crate) mod erasure;
+mod erasure_notice;
 mod grades;
 mod history;
 mod import;

@@ -332,7 +332,13 @@ impl<'a> Eligibility<'a> {
         let is_public = self.public.contains(&bank);
         self.library.catalogue.assess(&bank, id).is_some_and(|assessment| {
             let is_own = assessment.standing.authors.contains(&self.library.me);
-            assessment.injectable(is_public) && (is_public || is_own || self.trusted.contains(&bank))
+            // The public bank's own page and exports still have such a copy.
+            let is_ended_copy = || {
+                is_public && !self.own.contains(&bank) && self.library.has_outlived_original(id, &assessment.standing)
+            };
+            assessment.injectable(is_public)
+                && (is_public || is_own || self.trusted.contains(&bank))
+                && !is_ended_copy()
         })
     }
 

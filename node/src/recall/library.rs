@@ -18,6 +18,7 @@ use super::{
     exception_index::ExceptionCache,
     fallback_cache::FallbackCache,
     lesson_index::{LessonIndex, NamedHosts, RoutineVersions},
+    likeness::LikenessCache,
     local_pins::Pins,
     neighbor_cache::NeighborCache,
     package_banks::PackageBankIndex,
@@ -31,7 +32,7 @@ use super::{
 use crate::{
     api::{self, ApiError, ApiResult},
     banks::engine::local_bank,
-    banks::{engine::EngineHandle, handovers::HandoverChain},
+    banks::{engine::EngineHandle, erased_runs::ErasedRuns, handovers::HandoverChain},
     config::home::Home,
     precedents::{Precedents, SetAside},
     privacy::{
@@ -87,6 +88,7 @@ pub(crate) struct Library {
     /// Whether each lesson's text may be a warning about harm.
     pub(super) warnings: Arc<Memo<LessonId, bool>>,
     pub(super) answer_scans: AnswerScans,
+    pub(super) likenesses: LikenessCache,
     pub(super) records: Arc<RecordCache>,
     pub(super) routine_pauses: Arc<Pauses>,
 }
@@ -125,6 +127,7 @@ impl Library {
             has_playbooks: home.config().induction.tuning.has_playbooks(),
             warnings: Arc::new(Memo::new(MAX_KNOWN_WARNINGS)),
             answer_scans: AnswerScans::default(),
+            likenesses: LikenessCache::default(),
             records: Arc::default(),
             routine_pauses: Arc::default(),
         }
@@ -267,6 +270,11 @@ impl Library {
     pub fn lineage(&self, bank: &BankId) -> ApiResult<HandoverChain> {
         let roster = self.catalogue.roster(bank).unwrap_or_else(|| Arc::new(Roster::new(self.me)));
         Ok(HandoverChain { handovers: self.decisions.handovers(&self.store, bank)?, roster })
+    }
+
+    /// What this node has told a bank about the runs that it has erased.
+    pub fn own_erased_runs(&self, bank: &BankId) -> ApiResult<Vec<ErasedRuns>> {
+        self.decisions.erased_runs(&self.store, bank, &self.me)
     }
 
     /// Reads the decisions of all banks, so that the next briefing does not have to. That briefing reports any error.

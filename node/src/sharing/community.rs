@@ -171,6 +171,9 @@ impl Community {
         }
         let mut text = None;
         if shared {
+            if !source.is_public() {
+                self.ingest.library().note_public_copy(id, &copy.id())?;
+            }
             let id = copy.id();
             let teachings = standing.map(|(.., standing)| standing.evidence).unwrap_or_default();
             self.ingest.teach_stored(&bank.id, vec![(copy, shared_evidence(&teachings, &original.tags))])?;

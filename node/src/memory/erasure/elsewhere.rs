@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use folklore_protocol::Status;
+use folklore_protocol::{LessonId, Status};
+use folklore_store::storage::bank::BankInfo;
 
 use crate::{
     api::ApiResult,
@@ -16,7 +17,7 @@ const FORMER: &str = "former members keep what they have read";
 const BACKUPS: &str =
     "earlier backups, bundles and exports keep the text: replace them; only a restore over this home erases it again";
 
-pub(super) fn warnings(banks: &Banks) -> ApiResult<Vec<String>> {
+pub(super) fn warnings(banks: &Banks, public_copies: &[(BankInfo, LessonId)]) -> ApiResult<Vec<String>> {
     let snapshot = wait(banks.engine.snapshot())?;
     let mut sites = BTreeMap::<&str, BTreeSet<String>>::new();
     for bank in banks.all().iter().filter(|bank| !local_bank::is_local(bank)) {
@@ -44,5 +45,8 @@ pub(super) fn warnings(banks: &Banks) -> ApiResult<Vec<String>> {
         }
     }
     let lines = sites.into_iter().map(|(reason, names)| format!("{reason}: {}", Vec::from_iter(names).join(", ")));
-    Ok(lines.chain([BACKUPS.to_owned()]).collect())
+    let copies = public_copies.iter().map(|(bank, id)| {
+        format!("{id} is a copy in the public bank '{}', whose followers and git history may keep it", bank.name)
+    });
+    Ok(lines.chain(copies).chain([BACKUPS.to_owned()]).collect())
 }

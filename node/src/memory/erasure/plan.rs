@@ -7,7 +7,7 @@ use crate::{
     api::{ApiResult, ErasureReport},
     banks::archive,
     conversations::Conversations,
-    memory::Services,
+    memory::{Services, erasure_notice::leave_with_fleet},
     sharing::transfer::{
         cannot,
         erasures::{ErasedLessons, Erasure, ErasureLog, session_hash},
@@ -30,7 +30,8 @@ impl Plan {
         report: &mut ErasureReport,
     ) -> ApiResult<()> {
         let log = ErasureLog::of(services.banks.home.dir());
-        let (mut left, unlogged) = log.record(&self.to_entry(services, phrase)?, || {
+        let entry = self.to_entry(services, phrase)?;
+        let (mut left, unlogged) = log.record(&entry, || {
             let mut left = queues.erase(&self.found.queued)?;
             for thread in &self.found.threads {
                 if let Err(error) = services.threads.delete_found(thread) {
@@ -41,6 +42,8 @@ impl Plan {
             self.carry_out(services, conversations, phrase, report).map(|()| left)
         })?;
         left.extend(unlogged);
+        let Services { ingest, banks, lessons, .. } = services;
+        report.elsewhere.extend(leave_with_fleet(ingest, banks, &lessons.mailboxes, &entry));
         report_copies(report, left);
         Ok(())
     }

@@ -35,7 +35,7 @@ pub(crate) fn repeat_erasures(services: &Services, conversations: &Conversations
     })
 }
 
-fn repeat(services: &Services, conversations: &Conversations, due: &Due) -> ApiResult<()> {
+pub(super) fn repeat(services: &Services, conversations: &Conversations, due: &Due) -> ApiResult<()> {
     let Due { erasure, until } = due;
     let phrase = Phrase::recognising(&erasure.words);
     // This comes first, because a search moves the spooled events into conversations.

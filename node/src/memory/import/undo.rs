@@ -20,7 +20,10 @@ use crate::{
         worker::{Subject, Work},
         writer::imported_conversation,
     },
-    memory::run_erasure::{Cause, RunErasure},
+    memory::{
+        erasure_notice::leave_with_fleet,
+        run_erasure::{Cause, RunErasure},
+    },
     precedents::Origin,
     sharing::transfer::{
         erasures::{Erasure, ErasureLog},
@@ -86,6 +89,7 @@ impl Importer {
         let erasure = Erasure { imports: [entry.stamp_ms].into(), sources, ..Erasure::default() };
         let (mut done, unlogged) = ErasureLog::of(home).record(&erasure, || self.revert(entry, &bank, runs))?;
         done.warnings.extend(unlogged);
+        done.warnings.extend(leave_with_fleet(&self.ingest, &self.jobs.banks, &self.mailboxes, &erasure));
         if done.runs + done.cases + done.precedents > 0 {
             done.warnings.extend(replaced::warnings(home));
         }

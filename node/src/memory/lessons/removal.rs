@@ -50,7 +50,24 @@ impl Lessons {
         }
         let targets = self.targets(&ids, bank.as_deref(), !keep_copies)?;
         let planned = self.plan(targets, only_own, may_forget)?;
-        self.carry_out(planned, reason)
+        let ended = planned.iter().filter(|(_, effect)| *effect != RemovalEffect::Kept);
+        let public_copies = self.remaining_public_copies(&ended.map(|(target, _)| target.id).collect());
+        let mut removed = self.carry_out(planned, reason)?;
+        removed.left.extend(public_copies);
+        Ok(removed)
+    }
+
+    /// A line for each copy of these lessons that a public bank still gives its followers. Only its user changes one.
+    fn remaining_public_copies(&self, lessons: &BTreeSet<LessonId>) -> Vec<String> {
+        let mut copies = self.ingest.library().public_copies(lessons);
+        copies.retain(|(bank, id)| {
+            self.banks.view.bank.is_none() && !lessons.contains(id) && self.banks.catalogue.teaches(&bank.id, id)
+        });
+        let describe = |(bank, id): (BankInfo, LessonId)| {
+            let (bank, id) = (bank.name, api::short_id(&id.to_string()).to_owned());
+            format!("the followers of bank {bank} still get its public copy: 'folklore remove {id}' takes that back")
+        };
+        copies.into_iter().map(describe).collect()
     }
 
     /// Replaces a lesson, and each of its copies, by one with the new wording.

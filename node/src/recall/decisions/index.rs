@@ -1,5 +1,5 @@
-//! Finds the decisions, reports, results, backlogs and run handovers among a bank's records. Each record is read once,
-//! and a bank that has not changed costs two comparisons.
+//! Finds the decisions, reports, results, backlogs, run handovers and erased runs among a bank's records. Each record
+//! is read once, and a bank that has not changed costs two comparisons.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use super::{Decision, Decisions, has_decisions};
 use crate::{
     api::ApiResult,
-    banks::{engine::local_bank, handovers::Handovers},
+    banks::{engine::local_bank, erased_runs::ErasedRuns, handovers::Handovers},
     recall::{
         backlogs::{Backlog, Backlogs},
         reports::Reports,
@@ -26,7 +26,7 @@ use crate::{
 };
 
 /// Starts the name of the store setting with a bank's [`Checkpoint`]. It must change whenever the index reads a further
-/// kind of record, because an earlier release's checkpoint skips those.
+/// kind of record, because an earlier release's checkpoint skips those. That does no harm if only their author reads them.
 const SETTING_PREFIX: &str = "extensions-read-11:";
 /// A checkpoint is saved after this many further records, so that a start need not read the whole bank.
 const CHECKPOINT_RECORDS: usize = 10_000;
@@ -80,6 +80,12 @@ impl DecisionIndex {
         Ok(current(&mut self.0.lock(), store, bank)?.handovers.clone())
     }
 
+    pub fn erased_runs(&self, store: &Store, bank: &BankId, author: &AuthorId) -> ApiResult<Vec<ErasedRuns>> {
+        let mut banks = self.0.lock();
+        let by_author = current(&mut banks, store, bank)?.erased_runs.get(author);
+        Ok(by_author.into_iter().flat_map(BTreeMap::values).cloned().collect())
+    }
+
     /// Calls `read` under the index's lock.
     pub fn results<T>(
         &self,
@@ -128,6 +134,7 @@ struct BankIndex {
     results: ResultIndex,
     backlogs: Backlogs,
     handovers: Arc<Handovers>,
+    erased_runs: BTreeMap<AuthorId, BTreeMap<RecordId, ErasedRuns>>,
 }
 
 /// The progress of a [`BankIndex`]. It is only a cache.
@@ -188,6 +195,9 @@ impl BankIndex {
         self.results.add(record);
         self.backlogs.add(record);
         Arc::make_mut(&mut self.handovers).add(record);
+        if let Some(erased) = ErasedRuns::of(record.claim()) {
+            self.erased_runs.entry(record.author()).or_default().insert(record.id(), erased);
+        }
         if Decision::of(record.claim()).is_some() && self.records.insert(record.id(), record.clone()).is_none() {
             self.evaluated = None;
         }
@@ -198,7 +208,9 @@ impl BankIndex {
         self.saved = self.read;
         let counts: BTreeSet<RecordId> =
             self.reports.records().chain(self.results.records()).chain(self.backlogs.records()).collect();
-        let records = self.records.keys().copied().chain(counts).chain(self.handovers.records()).collect();
+        let erasures = self.erased_runs.values().flat_map(BTreeMap::keys);
+        let records =
+            self.records.keys().chain(erasures).copied().chain(counts).chain(self.handovers.records()).collect();
         let checkpoint = Checkpoint { read: self.read as u64, last: self.last, records };
         if let Err(error) = store.set_setting(&setting(bank), &canonical::encode(&checkpoint)) {
             tracing::debug!(%error, "cannot save the index of a bank's decisions");
