@@ -9,10 +9,12 @@
 //! | personal | `scope:personal` | |
 //! | a playbook's host | `scope:placed`, `scope:host:shop.example` | |
 //! | a playbook's tools | `scope:placed`, `scope:tool:read_query`, `scope:definitions:` and a hash | |
+//! | the tools of a host's routine | `scope:calls:` and their fingerprints | |
 //!
 //! Released nodes ignore these tags, but show `not_when` with every kind of lesson, and never merge lessons that differ
 //! in it. The tags and lines are stored in signed lessons, so their spelling is fixed.
 
+mod called_tools;
 mod os;
 mod pattern;
 mod place;
@@ -23,6 +25,7 @@ use folklore_fixes::tags::{SUPERSEDES_PREFIX, Tags};
 use folklore_protocol::{Lesson, LessonDraft, LessonId, MAX_CONDITION_BYTES};
 
 pub(crate) use self::{
+    called_tools::is_calls_tag,
     os::Os,
     pattern::{PathPattern, split_patterns},
     place::{PLACED_TAG, Place, USUAL_HOST_TAG},

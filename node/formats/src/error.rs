@@ -143,6 +143,8 @@ pub(crate) enum ItemError {
     BadField(String),
     #[error("{}", brief(&.0.to_string()))]
     BadLesson(serde_json::Error),
+    #[error(transparent)]
+    BadCode(crate::routine::UnstorableCode),
     #[error("step {0} has no source that is known")]
     UnknownSource(String),
     #[error(

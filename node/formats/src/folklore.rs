@@ -1,6 +1,11 @@
 //! Folklore's own bulk format, which `folklore export` writes: one lesson per line.
 
-use super::{IMPORTED, LineOrigin, parts::Part, prelude::*};
+use super::{
+    IMPORTED, LineOrigin,
+    parts::Part,
+    prelude::*,
+    routine::{is_routine, storable_code},
+};
 use folklore_protocol::{Evidence, Lesson, LessonDraft, LessonId, Outcome};
 use serde_json::Map;
 
@@ -51,7 +56,10 @@ fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Parsed {
         }
     }
     let is_from_export = object.contains_key("bank") || object.contains_key("state");
-    let line: LessonLine = serde_json::from_value(object.into()).map_err(ItemError::BadLesson)?;
+    let mut line: LessonLine = serde_json::from_value(object.into()).map_err(ItemError::BadLesson)?;
+    if is_routine(&line.fields) {
+        line.fields.content = storable_code(&line.fields.content).map_err(ItemError::BadCode)?;
+    }
     // Files from other tools may have ids of their own, which mean nothing here.
     let id = line.id.and_then(|id| id.parse::<LessonId>().ok());
     let origin = match id {

@@ -1,16 +1,18 @@
 """A run with the script tool gets the routines of its places, and no other reader hears of them."""
 
 import json
+from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
 
+import routines
 import test_places
 from boatyard import CLERK, PROJECT, TABLES, Agent, Yard, lesson, writes, yard_at
 from claims import Fleet
 from daemons import wait_for
 from folklore_memory import Memory
-from gateways import gateway
+from gateways import Json, gateway
 from routines import (
     COUNT_CODE,
     COUNT_DESCRIPTION,
@@ -29,6 +31,22 @@ yard = test_places.yard
 
 ORDERS_CODE = 'function* open_orders() {\n  return yield [["navigate", { url: "https://shop.example/orders" }]];\n}'
 ORDERS_DESCRIPTION = "() Opens the list of orders, and returns the page."
+
+
+@dataclass(frozen=True)
+class Clicking(Scripting):
+    """Its `click` needs one argument."""
+
+    parameter: str = "label"
+    click_description: str = "Clicks an element."
+
+    @property
+    def tools(self) -> list[Json]:
+        parameters = {"type": "object", "properties": {self.parameter: {}}, "required": [self.parameter]}
+        click = {"name": "click", "description": self.click_description, "parameters": parameters}
+        return [
+            {"type": "function", "function": click} if it["function"]["name"] == "click" else it for it in super().tools
+        ]
 
 
 def learn_tables(fleet: Fleet, yard: Yard) -> None:
@@ -80,6 +98,31 @@ def test_a_hosts_routine_comes_once_with_its_text(fleet: Fleet, yard: Yard) -> N
         assert [first_request_with(text, yard, "Look.", turns, agent) for text in (SHOP, line)] == [3, 3]
     assert first_request_with(line, yard, "Look at shop.example.", [], Scripting.of(BUYER)) == 0
     assert first_request_with("open_orders", yard, "Look.", turns, BUYER) is None
+
+
+def test_a_hosts_routine_goes_only_to_agents_with_the_tools_that_it_was_written_for(fleet: Fleet, yard: Yard) -> None:
+    def given(system: str, **click: str) -> list[bool]:
+        agent = Clicking(system, BROWSER.tool_names, **click)
+        request = yard.work("Look.", visiting("shop.example"), agent).requests[-1]
+        return [name in request for name in ("go_on_", "go_back_")]
+
+    # Only the engine could tell which arguments this code passes.
+    code = """function* go_on() {
+  const step = (tool, label) => [tool, { label }];
+  return yield [step("click", "Next")];
+}"""
+    written = routines.routine(code, title="go_on", text="() Goes on.", example="{}", place="host shop.example")
+    fleet.write = writes(written | {"quote": "navigate"}, terms=["shop.example"])
+    yard.work("Do a chore.", visiting("shop.example"), Clicking(BROWSER.system, BROWSER.tool_names))
+    yard.site.read_held_runs()
+    fleet.write = lambda _: []
+    persons = 'function* go_back() {\n  return yield [["click", { label: "Back" }]];\n}'
+    teach(yard.site, persons, "() Goes back.", at_host("shop.example"))
+
+    assert given(BUYER.system) == [True, True]
+    assert given(BUYER.system, parameter="selector") == [False, False]
+    assert given(BUYER.system, click_description="Clicks in a wiki.") == [False, True]
+    assert given(BROWSER.system, click_description="Clicks an element at once.") == [True, True]
 
 
 def test_a_librarys_run_gets_routines_if_its_tools_list_the_script_tool(fleet: Fleet, yard: Yard) -> None:

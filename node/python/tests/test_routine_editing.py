@@ -1,17 +1,33 @@
 """A person reads, edits, exports and imports a routine as code."""
 
+import json
 from pathlib import Path
 
 import test_places
 from boatyard import PROJECT, TABLES, Yard, lesson, writes
 from claims import Fleet
-from routines import COUNT_CODE, COUNT_DESCRIPTION, SCRIPTING_CLERK, Version, at_host, outcome, teach
+from routines import COUNT_CODE, COUNT_DESCRIPTION, SCRIPTING_CLERK, Version, at_host, fields_of, outcome, teach
 from test_playbook_files import Folder
 
 fleet = test_places.fleet
 yard = test_places.yard
 
 FOUND_CODE = COUNT_CODE.replace("counted", "found")
+
+# A lesson's normal form would drop or change each part of this text.
+SPELLING = "ثبت\u200cنم 👩\u200d💻 cafe\u0301 \u212b 葛\U000e0100 \x1b[1m\x85\u2028\ufeff. \n."
+
+
+def spelling(name: str) -> str:
+    """A routine that returns the code points of that text, if a regular expression finds it too."""
+    return (
+        f"function* {name}() {{\n  const text = `{SPELLING}`;\n"
+        "  return /ت\u200cن.*\U000e0100/.test(text) && [...text].map((it) => it.codePointAt(0)).join();\n}"
+    )
+
+
+def add_file(folder: Folder, name: str, text: str) -> None:
+    folder.file("count-repairs.md").with_name(name).write_text(text, encoding="utf-8")
 
 
 def current(yard: Yard, title: str = "count_repairs") -> Version:
@@ -88,3 +104,46 @@ def test_a_playbooks_files_carry_routines_both_ways(fleet: Fleet, yard: Yard, tm
     assert "Lists the tables" not in yard.briefing()
     assert outcome(yard.site, current(yard)).endswith("\ncounted 7")
     assert folder.load() == []
+
+
+def test_code_means_the_same_on_every_route_by_which_a_person_stores_it(yard: Yard, tmp_path: Path) -> None:
+    site = yard.site
+    said = [site.post("teach", **fields_of(spelling("taught")))]
+    said.append(site.post("lessons/edit", id=teach(site).id, content=spelling("count_repairs")))
+    assert not any(it.get("dropped_characters") for it in said)
+    file = tmp_path / "lessons.jsonl"
+    file.write_text(json.dumps(fields_of(spelling("imported"))))
+    site.daemon.cli("import", str(file), "--bank", "fleet", "--yes")
+    folder = Folder(site, tmp_path / "playbook")
+    folder.export()
+    add_file(folder, "new.md", f"---\ndescription: Spells.\n---\n# filed\n```js\n{spelling('filed')}\n```\n")
+    assert folder.load() == [("add", "new.md")]
+
+    for title in ["taught", "count_repairs", "imported", "filed"]:
+        assert outcome(site, current(yard, title)).endswith(",".join(str(ord(it)) for it in SPELLING)), title
+    raw = "function* taught() { return String.raw`a\u200cb`; }"
+    assert "U+200C" in site.daemon.text("edit", current(yard, "taught").id, raw, may_fail=True)
+
+
+def test_a_routines_file_may_have_any_fence_and_nothing_beside_it(yard: Yard, tmp_path: Path) -> None:
+    teach(yard.site)
+    folder = Folder(yard.site, tmp_path / "playbook")
+    folder.export()
+    file = "---\ndescription: Greets.\n---\n# {0}\n\n{1}\nfunction* {0}() {{ return 'hello'; }}\n{2}\n"
+    add_file(folder, "a.md", file.format("a", "```js", "```\nIt greets."))
+    assert "in one fence" in folder.output("--yes")
+    fences = {"a": ("```javascript", "```"), "b": ("```", "```"), "c": ("~~~~ JS", "~~~~"), "d": ("", "")}
+    for name, (start, end) in fences.items():
+        add_file(folder, f"{name}.md", file.format(name, start, end))
+    assert len(folder.load()) == len(fences)
+    assert all(outcome(yard.site, current(yard, name)).endswith("\nhello") for name in fences)
+
+
+def test_a_call_name_finds_its_routine_also_after_an_edit(yard: Yard) -> None:
+    daemon = yard.site.daemon
+    first = teach(yard.site)
+    daemon.cli("teach", "Count the repairs first.", "--bank", "fleet")
+    daemon.cli("edit", first.name, FOUND_CODE)
+    assert daemon.cli("show", first.name)["lesson"]["id"] == first.id
+    for words in [[first.name], [current(yard).name], ["--routines"]]:
+        assert [it["id"] for it in daemon.cli("list", *words)["lessons"]] == [current(yard).id]

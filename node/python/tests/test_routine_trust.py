@@ -2,6 +2,7 @@
 
 import json
 from collections.abc import Callable, Iterator
+from pathlib import Path
 
 import pytest
 
@@ -21,6 +22,7 @@ follower = test_shared_playbooks.follower
 
 REMOVED = "cannot run, because it has been removed"
 HELD = "cannot run, because it waits for a review"
+CORRECTED = "cannot run, because a person has corrected it"
 UNKNOWN = "cannot run, because this site has no such routine"
 
 
@@ -43,12 +45,13 @@ def runs(site: Site, version: Version) -> bool:
     return "called: run_query 1]" in outcome(site, version)
 
 
-def test_a_run_keeps_its_version_until_a_person_goes_back_or_removes_the_routine(yard: Yard) -> None:
+def test_a_version_ends_when_a_person_corrects_its_code_goes_back_or_removes_the_routine(yard: Yard) -> None:
     site = yard.site
     first = teach(site)
     second = edit(site, first, "found")
     third = edit(site, second, "saw")
-    assert [outcome(site, it).splitlines()[1] for it in (first, second, third)] == ["counted 7", "found 7", "saw 7"]
+    assert all(CORRECTED in outcome(site, it) for it in (first, second))
+    assert outcome(site, third).endswith("saw 7")
     briefing = yard.briefing(SCRIPTING_CLERK)
     assert [it.name in briefing for it in (first, second, third)] == [False, False, True]
 
@@ -59,6 +62,15 @@ def test_a_run_keeps_its_version_until_a_person_goes_back_or_removes_the_routine
 
     site.daemon.cli("remove", restored.id)
     assert all(REMOVED in outcome(site, it) for it in (first, second, third, restored))
+
+
+def test_a_new_description_ends_no_code_and_a_sites_exception_does(yard: Yard) -> None:
+    site = yard.site
+    first = teach(site)
+    described = Version(site.post("teach", **fields_of(description="Counts."), supersedes=first.id)["id"])
+    assert [runs(site, it) for it in (first, described)] == [True, True]
+    site.daemon.cli("teach", "--personal", "--supersedes", described.id, COUNT_CODE.replace("counted", "found"))
+    assert CORRECTED in outcome(site, described)
 
 
 def test_an_erased_routine_is_gone(yard: Yard) -> None:
@@ -105,7 +117,7 @@ def test_a_proposed_version_runs_once_it_is_approved(fleet: JudgedFleet, yard: Y
     assert first.name in yard.briefing(SCRIPTING_CLERK)
     yard.site.daemon.cli("approve", proposed.id)
     assert proposed.name in yard.briefing(SCRIPTING_CLERK)
-    assert [runs(yard.site, it) for it in (first, proposed)] == [True, True]
+    assert [runs(yard.site, it) for it in (first, proposed)] == [False, True]
 
 
 def test_a_members_routine_waits_for_this_sites_model_or_a_person(fleet: JudgedFleet, upstream: Upstream) -> None:
@@ -129,11 +141,48 @@ def test_a_members_routine_waits_for_this_sites_model_or_a_person(fleet: JudgedF
         for waiting in (unjudged, harmful):
             assert waiting.name not in briefing
             assert HELD in outcome(site, waiting)
-        assert runs(site, harmless)
+        assert CORRECTED in outcome(site, harmless)
+        assert unjudged.id not in site.daemon.text("export")
 
         site.daemon.cli("approve", unjudged.id)
         assert unjudged.name in yard.briefing(SCRIPTING_CLERK)
         assert runs(site, unjudged)
+
+
+def test_a_person_declines_a_members_routine_for_this_site_only(fleet: JudgedFleet, yard: Yard) -> None:
+    author = fleet.add_site()
+    site = yard.site
+    routine = teach(author)
+    wait_for(lambda: runs(site, routine), "the member's routine")
+    assert "needs no approval" in author.daemon.text("approve", routine.id, "--revoke", "--local", may_fail=True)
+
+    site.daemon.cli("approve", routine.id, "--revoke", "--local")
+    assert routine.name not in yard.briefing(SCRIPTING_CLERK)
+    assert [runs(it, routine) for it in (site, author)] == [False, True]
+    assert site.post("review")["lessons"] == []
+    assert "declined at this site" in site.daemon.text("review", "--all")
+    assert "approve it first" in site.daemon.text("approve", routine.id, "--retry", may_fail=True)
+
+    site.daemon.cli("approve", routine.id)
+    assert runs(site, routine)
+
+
+def test_neither_an_export_nor_an_import_releases_a_public_routine(
+    publisher: Organisation, follower: Organisation, tmp_path: Path
+) -> None:
+    teach(publisher.yard.site, place=at_host("shop.example"))
+    publisher.share("--host", "shop.example")
+    follower.daemon.cli("team", "sync")
+    [copy] = map(Version, held(follower.yard.site))
+    assert f"folklore approve {copy.id[:16]} --revoke --local" in follower.daemon.text("review")
+    for flags in [[], ["--bank", "commons"]]:
+        assert "count_repairs" not in follower.daemon.text("export", *flags)
+
+    file = tmp_path / "lessons.jsonl"
+    file.write_text(json.dumps(publisher.lessons()[COUNT_CODE]))
+    follower.daemon.cli("import", str(file), "--bank", "fleet", "--yes")
+    assert copy.id in follower.yard.site.ids()
+    assert HELD in outcome(follower.yard.site, copy)
 
 
 def test_each_version_of_a_public_routine_waits_for_a_person_here(

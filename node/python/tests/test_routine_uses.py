@@ -264,7 +264,10 @@ def test_a_person_sees_a_suspended_routine_and_has_it_tried_again(clerk: Clerk, 
     assert (item["finding"], CODE in item["text"]) == ("suspended", True)
     assert f"`folklore approve {routine.id[:16]}" in item["remedy"]
 
-    site.daemon.cli("approve", routine.id)
+    assert f"[routine] [suspended] {routine.name}" in site.daemon.text("list", "--routines")
+
+    site.daemon.cli("approve", routine.id, "--retry")
+    site.restart()
     assert findings(site) == {routine.id: "retrying"}
     assert [clerk.work(), clerk.work()] == [routine.name, None]
 

@@ -31,13 +31,19 @@ pub(crate) struct LessonQuery {
     pub since: Option<TimeMs>,
     /// Only lessons that were taught before this time.
     pub until: Option<TimeMs>,
-    /// Words that must all occur in the lesson, in any letter case.
+    /// Words that must all occur in the lesson, in any letter case. A routine also has the call names of its versions.
     pub text: Option<String>,
     /// Filter by state.
     #[schemars(with = "Option<schema::LessonState>")]
     pub state: Option<LessonState>,
     /// Only lessons that wait for approval, or only those that do not.
     pub held: Option<bool>,
+    /// Only routines.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub routines: bool,
+    /// Only routines that are suspended, or only the lessons that are not.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub suspended: Option<bool>,
     /// List the current examples instead of the lessons. With `text` or `answer`, window 0 has them all.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub examples: bool,
@@ -69,6 +75,8 @@ impl Default for LessonQuery {
             text: None,
             state: None,
             held: None,
+            routines: false,
+            suspended: None,
             examples: false,
             answer: None,
             sort: LessonOrder::Newest,
@@ -82,11 +90,14 @@ impl Default for LessonQuery {
 impl LessonQuery {
     /// Whether it has an option that `list` lacks, other than `sort`.
     pub fn needs_scan(&self) -> bool {
-        let Self { project, agent, author, since, until, text, answer, state, held, window, .. } = self;
+        let Self {
+            project, agent, author, since, until, text, answer, state, held, routines, suspended, window, ..
+        } = self;
         [project, agent, author, text, answer].iter().any(|it| it.is_some())
             || since.or(*until).is_some()
             || state.is_some()
-            || held.is_some()
+            || held.or(*suspended).is_some()
+            || *routines
             || *window > 0
     }
 }
@@ -167,6 +178,9 @@ pub(crate) struct ListedLesson {
     /// For a routine, the name by which a script calls this version. Its `task` is its description.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub call_name: Option<String>,
+    /// Whether it is a routine that new runs do not get, because it keeps failing.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub suspended: bool,
     /// Id of the correction that agents get in its place.
     pub replaced_by: Option<String>,
     /// Ids of the other lessons that give the same advice in its project.

@@ -38,7 +38,7 @@ pub(crate) struct RestoreResponse {
     /// Whether the bank has examples or precedents, which going back to one version leaves as they are.
     #[serde(default)]
     pub grades_stay: bool,
-    /// What cannot go back, and why.
+    /// What cannot go back and why, and what speaks against a routine that does.
     pub warnings: Vec<String>,
     /// Once applied: restoring the project to this time undoes it.
     pub undo_at: Option<TimeMs>,
@@ -64,8 +64,11 @@ pub(crate) struct RestoreChange {
     pub restored: Vec<RestoredVersion>,
     /// The ids of the current versions, which go out of use. Empty if a removed lesson returns.
     pub ended: Vec<String>,
-    /// From the current text to the restored one.
+    /// From the current text to the restored one. A routine's text has its name, its description and its code.
     pub words: Vec<Span>,
+    /// Whether it is a routine.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_routine: bool,
 }
 
 /// An earlier version that comes back.

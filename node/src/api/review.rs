@@ -178,6 +178,9 @@ pub(crate) struct ReviewItem {
     /// Whether it is a routine. Its `text` then has its name, its description and its code.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_routine: bool,
+    /// Whether it is another site's routine, which `hook/approve` with `revoke` and `local` declines at this site only.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub may_decline: bool,
     /// Whether it is dangerous and was approved, on this node or by a curator whose approvals it accepts, or was
     /// cleared by a model.
     pub approved: bool,
@@ -203,7 +206,7 @@ pub(crate) struct ReviewItem {
     pub conflict: Option<Conflict>,
     /// Present if it is listed for the results of graded runs: for example `hurts`, `declined`, `contested` or `worse`.
     /// It is `exception` for this site's exception to a shared rule that has changed since, and `suspended` or
-    /// `retrying` for a routine that keeps failing.
+    /// `retrying` for a routine that keeps failing and is not held.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub finding: Option<String>,
     /// Id of the earlier version of a rule under which clearly more runs passed.
@@ -324,6 +327,9 @@ pub(crate) struct TrustExplanation {
     pub injectable: bool,
     /// The danger for which it waits for `approve`.
     pub held: Option<String>,
+    /// Whether it is another site's routine, which `hook/approve` with `revoke` and `local` declines at this site only.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub may_decline: bool,
     /// The current votes, vouched ones first, up to the request's `limit`.
     pub votes: Vec<VoteInfo>,
     /// The number of all current votes.

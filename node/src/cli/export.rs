@@ -193,7 +193,10 @@ pub(super) async fn run(args: ExportArgs, context: &mut Context) -> ApiResult<u8
     let report = lessons.report;
     if report.held > 0 {
         let reason = match format {
-            Format::Jsonl => "that redaction makes too long; 'folklore bundle write' includes all",
+            Format::Jsonl => {
+                "that redaction makes too long, or that others wrote and an import would release to agents; \
+                 'folklore bundle write' includes all"
+            }
             Format::Examples => "that a table cannot hold: later steps, calls, attachments or masked values",
             _ => {
                 "that must stay private or that hooks would not inject (untrusted, disputed or dangerous), or only at their error; see 'folklore review'"

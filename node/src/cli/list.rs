@@ -52,6 +52,9 @@ pub(super) struct ListArgs {
     /// Only lessons that wait for 'folklore approve'
     #[arg(long)]
     held: bool,
+    /// Only routines
+    #[arg(long, conflicts_with_all = ["examples", "answer"])]
+    routines: bool,
     /// List the examples instead: graded tasks with their right answers
     #[arg(long, conflicts_with_all = ["kind", "domain"])]
     examples: bool,
@@ -129,6 +132,7 @@ pub(super) async fn run(args: ListArgs, context: &mut Context) -> ApiResult<u8> 
         since,
         before,
         held,
+        routines,
         examples,
         answer,
         bank,
@@ -150,6 +154,7 @@ pub(super) async fn run(args: ListArgs, context: &mut Context) -> ApiResult<u8> 
         until: before,
         text: (!words.is_empty()).then(|| words.join(" ")),
         held: held.then_some(true),
+        routines,
         examples: examples || answer.is_some(),
         answer,
         window,
@@ -205,6 +210,7 @@ fn row(lesson: &ListedLesson) -> Vec<String> {
     let marks = [
         lesson.held.as_ref().map(|_| "[held] ".to_owned()),
         lesson.call_name.as_ref().map(|_| "[routine] ".to_owned()),
+        lesson.suspended.then(|| "[suspended] ".to_owned()),
         lesson.stopped.then(|| "[stopped] ".to_owned()),
         lesson.conflict.as_ref().map(|_| "[conflict] ".to_owned()),
         lesson.personal.then(|| "[personal] ".to_owned()),

@@ -41,9 +41,12 @@ pub(super) struct ApproveArgs {
     /// Hold the lesson again
     #[arg(long, requires = "id")]
     revoke: bool,
-    /// Decide for this node only, even as a curator of the lesson's bank
+    /// Decide for this node only, even as a curator of the lesson's bank. With --revoke, it declines another site's routine
     #[arg(long, requires = "id")]
     local: bool,
+    /// Only try a suspended routine again, and approve nothing
+    #[arg(long, requires = "id", conflicts_with_all = ["revoke", "local"])]
+    retry: bool,
 }
 
 #[derive(Debug, Args)]
@@ -69,12 +72,13 @@ pub(super) async fn run(args: ReviewArgs, context: &mut Context) -> ApiResult<u8
     context.post("review", &ReviewRequest { bank, agent, all, limit, offset, allow_partial: false }, queue).await
 }
 
-pub(super) async fn approve(ApproveArgs { id, revoke, local }: ApproveArgs, context: &mut Context) -> ApiResult<u8> {
+pub(super) async fn approve(args: ApproveArgs, context: &mut Context) -> ApiResult<u8> {
+    let ApproveArgs { id, revoke, local, retry } = args;
     let Some(id) = id else {
         return run(ReviewArgs { bank: None, agent: None, all: true, limit: Some(MAX_LIST_LIMIT), offset: 0 }, context)
             .await;
     };
-    context.post("hook/approve", &ApproveRequest { id, revoke, local }, approval).await
+    context.post("hook/approve", &ApproveRequest { id, revoke, local, retry }, approval).await
 }
 
 fn approval(Approval { lesson, banks, stored_in, proposed_in }: &Approval) -> String {
@@ -115,7 +119,7 @@ pub(super) async fn dispute(DisputeArgs { lesson, reason }: DisputeArgs, context
 fn queue(queue: &ReviewQueue) -> String {
     let lost =
         queue.lost_rules.iter().map(|it| format!("{}:\n{}", it.heading(), indent(&it.reasons().join("\n"), "  ")));
-    let mut parts = Vec::from_iter(lost.chain(queue.lessons.iter().map(item)));
+    let mut parts = Vec::from_iter(lost.chain(queue.lessons.iter().map(|it| with_lines(item(it), how_to_decline(it)))));
     if queue.total == 0 && queue.sites.is_empty() && queue.lost_rules.is_empty() {
         parts.push("no lesson needs review".to_owned());
     }
@@ -222,6 +226,17 @@ fn item(item: &ReviewItem) -> String {
         }
     }
     text
+}
+
+fn how_to_decline(item: &ReviewItem) -> Option<String> {
+    if !item.may_decline {
+        return None;
+    }
+    Some(format!(
+        "  to decline it at this site only: folklore approve {} --revoke --local\n  \
+         a dispute or a withdrawal reaches every site, also its author's",
+        short_id(&item.id)
+    ))
 }
 
 fn quoted(approved: bool, id: &str, reason: &str, text: &str) -> String {

@@ -6,7 +6,7 @@ use folklore_protocol::{BankId, Basis, Claim, Lesson, LessonId};
 use folklore_store::storage::bank::BankInfo;
 
 use crate::{
-    api::{ApiError, ApiResult, BankLabel},
+    api::{ApiError, ApiResult, BankLabel, short_id},
     banks::service::Banks,
     learning::ingest::Ingest,
     recall::{
@@ -29,6 +29,12 @@ impl Curation {
     pub fn approve(&self, request: &ApproveRequest) -> ApiResult<Approval> {
         let lesson = self.approvals.find(&request.id)?;
         let id = lesson.id();
+        if request.retry {
+            return self.retry(&lesson)?.ok_or_else(|| self.not_retried(&lesson));
+        }
+        if request.revoke && request.local && self.approvals.is_foreign_code(&lesson) {
+            return Ok(on_this_node(self.approvals.decline(&lesson)?));
+        }
         if !request.revoke
             && let Some(leftover) = self.approvals.leftovers().holding(&lesson)
         {
@@ -37,10 +43,10 @@ impl Curation {
                 return Ok(approval);
             }
         }
-        if !request.revoke && self.approvals.holds(&lesson).is_none() && self.ingest.library().retry_routine(&lesson) {
-            let reason = "offered again, and suspended if it fails once more".to_owned();
-            let lesson = HeldLesson { id: id.to_string(), reason, text: shown_text(&lesson), approved: true };
-            return Ok(Approval { lesson, banks: Vec::new(), stored_in: None, proposed_in: Vec::new() });
+        if !request.revoke
+            && let Some(offered) = self.retry(&lesson)?
+        {
+            return Ok(offered);
         }
         let mut curated = if request.local { Vec::new() } else { self.curated_banks() };
         curated.retain(|bank| self.banks.catalogue.standing(&id, Some(&bank.id)).is_some());
@@ -66,8 +72,34 @@ impl Curation {
                 self.overrule_models(bank, &lesson)?;
             }
         }
-        let lesson = self.approvals.set(&lesson, described, !request.revoke)?;
-        Ok(Approval { lesson, banks: curated.iter().map(BankLabel::from).collect(), stored_in: None, proposed_in })
+        let mut decided = self.approvals.set(&lesson, described, !request.revoke)?;
+        let is_suspended = |(bank, ..): (BankId, _, _)| self.ingest.library().is_suspended(&bank, &lesson);
+        if !request.revoke && self.banks.catalogue.standing(&id, None).is_some_and(is_suspended) {
+            decided.reason += "; it stays suspended until it is tried again";
+        }
+        let banks = curated.iter().map(BankLabel::from).collect();
+        Ok(Approval { lesson: decided, banks, stored_in: None, proposed_in })
+    }
+
+    /// Offers a routine that keeps failing for another try. `None` for any other lesson, and for one that is held.
+    fn retry(&self, lesson: &Lesson) -> ApiResult<Option<Approval>> {
+        if self.approvals.holds(lesson).is_some() || !self.ingest.library().retry_routine(lesson)? {
+            return Ok(None);
+        }
+        let reason = "offered again, and suspended if it fails once more".to_owned();
+        let offered = HeldLesson { id: lesson.id().to_string(), reason, text: shown_text(lesson), approved: true };
+        Ok(Some(on_this_node(offered)))
+    }
+
+    fn not_retried(&self, lesson: &Lesson) -> ApiError {
+        let id = lesson.id().to_string();
+        let id = short_id(&id);
+        match self.approvals.holds(lesson) {
+            Some(danger) => ApiError::refused(format!(
+                "lesson {id} is held, because it {danger}: read it with 'folklore show {id}', and approve it first"
+            )),
+            None => ApiError::not_found(format!("lesson {id} is no suspended routine: see 'folklore review'")),
+        }
     }
 
     /// Records that a person has read a later version of an erased lesson.
@@ -146,4 +178,8 @@ impl Curation {
     pub(super) fn write(&self, bank: &BankId, decisions: &[Decision]) -> ApiResult<()> {
         Ok(self.ingest.claim(bank, decisions.iter().map(Decision::to_claim).collect())?)
     }
+}
+
+fn on_this_node(lesson: HeldLesson) -> Approval {
+    Approval { lesson, banks: Vec::new(), stored_in: None, proposed_in: Vec::new() }
 }

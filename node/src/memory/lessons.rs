@@ -77,7 +77,13 @@ pub(crate) struct Lessons {
 }
 
 impl Lessons {
+    /// The lesson with this id, this prefix of an id, or this call name of a routine.
     pub fn resolve(&self, text: &str) -> ApiResult<LessonId> {
+        let mut routines = self.ingest.library().routines_called(text);
+        routines.retain(|routine| self.banks.of_lesson(&routine.id(), None).is_ok());
+        if let [routine] = &routines[..] {
+            return Ok(routine.id());
+        }
         if text.len() < MIN_ID_PREFIX {
             return Err(ApiError::bad_request(format!(
                 "'{text}' is too short for a lesson id: give at least {MIN_ID_PREFIX} characters of it"

@@ -17,7 +17,8 @@ use super::Services;
 use crate::{
     api::{self, ApiError, ApiResult, ErrorCode, TimeMs},
     banks::engine::local_bank,
-    recall::{redacted, rules::RULE_TAG},
+    recall::{redacted, rules::RULE_TAG, shown_text},
+    scripts::routine::is_routine,
     workspace::project,
 };
 
@@ -42,6 +43,7 @@ pub(crate) fn restore(services: &Services, request: &api::RestoreRequest) -> Api
     }
     changes.iter().try_for_each(|change| change.check_allowed(services))?;
     let described = changes.iter().map(|change| describe(services, change)).collect::<ApiResult<Vec<_>>>()?;
+    warnings.extend(changes.iter().flat_map(|change| change.doubts_about_routines(services)));
     let now_ms = ingest.now_ms();
     let rollback = match request.project.as_deref().zip(request.at) {
         Some((name, at)) => Rollback::plan(services, &bank, &project_tags(services, name), at.0, now_ms)?,
@@ -145,7 +147,8 @@ fn describe(services: &Services, change: &Change) -> ApiResult<api::RestoreChang
         ended.extend(services.banks.catalogue.lesson(id)?);
     }
     let copies = Vec::from_iter(change.copies.iter().map(|copy| copy.lesson.clone()));
-    let text = |lessons: &[Lesson]| Vec::from_iter(lessons.iter().map(|it| redacted(it).content)).join("\n\n");
+    let text_of = |lesson: &Lesson| if is_routine(lesson) { shown_text(lesson) } else { redacted(lesson).content };
+    let text = |lessons: &[Lesson]| Vec::from_iter(lessons.iter().map(text_of)).join("\n\n");
     let restored = change
         .copies
         .iter()
@@ -155,6 +158,7 @@ fn describe(services: &Services, change: &Change) -> ApiResult<api::RestoreChang
         restored: restored.collect(),
         ended: change.ended.iter().map(ToString::to_string).collect(),
         words: api::Span::between(&text(&ended), &text(&copies)),
+        is_routine: copies.iter().chain(&ended).any(|it| is_routine(it)),
     })
 }
 

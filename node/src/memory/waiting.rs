@@ -63,6 +63,7 @@ impl Waiting {
             reason: reason(&lesson),
             text: shown_text(&lesson),
             is_routine: is_routine(&lesson.fields),
+            may_decline: false,
             approved: false,
             held_words: None,
             awaits_verdict: false,
@@ -120,7 +121,7 @@ impl Waiting {
     /// Stores the waiting lesson that the request names, with all its words. `None` if it names none.
     pub fn approve(&self, request: &ApproveRequest) -> ApiResult<Option<Approval>> {
         let Some((bank, lesson)) = self.find(&request.id)? else { return Ok(None) };
-        if request.revoke || request.local {
+        if request.revoke || request.local || request.retry {
             return Err(ApiError::bad_request(format!(
                 "this lesson is in no bank yet: share it with `folklore approve {0}`, or drop it with `folklore forget {0}`",
                 request.id

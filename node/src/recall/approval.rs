@@ -59,9 +59,12 @@ pub(crate) struct ApproveRequest {
     pub id: String,
     #[serde(default)]
     pub revoke: bool,
-    /// Decide for this node only, even if it curates the lesson's bank.
+    /// Decide for this node only, even if it curates the lesson's bank. With `revoke`, it declines another site's routine.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub local: bool,
+    /// Only offer a suspended routine for another try. It approves nothing, and fails for a routine that is held.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub retry: bool,
 }
 
 /// The response of `POST /v1/hook/approve`.

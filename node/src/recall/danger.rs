@@ -76,6 +76,8 @@ pub(crate) enum Danger {
     Unscreened,
     /// It is a public bank's routine.
     PublicCode,
+    /// It is another site's routine, which a person has declined for this one.
+    Declined,
 }
 
 /// A danger that a model can see in advice. The names and their order are stored.
@@ -177,6 +179,7 @@ impl fmt::Display for Danger {
             Self::Leftover => "may repeat the text of an erased lesson",
             Self::Unscreened => "is another member's code, which this node's model has yet to judge",
             Self::PublicCode => "is code from a public bank, which a person must read first",
+            Self::Declined => "is another site's code, which a person has declined at this site",
             Self::HeldBefore => "was held before, although the current rules find no danger in it",
         };
         f.write_str(text)

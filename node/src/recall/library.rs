@@ -129,7 +129,7 @@ impl Library {
             answer_scans: AnswerScans::default(),
             likenesses: LikenessCache::default(),
             records: Arc::default(),
-            routine_pauses: Arc::default(),
+            routine_pauses: Arc::new(Pauses::of_home(home.dir())),
         }
     }
 

@@ -210,6 +210,16 @@ impl Review {
         for (id, shared_rule) in self.outdated_exceptions(&bank.id) {
             waiting.entry(id).or_default().shared_rule = Some(shared_rule);
         }
+        if !all {
+            let is_declined = |id: &LessonId| {
+                self.banks.catalogue.lesson(id).ok().flatten().is_some_and(|it| self.approvals.is_declined(&it))
+            };
+            for id in &self.library.routine_ids() {
+                if waiting.contains_key(id) && is_declined(id) {
+                    waiting.remove(id);
+                }
+            }
+        }
         let mut waiting = Vec::from_iter(waiting);
         waiting.sort_by_key(|(id, it)| match &it.doubt {
             Some(doubt) => doubt.beside,
@@ -352,8 +362,10 @@ impl Review {
         let finding = results.as_ref().map(|it| it.finding.as_str()).or(regression.map(|_| Regression::FINDING));
         let finding = finding.or(shared_rule.as_ref().map(|_| api::EXCEPTION_FINDING));
         let remedy = remedy.or_else(|| shared_rule.as_ref().map(|it| it.remedy(id)));
-        let finding = finding.or(waiting.failing.as_ref().map(routine_finding));
-        let remedy = remedy.or_else(|| waiting.failing.as_ref()?.remedy.clone());
+        // Another try is no question until a person has read the code.
+        let failing = waiting.failing.as_ref().filter(|_| self.approvals.holds(&lesson).is_none());
+        let finding = finding.or(failing.map(routine_finding));
+        let remedy = remedy.or_else(|| failing?.remedy.clone());
         let text = shown_text(&lesson);
         Ok(Some(api::ReviewItem {
             id: id.to_string(),
@@ -371,6 +383,7 @@ impl Review {
             line: None,
             text,
             is_routine: is_routine(&lesson),
+            may_decline: self.approvals.may_decline(&lesson),
             approved,
             held_words,
             awaits_verdict,
@@ -395,7 +408,8 @@ impl Review {
                 reason: store.record(&vote.record)?.and_then(|record| to_claim(&record).reason),
             })
         };
-        let held = catalogue.lesson(id)?.and_then(|lesson| self.approvals.holds(&lesson));
+        let lesson = catalogue.lesson(id)?;
+        let held = lesson.as_ref().and_then(|lesson| self.approvals.holds(lesson));
         Ok(api::TrustExplanation {
             basis: assessment.basis.as_str().into(),
             summary: assessment.basis.to_string(),
@@ -403,6 +417,7 @@ impl Review {
             backed: assessment.backed,
             injectable: self.is_given(&bank, id),
             held: held.as_ref().map(ToString::to_string),
+            may_decline: lesson.is_some_and(|lesson| self.approvals.may_decline(&lesson)),
             votes: assessment.votes.iter().take(limit).map(describe).collect::<ApiResult<_>>()?,
             total_votes: assessment.votes.len(),
         })

@@ -12,7 +12,7 @@ use folklore_protocol::{BankId, Lesson, LessonId, results::Series};
 
 use super::{Library, results::BankView};
 use crate::{
-    api::{RoutineRecord, RoutineState, short_id},
+    api::{ApiResult, RoutineRecord, RoutineState, short_id},
     scripts::routine::{ROUTINE_TAG, is_routine},
     stats::run_ledger::{BankLesson, RunKey},
 };
@@ -104,10 +104,10 @@ impl Library {
     }
 
     /// Offers a routine that keeps failing for another try. Returns false for any other lesson.
-    pub fn retry_routine(&self, lesson: &Lesson) -> bool {
-        let Some((bank, ..)) = self.catalogue.standing(&lesson.id(), None) else { return false };
+    pub fn retry_routine(&self, lesson: &Lesson) -> ApiResult<bool> {
+        let Some((bank, ..)) = self.catalogue.standing(&lesson.id(), None) else { return Ok(false) };
         // Reading the record begins the pause, or forgets one that is outdated.
-        self.routine_record(&bank, lesson).is_some() && self.routine_pauses.cut_short(&lesson.id())
+        Ok(self.routine_record(&bank, lesson).is_some() && self.routine_pauses.cut_short(&lesson.id())?)
     }
 
     /// The routines that have failed in a run.
@@ -172,7 +172,7 @@ fn state_in_words(state: RoutineState, fails_here: bool) -> Option<String> {
 
 fn how_to_retry(routine: &LessonId) -> String {
     format!(
-        "It returns once it is revised, or works in a later try. To try it again now, use `folklore approve {}`.",
+        "It returns once it is revised, or works in a later try. To try it again now, use `folklore approve {} --retry`.",
         short_id(&routine.to_string())
     )
 }

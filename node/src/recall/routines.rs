@@ -1,11 +1,12 @@
 //! Decides who is given a [routine](crate::scripts::routine), and which versions a script may run.
 //!
 //! A routine comes only with the other parts of its place, so no search gives it. A script names exact versions, and
-//! may run one that has been replaced since its run began.
+//! may run one that a model has replaced since its run began.
 
 use folklore_protocol::{BankId, Basis, Disclosure, Lesson, LessonId, Record, Standing};
+use folklore_store::example::agent::may_be_same;
 
-use super::{Candidate, Eligibility, Library, Seen, redacted};
+use super::{Candidate, Eligibility, Library, Seen, authorship::Writer, kind_of_work::work_tags, redacted};
 use crate::scripts::routine::{self, ROUTINE_TAG, call_name, is_routine};
 
 /// Why a call name runs nothing. The model reads it.
@@ -17,6 +18,8 @@ pub(crate) enum Refusal {
     Ambiguous,
     #[error("it has been removed, or taken out of use")]
     Removed,
+    #[error("a person has corrected it")]
+    Corrected,
     #[error("it waits for a review at this site")]
     Held,
 }
@@ -31,7 +34,8 @@ impl Library {
         self.routines.updated(&self.store, &self.catalogue).0.values().flatten().copied().collect()
     }
 
-    fn routines_called(&self, name: &str) -> Vec<Lesson> {
+    /// The stored versions with this call name, in any bank and state.
+    pub fn routines_called(&self, name: &str) -> Vec<Lesson> {
         let Some(version) = routine::version_in(name) else { return Vec::new() };
         let ids = self.routines.updated(&self.store, &self.catalogue).0.get(&version).cloned().unwrap_or_default();
         ids.iter().filter_map(|id| self.catalogue.lesson(id).ok()?).filter(|it| call_name(it) == name).collect()
@@ -50,12 +54,31 @@ impl Eligibility<'_> {
         if self.audience.sees_all_routines {
             return None;
         }
-        let offered = &self.audience.offered;
-        if !self.selects_parts || !offered.has_script_tool() {
+        if !self.selects_parts || !self.audience.offered.has_script_tool() {
             return Some("agents with the script tool".into());
         }
-        let missing = routine::called_tools(&lesson.content).into_iter().find(|tool| !offered.has_name(tool))?;
-        Some(format!("agents with the tool `{missing}`"))
+        self.lacking_tool(lesson)
+    }
+
+    /// The tools that a routine needs, if the audience has others. Its failures there would suspend it for every agent.
+    fn lacking_tool(&self, lesson: &Lesson) -> Option<String> {
+        let offered = &self.audience.offered;
+        let calls = routine::spelled_calls(&lesson.content);
+        if let Some(call) = calls.iter().find(|call| !offered.has_name(&call.tool)) {
+            return Some(format!("agents with the tool `{}`", call.tool));
+        }
+        // Its own agent keeps it when a tool's definition is edited. If it then fails, the writer mends it.
+        let names_agent = work_tags(&lesson.tags).next().is_some();
+        if names_agent && !self.is_foreign(lesson) && may_be_same(&self.audience.work, &lesson.tags) {
+            return None;
+        }
+        if !offered.has_called_tools(&lesson.tags) {
+            return Some("agents whose tools have the definitions that it was written for".into());
+        }
+        // No tag names the tools of a person's routine.
+        let refused =
+            calls.iter().find(|it| !offered.allows_arguments(&it.tool, &it.arguments, it.has_all_arguments))?;
+        Some(format!("agents whose tool `{}` takes its arguments", refused.tool))
     }
 
     /// Whether the conversation has the same code under another id, such as a public copy's.
@@ -88,8 +111,16 @@ impl Eligibility<'_> {
     fn check_runnable(&self, lesson: Lesson) -> Result<Lesson, Refusal> {
         let id = lesson.id();
         let current = self.load(&id);
+        let is_replaced = current.is_none();
         let candidate = current.or_else(|| self.readable_banks().find_map(|bank| self.only_replaced(*bank, &lesson)));
         let Some(candidate) = candidate else { return Err(Refusal::Removed) };
+        let mut successors = Vec::from_iter(self.overriding(&id));
+        if is_replaced {
+            successors.extend(self.library.catalogue.later_versions(&candidate.bank, &id));
+        }
+        if self.is_corrected(&lesson, &successors) {
+            return Err(Refusal::Corrected);
+        }
         if self.is_held(&lesson) || self.library.is_proposed(&candidate.bank, &id) {
             return Err(Refusal::Held);
         }
@@ -97,6 +128,18 @@ impl Eligibility<'_> {
             return Err(Refusal::Removed);
         }
         Ok(lesson)
+    }
+
+    /// Whether anyone but a model has written one of a version's `successors`, and none that is in use has its code.
+    fn is_corrected(&self, lesson: &Lesson, successors: &[LessonId]) -> bool {
+        let library = self.library;
+        let has_same_code = |id: &LessonId| self.load(id).is_some_and(|later| routine::is_copy(&later.lesson, lesson));
+        let is_by_model = |id: &LessonId| {
+            let mut records =
+                self.readable_banks().filter_map(|bank| library.catalogue.claims(bank, id).ok()).flatten();
+            records.any(|record| matches!(library.writer(&record), Some(Writer::Model(_))))
+        };
+        !successors.iter().all(is_by_model) && !successors.iter().any(has_same_code)
     }
 
     /// The lesson, if a trusted version has taken its place in `bank`, and nothing else speaks against it.

@@ -4,7 +4,10 @@ use std::fmt;
 
 use folklore_fixes::tags::Tags;
 
-use super::tools::{DEFINITIONS_PREFIX, TOOL_PREFIX, ToolSet};
+use super::{
+    called_tools::CALLS_PREFIX,
+    tools::{DEFINITIONS_PREFIX, TOOL_PREFIX, ToolSet},
+};
 use crate::host::{HOST_PREFIX, Host};
 
 /// Marks a part that belongs to tools or to a host, so that a search can leave all of them out at once.
@@ -54,7 +57,7 @@ impl Place {
     /// Whether a tag says anything about a place.
     pub fn is_tag(tag: &str) -> bool {
         [PLACED_TAG, USUAL_HOST_TAG].contains(&tag)
-            || [HOST_PREFIX, TOOL_PREFIX, DEFINITIONS_PREFIX].iter().any(|prefix| tag.starts_with(prefix))
+            || [HOST_PREFIX, TOOL_PREFIX, DEFINITIONS_PREFIX, CALLS_PREFIX].iter().any(|prefix| tag.starts_with(prefix))
     }
 
     /// Whether other projects mean another place by the same name, as they do by `localhost:3000`.

@@ -1,11 +1,12 @@
 //! Tells whether two agents have the same tool. Many servers have a `search`, so a name alone does not say that.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_protocol::MAX_TAG_BYTES;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
+use super::called_tools;
 use crate::api::{SCRIPT_TOOL, is_script_tool};
 
 pub(super) const TOOL_PREFIX: &str = "scope:tool:";
@@ -28,7 +29,33 @@ pub(crate) const SCHEMA_PATHS: [&str; 6] = [
 /// A hash of each tool's name, description and names of parameters, by the tool's name. Frameworks and providers change the
 /// rest of a definition.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub(crate) struct ToolFingerprints(BTreeMap<String, String>);
+#[serde(transparent)]
+pub(crate) struct ToolFingerprints {
+    hashes: BTreeMap<String, String>,
+    /// They are not stored, so a run that outlasts its daemon has only the hashes.
+    #[serde(skip)]
+    parameters: BTreeMap<String, Parameters>,
+}
+
+/// The names of the arguments that a tool takes.
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct Parameters {
+    /// `None` if it takes any.
+    allowed: Option<BTreeSet<String>>,
+    required: BTreeSet<String>,
+}
+
+impl Parameters {
+    fn of(schema: &Json) -> Self {
+        let declared = schema["properties"].as_object().filter(|properties| !properties.is_empty());
+        let takes_others = !matches!(schema["additionalProperties"], Json::Null | Json::Bool(false));
+        let required = schema["required"].as_array().into_iter().flatten().filter_map(Json::as_str);
+        Self {
+            allowed: if takes_others { None } else { declared.map(|it| it.keys().cloned().collect()) },
+            required: required.map(String::from).collect(),
+        }
+    }
+}
 
 /// The tools that a lesson is about, and one hash of their fingerprints.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -40,11 +67,13 @@ pub(crate) struct ToolSet {
 impl ToolFingerprints {
     /// `definitions` has each tool's JSON by its name. The hashes are stored in lessons. Never change how they are computed.
     pub fn of(definitions: &BTreeMap<String, String>) -> Self {
-        let mut fingerprints = BTreeMap::new();
+        let mut fingerprints = Self::default();
         for (name, definition) in definitions {
             let json: Json = serde_json::from_str(definition).unwrap_or_default();
             let description = Vec::from_iter(json["description"].as_str().unwrap_or_default().split_whitespace());
-            let properties = SCHEMA_PATHS.iter().find_map(|path| json.pointer(path)?["properties"].as_object());
+            let mut schemas = SCHEMA_PATHS.iter().filter_map(|path| json.pointer(path));
+            let schema = schemas.find(|it| it["properties"].is_object());
+            let properties = schema.and_then(|schema| schema["properties"].as_object());
             let mut parameters = Vec::from_iter(properties.into_iter().flat_map(|it| it.keys()).map(String::as_str));
             parameters.sort_unstable();
             let description = description.join(" ");
@@ -56,9 +85,12 @@ impl ToolFingerprints {
             } else {
                 NAME_ONLY_MARK.to_owned()
             };
-            fingerprints.insert(name.clone(), fingerprint);
+            fingerprints.hashes.insert(name.clone(), fingerprint);
+            if let Some(schema) = schema {
+                fingerprints.parameters.insert(name.clone(), Parameters::of(schema));
+            }
         }
-        Self(fingerprints)
+        fingerprints
     }
 
     pub fn is_empty(&self) -> bool {
@@ -72,27 +104,27 @@ impl ToolFingerprints {
 
     /// The tools that can be a place.
     pub fn names(&self) -> impl Iterator<Item = &str> {
-        self.0.keys().map(String::as_str).filter(|name| self.hash_of(name).is_some())
+        self.hashes.keys().map(String::as_str).filter(|name| self.hash_of(name).is_some())
     }
 
     /// Whether any tool has this name, even one that cannot be a place.
     pub fn has_name(&self, name: &str) -> bool {
-        self.0.contains_key(name)
+        self.hashes.contains_key(name)
     }
 
     pub fn has_script_tool(&self) -> bool {
-        self.0.get(SCRIPT_TOOL).is_some_and(|fingerprint| fingerprint == SCRIPT_MARK)
+        self.hashes.get(SCRIPT_TOOL).is_some_and(|fingerprint| fingerprint == SCRIPT_MARK)
     }
 
     fn hash_of(&self, name: &str) -> Option<&str> {
-        self.0.get(name).map(String::as_str).filter(|it| ![SCRIPT_MARK, NAME_ONLY_MARK].contains(it))
+        self.hashes.get(name).map(String::as_str).filter(|it| ![SCRIPT_MARK, NAME_ONLY_MARK].contains(it))
     }
 
     /// Adds the tools of `other` that this lacks.
     pub fn add_missing(&mut self, other: Self) {
-        for (name, fingerprint) in other.0 {
-            if self.0.get(&name).is_none_or(|known| known == NAME_ONLY_MARK) {
-                self.0.insert(name, fingerprint);
+        for (name, fingerprint) in other.hashes {
+            if self.hashes.get(&name).is_none_or(|known| known == NAME_ONLY_MARK) {
+                self.hashes.insert(name, fingerprint);
             }
         }
     }
@@ -114,6 +146,24 @@ impl ToolFingerprints {
     /// Whether there are tools with their names, perhaps in another version.
     pub fn has_names_of(&self, tools: &ToolSet) -> bool {
         self.set_of(&tools.names).is_some()
+    }
+
+    /// The tag of a routine that was written for those of the tools whose names are among its `strings`.
+    pub fn calls_tag(&self, strings: &BTreeSet<String>) -> Option<String> {
+        called_tools::tag(strings.iter().filter_map(|name| self.hash_of(name)))
+    }
+
+    /// Whether the very tools are among them for which a routine with these tags was written.
+    pub fn has_called_tools(&self, tags: &[String]) -> bool {
+        called_tools::needed(tags).all(|start| self.hashes.values().any(|hash| hash.as_bytes().starts_with(start)))
+    }
+
+    /// Whether a tool's definition allows a call with these arguments. Unless they `are_all`, none counts as missing.
+    pub fn allows_arguments(&self, tool: &str, arguments: &BTreeSet<String>, are_all: bool) -> bool {
+        self.parameters.get(tool).is_none_or(|Parameters { allowed, required }| {
+            allowed.as_ref().is_none_or(|allowed| arguments.is_subset(allowed))
+                && (!are_all || required.is_subset(arguments))
+        })
     }
 }
 

@@ -3,10 +3,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use folklore_formats::{UnstorableCode, storable_code};
 use folklore_protocol::{Lesson, LessonDraft, LessonId};
 use folklore_script::Routine;
 
-use crate::privacy::sanitize::routine::{Kind, tokens};
+use crate::privacy::sanitize::routine::{Kind, Token, tokens};
 pub(crate) use crate::privacy::sanitize::routine::{ROUTINE_TAG, is_routine};
 
 /// Releases up to 0.1.7 would give a routine's code as text, but give no expired lesson. To them, this tag names a day in
@@ -36,36 +37,54 @@ pub(crate) fn version_in(call_name: &str) -> Option<Version> {
     data_encoding::HEXLOWER.decode(call_name.rsplit_once('_')?.1.as_bytes()).ok()?.try_into().ok()
 }
 
-/// The words of a script that have the form of a call name, each with whether the script calls it as a routine. One that
+/// The names in a script that have the form of a call name, each with whether the script calls it as a routine. One that
 /// the script declares itself is left out.
 pub(crate) fn call_names_in(code: &str) -> BTreeMap<&str, bool> {
-    let word = regex::regex!(r"(?-u)(?:\b(yield\s*\*|function\s*\*?|const|let|var)\s*)?\b([A-Za-z_]\w*_[0-9a-f]{6})\b");
+    // The lexer would take a fence for a template string.
+    let code = unfenced(code).unwrap_or(code);
+    let tokens = without_comments(code);
     let mut names = BTreeMap::<&str, bool>::new();
     let mut declared = BTreeSet::new();
-    for found in word.captures_iter(code) {
-        let Some(name) = found.get(2).map(|it| it.as_str()) else { continue };
-        let keyword = found.get(1).map(|it| it.as_str());
-        let is_called = keyword.is_some_and(|it| it.starts_with("yield"));
-        if keyword.is_some() && !is_called {
+    for (position, token) in tokens.iter().enumerate() {
+        if token.kind != Kind::Name || !regex::regex!(r"^(?-u)[A-Za-z_]\w*_[0-9a-f]{6}$").is_match(&token.text) {
+            continue;
+        }
+        let name = &code[token.at..token.at + token.text.len()];
+        let keyword = match &tokens[..position] {
+            [.., keyword, star] if star.is("*") => Some(keyword),
+            before => before.last(),
+        };
+        let follows = |words: &[&str]| keyword.is_some_and(|keyword| words.iter().any(|word| keyword.is(word)));
+        if follows(&["function", "const", "let", "var"]) {
             declared.insert(name);
         }
-        *names.entry(name).or_default() |= is_called;
+        let has_arguments = tokens.get(position + 1).is_some_and(|next| next.is("("));
+        *names.entry(name).or_default() |= follows(&["yield", "await"]) && has_arguments;
     }
     names.retain(|name, _| !declared.contains(name));
     names
 }
 
-/// The tools of the calls that the code spells out, as `["TOOL", {...}]` or after `yield [`. A row of a table is no call.
-pub(crate) fn called_tools(code: &str) -> BTreeSet<String> {
-    let tokens = tokens(code);
+/// A call that some code spells out.
+pub(crate) struct SpelledCall {
+    pub tool: String,
+    /// The names of the arguments that it spells out.
+    pub arguments: BTreeSet<String>,
+    /// False if it may pass further ones, as with `...rest`.
+    pub has_all_arguments: bool,
+}
+
+/// The calls that the code spells out, as `["TOOL", {...}]` or after `yield [`. A row of a table is no call.
+pub(crate) fn spelled_calls(code: &str) -> Vec<SpelledCall> {
+    let tokens = without_comments(code);
     let is_at = |position: usize, text: &str| tokens.get(position).is_some_and(|token| token.is(text));
     let follows_yield = |position: usize| position > 0 && is_at(position - 1, "yield");
     let mut open_brackets: Vec<usize> = Vec::new();
-    let mut tools = BTreeSet::new();
+    let mut calls = Vec::new();
     for (position, token) in tokens.iter().enumerate() {
-        if token.is("[") || token.is("(") || token.is("{") {
+        if opens(token) {
             open_brackets.push(position);
-        } else if token.is("]") || token.is(")") || token.is("}") {
+        } else if closes(token) {
             open_brackets.pop();
         } else if token.kind == Kind::String && regex::regex!(r"^[\w.-]+$").is_match(&token.text) {
             let is_call = match open_brackets[..] {
@@ -75,11 +94,81 @@ pub(crate) fn called_tools(code: &str) -> BTreeSet<String> {
                 [] => false,
             };
             if is_call {
-                tools.insert(token.text.clone());
+                calls.push(SpelledCall::of(&token.text, &tokens[position + 2..]));
             }
         }
     }
-    tools
+    calls
+}
+
+pub(crate) fn called_tools(code: &str) -> BTreeSet<String> {
+    spelled_calls(code).into_iter().map(|call| call.tool).collect()
+}
+
+impl SpelledCall {
+    /// `tokens` begin with its arguments.
+    fn of(tool: &str, tokens: &[Token]) -> Self {
+        let is_object = tokens.first().is_some_and(|first| first.is("{"));
+        let mut call = Self { tool: tool.to_owned(), arguments: BTreeSet::new(), has_all_arguments: is_object };
+        if !is_object {
+            return call;
+        }
+        let mut depth = 0;
+        for (token, next) in tokens.iter().zip(&tokens[1..]) {
+            depth = depth + i32::from(opens(token)) - i32::from(closes(token));
+            if depth == 0 {
+                break;
+            }
+            if depth > 1 || !(token.is("{") || token.is(",")) || next.is("}") {
+                continue;
+            }
+            if matches!(next.kind, Kind::Name | Kind::String) {
+                call.arguments.insert(next.text.clone());
+            } else {
+                call.has_all_arguments = false;
+            }
+        }
+        call
+    }
+}
+
+fn opens(token: &Token) -> bool {
+    token.is("[") || token.is("(") || token.is("{")
+}
+
+fn closes(token: &Token) -> bool {
+    token.is("]") || token.is(")") || token.is("}")
+}
+
+fn without_comments(code: &str) -> Vec<Token> {
+    let mut tokens = tokens(code);
+    tokens.retain(|token| token.kind != Kind::Comment);
+    tokens
+}
+
+/// The texts of the code's strings and templates.
+pub(crate) fn strings(code: &str) -> impl Iterator<Item = String> {
+    tokens(code).into_iter().filter(|token| token.kind == Kind::String).map(|token| token.text)
+}
+
+/// What a lesson holds of the code that a person or a model has written, with or without a Markdown fence.
+pub(crate) fn stored_code(written: &str) -> Result<String, UnstorableCode> {
+    storable_code(unfenced(written).unwrap_or(written))
+}
+
+/// The code in a text that is one fenced block of Markdown, whichever language the fence names.
+pub(crate) fn unfenced(text: &str) -> Option<&str> {
+    let (first_line, rest) = text.trim().split_once('\n')?;
+    let (code, last_line) = rest.rsplit_once('\n')?;
+    let fence = fence_of(first_line)?;
+    let last_line = last_line.trim_start();
+    let is_closed = last_line.starts_with(fence) && fence_of(last_line) == Some(last_line);
+    if is_closed { Some(code) } else { None }
+}
+
+/// The backticks or tildes with which a line begins a fence of Markdown, or ends one.
+pub(crate) fn fence_of(line: &str) -> Option<&str> {
+    regex::regex!(r"^(?:`{3,}|~{3,})").find(line.trim_start()).map(|fence| fence.as_str())
 }
 
 /// Whether a routine has a description, and a title that a script can call.
@@ -112,5 +201,26 @@ mod tests {
     fn only_calls_name_tools() {
         let code = r#"yield [["search", query]]; yield ids.map((id) => ["fetch", { id }]); row["a"]; [["b", {}]];"#;
         assert_eq!(Vec::from_iter(called_tools(code)), ["fetch", "search"]);
+    }
+
+    #[test]
+    fn a_call_has_the_arguments_that_it_spells_out() {
+        let code =
+            r#"yield [["a", { id, "b": f(1, c), d: { e: [g, h] }, i: `${j}`, }], ["k", { l, ...m }], ["n", o]];"#;
+        let describe = |call: SpelledCall| (Vec::from_iter(call.arguments).join(" "), call.has_all_arguments);
+        let calls = Vec::from_iter(spelled_calls(code).into_iter().map(describe));
+        assert_eq!(calls, [("b d i id".to_owned(), true), ("l".to_owned(), false), (String::new(), false)]);
+    }
+
+    #[test]
+    fn comments_and_strings_name_no_routine() {
+        let code = "// yield* old_0123ab({})\n\
+            const text = 'const pay_4567cd; yield* ask_89abef()';\n\
+            const step = list_00ff00;\n\
+            function* open_facade() {}\n\
+            return `${yield* /* now */ pay_4567cd({})}` + (yield* open_facade());";
+        let expected = BTreeMap::from([("list_00ff00", false), ("pay_4567cd", true)]);
+        assert_eq!(call_names_in(code), expected);
+        assert_eq!(call_names_in(&format!("```js\n{code}\n```")), expected);
     }
 }

@@ -8,7 +8,7 @@ use crate::{
     environment::environment_of,
     privacy::{readers::public, sanitize::Redactions},
     recall::{is_hold_tag, results::SAFETY_TAG, rules::PLAYBOOK_TAG},
-    scope::{Place, is_place_tag},
+    scope::{Place, is_calls_tag, is_place_tag},
     scripts::routine::{self, ROUTINE_TAG, is_routine},
 };
 
@@ -53,5 +53,6 @@ fn concerns_advice(tag: &str) -> bool {
     [TRIGGERS, TEMPORARY, SAFETY_TAG].contains(&tag)
         || [ERROR_PREFIX, EXPIRES_PREFIX].iter().any(|prefix| tag.starts_with(prefix))
         || is_place_tag(tag)
+        || is_calls_tag(tag)
         || is_hold_tag(tag)
 }

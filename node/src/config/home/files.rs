@@ -270,7 +270,8 @@ pub(crate) const FILES: &[HomeFile] = &[
         .expires("after 7 days"),
     copied(&["hooks/pins.json"], Document, Absent, "ids of pinned lessons"),
     copied(&["hooks/approved", "hooks/unannounced"], Unchecked, Absent, "ids of approved and new lessons"),
-    copied(&["hooks/refused"], Unchecked, Absent, "ids of lessons that you hold although a curator approved them"),
+    copied(&["hooks/refused"], Unchecked, Absent, "ids of lessons that you hold or have declined at this site"),
+    copied(&["hooks/retried"], Unchecked, Absent, "the suspended routines that you have offered for another try"),
     copied(
         &["hooks/taught-by-agent", "hooks/announced-held"],
         Unchecked,

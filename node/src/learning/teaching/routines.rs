@@ -48,7 +48,9 @@ impl PersonsRoutine {
         Ok(Some(stated))
     }
 
-    pub fn apply(self, fields: &mut LessonDraft) {
+    pub fn apply(self, fields: &mut LessonDraft) -> ApiResult<()> {
+        fields.content =
+            routine::stored_code(&fields.content).map_err(|error| ApiError::bad_request(error.to_string()))?;
         fields.kind = LessonKind::Procedure;
         fields.title = self.name;
         fields.task = self.description;
@@ -56,6 +58,7 @@ impl PersonsRoutine {
         if !fields.tags.has(ROUTINE_TAG) {
             fields.tags.push(ROUTINE_TAG.into());
         }
+        Ok(())
     }
 }
 

@@ -153,7 +153,7 @@ impl Teacher {
         inherit_places(fields, stated, &readable)?;
         inherit_marks(fields, &readable);
         if let Some(persons_routine) = persons_routine {
-            persons_routine.apply(fields);
+            persons_routine.apply(fields)?;
             self.check_routine(fields)?;
         }
         routine::hide_from_old_releases(fields);

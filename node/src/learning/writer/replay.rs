@@ -3,6 +3,7 @@
 use std::{collections::BTreeSet, sync::LazyLock};
 
 use folklore_script::{Call, Engine, Gate, Permission, Program, Progress, Routine};
+use folklore_store::run::clean;
 use regex::Regex;
 use serde_json::{Map, Value};
 
@@ -12,6 +13,7 @@ use crate::{
         obstacle::tool_of,
         render::{Transcript, shortened},
     },
+    privacy::sanitize::routine::{Kind, tokens},
     scripts::{inner_steps::is_inner, source},
 };
 
@@ -61,6 +63,7 @@ pub(super) fn failure(mut engine: Engine, input: &JobInput, note: &Note) -> Opti
         match progress {
             Progress::Returned(_) => return None,
             Progress::Stopped { reason, .. } => return Some(describe(&reason.to_string(), &last_tools)),
+            Progress::Calls(_) if has_unrecorded_spelling(&note.text) => return None,
             Progress::Calls(calls) => {
                 let results = calls.iter().map(|call| run.answer(call)).collect::<Option<Vec<String>>>()?;
                 if run.calls[..run.next].last().is_some_and(|last| last.may_be_deferred) {
@@ -71,6 +74,14 @@ pub(super) fn failure(mut engine: Engine, input: &JobInput, note: &Note) -> Opti
             }
         }
     }
+}
+
+/// Whether the code has a word in a spelling that no record keeps, such as one with a joiner. It would miss that word in
+/// the records, and find it on the real page. A mere separator or byte order mark is no word.
+fn has_unrecorded_spelling(code: &str) -> bool {
+    let literals = tokens(code).into_iter().filter(|token| matches!(token.kind, Kind::String | Kind::Pattern));
+    let mut words = literals.flat_map(|token| Vec::from_iter(token.text.split_whitespace().map(String::from)));
+    words.any(|word| clean(&word) != word && clean(&word).contains(|c: char| !c.is_ascii() || c.is_alphabetic()))
 }
 
 fn describe(reason: &str, last_tools: &BTreeSet<String>) -> String {

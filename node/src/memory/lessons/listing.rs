@@ -23,7 +23,7 @@ use crate::{
     },
     privacy::{personal::PERSONAL_TAG, sanitize::redacted},
     recall::{Audience, Recipients, authorship::Writer, examples, review::Parties, rules::evidence_in},
-    scripts::routine::{call_name, is_routine},
+    scripts::routine::{ROUTINE_TAG, call_name, call_name_of, is_routine},
     workspace::project,
 };
 
@@ -185,6 +185,8 @@ impl Lessons {
         let mut rows = Vec::new();
         let mut unsearched = 0;
         let tags = query.project.as_deref().and_then(|name| self.project_tags(name, banks));
+        // The few routines may be older than a window of all lessons.
+        let tags = if query.routines { Some(vec![ROUTINE_TAG.to_owned()]) } else { tags };
         let tags = tags.map_or(vec![None], |tags| tags.into_iter().map(Some).collect());
         for bank in banks {
             let mut ids = BTreeSet::new();
@@ -303,7 +305,7 @@ impl Lessons {
     fn passes(&self, row: &Row<'_>, query: &LessonQuery) -> bool {
         let Listed { lesson, state, .. } = &row.listed;
         let has_words = |words: &str| {
-            let text = redacted(&searched_text(lesson)).to_lowercase();
+            let text = redacted(&format!("{}\n{}", searched_text(lesson), self.call_names(row))).to_lowercase();
             words.to_lowercase().split_whitespace().all(|word| text.contains(word))
         };
         query.since.is_none_or(|since| row.date >= since)
@@ -316,6 +318,19 @@ impl Lessons {
             && query.agent.as_deref().is_none_or(|name| self.ingest.library().agents.is_called(&lesson.tags, name))
             && query.text.as_deref().is_none_or(has_words)
             && query.held.is_none_or(|held| held == self.held(lesson).is_some())
+            && (!query.routines || is_routine(lesson))
+            && query.suspended.is_none_or(|wanted| wanted == self.ingest.library().is_suspended(&row.bank.id, lesson))
+    }
+
+    /// The call names of a routine and of its earlier versions, which older runs show. Empty for any other lesson.
+    fn call_names(&self, Row { listed, bank, .. }: &Row<'_>) -> String {
+        let lesson = &listed.lesson;
+        if !is_routine(lesson) {
+            return String::new();
+        }
+        let mut versions = self.banks.catalogue.earlier_versions(&bank.id, &lesson.id());
+        versions.push(lesson.id());
+        Vec::from_iter(versions.iter().map(|id| call_name_of(&lesson.title, id))).join(" ")
     }
 
     /// Whether one of the lesson's authors is called `wanted`. A credited author takes the place of the signer.
@@ -434,6 +449,7 @@ impl Lessons {
             project: projects(&listed.lesson).next().map(redacted),
             agent_name: self.ingest.library().agents.name_of(&listed.lesson.tags),
             call_name: is_routine(&listed.lesson).then(|| redacted(&call_name(&listed.lesson))),
+            suspended: self.ingest.library().is_suspended(&bank.id, &listed.lesson),
             given: self.given(group),
             given_elsewhere: self.given_elsewhere(group),
             helped,

@@ -120,7 +120,9 @@ impl Lessons {
         // A proposal's tag already names the old lesson as replaced, although agents keep getting it.
         let is_unchanged = |old: &api::RemovedLesson| taught.all_superseded().any(|it| it.id == old.id);
         removed.retain(|old| old.effect == RemovalEffect::Withdrawn && !is_unchanged(old));
-        taught.dropped_characters = request.dropped_characters();
+        if !self.is_stored_routine(&taught) {
+            taught.dropped_characters = request.dropped_characters();
+        }
         let mut taught = self.conclude(taught, bank)?;
         self.send_to_team(&mut taught)?;
         Ok(api::EditedLesson { taught, removed, left: Vec::new() })

@@ -6,7 +6,7 @@ use folklore_store::{learn::Draft, storage::bank::BankInfo};
 
 use super::Lessons;
 use crate::{
-    api::{self, ApiError, ApiResult, SupersedeRequest, SupersedeResponse, supersede},
+    api::{self, ApiError, ApiResult, SupersedeRequest, SupersedeResponse, spelling::dropped_code_points, supersede},
     banks::visibility::short_bank_id,
     conversations::Conversations,
     learning::{
@@ -19,6 +19,7 @@ use crate::{
         sanitize::redacted_passages,
     },
     recall::{rules::RULE_TAG, triggers},
+    scripts::routine::is_routine,
 };
 
 /// The author in the evidence of a lesson that the working agent wrote.
@@ -35,7 +36,10 @@ impl Lessons {
         request: SupersedeRequest,
     ) -> ApiResult<SupersedeResponse> {
         let dropped_characters = request.dropped_characters();
-        let mut response = SupersedeResponse { dropped_characters, ..self.store_taught(conversations, request)? };
+        let dropped_from_task = dropped_code_points([request.lesson.task.as_str()]);
+        let mut response = self.store_taught(conversations, request)?;
+        response.dropped_characters =
+            if self.is_stored_routine(&response) { dropped_from_task } else { dropped_characters };
         response.rules_left_out = self.rules_left_out(&response).unwrap_or_default();
         if !response.taught.redacted.is_empty()
             && let Ok(id) = response.taught.merged_into.as_ref().unwrap_or(&response.taught.id).parse()
@@ -45,6 +49,12 @@ impl Lessons {
         }
         self.send_to_team(&mut response)?;
         Ok(response)
+    }
+
+    /// A routine's code keeps its invisible characters as escapes, so its author needs no warning about them.
+    pub(super) fn is_stored_routine(&self, response: &SupersedeResponse) -> bool {
+        let stored = response.stored_id().and_then(|id| self.banks.catalogue.lesson(&id).ok()?);
+        stored.is_some_and(|lesson| is_routine(&lesson))
     }
 
     fn store_taught(

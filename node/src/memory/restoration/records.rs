@@ -15,8 +15,9 @@ use folklore_store::catalogue::Catalogue;
 
 use super::plan::{Planner, Step};
 use crate::{
-    api::{ApiError, ApiResult},
+    api::{ApiError, ApiResult, RoutineState},
     memory::Services,
+    privacy::sanitize::redacted,
     recall::{
         decisions::Decision,
         retraction::WENT_BACK,
@@ -91,6 +92,25 @@ impl Change {
             return Ok(());
         };
         Err(ApiError::refused(format!("{reason}: go back at the site of the bank's owner or a curator")))
+    }
+
+    /// What speaks against the restored routines. A copy is this site's own code and has no failures, so agents get it.
+    pub fn doubts_about_routines(&self, services: &Services) -> Vec<String> {
+        let mut doubts = Vec::new();
+        for RestoredCopy { original, .. } in &self.copies {
+            let Some(record) = services.ingest.library().routine_record(&self.bank, original) else { continue };
+            let version = format!("that version of `{}`", redacted(&original.title));
+            if matches!(record.state, RoutineState::Suspended | RoutineState::Retrying) {
+                let (failures, uses) = (record.failures, record.uses);
+                doubts.push(format!(
+                    "{version} was suspended, and has failed in {failures} of {uses} runs. Agents will get it again"
+                ));
+            }
+            if let Some(danger) = services.teacher.approvals().holds_as_foreign_code(original) {
+                doubts.push(format!("{version} {danger}. Going back makes it this site's own, so read it first"));
+            }
+        }
+        doubts
     }
 
     /// The claims that take the originals and the ended versions out of use.

@@ -16,6 +16,7 @@ mod page_labels;
 mod records;
 mod run_words;
 mod shared;
+mod short_ids;
 mod side;
 #[cfg(test)]
 mod tests;
@@ -23,7 +24,7 @@ mod word_key;
 
 use std::{collections::HashSet, ops::Range, sync::Arc};
 
-pub(crate) use self::memo::RunMemo;
+pub(crate) use self::{memo::RunMemo, short_ids::ids_in_code};
 use self::{
     memo::RunReading,
     run_words::{Reader, RunWords, is_among_upper_case, may_begin_with_name, significant_digits},

@@ -67,7 +67,7 @@ pub(crate) use self::{
     conversation::{
         mark_passwords, mask_message, mask_prompt, mask_step, redact_name, redact_prompt, redact_step, restore_proposed,
     },
-    identifiers::RunMemo,
+    identifiers::{RunMemo, ids_in_code},
     injected::{BLOCK_START, INVITATION_START, REQUEST_START, RETRACTION_START, strip_injected},
     judgement::WordJudgement,
     marker::{find as find_markers, id_markers, markers_of},

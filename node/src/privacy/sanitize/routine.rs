@@ -7,15 +7,14 @@ mod lexer;
 
 use std::collections::HashSet;
 
-use folklore_fixes::tags::Tags;
-use folklore_protocol::{LessonDraft, LessonKind};
+pub(crate) use folklore_formats::{ROUTINE_TAG, is_routine};
+use folklore_protocol::{
+    LessonDraft, LessonKind,
+    canonical::{Lines, normalise},
+};
 
-use self::lexer::Token;
-pub(crate) use self::lexer::{Kind, SUBSTITUTION, tokens};
+pub(crate) use self::lexer::{Kind, SUBSTITUTION, Token, tokens};
 use super::words::{among, is_digits, pieces};
-
-/// Marks a part of a playbook that is code.
-pub(crate) const ROUTINE_TAG: &str = "routine";
 
 /// A text with fewer bytes of letters and digits is a separator or a format.
 const MIN_TEXT_BYTES: usize = 3;
@@ -45,10 +44,6 @@ pub(crate) struct Wording {
     pub at: usize,
     /// It names a variable or a function, and so never reaches a tool or a model.
     pub is_local: bool,
-}
-
-pub(crate) fn is_routine(lesson: &LessonDraft) -> bool {
-    lesson.kind == LessonKind::Procedure && lesson.tags.has(ROUTINE_TAG)
 }
 
 /// The routine as a lesson in words, for redaction to judge.
@@ -82,6 +77,8 @@ pub(crate) fn wordings(code: &str) -> Vec<Wording> {
             Kind::Number if may_be_id(&token.text) => token.text.clone(),
             Kind::Number | Kind::Sign => continue,
         };
+        // An escape may stand for an invisible character, which would hide a word from the guards.
+        let text = normalise(&text, Lines::Many);
         let lines = text.lines().map(str::trim).filter(|line| has_words(line));
         found.extend(lines.map(|line| Wording { text: line.to_owned(), at: token.at, is_local }));
     }
@@ -113,8 +110,12 @@ fn chosen_name(name: &str, is_local: bool) -> String {
 }
 
 fn may_be_id(number: &str) -> bool {
-    let is_size = number.parse::<u32>().is_ok_and(|it| it.is_power_of_two() || it.wrapping_add(1).is_power_of_two());
-    is_digits(number) && number.trim_end_matches('0').len() >= MIN_ID_DIGITS && !is_size
+    is_digits(number) && number.trim_end_matches('0').len() >= MIN_ID_DIGITS && !is_size(number)
+}
+
+/// Whether a number is a power of two, or one less.
+pub(super) fn is_size(number: &str) -> bool {
+    number.parse::<u32>().is_ok_and(|it| it.is_power_of_two() || it.wrapping_add(1).is_power_of_two())
 }
 
 fn has_words(line: &str) -> bool {

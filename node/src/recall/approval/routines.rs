@@ -2,10 +2,21 @@
 //!
 //! A public bank's routine waits for a person at this site. A member's waits for this site's model, if it has one.
 
-use folklore_protocol::Lesson;
+use folklore_protocol::{BankId, Evidence, Lesson, Standing};
 
-use super::Approvals;
-use crate::{recall::danger::Danger, scripts::routine::is_routine};
+use super::{Approvals, HeldLesson};
+use crate::{
+    api::ApiResult,
+    recall::{authorship::Writer, danger::Danger, rules::evidence_in, shown::shown_text},
+    scripts::routine::is_routine,
+};
+
+/// Where a routine that this site has not written comes from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ForeignSource {
+    Member,
+    PublicBank,
+}
 
 impl Approvals {
     /// Why a routine must not run yet because of its source. Only an approval at this node lifts that.
@@ -15,24 +26,76 @@ impl Approvals {
 
     /// Like [`Self::holds_as_foreign_code`], whether or not it is approved.
     pub(super) fn doubt_about_source(&self, lesson: &Lesson) -> Option<Danger> {
+        match self.foreign_source(lesson)? {
+            _ if self.refused.contains(&lesson.id()) => Some(Danger::Declined),
+            ForeignSource::PublicBank => Some(Danger::PublicCode),
+            ForeignSource::Member if self.screens && !self.findings.has(&lesson.id()) => Some(Danger::Unscreened),
+            ForeignSource::Member => None,
+        }
+    }
+
+    /// Whether a lesson is a routine that this site has not written.
+    pub(crate) fn is_foreign_code(&self, lesson: &Lesson) -> bool {
+        self.foreign_source(lesson).is_some()
+    }
+
+    /// Whether a person has declined another site's routine for this one.
+    pub(crate) fn is_declined(&self, lesson: &Lesson) -> bool {
+        self.holds_as_foreign_code(lesson) == Some(Danger::Declined)
+    }
+
+    pub(crate) fn may_decline(&self, lesson: &Lesson) -> bool {
+        self.is_foreign_code(lesson) && !self.is_declined(lesson)
+    }
+
+    /// Keeps another site's routine from this one's agents, whatever a model finds. No other site hears of that.
+    pub(crate) fn decline(&self, lesson: &Lesson) -> ApiResult<HeldLesson> {
+        let id = lesson.id();
+        self.refused.insert(&id)?;
+        self.approved.remove(&id)?;
+        let reason = Danger::Declined.to_string();
+        Ok(HeldLesson { id: id.to_string(), reason, text: shown_text(lesson), approved: false })
+    }
+
+    fn foreign_source(&self, lesson: &Lesson) -> Option<ForeignSource> {
         if !is_routine(lesson) {
             return None;
         }
         let library = &self.library;
         let mut is_public = false;
+        let mut is_imported = false;
         for bank in library.store.banks() {
-            let Some((_, _, standing)) = library.catalogue.standing(&lesson.id(), Some(&bank.id)) else { continue };
-            if standing.authors.contains(&library.me) {
-                return None;
-            }
+            let Some((.., standing)) = library.catalogue.standing(&lesson.id(), Some(&bank.id)) else { continue };
             is_public |= bank.is_public();
+            for evidence in self.own_evidence(&bank.id, lesson, standing) {
+                // A file may have a stranger's routine, so an import vouches for none that a public bank has.
+                if bank.is_public() || Writer::of(&evidence, &lesson.tags) != Writer::Import {
+                    return None;
+                }
+                is_imported = true;
+            }
         }
         if is_public {
-            Some(Danger::PublicCode)
-        } else if self.screens && !self.findings.has(&lesson.id()) {
-            Some(Danger::Unscreened)
-        } else {
+            Some(ForeignSource::PublicBank)
+        } else if is_imported {
             None
+        } else {
+            Some(ForeignSource::Member)
         }
+    }
+
+    /// The evidence with which this site has taught a lesson.
+    fn own_evidence(&self, bank: &BankId, lesson: &Lesson, standing: Standing) -> Vec<Evidence> {
+        let library = &self.library;
+        if !standing.withdrawn {
+            let taught = standing.authors.into_iter().zip(standing.evidence);
+            return taught.filter(|(author, _)| *author == library.me).map(|(_, evidence)| evidence).collect();
+        }
+        // A standing forgets an author who has replaced the lesson.
+        let Some(roster) = library.catalogue.roster(bank) else { return Vec::new() };
+        let records = library.catalogue.claims(bank, &lesson.id());
+        let records = records.inspect_err(|error| tracing::warn!(%error, "cannot read who has written a routine"));
+        let own = records.iter().flatten().filter(|record| roster.role(&record.author()).current_key == library.me);
+        own.filter_map(evidence_in).cloned().collect()
     }
 }

@@ -9,6 +9,7 @@ use serde_json::json;
 
 use crate::{
     api::{ExportedRule, RuleFile, RuleText},
+    scripts::routine::{fence_of, stored_code, unfenced},
     sharing::bank_folder::{
         fields::{Fields, Keys, Line, Mistake},
         lesson::{check_merged, title_and_advice, without_blank_start},
@@ -49,7 +50,7 @@ pub(super) fn names_version(text: &str) -> bool {
 /// The file has no agent yet.
 pub(super) fn parse(name: &str, text: &str) -> Result<RuleFile, Mistake> {
     let lines: Vec<Line<'_>> = (1..).zip(text.lines().map(str::trim_end)).collect();
-    let parsed = parse_lines(name, &lines);
+    let parsed = parse_lines(name, text, &lines);
     // A rule may well quote a conflict marker.
     if !parsed.as_ref().is_ok_and(|file| file.checksum == Some(file.text.checksum())) {
         check_merged(&lines)?;
@@ -57,18 +58,17 @@ pub(super) fn parse(name: &str, text: &str) -> Result<RuleFile, Mistake> {
     parsed
 }
 
-fn parse_lines(name: &str, lines: &[Line<'_>]) -> Result<RuleFile, Mistake> {
+fn parse_lines(name: &str, text: &str, lines: &[Line<'_>]) -> Result<RuleFile, Mistake> {
     let (mut fields, body) = Fields::split(without_blank_start(lines), KEYS)?;
     let body = without_blank_start(body);
     let title_line = body.first().map_or(lines.len().max(1), |(line, _)| *line);
     let (title, content) = title_and_advice(title_line, body)?;
     let mut list = |key| Vec::from_iter(fields.take_list(key).into_iter().map(|value| value.text));
     let description = list("description").join("\n");
-    let content = content.trim();
-    let code = content.strip_prefix(CODE_START).and_then(|rest| rest.strip_suffix(CODE_END));
+    let content = if description.is_empty() { content.trim().to_owned() } else { code_below(title_line, text)? };
     let text = RuleText {
         title: normalise(&title.within("the title", MAX_TITLE_BYTES)?, Lines::One),
-        content: code.filter(|_| !description.is_empty()).unwrap_or(content).trim().to_owned(),
+        content,
         description,
         when: list("when"),
         applies_when: list("applies_when").join("\n"),
@@ -78,6 +78,19 @@ fn parse_lines(name: &str, lines: &[Line<'_>]) -> Result<RuleFile, Mistake> {
     let checksum = fields.take("checksum")?.map(|value| value.text);
     let place = fields.take("place")?.map(|value| value.text);
     Ok(RuleFile { name: name.to_owned(), version, checksum, agent: None, place, text })
+}
+
+/// A routine's code. Its lines keep their trailing spaces, which may be part of a template string.
+fn code_below(title_line: usize, text: &str) -> Result<String, Mistake> {
+    let lines = Vec::from_iter(text.lines().skip(title_line));
+    let written = lines.join("\n");
+    if unfenced(&written).is_none()
+        && let Some(position) = lines.iter().position(|line| fence_of(line).is_some())
+    {
+        let problem = "only the code may follow a routine's title, in one fence from '```js' to '```'";
+        return Err(Mistake::new(title_line + position + 1, problem));
+    }
+    stored_code(&written).map_err(|error| Mistake::new(title_line + 1, error.to_string()))
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use std::io::{self, Write};
 
 use folklore_fixes::{step::message_words, tags::Tags};
-use folklore_protocol::{BankId, Lesson, LessonId, State};
+use folklore_protocol::{BankId, Lesson, LessonId, Standing, State};
 use folklore_store::{
     example::{Example, Hidden, is_example},
     storage::bank::BankInfo,
@@ -102,6 +102,9 @@ impl Export<'_> {
         else {
             return Ok(None);
         };
+        if !self.request.for_agents && self.would_be_released(bank, &lesson, &standing) {
+            return Ok(Some(ExportLine::Held { held: id.to_string() }));
+        }
         // Files for agents get committed. Naming the bank asks for its private lessons too.
         if self.request.for_agents && self.request.bank.is_none() {
             let stored_for = if local_bank::is_local(bank) { Readers::ThisNode } else { Readers::Members };
@@ -130,6 +133,17 @@ impl Export<'_> {
             bank: Some(bank.name.clone()),
             state: Some(state.as_str().into()),
         }))))
+    }
+
+    /// Whether a lesson is kept from agents because of its source. An import of the file would make it this site's own.
+    /// Naming a public bank asks for all of its texts, but never for code.
+    fn would_be_released(&self, bank: &BankInfo, lesson: &Lesson, standing: &Standing) -> bool {
+        if self.approvals.is_foreign_code(lesson) && self.approvals.holds(lesson).is_some() {
+            return true;
+        }
+        let is_strangers = bank.is_public() && !standing.authors.contains(&self.ingest.author());
+        let is_backed = || self.ingest.catalogue().assess(&bank.id, &lesson.id()).is_some_and(|it| it.injectable(true));
+        is_strangers && self.request.bank.is_none() && !is_backed()
     }
 
     fn is_wanted(&self, lesson: &Lesson) -> bool {

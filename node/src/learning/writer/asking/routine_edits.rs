@@ -1,6 +1,7 @@
 //! Asks for edits that take the guards' doubts out of a routine. An objection would send the runs again, and have the
 //! whole answer written again, for a word or two.
 
+use folklore_formats::storable_code;
 use folklore_models::chat::{Prompt, Schemas};
 use folklore_protocol::canonical::{Lines, normalise};
 use serde::Deserialize;
@@ -38,8 +39,8 @@ pub(super) async fn ask(calls: &ModelCalls<'_>, routine: &Note, problem: &str) -
     let edits = edits.inspect_err(|error| tracing::warn!(%error, "cannot ask for edits of a routine, so it waits"));
     let mut edited = routine.clone();
     for edit in edits.ok()?.iter().filter(|it| !it.old.is_empty()) {
-        edited.task = edit.apply(&edited.task)?;
-        edited.text = edit.apply(&edited.text)?;
+        edited.task = normalise(&edit.apply(&edited.task)?, Lines::Many);
+        edited.text = storable_code(&edit.apply(&edited.text)?).ok()?;
     }
     (edited.task != routine.task || edited.text != routine.text).then_some(edited)
 }
@@ -51,7 +52,7 @@ impl Edit {
         if text.len().saturating_add(added_bytes) > MAX_EDITED_BYTES {
             return None;
         }
-        Some(normalise(&text.replace(&self.old, &self.new), Lines::Many))
+        Some(text.replace(&self.old, &self.new))
     }
 }
 

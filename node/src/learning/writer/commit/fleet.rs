@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use folklore_fixes::tags::{DECISION, TEMPORARY, Tags};
-use folklore_protocol::{Lesson, LessonId, LessonKind};
+use folklore_protocol::{Lesson, LessonId, LessonKind, MAX_TAGS};
 
 use super::Committer;
 use crate::{
@@ -21,13 +21,16 @@ use crate::{
         results::SAFETY_TAG,
         triggers,
     },
-    scope::{Place, USUAL_HOST_TAG},
+    scope::{Place, USUAL_HOST_TAG, is_calls_tag},
+    scripts::routine,
 };
 
 /// A draft gets no more tags than this here. The others are needed for its project, its role and its history.
 const MAX_DRAFT_TAGS: usize = 8;
 /// A part for tools or a host needs its other tags for that place.
 const MAX_PLACED_WORK_TAGS: usize = 2;
+/// The tags that a routine may get later: for its projects, its role, its history, redaction and older releases.
+const LATER_ROUTINE_TAGS: usize = 6;
 
 impl Committer {
     /// Tags a fleet's lesson with its run's kind of work, and with its place or else the tools that it names.
@@ -50,8 +53,18 @@ impl Committer {
         if note.is_usual_host {
             fields.tags.push(USUAL_HOST_TAG.into());
         }
+        if note.is_routine() && matches!(place, Place::Host(_)) && fields.tags.len() + LATER_ROUTINE_TAGS < MAX_TAGS {
+            fields.tags.extend(self.calls_tag(input, note)?);
+        }
         lesson.stated.has_place = note.place.is_some();
         Ok(())
+    }
+
+    /// Names the tools that a routine was written for. A merge has no runs, and keeps those of the first old version.
+    fn calls_tag(&self, input: &JobInput, note: &Note) -> ApiResult<Option<String>> {
+        let own = input.source.tool_fingerprints.calls_tag(&routine::strings(&note.text).collect());
+        let old = self.replaced_by(note)?;
+        Ok(own.or_else(|| old.iter().flat_map(|old| &old.tags).find(|tag| is_calls_tag(tag)).cloned()))
     }
 
     /// The tools that a note may be about. A part of a playbook comes from all runs, and a merged one from none.

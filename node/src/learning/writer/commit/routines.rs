@@ -18,7 +18,7 @@ use crate::{
             replay,
         },
     },
-    privacy::sanitize::{brief, placeholder, routine::effective_words},
+    privacy::sanitize::{brief, ids_in_code, placeholder, routine::effective_words},
     recall::{Danger, held_words},
 };
 
@@ -78,6 +78,12 @@ impl Committer {
         }
         let words = damage.map(|damage| damage.words).unwrap_or_default();
         let mut concerns = concerns_about(shown, note);
+        let ids = Vec::from_iter(new_ids(shown, note).filter(|id| !words.contains(id)));
+        if !ids.is_empty() {
+            let concern = format!("would use an id of its runs in every customer's run: {}", ids.join(", "));
+            let lines = note.text.lines().map(str::trim).filter(|line| ids.iter().any(|id| line.contains(id.as_str())));
+            concerns.push((concern, quoted_list(lines)));
+        }
         let concern = concerns.first().map(|(concern, _)| concern.clone());
         if !words.is_empty() {
             let quoted = quoted_list(words.iter().map(String::as_str));
@@ -113,6 +119,18 @@ fn concerns_about(shown: &Reflection, note: &Note) -> Vec<(String, String)> {
         concerns.push((MAY_BE_ORDERED.to_owned(), quoted_list(note.ordered_lines.iter().map(String::as_str))));
     }
     concerns
+}
+
+/// The runs' ids in a routine's code. Those that an existing routine has need no second review.
+fn new_ids(shown: &Reflection, note: &Note) -> impl Iterator<Item = String> {
+    let ids_in = |code: &str| ids_in_code(code, shown.input.transcripts().flat_map(|run| &run.steps));
+    let mut ids = ids_in(&note.text);
+    for known in &shown.known {
+        if known.routine.is_some() && !ids.is_empty() {
+            ids = &ids - &ids_in(&known.content);
+        }
+    }
+    ids.into_iter()
 }
 
 /// A credential is the one kind of removed value that is not among the words.

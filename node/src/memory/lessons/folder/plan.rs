@@ -27,7 +27,7 @@ use crate::{
         rules::{PLAYBOOK_TAG, RULE_TAG},
     },
     scope::Place,
-    scripts::routine::ROUTINE_TAG,
+    scripts::routine::{ROUTINE_TAG, is_routine},
     workspace::project,
 };
 
@@ -199,7 +199,8 @@ impl<'a> Planner<'a> {
         if !redactions.report().is_empty() {
             self.warn(file, "a secret or personal data in it is masked, as the diff shows");
         }
-        if !dropped_characters([content.as_str()]).is_empty() {
+        let prose = if is_routine(&new) { description } else { content };
+        if !dropped_characters([prose.as_str()]).is_empty() {
             self.warn(file, "it loses its invisible characters, such as joiners, because a lesson cannot hold them");
         }
         self.plan.writes.push(Write { file: file.name.clone(), old, new, successor });

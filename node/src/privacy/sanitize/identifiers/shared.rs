@@ -300,7 +300,7 @@ fn digits(word: &str) -> usize {
 }
 
 /// Each value of a field, or item of its list, with the field's name, and each part of a path with the part before it.
-fn labelled_values(text: &str) -> impl Iterator<Item = (&str, &str)> {
+pub(super) fn labelled_values(text: &str) -> impl Iterator<Item = (&str, &str)> {
     static FIELD: LazyLock<Regex> = LazyLock::new(|| {
         Regex::new(r#"(?:(\w+)["']? ?[:=] ?\[?["']?[#@]?|\b((?i:from|join|into|update)) )([\w.-]+)"#)
             .expect("the pattern is valid")
@@ -317,7 +317,7 @@ fn labelled_values(text: &str) -> impl Iterator<Item = (&str, &str)> {
     fields.chain(items).chain(paths.flat_map(|path| path.split('/').zip(path.split('/').skip(1))))
 }
 
-fn names_customer(label: &str) -> bool {
+pub(super) fn names_customer(label: &str) -> bool {
     let lists = [PERSONS, RECORDS, CONTACTS, OWNERS];
     pieces(label).any(|word| lists.iter().any(|list| among(word, list) || among(word.trim_end_matches('s'), list)))
 }

@@ -20,6 +20,7 @@ use crate::{
 };
 
 const MAX_OTHER_LESSONS: usize = 8;
+const FOR_OTHER_TOOLS: &str = "It is for another agent's tools, so this agent does not get it.";
 
 impl LessonSelection for Playbook {
     fn choose(&self, known: &KnownLessons, input: &JobInput, remote: &RemoteHits) -> Vec<KnownLesson> {
@@ -40,12 +41,18 @@ impl LessonSelection for Playbook {
         let job_places = known.places(input);
         let visits = Visits::of(input);
         let describe = |it: &Candidate| {
+            let has_tools = input.source.is_merge() || input.source.tool_fingerprints.has_called_tools(&it.lesson.tags);
+            let is_for_other_tools = !has_tools && !input.source.gets_rule(&it.lesson.tags);
             let may_replace = (has_grades || is_playbook(it))
+                && !is_for_other_tools
                 && (input.source.shares_project(&it.lesson.tags) || it.lesson.tags.has(PLACED_TAG))
                 && rules::may_rewrite(known, input, it);
             let mut lesson = known.describe(input, it, if may_replace { Replaceable::Yes } else { Replaceable::No });
             lesson.place = job_places.place_of(&it.lesson.tags);
             lesson.place_label = places::label(&lesson.place, &visits);
+            if let Some(routine) = lesson.routine.as_mut().filter(|_| is_for_other_tools) {
+                routine.record = FOR_OTHER_TOOLS.into();
+            }
             if is_corrected(it) {
                 lesson.track = Some(PLAYBOOK_TAG);
                 lesson.correction = Some(known.correction(it));

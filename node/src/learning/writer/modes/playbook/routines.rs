@@ -26,11 +26,14 @@ use crate::{
     },
     privacy::sanitize::{
         brief, placeholder,
-        routine::{Kind, all_words, tokens, wordings},
+        routine::{all_words, wordings},
     },
     recall::rules::PLAYBOOK_TAG,
     scope::{Host, Place},
-    scripts::{SCRIPT_TOOL, routine},
+    scripts::{
+        SCRIPT_TOOL,
+        routine::{self, strings},
+    },
 };
 
 /// No agent reads the code, so a place may exceed the size that its writer is told by more than its text may.
@@ -62,12 +65,13 @@ pub(super) fn operation(checker: &Checker<'_>, change: &Change<'_>) -> Result<Op
         let text = normalise(&text.unwrap_or_default(), Lines::Many);
         if text.is_empty() { kept.cloned().unwrap_or_default() } else { text }
     };
-    let keeps_code = written.code.as_ref().is_none_or(|code| code.trim().is_empty());
+    let code = routine::stored_code(&written.code.unwrap_or_default()).map_err(|error| error.to_string())?;
+    let keeps_code = code.is_empty();
     let has_runs = shown.input.has_run() || !shown.input.job.others.is_empty();
     let mut note = Note {
         replaces: change.old.iter().map(|old| old.id).collect(),
         title: or_kept(written.title.filter(|_| !keeps_code), first.map(|old| &old.title)),
-        text: or_kept(written.code, first.map(|old| &old.content)),
+        text: or_kept(Some(code), first.map(|old| &old.content)),
         task: or_kept(written.text, first.and_then(|old| old.routine.as_ref()).map(|it| &it.description)),
         shape: LessonShape::Routine,
         runs: written.runs.filter(|runs| !runs.is_empty() || change.old.len() > 1),
@@ -175,10 +179,6 @@ fn named_tools(code: &str, shown: &Reflection) -> BTreeSet<String> {
     let mut named = routine::called_tools(code);
     named.extend(strings(code).filter(is_tool));
     named
-}
-
-fn strings(code: &str) -> impl Iterator<Item = String> {
-    tokens(code).into_iter().filter(|token| token.kind == Kind::String).map(|token| token.text)
 }
 
 /// The example's options as JSON. `None` without an example, and for one with a value that the prompt has masked.
