@@ -222,7 +222,7 @@ impl<'a> Advisor<'a> {
 
     pub fn selector(&self) -> Selector<'a> {
         let unrelated_rules = self.run.as_ref().map_or(0, |run| self.ingest.library().ledger.unrelated(&run.key).len());
-        self.teacher.selector(Audience { unrelated_rules, ..self.audience.clone() })
+        self.teacher.selector(Audience { unrelated_rules, called_hosts: self.called_hosts(), ..self.audience.clone() })
     }
 
     /// Gives a selection, without the lessons that a trial denies to the run and those that do not fit.

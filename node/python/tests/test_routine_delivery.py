@@ -11,7 +11,7 @@ import test_places
 from boatyard import CLERK, PROJECT, TABLES, Agent, Yard, lesson, writes, yard_at
 from claims import Fleet
 from daemons import wait_for
-from folklore_memory import Memory
+from folklore_memory import Memory, ScriptTool
 from gateways import Json, gateway
 from routines import (
     COUNT_CODE,
@@ -123,6 +123,27 @@ def test_a_hosts_routine_goes_only_to_agents_with_the_tools_that_it_was_written_
     assert given(BUYER.system, parameter="selector") == [False, False]
     assert given(BUYER.system, click_description="Clicks in a wiki.") == [False, True]
     assert given(BROWSER.system, click_description="Clicks an element at once.") == [True, True]
+
+
+def test_staging_inherits_a_routine_only_if_it_calls_the_routines_hosts(yard: Yard) -> None:
+    own = teach(yard.site, ORDERS_CODE, ORDERS_DESCRIPTION)
+    placed = teach(yard.site, ORDERS_CODE.replace("open_", "list_"), ORDERS_DESCRIPTION, at_host("shop.example"))
+    clicks = 'function* go_on() {\n  return yield [["click", { label: "Next" }]];\n}'
+    without_address = teach(yard.site, clicks, "() Goes on.", at_host("shop.example"))
+
+    def given(environment: str, host: str) -> list[bool]:
+        run = yard.labelled(environment=environment).work("Look at shop.example.", visiting(host), Scripting.of(BUYER))
+        return [it.name in run.requests[-1] for it in (own, placed, without_address)]
+
+    assert given("production", "shop.example") == [True, True, True]
+    assert given("staging", "test.shop.example") == [False, False, True]
+    with Memory(home=yard.site.daemon.home, autostart=False, environment="staging") as memory:
+        replayed = ScriptTool({"navigate": lambda url: "A page."}, memory=memory)(f"yield* {own.name}()")
+    assert "it calls shop.example, which this environment does not use" in replayed
+    # A run that strays there gets the host's routines, and the next one does not follow it.
+    assert given("staging", "shop.example") == [False, True, True]
+    assert given("staging", "test.shop.example") == [False, False, True]
+    assert [given("canary", "shop.example") for _ in range(2)] == [[False, True, True], [True, True, True]]
 
 
 def test_a_librarys_run_gets_routines_if_its_tools_list_the_script_tool(fleet: Fleet, yard: Yard) -> None:

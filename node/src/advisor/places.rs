@@ -1,5 +1,7 @@
 //! Gives a run its playbook at the start, and a host's parts when the task names the host or the run gets there.
 
+use std::collections::BTreeSet;
+
 use folklore_fixes::tags::Tags;
 use folklore_protocol::LessonId;
 
@@ -51,19 +53,27 @@ impl Advisor<'_> {
 
     /// What the run lacks of the parts of the hosts that its prompt names, or its call has visited.
     pub(super) fn hosts(&mut self, occasion: &Occasion<'_>) -> Option<Advice> {
-        if !self.gets_places() {
+        let environment = self.audience.environment();
+        if !self.gets_places() && environment.is_none() {
             return None;
         }
+        let library = self.ingest.library();
         let mut hosts = occasion.prompt.or(occasion.opening_task()).map(Host::named_in).unwrap_or_default();
         if let Some(call) = occasion.call {
             let mut visited = Host::visited_by(call.action, call.observation);
-            let inner_steps = &self.ingest.library().scripts.inner_steps;
+            let inner_steps = &library.scripts.inner_steps;
             visited.extend(inner_steps.hosts_behind(call.observation, self.ingest.store(), self.audience.bank));
-            if let Some(run) = self.run.as_ref().filter(|_| self.audience.is_fleet) {
+            if let Some((environment, run)) = environment.zip(self.run.as_ref()) {
+                library.environment_hosts.note_call(environment, &self.agent_key(), &run.key.id, &visited);
+            }
+            if let Some(run) = self.run.as_ref().filter(|_| self.audience.is_fleet && self.gets_places()) {
                 let forms = self.forms_of(&visited, occasion.hidden_hosts);
-                self.ingest.library().places.note_call(self.agent_key(), &run.key.id, &forms);
+                library.places.note_call(self.agent_key(), &run.key.id, &forms);
             }
             hosts.extend(visited);
+        }
+        if !self.gets_places() {
+            return None;
         }
         self.at_hosts(&self.forms_of(&hosts, occasion.hidden_hosts))
     }
@@ -92,6 +102,13 @@ impl Advisor<'_> {
     pub fn parts_among(&mut self, ids: Vec<LessonId>) -> Advice {
         self.omit_playbook();
         self.give_parts(self.selector().among(ids.into_iter()), PLAYBOOK_BUDGET)
+    }
+
+    /// The hosts that a run outside production is known to call.
+    pub(super) fn called_hosts(&self) -> BTreeSet<Host> {
+        let Some(environment) = self.audience.environment() else { return BTreeSet::new() };
+        let run = self.run.as_ref().map(|run| run.key.id.as_str());
+        self.ingest.library().environment_hosts.of_run(environment, &self.agent_key(), run)
     }
 
     fn gets_places(&self) -> bool {

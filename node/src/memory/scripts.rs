@@ -35,7 +35,12 @@ impl Services {
             (None, Some(_)) => OtherBanks::Followed,
             (None, None) => OtherBanks::All,
         };
-        Ok(Audience { gets_exceptions: true, ..Audience::new(bank, other_banks) })
+        // Staging may replay a script that production's model wrote, with the call names that production was given.
+        let environment = self.banks.view.environment.name();
+        let hosts = &self.ingest.library().environment_hosts;
+        let called_hosts = environment.map(|name| hosts.of_environment(name)).unwrap_or_default();
+        let audience = Audience::new(bank, other_banks).of_any_project_in(environment);
+        Ok(Audience { gets_exceptions: true, called_hosts, ..audience })
     }
 
     /// The routines that `code` names, or why the script must not begin.

@@ -1,7 +1,7 @@
 //! Describes the conversation that lessons are selected for.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -12,7 +12,7 @@ pub(crate) use folklore_store::nearest::NEAREST_LESSONS;
 use crate::{
     api::OtherBanks,
     environment::{self, environment_of},
-    scope::{Os, ToolFingerprints},
+    scope::{Host, Os, ToolFingerprints},
 };
 
 /// How a lesson came up earlier in a conversation.
@@ -53,6 +53,8 @@ pub(crate) struct Audience<'a> {
     pub tools: &'a [String],
     /// The tools whose definitions are known.
     pub offered: Arc<ToolFingerprints>,
+    /// Outside production, the hosts that it is known to call. It gets no inherited routine that names another.
+    pub called_hosts: BTreeSet<Host>,
     /// The tags of the notes that the client loads by itself.
     pub loaded: &'a [String],
     /// The lessons that came up earlier, by their [identity](folklore_store::sameness::identity).
@@ -104,6 +106,7 @@ impl Audience<'_> {
             files: &[],
             tools: &[],
             offered: Arc::default(),
+            called_hosts: BTreeSet::new(),
             loaded: &[],
             seen: BTreeMap::new(),
             unrelated_rules: 0,

@@ -38,6 +38,7 @@ pub(crate) mod deliveries;
 mod earlier_holds;
 mod eligibility;
 pub(crate) mod embedders;
+mod environment_hosts;
 pub(crate) mod examples;
 mod exception_index;
 mod extracted_fix;

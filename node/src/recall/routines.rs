@@ -7,7 +7,11 @@ use folklore_protocol::{BankId, Basis, Disclosure, Lesson, LessonId, Record, Sta
 use folklore_store::example::agent::may_be_same;
 
 use super::{Candidate, Eligibility, Library, Seen, authorship::Writer, kind_of_work::work_tags, redacted};
-use crate::scripts::routine::{self, ROUTINE_TAG, call_name, is_routine};
+use crate::{
+    environment::environment_of,
+    scope::Host,
+    scripts::routine::{self, ROUTINE_TAG, call_name, is_routine},
+};
 
 /// Why a call name runs nothing. The model reads it.
 #[derive(Debug, thiserror::Error)]
@@ -20,6 +24,8 @@ pub(crate) enum Refusal {
     Removed,
     #[error("a person has corrected it")]
     Corrected,
+    #[error("it calls {0}, which this environment does not use")]
+    OtherHost(Host),
     #[error("it waits for a review at this site")]
     Held,
 }
@@ -57,7 +63,19 @@ impl Eligibility<'_> {
         if !self.selects_parts || !self.audience.offered.has_script_tool() {
             return Some("agents with the script tool".into());
         }
+        if let Some(host) = self.unused_host(lesson) {
+            return Some(format!("production, and the runs elsewhere that call {host}"));
+        }
         self.lacking_tool(lesson)
+    }
+
+    /// A host in the code of production's routine that an audience in another environment does not call.
+    fn unused_host(&self, lesson: &Lesson) -> Option<Host> {
+        let is_inherited = self.audience.environment().is_some() && environment_of(&lesson.tags).is_none();
+        if !is_inherited {
+            return None;
+        }
+        routine::named_hosts(&lesson.content).into_iter().find(|host| !self.audience.called_hosts.contains(host))
     }
 
     /// The tools that a routine needs, if the audience has others. Its failures there would suspend it for every agent.
@@ -126,6 +144,9 @@ impl Eligibility<'_> {
         }
         if self.is_stopped(&candidate) || self.expired_on(&lesson).is_some() || !is_whole(&lesson) {
             return Err(Refusal::Removed);
+        }
+        if let Some(host) = self.unused_host(&lesson) {
+            return Err(Refusal::OtherHost(host));
         }
         Ok(lesson)
     }

@@ -7,8 +7,12 @@ use folklore_formats::{UnstorableCode, storable_code};
 use folklore_protocol::{Lesson, LessonDraft, LessonId};
 use folklore_script::Routine;
 
-use crate::privacy::sanitize::routine::{Kind, Token, tokens};
+use super::source::without_fence;
 pub(crate) use crate::privacy::sanitize::routine::{ROUTINE_TAG, is_routine};
+use crate::{
+    host::Host,
+    privacy::sanitize::routine::{Kind, SUBSTITUTION, Token, tokens},
+};
 
 /// Releases up to 0.1.7 would give a routine's code as text, but give no expired lesson. To them, this tag names a day in
 /// the past.
@@ -41,7 +45,7 @@ pub(crate) fn version_in(call_name: &str) -> Option<Version> {
 /// the script declares itself is left out.
 pub(crate) fn call_names_in(code: &str) -> BTreeMap<&str, bool> {
     // The lexer would take a fence for a template string.
-    let code = unfenced(code).unwrap_or(code);
+    let code = without_fence(code);
     let tokens = without_comments(code);
     let mut names = BTreeMap::<&str, bool>::new();
     let mut declared = BTreeSet::new();
@@ -151,6 +155,25 @@ pub(crate) fn strings(code: &str) -> impl Iterator<Item = String> {
     tokens(code).into_iter().filter(|token| token.kind == Kind::String).map(|token| token.text)
 }
 
+/// The hosts that the code may call: those of its URLs, and strings that have the form of a host. Code can join a host
+/// to its scheme, so a dotted name such as `user.email` counts too. Of `${tenant}.shop.example`, the domain counts.
+pub(crate) fn named_hosts(code: &str) -> BTreeSet<Host> {
+    let in_url = regex::regex!(r"//(?:[^\s/@]*@)?\.?([\w-]+(?:\.[\w-]+)*(?::[0-9]+)?)");
+    let bare = regex::regex!(
+        r"(?:^|\s)\.?((?:(?:[\w-]+\.)+\p{L}{2,}|[0-9]+(?:\.[0-9]+){3}|localhost)(?::[0-9]+)?|[a-z][\w-]*:[0-9]{2,5})(/|$)"
+    );
+    let tools = called_tools(code);
+    let mut hosts = BTreeSet::new();
+    for text in strings(code).filter(|text| !tools.contains(text)) {
+        let text = text.replace(SUBSTITUTION, "");
+        let is_one_word = !text.contains(char::is_whitespace);
+        // In a longer text, such as SQL, only a path shows that a dotted name is a host.
+        let without_scheme = bare.captures_iter(&text).filter(|found| is_one_word || &found[2] == "/");
+        hosts.extend(in_url.captures_iter(&text).chain(without_scheme).filter_map(|found| Host::parse(&found[1])));
+    }
+    hosts
+}
+
 /// What a lesson holds of the code that a person or a model has written, with or without a Markdown fence.
 pub(crate) fn stored_code(written: &str) -> Result<String, UnstorableCode> {
     storable_code(unfenced(written).unwrap_or(written))
@@ -210,6 +233,20 @@ mod tests {
         let describe = |call: SpelledCall| (Vec::from_iter(call.arguments).join(" "), call.has_all_arguments);
         let calls = Vec::from_iter(spelled_calls(code).into_iter().map(describe));
         assert_eq!(calls, [("b d i id".to_owned(), true), ("l".to_owned(), false), (String::new(), false)]);
+    }
+
+    #[test]
+    fn code_names_a_host_with_or_without_a_scheme() {
+        for (code, expected) in [
+            ("f(`https://API.shop.example:443/orders/${id}/data.json`)", "api.shop.example"),
+            (r#"const host = "api.shop.example"; f("https://" + host)"#, "api.shop.example"),
+            ("f(`https://${tenant}.shop.example/`)", "shop.example"),
+            ("f('postgres://app@db:5432/shop', '10.1.2.3', 'orders:8080/v1')", "10.1.2.3 db:5432 orders:8080"),
+            ("f('curl -s shop.example/orders')", "shop.example"),
+            ("yield [['mail.search', { sql: 'select id from shop.orders', url: `${base}/a.json` }]]", ""),
+        ] {
+            assert_eq!(Vec::from_iter(named_hosts(code).iter().map(Host::to_string)).join(" "), expected, "{code}");
+        }
     }
 
     #[test]

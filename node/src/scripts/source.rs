@@ -9,7 +9,7 @@ pub(crate) fn prepared(code: &str) -> String {
     with_exact_integers(without_fence(code))
 }
 
-fn without_fence(code: &str) -> &str {
+pub(super) fn without_fence(code: &str) -> &str {
     let fenced = regex::regex!(r"(?s)^\s*```+[\w-]*(\s.*?)```+\s*$").captures(code);
     fenced.and_then(|found| found.get(1)).map_or(code, |inner| inner.as_str())
 }

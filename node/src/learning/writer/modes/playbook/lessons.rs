@@ -16,10 +16,12 @@ use crate::{
     },
     privacy::sanitize::routine::is_routine,
     recall::{Candidate, rules::PLAYBOOK_TAG},
-    scope::PLACED_TAG,
+    scope::{Host, PLACED_TAG},
+    scripts::routine::named_hosts,
 };
 
 const MAX_OTHER_LESSONS: usize = 8;
+const FOR_OTHER_HOSTS: &str = "It calls a host that these runs do not use, so this agent does not get it here.";
 const FOR_OTHER_TOOLS: &str = "It is for another agent's tools, so this agent does not get it.";
 
 impl LessonSelection for Playbook {
@@ -50,8 +52,13 @@ impl LessonSelection for Playbook {
             let mut lesson = known.describe(input, it, if may_replace { Replaceable::Yes } else { Replaceable::No });
             lesson.place = job_places.place_of(&it.lesson.tags);
             lesson.place_label = places::label(&lesson.place, &visits);
-            if let Some(routine) = lesson.routine.as_mut().filter(|_| is_for_other_tools) {
-                routine.record = FOR_OTHER_TOOLS.into();
+            if let Some(routine) = &mut lesson.routine {
+                let is_called = |host: &Host| visits.hosts.iter().any(|visit| visit.host == *host);
+                if is_for_other_tools {
+                    routine.record = FOR_OTHER_TOOLS.into();
+                } else if lesson.is_inherited && !named_hosts(&lesson.content).iter().all(is_called) {
+                    routine.record = FOR_OTHER_HOSTS.into();
+                }
             }
             if is_corrected(it) {
                 lesson.track = Some(PLAYBOOK_TAG);

@@ -142,7 +142,8 @@ fn check_hosts(code: &str, shown: &Reflection) -> Result<(), String> {
     let mut used = BTreeSet::from_iter(Visits::of(&shown.input).hosts.into_iter().map(|visit| visit.host));
     let calls = shown.input.transcripts().flat_map(|run| &run.steps).filter(|step| step.is_call());
     used.extend(calls.flat_map(|step| Host::visited_by(&step.action, "")));
-    let lines = shown.known.iter().flat_map(KnownLesson::published_lines);
+    // Production's hosts are no evidence for another environment's code.
+    let lines = shown.known.iter().filter(|it| !it.is_inherited).flat_map(KnownLesson::published_lines);
     used.extend(lines.flat_map(|line| Host::linked_in(&line)));
     let mut named = wordings(code).into_iter().flat_map(|it| Host::linked_in(&it.text));
     match named.find(|host| host.is_domain() && !used.contains(host)) {
