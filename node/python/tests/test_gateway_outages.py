@@ -2,12 +2,13 @@
 
 import json
 import os
+import shutil
 import signal
 import subprocess
 import sys
 import uuid
 from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import AbstractContextManager, contextmanager, suppress
 from pathlib import Path
 
 import httpx
@@ -114,7 +115,7 @@ def test_every_api_gets_its_standby_briefing(hurried: Yard) -> None:
 @pytest.mark.parametrize("command", [["remove"], ["forget"]])
 def test_an_outage_does_not_bring_back_a_lesson_that_is_gone(hurried: Yard, command: list[str]) -> None:
     daemon = hurried.site.daemon
-    [varnish] = [it["id"] for it in hurried.site.post("list")["lessons"] if it["title"] == "varnish"]
+    varnish = id_of(hurried, "varnish")
     daemon.cli(*command, varnish)
     assert varnish not in hurried.site.ids()
     daemon.cli("status")
@@ -133,6 +134,90 @@ def test_a_change_of_other_lessons_keeps_the_standby_briefing(hurried: Yard) -> 
     daemon.cli("status")
     with stalled(daemon):
         assert VARNISH in first_request(hurried)
+
+
+def files_with(home: Path, text: str) -> list[Path]:
+    """The files of gateways' queues and standby briefings that have the text."""
+    found = []
+    for path in [*home.glob("hooks/standby/*/*.json"), *home.glob("hooks/gateway-*/*/*.json")]:
+        with suppress(FileNotFoundError):
+            if text in path.read_text():
+                found.append(path)
+    return found
+
+
+def remote_gateway(yard: Yard, home: Path) -> AbstractContextManager[tuple[str, subprocess.Popen[str]]]:
+    """A gateway with a home of its own."""
+    daemon = yard.site.daemon
+    flags = [f"--url={daemon.url}", "--bank=fleet"]
+    return gateway_process(Daemon(home), yard.model.url, *flags, wait_ms=1000, FOLKLORE_TOKEN=daemon.token)
+
+
+def await_standby_file(yard: Yard, home: Path) -> None:
+    wait_for(lambda: "notes on the lessons" in yard.briefing(), "a briefing")
+    wait_for(lambda: files_with(home, VARNISH), "the standby briefing's file")
+
+
+def id_of(yard: Yard, title: str) -> str:
+    [lesson] = [it["id"] for it in yard.site.post("list")["lessons"] if it["title"] == title]
+    return str(lesson)
+
+
+def test_a_gateway_that_restarts_during_an_outage_briefs_new_and_open_runs(yard: Yard, tmp_path: Path) -> None:
+    home = tmp_path / "pod"
+    with remote_gateway(yard, home) as (url, process):
+        await_standby_file(Yard(yard.site, url, yard.model), home)
+        process.kill()
+    reply, results = message_of([Call("list_tables", {}, '["berths"]')])
+    with stalled(yard.site.daemon), remote_gateway(yard, home) as (url, process):
+        restarted = Yard(yard.site, url, yard.model)
+        open_run = chat(ABOUT_VARNISH)
+        open_run["messages"] += [reply, *results]
+        requests = [first_request(restarted)]
+        for headers in {"Folklore-Run": "open"}, {}:
+            HTTP.post(url + CHAT, json=open_run, headers=headers).raise_for_status()
+            requests.append(yard.model.received[-1].body.decode())
+        assert LESSON not in first_request(restarted, DOCKER)
+        process.kill()
+    for request in requests:
+        assert [request.count(advice) for advice in (TABLES, VARNISH, MOORING)] == [1, 1, 1], request
+
+
+def test_no_system_prompt_reaches_a_gateways_files(yard: Yard, tmp_path: Path) -> None:
+    home = tmp_path / "pod"
+    run = Run("handoff")
+    messages = [{"role": "user", "content": ABOUT_VARNISH}]
+    reply, results = message_of([Call("list_tables", {}, '["slipways"]')])
+    with remote_gateway(yard, home) as (url, process):
+        remote = Yard(yard.site, url, yard.model)
+        await_standby_file(remote, home)
+        remote.ask(run, CLERK, messages, reply)
+        yard.site.daemon.kill()
+        first_request(remote)
+        remote.ask(run, DOCKER, [*messages, reply, *results], ANSWER)
+        wait_for(lambda: files_with(home, "slipways"), "the queued step")
+        process.kill()
+    for agent in CLERK, DOCKER:
+        assert not Daemon(home).has_on_disk(agent.system[:40].encode())
+
+
+@pytest.mark.parametrize("command", ["remove", "forget"])
+def test_a_lesson_that_is_gone_leaves_the_files_of_running_and_stopped_gateways(
+    yard: Yard, tmp_path: Path, command: str
+) -> None:
+    daemon = yard.site.daemon
+    running, stopped = tmp_path / "running", tmp_path / "stopped"
+    with remote_gateway(yard, stopped) as (url, _):
+        await_standby_file(Yard(yard.site, url, yard.model), stopped)
+    # A stopped gateway in the daemon's own home.
+    shutil.copytree(stopped / "hooks/standby", daemon.home / "hooks/standby", dirs_exist_ok=True)
+    with remote_gateway(yard, running) as (url, _):
+        await_standby_file(Yard(yard.site, url, yard.model), running)
+        daemon.cli(command, id_of(yard, "varnish"))
+        wait_for(lambda: not files_with(running, VARNISH), "the running gateway's deletion")
+    wait_for(lambda: not files_with(daemon.home, VARNISH), "the daemon's deletion")
+    with remote_gateway(yard, stopped):
+        wait_for(lambda: not files_with(stopped, VARNISH), "the restarted gateway's deletion")
 
 
 def test_a_daemon_that_cannot_write_briefs_a_gateways_runs_and_gets_them_later(yard: Yard) -> None:
@@ -216,3 +301,27 @@ def test_a_request_that_is_repeated_at_another_gateway_gets_its_text_and_adds_no
     assert [run.requests[-1].count(advice) for advice in (TABLES, VARNISH, SPARES)] == [1, 1, 1]
     end_with_retries(yard.url, {"Folklore-Run": run.name}, {})
     assert steps_of(daemon, run.name) == [1]
+
+
+def test_an_answered_first_request_is_a_repeat_only_if_its_reply_may_have_been_lost(yard: Yard) -> None:
+    task = {"role": "user", "content": ABOUT_VARNISH}
+    # What happens after the first reply, and the run's steps. A conversation of its own adds its prompt as a step.
+    for between, steps in [("crash", 1), ("stop", 1), ("retry", 1), ("nothing", 2), ("step and crash", 3)]:
+        run = Run(uuid.uuid4().hex)
+        other = yard.labelled()
+        other.headers["x-stainless-retry-count"] = "1" if between == "retry" else "0"
+        with gateway_process(yard.site.daemon, yard.model.url) as (url, process):
+            first = Yard(yard.site, url, yard.model)
+            reply, results = message_of([Call("list_tables", {}, '["berths"]')])
+            first.ask(run, CLERK, [task], reply)
+            if between == "step and crash":
+                first.ask(run, CLERK, [task, reply, *results], ANSWER)
+            if between.endswith(("crash", "stop")):
+                process.send_signal(signal.SIGTERM if between == "stop" else signal.SIGKILL)
+                process.wait()
+            reply, results = message_of([Call("list_tables", {}, '["berths"]')])
+            other.ask(run, CLERK, [task], reply)
+            yard.ask(run, CLERK, [task, reply, *results], ANSWER)
+        assert [request.count(VARNISH) for request in run.requests] == [1] * len(run.requests), between
+        end_with_retries(yard.url, {"Folklore-Run": run.name}, {})
+        assert steps_of(yard.site.daemon, run.name) == [steps], between

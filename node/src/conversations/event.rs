@@ -116,6 +116,9 @@ pub(crate) struct Event {
     /// Whether the daemon has made this event of a call that a script has made.
     #[serde(skip)]
     pub(crate) is_inner: bool,
+    /// Whether another event of its batch follows, so that it needs no sync of its own.
+    #[serde(skip)]
+    pub(crate) shares_sync: bool,
     /// Whether `operator` had any tools.
     #[serde(skip)]
     pub(crate) has_tools: bool,
@@ -250,6 +253,7 @@ impl Event {
             work: Vec::new(),
             has_new_agent: false,
             is_inner: false,
+            shares_sync: false,
             has_tools: false,
             not_latest: false,
             parallel: false,

@@ -6,15 +6,18 @@
 //! Conversations are kept in the [run log](crate::learning::run_log). See `docs/concepts/learning.md#hooks`.
 
 mod aliases;
+pub(crate) mod batch;
 mod ending;
 mod event;
 pub(crate) mod gateways;
 mod losses;
 mod outages;
+pub(crate) mod placement;
 pub(crate) mod receipts;
 mod retention;
 mod service;
 mod spool;
+pub(crate) mod standby_files;
 mod traces;
 
 pub(crate) use aliases::Alias;

@@ -1,5 +1,6 @@
 //! The conversation service: records events, learns from them and builds the replies. All calls block.
 
+mod batch;
 mod counting;
 mod delayed_syncs;
 mod end_report;
@@ -25,7 +26,10 @@ mod unrecorded;
 mod upkeep;
 mod visits;
 
-use std::sync::{Arc, atomic::AtomicBool};
+use std::{
+    path::PathBuf,
+    sync::{Arc, atomic::AtomicBool},
+};
 
 use folklore_protocol::{Lesson, LessonId, Outcome};
 use folklore_store::run::one_line;
@@ -106,6 +110,7 @@ pub(crate) struct Conversations {
     pub gateways: Gateways,
     /// Whether the fleet has refused this node, so that its conversations teach no other site.
     pub is_refused: AtomicBool,
+    home: PathBuf,
     ingest: Ingest,
     episodes: Episodes,
     teacher: Teacher,
@@ -177,6 +182,7 @@ impl Conversations {
             approvals: teacher.approvals().clone(),
             gateways: Gateways::open(dir.join(HOOKS_DIR).join("gateways.json")),
             is_refused: AtomicBool::new(false),
+            home: dir.to_owned(),
             ingest,
             episodes,
             teacher,
@@ -259,6 +265,10 @@ impl Conversations {
         if event.replayed {
             let queued = Spooled { event, reply_lost: true };
             let follow_up = self.run_log.with(&conversation, |file| self.recorder.record_queued(file, &queued))?;
+            if queued.event.shares_sync {
+                self.backlog.postpone_sharing_sync(follow_up);
+                return Ok(Reply::default());
+            }
             return self
                 .backlog
                 .complete(follow_up, |learned| self.teacher.announce_later(&learned))

@@ -201,6 +201,9 @@ impl Fixture {
             "refine" => each(json!({"lessons": 5}), "run", &[run, digest, &self.own.finished_run]),
             "episodes/request" => each(json!({}), "run", &[run, bank.run_name(), digest]),
             "hook" => vec![prompt("shared", None, QUERY), prompt("new", Some(id), QUERY)],
+            "hook/batch" => [None, Some(id.as_str())]
+                .map(|bank| json!({"scope": {"bank": bank}, "events": [prompt("batched", bank, QUERY)]}))
+                .into(),
             "traces" | "logs" => vec![json!({"resourceSpans": []})],
             "hook/gateways" => {
                 let call = json!({"type": "settle", "run": bank.run_name(), "teaches": true});

@@ -252,6 +252,14 @@ pub(crate) const FILES: &[HomeFile] = &[
     left_out(&["hooks/gateway-*", "hooks/gateways.json"], Unchecked, Separate, "each gateway's queue, and their list")
         .erased_by("`runs drop`")
         .expires("when delivered; delete a retired gateway's queue by hand"),
+    left_out(
+        &["hooks/standby"],
+        Unchecked,
+        ErasedBy(Eraser::Conversations),
+        "the rules and playbooks that gateways give while their daemon is away",
+    )
+    .erased_by("`remove`, `forget`, `runs drop`")
+    .expires("when one of its lessons is no longer given"),
     copied(&["hooks/traces"], Document, Separate, "OpenTelemetry traces that wait for their last spans")
         .erased_by("`runs drop`")
         .expires("when they become conversations"),

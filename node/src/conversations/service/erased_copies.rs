@@ -3,13 +3,35 @@
 use folklore_protocol::{BankId, Disclosure, LessonId};
 
 use super::Conversations;
-use crate::{api::ApiResult, learning::ingest::WaitingLesson};
+use crate::{api::ApiResult, conversations::standby_files::StandbyFiles, learning::ingest::WaitingLesson};
 
 impl Conversations {
-    /// Erases the lessons' texts in receipts, and their rewrites that wait in `review`. The work follows from the
-    /// store, so none is lost in a crash.
+    /// Deletes the standby briefings in this home that have a removed lesson. A stopped gateway cannot do so itself.
+    pub(super) fn erase_standby_briefings(&self) -> ApiResult<()> {
+        let is_removed = |id: LessonId| {
+            let mut is_known = false;
+            for bank in self.ingest.store().banks() {
+                match self.ingest.catalogue().assess(&bank.id, &id) {
+                    Some(standing) if standing.injectable(bank.is_public()) => return false,
+                    Some(_) => is_known = true,
+                    None => {}
+                }
+            }
+            // An unknown lesson may be another daemon's.
+            is_known
+        };
+        let is_gone = |id: LessonId| self.ingest.store().is_forgotten(&id) || is_removed(id);
+        for files in StandbyFiles::all(&self.home)? {
+            files.erase(|lesson| lesson.parse().is_ok_and(is_gone))?;
+        }
+        Ok(())
+    }
+
+    /// Erases the lessons' texts in receipts and standby briefings, and their rewrites that wait in `review`. The work
+    /// follows from the store, so none is lost in a crash.
     pub(crate) fn erase_copies(&self) -> ApiResult<()> {
         self.receipts.sweep_receipts()?;
+        self.erase_standby_briefings()?;
         let is_erased = |bank: &BankId, id: &LessonId| {
             self.ingest.catalogue().assess(bank, id).is_some_and(|it| it.disclosure == Disclosure::Erased)
         };

@@ -257,7 +257,7 @@ impl Receipts {
 }
 
 /// An empty event of the receipt's conversation.
-fn event_of(scope: &Event, receipt: &Receipt) -> Event {
+pub(super) fn event_of(scope: &Event, receipt: &Receipt) -> Event {
     let origin = Origin {
         agent: GATEWAY_AGENT.into(),
         session: receipt.session.clone(),

@@ -91,6 +91,7 @@ impl Conversations {
         let revision = self.ingest.catalogue().revision();
         if due.swept_revision.replace(revision) != Some(revision) {
             logged("erase lessons from receipts", self.receipts.sweep_receipts());
+            logged("erase lessons from standby briefings", self.erase_standby_briefings());
         }
         if Instant::now() >= due.sweep {
             logged("apply retention", self.sweep(stop));

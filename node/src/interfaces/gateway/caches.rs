@@ -9,6 +9,9 @@ use serde_json::{Value, value::RawValue};
 use super::{keys::Keys, labels::Labels, tools::Tools, tracker::Tracker};
 use crate::conversations::receipts::Receipt;
 
+/// The caches with tools that a gateway remembers, so that their requests need no search.
+const MAX_KNOWN: usize = 4_096;
+
 /// The request that creates a cache.
 #[derive(Deserialize)]
 struct NewCache<'a> {
@@ -28,6 +31,7 @@ impl Tracker {
     pub async fn note_cache(&self, labels: &Labels, response: &str) {
         let cache: Value = serde_json::from_str(response).unwrap_or_default();
         let Some(name) = cache["name"].as_str() else { return };
+        self.remember_cache(Keys(labels).cache(name));
         let receipt = Receipt { has_tools: true, ..Receipt::default() };
         let saving = self.receipts.save(vec![Keys(labels).cache(name)], receipt);
         // The write goes on after the deadline.
@@ -35,6 +39,22 @@ impl Tracker {
     }
 
     pub async fn cache_has_tools(&self, labels: &Labels, name: &str) -> bool {
-        matches!(self.receipts.find(vec![Keys(labels).cache(name)], self.recorder.deadline()).await, Ok(Some(_)))
+        let key = Keys(labels).cache(name);
+        if self.caches_with_tools.lock().contains(&key) {
+            return true;
+        }
+        let has_tools = matches!(self.receipts.find(vec![key], self.recorder.deadline()).await, Ok(Some(_)));
+        if has_tools {
+            self.remember_cache(key);
+        }
+        has_tools
+    }
+
+    fn remember_cache(&self, key: u64) {
+        let mut known = self.caches_with_tools.lock();
+        if known.len() >= MAX_KNOWN {
+            known.clear();
+        }
+        known.insert(key);
     }
 }

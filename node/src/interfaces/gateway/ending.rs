@@ -1,6 +1,6 @@
 //! Ends conversations: at the caller's request, when they are idle or evicted, and when the gateway stops.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::collections::BTreeMap;
 
 use folklore_protocol::Outcome;
 use tokio::{
@@ -10,11 +10,10 @@ use tokio::{
 
 use super::{
     conversation::Conversation,
+    error::NoAnswer,
     events::{Batch, Conclusion},
-    history::RequestState,
     keys::Keys,
     labels::Labels,
-    receipts::NoAnswer,
     table::Table,
     tracker::{RECEIPT_WAIT, Tracker},
 };
@@ -28,10 +27,6 @@ use crate::{
 
 /// Beyond this, the conversations that were idle longest leave the gateway's memory.
 const MAX_BYTES: usize = 128 * 1024 * 1024;
-/// Every request searches the table, and a conversation that has had its outcome seldom goes on.
-const MAX_GRADED: usize = 512;
-/// A run that waits for a tool, or for the outcome of its `Folklore-Run`, may be idle this many times longer.
-const PATIENCE: u32 = 60;
 /// The number in the latest receipt of a conversation that its caller has ended.
 const ENDED: u64 = u64::MAX;
 
@@ -84,7 +79,7 @@ impl Tracker {
     fn runs_to_end(&self, labels: &Labels, latest: Option<&Receipt>) -> Vec<Receipt> {
         let mut table = self.table.lock();
         if let Some(receipt) = latest {
-            let is_known = table.open.values().rev().any(|it| it.is_named_in(receipt));
+            let is_known = table.in_session(&receipt.session).any(|(_, it)| it.is_named_in(receipt));
             if !is_known && labels.project_or(&receipt.project) == receipt.project {
                 let id = table.next_id();
                 table.insert(id, Conversation::from_receipt(labels, &self.recorder.scope, receipt));
@@ -107,51 +102,46 @@ impl Tracker {
         outcome: Option<Outcome>,
         grade: Option<&Grade>,
     ) -> Option<oneshot::Receiver<Option<ApiResult<Ended>>>> {
-        let mut conversations: Vec<_> = table.open.values_mut().filter(|it| it.is_in_run_of(run)).collect();
-        for conversation in &mut conversations {
-            conversation.is_closed = true;
-            // Other gateways that have seen the conversation must not end it again.
-            let own = conversation.receipt();
-            let first = Receipt { subagent: None, ..own.clone() };
-            let keys = [own, first].map(|receipt| Keys(&conversation.labels).conversation(&receipt));
-            self.receipts.save(keys.into(), Receipt { number: ENDED, ..Receipt::default() });
-        }
-        let (batch, mut conclusion) = conclude(&mut conversations, outcome)?;
+        let (batch, mut conclusion) = table.with_run(run, |conversations| {
+            conversations.iter_mut().for_each(|conversation| self.close_conversation(conversation));
+            conclude(conversations, outcome)
+        })?;
         conclusion.grade = grade.cloned();
         Some(self.recorder.end(batch, conclusion, async { false }))
     }
 
+    /// Keeps other gateways that have seen the conversation from ending it again.
+    fn close_conversation(&self, conversation: &mut Conversation) {
+        conversation.is_closed = true;
+        let own = conversation.receipt();
+        let first = Receipt { subagent: None, ..own.clone() };
+        let keys = [own, first].map(|receipt| Keys(&conversation.labels).conversation(&receipt));
+        self.receipts.save(keys.into(), Receipt { number: ENDED, ..Receipt::default() });
+    }
+
     /// Ends conversations without an outcome. A run ends with the last of its conversations.
-    fn end_here(&self, table: &mut Table, is_over: impl Fn(u64, &Conversation) -> bool) {
+    fn end_here(&self, table: &mut Table, ids: Vec<u64>) {
         self.recorder.queue.placements.apply(table);
-        // The runs that may end, by session and branch.
-        let mut runs: BTreeMap<String, BTreeMap<Option<String>, Vec<&mut Conversation>>> = BTreeMap::new();
-        for (id, conversation) in &mut table.open {
-            if conversation.is_running() && is_over(*id, conversation) {
+        let mut runs = BTreeMap::new();
+        for id in ids {
+            if let Some(conversation) = table.get_mut(id).filter(|it| it.is_running()) {
                 conversation.is_ended = true;
-                let origin = &conversation.channel.origin;
-                runs.entry(origin.session.clone()).or_default().entry(origin.branch.clone()).or_default();
+                let run = conversation.receipt();
+                runs.insert((run.session.clone(), run.branch.clone()), run);
             }
         }
-        if runs.is_empty() {
-            return;
-        }
-        for conversation in table.open.values_mut() {
-            let origin = &conversation.channel.origin;
-            if let Some(run) = runs.get_mut(&origin.session).and_then(|branches| branches.get_mut(&origin.branch)) {
-                run.push(conversation);
-            }
-        }
-        for run in runs.into_values().flat_map(BTreeMap::into_values) {
-            if !run.iter().any(|conversation| conversation.is_running()) {
-                self.end_unless_moved_on(run);
-            }
+        for run in runs.values() {
+            table.with_run(run, |conversations| {
+                if !conversations.iter().any(|conversation| conversation.is_running()) {
+                    self.end_unless_moved_on(conversations);
+                }
+            });
         }
     }
 
     /// Ends the run of these conversations without an outcome, unless another gateway has continued or ended it.
-    fn end_unless_moved_on(&self, mut conversations: Vec<&mut Conversation>) {
-        let Some((batch, mut conclusion)) = conclude(&mut conversations, None) else { return };
+    fn end_unless_moved_on(&self, conversations: &mut [&mut Conversation]) {
+        let Some((batch, mut conclusion)) = conclude(conversations, None) else { return };
         let Some(last) = conversations.last() else { return };
         // A judge would take a run that is still at work for a failure.
         if last.answer.is_none() && last.touched.elapsed() < self.recorder.settings.idle {
@@ -178,7 +168,9 @@ impl Tracker {
 
     /// Ends all conversations before the gateway stops. One that goes on at another gateway opens again there.
     pub fn end_all(&self) {
-        self.end_here(&mut self.table.lock(), |_, _| true);
+        let mut table = self.table.lock();
+        let ids = table.iter().map(|(id, _)| id).collect();
+        self.end_here(&mut table, ids);
     }
 
     /// Delivers the last messages, or leaves them to a successor.
@@ -193,11 +185,16 @@ impl Tracker {
     /// Ends idle conversations, which stay known in case they go on, and applies the memory limit.
     pub fn sweep(&self) {
         let mut table = self.table.lock();
+        let mut agenda = self.agenda.lock();
         let idle = self.recorder.settings.idle;
-        self.end_here(&mut table, |_, it| idle_limit(it, idle).is_some_and(|limit| it.touched.elapsed() >= limit));
+        agenda.update(&mut table, idle);
+        self.end_here(&mut table, agenda.idle(std::time::Instant::now()));
         self.recorder.queue.placements.sweep();
-        forget_old_graded(&mut table);
-        let mut bytes: usize = table.open.values().map(Conversation::size_bytes).sum();
+        for id in agenda.old_graded() {
+            table.remove(id);
+        }
+        agenda.update(&mut table, idle);
+        let mut bytes = agenda.bytes;
         while bytes > MAX_BYTES {
             bytes -= self.evict(&mut table);
         }
@@ -206,20 +203,8 @@ impl Tracker {
     /// Forgets the conversation that was idle longest, and returns its size.
     pub fn evict(&self, table: &mut Table) -> usize {
         let Some(oldest) = table.oldest() else { return 0 };
-        if table.open[&oldest].is_running() {
-            self.end_here(table, |id, _| id == oldest);
-        }
+        self.end_here(table, vec![oldest]);
         table.remove(oldest).map_or(0, |conversation| conversation.size_bytes())
-    }
-}
-
-/// Forgets all but the latest graded conversations. A late request or grade finds them by their receipts.
-fn forget_old_graded(table: &mut Table) {
-    let graded = table.open.iter().filter(|(_, it)| it.is_ended && it.has_outcome);
-    let mut by_age: Vec<(u64, u64)> = graded.map(|(id, it)| (it.latest_request, *id)).collect();
-    by_age.sort_unstable();
-    for (_, id) in by_age.iter().rev().skip(MAX_GRADED) {
-        table.remove(*id);
     }
 }
 
@@ -249,50 +234,10 @@ fn conversations_of_run<'a>(table: &'a Table, labels: &'a Labels) -> Vec<&'a Con
     named
 }
 
-/// The time without a request after which a conversation is over. `None` if idleness cannot end it.
-fn idle_limit(conversation: &Conversation, idle: Duration) -> Option<Duration> {
-    if !conversation.is_running() || conversation.history.state == RequestState::InFlight {
-        return None;
-    }
-    let is_finished = conversation.answer.is_some() && conversation.labels.run.is_none();
-    Some(if is_finished { idle } else { idle.saturating_mul(PATIENCE) })
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::interfaces::gateway::testing::{conversation, labels};
-
-    #[test]
-    fn only_an_answered_conversation_without_a_name_ends_soon() {
-        type Change = fn(&mut Conversation);
-        let cases: [(&str, Change, Option<u64>); 6] = [
-            ("answered", |_| {}, Some(10)),
-            ("waiting for a tool", |it| it.answer = None, Some(600)),
-            ("waiting for an outcome", |it| it.labels.run = Some("run".into()), Some(600)),
-            ("waiting for the model", |it| it.history.state = RequestState::InFlight, None),
-            ("unknown to the daemon", |it| it.is_reported = false, None),
-            ("ended", |it| it.is_ended = true, None),
-        ];
-        for (name, change, seconds) in cases {
-            let mut conversation = conversation(&labels(&[]));
-            conversation.history.state = RequestState::Answered(0);
-            conversation.answer = Some("Done.".into());
-            change(&mut conversation);
-            assert_eq!(idle_limit(&conversation, Duration::from_secs(10)), seconds.map(Duration::from_secs), "{name}");
-        }
-    }
-
-    #[test]
-    fn old_graded_conversations_leave_the_table_and_those_without_a_grade_stay() {
-        let mut table = Table::default();
-        for id in 0..MAX_GRADED as u64 + 3 {
-            let ended = Conversation { is_ended: true, latest_request: id, ..conversation(&labels(&[])) };
-            table.open.insert(id, Conversation { has_outcome: id > 0, ..ended });
-        }
-        forget_old_graded(&mut table);
-        assert_eq!(table.open.keys().copied().take(2).collect::<Vec<_>>(), [0, 3]);
-    }
 
     #[test]
     fn the_end_of_a_run_leaves_earlier_outcomes_and_other_runs_alone() {

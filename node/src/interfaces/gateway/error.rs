@@ -85,3 +85,6 @@ impl IntoResponse for GatewayError {
         response
     }
 }
+
+/// The daemon did not answer in time.
+pub(super) struct NoAnswer;

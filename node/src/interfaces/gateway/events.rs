@@ -5,7 +5,11 @@ use tokio::{sync::oneshot, time::Instant};
 
 use crate::{
     api::Grade,
-    conversations::{Event, Kind, Origin, Reply, receipts::Scope},
+    conversations::{
+        Event, Kind, Origin, Reply,
+        batch::Joining,
+        receipts::{FoundReceipt, Scope},
+    },
     privacy::sanitize::GATEWAY_AGENT,
 };
 
@@ -14,6 +18,8 @@ pub(super) struct Channel {
     pub origin: Origin,
     /// Set for each conversation of a named run but the first. They share the run's session, and get lessons apart.
     pub subagent: Option<String>,
+    /// Set until the first batch of a conversation that has yet to join its named run.
+    pub joining: Option<Box<Joining>>,
     /// What the next batch waits for. Each closes when it is done.
     pending: Vec<oneshot::Receiver<()>>,
 }
@@ -27,6 +33,8 @@ pub(super) struct Batch {
     subagent: Option<String>,
     /// Each event, with the sender for its reply if the request waits for that.
     pub events: Vec<(Event, Option<oneshot::Sender<Reply>>)>,
+    /// See [`Channel::joining`].
+    pub joining: Option<Box<Joining>>,
     /// What must reach the daemon first.
     previous: Vec<oneshot::Receiver<()>>,
     /// What the model said before the next event.
@@ -52,6 +60,13 @@ pub(super) struct Conclusion {
 /// The daemon's reply to an event, which may have text for the model. It closes if the daemon gives none.
 pub(super) type PendingText = oneshot::Receiver<Reply>;
 
+/// The daemon's answer to a [guess](super::continuation).
+pub(super) struct Verdict {
+    pub found: Option<FoundReceipt>,
+    /// Whether the events belong to the conversation of that receipt.
+    pub is_confirmed: bool,
+}
+
 impl Channel {
     pub fn new(scope: &Scope, session: String, branch: Option<String>, project: String) -> Self {
         let origin = Origin {
@@ -66,12 +81,12 @@ impl Channel {
             visit: None,
             os: None,
         };
-        Self { origin, subagent: None, pending: Vec::new() }
+        Self { origin, subagent: None, joining: None, pending: Vec::new() }
     }
 
     /// A channel to the same session, whose batches do not wait for this one's.
     pub fn fork(&self) -> Self {
-        Self { origin: self.origin.clone(), subagent: None, pending: Vec::new() }
+        Self { origin: self.origin.clone(), subagent: None, joining: None, pending: Vec::new() }
     }
 
     /// Holds back the next batch until the result is dropped.
@@ -87,6 +102,7 @@ impl Channel {
             origin: self.origin.clone(),
             subagent: self.subagent.clone(),
             events: Vec::new(),
+            joining: self.joining.take(),
             said: Vec::new(),
             attachments: None,
             is_parallel: false,

@@ -20,8 +20,8 @@ use super::{
     keys::Keys,
     labels::Labels,
     metering::{self, TurnMeter},
-    placement, rebuilt,
-    receipts::Saving,
+    rebuilt,
+    receipts::{HeldReceipt, Saving},
     reply_form::{ReplyForm, first_action},
     report,
     standby::Agent,
@@ -29,7 +29,10 @@ use super::{
 };
 use crate::{
     api::UsageByModel,
-    conversations::receipts::{AddedText, Leading, MAX_CALL_BYTES, MAX_CALLS, ModelReply, Receipt, ReportedTurn},
+    conversations::{
+        placement,
+        receipts::{AddedText, Leading, MAX_CALL_BYTES, MAX_CALLS, ModelReply, Receipt, ReportedTurn},
+    },
     interfaces::hooks::Context,
 };
 
@@ -66,6 +69,10 @@ pub(super) struct Exchange {
     is_answer_sent: bool,
     /// See [`Conversation::lacks_texts`].
     lacks_texts: bool,
+    /// Whether the client has asked for the tokens that a stream reports after its reply, and they have not come yet.
+    expects_usage: bool,
+    /// The reply's receipt, while it waits for them.
+    held: Option<HeldReceipt>,
     meter: TurnMeter,
 }
 
@@ -95,6 +102,8 @@ impl Exchange {
             may_be_stored: call.request.api != Api::Messages || call.request.is_in_message_thread,
             is_answer_sent: false,
             lacks_texts: conversation.lacks_texts,
+            expects_usage: call.request.asks_for_usage(),
+            held: None,
             meter: TurnMeter::start(call),
         }
     }
@@ -102,7 +111,7 @@ impl Exchange {
     /// Runs `change` unless a later request has overtaken this one.
     pub fn update(&self, change: impl FnOnce(&mut Conversation)) {
         let mut table = self.tracker.table.lock();
-        if let Some(conversation) = table.open.get_mut(&self.conversation)
+        if let Some(conversation) = table.get_mut(self.conversation)
             && conversation.latest_request == self.request
         {
             change(conversation);
@@ -128,7 +137,7 @@ impl Exchange {
             let text = match reply {
                 Some(reply) => {
                     if reply.standby.is_some() {
-                        standby.keep(agent(), &reply);
+                        standby.keep(&agent(), &reply);
                     }
                     let leading = reply.leading_bytes.map(|bytes| Leading { bytes, is_own_part: false });
                     reply.context.map(|text| Context { id: reply.context_id, text: text.into(), leading })
@@ -149,6 +158,15 @@ impl Exchange {
         }
     }
 
+    /// Takes the names that the daemon has given a new conversation of a named run, if it has done so in time.
+    pub fn join_run(&mut self) {
+        let placements = &self.tracker.recorder.queue.placements;
+        let target = placements.take_target(&self.receipt.session, &mut self.tracker.table.lock());
+        if let Some(target) = target {
+            placement::move_receipt(&mut self.receipt, &target);
+        }
+    }
+
     /// Notes that the request went without its thinking up to `signature`, as all later ones then must.
     pub fn thinking_removed(&mut self, signature: Mark) {
         self.receipt.refused_thinking = Some(signature);
@@ -158,7 +176,7 @@ impl Exchange {
     /// Saves the receipt as soon as thinking is signed, because a client may keep that from an interrupted answer.
     pub fn signed(&self, signature: &str) -> Option<Saving> {
         let key = Keys(&self.labels).signature(mark_of_signature(signature));
-        self.receipt.is_reported.then(|| self.save(vec![key], None, None, Vec::new()))
+        self.receipt.is_reported.then(|| self.hold(vec![key], None, None, Vec::new()).save_with(Vec::new()))
     }
 
     /// Records the calls that the provider has run, and then the answer. The receiver closes when that is done.
@@ -243,7 +261,7 @@ impl Exchange {
             None => Some(answer_of(&masked)),
         };
         let turn = self.meter.answered(&whole);
-        let saving = self.save(keys, calls, answer, self.reportable(turn));
+        self.held = Some(self.hold(keys, calls, answer, self.reportable(turn)));
         let prompt = self.prompt.take();
         let open_call = match self.last_text {
             Some(before) if has_call => Some(OpenCall { before, action: shortened(&action) }),
@@ -267,14 +285,24 @@ impl Exchange {
             }
         });
         self.end_if_graded();
-        Some(saving)
+        if self.expects_usage { None } else { self.release() }
     }
 
-    /// Notes the provider's counts. If they follow the reply, they need a receipt of their own.
+    /// Saves the reply's receipt if that waits for the provider's counts, because none will come.
+    pub fn release(&mut self) -> Option<Saving> {
+        Some(self.held.take()?.save_with(Vec::new()))
+    }
+
+    /// Notes the provider's counts. If they follow the reply unasked, they need a receipt of their own.
     pub fn set_usage(&mut self, usage: Option<&UsageByModel>, reasoning_bytes: usize) -> Option<Saving> {
         self.meter.set_reasoning_bytes(reasoning_bytes);
-        let turn = self.meter.set_usage(usage?)?;
-        self.save_turn(turn)
+        let usage = usage?;
+        self.expects_usage = false;
+        let turn = self.meter.set_usage(usage)?;
+        match self.held.take() {
+            Some(held) => Some(held.save_with(self.reportable(turn))),
+            None => self.save_turn(turn),
+        }
     }
 
     fn save_turn(&self, turn: ReportedTurn) -> Option<Saving> {
@@ -331,15 +359,15 @@ impl Exchange {
         // An empty message takes back the report of an earlier attempt that failed.
         self.meter.run_in_background(id);
         let turn = self.meter.answered(&Reply::default());
-        let saving = self.save(keys, None, Some(answer_of(&Reply::default())), self.reportable(turn));
+        let held = self.hold(keys, None, Some(answer_of(&Reply::default())), self.reportable(turn));
         self.end_if_graded();
-        saving
+        held.save_with(Vec::new())
     }
 
     /// Ends the run if the request came with its outcome.
     fn end_if_graded(&self) {
         let mut table = self.tracker.table.lock();
-        if let Some(conversation) = table.open.get(&self.conversation)
+        if let Some(conversation) = table.get(self.conversation)
             && conversation.latest_request == self.request
             && self.labels.outcome.is_some()
         {
@@ -357,7 +385,7 @@ impl Exchange {
         let receipt = Receipt { reply: Some(ModelReply::Missing), after: Some(self.chain), ..self.receipt.clone() };
         let keys = Vec::from_iter(self.opens_named_conversation().then(|| placement::failed_key(&receipt)));
         self.tracker.recorder.in_turn(conversation.channel.batch(), async move {
-            let is_retried = tracker.table.lock().open.get(&id).is_some_and(|it| it.latest_request != request);
+            let is_retried = tracker.table.lock().get(id).is_some_and(|it| it.latest_request != request);
             if !is_retried {
                 let _ = tracker.receipts.save(keys, receipt).await;
             }
@@ -376,19 +404,19 @@ impl Exchange {
             keys.push(Keys(&self.labels).conversation(&self.receipt));
         }
         keys.extend(Keys(&self.labels).of_run(&self.receipt.project));
-        if self.opens_named_conversation() {
+        if self.labels.run.is_some() {
             keys.push(placement::answered_key(&self.receipt));
         }
         keys
     }
 
-    fn save(
+    fn hold(
         &self,
         keys: Vec<u64>,
         calls: Option<Vec<(String, String)>>,
         reply: Option<ModelReply>,
         turns: Vec<ReportedTurn>,
-    ) -> Saving {
+    ) -> HeldReceipt {
         let mut added = Vec::new();
         for (at, texts) in &self.additions {
             let stored = texts.iter().filter_map(|text| Some((text.id?, text.leading)));
@@ -403,7 +431,7 @@ impl Exchange {
         let keys = if self.lacks_texts { self.latest_keys() } else { keys };
         let receipt =
             Receipt { added, calls, reply, turns, is_closed, after: Some(self.chain), ..self.receipt.clone() };
-        self.tracker.receipts.save_in_turn(keys, receipt, turn)
+        self.tracker.receipts.hold(keys, receipt, turn)
     }
 }
 
@@ -450,15 +478,19 @@ pub(super) async fn polled(
     usage: Option<UsageByModel>,
 ) {
     let reply = output.for_client(&whole);
-    for conversation in tracker.table.lock().open.values_mut().filter(|it| labels.is_caller_of(&it.labels)) {
-        let Some(stored) = conversation.stored.iter_mut().rfind(|it| it.id == id && it.reply.is_none()) else {
-            continue;
-        };
-        stored.reply = Some(whole.clone());
-        stored.has_program_calls = output.has_program_calls();
-        if stored.turns == conversation.history.marks.len() {
-            let mark = ReplyOutline::new(&whole, stored.turns, 0).mark;
-            conversation.note_reply(&reply, mark);
+    {
+        let mut table = tracker.table.lock();
+        for waiting in table.awaiting_response(&id, &labels) {
+            let Some(conversation) = table.get_mut(waiting) else { continue };
+            let Some(stored) = conversation.stored.iter_mut().rfind(|it| it.id == id && it.reply.is_none()) else {
+                continue;
+            };
+            stored.reply = Some(whole.clone());
+            stored.has_program_calls = output.has_program_calls();
+            if stored.turns == conversation.history.marks.len() {
+                let mark = ReplyOutline::new(&whole, stored.turns, 0).mark;
+                conversation.note_reply(&reply, mark);
+            }
         }
     }
     let mut keys = vec![Keys(&labels).stored(&id)];

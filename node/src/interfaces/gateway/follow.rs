@@ -3,18 +3,20 @@
 use std::{sync::Arc, time::Instant};
 
 use super::{
-    additions::{added_bytes, spots},
+    additions::{self, added_bytes, spots},
     call::{Call, Earlier},
+    continuation::Guess,
     conversation::{Conversation, shortened},
+    error::NoAnswer,
     events::Channel,
     exchange::Exchange,
     history::{History, Mark, Relation},
     keys::{Keys, ReplyKey},
     labels::Labels,
-    receipts::NoAnswer,
-    report::{self, Unreported},
+    report::{self, Report, Unreported},
     request::ModelRequest,
     splice::Spot,
+    standby::Agent,
     table::{Anchor, Position, Table},
     tracker::{RECEIPT_WAIT, Tracker},
     traffic::Unread,
@@ -36,8 +38,8 @@ pub(super) struct Treatment {
     /// `None` if the reply is of no interest.
     pub exchange: Option<Exchange>,
     pub is_task: bool,
-    /// Whether the call exceeds a limit, and only keeps the texts that its conversation has.
-    pub is_too_long: bool,
+    /// Why the call is not recorded, although it gets text.
+    pub unread: Option<Unread>,
     /// See [`History::refused_thinking`].
     pub refused_thinking: Option<Mark>,
     /// The call's latest signature, if a refusal of its thinking could be a gateway's fault.
@@ -105,9 +107,10 @@ impl Tracker {
         // Without a name, it may also be the first step of another agent with the same goal.
         is_read_only |= is_side_call && labels.run.is_some();
         call.is_followed = !is_read_only && !is_side_call && self.is_task(&call);
+        let mut guess = None;
         let anchor = match stored {
             Some(found) => Ok(Some(Anchor { found, reply: 0 })),
-            None => self.anchor(&call, call.is_followed || is_read_only).await,
+            None => self.anchor(&call, call.is_followed || is_read_only, &mut guess).await,
         };
         let lacks_texts = anchor.is_err();
         let anchor = anchor.unwrap_or_default();
@@ -121,7 +124,11 @@ impl Tracker {
         let may_be_refused = lacks_texts && call.outline.is_signed();
         let may_be_graded = is_task && (labels.run.is_some() || labels.outcome.is_some());
         if lacks_texts && !may_be_graded {
-            return Err(Unfollowed { reason: Unread::NoDaemon, may_be_refused });
+            let additions = self.standby_spots(&call);
+            if additions.is_empty() {
+                return Err(Unfollowed { reason: Unread::NoDaemon, may_be_refused });
+            }
+            return Ok(Treatment { additions, unread: Some(Unread::NoDaemon), ..Treatment::default() });
         }
         // A first call may still turn out to be a task, when its reply has an action.
         let may_become_task = !is_read_only && call.outline.replies.is_empty();
@@ -135,23 +142,46 @@ impl Tracker {
         }
         let deadline = self.recorder.deadline();
         let is_new = may_be_graded && anchor.is_none() && self.table.lock().closest(&call).is_none();
-        let channel = if is_new && lacks_texts {
+        let is_joining = is_new && !lacks_texts && labels.run.is_some();
+        let channel = if is_joining {
+            Some(self.joining_channel(&call))
+        } else if is_new && lacks_texts {
             Some(self.provisional_channel(&call, self.placement_of(&call)))
-        } else if is_new && labels.run.is_some() {
-            Some(self.join_run(&call, deadline).await)
         } else {
             None
         };
         let (mut exchange, unreported, treatment) = self.begin(&call, anchor.as_ref(), channel, lacks_texts);
-        if let Some(unreported) = unreported {
+        if let Some(mut unreported) = unreported {
             let needs_briefing = unreported.is_first || unreported.is_handoff || unreported.is_compacted;
-            let (awaited, browser) = report::send(self, &call, unreported, deadline);
+            let mut texts = guess.map(|guess| guess.apply_to(&call, &mut unreported)).unwrap_or_default();
+            let Report { batch, awaited, browser } = report::write(self, &call, unreported, deadline);
+            texts.extend(awaited);
+            self.recorder.deliver(batch);
             exchange.update(|conversation| conversation.browser = Some(browser));
-            exchange.await_texts(&call, awaited, needs_briefing, deadline).await;
+            exchange.await_texts(&call, texts, needs_briefing, deadline).await;
         }
-        let additions = spots(&call, &exchange.additions);
+        if is_joining {
+            exchange.join_run();
+        }
+        let mut additions = spots(&call, &exchange.additions);
+        if lacks_texts && additions.is_empty() {
+            additions = self.standby_spots(&call);
+        }
         exchange.added_bytes = added_bytes(&call, &exchange.additions, &additions);
         Ok(Treatment { additions, exchange: Some(exchange), is_task, may_be_refused, ..treatment })
+    }
+
+    /// The standby briefing for a task whose own texts are unknown, because the daemon is away.
+    fn standby_spots(&self, call: &Call<'_>) -> Vec<(Spot, Arc<str>)> {
+        // Signed thinking is valid only after the exact text that it has had.
+        if !call.is_followed || call.outline.is_signed() {
+            return Vec::new();
+        }
+        let agent = Agent::of(call, &call.labels.project_or(&self.recorder.settings.project));
+        let Some(mut text) = self.recorder.queue.standby.get(&agent) else { return Vec::new() };
+        let at = call.task_position();
+        additions::place(call, at, &mut text);
+        spots(call, &[(at, vec![text])].into())
     }
 
     /// Gives a call that is too long to follow the texts that its conversation got while it was shorter.
@@ -160,7 +190,7 @@ impl Tracker {
         call.outline.truncate(MAX_TURNS + 1);
         call.compaction.take_if(|(_, at)| *at > MAX_TURNS);
         let no_daemon = Unfollowed { reason: Unread::NoDaemon, may_be_refused: call.outline.is_signed() };
-        let anchor = self.anchor(&call, true).await.or(Err(no_daemon))?;
+        let anchor = self.anchor(&call, true, &mut None).await.or(Err(no_daemon))?;
         let history = self.table.lock().locate(&call, anchor.as_ref()).history;
         let additions = spots(&call, &history.additions);
         if !only_counts {
@@ -169,7 +199,7 @@ impl Tracker {
         }
         // Removing thinking takes memory for every message, also for those beyond the limit.
         let refused_thinking = if call.request.is_too_long { None } else { history.refused_thinking };
-        Ok(Treatment { additions, is_too_long: true, refused_thinking, ..Treatment::default() })
+        Ok(Treatment { additions, unread: Some(Unread::TooLong), refused_thinking, ..Treatment::default() })
     }
 
     fn is_known_agent(&self, call: &Call<'_>) -> bool {
@@ -207,7 +237,7 @@ impl Tracker {
             Ok(Some(found)) => {
                 if let Some(known) = known
                     && let Some(id) = known.conversation
-                    && self.table.lock().open.get(&id).is_some_and(|it| it.requests >= found.receipt.number)
+                    && self.table.lock().get(id).is_some_and(|it| it.requests >= found.receipt.number)
                 {
                     return Ok((known, None));
                 }
@@ -227,11 +257,18 @@ impl Tracker {
     }
 
     /// The receipt of the call's latest reply that has one, unless the gateway's memory is enough.
-    async fn anchor(&self, call: &Call<'_>, may_be_followed: bool) -> Result<Option<Anchor>, NoAnswer> {
+    ///
+    /// Sets `guess` if the call's new turns have gone with the search.
+    async fn anchor(
+        &self,
+        call: &Call<'_>,
+        may_be_followed: bool,
+        guess: &mut Option<Guess>,
+    ) -> Result<Option<Anchor>, NoAnswer> {
         let is_signed = call.outline.is_signed();
         let known = self.table.lock().closest(call);
         let lacks_texts = call.conversation.is_none()
-            && known.is_some_and(|known| self.table.lock().open.get(&known.id).is_some_and(|it| it.lacks_texts));
+            && known.is_some_and(|known| self.table.lock().get(known.id).is_some_and(|it| it.lacks_texts));
         let is_certain = !lacks_texts && known.is_some_and(|known| known.is_certain);
         let is_first = call.outline.replies.is_empty() && call.compaction.is_none();
         if is_first || is_certain || !(may_be_followed || is_signed) {
@@ -251,7 +288,15 @@ impl Tracker {
         if is_signed {
             deadline = deadline.max(tokio::time::Instant::now() + RECEIPT_WAIT);
         }
-        match self.receipts.find(keys.iter().map(|it| it.key).collect(), deadline).await {
+        let goes_on = known.is_none_or(|known| matches!(known.relation, Relation::Extended | Relation::Continued));
+        let found = if goes_on && self.can_guess(call) {
+            let (found, sent) = self.find_and_report(call, &keys, deadline).await;
+            *guess = Some(sent);
+            found
+        } else {
+            self.receipts.find(keys.iter().map(|it| it.key).collect(), deadline).await
+        };
+        match found {
             Ok(Some(found)) => {
                 if lacks_texts
                     && call.is_followed
@@ -345,7 +390,7 @@ impl Tracker {
         channel: Option<Channel>,
         position: &Position,
     ) -> Conversation {
-        let parent = position.known.and_then(|known| table.open.get(&known));
+        let parent = position.known.and_then(|known| table.get(known));
         let mut conversation = if let Some(parent) = parent {
             Conversation::new(call.labels, parent.channel.fork(), parent.is_reported)
         } else if let Some(anchor) = anchor {
@@ -362,7 +407,7 @@ impl Tracker {
             conversation.channel.origin.branch = Some(self.recorder.unique_name(id));
         }
         conversation.opening_turns = call.outline.marks.len();
-        if table.open.len() >= MAX_CONVERSATIONS {
+        if table.len() >= MAX_CONVERSATIONS {
             self.evict(table);
         }
         conversation

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, HashSet};
 
 use folklore_formats::turns::{Reply, Turn};
 
+pub(super) use crate::conversations::receipts::hash;
 use crate::{conversations::receipts::FoundReceipt, interfaces::hooks::Context};
 
 /// A call id or an answer of this length does not occur in two conversations by chance.
@@ -12,15 +13,6 @@ const DISTINCT_TEXT_BYTES: usize = 200;
 
 /// The hash of a turn's content. Spelling, cache marks and reasoning do not count.
 pub(super) type Mark = u64;
-
-/// A hash that is the same on every machine, because replicas and the daemon compare these values.
-pub(super) fn hash<'a>(kind: &'a str, texts: impl IntoIterator<Item = &'a str>) -> Mark {
-    let mut hasher = blake3::Hasher::new();
-    for text in [kind].into_iter().chain(texts) {
-        hasher.update(&(text.len() as u64).to_le_bytes()).update(text.as_bytes());
-    }
-    Mark::from_le_bytes(hasher.finalize().as_bytes().first_chunk().copied().unwrap_or_default())
-}
 
 pub(super) fn mark_of_signature(signature: &str) -> Mark {
     hash("signature", [signature])

@@ -7,6 +7,8 @@ use super::{error::GatewayError, history::hash};
 use crate::{api::parse_outcome, environment};
 
 const MAX_NAME_BYTES: usize = 200;
+/// The libraries of OpenAI and Anthropic set this header, which is forwarded.
+const RETRY_COUNT: &str = "x-stainless-retry-count";
 
 #[derive(Debug, Clone)]
 pub(super) struct Labels {
@@ -19,6 +21,8 @@ pub(super) struct Labels {
     pub outcome: Option<Outcome>,
     /// Whether the call is an agent's task, if the caller says.
     pub is_task: Option<bool>,
+    /// Whether the client's library says that it has sent the request before.
+    pub is_retry: bool,
     /// The hash of the caller's Folklore token and its environment. A history that is replayed in another environment
     /// must not continue the original.
     caller: blake3::Hash,
@@ -62,6 +66,7 @@ impl Labels {
             environment,
             outcome,
             is_task,
+            is_retry: headers.get(RETRY_COUNT).is_some_and(|count| count != "0"),
             caller,
         })
     }

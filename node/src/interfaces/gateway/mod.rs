@@ -7,8 +7,8 @@
 //!                                          the daemon's hook service ───────────────┘
 //! ```
 //!
-//! `proxy` takes each request along this path. Only its `queue` is on disk. Callers' headers go from
-//! `access` to `upstream` and nowhere else.
+//! `proxy` takes each request along this path. Only its `queue` and its `standby` briefings are on disk. Callers'
+//! headers go from `access` to `upstream` and nowhere else.
 //!
 //! # Vocabulary
 //!
@@ -16,6 +16,7 @@
 //! - A call is *plain* if it belongs to no agent's task. It is forwarded unchanged, and not recorded.
 //! - A *conversation* is a series of calls that continue one history. Those with one `Folklore-Run` name are a *run*.
 //! - An *event* reports a new prompt or tool result to the daemon, which may answer with text to add.
+//! - A *batch* has the events of one request, which reach the daemon in one call.
 //! - A *receipt* records the text that was added to a request. The daemon keeps it under keys from the model's reply.
 //!
 //! # Example
@@ -33,6 +34,7 @@
 
 mod access;
 mod additions;
+mod agenda;
 mod api;
 mod bedrock;
 mod body;
@@ -41,6 +43,7 @@ mod cache_marks;
 mod caches;
 mod call;
 mod compaction;
+mod continuation;
 mod conversation;
 mod daemon_watch;
 mod dropped;

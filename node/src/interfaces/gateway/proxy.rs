@@ -396,8 +396,8 @@ impl Gateway {
                 return Ok(Outgoing { may_be_refused, ..Body::from(received).into() });
             }
         };
-        if !only_counts && treatment.is_too_long {
-            self.count_unread(Unread::TooLong, path);
+        if !only_counts && let Some(reason) = treatment.unread {
+            self.count_unread(reason, path);
         } else if !only_counts {
             self.traffic.count(treatment.is_task);
         }

@@ -31,6 +31,7 @@ use super::{error::GatewayError, placement::Placements, standby::StandbyBriefing
 use crate::{
     conversations::{
         Reply,
+        batch::{BatchReply, EventBatch},
         gateways::{GapCause, RunTag},
         receipts::Scope,
     },
@@ -47,12 +48,12 @@ const SLOW_POST: Duration = Duration::from_secs(1);
 
 pub(super) struct Queue {
     /// This process's name at the daemon.
-    id: u64,
+    pub id: u64,
     relay: Arc<Relay>,
     scope: Scope,
     pub placements: Placements,
     /// The queue's reports to the daemon keep them current.
-    pub standby: StandbyBriefings,
+    pub standby: Arc<StandbyBriefings>,
     /// `None` if the home cannot be written.
     disk: Option<Arc<Disk>>,
     state: Mutex<State>,
@@ -137,7 +138,7 @@ impl Queue {
         let queue = Arc::new(Self {
             id,
             placements: Placements::new(relay.clone(), scope.clone(), id),
-            standby: StandbyBriefings::default(),
+            standby: StandbyBriefings::open(relay.clone(), scope.bank.as_deref()),
             relay,
             scope,
             disk: disk.ok().map(Arc::new),
@@ -153,6 +154,10 @@ impl Queue {
     /// The number of messages that wait for the daemon.
     pub fn waiting(&self) -> usize {
         self.state.lock().lanes.values().map(|lane| lane.waiting.len()).sum()
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.state.lock().lanes.is_empty()
     }
 
     pub fn expect(self: &Arc<Self>, run: RunTag) -> Expected {
@@ -179,6 +184,14 @@ impl Queue {
             }
         }
         None
+    }
+
+    /// Posts the events of a request together. It queues none, so the caller must [send](Self::send) those that get no
+    /// reply.
+    pub async fn post_batch(&self, run: RunTag, batch: &EventBatch) -> Option<BatchReply> {
+        let attempt = async { if self.flush(run).await { self.relay.record_batch(batch).await } else { None } };
+        let (reply, _unsaved) = self.await_post(self.closed.run_until_cancelled(Box::pin(attempt))).await;
+        reply.flatten()
     }
 
     /// If `post` is slow, its message counts as unsaved until the guard is dropped.

@@ -13,6 +13,7 @@ use tokio::{
 use tokio_util::task::TaskTracker;
 
 use super::{
+    error::NoAnswer,
     events::Batch,
     queue::{Message, Queue},
     recorder::Recorder,
@@ -20,7 +21,7 @@ use super::{
 use crate::{
     conversations::{
         gateways::RunTag,
-        receipts::{FindReceipt, FoundReceipt, Receipt, SaveReceipt, Scope},
+        receipts::{FindReceipt, FoundReceipt, Receipt, ReportedTurn, SaveReceipt, Scope},
     },
     interfaces::hooks::Relay,
 };
@@ -43,11 +44,22 @@ pub(super) struct Receipts {
     sent_bytes: AtomicUsize,
 }
 
-/// The daemon did not answer in time.
-pub(super) struct NoAnswer;
-
 /// Closes when a receipt is saved or queued.
 pub(super) type Saving = oneshot::Receiver<()>;
+
+/// A receipt that waits for the provider's counts, which follow the reply. Dropping this saves it without them.
+pub(super) struct HeldReceipt {
+    release: oneshot::Sender<Vec<ReportedTurn>>,
+    saving: Saving,
+}
+
+impl HeldReceipt {
+    pub fn save_with(self, turns: Vec<ReportedTurn>) -> Saving {
+        // A receipt for which there was no room is gone already.
+        drop(self.release.send(turns));
+        self.saving
+    }
+}
 
 impl Receipts {
     pub fn new(recorder: &Recorder) -> Self {
@@ -65,16 +77,7 @@ impl Receipts {
 
     /// The receipt of the first key that has one.
     pub async fn find(&self, keys: Vec<u64>, deadline: Instant) -> Result<Option<FoundReceipt>, NoAnswer> {
-        self.search(FindReceipt { scope: self.scope.clone(), keys, or_begin: None }, deadline).await
-    }
-
-    /// The latest receipt of a named run that is open. If there is none, `first` begins one.
-    pub async fn join(&self, keys: Vec<u64>, first: Receipt, deadline: Instant) -> Result<Option<Receipt>, NoAnswer> {
-        let request = FindReceipt { scope: self.scope.clone(), keys, or_begin: Some(first) };
-        Ok(self.search(request, deadline).await?.map(|found| found.receipt))
-    }
-
-    async fn search(&self, request: FindReceipt, deadline: Instant) -> Result<Option<FoundReceipt>, NoAnswer> {
+        let request = FindReceipt { scope: self.scope.clone(), keys, or_begin: None };
         let call = async {
             let _slot = self.calls.acquire().await;
             self.relay.find_receipt(&request).await
@@ -97,15 +100,21 @@ impl Receipts {
     }
 
     /// Like [`Self::save`], in the place of an empty batch.
-    pub fn save_in_turn(self: &Arc<Self>, keys: Vec<u64>, receipt: Receipt, mut turn: Option<Batch>) -> Saving {
+    pub fn save_in_turn(self: &Arc<Self>, keys: Vec<u64>, receipt: Receipt, turn: Option<Batch>) -> Saving {
+        self.hold(keys, receipt, turn).save_with(Vec::new())
+    }
+
+    /// Like [`Self::save_in_turn`], once the result releases the receipt.
+    pub fn hold(self: &Arc<Self>, keys: Vec<u64>, receipt: Receipt, mut turn: Option<Batch>) -> HeldReceipt {
         let (attempted, saving) = oneshot::channel::<()>();
+        let (release, released) = oneshot::channel::<Vec<ReportedTurn>>();
         let is_full = self.tasks.len() >= MAX_WAITING;
         let was_full = self.is_overflowing.swap(is_full, Ordering::Relaxed);
         if is_full && !was_full {
             tracing::warn!("too many receipts wait for the daemon, so other gateways cannot continue the newest turns");
         }
         if is_full {
-            return saving;
+            return HeldReceipt { release, saving };
         }
         let mut request = SaveReceipt { scope: self.scope.clone(), keys, receipt };
         request.receipt.sent_bytes = Some(self.sent_bytes.swap(0, Ordering::Relaxed)).filter(|bytes| *bytes > 0);
@@ -113,6 +122,10 @@ impl Receipts {
         let expected = self.queue.expect(RunTag::of_session(&session));
         let this = self.clone();
         self.tasks.spawn(async move {
+            for later in released.await.unwrap_or_default() {
+                request.receipt.turns.retain(|estimate| estimate.id != later.id);
+                request.receipt.turns.push(later);
+            }
             if let Some(batch) = &mut turn {
                 batch.await_turn().await;
             }
@@ -120,7 +133,7 @@ impl Receipts {
             this.queue.send(&session, Message::Receipt(request.into())).await;
             drop((expected, attempted, turn));
         });
-        saving
+        HeldReceipt { release, saving }
     }
 
     pub fn has_author(&self) -> Option<bool> {

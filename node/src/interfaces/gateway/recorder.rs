@@ -1,6 +1,7 @@
 //! Delivers events to the daemon in the background, in order within each conversation.
 //!
-//! A request waits only for the events of its newest turns, because text can be added to no earlier one.
+//! A request's events go in one call. It waits only for the replies about its newest turns, because text can be added
+//! to no earlier one.
 
 use std::{
     sync::{
@@ -12,13 +13,13 @@ use std::{
 
 use parking_lot::Mutex;
 use tokio::{
-    sync::{Semaphore, oneshot},
+    sync::{OwnedSemaphorePermit, Semaphore, oneshot},
     time::{Instant, timeout_at},
 };
 use tokio_util::task::TaskTracker;
 
 use super::{
-    events::{Batch, Channel, Conclusion, PendingText},
+    events::{Batch, Channel, Conclusion, PendingText, Verdict},
     labels::Labels,
     queue::{Message, Queue},
     settings::Settings,
@@ -27,8 +28,10 @@ use super::{
 use crate::{
     api::{ApiResult, TimeMs},
     conversations::{
-        Ended, Ending, Event, Judge, Kind, Reply,
+        Ended, Ending, Event, Judge, Kind, MAX_EVENT_BYTES, Reply,
+        batch::{BatchReply, Continuation, EventBatch, Lookup},
         gateways::{GapCause, RunTag},
+        placement::move_event,
         receipts::Scope,
     },
     interfaces::hooks::Relay,
@@ -38,6 +41,8 @@ use crate::{
 const MAX_BACKLOG_BYTES: usize = 64 * 1024 * 1024;
 /// The memory of an event, apart from its text.
 const EVENT_BYTES: usize = 1024;
+/// The events of a larger batch go one by one. Half of the daemon's limit leaves room for JSON's escapes.
+const MAX_BATCH_BYTES: usize = MAX_EVENT_BYTES / 2;
 /// Concurrent calls to the daemon. It works on 128 events at a time.
 const MAX_CALLS: usize = 64;
 /// Concurrent ends of runs. They are slow, and must leave room for the calls that requests wait for.
@@ -91,9 +96,8 @@ impl Recorder {
     }
 
     pub fn deliver(self: &Arc<Self>, mut batch: Batch) {
-        let bytes: usize = batch.events.iter().map(|(event, _)| EVENT_BYTES + event.text_bytes()).sum();
-        let room = self.backlog.clone().try_acquire_many_owned(bytes.try_into().unwrap_or(u32::MAX));
-        if room.is_err() {
+        let room = self.reserve(&batch);
+        if room.is_none() {
             tracing::warn!(events = batch.events.len(), "dropping events, because too many wait for the daemon");
             self.relay.count_dropped(batch.events.len());
             batch.events.clear();
@@ -102,12 +106,42 @@ impl Recorder {
         let expected = self.queue.expect(run);
         let this = self.clone();
         self.tasks.spawn(async move {
-            if room.is_err() {
+            if room.is_none() {
                 this.queue.note_gap(run, None).await;
             }
             this.send(&mut batch).await;
             drop((batch, room, expected));
         });
+    }
+
+    /// Delivers a batch only if the daemon finds the conversation that it continues. The receiver closes if the daemon
+    /// does not answer.
+    pub fn deliver_guess(self: &Arc<Self>, mut batch: Batch, continuation: Continuation) -> oneshot::Receiver<Verdict> {
+        let (sender, verdict) = oneshot::channel();
+        let Some(room) = self.reserve(&batch) else { return verdict };
+        let expected = self.queue.expect(RunTag::of_session(&batch.origin.session));
+        let this = self.clone();
+        self.tasks.spawn(async move {
+            let Some(reply) = this.post(&mut batch, Some(Lookup::Continue(continuation))).await else { return };
+            let is_confirmed = reply.target.is_some();
+            // A request that has left has closed the receivers of its texts too, which are then taken back.
+            drop(sender.send(Verdict { found: reply.found, is_confirmed }));
+            if is_confirmed {
+                this.finish(&mut batch, reply.replies).await;
+            }
+            drop((batch, room, expected));
+        });
+        verdict
+    }
+
+    /// `None` if too much waits for the daemon.
+    fn reserve(&self, batch: &Batch) -> Option<OwnedSemaphorePermit> {
+        self.backlog.clone().try_acquire_many_owned(size_bytes(batch).try_into().unwrap_or(u32::MAX)).ok()
+    }
+
+    /// Whether the daemon answers, and no message waits for it.
+    pub fn is_up_to_date(&self) -> bool {
+        !self.is_stalled.load(Ordering::Relaxed) && self.queue.is_empty()
     }
 
     /// Notes that a call has passed unread, so that its run's grader is warned.
@@ -141,34 +175,83 @@ impl Recorder {
 
     async fn send(&self, batch: &mut Batch) {
         batch.await_turn().await;
-        for (event, sender) in batch.events.drain(..) {
-            let _slot = self.calls.acquire().await;
-            let was_awaited = sender.is_some();
-            if let Some(mut sender) = sender.filter(|sender| !sender.is_closed()) {
-                let urgent = Message::Event(Event { urgent: true, ..event.clone() }.into());
-                let Some(reply) = self.queue.send(&batch.origin.session, urgent).await else {
-                    // A daemon that cannot write can still choose lessons.
-                    let advice = tokio::select! {
-                        biased;
-                        () = sender.closed() => None,
-                        advice = self.relay.advise(event) => advice,
-                    };
-                    if let Some(advice) = advice {
-                        self.note_answer();
-                        drop(sender.send(advice));
-                    }
-                    continue;
-                };
-                self.note_answer();
+        let mut replies = Vec::new();
+        if let Some(joining) = batch.joining.take() {
+            let placement = joining.placement.clone();
+            if let Some(reply) = self.post(batch, Some(Lookup::Join(joining))).await {
+                self.queue.placements.insert(placement, reply.target);
+                replies = reply.replies;
+            }
+        } else if !batch.events.is_empty()
+            && self.queue.placements.of(&batch.origin.session).is_none()
+            && let Some(reply) = self.post(batch, None).await
+        {
+            replies = reply.replies;
+        }
+        self.finish(batch, replies).await;
+    }
+
+    /// Posts all events in one call, and gives them the names of the conversation that `lookup` has found.
+    async fn post(&self, batch: &mut Batch, lookup: Option<Lookup>) -> Option<BatchReply> {
+        if size_bytes(batch) > MAX_BATCH_BYTES {
+            return None;
+        }
+        let _slot = self.calls.acquire().await;
+        for (event, sender) in &mut batch.events {
+            set_urgency(event, sender.as_ref());
+        }
+        let (events, senders): (Vec<_>, Vec<_>) = batch.events.drain(..).unzip();
+        let mut request = EventBatch { scope: self.scope.clone(), events, lookup };
+        let reply = self.queue.post_batch(RunTag::of_session(&batch.origin.session), &request).await;
+        if let Some(reply) = &reply {
+            self.note_answer();
+            if let Some(target) = &reply.target {
+                request.events.iter_mut().for_each(|event| move_event(event, target));
+            }
+        }
+        batch.events.extend(request.events.into_iter().zip(senders));
+        reply
+    }
+
+    /// Passes on the `replies` to a batch's first events. The other events go one by one, so that each can be queued.
+    async fn finish(&self, batch: &mut Batch, replies: Vec<Reply>) {
+        let mut replies = replies.into_iter();
+        for (mut event, sender) in batch.events.drain(..) {
+            let mut reply = replies.next();
+            if reply.is_none() {
+                set_urgency(&mut event, sender.as_ref());
+                reply = self.send_event(event.clone()).await;
+            }
+            let Some(sender) = sender.filter(|_| event.urgent) else { continue };
+            let Some(reply) = reply else {
+                self.advise(event, sender).await;
+                continue;
+            };
+            if sender.send(reply).is_err() {
                 // Sending the event again tells the daemon that the model has not seen the text.
-                if sender.send(reply).is_ok() {
-                    continue;
-                }
+                self.send_event(Event { urgent: false, replayed: true, ..event }).await;
             }
-            let unseen = Message::Event(Event { replayed: true, unawaited: !was_awaited, ..event }.into());
-            if self.queue.send(&batch.origin.session, unseen).await.is_some() {
-                self.note_answer();
-            }
+        }
+    }
+
+    /// `None` once the event is queued or counted as lost.
+    async fn send_event(&self, event: Event) -> Option<Reply> {
+        let _slot = self.calls.acquire().await;
+        let session = event.origin.session.clone();
+        self.queue.send(&session, Message::Event(event.into())).await.inspect(|_| self.note_answer())
+    }
+
+    /// A daemon that cannot write can still choose lessons.
+    async fn advise(&self, event: Event, mut sender: oneshot::Sender<Reply>) {
+        let _slot = self.calls.acquire().await;
+        let advice = tokio::select! {
+            biased;
+            () = sender.closed() => None,
+            advice = self.relay.advise(Event { urgent: false, ..event }) => advice,
+        };
+        if let Some(advice) = advice {
+            self.note_answer();
+            drop(sender.send(advice));
         }
     }
 
@@ -230,4 +313,15 @@ impl Recorder {
         self.tasks.close();
         self.tasks.wait().await;
     }
+}
+
+fn size_bytes(batch: &Batch) -> usize {
+    batch.events.iter().map(|(event, _)| EVENT_BYTES + event.text_bytes()).sum()
+}
+
+/// Tells the daemon whether the model will see the reply, which would go to `sender`.
+fn set_urgency(event: &mut Event, sender: Option<&oneshot::Sender<Reply>>) {
+    event.urgent = sender.is_some_and(|sender| !sender.is_closed());
+    event.replayed = !event.urgent;
+    event.unawaited = sender.is_none();
 }

@@ -65,6 +65,8 @@ pub(super) struct ReplyParser {
     findings: Vec<Finding>,
     /// Whether the response has had its reply, or an error in its place.
     is_finished: bool,
+    /// Whether a Chat Completions stream has had its last line.
+    is_done: bool,
 }
 
 /// The parts of a streamed reply.
@@ -100,6 +102,7 @@ impl ReplyParser {
             reasoning_bytes: 0,
             findings: Vec::new(),
             is_finished: false,
+            is_done: false,
         }
     }
 
@@ -130,9 +133,12 @@ impl ReplyParser {
                 let data = line.strip_prefix(b"data:").unwrap_or(&line);
                 if let Ok(event) = serde_json::from_slice(data) {
                     self.event(event);
-                } else if self.api == Api::Chat && data.trim_ascii() == b"[DONE]" && !self.is_finished {
+                } else if self.api == Api::Chat && data.trim_ascii() == b"[DONE]" {
+                    self.is_done = true;
                     // Some servers send no `finish_reason`.
-                    self.answered(self.deltas.reply(), None);
+                    if !self.is_finished {
+                        self.answered(self.deltas.reply(), None);
+                    }
                 }
             }
         }
@@ -154,6 +160,11 @@ impl ReplyParser {
     /// The tokens that the response has reported so far. A stream may report them after its reply.
     pub fn usage(&self) -> Option<&UsageByModel> {
         self.usage.usage()
+    }
+
+    /// Whether the response is a Chat Completions stream that has not had its last line.
+    pub fn may_report_usage(&self) -> bool {
+        self.api == Api::Chat && self.framing == Framing::Lines && !self.is_done
     }
 
     /// The size of the reasoning that the response has shown so far.

@@ -1,5 +1,7 @@
 //! Turns the new turns of a call into events for the daemon.
 
+use std::cell::LazyCell;
+
 use folklore_fixes::step::call_action;
 use folklore_formats::{
     steps,
@@ -45,14 +47,34 @@ pub(super) struct Unreported {
     pub lacks_texts: bool,
 }
 
-/// Sends the events. Returns the replies that may have text, each with the position of the turn that would get it,
-/// and the page that the agent now has before it.
-pub(super) fn send(
-    tracker: &Tracker,
-    call: &Call<'_>,
-    unreported: Unreported,
-    deadline: Instant,
-) -> (Vec<(usize, PendingText)>, Browser) {
+impl Unreported {
+    /// The turns from `new_from` on, in a conversation that simply goes on.
+    pub fn continued(batch: Batch, new_from: usize) -> Self {
+        Self {
+            batch,
+            browser: None,
+            new_from,
+            is_first: false,
+            is_handoff: false,
+            opening: None,
+            is_branch: false,
+            is_compacted: false,
+            referenced: None,
+            lacks_texts: false,
+        }
+    }
+}
+
+/// The events of a call, which are yet to be delivered.
+pub(super) struct Report {
+    pub batch: Batch,
+    /// The replies that may have text, each with the position of the turn that would get it.
+    pub awaited: Vec<(usize, PendingText)>,
+    /// The page that the agent now has before it.
+    pub browser: Browser,
+}
+
+pub(super) fn write(tracker: &Tracker, call: &Call<'_>, unreported: Unreported, deadline: Instant) -> Report {
     let Unreported {
         mut batch,
         browser,
@@ -69,10 +91,11 @@ pub(super) fn send(
     let end = call.outline.marks.len();
     let last = end - 1;
     let mut awaited = Vec::new();
+    let tools = LazyCell::new(|| call.request.tools.closed_set());
     // The daemon's text for the event would go to the turn at `target`.
     let mut report = |batch: &mut Batch, id: String, kind: Kind, target: usize| {
         if !lacks_texts && target >= fresh_from && call.spot(target).is_some() {
-            awaited.push((target, batch.push_awaited(id, kind, call.request.tools.closed_set(), deadline)));
+            awaited.push((target, batch.push_awaited(id, kind, Vec::clone(&tools), deadline)));
         } else {
             batch.push(id, kind);
         }
@@ -162,8 +185,7 @@ pub(super) fn send(
     if is_handoff && let Some((event, _)) = batch.events.iter_mut().find(|(_, reply)| reply.is_some()) {
         event.handoff = operator().map(Box::new);
     }
-    tracker.recorder.deliver(batch);
-    (awaited, reader.browser)
+    Report { batch, awaited, browser: reader.browser }
 }
 
 /// Reads a call's turns as events, in their order.

@@ -278,6 +278,12 @@ impl<'a> ModelRequest<'a> {
         (is_unfinished || matches!(self.api, Api::Messages | Api::Converse)).then_some(text)
     }
 
+    /// Whether a Chat Completions stream is to end with its token counts.
+    pub fn asks_for_usage(&self) -> bool {
+        let options = self.other_fields.iter().find(|(name, _)| self.api == Api::Chat && name == "stream_options");
+        options.and_then(|(_, options)| field(options, "include_usage")).is_some_and(|flag| flag.get() == "true")
+    }
+
     pub fn offers_tools(&self) -> bool {
         self.has_cached_tools || self.tools.are_offered()
     }

@@ -62,7 +62,8 @@ pub(super) enum ResponseTo {
 type Pending = Arc<Mutex<Vec<BoxFuture<'static, ()>>>>;
 
 /// Each chunk is read before the client gets it, and the one that completes the reply waits for its receipt. So every
-/// gateway knows the reply before the client's next request arrives.
+/// gateway knows the reply before the client's next request arrives. If the client has asked for a stream's usage, the
+/// chunk with that waits instead.
 pub(super) fn observe(response: Response, tracker: Arc<Tracker>, response_to: ResponseTo) -> Response {
     let text = |name| response.headers().get(name).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let (api, has_new_text) = match &response_to {
@@ -120,13 +121,23 @@ impl Write for Observer {
 
 impl Observer {
     /// The usage comes first, so that one receipt has both it and the reply if they arrive together.
-    fn note_all(&mut self, findings: Vec<Finding>) {
+    fn note_all(&mut self, mut findings: Vec<Finding>) {
         if let ResponseTo::Call(_, exchange) = &mut self.response_to
             && let Some(saving) = exchange.set_usage(self.parser.usage(), self.parser.reasoning_bytes())
         {
             self.pending.lock().push(saving.map(drop).boxed());
         }
+        if findings.iter().any(|finding| matches!(finding, Finding::Reply { .. })) {
+            // The reply's receipt has the signature's key too.
+            findings.retain(|finding| !matches!(finding, Finding::Signature(_)));
+        }
         findings.into_iter().for_each(|finding| self.note(finding));
+        if let ResponseTo::Call(_, exchange) = &mut self.response_to
+            && !self.parser.may_report_usage()
+            && let Some(saving) = exchange.release()
+        {
+            self.pending.lock().push(saving.map(drop).boxed());
+        }
     }
 
     fn note(&mut self, finding: Finding) {

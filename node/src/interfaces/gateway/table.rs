@@ -3,7 +3,7 @@
 //! The table is a cache. Whatever it does not know for certain is looked up in the daemon's receipts.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::{BTreeMap, BTreeSet, HashSet},
     time::Duration,
 };
 
@@ -16,7 +16,7 @@ use super::{
 };
 use folklore_formats::turns::Turn;
 
-use crate::conversations::receipts::FoundReceipt;
+use crate::conversations::receipts::{FoundReceipt, Receipt, text_id};
 
 /// The time after a rebuilt prompt within which an unnamed run's next step can come.
 const MAX_STEP_TIME: Duration = Duration::from_secs(300);
@@ -25,10 +25,16 @@ const MAX_COMPARED_STEPS: usize = 512;
 
 #[derive(Default)]
 pub(super) struct Table {
-    /// By id. A conversation has the id of its first request. Use [`Table::insert`] and [`Table::remove`].
-    pub open: BTreeMap<u64, Conversation>,
+    /// By id. A conversation has the id of its first request.
+    open: BTreeMap<u64, Conversation>,
     /// The hash of each conversation's run name, and its id.
     by_run: BTreeSet<(u64, u64)>,
+    /// The hash of each conversation's session, and its id.
+    by_session: BTreeSet<(u64, u64)>,
+    /// Each conversation's latest request, and its id.
+    by_request: BTreeSet<(u64, u64)>,
+    /// The conversations that the [agenda](super::agenda) has not seen in their present state.
+    changed: HashSet<u64>,
     last_id: u64,
 }
 
@@ -71,13 +77,67 @@ impl Table {
 
     pub fn insert(&mut self, id: u64, conversation: Conversation) {
         self.by_run.insert((conversation.labels.run_hash(), id));
+        self.by_session.insert((text_id(&conversation.channel.origin.session), id));
+        self.by_request.insert((conversation.latest_request, id));
+        self.changed.insert(id);
         self.open.insert(id, conversation);
     }
 
     pub fn remove(&mut self, id: u64) -> Option<Conversation> {
         let conversation = self.open.remove(&id)?;
         self.by_run.remove(&(conversation.labels.run_hash(), id));
+        self.by_session.remove(&(text_id(&conversation.channel.origin.session), id));
+        self.by_request.remove(&(conversation.latest_request, id));
+        self.changed.insert(id);
         Some(conversation)
+    }
+
+    pub fn get(&self, id: u64) -> Option<&Conversation> {
+        self.open.get(&id)
+    }
+
+    /// To change a conversation's labels, session or latest request, remove it and insert it again.
+    pub fn get_mut(&mut self, id: u64) -> Option<&mut Conversation> {
+        self.changed.insert(id);
+        self.open.get_mut(&id)
+    }
+
+    pub fn len(&self) -> usize {
+        self.open.len()
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = (u64, &Conversation)> {
+        self.open.iter().map(|(id, conversation)| (*id, conversation))
+    }
+
+    /// The ids of the conversations that were inserted, changed or removed since the last call.
+    pub fn take_changed(&mut self) -> HashSet<u64> {
+        std::mem::take(&mut self.changed)
+    }
+
+    /// The conversations of a session with their ids, the oldest first.
+    pub fn in_session<'a>(&'a self, session: &'a str) -> impl Iterator<Item = (u64, &'a Conversation)> {
+        let key = text_id(session);
+        let ids = self.by_session.range((key, 0)..=(key, u64::MAX));
+        ids.filter_map(|(_, id)| Some((*id, self.open.get(id)?)))
+            .filter(move |(_, it)| it.channel.origin.session == session)
+    }
+
+    /// Lets `change` work on all conversations of the receipt's run, within the limits of [`Self::get_mut`].
+    pub fn with_run<T>(&mut self, run: &Receipt, change: impl FnOnce(&mut [&mut Conversation]) -> T) -> T {
+        let in_run = self.in_session(&run.session).filter(|(_, it)| it.is_in_run_of(run));
+        let ids: Vec<u64> = in_run.map(|(id, _)| id).collect();
+        let mut taken: Vec<(u64, Conversation)> = ids.iter().filter_map(|id| self.open.remove_entry(id)).collect();
+        let result = change(&mut Vec::from_iter(taken.iter_mut().map(|(_, conversation)| conversation)));
+        self.open.extend(taken);
+        self.changed.extend(ids);
+        result
+    }
+
+    /// The conversations whose response `id` runs in the background.
+    pub fn awaiting_response(&self, id: &str, labels: &Labels) -> Vec<u64> {
+        let awaits = |it: &Conversation| it.stored.iter().any(|stored| stored.reply.is_none() && stored.id == id);
+        self.iter().filter(|(_, it)| awaits(it) && labels.is_caller_of(&it.labels)).map(|(id, _)| id).collect()
     }
 
     /// The conversations that a request with these labels can continue, with their ids, the newest first.
@@ -254,7 +314,7 @@ impl Table {
 
     fn locate_by_receipt(&self, call: &Call<'_>, Anchor { found, reply }: &Anchor) -> Position {
         let receipt = &found.receipt;
-        let known = self.open.iter().rfind(|(_, it)| it.is_named_in(receipt));
+        let known = self.in_session(&receipt.session).filter(|(_, it)| it.is_named_in(receipt)).last();
         // A gateway that joins a conversation during an outage numbers its requests from the start.
         let is_behind = |it: &Conversation| {
             let marks = &it.history.marks;
@@ -266,7 +326,7 @@ impl Table {
         let is_kept_by_server = call.request.continues.is_some();
         let has_lost_text = history.additions.values().flatten().count() < receipt.added.len();
         Position {
-            known: known.map(|(id, _)| *id),
+            known: known.map(|(id, _)| id),
             is_branch,
             history,
             new_from: reply + 1,
@@ -277,10 +337,7 @@ impl Table {
 
     /// The conversation that was idle longest.
     pub fn oldest(&self) -> Option<u64> {
-        // A conversation that began after the first one's latest request cannot have been idle for longer.
-        let (first_id, first) = self.open.first_key_value()?;
-        let candidates = self.open.range(..=first.latest_request.max(*first_id));
-        candidates.min_by_key(|(_, it)| it.latest_request).map(|(id, _)| *id)
+        self.by_request.first().map(|(_, id)| *id)
     }
 }
 
@@ -316,12 +373,9 @@ impl Candidate {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{
-        conversations::receipts::Receipt,
-        interfaces::gateway::{
-            dropped::{LastText, OpenCall},
-            testing::{additions, conversation, history, labels, with_call},
-        },
+    use crate::interfaces::gateway::{
+        dropped::{LastText, OpenCall},
+        testing::{additions, conversation, history, labels, with_call},
     };
 
     #[derive(Debug, PartialEq)]
@@ -397,7 +451,7 @@ mod tests {
             assert_eq!(table.oldest(), Some(expected));
             assert!(table.remove(expected).is_some());
         }
-        assert!(table.by_run.is_empty());
+        assert!(table.by_run.is_empty() && table.by_session.is_empty() && table.by_request.is_empty());
     }
 
     #[test]

@@ -9,6 +9,7 @@ use std::{
 use clap::ArgMatches;
 use parking_lot::Mutex;
 use reqwest::StatusCode;
+use serde::{Serialize, de::DeserializeOwned};
 use tokio::time::{sleep, timeout_at};
 
 use super::{
@@ -22,7 +23,10 @@ use super::{
 use crate::{
     api::ApiError,
     config::{Config, environment::STARTED_BY_HOOK, home::Home},
-    conversations::{DropCause, Event, Kind, Losses, Reply, Spooled},
+    conversations::{
+        DropCause, Event, Kind, Losses, Reply, Spooled,
+        batch::{self, BatchReply, EventBatch},
+    },
     embedding::reranker::download_notice,
     interfaces::client::{
         CallError, Client, detach,
@@ -137,6 +141,31 @@ impl Delivery {
             self.handle_outdated(&event.kind, reply.as_mut().ok());
         }
         self.with_download_notice(reply)
+    }
+
+    /// Makes one attempt, and queues nothing. `None` if older events wait, which only [`Self::deliver`] sends first.
+    pub async fn post_batch(&self, client: &Client, batch: &EventBatch) -> Option<Result<BatchReply, CallError>> {
+        let deadline = batch.events.iter().find_map(|event| event.deadline);
+        if self.is_local() {
+            return Some(post_until(client, batch::ROUTE, batch, deadline).await);
+        }
+        let queue = Queue::remote(&self.home, client, batch.scope.bank.as_deref());
+        if queue.outboxes().iter().any(|outbox| outbox.names().is_ok_and(|names| !names.is_empty())) {
+            return None;
+        }
+        let mut redacted = batch.clone();
+        redacted.events.iter_mut().for_each(redact_for_remote);
+        let losses = Losses::new(&self.home);
+        let mut dropped = 0;
+        if let Some(first) = redacted.events.first_mut() {
+            dropped = losses.take_unreported();
+            first.dropped = Some(dropped).filter(|events| *events > 0);
+        }
+        let posted: Result<BatchReply, _> = post_until(client, batch::ROUTE, &redacted, deadline).await;
+        if !posted.as_ref().is_ok_and(|reply| !reply.replies.is_empty()) {
+            losses.add_unreported(dropped);
+        }
+        Some(posted)
     }
 
     /// Asks for the reply to an event that could not be recorded. `None` if the daemon gives none.
@@ -283,13 +312,7 @@ impl Delivery {
     }
 
     async fn post(&self, client: &Client, event: &Event) -> Outcome {
-        let posted = match event.deadline {
-            Some(deadline) => {
-                let wait_ms = deadline.saturating_duration_since(Instant::now()).as_millis();
-                client.try_post_with("hook", event, (Event::WAIT_HEADER, wait_ms.to_string())).await
-            }
-            None => client.try_post("hook", event).await,
-        };
+        let posted = post_until(client, "hook", event, event.deadline).await;
         let error = match posted {
             Ok(reply) => return Outcome::Answered(reply),
             Err(error) => error,
@@ -325,6 +348,18 @@ impl Delivery {
         }
         client.explain(error)
     }
+}
+
+/// Tells the daemon how long its reply is of use, if there is a `deadline`.
+async fn post_until<T: DeserializeOwned>(
+    client: &Client,
+    route: &str,
+    body: &impl Serialize,
+    deadline: Option<Instant>,
+) -> Result<T, CallError> {
+    let Some(deadline) = deadline else { return client.try_post(route, body).await };
+    let wait_ms = deadline.saturating_duration_since(Instant::now()).as_millis();
+    client.try_post_with(route, body, (Event::WAIT_HEADER, wait_ms.to_string())).await
 }
 
 /// No secret may leave this machine.

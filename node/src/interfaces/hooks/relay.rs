@@ -25,9 +25,12 @@ use super::{
 use crate::{
     api::{ApiError, ApiResult, ErrorCode, GradeRequest, Graded, ScriptRequest, ScriptResponse},
     conversations::{
-        DropCause, Ended, Ending, Event, Reply, digest,
+        DropCause, Ended, Ending, Event, Reply,
+        batch::{BatchReply, EventBatch},
+        digest,
         gateways::{self, GatewayReply, GatewayRequest},
         receipts::{FindReceipt, Leading, ReceiptSearch, SaveReceipt},
+        standby_files::StandbyFiles,
     },
     interfaces::client::{CallError, Client, remote::Remote},
 };
@@ -81,14 +84,22 @@ impl Relay {
         })
     }
 
-    /// Where the gateways for this daemon and bank keep their queues. Without a bank, the token may select one.
+    /// Where the gateways for this daemon and bank keep their queues.
     pub fn queue_dir(&self, bank: Option<&str>) -> PathBuf {
+        self.home.join(HOOKS_DIR).join(format!("gateway-{}", self.destination(bank)))
+    }
+
+    pub fn standby_files(&self, bank: Option<&str>) -> StandbyFiles {
+        StandbyFiles::new(&self.home, &self.destination(bank))
+    }
+
+    /// A name for this daemon and bank. Without a bank, the token may select one.
+    fn destination(&self, bank: Option<&str>) -> String {
         let remote = if self.delivery.is_local() { None } else { self.delivery.client() };
-        let destination = match remote {
+        match remote {
             Some(client) => digest(&[client.base_url(), bank.unwrap_or(client.token())]),
             None => digest(&[bank.unwrap_or_default()]),
-        };
-        self.home.join(HOOKS_DIR).join(format!("gateway-{destination}"))
+        }
     }
 
     /// A client for calls that must not start a daemon.
@@ -119,6 +130,23 @@ impl Relay {
             }
             None if self.delivery.is_local() => Posted::Spooled,
             None => Posted::Unanswered,
+        }
+    }
+
+    /// `None` if the daemon has not taken the batch, whose events must then be [recorded](Self::record) one by one.
+    pub async fn record_batch(&self, batch: &EventBatch) -> Option<BatchReply> {
+        let client = self.delivery.client()?;
+        match timeout(CALL_TIMEOUT, self.delivery.post_batch(&client, batch)).await.ok()?? {
+            Ok(batch) => {
+                for notice in batch.replies.iter().flat_map(|reply| &reply.notices) {
+                    tracing::info!("{notice}");
+                }
+                Some(batch)
+            }
+            Err(error) => {
+                self.handle_error(&client, error);
+                None
+            }
         }
     }
 

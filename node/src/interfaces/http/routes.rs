@@ -32,6 +32,7 @@ use crate::{
     api::{self, ApiError, ApiResult, Empty},
     conversations::{
         self, MAX_EVENT_BYTES,
+        batch::{BatchReply, EventBatch},
         gateways::{GatewayReply, GatewayRequest},
         receipts::{FindReceipt, ReceiptSearch, SaveReceipt},
     },
@@ -196,6 +197,11 @@ fn runs() -> Vec<Route> {
         })
         .environments(Within),
         post_input::<conversations::Event, _, _>("/v1/hook", RecordRuns, "Record a coding agent's event", hook)
+            .body_limit(MAX_EVENT_BYTES)
+            .header(conversations::Event::WAIT_HEADER, "How long the caller waits. Slow searches are cut short to fit.")
+            .in_turn()
+            .environments(Within),
+        post_input::<EventBatch, _, _>("/v1/hook/batch", RecordRuns, "Record a model request's events", hook_batch)
             .body_limit(MAX_EVENT_BYTES)
             .header(conversations::Event::WAIT_HEADER, "How long the caller waits. Slow searches are cut short to fit.")
             .in_turn()
@@ -494,6 +500,17 @@ async fn hook(s: Authorized, input: Input) -> ApiResult<conversations::Reply> {
         let mut event = s.confine(parse_json(&input.body)?)?;
         event.deadline = deadline;
         s.conversations.handle_graded(event)
+    })
+    .await
+}
+
+async fn hook_batch(s: Authorized, input: Input) -> ApiResult<BatchReply> {
+    let deadline = reply_deadline(&input.headers)?;
+    s.blocking(move |s| {
+        let EventBatch { scope, events, lookup } = parse_json(&input.body)?;
+        let scope = s.confine(conversations::Event::probe(scope.bank, scope.confined))?;
+        let events = events.into_iter().map(|event| s.confine(conversations::Event { deadline, ..event }));
+        s.conversations.handle_batch(&scope, lookup, events.collect::<ApiResult<_>>()?)
     })
     .await
 }

@@ -12,7 +12,7 @@ use crate::{
     api::{ApiError, ApiResult},
     banks::grade_questions::NameHash,
     config::private_files::{self, DAEMON_LOG, HOOKS_DIR},
-    conversations::{Conversations, RECEIPTS_DIR, TRACES_DIR},
+    conversations::{Conversations, RECEIPTS_DIR, TRACES_DIR, standby_files::STANDBY_DIR},
     integrity,
     learning::{
         episodes,
@@ -27,7 +27,8 @@ use crate::{
 
 const SEARCHED: [&str; 5] = [HOOKS_DIR, episodes::DIR, IMPORTS_DIR, usage::FILE, DAEMON_LOG];
 /// The folders whose files are deleted whole, each with the kind of its files.
-const DELETED: [(&str, &str); 5] = [
+const DELETED: [(&str, &str); 6] = [
+    (STANDBY_DIR, "standby briefing"),
     (INPUTS_DIR, "model job"),
     (EVALUATIONS_DIR, "evaluation"),
     ("hooks/clients", "hook's state"),

@@ -8,13 +8,11 @@ use crate::{
     conversations::{
         Ending, Event, Kind, Origin, Reply,
         gateways::{GapCause, GatewayCall, GatewayReply, GatewayRequest, RunTag},
+        placement::{self, Placement},
         receipts::{ModelReply, Receipt, SaveReceipt},
         redacted_action, run_name,
     },
-    interfaces::{
-        gateway::placement::{self, Placement},
-        hooks::Posted,
-    },
+    interfaces::hooks::Posted,
     privacy::sanitize::{altered, redact_name},
 };
 
@@ -75,7 +73,9 @@ impl QueuedMessage {
         }
         match &mut self.message {
             Message::Event(event) => {
+                // Both have the caller's system prompt.
                 event.operator = None;
+                event.handoff = None;
                 event.mark_altered();
                 event.redact();
             }
@@ -123,7 +123,7 @@ impl Queue {
     pub(super) async fn post(&self, entry: &QueuedMessage) -> Posted {
         let mut message = entry.message.clone();
         if let Some(provisional) = &entry.placement {
-            let Some(target) = self.placements.resolve(provisional).await else { return Posted::Unanswered };
+            let Ok(target) = self.placements.resolve(provisional).await else { return Posted::Unanswered };
             match &mut message {
                 Message::Event(event) => placement::move_event(event, &target),
                 Message::Receipt(save) => placement::move_receipt(&mut save.receipt, &target),

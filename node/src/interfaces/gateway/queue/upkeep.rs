@@ -105,9 +105,12 @@ impl Queue {
             self.state.lock().replaced.drain(..reported);
             if let Some(changed) = reply.revision {
                 revision = changed;
-                let lessons = self.standby.suspend(revision);
+                let lessons = self.standby.suspend(revision).await;
                 if !lessons.is_empty() {
-                    self.standby.confirm(&post(client, &self.request(GatewayCall::Confirm { lessons })).await?.current);
+                    let request = self.request(GatewayCall::Confirm { lessons: lessons.iter().cloned().collect() });
+                    let reply = post(client, &request).await;
+                    self.standby.confirm(lessons, reply.as_ref().ok().map(|reply| &reply.current)).await;
+                    reply?;
                 }
             }
         }

@@ -1,0 +1,81 @@
+//! The files in which gateways keep their standby briefings, so that those outlast a restart during an outage.
+//!
+//! Each destination of a home's gateways has a folder, with a file for each agent. The files have the daemon's text as
+//! it was sent, and only hashes of a caller's system prompt. They are not synced, because the daemon has the lessons.
+
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+
+use super::files::{self, FileError};
+use crate::integrity;
+
+pub(crate) const STANDBY_DIR: &str = "hooks/standby";
+
+/// The rules and the playbook that all runs of an agent get.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct StandbyBriefing {
+    /// The hash of the agent and its project.
+    pub agent: u64,
+    /// The hash of its whole system prompt. `None` once different ones have got this text, as those with a date do.
+    pub prompt: Option<u64>,
+    pub lessons: Vec<String>,
+    pub text: String,
+}
+
+/// The folder of one destination.
+pub(crate) struct StandbyFiles(PathBuf);
+
+impl StandbyFiles {
+    pub fn new(home: &Path, destination: &str) -> Self {
+        Self(home.join(STANDBY_DIR).join(destination))
+    }
+
+    /// The folders of all destinations.
+    pub fn all(home: &Path) -> Result<Vec<Self>, FileError> {
+        Ok(files::list(&home.join(STANDBY_DIR))?.iter().map(|destination| Self::new(home, destination)).collect())
+    }
+
+    fn path(&self, agent: u64) -> PathBuf {
+        self.0.join(format!("{agent:016x}.json"))
+    }
+
+    /// Deletes a damaged file, because nothing could tell when its lessons are erased.
+    pub fn read(&self) -> Result<Vec<StandbyBriefing>, FileError> {
+        let mut briefings = Vec::new();
+        for path in files::list(&self.0)?.into_iter().map(|name| self.0.join(name)) {
+            match files::read(&path)?.map(|bytes| integrity::decode(&path, &bytes)) {
+                Some(Ok(briefing)) => briefings.push(briefing),
+                Some(Err(error)) => {
+                    tracing::warn!(?path, %error, "deleting a damaged standby briefing");
+                    files::remove(&path)?;
+                }
+                None => {}
+            }
+        }
+        Ok(briefings)
+    }
+
+    pub fn write(&self, briefing: &StandbyBriefing) -> Result<(), FileError> {
+        let path = self.path(briefing.agent);
+        files::at(&path, || files::stage(&path, &integrity::encode(briefing)?)?.commit_unsynced()).map(drop)
+    }
+
+    pub fn remove(&self, agent: u64) -> Result<(), FileError> {
+        files::remove(&self.path(agent)).map(drop)
+    }
+
+    /// Deletes the briefings that have a lesson which `is_gone`. Returns the agents of the others.
+    pub fn erase(&self, is_gone: impl Fn(&str) -> bool) -> Result<Vec<u64>, FileError> {
+        let mut kept = Vec::new();
+        for briefing in self.read()? {
+            if briefing.lessons.iter().any(|lesson| is_gone(lesson)) {
+                self.remove(briefing.agent)?;
+                files::at(&self.0, || folklore_os::file::sync(&self.0))?;
+            } else {
+                kept.push(briefing.agent);
+            }
+        }
+        Ok(kept)
+    }
+}
