@@ -290,8 +290,6 @@ def through_otlp(site: Site, job: Job) -> str:
 
     def export(chat: dict[str, str], *events: Json) -> None:
         chat |= {"operation.name": "chat", "input.messages": json.dumps(history)}
-        if job.interruption:
-            chat["conversation.id"] = job.name
         ids = {"traceId": secrets.token_hex(16), "spanId": secrets.token_hex(8)}
         span = {**ids, "name": "chat", "startTimeUnixNano": "1", "attributes": attributes(chat), "events": events}
         headers = site.daemon.headers | {"Folklore-Project": PROJECT}
@@ -300,15 +298,17 @@ def through_otlp(site: Site, job: Job) -> str:
         httpx.post(url, json=body, headers=headers, timeout=TIMEOUT, trust_env=False).raise_for_status()
 
     history = [message("user", type="text", content=job.task)]
+    # Traces belong to one conversation if their first calls have the same random id.
+    prefix = f"call_{secrets.token_hex(12)}" if job.interruption else "c"
     for number, call in enumerate(job.calls):
         if job.interruption and job.interruption.after_calls == number:
             export({})
             wait_for(lambda: not any((site.daemon.home / "hooks/traces").glob("*.json")), "the first trace")
             job.interruption.act()
         history.append(
-            message("assistant", type="tool_call", id=f"c{number}", name=call.tool, arguments=call.arguments)
+            message("assistant", type="tool_call", id=f"{prefix}{number}", name=call.tool, arguments=call.arguments)
         )
-        history.append(message("tool", type="tool_call_response", id=f"c{number}", response=call.result))
+        history.append(message("tool", type="tool_call_response", id=f"{prefix}{number}", response=call.result))
     answer = [message("assistant", type="text", content=job.answer)]
     grade = {"evaluation.name": "correctness", "evaluation.score.label": job.outcome}
     if job.correction:
