@@ -71,6 +71,7 @@ use crate::{
     learning::{
         episodes::{Episodes, trial::ToolCall},
         ingest::Ingest,
+        live_run::LiveRuns,
         run_log::{
             RunFile, RunLog,
             session::{LogEntry, Session},
@@ -115,6 +116,7 @@ pub(crate) struct Conversations {
     episodes: Episodes,
     teacher: Teacher,
     lesson_writer: LessonWriter,
+    live_runs: Arc<LiveRuns>,
     run_log: Arc<RunLog>,
     backlog: Arc<Backlog>,
     notices: Arc<Notices>,
@@ -127,6 +129,7 @@ pub(crate) struct LearningServices {
     pub episodes: Episodes,
     pub teacher: Teacher,
     pub lesson_writer: LessonWriter,
+    pub live_runs: Arc<LiveRuns>,
 }
 
 impl Conversations {
@@ -137,7 +140,7 @@ impl Conversations {
         resolve_bank: Box<BankResolver>,
         health: HealthSource,
     ) -> Result<Self, HomeError> {
-        let LearningServices { ingest, episodes, teacher, lesson_writer } = learning;
+        let LearningServices { ingest, episodes, teacher, lesson_writer, live_runs } = learning;
         let settings = Arc::new(home.config().hooks.clone());
         let dir = home.dir();
         let run_log = lesson_writer.run_log().clone();
@@ -148,16 +151,16 @@ impl Conversations {
             unused_local_bank: local_bank::info(&home.keypair()?).id,
         );
         let counters = part!(Counters: ingest, run_log, routing);
-        let learner = part!(Learner: ingest, episodes, teacher, lesson_writer, mailboxes, run_log, routing);
-        let ender = part!(Ender: ingest, episodes, lesson_writer, run_log, routing, counters, learner);
+        let learner = part!(Learner: ingest, episodes, teacher, lesson_writer, live_runs, mailboxes, run_log, routing);
+        let ender = part!(Ender: ingest, episodes, lesson_writer, live_runs, run_log, routing, counters, learner);
         let backlog = part!(Backlog: episodes, teacher, run_log, learner, ender;
             sender: sender,
             receiver: receiver.into(),
             replaying: Mutex::default(),
             delayed: Default::default(),
         );
-        let recorder = part!(Recorder: ingest, episodes, teacher, lesson_writer, run_log, settings, routing, counters,
-            backlog;
+        let recorder = part!(Recorder: ingest, episodes, teacher, lesson_writer, live_runs, run_log, settings, routing,
+            counters, backlog;
             spool: Spool::new(home.dir()),
             losses: Losses::new(home.dir()),
             unrecorded: Default::default(),
@@ -176,7 +179,7 @@ impl Conversations {
             outages: Outages::new(health),
             has_searched_rules: false.into(),
         );
-        let injector = part!(Injector: ingest, teacher, mailboxes, settings, routing);
+        let injector = part!(Injector: ingest, teacher, live_runs, mailboxes, settings, routing);
         let explainer = part!(Explainer: ingest, episodes, teacher, run_log, routing, listing);
         Ok(Self {
             approvals: teacher.approvals().clone(),
@@ -187,6 +190,7 @@ impl Conversations {
             episodes,
             teacher,
             lesson_writer,
+            live_runs,
             run_log,
             settings,
             aliases,
@@ -240,11 +244,12 @@ impl Conversations {
             if is_named || self.routing.is_fleet(&event.origin) || self.routing.keeps_examples(&event.origin) {
                 event.work = self.ingest.identify_agent(&operator, &conversation);
             }
-            self.lesson_writer.note_operator(&conversation, &operator, &event.work);
-            self.ingest.library().note_listing(&conversation, &operator);
-            self.ingest.library().note_tools(&conversation, &operator);
+            let bank = self.routing.bank_of(&event.origin);
+            self.live_runs.with(&conversation, |run| {
+                run.set_up(bank, &operator, &event.work);
+                Ok(())
+            })?;
             event.has_tools = operator.has_tools();
-            self.ingest.redaction().note_operator(self.routing.bank_of(&event.origin), &operator);
             self.note_setup(&event, operator);
         }
         if let Some(events) = event.dropped.take() {
@@ -252,10 +257,6 @@ impl Conversations {
         }
         self.routing.prepare_for_examples(&mut event);
         event.redact();
-        if !event.hidden_hosts.is_empty() && matches!(event.kind, Kind::Tool { .. }) {
-            let bank = self.routing.bank_of(&event.origin);
-            self.lesson_writer.note_hidden_hosts(&event.origin.run_id(), &bank, &event.hidden_hosts);
-        }
         if event.advice_only {
             return self.advise(event);
         }

@@ -356,6 +356,7 @@ fn open_conversations(home: &Home, memory: &Memory) -> Result<Arc<Conversations>
         episodes: services.episodes.clone(),
         teacher: services.teacher.clone(),
         lesson_writer: services.lesson_writer.clone(),
+        live_runs: services.live_runs.clone(),
     };
     let conversations = Conversations::open(
         home,

@@ -33,6 +33,7 @@ pub mod induction;
 pub(crate) mod ingest;
 pub(crate) mod job_plan;
 pub(crate) mod lines;
+pub(crate) mod live_run;
 pub(crate) mod obstacle;
 pub(crate) mod render;
 pub(crate) mod run_finder;

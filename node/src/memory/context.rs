@@ -13,7 +13,10 @@ use folklore_formats::usage::call_id;
 use folklore_protocol::LessonId;
 use folklore_store::{
     sameness::identity,
-    storage::{bank::BankInfo, runs::log::RunInfo},
+    storage::{
+        bank::BankInfo,
+        runs::log::{Lease, RunInfo},
+    },
 };
 
 use super::runs::upcoming_key;
@@ -22,7 +25,11 @@ use crate::{
     api::{self, ApiError, ApiResult, ContextRequest, ContextResponse},
     banks::{engine::local_bank, service::Banks},
     environment::{self, Environment, names_project},
-    learning::{ingest::Ingest, teaching::Teacher},
+    learning::{
+        ingest::Ingest,
+        live_run::{LiveRun, LiveRuns},
+        teaching::Teacher,
+    },
     privacy::{
         personal,
         run_policy::RunKind,
@@ -34,7 +41,6 @@ use crate::{
         results::TrialRun,
         rules::PLAYBOOK_TAG,
     },
-    scope::ToolFingerprints,
     sharing::mailbox::Mailboxes,
     stats::{metrics::Metrics, turn_files::Report},
     workspace::{project, touched},
@@ -42,11 +48,23 @@ use crate::{
 
 const MAX_EXCLUDED: usize = 4_096;
 
+/// The run that a request is for, as far as it names one.
+struct Subject<'a> {
+    /// Both are present for a run that has begun.
+    lease: Option<&'a Lease>,
+    info: Option<&'a RunInfo>,
+    /// Present also for an upcoming run.
+    trial: Option<TrialRun<'a>>,
+    /// The lessons that the client has had.
+    excluded: &'a [LessonId],
+}
+
 pub(crate) struct Contexts {
     pub(super) ingest: Ingest,
     pub(super) teacher: Teacher,
     pub(super) banks: Arc<Banks>,
     pub(super) deliveries: Arc<Deliveries>,
+    pub(super) live_runs: Arc<LiveRuns>,
     pub(super) mailboxes: Arc<Mailboxes>,
     pub(super) metrics: Arc<Metrics>,
 }
@@ -65,17 +83,36 @@ impl Contexts {
             }
             (None, None) => None,
         };
+        let key = run.as_ref().map(|run| run.key.clone());
+        let subject = Subject { lease: lease.as_ref(), info: info.as_ref(), trial: run, excluded: &excluded };
+        let response = match (&info, key) {
+            (Some(info), _) => self.live_runs.with_recorded(info, |run| self.advise(request, subject, Some(run))),
+            (None, Some(key)) => self.live_runs.with_upcoming(&key, |run| self.advise(request, subject, Some(run))),
+            (None, None) => self.advise(request, subject, None),
+        };
+        self.metrics.recalled(false, began.elapsed());
+        response
+    }
+
+    fn advise(
+        &self,
+        request: &ContextRequest,
+        Subject { lease, info, trial: run, excluded }: Subject<'_>,
+        mut live: Option<&mut LiveRun<'_>>,
+    ) -> ApiResult<ContextResponse> {
         let progress = run.as_ref().map(|run| self.deliveries.progress(&run.key)).unwrap_or_default();
         let mut progress = progress.lock();
-        let mut audience = self.audience(request, info.as_ref())?;
-        audience.seen = self.seen(&excluded)?;
-        if let Some(upcoming) = request.upcoming_run.as_ref().filter(|it| it.system_prompt.is_some()) {
-            progress.offered =
-                Some(Arc::new(ToolFingerprints::of(&examples::operator_of(upcoming).tool_definitions())));
+        let mut audience = self.audience(request, info)?;
+        let mut named_work = None;
+        if let Some(live) = &mut live {
+            if let Some(upcoming) = request.upcoming_run.as_ref().filter(|it| it.system_prompt.is_some()) {
+                live.expect_agent(&examples::operator_of(upcoming), &self.work_of(upcoming));
+            }
+            let setup = live.setup();
+            named_work = setup.prompt().map(|_| setup.work().to_vec());
+            audience = setup.audience(live.session(), None, audience);
         }
-        if info.is_none() && request.action.is_some() {
-            audience.offered = progress.offered.clone().unwrap_or_default();
-        }
+        audience.seen = self.seen(excluded)?;
         if let (Some(lease), Some(info), Some(_)) = (&lease, &info, &request.action) {
             if progress.step != Some((lease.number, info.steps)) {
                 progress.step = Some((lease.number, info.steps));
@@ -103,7 +140,7 @@ impl Contexts {
             advisor.limit_to(budget);
         }
         // A new run needs its playbook, even if its client has had the project's briefing.
-        let is_new_run = info.as_ref().is_some_and(|run| run.steps == 0);
+        let is_new_run = info.is_some_and(|run| run.steps == 0);
         advisor.audience.gets_playbook &= is_new_run || !request.matches_only;
         if request.k.is_some() {
             advisor.omit_playbook();
@@ -112,7 +149,7 @@ impl Contexts {
         advisor.counts_usage = run.is_none() || request.candidates.is_none();
         advisor.run = if is_declaration { None } else { run };
         let mut advice = self.consult(&mut advisor, request);
-        advice.extend(self.playbook_for_prompt(&mut advisor, request, &progress));
+        advice.extend(self.playbook_for_prompt(&mut advisor, request, named_work.as_deref(), &progress));
         progress.has_playbook |= advice.iter().any(Advice::has_playbook);
         progress.searched_chars += search_room - advisor.search_room;
 
@@ -133,8 +170,7 @@ impl Contexts {
         if is_first_request && request.upcoming_run.as_ref().is_some_and(|run| run.system_prompt.is_none()) {
             response.wants_prompt = self.may_lack_parts(&advisor, progress.has_playbook);
         }
-        self.add_examples(&mut advisor, request, info.as_ref(), &mut progress, &mut response)?;
-        self.metrics.recalled(false, began.elapsed());
+        self.add_examples(&mut advisor, request, info, named_work, &mut progress, &mut response)?;
         let usage = self.ingest.usage();
         if advisor.counts_usage
             && let Some(bank) = bank
@@ -191,14 +227,14 @@ impl Contexts {
         &self,
         advisor: &mut Advisor<'_>,
         request: &ContextRequest,
+        named_work: Option<&[String]>,
         progress: &Progress,
     ) -> Vec<Advice> {
         let upcoming = request.upcoming_run.as_ref().filter(|upcoming| upcoming.system_prompt.is_some());
         let Some(upcoming) = upcoming.filter(|_| self.may_lack_parts(advisor, progress.has_playbook)) else {
             return Vec::new();
         };
-        advisor.audience.work = self.work_of(upcoming);
-        advisor.audience.offered = progress.offered.clone().unwrap_or_default();
+        advisor.audience.work = named_work.unwrap_or_default().to_vec();
         let gets_playbook = advisor.audience.gets_playbook;
         advisor.audience.gets_playbook &= !progress.has_playbook;
         let mut advice = Vec::from_iter(advisor.playbook(&upcoming.begin.task));
@@ -250,7 +286,6 @@ impl Contexts {
             is_fleet: (is_opening || !request.explicit) && is_fleet,
             nearest: request.k.unwrap_or(recall::NEAREST_LESSONS),
             work,
-            offered: run.map(|run| self.ingest.library().places.tools(&run.name)).unwrap_or_default(),
             // A fleet's agents serve others than the node's user.
             gets_personal: !is_fleet && self.gets_personal(&bank, is_for_run)?,
             // The steps of a shared run may quote an exception, and other sites can read them.

@@ -50,7 +50,7 @@ use crate::{
     },
     config::home::refuse_secret,
     environment::{self, Environment, environment_of},
-    learning::{ingest::Ingest, writer::LessonWriter},
+    learning::{ingest::Ingest, live_run::LiveRuns, writer::LessonWriter},
     privacy::sanitize::{OperatorText, Redactions, altered, brief, placeholder, redacted},
     recall::{agent_setups::Setup, deliveries::Deliveries, results::TrialRun},
     stats::{errors::Source, run_ledger::RunKey},
@@ -68,6 +68,7 @@ pub(crate) struct Runs {
     pub(super) failover: Arc<Failover>,
     pub(super) recall: Arc<Recall>,
     pub(super) deliveries: Arc<Deliveries>,
+    pub(super) live_runs: Arc<LiveRuns>,
     pub(super) lesson_writer: LessonWriter,
 }
 
@@ -90,17 +91,19 @@ impl Runs {
         };
         let project = project::main_name(&tags_of(&begin, self.banks.view.environment)?);
         let chosen_name = begin.name.clone();
-        let begun = self.begin_tagged(begin, key, work.clone())?;
-        if let Some(text) = operator {
-            self.ingest.redaction().note_operator(bank.id, &text);
-            self.ingest.library().note_listing(&begun.name, &text);
-            self.ingest.library().note_tools(&begun.name, &text);
-            self.lesson_writer.note_operator(&begun.name, &text, &work);
-            if !work.is_empty() {
-                let confined = self.banks.view.bank.is_some();
-                let setup = Setup { bank: Some(bank.id.to_string()), confined, work, tools: Vec::new() };
-                self.ingest.library().setups.note(&project, setup, text, self.ingest.now_ms());
+        let (begun, info) = self.begin_tagged(begin, key, work.clone())?;
+        self.live_runs.with_recorded(&info, |run| {
+            if let Some(operator) = &operator {
+                run.set_up(bank.id, operator, &work);
             }
+            run.save_setup()
+        })?;
+        if let Some(operator) = operator
+            && !work.is_empty()
+        {
+            let confined = self.banks.view.bank.is_some();
+            let setup = Setup { bank: Some(bank.id.to_string()), confined, work, tools: Vec::new() };
+            self.ingest.library().setups.note(&project, setup, operator, self.ingest.now_ms());
         }
         Ok(api::BeginResponse { name: chosen_name.unwrap_or(begun.name), ..begun })
     }
@@ -111,7 +114,7 @@ impl Runs {
         request: api::BeginRequest,
         key: Option<&str>,
         work: Vec<String>,
-    ) -> ApiResult<api::BeginResponse> {
+    ) -> ApiResult<(api::BeginResponse, RunInfo)> {
         let shared = request.bank.is_some();
         let bank = self.banks.resolve(request.bank.as_deref())?;
         self.ingest.check_may_write(&bank.id)?;
@@ -168,7 +171,7 @@ impl Runs {
         };
         self.deliveries.announce(&lease.name)?;
         let info = self.banks.store.run_info(&lease.name)?;
-        Ok(api::BeginResponse {
+        let response = api::BeginResponse {
             run: lease.to_string(),
             name: lease.name,
             lease: lease.number,
@@ -176,7 +179,8 @@ impl Runs {
             shared,
             state: info.state.to_string(),
             redacted: redactions.report(),
-        })
+        };
+        Ok((response, info))
     }
 
     /// Run names and the limit on open runs are node-wide, so the store's errors may describe an invisible run.

@@ -37,8 +37,8 @@ use crate::{
     config::home::{Home, HomeLock},
     embedding::{Embedding, reranker::Reranker},
     learning::{
-        episodes::Episodes, induce::Inducer, ingest::Ingest, run_finder::RunFinder, run_log::RunLog, teaching::Teacher,
-        worker::Induction, writer::LessonWriter,
+        episodes::Episodes, induce::Inducer, ingest::Ingest, live_run::LiveRuns, run_finder::RunFinder,
+        run_log::RunLog, teaching::Teacher, worker::Induction, writer::LessonWriter,
     },
     recall::{
         Approvals,
@@ -92,6 +92,7 @@ pub(super) struct Shared {
     episodes: Episodes,
     teacher: Teacher,
     lesson_writer: LessonWriter,
+    live_runs: Arc<LiveRuns>,
     deliveries: Arc<Deliveries>,
     mailboxes: Arc<Mailboxes>,
     pool: BlockingPool,
@@ -122,6 +123,7 @@ impl Shared {
         let teacher = Teacher::open(parts.home.dir(), ingest.clone(), approvals.clone());
         let episodes = Episodes::open(parts.home.dir(), ingest.clone(), teacher.clone());
         let run_log = Arc::new(RunLog::new(parts.home.dir()));
+        let live_runs = Arc::new(LiveRuns::new(run_log.clone(), ingest.clone()));
         let lesson_writer = LessonWriter::open(
             parts.home.dir(),
             ingest.clone(),
@@ -144,6 +146,7 @@ impl Shared {
             episodes,
             teacher,
             lesson_writer,
+            live_runs,
             deliveries,
             mailboxes,
             pool: BlockingPool::default(),
@@ -191,6 +194,7 @@ pub(crate) struct Services {
     pub episodes: Episodes,
     pub teacher: Teacher,
     pub lesson_writer: LessonWriter,
+    pub live_runs: Arc<LiveRuns>,
     pub ingest: Ingest,
 }
 
@@ -211,6 +215,7 @@ impl Services {
             episodes,
             teacher,
             lesson_writer,
+            live_runs,
             deliveries,
             mailboxes,
             pool,
@@ -242,7 +247,7 @@ impl Services {
         let failover = Arc::new(wire!(Failover: ingest, banks, deliveries, taking_over));
         let states = Arc::new(wire!(States: ingest, failover, banks, deliveries));
         let threads = Arc::new(wire!(Threads: ingest, banks, states));
-        let runs = Arc::new(wire!(Runs: ingest, failover, banks, recall, deliveries, lesson_writer));
+        let runs = Arc::new(wire!(Runs: ingest, failover, banks, recall, deliveries, live_runs, lesson_writer));
         let joining = Arc::new(wire!(Joining: banks, peers, ingest));
         let governance = Arc::new(wire!(Governance: banks, ingest, deciding));
         let curation = wire!(Curation: banks, ingest, approvals);
@@ -254,7 +259,7 @@ impl Services {
             attempts: Arc::new(wire!(Attempts: banks, finder, remote, recall, induction, episodes, pool)),
             inducer: Arc::new(wire!(Inducer: ingest, induction, finder, pool)),
             lessons: wire!(Lessons: ingest, banks, episodes, teacher, lesson_writer, review, mailboxes, timelines),
-            contexts: wire!(Contexts: ingest, teacher, banks, deliveries, mailboxes, metrics),
+            contexts: wire!(Contexts: ingest, teacher, banks, deliveries, live_runs, mailboxes, metrics),
             tidy: wire!(Tidy: banks, ingest, teacher, induction, mailboxes, briefings, tidying),
             briefings,
             waiting: wire!(Waiting: banks, ingest, teacher, lesson_writer, curation),
@@ -266,6 +271,7 @@ impl Services {
             episodes: episodes.clone(),
             teacher: teacher.clone(),
             lesson_writer: lesson_writer.clone(),
+            live_runs: live_runs.clone(),
             ingest: ingest.clone(),
             pool: pool.clone(),
             banks,

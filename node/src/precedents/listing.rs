@@ -1,17 +1,12 @@
 //! The values that a run's own system prompt and schemas list.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::OnceLock;
 
-use folklore_store::{memo::Memo, run::shorten};
-use parking_lot::Mutex;
+use folklore_store::run::shorten;
 use serde_json::Value;
-
-use crate::privacy::sanitize::OperatorText;
 
 /// What is searched of a system prompt, and of the schemas.
 const MAX_TEXT_BYTES: usize = 64 * 1024;
-const MAX_RUNS: usize = 4_096;
-const MAX_SHARED: usize = 64;
 
 /// What an agent is told before its task. Showing it any of that again discloses no text.
 #[derive(Default)]
@@ -73,36 +68,6 @@ pub(crate) fn has_phrase(lower_case: &str, phrase: &str) -> bool {
         let continues_after = phrase.ends_with(is_letter) && lower_case[at + phrase.len()..].starts_with(is_letter);
         !continues_before && !continues_after
     })
-}
-
-/// The listings of the latest runs, by the runs' names. They are never written to disk.
-pub(crate) struct Listings {
-    by_run: Memo<String, Arc<Mutex<Arc<Listing>>>>,
-    /// Most runs of an agent have the same one.
-    by_hash: Memo<[u8; 32], Arc<Listing>>,
-}
-
-impl Default for Listings {
-    fn default() -> Self {
-        Self { by_run: Memo::new(MAX_RUNS), by_hash: Memo::new(MAX_SHARED) }
-    }
-}
-
-impl Listings {
-    pub fn note(&self, run: &str, operator: &OperatorText) {
-        let mut hasher = blake3::Hasher::new();
-        for text in operator.schemas().chain([operator.prompt()]) {
-            hasher.update(text.as_bytes()).update(&[0]);
-        }
-        let create = || Arc::new(Listing::new(operator.prompt(), operator.schemas()));
-        let listing = self.by_hash.get_or_compute(*hasher.finalize().as_bytes(), create);
-        *self.by_run.get_or_compute(run.to_owned(), Arc::default).lock() = listing;
-    }
-
-    /// Empty if the run has no system prompt, or if it has been forgotten.
-    pub fn of(&self, run: &str) -> Arc<Listing> {
-        self.by_run.get_or_compute(run.to_owned(), Arc::default).lock().clone()
-    }
 }
 
 #[cfg(test)]

@@ -58,7 +58,6 @@ pub(crate) use self::{
     store::KeptCase,
 };
 use self::{
-    listing::Listings,
     pool::Pool,
     replies::Replies,
     store::{CaseStore, NewCase},
@@ -75,7 +74,6 @@ pub(crate) struct Precedents {
     pub settings: PrecedentSettings,
     /// The setting `hooks.keep_seconds` if the operator has set it, which then limits the cases of conversations too.
     pub conversation_age: Option<Duration>,
-    pub listings: Listings,
     replies: Replies,
     /// Held during a whole change, and taken before `pool` and `index`. No search waits for the disk.
     store: Mutex<CaseStore>,
@@ -98,7 +96,6 @@ impl Precedents {
         Self {
             settings: config.precedents.clone(),
             conversation_age: hooks.map(|hooks| Duration::from_secs(hooks.keep_seconds)),
-            listings: Listings::default(),
             replies: Replies::open(home.join("episodes").join("prose.json")),
             store: Mutex::new(store),
             pool: Mutex::default(),

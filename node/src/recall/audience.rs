@@ -12,6 +12,7 @@ pub(crate) use folklore_store::nearest::NEAREST_LESSONS;
 use crate::{
     api::OtherBanks,
     environment::{self, environment_of},
+    precedents::Listing,
     scope::{Host, Os, ToolFingerprints},
 };
 
@@ -53,6 +54,8 @@ pub(crate) struct Audience<'a> {
     pub tools: &'a [String],
     /// The tools whose definitions are known.
     pub offered: Arc<ToolFingerprints>,
+    /// The values that its system prompt and its schemas list.
+    pub listing: Arc<Listing>,
     /// Outside production, the hosts that it is known to call. It gets no inherited routine that names another.
     pub called_hosts: BTreeSet<Host>,
     /// The tags of the notes that the client loads by itself.
@@ -106,6 +109,7 @@ impl Audience<'_> {
             files: &[],
             tools: &[],
             offered: Arc::default(),
+            listing: Arc::default(),
             called_hosts: BTreeSet::new(),
             loaded: &[],
             seen: BTreeMap::new(),

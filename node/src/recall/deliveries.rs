@@ -18,7 +18,7 @@ use folklore_store::{
 use parking_lot::Mutex;
 
 use super::examples::GivenExamples;
-use crate::{api::ApiResult, banks::engine::EngineHandle, scope::ToolFingerprints, stats::run_ledger::RunKey};
+use crate::{api::ApiResult, banks::engine::EngineHandle, stats::run_ledger::RunKey};
 
 /// Near-duplicates folded into a hit that also count as delivered.
 const MAX_FOLDED: usize = 3;
@@ -35,10 +35,6 @@ pub(crate) struct Progress {
     pub examples: Vec<GivenExamples>,
     /// Its current situation. Only a run that is not recorded yet needs this.
     pub situation: Situation,
-    /// The work tags of such a run, once its system prompt is known.
-    pub work: Option<Vec<String>>,
-    /// Likewise, its tools.
-    pub offered: Option<Arc<ToolFingerprints>>,
     pub has_playbook: bool,
 }
 

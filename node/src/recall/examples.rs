@@ -62,8 +62,6 @@ pub(crate) struct GivenExamples {
 /// A point in a run at which its agent is about to act.
 pub(crate) struct ExampleRequest<'a> {
     pub event: String,
-    /// The name under which the run's system prompt was noted.
-    pub run: &'a str,
     pub situation: Situation,
     pub earlier: &'a [GivenExamples],
     /// The caller's own limit in characters.

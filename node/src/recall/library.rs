@@ -36,12 +36,9 @@ use crate::{
     banks::{engine::EngineHandle, erased_runs::ErasedRuns, handovers::HandoverChain},
     config::home::Home,
     precedents::{Precedents, SetAside},
-    privacy::{
-        run_policy::BankUse,
-        sanitize::{OperatorText, Strictness},
-    },
+    privacy::{run_policy::BankUse, sanitize::Strictness},
     prompts::Templates,
-    scope::{Host, HostDigest, HostKey, PATHS_TAG, PLACED_TAG, ToolFingerprints},
+    scope::{Host, HostDigest, HostKey, PATHS_TAG, PLACED_TAG},
     scripts::Scripts,
     stats::run_ledger::RunLedger,
 };
@@ -144,18 +141,6 @@ impl Library {
     /// Whether any lesson belongs to tools or to a host.
     pub fn has_places(&self) -> bool {
         self.catalogue.has_tagged(&[PLACED_TAG])
-    }
-
-    /// Whether what a run is given may depend on its tools.
-    pub fn needs_tools(&self) -> bool {
-        self.has_places() || self.has_routines()
-    }
-
-    /// Remembers the tools of the run with this name, if a lesson may be about one.
-    pub fn note_tools(&self, run: &str, operator: &OperatorText) {
-        if self.needs_tools() {
-            self.places.note_tools(run, ToolFingerprints::of(&operator.tool_definitions()));
-        }
     }
 
     pub fn host_key(&self, bank: &BankId) -> Option<HostKey> {

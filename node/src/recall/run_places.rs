@@ -1,4 +1,4 @@
-//! Remembers the tools of the latest runs, and the hosts that each agent's latest runs have visited. Nothing is stored.
+//! Remembers the hosts that each agent's latest runs have visited. Nothing is stored.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -8,9 +8,8 @@ use std::{
 use folklore_store::memo::Memo;
 use parking_lot::Mutex;
 
-use crate::scope::{Host, ToolFingerprints};
+use crate::scope::Host;
 
-const MAX_RUNS: usize = 4_096;
 const MAX_AGENTS: usize = 1_024;
 /// The runs of an agent that are counted, and the forms of hosts that are kept of each.
 const COUNTED_RUNS: usize = 32;
@@ -22,26 +21,16 @@ const MIN_COUNTED_RUNS: usize = 4;
 type Visits = VecDeque<(String, BTreeSet<Host>)>;
 
 pub(crate) struct RunPlaces {
-    tools: Memo<String, Arc<Mutex<Arc<ToolFingerprints>>>>,
     visits: Memo<String, Arc<Mutex<Visits>>>,
 }
 
 impl Default for RunPlaces {
     fn default() -> Self {
-        Self { tools: Memo::new(MAX_RUNS), visits: Memo::new(MAX_AGENTS) }
+        Self { visits: Memo::new(MAX_AGENTS) }
     }
 }
 
 impl RunPlaces {
-    pub(super) fn note_tools(&self, run: &str, tools: ToolFingerprints) {
-        *self.tools.get_or_compute(run.to_owned(), Arc::default).lock() = Arc::new(tools);
-    }
-
-    /// The tools that the run with this name was offered last.
-    pub fn tools(&self, run: &str) -> Arc<ToolFingerprints> {
-        self.tools.get_or_compute(run.to_owned(), Arc::default).lock().clone()
-    }
-
     /// Notes a call of a run, and the hosts that it has visited.
     pub fn note_call(&self, agent: String, run: &str, hosts: &[Host]) {
         let visits = self.visits.get_or_compute(agent, Arc::default);

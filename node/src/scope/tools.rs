@@ -37,6 +37,13 @@ pub(crate) struct ToolFingerprints {
     parameters: BTreeMap<String, Parameters>,
 }
 
+/// Stored fingerprints equal those that they were stored from.
+impl PartialEq for ToolFingerprints {
+    fn eq(&self, other: &Self) -> bool {
+        self.hashes == other.hashes
+    }
+}
+
 /// The names of the arguments that a tool takes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Parameters {
@@ -118,6 +125,13 @@ impl ToolFingerprints {
 
     fn hash_of(&self, name: &str) -> Option<&str> {
         self.hashes.get(name).map(String::as_str).filter(|it| ![SCRIPT_MARK, NAME_ONLY_MARK].contains(it))
+    }
+
+    /// The tools whose names `other` lacks.
+    pub fn without(&self, other: &Self) -> Self {
+        let mut hashes = self.hashes.clone();
+        hashes.retain(|name, _| !other.has_name(name));
+        Self { hashes, ..Self::default() }
     }
 
     /// Adds the tools of `other` that this lacks.

@@ -19,12 +19,13 @@ use crate::{
     learning::{
         ending::{FinishedRun, RunEnd, Tally, end_run},
         episodes::Episodes,
-        ingest::{GradedRun, Ingest, LiveRun},
+        ingest::{GradedRun, Ingest, LiveCase},
         job_plan::{JobPlan, ReflectionKind, RunFacts, plan_jobs},
+        live_run::LiveRuns,
         run_log::{RunLog, names::given_name},
         writer::{CapturedRun, LessonWriter},
     },
-    precedents,
+    precedents::{self, Listing},
     recall::results::TrialRun,
     stats::run_ledger::{BankLesson, RunKey},
 };
@@ -50,12 +51,14 @@ struct Stored {
     /// The same with the agent's messages, from which its examples are made.
     dialogue: Run,
     name: String,
+    listing: Arc<Listing>,
 }
 
 pub(crate) struct Ender {
     pub(super) ingest: Ingest,
     pub(super) episodes: Episodes,
     pub(super) lesson_writer: LessonWriter,
+    pub(super) live_runs: Arc<LiveRuns>,
     pub(super) run_log: Arc<RunLog>,
     pub(super) routing: Arc<Routing>,
     pub(super) counters: Arc<Counters>,
@@ -120,7 +123,7 @@ impl Ender {
         };
         let finished = stored.zip(latest.as_ref()).map(|(stored, (digest, run))| {
             let origin = precedents::Origin::Conversation { name: stored.name.clone() };
-            let live = LiveRun { origin, key: id.to_owned(), follows_exception: facts.follows_exception };
+            let live = LiveCase { origin, listing: stored.listing.clone(), follows_exception: facts.follows_exception };
             let answers = GradedRun::new(*digest, &stored.dialogue, run.outcome.status.into(), grade, live);
             let answers = if has_answers { Some(GradedRun { earlier: &earlier, ..answers }) } else { None };
             FinishedRun { digest: *digest, run, checkpoint: None, score: grade.score, answers }
@@ -197,9 +200,10 @@ impl Ender {
     ) -> ApiResult<Option<Stored>> {
         let found = self.run_log.read(id, |session| -> ApiResult<_> {
             let name = given_name(&session.origin).unwrap_or(id).to_owned();
-            Ok((to_run(id, session), finished_runs::dialogue(&self.run_log, session)?, name))
+            let listing = self.live_runs.setup(id, session).listing();
+            Ok((to_run(id, session), finished_runs::dialogue(&self.run_log, session)?, name, listing))
         })?;
-        let Some((run, dialogue, name)) = found.transpose()? else { return Ok(None) };
+        let Some((run, dialogue, name, listing)) = found.transpose()? else { return Ok(None) };
         let graded = report.graded_run(run);
         let mut versions = Vec::new();
         if is_corrected || (report.had_outcome && report.answer.is_none()) {
@@ -209,7 +213,7 @@ impl Ender {
         if versions.iter().all(|(_, stored)| stored.steps.len() < graded.steps.len()) {
             versions.push((archive::run_in_bank(bank, &graded.digest()), graded.clone()));
         }
-        Ok(Some(Stored { versions, graded, dialogue, name }))
+        Ok(Some(Stored { versions, graded, dialogue, name, listing }))
     }
 
     /// Whether a bank makes examples or precedents of its runs' answers.

@@ -15,6 +15,7 @@ use crate::{
     learning::{
         episodes::trial::{ToolCall, Trial},
         ingest::Ingest,
+        live_run::{LiveRuns, RunSetup},
         run_log::{
             origin::Origin,
             session::{LogEntry, Offer, Session},
@@ -53,6 +54,7 @@ struct Draft<'a> {
 pub(super) struct Injector {
     pub ingest: Ingest,
     pub teacher: Teacher,
+    pub live_runs: Arc<LiveRuns>,
     pub mailboxes: Arc<Mailboxes>,
     pub settings: Arc<HookSettings>,
     pub routing: Arc<Routing>,
@@ -68,7 +70,7 @@ impl Injector {
     ) -> (Reply, Vec<LogEntry>) {
         let mut draft = Draft::new(session, event, call);
         let context = session.context(event.subagent.as_deref());
-        let mut audience = self.audience(session, event);
+        let mut audience = self.audience(session, self.live_runs.setup(&event.origin.run_id(), session), event);
         self.allow_reminders(&draft, &mut audience);
         // A sandbox may have one prompt, which can come before its hooks start or its first fetch ends.
         let team = audience.bank.and_then(|bank| self.mailboxes.of_bank(&bank));
@@ -120,9 +122,6 @@ impl Injector {
         if !audience.is_fleet && event.subagent.is_none() {
             authors.push(String::new());
         }
-        if self.ingest.library().needs_tools() {
-            audience.offered = self.ingest.library().places.tools(&event.origin.run_id());
-        }
         if !session.is_control() {
             self.advise(&mut draft, audience, briefing);
         }
@@ -160,9 +159,8 @@ impl Injector {
     }
 
     /// The agent that an event's lessons are chosen for.
-    pub(super) fn audience<'a>(&self, session: &'a Session, event: &'a Event) -> Audience<'a> {
+    pub(super) fn audience<'a>(&self, session: &'a Session, setup: RunSetup, event: &'a Event) -> Audience<'a> {
         let mut audience = Audience {
-            seen: session.context(event.subagent.as_deref()).seen(session.steps),
             missing: &event.missing,
             packages: Some(&event.uses),
             uninvolved: event.uninvolved.clone(),
@@ -173,7 +171,7 @@ impl Injector {
             ..self.routing.audience(session)
         };
         audience.has_fixed_part = audience.is_fleet && event.origin.kind() == RunKind::Gateway;
-        audience
+        setup.audience(session, event.subagent.as_deref(), audience)
     }
 
     /// An advisor with the room that the event's reply has.
@@ -438,7 +436,6 @@ impl<'a> Draft<'a> {
         let dialogue = session.dialogue();
         let advice = advisor.examples(ExampleRequest {
             event: event.id.clone(),
-            run: &event.origin.run_id(),
             situation: Situation::at_end(&session.task, &dialogue.steps),
             earlier: &session.context(event.subagent.as_deref()).examples,
             budget: usize::MAX,

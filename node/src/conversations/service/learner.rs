@@ -15,6 +15,7 @@ use crate::{
         episodes::Episodes,
         ingest::{Ingest, unattended},
         job_plan::{JobPlan, ReflectionKind, RunFacts, plan_jobs},
+        live_run::LiveRuns,
         run_log::{
             RunFile, RunLog,
             case::StepsLocation,
@@ -55,6 +56,7 @@ pub(crate) struct Learner {
     pub(super) teacher: Teacher,
     pub(super) lesson_writer: LessonWriter,
     pub(super) mailboxes: Arc<Mailboxes>,
+    pub(super) live_runs: Arc<LiveRuns>,
     pub(super) run_log: Arc<RunLog>,
     pub(super) routing: Arc<Routing>,
 }
@@ -206,7 +208,8 @@ impl Learner {
         input.location = Some(StepsLocation::Log(session.position(last_words)));
         // A session that is resumed after its file was deleted counts its steps from the start.
         let identity = format!("{id} {}", session.began_ms);
-        Ok(CapturedRun { identity, task_key: None, steps: session.steps as usize, input })
+        let setup = self.live_runs.setup(id, session);
+        Ok(CapturedRun { identity, task_key: None, steps: session.steps as usize, input, setup })
     }
 
     /// Queues the conversations that left an episode unanswered, ended their turn, and have been idle for `wait`.

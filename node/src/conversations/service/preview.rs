@@ -1,7 +1,5 @@
 //! Asks for what a conversation would begin with, by the code that answers its first prompt. Nothing is recorded.
 
-use std::sync::Arc;
-
 use folklore_protocol::LessonId;
 
 use super::Conversations;
@@ -63,9 +61,6 @@ impl Conversations {
     /// What a conversation gets for this task, unless it is in the control group or a trial withholds a lesson.
     pub(crate) fn preview(&self, next: &NextConversation, task: &str) -> ApiResult<Preview> {
         let (session, event) = self.first_prompt(next, task)?;
-        if let Some(operator) = &next.operator {
-            self.ingest.library().note_listing(&event.origin.run_id(), operator);
-        }
         let mut preview = self.injector.preview(&session, &event, self.preview_audience(next, &session, &event));
         if event.origin.kind() == RunKind::Gateway {
             let prompt = || next.operator.as_ref().map(|it| it.prompt().to_owned()).unwrap_or_default();
@@ -89,8 +84,7 @@ impl Conversations {
     /// The session as it is once its first prompt is recorded, and that prompt's event.
     fn first_prompt(&self, next: &NextConversation, task: &str) -> ApiResult<(Session, Event)> {
         let mut origin = next.origin.clone();
-        // The system prompt is noted under the session's name, which no real conversation may have.
-        origin.session = format!("preview {} {}", next.work.join(" "), next.operator.is_some());
+        origin.session = "preview".into();
         self.routing.route_to_team(&mut origin);
         let text = if origin.kind() == RunKind::Gateway { Parts::of(task).task() } else { task.to_owned() };
         let mut event = Event::relayed("preview".into(), origin, Kind::Prompt { text });
@@ -116,8 +110,8 @@ impl Conversations {
     }
 
     fn preview_audience<'a>(&self, next: &NextConversation, session: &'a Session, event: &'a Event) -> Audience<'a> {
-        let offered = Arc::new(next.offered.clone().unwrap_or_default());
-        Audience { is_preview: true, offered, ..self.injector.audience(session, event) }
+        let setup = self.live_runs.previewed_setup(&next.offered.clone().unwrap_or_default(), next.operator.as_ref());
+        Audience { is_preview: true, ..self.injector.audience(session, setup, event) }
     }
 
     /// Remembers the setup of a gateway's conversation for previews. Only an event that is awaited lists its tools.

@@ -25,6 +25,7 @@ use crate::{
     learning::{
         episodes::{Deferred, Episodes, MAX_REQUESTS, StepContext, Watch, trial::ToolCall},
         ingest::Ingest,
+        live_run::LiveRuns,
         run_log::{
             RunFile, RunLog,
             origin::Origin,
@@ -45,6 +46,7 @@ pub(crate) struct Recorder {
     pub(super) episodes: Episodes,
     pub(super) teacher: Teacher,
     pub(super) lesson_writer: LessonWriter,
+    pub(super) live_runs: Arc<LiveRuns>,
     pub(super) run_log: Arc<RunLog>,
     pub(super) settings: Arc<HookSettings>,
     pub(super) routing: Arc<Routing>,
@@ -55,10 +57,12 @@ pub(crate) struct Recorder {
 impl Recorder {
     /// Writes an event to the run log, without a wait for the disk. Idempotent.
     pub(super) fn record(&self, file: &mut RunFile, event: &Event, call: Option<&ToolCall<'_>>) -> ApiResult<FollowUp> {
-        let mut follow_up = FollowUp::of(event.origin.run_id());
+        let conversation = event.origin.run_id();
+        let mut follow_up = FollowUp::of(conversation.clone());
         if !matches!(event.kind, Kind::SessionStart | Kind::TurnEnd | Kind::SessionEnd) {
             self.begin(file, &event.origin, &follow_up.writes)?;
         }
+        self.live_runs.in_file(&conversation, file).save_setup()?;
         self.record_context(file, event)?;
         let added = if file.exists() { added_tags(&file.session().work, &event.work) } else { Vec::new() };
         if !added.is_empty() {
@@ -98,10 +102,6 @@ impl Recorder {
     fn record_inner_calls(&self, file: &mut RunFile, calls: Vec<Event>, follow_up: &mut FollowUp) -> ApiResult<()> {
         for inner in calls {
             let Some(call) = tool_call(&inner) else { continue };
-            if !inner.hidden_hosts.is_empty() {
-                let bank = self.routing.bank_of(&inner.origin);
-                self.lesson_writer.note_hidden_hosts(&inner.origin.run_id(), &bank, &inner.hidden_hosts);
-            }
             let step = Step { action: call.action.into(), observation: call.observation.into(), ..Step::default() };
             let learning = self.record_step(file, &inner, step, Some(&call), &follow_up.writes)?;
             // No later step would make up for a part's reflection.
@@ -121,6 +121,10 @@ impl Recorder {
         call: Option<&ToolCall<'_>>,
         writes: &Deferred,
     ) -> ApiResult<Option<Learning>> {
+        if call.is_some() && !event.hidden_hosts.is_empty() {
+            let bank = self.routing.bank_of(&event.origin);
+            self.live_runs.in_file(&event.origin.run_id(), file).visit_hidden_hosts(&bank, &event.hidden_hosts)?;
+        }
         let subagent = event.subagent.as_deref();
         let (session, watch) = file.watch(subagent);
         let progress = match call {

@@ -78,6 +78,7 @@ impl Conversations {
 fn given_so_far(recorded: &Session, event: &Event) -> Session {
     let mut session = Session::new(recorded.origin.clone(), recorded.began_ms, recorded.counts.clone());
     session.work.clone_from(&recorded.work);
+    session.setup.clone_from(&recorded.setup);
     let subagent = event.subagent.as_deref();
     let context = recorded.context(subagent);
     if let Some(event) = context.briefed_by.clone() {

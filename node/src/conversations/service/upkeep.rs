@@ -122,6 +122,7 @@ impl Conversations {
         for (id, expiry) in expired.iter().take_while(|_| !stop.is_cancelled()) {
             logged("expire a run", self.run_log.learning(id, || self.ender.expire(id, *expiry)));
         }
+        logged("delete the files of ended recorded runs", self.live_runs.sweep());
         logged("erase the copies of lessons, and old receipts", self.erase_copies());
         logged("save the counts of the sample", self.lesson_writer.save_sample());
         logged("delete old digests, corrections and graded runs", self.lesson_writer.sweep());

@@ -34,7 +34,7 @@ use self::{
     steps::{GradedStep, corrected_steps, graded_steps},
 };
 pub(crate) use self::{
-    precedents::{LiveRun, Verdict},
+    precedents::{LiveCase, Verdict},
     upgrade::OldExamples,
 };
 use super::{error::Result, import_history::ImportLog, writer::Ingest};
@@ -60,12 +60,12 @@ pub(crate) struct GradedRun<'a> {
     /// The run loses its earlier corrections and its expected answer, whatever its outcome.
     pub replaces_corrections: bool,
     /// `None` for an imported run, whose import keeps its case for precedents.
-    pub live: Option<LiveRun>,
+    pub live: Option<LiveCase>,
 }
 
 impl<'a> GradedRun<'a> {
     /// `outcome` is the one that the run has now, which it keeps if `grade` has none.
-    pub fn new(digest: RunDigest, run: &'a Run, outcome: Outcome, grade: &'a Grade, live: LiveRun) -> Self {
+    pub fn new(digest: RunDigest, run: &'a Run, outcome: Outcome, grade: &'a Grade, live: LiveCase) -> Self {
         let expected = grade.expected.as_deref();
         Self {
             digest,

@@ -65,7 +65,7 @@ pub(crate) use self::{
     damage::Damage,
     dry_run::prompt_view,
     error::IngestError,
-    examples::{ExampleRow, GradedRun, LiveRun, OldExamples, Verdict},
+    examples::{ExampleRow, GradedRun, LiveCase, OldExamples, Verdict},
     extract::{Backend, is_label_free},
     import_history::{DIR as IMPORTS_DIR, ImportHistory, ImportLog, PastImport, Reflected},
     jobs::JobOutput,

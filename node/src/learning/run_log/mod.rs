@@ -2,7 +2,8 @@
 //!
 //! | entries | of a conversation | of a recorded or imported run |
 //! | --- | --- | --- |
-//! | its start, steps, usage and outcome, and what it was given: a [`session`] | yes | no: the bank has its steps, because peers may fetch them |
+//! | its steps and its outcome | yes | no: the bank has them, because peers may fetch them |
+//! | its [`setup`], its usage, what it was given and its scripts' calls: a [`session`] | yes | while a recorded run is open, in a second file |
 //! | its [`corrections`] | yes | yes |
 //! | its [`case`] for the writer, which refers to its steps | yes | yes |
 //!
@@ -15,6 +16,7 @@ pub(crate) mod grade;
 pub(crate) mod names;
 pub(crate) mod origin;
 pub(crate) mod session;
+pub(crate) mod setup;
 pub(crate) mod source;
 mod state;
 pub(crate) mod verdicts;
@@ -39,6 +41,7 @@ use crate::{api::ApiResult, banks::grade_questions::NameHash, config::private_fi
 pub(crate) const DIR: &str = "hooks/runs";
 /// A conversation that has grown by this much is replaced by a snapshot, which holds only the recent steps.
 const COMPACT_AFTER_BYTES: usize = 16 * 1024 * 1024;
+const OPEN_RECORDED_RUN_SUFFIX: &str = "-live";
 
 /// One run and its file.
 pub(crate) type RunFile = folklore_store::run_log::RunFile<LoggedRun>;
@@ -46,6 +49,15 @@ pub(crate) type RunFile = folklore_store::run_log::RunFile<LoggedRun>;
 /// A conversation's id is one hash. That of another run's file has the hashes of its name and of its identity.
 pub(crate) fn is_conversation(id: &str) -> bool {
     !id.contains('-')
+}
+
+/// The id of the file that the recorded run with this key has while it is open.
+pub(crate) fn open_recorded_run_id(key: &str) -> String {
+    format!("{key}{OPEN_RECORDED_RUN_SUFFIX}")
+}
+
+pub(crate) fn is_open_recorded_run(id: &str) -> bool {
+    id.ends_with(OPEN_RECORDED_RUN_SUFFIX)
 }
 
 /// The id of the run whose file is at `path` within a home.

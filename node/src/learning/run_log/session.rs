@@ -1,4 +1,4 @@
-//! The state of one conversation, as a fold over its entries.
+//! The state of one open run, as a fold over its entries.
 
 mod dialogue;
 mod inspect;
@@ -13,7 +13,7 @@ use folklore_protocol::{BankId, LessonId, Outcome, Verdict};
 use folklore_store::run::{Run, Step};
 use serde::{Deserialize, Serialize};
 
-use super::{case::KeptCase, corrections::RunCorrections, origin::Origin, verdicts::Verdicts};
+use super::{case::KeptCase, corrections::RunCorrections, origin::Origin, setup::LoggedSetup, verdicts::Verdicts};
 use crate::{
     api::{ModelTurn, Reason, TimeMs},
     learning::episodes::trial::Trial,
@@ -65,6 +65,8 @@ pub(crate) struct Session {
     #[serde(rename = "tally")]
     pub counts: Option<ConversationCounts>,
     pub meter: CostMeter,
+    #[serde(skip_serializing_if = "LoggedSetup::is_empty")]
+    pub setup: LoggedSetup,
     /// What the main agent was told.
     #[serde(flatten)]
     main: Context,
@@ -207,6 +209,8 @@ impl Offer {
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum LogEntry {
     Snapshot(Box<Session>),
+    /// Replaces the run's setup.
+    Setup(Box<LoggedSetup>),
     Task {
         event: String,
         at_ms: u64,
@@ -427,6 +431,7 @@ impl Session {
     fn apply_to(&mut self, subagent: Option<&str>, entry: LogEntry) {
         match entry {
             LogEntry::Snapshot(session) => *self = *session,
+            LogEntry::Setup(setup) => self.setup = *setup,
             LogEntry::Case(_) | LogEntry::Corrections(_) => {}
             LogEntry::Subagent { id, entry } => self.apply_to(Some(&id), *entry),
             LogEntry::Task { event, at_ms, text } => {

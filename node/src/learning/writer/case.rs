@@ -11,6 +11,7 @@ use crate::{
     banks::archive::run_in_bank,
     learning::{
         ingest::Ingest,
+        live_run::RunSetup,
         render::Transcript,
         run_log::{
             case::StepsLocation,
@@ -47,6 +48,9 @@ pub(crate) struct CapturedRun {
     pub steps: usize,
     #[serde(rename = "digest")]
     pub input: JobInput,
+    /// Empty for an imported run, and once the case has been stored.
+    #[serde(skip)]
+    pub setup: RunSetup,
 }
 
 /// The conversation that an imported run belongs to. `digest` is the run's, in hex.
@@ -84,7 +88,7 @@ impl CapturedRun {
         if session_id(run).is_none() {
             input.location = Some(StepsLocation::Bank);
         }
-        Self { identity, task_key, steps: run.steps.len(), input }
+        Self { identity, task_key, steps: run.steps.len(), input, setup: RunSetup::default() }
     }
 
     /// A table's row, which is stored only as a case. `row` has its task, and the agent's answer if there is one.
@@ -93,7 +97,7 @@ impl CapturedRun {
         let policy = RunPolicy::of_conversation(projects, false, true);
         let source = Source::new(name.clone(), GATEWAY_AGENT.into(), bank, policy, now_ms);
         let input = JobInput::new(source, Outcome::from(row.outcome.status).into(), transcript_of(row));
-        Self { identity: name, task_key: None, steps: row.steps.len(), input }
+        Self { identity: name, task_key: None, steps: row.steps.len(), input, setup: RunSetup::default() }
     }
 
     /// The masked case of a run that was graded through `caller`. Only an imported run has no `name`.
@@ -121,7 +125,7 @@ impl CapturedRun {
             ..Source::new(identity.clone(), like.agent.clone(), like.bank, policy, now_ms)
         };
         let input = JobInput::new(source, CaseGrade::default(), Transcript::default());
-        Self { identity, task_key: None, steps: 0, input }
+        Self { identity, task_key: None, steps: 0, input, setup: RunSetup::default() }
     }
 
     /// Attaches a grade without its secrets. The case keeps its own outcome and reason unless the grade has any.

@@ -12,6 +12,7 @@ use crate::{
     banks::archive::{self, LoadError},
     learning::{
         ingest::{Ingest, SourceId},
+        live_run::RunSetup,
         render::Transcript,
         run_log::{
             RunLog,
@@ -99,7 +100,8 @@ impl CaseStore {
         let Some(KeptCase { identity, task_key, step_count, stored, .. }) = self.kept(log, source)? else {
             return Ok(None);
         };
-        Ok(self.load(stored)?.map(|input| CapturedRun { identity, task_key, steps: step_count, input }))
+        let setup = RunSetup::default();
+        Ok(self.load(stored)?.map(|input| CapturedRun { identity, task_key, steps: step_count, input, setup }))
     }
 
     /// Durably puts a case in the place of its earlier version.

@@ -12,7 +12,6 @@ mod imported;
 mod removed;
 mod retries;
 mod system_prompts;
-mod tools;
 mod undone;
 mod window;
 
@@ -32,11 +31,10 @@ pub(super) use self::{
     entry::{EvidenceEntry, State, summary_of},
     imported::{CaseFile, ImportedEntry, NewCase, agent_key},
     removed::RefusedChange,
-    system_prompts::{FixedText, SystemPrompts},
-    tools::OfferedTools,
+    system_prompts::{FixedText, shortened_prompt},
     window::{MAX_COMPARED, MAX_READ_BYTES, by_relevance, read_window, take_attempts},
 };
-pub(crate) use self::{case_log::DIR as CASES_DIR, imported::MAX_IMPORTED_CASES, tools::RunTools};
+pub(crate) use self::{case_log::DIR as CASES_DIR, imported::MAX_IMPORTED_CASES};
 use super::{
     case::CapturedRun,
     case_store::{CaseStore, log_id},

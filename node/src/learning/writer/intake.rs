@@ -19,7 +19,7 @@ pub(crate) use self::{
 };
 use super::{
     case::{CapturedRun, without_secrets},
-    evidence::{Evidence, EvidenceEntry, OfferedTools, State, SystemPrompts, Urgency},
+    evidence::{Evidence, EvidenceEntry, State, Urgency, shortened_prompt},
     input::JobInput,
     interest::is_worth_reflection,
     kept_corrections::KeptCorrections,
@@ -46,8 +46,6 @@ pub(crate) struct Intake {
     pub(super) queue: Arc<Queue>,
     /// Taken before [`Queue::updating`].
     pub(super) evidence: Mutex<Evidence>,
-    pub(super) system_prompts: SystemPrompts,
-    pub(super) offered_tools: OfferedTools,
     pub(super) sample: Sample,
     pub corrections: KeptCorrections,
     /// The configured model.
@@ -69,11 +67,11 @@ impl Intake {
     /// place of a guess, and the run's failed routines are not known.
     pub fn take(&self, plan: &JobPlan, mut case: CapturedRun, trial: Option<&TrialRun<'_>>) -> ApiResult<Taken> {
         let Some((kind, model)) = &plan.reflection else { return Ok(Taken::default()) };
-        let conversation = case.input.source.conversation.clone();
         if let Some(run) = trial {
             case.input.source.failed_routines = self.ingest.library().failed_routines(&run.key);
         }
-        if self.assign_track(&mut case, || self.offered_tools.of(&conversation)) {
+        let setup = case.setup.clone();
+        if self.assign_track(&mut case, || setup.tools()) {
             return Ok(Taken { jobs: self.queue_on_track(model, case)?, warning: None });
         }
         let jobs = match kind {
@@ -141,8 +139,9 @@ impl Intake {
         }
         let strictness = self.ingest.library().strictness(&source.bank);
         let mode = self.mode_of(source);
-        let prompt = if mode.keeps_all_runs() { self.system_prompts.of(&source.conversation) } else { None };
-        let prompt = prompt.map(|it| without_secrets(&it, strictness));
+        let keeps_prompt = mode.keeps_all_runs() && self.author.is_some() && self.queue.induction.has_wide_window();
+        let prompt = if keeps_prompt { run.setup.prompt() } else { None };
+        let prompt = prompt.map(|it| without_secrets(&shortened_prompt(it), strictness));
         evidence.add(run, prompt, urgency, &|run, before| mode.hold_ms(run, before), ledger)
     }
 

@@ -57,12 +57,11 @@ mod withdrawal;
 
 use std::{path::Path, sync::Arc, time::Duration};
 
-use folklore_protocol::BankId;
 use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 pub(crate) use self::{
     case::{CapturedRun, imported_conversation, is_masked, transcript_of},
-    evidence::{CASES_DIR, MAX_IMPORTED_CASES, RunTools},
+    evidence::{CASES_DIR, MAX_IMPORTED_CASES},
     input::JobInput,
     intake::{Added, CaseImport, ImportedCase, Reading, Taken},
     interest::is_trivial,
@@ -76,13 +75,8 @@ pub(crate) use self::{
     upgrade::move_into_run_log,
 };
 use self::{
-    case_store::CaseStore,
-    evidence::{Evidence, OfferedTools, SystemPrompts},
-    intake::Intake,
-    kept_corrections::KeptCorrections,
-    known::KnownLessons,
-    queue::Queue,
-    sample::Sample,
+    case_store::CaseStore, evidence::Evidence, intake::Intake, kept_corrections::KeptCorrections, known::KnownLessons,
+    queue::Queue, sample::Sample,
 };
 pub(crate) use super::run_log::source::Source;
 use super::{
@@ -95,8 +89,6 @@ use super::{
 use crate::{
     api::ApiResult,
     learning::worker::{Induction, Plan},
-    privacy::sanitize::OperatorText,
-    scope::HostDigest,
 };
 
 /// Holds the parts of reflection together. Cheap to clone.
@@ -132,8 +124,6 @@ impl LessonWriter {
             ingest: ingest.clone(),
             queue: queue.clone(),
             evidence: Mutex::new(evidence),
-            system_prompts: SystemPrompts::default(),
-            offered_tools: OfferedTools::default(),
             sample: Sample::open(home),
             corrections: KeptCorrections::new(log),
             author: models.author().cloned(),
@@ -171,26 +161,6 @@ impl LessonWriter {
     /// How long an unanswered episode is left to its agent. `None` if reflection is off.
     pub fn episode_wait(&self) -> Option<Duration> {
         self.queue.induction.reflection_wait()
-    }
-
-    /// Remembers the system prompt and the tools of the run or conversation with this name, until it ends.
-    pub fn note_operator(&self, run: &str, operator: &OperatorText, work: &[String]) {
-        if self.has_wide_window() && self.models.author().is_some() {
-            self.intake.system_prompts.note(run, operator.prompt());
-            if self.queue.induction.has_playbooks() {
-                self.intake.offered_tools.note(run, operator, work);
-            }
-        }
-    }
-
-    /// Remembers the internal hosts that the run or conversation with this name has visited, until it ends.
-    pub fn note_hidden_hosts(&self, run: &str, bank: &BankId, hosts: &[HostDigest]) {
-        if !hosts.is_empty()
-            && self.queue.induction.has_playbooks()
-            && let Some(key) = self.ingest.library().host_key(bank)
-        {
-            self.intake.offered_tools.note_hidden_hosts(run, hosts.iter().map(|host| key.hide(host)));
-        }
     }
 
     /// Keeps jobs from loading runs and storing lessons, so that an erasure finds all that came from its runs.

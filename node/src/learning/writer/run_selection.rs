@@ -7,12 +7,12 @@ use folklore_store::run::Run;
 
 use super::{
     case::CapturedRun,
-    evidence::{Evidence, EvidenceEntry, RunTools},
+    evidence::{Evidence, EvidenceEntry},
     input::JobInput,
 };
 use crate::{
     api::ApiResult,
-    learning::{ingest::Ingest, run_log::source::Source, worker::Induction},
+    learning::{ingest::Ingest, live_run::RunTools, run_log::source::Source, worker::Induction},
     timing,
 };
 

@@ -77,7 +77,7 @@ fn move_cases(home: &Path, log: &RunLog) -> ApiResult<()> {
 
 fn to_kept(name: &str, run: CapturedRun, bytes: u64) -> KeptCase {
     let summary = CaseSummary { bytes, ..summary_of(&run) };
-    let CapturedRun { identity, task_key, steps, input } = run;
+    let CapturedRun { identity, task_key, steps, input, .. } = run;
     let stored = StoredCase { source: input.source, grade: input.grade, steps: CaseSteps::Owned(input.transcript) };
     KeptCase { name: name.to_owned(), identity, task_key, step_count: steps, summary, stored }
 }

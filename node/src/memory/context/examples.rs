@@ -13,30 +13,32 @@ use crate::{
 };
 
 impl Contexts {
-    /// Adds the examples to a response that has its lessons.
+    /// Adds the examples to a response that has its lessons. A run has `named_work` once it has named its prompt.
     pub(super) fn add_examples(
         &self,
         advisor: &mut Advisor<'_>,
         request: &ContextRequest,
         run: Option<&RunInfo>,
+        named_work: Option<Vec<String>>,
         progress: &mut Progress,
         response: &mut ContextResponse,
     ) -> ApiResult<()> {
         if request.candidates.is_some() || request.error || !advisor.gives_examples() {
             return Ok(());
         }
-        let mut name = run.map_or_else(String::new, |run| run.name.clone());
-        if let (None, Some(upcoming), Some(trial)) = (run, &request.upcoming_run, &advisor.run)
+        if let (None, Some(upcoming)) = (run, &request.upcoming_run)
             && advisor.audience.bank.is_some_and(|bank| !self.ingest.library().has_examples(&bank))
         {
-            name = format!("upcoming {}", trial.key.id);
-            self.note_prompt(&name, upcoming, progress);
+            // An agent that names its system prompt again has lost the precedents that it had.
+            if upcoming.system_prompt.is_some() {
+                progress.examples.clear();
+            }
             // Without the prompt, the counts would be those of all agents, and would lack the labels that it lists.
-            let Some(work) = &progress.work else {
+            let Some(work) = named_work else {
                 response.wants_prompt = true;
                 return Ok(());
             };
-            advisor.audience.work.clone_from(work);
+            advisor.audience.work = work;
         }
         if let Some(message) = request.action.as_deref().and_then(message_words) {
             self.ingest.library().note_message(&advisor.audience, message);
@@ -52,9 +54,7 @@ impl Contexts {
         let used = response.text.chars().count() + 1;
         let budget = request.budget.map_or(usize::MAX, |budget| budget.saturating_sub(used));
         let earlier = &progress.examples;
-        let run = &name;
-        let advice =
-            advisor.examples(ExampleRequest { event, run, situation, earlier, budget, may_repeat_task: false });
+        let advice = advisor.examples(ExampleRequest { event, situation, earlier, budget, may_repeat_task: false });
         response.note = response.note.take().or(advice.note);
         if let Some((text, given)) = advice.block {
             response.text = if response.text.is_empty() { text } else { format!("{}\n{text}", response.text) };
@@ -62,15 +62,6 @@ impl Contexts {
             progress.examples.push(given);
         }
         Ok(())
-    }
-
-    /// An agent that names its system prompt again has lost the precedents that it had.
-    fn note_prompt(&self, name: &str, upcoming: &UpcomingRun, progress: &mut Progress) {
-        if upcoming.system_prompt.is_some() {
-            self.ingest.library().note_listing(name, &operator_of(upcoming));
-            progress.work = Some(self.work_of(upcoming));
-            progress.examples.clear();
-        }
     }
 
     /// The work tags of a run that is not recorded yet.

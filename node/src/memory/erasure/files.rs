@@ -46,7 +46,8 @@ pub(super) fn holding(home: &Path, phrase: &Phrase) -> ApiResult<Vec<PathBuf>> {
             _ => continue,
         };
         let name = path.strip_prefix(home).unwrap_or(&path);
-        if queues::contains(name) {
+        // An open run is searched with its steps in the bank.
+        if queues::contains(name) || run_log::id_at(name).is_some_and(run_log::is_open_recorded_run) {
             continue;
         }
         let bytes = private_files::read(&path)?.unwrap_or_default();

@@ -123,6 +123,7 @@ fn discard_open_runs(services: &Services, erasure: &Erasure, phrase: Option<&Phr
         } else {
             services.episodes.erase_conversation(&run.name)?;
             services.states.erase(run, Outcome::Unknown)?;
+            services.live_runs.end_recorded(run)?;
         }
     }
     Ok(())

@@ -80,6 +80,8 @@ pub(super) fn find(services: &Services, conversations: &Conversations, phrase: &
 /// Searches the finished runs, the conversations, the cases and the home's other files.
 pub(super) fn find_runs(services: &Services, conversations: &Conversations, phrase: &Phrase) -> ApiResult<Found> {
     let banks = &services.banks;
+    // Only the files of open runs are searched, so no other run may keep one.
+    services.live_runs.sweep()?;
     // Listing moves queued events into the run log.
     conversations.listing.states()?;
     let mut found = Found { files: files::holding(banks.home.dir(), phrase)?, ..Found::default() };

@@ -17,10 +17,10 @@ use crate::{
     environment::{self, names_project},
     learning::{
         ingest::{ImportLog, Ingest},
+        live_run::RunTools,
         worker::Plan,
         writer::{
-            Added, CapturedRun, CaseImport, ImportedCase, MAX_IMPORTED_CASES, MAX_SAMPLE_CALLS, Reading, RunTools,
-            is_masked,
+            Added, CapturedRun, CaseImport, ImportedCase, MAX_IMPORTED_CASES, MAX_SAMPLE_CALLS, Reading, is_masked,
         },
     },
     memory::jobs::Jobs,
@@ -180,10 +180,8 @@ impl<'a> ImportedCases<'a> {
     /// Neighbouring runs mostly have the same tools, and then share one copy.
     fn run_tools(&mut self, definitions: &[String]) -> Arc<RunTools> {
         if self.latest_tools.0 != definitions {
-            let mut tools = RunTools::default();
-            if let Some(operator) = OperatorText::new("", definitions.iter().map(String::as_str)) {
-                tools.add(&operator, &[]);
-            }
+            let operator = OperatorText::new("", definitions.iter().map(String::as_str));
+            let tools = operator.as_ref().map(RunTools::of).unwrap_or_default();
             self.latest_tools = (definitions.to_vec(), Arc::new(tools));
         }
         self.latest_tools.1.clone()

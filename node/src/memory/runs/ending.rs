@@ -18,8 +18,9 @@ use crate::{
     banks::archive::{self, run_in_bank},
     learning::{
         ending::{FinishedRun, RunEnd, Tally, end_run},
-        ingest::{GradedRun, LiveRun},
+        ingest::{GradedRun, LiveCase},
         job_plan::{RunFacts, plan_jobs},
+        live_run::RunSetup,
         writer::CapturedRun,
     },
     precedents::Origin,
@@ -131,6 +132,7 @@ impl Runs {
             self.deliveries.forget(&lease.name);
             self.ingest.library().scripts.inner_steps.release(&info.id);
             self.failover.publish_end(&info)?;
+            self.live_runs.end_recorded(&info)?;
         }
         Ok(api::InBank { response: response?, bank: label })
     }
@@ -217,6 +219,10 @@ impl Runs {
         let has_new_score = grade.score.is_some_and(|score| self.ingest.usage().ended.lacks_score(&digest, score));
         let is_news = is_news || ((has_new_score || is_unread) && plan.keeps_evidence);
         let is_read = is_news && (info.is_some() || plan.replaces_routine());
+        let setup = match info {
+            Some(info) => self.live_runs.with_recorded(info, |run| Ok(run.setup()))?,
+            None => RunSetup::default(),
+        };
         let case = match plan.reflection {
             Some(_) if is_corrected => Some(self.corrected_case(bank, run, &for_writer)),
             Some(_) if is_read && self.ingest.check_may_write(&bank).is_ok() => {
@@ -231,9 +237,10 @@ impl Runs {
         let has_new_answer = (expected.is_some() || grade.replaces_corrections())
             && *expected != self.ingest.examples().of_run(&digest).expected;
         let origin = Origin::Recorded { name: crate::banks::stored_names::given_name(&response.name).to_owned() };
-        let live = LiveRun { origin, key: response.name.clone(), follows_exception: facts.follows_exception };
+        let live = LiveCase { origin, listing: setup.listing(), follows_exception: facts.follows_exception };
         let answers = has_answers.then(|| GradedRun::new(digest, run, run.outcome.status.into(), grade, live));
 
+        let case = case.map(|case| CapturedRun { setup, ..case });
         let given = given_to(run);
         // Without the run's id, a guess cannot know what a trial has withheld from it.
         let key =

@@ -37,7 +37,7 @@ impl Runs {
         if let Some(info) = info {
             let [before, after] = [given, step].map(|it| Host::visited_by(&it.action, &it.observation));
             let hidden = Vec::from_iter(Host::lost(before, &after).iter().map(Host::digest));
-            self.lesson_writer.note_hidden_hosts(run, &info.bank, &hidden);
+            self.live_runs.with_recorded(info, |run| run.visit_hidden_hosts(&info.bank, &hidden))?;
         }
         Ok(())
     }

@@ -39,7 +39,7 @@ const MAX_SECRETS: usize = 1_024;
 const SETTLED_CONVERSATIONS: u32 = 100;
 
 /// The system prompt, the tool definitions and the agent's name of a conversation.
-#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub(crate) struct OperatorText {
     /// The text of the system prompt.

@@ -7,7 +7,6 @@ use super::{ExampleRequest, GivenExamples};
 use crate::{
     environment::environment_of,
     precedents::{Agent, Precedent, Query, Reader},
-    privacy::sanitize::OperatorText,
     recall::{
         Audience, Danger, Eligibility, Library,
         compact::{FOOTER, quote},
@@ -23,13 +22,6 @@ impl Library {
     /// Whether graded runs in this bank are kept as cases.
     pub fn keeps_cases(&self, bank: &BankId) -> bool {
         self.precedents.settings.is_enabled() && self.is_fleet_bank(bank)
-    }
-
-    /// Remembers which answers the run with this name is offered.
-    pub fn note_listing(&self, run: &str, operator: &OperatorText) {
-        if self.precedents.settings.is_enabled() {
-            self.precedents.listings.note(run, operator);
-        }
     }
 
     /// Notes what an agent has said, because its run may never be graded.
@@ -51,11 +43,11 @@ impl Eligibility<'_> {
         limit: usize,
     ) -> Option<(String, GivenExamples)> {
         let site = &self.library.precedents;
-        let listing = site.listings.of(request.run);
+        let listing = &*self.audience.listing;
         let mut found = Vec::new();
         for projects in self.audience.projects_by_environment() {
             let reader = Reader { bank: self.audience.bank?, projects, work: &self.audience.work };
-            for mut precedent in site.find(&Query { reader, situation, listing: &listing, is_safe: &is_safe_label }) {
+            for mut precedent in site.find(&Query { reader, situation, listing, is_safe: &is_safe_label }) {
                 if let Some(environment) = environment_of(projects) {
                     precedent.text = format!("In this environment ({environment}): {}", precedent.text);
                 }

@@ -1,5 +1,7 @@
 //! Makes the case that a graded run leaves for [precedents](crate::precedents), from the steps that examples are made of.
 
+use std::sync::Arc;
+
 use folklore_protocol::{BankId, Outcome};
 use folklore_store::{
     example::{Situation, action_text},
@@ -25,12 +27,12 @@ use crate::{
 /// A longer run keeps its last decisions.
 const MAX_DECISIONS: usize = 8;
 
-/// A run that was not imported.
+/// What a case needs of a run that was not imported.
 #[derive(Clone)]
-pub(crate) struct LiveRun {
+pub(crate) struct LiveCase {
     pub origin: Origin,
-    /// The name under which its system prompt was noted.
-    pub key: String,
+    /// What its system prompt and schemas list.
+    pub listing: Arc<Listing>,
     /// It was given its site's exception to a shared rule, so its answers must not reach other sites.
     pub follows_exception: bool,
 }
@@ -142,7 +144,7 @@ impl Examples<'_> {
                 expected,
                 is_corrected: graded.is_corrected || keeps_correction,
                 is_imported: false,
-                listing: &precedents.listings.of(&live.key),
+                listing: &live.listing,
                 is_listing_fixed: false,
             };
             let mut scrubber = Scrubber::new(&graded.run.task, &graded.run.steps);

@@ -3,10 +3,7 @@
 use std::{
     collections::{BTreeSet, VecDeque},
     ops::Range,
-    sync::Arc,
 };
-
-use parking_lot::Mutex;
 
 use crate::{
     learning::render::shortened,
@@ -15,44 +12,12 @@ use crate::{
 
 /// Each kept run has a copy of the fixed text, and a window's copies must fit the bytes that it may read.
 const MAX_PROMPT_BYTES: usize = 64_000;
-const MAX_RUNS: usize = 4_096;
-/// The memory for the prompts that wait. Equal prompts of neighbouring runs count once.
-const MAX_WAITING_BYTES: usize = 32 * 1024 * 1024;
 /// A sentence is fixed if all these latest graded runs of its agent have had it, unless it is about a caller.
 const COMPARED_RUNS: usize = 8;
 
-/// The system prompts of the latest runs, by their names. They wait in memory for the runs' grades.
-#[derive(Default)]
-pub(crate) struct SystemPrompts(Mutex<Waiting>);
-
-#[derive(Default)]
-struct Waiting {
-    /// The latest first. No prompt has an owner elsewhere.
-    runs: VecDeque<(String, Arc<str>)>,
-    bytes: usize,
-}
-
-impl SystemPrompts {
-    pub fn note(&self, run: &str, prompt: &str) {
-        let prompt = shortened(prompt, MAX_PROMPT_BYTES);
-        let mut waiting = self.0.lock();
-        let equal = waiting.runs.iter().take(COMPARED_RUNS).find(|(_, other)| **other == prompt);
-        let prompt: Arc<str> = equal.map_or_else(|| prompt.into(), |(_, other)| Arc::clone(other));
-        if Arc::strong_count(&prompt) == 1 {
-            waiting.bytes += prompt.len();
-        }
-        waiting.runs.push_front((run.to_owned(), prompt));
-        while waiting.runs.len() > MAX_RUNS || waiting.bytes > MAX_WAITING_BYTES {
-            let Some((_, oldest)) = waiting.runs.pop_back() else { break };
-            if Arc::strong_count(&oldest) == 1 {
-                waiting.bytes -= oldest.len();
-            }
-        }
-    }
-
-    pub fn of(&self, run: &str) -> Option<String> {
-        self.0.lock().runs.iter().find(|(name, _)| name == run).map(|(_, prompt)| prompt.to_string())
-    }
+/// As much of a system prompt as is compared and kept.
+pub(in crate::learning::writer) fn shortened_prompt(prompt: &str) -> String {
+    shortened(prompt, MAX_PROMPT_BYTES)
 }
 
 type Hash = [u8; 32];
@@ -95,7 +60,7 @@ impl FixedText {
         let mut fixed = String::new();
         // Neighbours in a file are often one caller's.
         for (number, prompt) in prompts.iter().step_by(prompts.len().div_ceil(COMPARED_RUNS).max(1)).enumerate() {
-            let prompt = shortened(prompt, MAX_PROMPT_BYTES);
+            let prompt = shortened_prompt(prompt);
             if is_fixed {
                 return prompt;
             }
@@ -174,24 +139,4 @@ fn sentence_key(sentence: &str) -> Hash {
 
 fn hash(text: &str) -> Hash {
     *blake3::hash(text.as_bytes()).as_bytes()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn long_prompts_wait_whole_in_bounded_memory_and_equal_ones_count_once() {
-        let prompts = SystemPrompts::default();
-        let policy = "Repair it. ".repeat(5_000);
-        (0..1_000).for_each(|run| prompts.note(&format!("equal {run}"), &policy));
-        assert_eq!(prompts.of("equal 0"), Some(policy.clone()));
-        assert_eq!(prompts.0.lock().bytes, policy.len());
-
-        (0..1_000).for_each(|run| prompts.note(&format!("own {run}"), &format!("{run:03}{policy}")));
-        assert!(prompts.of("own 0").is_none() && prompts.of("own 500").is_some());
-        let waiting = prompts.0.lock();
-        assert_eq!(waiting.bytes, waiting.runs.len() * (policy.len() + 3));
-        assert!(waiting.bytes <= MAX_WAITING_BYTES);
-    }
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::learning::writer::{case::CapturedRun, evidence::RunTools};
+use crate::learning::{live_run::RunTools, writer::case::CapturedRun};
 
 /// A case as an import has found it.
 pub(crate) struct ImportedCase {

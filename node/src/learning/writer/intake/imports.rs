@@ -10,6 +10,7 @@ use crate::{
     api::{ApiResult, HeldOutCases, PromptView},
     learning::{
         ingest::SourceId,
+        live_run::RunTools,
         render::PromptBudget,
         run_log::{
             corrections::RunCorrections,
@@ -19,7 +20,7 @@ use crate::{
         writer::{
             LessonWriter,
             case::{CapturedRun, without_secrets},
-            evidence::{CaseFile, Evidence, FixedText, ImportedEntry, NewCase, RunTools, agent_key},
+            evidence::{CaseFile, Evidence, FixedText, ImportedEntry, NewCase, agent_key},
             held_out,
             input::JobInput,
             ledger::{self, Ledger},

@@ -7,10 +7,11 @@ use super::{Intake, grades::grade_of};
 use crate::{
     api::ApiResult,
     learning::{
+        live_run::RunTools,
         worker::Plan,
         writer::{
             case::{CapturedRun, without_secrets},
-            evidence::{RunTools, State, Urgency},
+            evidence::{State, Urgency},
             ledger::{self, Ledger},
             modes::{self, Mode},
             support,

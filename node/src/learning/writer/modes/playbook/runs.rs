@@ -18,13 +18,14 @@ use crate::{
     config::induction::DEFAULT_PROMPT_BYTES,
     learning::{
         ingest::Ingest,
+        live_run::RunTools,
         obstacle::tool_of,
         render::shortened,
         run_log::source::{Inquiry, Source},
         worker::Induction,
         writer::{
             case::CapturedRun,
-            evidence::{Evidence, EvidenceEntry, RunTools, State},
+            evidence::{Evidence, EvidenceEntry, State},
             input::JobInput,
             interest::is_worth_reflection,
             job_context::PassedOver,
@@ -33,7 +34,6 @@ use crate::{
         },
     },
     recall::rules::PLAYBOOK_TAG,
-    scope::ToolFingerprints,
 };
 
 /// With fewer calls, a run that went well has no way to shorten.
@@ -76,12 +76,13 @@ impl RunSelection for Playbook {
         // The writer is not asked to rate a playbook that it rewrites.
         run.source.unreported.clear();
         let called = Vec::from_iter(run.transcript.steps.iter().filter_map(tool_of));
-        if let Some(successor) = tools.successor {
-            let own = called.iter().filter(|tool| successor.tool_names.iter().any(|name| name == **tool));
-            run.source.work = if 2 * own.count() >= called.len() { successor.work } else { tools.first_work };
+        let setup = tools.setup;
+        run.source.tool_fingerprints = setup.all_tools();
+        if let Some(successor) = setup.successor {
+            let own = called.iter().filter(|tool| setup.offered.has_name(tool));
+            run.source.work = if 2 * own.count() >= called.len() { successor } else { setup.first_work };
         }
-        run.source.hidden_hosts = tools.hidden_hosts;
-        run.source.tool_fingerprints = ToolFingerprints::of(&tools.definitions);
+        run.source.hidden_hosts = setup.hidden_hosts;
         run.source.tools = kept_definitions(tools.definitions, &called);
     }
 
