@@ -85,11 +85,9 @@ pub(crate) struct Advice {
     pub is_for_failure: bool,
 }
 
-impl Advice {
-    /// Whether it has any of the agent's own parts.
-    pub fn has_playbook(&self) -> bool {
-        self.selection.injected.iter().any(|it| it.lesson.tags.has(PLAYBOOK_TAG) && !it.lesson.tags.has(PLACED_TAG))
-    }
+/// Whether a lesson is a part of an agent's own playbook, and of no tool's or host's.
+pub(crate) fn is_own_part(lesson: &Lesson) -> bool {
+    lesson.tags.has(PLAYBOOK_TAG) && !lesson.tags.has(PLACED_TAG)
 }
 
 /// Advises one run, and gives no lesson twice.

@@ -325,14 +325,25 @@ impl Conversations {
         let (mut reply, entries) = self.injector.inject(file.session(), event, call);
         self.receipts.keep_context(event, &mut reply, &entries);
         append(file, event, entries)?;
-        if let Some(text) = &reply.context
-            && event.origin.kind() != RunKind::Gateway
-            && !event.replaces_reply()
-        {
-            append(file, event, vec![LogEntry::Added { bytes: text.len() }])?;
-        }
-        self.counters.count_request(event, &reply);
+        self.count_reply(file, event, &reply);
         Ok(reply)
+    }
+
+    /// Counts a hook's reply, and the model request that follows it. A gateway sees its requests, and reports them itself.
+    fn count_reply(&self, file: &mut RunFile, event: &Event, reply: &Reply) {
+        if event.origin.kind() == RunKind::Gateway {
+            return;
+        }
+        let conversation = event.origin.run_id();
+        let subagent = event.subagent.as_deref();
+        let mut run = self.live_runs.in_file(&conversation, file);
+        if reply.context.is_some() || event.replaces_reply() {
+            run.add_text(subagent, &event.id, reply.context.as_ref().map_or(0, String::len));
+        }
+        // An event with `missing` repeats one that was counted.
+        if event.kind != Kind::TurnEnd && !event.replaces_reply() {
+            run.count_request(subagent, self.routing.bank_of(&event.origin));
+        }
     }
 
     /// Records the spooled events now. On a machine that `is_ending`, also learns from the turns that did not finish.

@@ -6,17 +6,22 @@
 //! | part | what it has |
 //! | --- | --- |
 //! | [`setup`] | the system prompt, the tools, and the hosts that redaction hides |
+//! | [`given`] | its lessons and examples |
 //! | [`recorded`] | the file of a run whose steps are in the bank |
 //! | [`unlogged`] | what must not or cannot be in a file |
 
+mod given;
 mod recorded;
 mod setup;
 mod unlogged;
 
 use std::sync::Arc;
 
-pub(crate) use self::setup::{RunSetup, RunTools};
 use self::unlogged::UnloggedRuns;
+pub(crate) use self::{
+    given::GivenLesson,
+    setup::{RunSetup, RunTools},
+};
 use super::{
     ingest::Ingest,
     run_log::{
@@ -82,6 +87,13 @@ impl LiveRun<'_> {
             self.fileless.get_or_insert_default().apply(entry);
         }
         Ok(())
+    }
+
+    /// Like [`Self::append`], for entries whose loss must not fail a request.
+    fn note(&mut self, entries: Vec<LogEntry>) {
+        if let Err(error) = self.append(entries) {
+            tracing::warn!(%error, "cannot note what a run was given or has cost");
+        }
     }
 }
 

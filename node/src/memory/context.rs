@@ -21,13 +21,13 @@ use folklore_store::{
 
 use super::runs::upcoming_key;
 use crate::{
-    advisor::{Advice, Advisor, Briefing, CHARS_PER_TOKEN, Call, Occasion},
+    advisor::{Advice, Advisor, Briefing, CHARS_PER_TOKEN, Call, Occasion, is_own_part},
     api::{self, ApiError, ApiResult, ContextRequest, ContextResponse},
     banks::{engine::local_bank, service::Banks},
     environment::{self, Environment, names_project},
     learning::{
         ingest::Ingest,
-        live_run::{LiveRun, LiveRuns},
+        live_run::{GivenLesson, LiveRun, LiveRuns},
         teaching::Teacher,
     },
     privacy::{
@@ -35,12 +35,7 @@ use crate::{
         run_policy::RunKind,
         sanitize::{brief, is_local_work},
     },
-    recall::{
-        self, Audience, Seen, compact,
-        deliveries::{Deliveries, Progress},
-        results::TrialRun,
-        rules::PLAYBOOK_TAG,
-    },
+    recall::{self, Audience, Seen, compact, deliveries::Deliveries, results::TrialRun, rules::PLAYBOOK_TAG},
     sharing::mailbox::Mailboxes,
     stats::{metrics::Metrics, turn_files::Report},
     workspace::{project, touched},
@@ -100,10 +95,11 @@ impl Contexts {
         Subject { lease, info, trial: run, excluded }: Subject<'_>,
         mut live: Option<&mut LiveRun<'_>>,
     ) -> ApiResult<ContextResponse> {
-        let progress = run.as_ref().map(|run| self.deliveries.progress(&run.key)).unwrap_or_default();
-        let mut progress = progress.lock();
+        let event = event_of(request, info);
         let mut audience = self.audience(request, info)?;
         let mut named_work = None;
+        let mut searched_chars = 0;
+        let mut has_own_parts = false;
         if let Some(live) = &mut live {
             if let Some(upcoming) = request.upcoming_run.as_ref().filter(|it| it.system_prompt.is_some()) {
                 live.expect_agent(&examples::operator_of(upcoming), &self.work_of(upcoming));
@@ -111,15 +107,17 @@ impl Contexts {
             let setup = live.setup();
             named_work = setup.prompt().map(|_| setup.work().to_vec());
             audience = setup.audience(live.session(), None, audience);
-        }
-        audience.seen = self.seen(excluded)?;
-        if let (Some(lease), Some(info), Some(_)) = (&lease, &info, &request.action) {
-            if progress.step != Some((lease.number, info.steps)) {
-                progress.step = Some((lease.number, info.steps));
-                progress.earlier_lessons = self.deliveries.delivered(lease)?;
+            let context = live.session().context(None);
+            // A task is answered afresh, and a repeated request gets its step's lessons again.
+            let is_step = info.is_some() && request.action.is_some();
+            audience.seen.retain(|key, _| is_step && context.offers[key].event != event);
+            searched_chars = context.searched_chars();
+            if request.upcoming_run.is_some() {
+                let mut given = live.given().into_iter().filter_map(|id| self.ingest.catalogue().lesson(&id).ok()?);
+                has_own_parts = given.any(|lesson| is_own_part(&lesson));
             }
-            audience.seen.extend(self.seen(&progress.earlier_lessons)?);
         }
+        audience.seen.extend(self.seen(excluded)?);
         if let (None, Some(bank)) = (&lease, audience.bank)
             && !request.examples_only
             && (request.action.is_none() || request.error)
@@ -130,11 +128,10 @@ impl Contexts {
         let search_tokens = self.banks.home.config().hooks.search_tokens;
         let search_chars = search_tokens.saturating_mul(CHARS_PER_TOKEN);
         let may_search = run.is_some() && !audience.is_limited;
-        let search_room = if may_search { search_chars.saturating_sub(progress.searched_chars) } else { 0 };
+        let search_room = if may_search { search_chars.saturating_sub(searched_chars) } else { 0 };
         // With an open run, the candidates are lessons that the agent has already, even if they are stopped.
         let is_declaration = lease.is_some() && request.candidates.is_some();
         let bank = audience.bank;
-        let run_id = run.as_ref().map(|run| run.key.id.clone());
         let mut advisor = Advisor::new(&self.teacher, &self.ingest, audience);
         if let Some(budget) = request.budget {
             advisor.limit_to(budget);
@@ -149,28 +146,27 @@ impl Contexts {
         advisor.counts_usage = run.is_none() || request.candidates.is_none();
         advisor.run = if is_declaration { None } else { run };
         let mut advice = self.consult(&mut advisor, request);
-        advice.extend(self.playbook_for_prompt(&mut advisor, request, named_work.as_deref(), &progress));
-        progress.has_playbook |= advice.iter().any(Advice::has_playbook);
-        progress.searched_chars += search_room - advisor.search_room;
+        advice.extend(self.playbook_for_prompt(&mut advisor, request, named_work.as_deref(), has_own_parts));
+        has_own_parts |= advice.iter().flat_map(|it| &it.selection.injected).any(|it| is_own_part(&it.lesson));
 
-        if let Some(lease) = &lease {
-            let mut given: Vec<_> = advice.iter().flat_map(|it| &it.selection.injected).collect();
-            if is_declaration {
-                given.extend(advice.iter().flat_map(|it| &it.selection.stopped));
-            }
-            match self.deliveries.record_ids(lease, &given.iter().map(|it| it.lesson.id()).collect::<Vec<_>>()) {
+        let given = given_in(&advice, is_declaration);
+        if let Some(lease) = lease {
+            match self.deliveries.record_ids(lease, &Vec::from_iter(given.iter().map(|it| it.id))) {
                 Err(error) if error.code == api::ErrorCode::Failed && !is_declaration => {
                     tracing::warn!(%error, "a run gets lessons that its record will not list");
                 }
                 recorded => recorded?,
             }
         }
+        if let (Some(live), Some(bank)) = (&mut live, bank) {
+            live.give(&event, &bank, given);
+        }
         let mut response = to_response(advice);
         let is_first_request = request.action.is_none() && request.candidates.is_none() && !request.error;
         if is_first_request && request.upcoming_run.as_ref().is_some_and(|run| run.system_prompt.is_none()) {
-            response.wants_prompt = self.may_lack_parts(&advisor, progress.has_playbook);
+            response.wants_prompt = self.may_lack_parts(&advisor, has_own_parts);
         }
-        self.add_examples(&mut advisor, request, info, named_work, &mut progress, &mut response)?;
+        self.add_examples(&mut advisor, request, info, named_work, live.as_deref_mut(), &mut response)?;
         let usage = self.ingest.usage();
         if advisor.counts_usage
             && let Some(bank) = bank
@@ -184,9 +180,9 @@ impl Contexts {
             usage.turns.add_report(&TrialRun::of(info).key, &text);
         }
         if !response.text.is_empty()
-            && let Some(run_id) = run_id
+            && let Some(live) = live
         {
-            usage.contexts.with(&run_id, |size| size.add(&response.text, response.text.len()));
+            live.add_text(None, &format!("{event} {}", call_id(&response.text)), response.text.len());
         }
         Ok(response)
     }
@@ -228,15 +224,15 @@ impl Contexts {
         advisor: &mut Advisor<'_>,
         request: &ContextRequest,
         named_work: Option<&[String]>,
-        progress: &Progress,
+        has_own_parts: bool,
     ) -> Vec<Advice> {
         let upcoming = request.upcoming_run.as_ref().filter(|upcoming| upcoming.system_prompt.is_some());
-        let Some(upcoming) = upcoming.filter(|_| self.may_lack_parts(advisor, progress.has_playbook)) else {
+        let Some(upcoming) = upcoming.filter(|_| self.may_lack_parts(advisor, has_own_parts)) else {
             return Vec::new();
         };
         advisor.audience.work = named_work.unwrap_or_default().to_vec();
         let gets_playbook = advisor.audience.gets_playbook;
-        advisor.audience.gets_playbook &= !progress.has_playbook;
+        advisor.audience.gets_playbook &= !has_own_parts;
         let mut advice = Vec::from_iter(advisor.playbook(&upcoming.begin.task));
         advisor.audience.gets_playbook = gets_playbook;
         advice.extend(advisor.missed_routines(&upcoming.begin.task));
@@ -322,6 +318,30 @@ impl Contexts {
         }
         Ok(seen)
     }
+}
+
+/// What the requests at one point of a run have in common.
+fn event_of(request: &ContextRequest, run: Option<&RunInfo>) -> String {
+    let occasion = if request.action.is_some() { "step" } else { "task" };
+    match run {
+        Some(run) => format!("{} {} {occasion}", run.lease, run.steps),
+        None => format!("upcoming {occasion}"),
+    }
+}
+
+/// A run that declares its lessons has had them, even those that are stopped.
+fn given_in(advice: &[Advice], is_declaration: bool) -> Vec<GivenLesson> {
+    let mut given = Vec::new();
+    for Advice { selection, .. } in advice {
+        for candidate in &selection.injected {
+            let searched_chars = selection.is_by_similarity.then(|| compact::size(candidate.lesson.fields()));
+            given.push(GivenLesson { id: candidate.lesson.id(), searched_chars });
+        }
+        if is_declaration {
+            given.extend(selection.stopped.iter().map(|it| GivenLesson::from(it.lesson.id())));
+        }
+    }
+    given
 }
 
 /// The tags of a request's project in its environment, and for one outside production also those in production.

@@ -22,7 +22,10 @@ use crate::{
         views::{to_standing, to_view},
     },
     environment::environment_of,
-    learning::teaching::Teacher,
+    learning::{
+        live_run::{GivenLesson, LiveRuns},
+        teaching::Teacher,
+    },
     privacy::sanitize::redacted,
     recall::{
         Approvals, Audience, Eligibility, Library, Recipients,
@@ -37,6 +40,8 @@ use crate::{
 
 /// Default diversity when recalling for several attempts.
 const ATTEMPTS_DIVERSITY: f32 = 0.5;
+/// Near-duplicates folded into a hit that also count as given.
+const MAX_FOLDED: usize = 3;
 
 /// A validated request.
 struct Lookup {
@@ -55,6 +60,7 @@ pub(crate) struct Recall {
     pub(super) library: Library,
     pub(super) embedders: Arc<Embedders>,
     pub(super) deliveries: Arc<Deliveries>,
+    pub(super) live_runs: Arc<LiveRuns>,
     pub(super) teacher: Teacher,
     pub(super) metrics: Arc<Metrics>,
     pub(super) pool: BlockingPool,
@@ -142,7 +148,7 @@ impl Recall {
         let lease = request.run.as_deref().map(|run| self.banks.lease(run)).transpose()?;
         let is_step = request.step && request.kinds.is_empty();
         let options = QueryOptions {
-            exclude: lease.as_ref().map(|lease| self.deliveries.delivered(lease)).transpose()?.unwrap_or_default(),
+            exclude: lease.as_ref().map(|lease| self.given_under(lease)).transpose()?.unwrap_or_default(),
             k: request.k,
             min_score: request.min_score,
             bank,
@@ -157,6 +163,21 @@ impl Recall {
         let reader = if is_for_person { Reader::Person } else { Reader::Agent };
         let lookup = Lookup { query, options, is_step, lease, reader };
         Ok((self.plan(&lookup, request.scope, request.deadline_ms), lookup))
+    }
+
+    /// The lessons that the holder of a lease has had. Fails if the lease is no longer current.
+    fn given_under(&self, lease: &Lease) -> ApiResult<Vec<LessonId>> {
+        self.live_runs.with_recorded(&self.deliveries.leased_run(lease)?, |run| Ok(run.given()))
+    }
+
+    /// Notes lessons that the holder of a lease gets outside the advice for a step.
+    pub(super) fn give(&self, lease: &Lease, ids: &[LessonId]) -> ApiResult<()> {
+        self.deliveries.record_ids(lease, ids)?;
+        let info = self.deliveries.leased_run(lease)?;
+        self.live_runs.with_recorded(&info, |run| {
+            run.give("recall", &info.bank, ids.iter().copied().map(GivenLesson::from));
+            Ok(())
+        })
     }
 
     fn plan(&self, Lookup { query, options, .. }: &Lookup, scope: api::Scope, within_ms: Option<u64>) -> Plan {
@@ -200,11 +221,16 @@ impl Recall {
             let denied = self.enter_trials(run, recalled.hits.iter().map(|hit| hit.lesson.id()));
             recalled.hits.retain(|hit| !denied.contains(&hit.lesson.id()));
         }
-        if let Some(lease) = &lease {
-            self.deliveries.record(lease, &recalled)?;
-        }
         let ids: Vec<LessonId> = recalled.hits.iter().map(|hit| hit.lesson.id()).collect();
         catalogue.cache_used(&gathered.hits, &ids);
+        if let Some(lease) = &lease {
+            let mut given = Vec::new();
+            for hit in &recalled.hits {
+                given.push(hit.lesson.id());
+                given.extend(hit.also.iter().copied().take(MAX_FOLDED));
+            }
+            self.give(lease, &given)?;
+        }
         let standings: Vec<Standing> = recalled.hits.iter().map(|hit| hit.standing.clone()).collect();
         let lessons: Vec<Lesson> = recalled.hits.iter().map(|hit| hit.lesson.clone()).collect();
         let mut response = self.to_response(recalled, &gathered, options.explain);

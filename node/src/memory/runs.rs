@@ -255,7 +255,7 @@ impl Runs {
             let done = store.record_step_with(&lease, n, &step, &request.settles, self.ingest.now_ms())?;
             if let Some(info) = info.filter(|_| !done.known) {
                 self.ingest.usage().stepped(info.bank, Source::Run, &info.task_key, &step.action, &step.observation);
-                self.count_request(&info, &step);
+                self.count_request(&info, &step)?;
                 self.take_inner_calls(&info, n, &given.observation)?;
             }
             (done.known, n.saturating_add(1), done.state)
@@ -344,7 +344,7 @@ impl Runs {
         for id in info.given.iter().rev().filter(is_due).take(MAX_REDELIVERED) {
             given.extend(catalogue.lesson(id)?);
         }
-        self.deliveries.add(lease, &given.iter().map(Lesson::id).collect::<Vec<_>>());
+        self.recall.give(lease, &given.iter().map(Lesson::id).collect::<Vec<_>>())?;
         given.reverse();
         Ok(given.iter().map(to_view).collect())
     }

@@ -240,7 +240,9 @@ impl Services {
         let library = ingest.library();
         let review = Arc::new(wire!(Review: banks, approvals, library, conflicts, lineage));
         let embedders = Arc::new(wire!(Embedders: catalogue, embedding));
-        let recall = Arc::new(wire!(Recall: banks, approvals, library, embedders, deliveries, teacher, metrics, pool));
+        let recall = Arc::new(
+            wire!(Recall: banks, approvals, library, embedders, deliveries, live_runs, teacher, metrics, pool),
+        );
         let remote = Arc::new(wire!(RemoteRuns: banks, pool));
         let finder = Arc::new(wire!(RunFinder: ingest, banks, remote, pool));
         let jobs = Arc::new(wire!(Jobs: ingest, induction, episodes, teacher, lesson_writer, banks, remote, pool));

@@ -1,4 +1,4 @@
-//! Tells the statistics how conversations have ended, and how much text their model requests have carried.
+//! Tells the statistics how conversations have ended, and which errors they have met.
 
 use std::{
     collections::{BTreeMap, HashSet},
@@ -10,13 +10,11 @@ use folklore_protocol::Outcome;
 use super::Routing;
 use crate::{
     api::ApiResult,
-    conversations::event::{Event, Kind, Reply},
     learning::{
         episodes::trial::ToolCall,
         ingest::Ingest,
         run_log::{RunLog, origin::Origin, session::Session},
     },
-    privacy::run_policy::RunKind,
     stats::{
         agents::AgentKey,
         counts_file::short_hash,
@@ -64,26 +62,6 @@ impl Counters {
             }
         }
         Ok(())
-    }
-
-    /// Counts the model request that follows a hook's event. A gateway sees its requests, and reports them itself.
-    pub(super) fn count_request(&self, event: &Event, reply: &Reply) {
-        if event.origin.kind() == RunKind::Gateway || event.kind == Kind::TurnEnd {
-            return;
-        }
-        let usage = self.ingest.usage();
-        let context = format!("{} {}", event.origin.run_id(), event.subagent.as_deref().unwrap_or_default());
-        let bytes = usage.contexts.with(&context, |size| {
-            if event.kind == Kind::Compacted {
-                size.clear();
-            }
-            size.add(&event.id, reply.context.as_ref().map_or(0, String::len));
-            size.bytes()
-        });
-        // An event with `missing` repeats one that was counted.
-        if bytes > 0 && !event.replaces_reply() {
-            usage.sent_to_model(self.routing.bank_of(&event.origin), bytes);
-        }
     }
 
     /// Adds the errors of a tool call to the statistics.

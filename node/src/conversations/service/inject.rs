@@ -454,19 +454,7 @@ impl<'a> Draft<'a> {
     }
 
     fn new_offer(&self, candidate: &Candidate, trial: Option<Trial>) -> Offer {
-        Offer {
-            lesson: candidate.lesson.id(),
-            bank: candidate.bank,
-            event: self.event.id.clone(),
-            trial,
-            step: self.session.steps,
-            compacted: false,
-            withheld: false,
-            phrase: None,
-            searched_chars: None,
-            retracted_by: None,
-            awaits_error: false,
-        }
+        Offer::new(candidate.lesson.id(), candidate.bank, &self.event.id, self.session.steps, trial)
     }
 
     fn offer(&mut self, candidate: &Candidate, offer: Offer) {

@@ -10,7 +10,7 @@ use folklore_store::storage::runs::log::RunInfo;
 use super::{LiveRun, LiveRuns};
 use crate::{
     api::ApiResult,
-    learning::run_log::{is_open_recorded_run, open_recorded_run_id},
+    learning::run_log::{is_open_recorded_run, open_recorded_run_id, session::LogEntry},
     recall::results::TrialRun,
     stats::run_ledger::RunKey,
 };
@@ -65,6 +65,7 @@ impl LiveRuns {
         let has_file = self.with(id, |run| {
             if run.file.exists() {
                 run.keep_setup_in_memory();
+                run.fileless = Some(Box::new(run.session().with_only_examples()));
             }
             Ok(run.file.exists())
         })?;
@@ -81,6 +82,9 @@ impl LiveRun<'_> {
         if !self.file.exists() {
             let session = self.fileless.take().unwrap_or_default();
             self.file.create((*session).into())?;
+        }
+        if self.session().lease < info.lease {
+            self.append(vec![LogEntry::Leased { number: info.lease }])?;
         }
         self.save_setup()
     }

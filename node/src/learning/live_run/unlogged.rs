@@ -10,6 +10,7 @@ use std::{
     },
 };
 
+use folklore_store::example::Situation;
 use hashlink::LruCache;
 use parking_lot::Mutex;
 
@@ -50,6 +51,7 @@ pub(super) struct UnloggedRun {
     pub setup: Option<LoggedSetup>,
     /// The state of a run that has no file.
     pub session: Option<Box<Session>>,
+    pub situation: Situation,
 }
 
 pub(super) struct UnloggedRuns {

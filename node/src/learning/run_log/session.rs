@@ -49,6 +49,9 @@ pub(crate) struct Session {
     pub touched_ms: u64,
     /// The number of entries that it is the fold of, without snapshots and annotations.
     pub entries: u64,
+    /// The number of a recorded run's latest lease. Zero for a conversation.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub lease: u64,
     /// The first prompt.
     pub task: String,
     /// The number of steps ever recorded.
@@ -121,6 +124,10 @@ pub(crate) struct Context {
     /// Its examples since the last compaction.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub examples: Vec<GivenExamples>,
+    /// The size of Folklore's text in it, unless a gateway has added that.
+    pub added_bytes: usize,
+    /// The latest event whose reply has added text, and the size of that text.
+    latest_addition: (String, usize),
     /// The invitation to teach and its reminders, since the last compaction.
     pub invitations: Vec<Invitation>,
     request: Option<PendingRequest>,
@@ -190,6 +197,23 @@ pub(crate) struct Offer {
 }
 
 impl Offer {
+    /// A lesson in the reply to `event`, which came after `step` steps.
+    pub fn new(lesson: LessonId, bank: BankId, event: &str, step: u32, trial: Option<Trial>) -> Self {
+        Self {
+            lesson,
+            bank,
+            event: event.to_owned(),
+            trial,
+            step,
+            compacted: false,
+            withheld: false,
+            phrase: None,
+            searched_chars: None,
+            retracted_by: None,
+            awaits_error: false,
+        }
+    }
+
     /// Whether the agent was shown the lesson, which is not so for a held or a disputed one.
     pub fn was_injected(&self) -> bool {
         self.trial.is_some() && !self.withheld
@@ -211,6 +235,10 @@ pub(crate) enum LogEntry {
     Snapshot(Box<Session>),
     /// Replaces the run's setup.
     Setup(Box<LoggedSetup>),
+    /// An agent has begun or resumed a recorded run.
+    Leased {
+        number: u64,
+    },
     Task {
         event: String,
         at_ms: u64,
@@ -265,8 +293,10 @@ pub(crate) enum LogEntry {
         id: u64,
         turn: ModelTurn,
     },
-    /// A hook's reply has added text to the agent's context.
+    /// The reply to `event` has added text to the agent's context. Earlier releases named no event.
     Added {
+        #[serde(default)]
+        event: String,
         bytes: usize,
     },
     /// The step before failed. See [`CostMeter::add_error`].
@@ -381,6 +411,15 @@ impl Context {
         self.offers.values().filter_map(|offer| Some((offer.lesson, offer.verdict()?))).collect()
     }
 
+    /// Returns whether the text is new. Otherwise it replaces the earlier reply to the same event.
+    fn add_text(&mut self, event: String, bytes: usize) -> bool {
+        let is_new = event.is_empty() || event != self.latest_addition.0;
+        let replaced_bytes = if is_new { 0 } else { self.latest_addition.1 };
+        self.added_bytes = self.added_bytes.saturating_sub(replaced_bytes).saturating_add(bytes);
+        self.latest_addition = (event, bytes);
+        is_new
+    }
+
     /// Forgets what the reply to `event` carried.
     fn take_back(&mut self, event: &str) {
         self.offers.retain(|_, offer| offer.event != event);
@@ -401,6 +440,8 @@ impl Context {
         self.briefed_by = None;
         self.invitations.clear();
         self.examples.clear();
+        self.added_bytes = 0;
+        self.latest_addition = Default::default();
         for offer in self.offers.values_mut() {
             offer.compacted = true;
         }
@@ -432,6 +473,13 @@ impl Session {
         match entry {
             LogEntry::Snapshot(session) => *self = *session,
             LogEntry::Setup(setup) => self.setup = *setup,
+            LogEntry::Leased { number } => {
+                // The first agent has what its run was given before it began.
+                if self.lease > 0 {
+                    self.main.compact();
+                }
+                self.lease = number;
+            }
             LogEntry::Case(_) | LogEntry::Corrections(_) => {}
             LogEntry::Subagent { id, entry } => self.apply_to(Some(&id), *entry),
             LogEntry::Task { event, at_ms, text } => {
@@ -515,7 +563,11 @@ impl Session {
             LogEntry::Turn { id, turn } => self.meter.add_turn(id, ModelTurn { after_step: self.steps, ..turn }),
             LogEntry::Unanswered => self.meter.add_unanswered_call(),
             LogEntry::TracedTurn { id, turn } => self.meter.add_turn(id, turn),
-            LogEntry::Added { bytes } => self.meter.add_text(subagent, bytes),
+            LogEntry::Added { event, bytes } => {
+                if self.context_mut(subagent).add_text(event, bytes) {
+                    self.meter.add_text(subagent, bytes);
+                }
+            }
             LogEntry::Failed { causes } => self.meter.add_error(causes),
             LogEntry::RepeatedError => {
                 if let Some(counts) = &mut self.counts {
@@ -564,6 +616,8 @@ impl Session {
             compacted: false,
             offers: BTreeMap::new(),
             examples: Vec::new(),
+            added_bytes: 0,
+            latest_addition: (String::new(), 0),
             invitations: Vec::new(),
             request: None,
             last_step: 0,
@@ -632,6 +686,12 @@ impl Session {
         }
     }
 
+    /// What is still shown of a recorded run after its end.
+    pub fn with_only_examples(&self) -> Self {
+        let main = Context { examples: self.main.examples.clone(), ..Context::default() };
+        Self { main, lease: self.lease, ..Self::default() }
+    }
+
     /// The recent steps of each agent as a run of its own.
     pub fn runs_by_agent(&self) -> Vec<Run> {
         let subagents: BTreeSet<_> = self.window.iter().map(|it| it.subagent.as_deref()).chain([None]).collect();
@@ -674,6 +734,10 @@ impl Session {
             ..Run::default()
         }
     }
+}
+
+fn is_zero(number: &u64) -> bool {
+    *number == 0
 }
 
 fn push_bounded<T>(queue: &mut VecDeque<T>, item: T, limit: usize) {

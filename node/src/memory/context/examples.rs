@@ -7,10 +7,14 @@ use super::Contexts;
 use crate::{
     advisor::Advisor,
     api::{ApiResult, ContextRequest, ContextResponse, UpcomingRun},
+    learning::live_run::LiveRun,
     memory::runs::to_run,
     privacy::sanitize::OperatorText,
-    recall::{deliveries::Progress, examples::ExampleRequest},
+    recall::examples::ExampleRequest,
 };
+
+/// The event of all requests for a run that has not begun.
+const UPCOMING: &str = "upcoming";
 
 impl Contexts {
     /// Adds the examples to a response that has its lessons. A run has `named_work` once it has named its prompt.
@@ -20,18 +24,18 @@ impl Contexts {
         request: &ContextRequest,
         run: Option<&RunInfo>,
         named_work: Option<Vec<String>>,
-        progress: &mut Progress,
+        mut live: Option<&mut LiveRun<'_>>,
         response: &mut ContextResponse,
     ) -> ApiResult<()> {
         if request.candidates.is_some() || request.error || !advisor.gives_examples() {
             return Ok(());
         }
-        if let (None, Some(upcoming)) = (run, &request.upcoming_run)
+        if let (None, Some(upcoming), Some(live)) = (run, &request.upcoming_run, &mut live)
             && advisor.audience.bank.is_some_and(|bank| !self.ingest.library().has_examples(&bank))
         {
             // An agent that names its system prompt again has lost the precedents that it had.
             if upcoming.system_prompt.is_some() {
-                progress.examples.clear();
+                live.take_back_examples(UPCOMING);
             }
             // Without the prompt, the counts would be those of all agents, and would lack the labels that it lists.
             let Some(work) = named_work else {
@@ -43,23 +47,29 @@ impl Contexts {
         if let Some(message) = request.action.as_deref().and_then(message_words) {
             self.ingest.library().note_message(&advisor.audience, message);
         }
-        let Some(situation) = self.situation(request, run, progress)? else { return Ok(()) };
-        let mut event = String::new();
-        if let Some(run) = run {
-            let lease = format!("{} ", run.lease);
-            event = format!("{lease}{} {}", run.steps, situation.key().tag());
-            // A repeated request gets its examples again, and an agent that has resumed the run has seen none.
-            progress.examples.retain(|given| given.event != event && given.event.starts_with(&lease));
+        let mut latest = live.as_ref().map(|live| live.situation()).unwrap_or_default();
+        let situation = self.situation(request, run, &mut latest)?;
+        if let Some(live) = &mut live {
+            live.set_situation(latest);
+        }
+        let Some(situation) = situation else { return Ok(()) };
+        let mut event = UPCOMING.to_owned();
+        if let (Some(run), Some(live)) = (run, &mut live) {
+            event = format!("{} {} {}", run.lease, run.steps, situation.key().tag());
+            // A repeated request gets its examples again.
+            live.take_back_examples(&event);
         }
         let used = response.text.chars().count() + 1;
         let budget = request.budget.map_or(usize::MAX, |budget| budget.saturating_sub(used));
-        let earlier = &progress.examples;
+        let earlier = live.as_ref().map_or(&[][..], |live| &live.session().context(None).examples);
         let advice = advisor.examples(ExampleRequest { event, situation, earlier, budget, may_repeat_task: false });
         response.note = response.note.take().or(advice.note);
         if let Some((text, given)) = advice.block {
             response.text = if response.text.is_empty() { text } else { format!("{}\n{text}", response.text) };
             response.examples = given.ids.iter().map(ToString::to_string).collect();
-            progress.examples.push(given);
+            if let Some(live) = live {
+                live.give_examples(given);
+            }
         }
         Ok(())
     }
@@ -75,19 +85,19 @@ impl Contexts {
         &self,
         request: &ContextRequest,
         run: Option<&RunInfo>,
-        progress: &mut Progress,
+        latest: &mut Situation,
     ) -> ApiResult<Option<Situation>> {
         let Some(action) = &request.action else {
-            progress.situation = Situation::new(&request.query);
-            return Ok(Some(progress.situation.clone()));
+            *latest = Situation::new(&request.query);
+            return Ok(Some(latest.clone()));
         };
         let step = Step { action: action.clone(), observation: request.query.clone(), ..Step::default() };
-        let has_acted = progress.situation.advance(&step);
+        let has_acted = latest.advance(&step);
         let acts_next = if step.is_message() { !step.observation.trim().is_empty() } else { has_acted };
         if !acts_next {
             return Ok(None);
         }
-        let Some(run) = run else { return Ok(Some(progress.situation.clone())) };
+        let Some(run) = run else { return Ok(Some(latest.clone())) };
         // The log also has the steps for which the agent did not ask.
         let recorded = to_run(self.banks.store.checkpoint(&run.name)?);
         Ok(Some(Situation::at_end(&recorded.task, &recorded.steps)))

@@ -107,7 +107,7 @@ impl History {
         let mut detail = page(summary, &self.runs.whole_run(store.checkpoint_of(&info.id)?), offset);
         let lessons = self.lessons_of(&detail.run, None)?;
         add_lessons(&mut detail, lessons);
-        detail.given_examples = self.shown_examples(&self.runs.given_examples(&info))?;
+        detail.given_examples = self.shown_examples(&self.runs.given_examples(&info)?)?;
         add_cost(&mut detail, self.runs.measured(&info)?);
         detail.gradable = info.copy_of.is_none() && !info.is_state();
         Ok(detail)

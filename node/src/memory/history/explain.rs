@@ -169,7 +169,7 @@ impl History {
         let cost = self.runs.measured(&info)?.map(|it| it.cost).or_else(|| row.as_ref()?.cost.clone());
         let examples = match row {
             Some(row) => row.given_examples.to_vec(),
-            None => self.runs.given_examples(&info),
+            None => self.runs.given_examples(&info)?,
         };
         let given_examples = examples.iter().map(|id| conversations.explainer.lesson_name(id)).collect();
         let mut summary = to_summary(info.clone());

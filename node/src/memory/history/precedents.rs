@@ -37,13 +37,13 @@ impl History {
         Ok(shown)
     }
 
-    /// The lines of a run of `begin` and `end` are only in memory. After that, the index of ended runs has its counts.
+    /// The lines of a run of `begin` and `end` last until shortly after its end. Then the index of ended runs has its counts.
     pub(super) fn precedents_of_recorded(
         &self,
         info: &RunInfo,
         may_read_cases: bool,
     ) -> ApiResult<Vec<GivenPrecedent>> {
-        let remembered = self.runs.given_precedents(info);
+        let remembered = self.runs.given_precedents(info)?;
         if !remembered.is_empty() {
             return self.given_precedents(&remembered, may_read_cases);
         }

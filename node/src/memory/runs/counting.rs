@@ -23,17 +23,15 @@ const MAX_GIVEN_EXAMPLES: usize = 10;
 
 impl Runs {
     /// The first examples that a run was given, while it is open or has just ended.
-    pub(in crate::memory) fn given_examples(&self, info: &RunInfo) -> Vec<LessonId> {
-        let progress = self.deliveries.progress(&TrialRun::of(info).key);
-        let progress = progress.lock();
-        progress.examples.iter().flat_map(|given| &given.ids).take(MAX_GIVEN_EXAMPLES).copied().collect()
+    pub(in crate::memory) fn given_examples(&self, info: &RunInfo) -> ApiResult<Vec<LessonId>> {
+        let mut examples = self.live_runs.with_recorded(info, |run| Ok(run.session().given_examples()))?;
+        examples.truncate(MAX_GIVEN_EXAMPLES);
+        Ok(examples)
     }
 
     /// Likewise, its precedents.
-    pub(in crate::memory) fn given_precedents(&self, info: &RunInfo) -> Vec<Precedent> {
-        let progress = self.deliveries.progress(&TrialRun::of(info).key);
-        let progress = progress.lock();
-        progress.examples.iter().flat_map(|given| given.precedents.clone()).collect()
+    pub(in crate::memory) fn given_precedents(&self, info: &RunInfo) -> ApiResult<Vec<Precedent>> {
+        self.live_runs.with_recorded(info, |run| Ok(run.session().given_precedents()))
     }
 
     /// Ignores a run that is open, a copy or a state log.
@@ -88,10 +86,12 @@ impl Runs {
     }
 
     /// Counts the model request that follows a step, unless the step is the agent's answer.
-    pub(super) fn count_request(&self, info: &RunInfo, step: &Step) {
-        if step.is_call() || !step.observation.is_empty() {
-            let usage = self.ingest.usage();
-            usage.sent_to_model(info.bank, usage.contexts.with(&TrialRun::of(info).key.id, |size| size.bytes()));
-        }
+    pub(super) fn count_request(&self, info: &RunInfo, step: &Step) -> ApiResult<()> {
+        self.live_runs.with_recorded(info, |run| {
+            if step.is_call() || !step.observation.is_empty() {
+                run.count_request(None, info.bank);
+            }
+            Ok(())
+        })
     }
 }

@@ -5,7 +5,6 @@
 
 mod agent_report;
 mod arrivals;
-mod context_sizes;
 mod control;
 mod fix_cache;
 mod given;
@@ -37,7 +36,7 @@ pub(crate) use self::{
     control::{ControlGroup, ConversationCounts, Row},
     writer_calls::{Billed, WriterCall},
 };
-use self::{context_sizes::ContextSizes, fix_cache::FixCache, ledger::Ledger};
+use self::{fix_cache::FixCache, ledger::Ledger};
 use super::{
     agents::NameOf,
     billing::run_price,
@@ -85,7 +84,6 @@ pub(crate) struct Usage {
     pub fixes: FixCache,
     pub ended: EndedRuns,
     pub turns: TurnFiles,
-    pub contexts: ContextSizes,
     added_tokens_since_start: AtomicU64,
     /// The writer's tokens since the start.
     pub writer_spent: TokenCounters,
