@@ -11,7 +11,7 @@ mod tests;
 
 use std::{collections::HashSet, ops::Range};
 
-pub use self::action::{by_label, typed_passwords};
+pub use self::action::{TYPED_FIELDS, by_label, passwords_typed_into, typed_passwords};
 use self::node::Node;
 pub(crate) use self::node::implicit_role;
 

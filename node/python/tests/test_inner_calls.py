@@ -159,6 +159,33 @@ def test_a_password_that_a_plain_call_types_is_in_no_file_of_the_run_log(yard: Y
     assert b"bluewater" not in logged
 
 
+def test_a_step_with_a_password_settles_its_mark_and_can_be_repeated_after_a_restart(site: Site) -> None:
+    code = 'yield [["navigate", {}]]; yield [["fill", {bid: "12", value: "admin"}]]; return "Signed in.";'
+    script = scripted(ScriptRoute.of_daemon(site.daemon), code, [PAGE, "Filled."])
+    handle = site.post("begin", task=TASK, name="open")["run"]
+    step = {"run": handle, "n": 1, "action": f"script {json.dumps(script.arguments)}"}
+    site.post("step", **step, started=True)
+    assert not site.post("step", **step, observation=script.result)["known"]
+    site.restart()
+    assert site.post("step", **step, observation=script.result)["known"]
+    site.post("step", run=handle, n=2, action="navigate {}", observation="The admin page is open.")
+    [run] = shown_runs(site)
+    assert (run["run"]["uncertain"], len(inner_calls_of(run))) == (0, 2)
+    assert [step["n"] for step in run["steps"] if "admin" in json.dumps(step)] == [4]
+
+
+def test_erasure_names_an_open_run_whose_inner_calls_have_the_words(site: Site) -> None:
+    script = scripted(ScriptRoute.of_daemon(site.daemon))
+    handle = site.post("begin", task=TASK, name="open")["run"]
+    site.post("step", run=handle, n=1, action="script {}", observation=script.result)
+    site.restart()
+    erasure = ["runs", "drop", "--words", "Two orders are open"]
+    assert "run open has the words and is under way" in site.daemon.text(*erasure, may_fail=True)
+    site.post("end", run=handle, outcome="unknown")
+    site.daemon.text(*erasure)
+    assert not site.daemon.has_on_disk(b"Two orders are open")
+
+
 def test_inner_calls_join_a_step_that_has_waited_in_a_gateways_queue(site: Site) -> None:
     """The gateway reaches the daemon through a server that fails for a while."""
     is_down = True
@@ -204,7 +231,7 @@ def test_a_run_gets_no_calls_of_another_banks_script(site: Site, tmp_path: Path,
 
 
 @pytest.mark.parametrize("route", ["gateway", "Python"])
-def test_after_a_restart_a_run_has_the_scripts_step_alone(site: Site, tmp_path: Path, route: str) -> None:
+def test_a_restart_before_a_scripts_step_leaves_that_step_alone(site: Site, tmp_path: Path, route: str) -> None:
     script = scripted(ScriptRoute.of_daemon(site.daemon))
     site.restart()
     [step] = calls_of(play(site, route, tmp_path, "late", script))

@@ -2,7 +2,10 @@
 
 use std::{collections::BTreeMap, time::Instant};
 
-use folklore_formats::task;
+use folklore_formats::{
+    page::{Page, typed_passwords},
+    task,
+};
 use folklore_protocol::Outcome;
 use folklore_store::{
     example::without_thinking,
@@ -13,8 +16,14 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    learning::run_log::{origin::Origin, session::MAX_PACKAGES},
-    privacy::sanitize::{OperatorText, altered, redact_name, redact_prompt, redact_step, strip_injected},
+    learning::run_log::{
+        origin::Origin,
+        session::{MAX_PACKAGES, Session},
+    },
+    privacy::sanitize::{
+        OperatorText, TypedPassword, altered, mark_passwords, redact_name, redact_prompt, redact_step, strip_injected,
+        typed_by_script,
+    },
     scope::{Host, HostDigest},
     workspace::touched,
 };
@@ -107,6 +116,13 @@ pub(crate) struct Event {
     /// Digests of the domains above the hidden hosts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) hidden_domains: Vec<HostDigest>,
+    /// The ids of the password fields on the page that the result shows, if its text no longer has them. What the agent
+    /// or its script then types there is masked.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) password_fields: Vec<String>,
+    /// The passwords that redaction has taken out of the call.
+    #[serde(skip)]
+    pub(crate) passwords: Vec<TypedPassword>,
     /// The work tags of its agent, which the daemon derives from `operator`.
     #[serde(skip)]
     pub work: Vec<String>,
@@ -250,6 +266,8 @@ impl Event {
             attachments: None,
             hidden_hosts: Vec::new(),
             hidden_domains: Vec::new(),
+            password_fields: Vec::new(),
+            passwords: Vec::new(),
             work: Vec::new(),
             has_new_agent: false,
             is_inner: false,
@@ -379,6 +397,39 @@ impl Event {
         self.hidden_domains.truncate(MAX_NAMES);
     }
 
+    /// Notes what redaction is about to take out: a password, and the middle of a long page.
+    fn note_passwords(&mut self) {
+        if let Kind::Tool { action, observation } = &self.kind {
+            self.passwords.extend(typed_passwords(action).iter().flat_map(|it| TypedPassword::spellings_of(it)));
+            if observation.len() > MAX_STEP_TEXT_BYTES
+                && let Some((page, _)) = Page::find(observation)
+            {
+                self.password_fields = page.password_fields();
+            }
+        }
+        self.password_fields.truncate(MAX_NAMES);
+        self.password_fields.retain(|id| id.len() <= MAX_LINE_BYTES);
+    }
+
+    /// Masks what a script's code may type, in an event that waits on disk before its run can tell a password.
+    pub(crate) fn mask_typed_by_script(&mut self) {
+        if let Kind::Tool { action, observation } = &mut self.kind {
+            mark_passwords(&typed_by_script(action), action, observation);
+        }
+    }
+
+    /// The call as step `n` of `session` has it. `None` unless that has lost a typed password.
+    pub(super) fn without_passwords(&self, session: &Session, n: u32) -> Option<Self> {
+        if session.passwords.is_empty() {
+            return None;
+        }
+        let Kind::Tool { mut action, mut observation } = self.kind.clone() else { return None };
+        session.passwords.mask(n, &mut action);
+        session.passwords.mask(n, &mut observation);
+        let kind = Kind::Tool { action, observation };
+        (kind != self.kind).then(|| Self { kind, ..self.clone() })
+    }
+
     /// Normalises, redacts and shortens the texts, as they are written to disk.
     pub(crate) fn redact(&mut self) {
         self.operator.iter_mut().chain(self.handoff.as_deref_mut()).for_each(OperatorText::redact);
@@ -415,6 +466,7 @@ impl Event {
             strip_injected(text);
             *text = clean(&without_escapes(text));
         }
+        self.note_passwords();
         let hosts = self.hosts();
         let (names, kind) = self.names_and_kind();
         names.for_each(redact_name);

@@ -12,7 +12,6 @@ mod finished_runs;
 mod follow_up;
 pub(super) mod grading;
 mod inject;
-mod inner_calls;
 mod invitation;
 mod learner;
 pub(super) mod listing;
@@ -322,7 +321,10 @@ impl Conversations {
                 LogEntry::Missing { event: event.id.clone(), needs: event.missing.clone(), uses: event.uses.clone() };
             append(file, event, vec![entry])?;
         }
-        let (mut reply, entries) = self.injector.inject(file.session(), event, call);
+        // A lesson's trial keeps the call that has failed.
+        let masked = event.without_passwords(file.session(), file.session().steps);
+        let masked_call = masked.as_ref().and_then(tool_call);
+        let (mut reply, entries) = self.injector.inject(file.session(), event, masked_call.as_ref().or(call));
         self.receipts.keep_context(event, &mut reply, &entries);
         append(file, event, entries)?;
         self.count_reply(file, event, &reply);

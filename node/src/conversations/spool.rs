@@ -51,6 +51,7 @@ impl Spool {
     /// Redacts and stores an event that happened at `time`. Returns its file, which the caller syncs.
     pub fn push(&self, mut spooled: Spooled, time: SystemTime) -> Result<PathBuf, FileError> {
         spooled.event.drop_reply_inputs();
+        spooled.event.mask_typed_by_script();
         spooled.event.redact();
         spooled.event.urgent = false;
         let waiting = files::list(&self.0)?.len();

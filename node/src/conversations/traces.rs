@@ -304,6 +304,7 @@ fn redact_call(action: &mut String, observation: &mut String) {
 /// Redacts and shortens texts as the run log does.
 fn redacted(kind: Kind) -> Kind {
     let mut event = Event::relayed(String::new(), Origin::default(), kind);
+    event.mask_typed_by_script();
     event.redact();
     event.kind
 }

@@ -7,12 +7,16 @@
 //! | --- | --- |
 //! | [`setup`] | the system prompt, the tools, and the hosts that redaction hides |
 //! | [`given`] | its lessons and examples |
+//! | [`steps`] | its typed passwords, and its scripts' calls |
+//! | [`meter`] | its cost |
 //! | [`recorded`] | the file of a run whose steps are in the bank |
 //! | [`unlogged`] | what must not or cannot be in a file |
 
 mod given;
+mod meter;
 mod recorded;
 mod setup;
+mod steps;
 mod unlogged;
 
 use std::sync::Arc;
@@ -20,7 +24,9 @@ use std::sync::Arc;
 use self::unlogged::UnloggedRuns;
 pub(crate) use self::{
     given::GivenLesson,
+    meter::{ReportedCall, measured, row_of},
     setup::{RunSetup, RunTools},
+    steps::StepFacts,
 };
 use super::{
     ingest::Ingest,

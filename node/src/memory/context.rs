@@ -37,7 +37,7 @@ use crate::{
     },
     recall::{self, Audience, Seen, compact, deliveries::Deliveries, results::TrialRun, rules::PLAYBOOK_TAG},
     sharing::mailbox::Mailboxes,
-    stats::{metrics::Metrics, turn_files::Report},
+    stats::metrics::Metrics,
     workspace::{project, touched},
 };
 
@@ -172,12 +172,6 @@ impl Contexts {
             && let Some(bank) = bank
         {
             usage.sent_to_model(bank, response.text.len());
-        }
-        if !response.text.is_empty()
-            && let Some(info) = &info
-        {
-            let text = Report::Text { id: call_id(&response.text), after_step: info.steps, bytes: response.text.len() };
-            usage.turns.add_report(&TrialRun::of(info).key, &text);
         }
         if !response.text.is_empty()
             && let Some(live) = live

@@ -9,10 +9,10 @@ mod convert;
 mod counting;
 mod ending;
 mod failover;
-mod inner_calls;
 mod lookup;
 mod metering;
 mod states;
+mod steps;
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -30,8 +30,8 @@ use self::{
     choice::{choose, unshared_run},
     convert::{step_view, to_branch, to_step, without_state},
     failover::Wanted,
-    inner_calls::redacted_step,
     lookup::{copies_named, name_to_store, only_one, redacted_classes},
+    steps::redacted_step,
 };
 pub(super) use self::{
     convert::{to_detail, to_run, to_summary},
@@ -53,7 +53,7 @@ use crate::{
     learning::{ingest::Ingest, live_run::LiveRuns, writer::LessonWriter},
     privacy::sanitize::{OperatorText, Redactions, altered, brief, placeholder, redacted},
     recall::{agent_setups::Setup, deliveries::Deliveries, results::TrialRun},
-    stats::{errors::Source, run_ledger::RunKey},
+    stats::run_ledger::RunKey,
     workspace::project,
 };
 
@@ -220,17 +220,13 @@ impl Runs {
         if let Some(info) = &info {
             self.failover.check_current(info)?;
         }
-        let shared = info.as_ref().is_some_and(|info| info.shared);
-        let mut redactions = Redactions::default();
-        let given = Step { think: request.think, action: request.action, observation: request.observation };
-        let mut step = redacted_step(&given, shared, &mut redactions);
-        if step == Step::default() {
+        let [think, action, observation] =
+            [&request.think, &request.action, &request.observation].map(|text| run::clean(text));
+        let mut given = Step { think, action, observation };
+        if given == Step::default() {
             return Err(ApiError::bad_request("the step is empty: give 'think', 'action' or 'observation'"));
         }
-        if altered::would_change(&given.action) && info.iter().any(|it| self.ingest.library().has_examples(&it.bank)) {
-            altered::mark(&mut step.think);
-        }
-        if request.started && step.action.is_empty() {
+        if request.started && given.action.is_empty() {
             return Err(ApiError::bad_request(
                 "a started mark needs an 'action': a later step with the same action records its result",
             ));
@@ -240,23 +236,29 @@ impl Runs {
                 "a started mark settles nothing: put 'settles' in the step that determined the earlier results",
             ));
         }
-        if step.is_call() {
-            self.note_call(&lease.name, info.as_ref(), &given, &step)?;
-        } else {
-            self.note_credentials(&lease.name, &given.observation, &step.observation)?;
-        }
         let n = request.n;
+        let leased = info.as_ref().filter(|info| info.ended.is_none() && info.lease == lease.number);
+        if let Some(info) = leased {
+            self.admit(info, n, request.started, &mut given)?;
+        }
+        let mut redactions = Redactions::default();
+        let mut step = redacted_step(&given, info.as_ref().is_some_and(|info| info.shared), &mut redactions);
+        if altered::would_change(&request.action) && info.iter().any(|it| self.ingest.library().has_examples(&it.bank))
+        {
+            altered::mark(&mut step.think);
+        }
+        self.note_values(&lease.name, &given, &step)?;
         let store = &self.banks.store;
         let (known, next, state) = if request.started {
             store.mark_started(&lease, n, &step, self.ingest.now_ms())?;
             let info = store.run_info(&lease.name)?;
             (false, info.steps.saturating_add(1), info.state)
         } else {
-            let done = store.record_step_with(&lease, n, &step, &request.settles, self.ingest.now_ms())?;
-            if let Some(info) = info.filter(|_| !done.known) {
-                self.ingest.usage().stepped(info.bank, Source::Run, &info.task_key, &step.action, &step.observation);
-                self.count_request(&info, &step)?;
-                self.take_inner_calls(&info, n, &given.observation)?;
+            let settles = leased.map(|info| self.settled_by(info, &request, &step)).transpose()?.unwrap_or_default();
+            let now_ms = self.ingest.now_ms();
+            let done = store.record_step_with(&lease, n, &step, &settles, now_ms)?;
+            if let Some(info) = leased.filter(|_| !done.known) {
+                self.stepped(info, n, now_ms, &given, &step)?;
             }
             (done.known, n.saturating_add(1), done.state)
         };

@@ -4,6 +4,7 @@
 //! version number, and also applies to a restored backup.
 
 mod json_settings;
+mod open_runs;
 mod retired_settings;
 mod rule_records;
 
@@ -40,6 +41,9 @@ pub(crate) fn at_start(home: &Home, _lock: &HomeLock) -> ApiResult<()> {
 pub(crate) fn with_open_banks(memory: &Memory) {
     if let Err(error) = memory.services().threads.note_upgrade() {
         tracing::warn!(%error, "cannot note which threads an earlier release has written; the next start retries");
+    }
+    if let Err(error) = open_runs::convert(memory.ingest(), &memory.services().live_runs) {
+        tracing::warn!(%error, "cannot convert the usage of open runs; their costs will leave out the earlier turns");
     }
     if let Err(error) = rule_records::convert(memory.ingest()) {
         tracing::warn!(%error, "cannot convert this site's rules into revisions; they stay in use, and the next start retries");

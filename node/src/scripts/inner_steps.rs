@@ -4,10 +4,7 @@ use std::time::Duration;
 
 use folklore_formats::steps;
 use folklore_protocol::{BankId, LessonId};
-use folklore_store::{
-    run::Step,
-    storage::{bank::Store, runs::log::RunId},
-};
+use folklore_store::{run::Step, storage::bank::Store};
 use parking_lot::Mutex;
 use serde_json::Value;
 
@@ -18,9 +15,6 @@ use crate::{banks::shards::is_within, scope::Host, stats::routine_calls::CallOut
 pub(crate) const INNER_MARK: &str = "[called by the script]";
 /// How long the calls of an ended script wait for the step that has its result.
 const MAX_UNCLAIMED_AGE: Duration = Duration::from_hours(1);
-/// How long they then wait for the end of a recorded run.
-const MAX_HELD_AGE: Duration = Duration::from_hours(24);
-/// For each of the two.
 const MAX_KEPT_BYTES: usize = 64 << 20;
 
 /// Whether a script has made this call, which therefore took no turn of the model.
@@ -45,22 +39,13 @@ struct EndedScript {
     routine_calls: Vec<RoutineCall>,
 }
 
-/// The redacted calls of a script in an open recorded run. Its agent numbers that run's steps, so they join it at its end.
-struct Held {
-    run: RunId,
-    /// The number of the script's own step.
-    after_step: u32,
-    steps: Vec<Step>,
-}
-
 pub(crate) struct InnerSteps {
     ended: Mutex<Recent<EndedScript>>,
-    held: Mutex<Recent<Held>>,
 }
 
 impl Default for InnerSteps {
     fn default() -> Self {
-        Self { ended: Mutex::new(Recent::new(MAX_KEPT_BYTES)), held: Mutex::new(Recent::new(MAX_KEPT_BYTES)) }
+        Self { ended: Mutex::new(Recent::new(MAX_KEPT_BYTES)) }
     }
 }
 
@@ -115,31 +100,11 @@ impl InnerSteps {
         }
     }
 
-    /// Keeps redacted steps for a recorded run.
-    pub fn hold(&self, run: RunId, after_step: u32, steps: Vec<Step>) {
-        let bytes = text_bytes(&steps);
-        self.held.lock().add(Held { run, after_step, steps }, bytes);
-    }
-
-    /// The steps that are kept for a recorded run, each with the number of its script's step.
-    pub fn held_for(&self, run: &RunId) -> Vec<(u32, Step)> {
-        let held = self.held.lock();
-        let own = held.values().filter(|it| it.run == *run);
-        own.flat_map(|it| it.steps.iter().map(|step| (it.after_step, step.clone()))).collect()
-    }
-
-    pub fn release(&self, run: &RunId) {
-        let mut held = self.held.lock();
-        while held.take(|it| it.run == *run).is_some() {}
-    }
-
     /// Drops what has waited too long, and returns whether anything is left.
     pub(super) fn expire(&self) -> bool {
         let mut ended = self.ended.lock();
-        let mut held = self.held.lock();
         ended.drop_older_than(MAX_UNCLAIMED_AGE);
-        held.drop_older_than(MAX_HELD_AGE);
-        !ended.is_empty() || !held.is_empty()
+        !ended.is_empty()
     }
 }
 

@@ -78,7 +78,7 @@ impl Measured {
 }
 
 /// A script is none, because its own calls count.
-fn is_tool_call(action: &str, observation: &str) -> bool {
+pub(crate) fn is_tool_call(action: &str, observation: &str) -> bool {
     StepKind::of(action) == StepKind::Call && script_id_in(observation).is_none()
 }
 
@@ -148,6 +148,11 @@ impl CostMeter {
         }
     }
 
+    /// Whether a recent call has this id.
+    pub fn has_turn(&self, id: u64) -> bool {
+        self.is_reported && self.turns.recent.iter().any(|(known, _)| *known == id)
+    }
+
     /// Whether a call that may have been reported before adds anything. `is_total` says that it adds up the calls that
     /// were made meanwhile.
     pub fn lacks(&self, id: u64, turn: &ModelTurn, is_total: bool) -> bool {
@@ -194,12 +199,18 @@ impl CostMeter {
 
     /// Counts a step of the model, if it has called a tool.
     pub fn count_call(&mut self, action: &str, observation: &str) {
-        self.tool_calls = self.tool_calls.saturating_add(is_tool_call(action, observation).into());
+        if is_tool_call(action, observation) {
+            self.add_tool_call();
+        }
+    }
+
+    pub fn add_tool_call(&mut self) {
+        self.tool_calls = self.tool_calls.saturating_add(1);
     }
 
     /// Counts a call that a script has made, which becomes step `n`. The turns that follow the script now follow it.
     pub fn add_inner_call(&mut self, n: u32) {
-        self.tool_calls = self.tool_calls.saturating_add(1);
+        self.add_tool_call();
         for (_, turn) in &mut self.turns.recent {
             if turn.after_step >= n.saturating_sub(1) {
                 turn.after_step = turn.after_step.saturating_add(1);

@@ -1,4 +1,4 @@
-//! The model turns of recorded and imported runs, whose stored steps have no room for them. It holds no text.
+//! The model turns of finished recorded and imported runs, whose stored steps have no room for them. It holds no text.
 //!
 //! A run's lines are in one of 256 files, chosen by its key, so nothing is kept in memory. A full file loses the runs
 //! that were written to longest ago. Like the other statistics, the files are not synced.
@@ -16,7 +16,6 @@ use serde::{Deserialize, Serialize};
 
 use super::{cost::Measured, run_ledger::RunKey};
 use crate::{
-    api::{TimeMs, UsageByModel},
     config::private_files::{self as files, FileError, HOOKS_DIR},
     integrity,
 };
@@ -27,32 +26,9 @@ const FILE_BYTES: u64 = 512 * 1024;
 /// The lines that one run keeps then.
 const MAX_RUN_LINES: usize = 32_768;
 
-/// What is known about an open run beyond its steps.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub(crate) enum Report {
-    Call(ReportedCall),
-    /// Lessons that it was given. `id` stands for their text.
-    Text {
-        id: u64,
-        after_step: u32,
-        bytes: usize,
-    },
-}
-
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(crate) struct ReportedCall {
-    pub id: u64,
-    pub after_step: u32,
-    pub received: TimeMs,
-    pub began: Option<TimeMs>,
-    pub duration_ms: Option<u64>,
-    pub tokens: UsageByModel,
-}
-
 #[derive(Serialize, Deserialize)]
 struct Line<T> {
-    /// In hex: the id of an open run's key, or a finished run's storage key.
+    /// In hex: a finished run's storage key. Earlier releases also wrote the id of an open run's key.
     run: String,
     has: T,
 }
@@ -68,12 +44,8 @@ impl TurnFiles {
         self.dir.get_or_init(|| home.join(HOOKS_DIR).join(DIR));
     }
 
-    pub fn add_report(&self, run: &RunKey, report: &Report) {
-        self.append(&run.id, report);
-    }
-
-    /// Oldest first. A repeated request may have added one twice.
-    pub fn reports(&self, run: &RunKey) -> Vec<Report> {
+    /// What an earlier release has noted about a run while it was open, oldest first.
+    pub fn earlier_reports<T: serde::de::DeserializeOwned>(&self, run: &RunKey) -> Vec<T> {
         self.read(&run.id)
     }
 
@@ -162,13 +134,13 @@ mod tests {
         std::fs::write(home.path().join("identity.key"), "").unwrap();
         let turns = TurnFiles::default();
         turns.open(home.path());
-        let report = |id| Report::Text { id, after_step: 0, bytes: 40 };
+        let report = |id: u64| (id, "some text of the size of a line of turns".to_owned());
         turns.append("abcdef", &report(1));
         let path = turns.path("ab").unwrap();
         let line = std::fs::read(&path).unwrap();
         std::fs::write(&path, [&line[..], &line[..line.len() / 2]].concat()).unwrap();
         turns.append("abcdef", &report(2));
-        assert_eq!(turns.read::<Report>("abcdef"), [report(1), report(2)]);
+        assert_eq!(turns.read::<(u64, String)>("abcdef"), [report(1), report(2)]);
         assert_eq!(integrity::notes::list(home.path()), []);
     }
 
@@ -177,7 +149,7 @@ mod tests {
         let home = tempfile::tempdir().unwrap();
         let turns = TurnFiles::default();
         turns.open(home.path());
-        let report = |id| Report::Text { id, after_step: 0, bytes: 40 };
+        let report = |id: u64| (id, "some text of the size of a line of turns".to_owned());
         for n in 0..10_000 {
             turns.append(&format!("ab{n:014x}"), &report(n));
             if n % 100 == 0 {
@@ -185,8 +157,8 @@ mod tests {
             }
         }
         assert!(std::fs::metadata(turns.path("ab").unwrap()).unwrap().len() < FILE_BYTES);
-        assert_eq!(turns.read::<Report>("abcdef").len(), 100);
-        assert_eq!(turns.read::<Report>(&format!("ab{:014x}", 0)), []);
-        assert_eq!(turns.read::<Report>(&format!("ab{:014x}", 9_999)), [report(9_999)]);
+        assert_eq!(turns.read::<(u64, String)>("abcdef").len(), 100);
+        assert_eq!(turns.read::<(u64, String)>(&format!("ab{:014x}", 0)), []);
+        assert_eq!(turns.read::<(u64, String)>(&format!("ab{:014x}", 9_999)), [report(9_999)]);
     }
 }

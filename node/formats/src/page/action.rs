@@ -20,7 +20,8 @@ const COMMENT: &str = "  # ";
 /// How the names of arguments that hold an element's id end, in lower case.
 const ID_FIELDS: [&str; 5] = ["index", "ref", "target", "id", "element"];
 const COORDINATE_FIELDS: [&str; 4] = ["x", "coordinate", "coordinate_x", "path"];
-const TYPED_FIELDS: [&str; 4] = ["text", "value", "content", "keys"];
+/// The names of the arguments that hold what is typed.
+pub const TYPED_FIELDS: [&str; 4] = ["text", "value", "content", "keys"];
 /// Parts of the names of tools that act on an element. Other tools take numbers too, such as a count to report.
 const VERBS: [&str; 13] =
     ["click", "tap", "fill", "type", "input", "select", "hover", "press", "focus", "clear", "check", "drag", "upload"];
@@ -30,6 +31,11 @@ impl Page {
     pub fn named(&self, action: &str) -> String {
         let named = |call: &str| self.named_call(call).unwrap_or_else(|| call.to_owned());
         action.split('\n').map(named).collect::<Vec<_>>().join("\n")
+    }
+
+    /// The ids of the elements that are named as a password's field.
+    pub fn password_fields(&self) -> Vec<String> {
+        self.names.iter().filter(|(_, name)| names_password(name)).map(|(id, _)| id.clone()).collect()
     }
 
     fn named_call(&self, call: &str) -> Option<String> {
@@ -92,6 +98,15 @@ pub fn typed_passwords(action: &str) -> Vec<String> {
     }
     passwords.retain(|password| !password.is_empty());
     passwords
+}
+
+/// Like [`typed_passwords`], on a page that has these [password fields](Page::password_fields).
+pub fn passwords_typed_into(fields: &[String], action: &str) -> Vec<String> {
+    if fields.is_empty() {
+        return typed_passwords(action);
+    }
+    let names = fields.iter().map(|id| (id.clone(), "textbox 'Password'".to_owned())).collect();
+    typed_passwords(&Page { names, ..Page::default() }.named(action))
 }
 
 fn add_typed_passwords(fields: &Map<String, Value>, passwords: &mut Vec<String>) {

@@ -95,6 +95,7 @@ fn a_password_field_shows_no_value_and_marks_what_is_typed() {
         r##"fill("#pwd", "moss")"##,
     ] {
         assert_eq!(typed_passwords(&page.named(action)), ["moss"], "{action}");
+        assert_eq!(passwords_typed_into(&page.password_fields(), action), ["moss"], "{action}");
     }
     assert!(typed_passwords(&page.named("fill('2', 'forgot my password')")).is_empty());
 }

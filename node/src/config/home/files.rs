@@ -228,8 +228,8 @@ pub(crate) const FILES: &[HomeFile] = &[
         &["hooks/runs"],
         Journal,
         ErasedBy(Eraser::Conversations),
-        "the run log: conversations, and for any run its corrections, its tools' definitions and the fixed text of its \
-         system prompt",
+        "the run log: conversations; an open recorded run's costs, lessons and scripts' calls; and for any run its \
+         corrections, its tools' definitions and the fixed text of its system prompt",
     )
     .erased_by("`runs drop`, `import --undo`")
     .expires("conversations by the `hooks` settings; the rest with its run, when full, or after 30 days"),
@@ -297,7 +297,7 @@ pub(crate) const FILES: &[HomeFile] = &[
         .expires("the oldest rows, when full"),
     copied(&["hooks/ended.jsonl"], Log, Absent, "the id, time, project, outcome and score of each ended run")
         .expires("the oldest rows, when full; their totals stay"),
-    copied(&["hooks/turns"], AppendedLog, Absent, "the times and token counts of recorded and imported runs")
+    copied(&["hooks/turns"], AppendedLog, Absent, "the times and token counts of finished recorded and imported runs")
         .expires("the oldest runs, when full"),
     copied(
         &["hooks/results.jsonl"],

@@ -5,22 +5,16 @@ use std::{
     sync::Arc,
 };
 
-use folklore_protocol::Outcome;
-
 use super::Routing;
 use crate::{
     api::ApiResult,
     learning::{
         episodes::trial::ToolCall,
         ingest::Ingest,
+        live_run,
         run_log::{RunLog, origin::Origin, session::Session},
     },
-    stats::{
-        agents::AgentKey,
-        counts_file::short_hash,
-        ended_runs::{EndedKind, EndedRun},
-        usage::Row,
-    },
+    stats::{agents::AgentKey, counts_file::short_hash, ended_runs::EndedRun, usage::Row},
     workspace::project,
 };
 
@@ -36,22 +30,7 @@ impl Counters {
     }
 
     pub(super) fn row_of(&self, id: &str, session: &Session) -> EndedRun {
-        EndedRun {
-            kind: EndedKind::Conversation,
-            id: id.to_owned(),
-            at_ms: session.touched_ms,
-            bank: self.routing.bank_of(&session.origin),
-            project: project::main_name(&session.projects()),
-            outcome: session.outcome.unwrap_or(Outcome::Unknown),
-            score: None,
-            digest: None,
-            given_examples: Vec::new(),
-            given_precedents: Vec::new(),
-            work: session.work.first().cloned(),
-            cost: session.meter.cost(),
-            error_causes: session.meter.error_causes().to_vec(),
-            is_control: session.is_control(),
-        }
+        live_run::row_of(session, id.to_owned(), self.routing.bank_of(&session.origin))
     }
 
     /// Indexes the ended conversations whose ids are not `known`.

@@ -42,7 +42,7 @@ impl Conversations {
         if event.kind != Kind::SessionEnd {
             return Err(ApiError::bad_request("the event must be a session-end"));
         }
-        let answer = self.receipts.last_answer(&event.origin)?.or(answer);
+        let mut answer = self.receipts.last_answer(&event.origin)?.or(answer);
         event.said.extend(answer.clone());
         if let Some(team) = self.routing.route_to_team(&mut event.origin) {
             team.note_activity();
@@ -55,6 +55,7 @@ impl Conversations {
         let id = event.origin.run_id();
         let staying_lessons = self.ender.withdraw_corrections(&id, &grade)?;
         let (had_outcome, mut follow_up) = self.run_log.with(&id, |file| {
+            event.said.iter_mut().chain(&mut answer).for_each(|text| file.session().passwords.mask_later(text));
             let had_outcome = file.session().outcome.is_some();
             Ok((had_outcome, self.recorder.record(file, &event, None)?))
         })?;

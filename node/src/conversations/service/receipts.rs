@@ -26,7 +26,10 @@ use crate::{
         },
         writer::LessonWriter,
     },
-    privacy::{run_policy::RunKind, sanitize::GATEWAY_AGENT},
+    privacy::{
+        run_policy::RunKind,
+        sanitize::{GATEWAY_AGENT, mask_pending_script},
+    },
 };
 
 /// After this pause, a run that has ended without an outcome takes no further conversation of its name. A gateway that
@@ -149,6 +152,7 @@ impl Receipts {
             }
             let run = self.routing.run_key(file.session());
             self.ingest.library().ledger.set_unanswered(&run, reply == ModelReply::Missing)?;
+            event.said.iter_mut().for_each(|text| file.session().passwords.mask_later(text));
             let is_graded = file.is_ended() && file.session().outcome.is_some();
             let Some(text) = event.said.pop().filter(|_| !is_graded) else { return Ok(()) };
             let is_call = matches!(reply, ModelReply::Calls { .. });
@@ -268,9 +272,11 @@ pub(super) fn event_of(scope: &Event, receipt: &Receipt) -> Event {
     Event { subagent: receipt.subagent.clone(), ..Event::new(String::new(), origin, Kind::TurnEnd) }
 }
 
-/// An action as the run log would have it.
+/// A call that has no result yet, as the run log would have it.
 pub(crate) fn redacted_action(action: &str) -> String {
-    let kind = Kind::Tool { action: action.to_owned(), observation: String::new() };
+    let mut action = action.to_owned();
+    mask_pending_script(&mut action);
+    let kind = Kind::Tool { action, observation: String::new() };
     let mut event = Event::new(String::new(), Origin::default(), kind);
     event.redact();
     match event.kind {

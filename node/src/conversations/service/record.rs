@@ -9,13 +9,12 @@ use folklore_store::{example::Hidden, run::Step};
 use super::{
     Backlog, Counters, Routing,
     follow_up::FollowUp,
-    inner_calls,
     learner::{Learning, PART_STEPS},
     logged, read_lesson, tool_call,
     unrecorded::UnrecordedSessions,
 };
 use crate::{
-    api::{ApiResult, Reason},
+    api::{ApiResult, Reason, script_id_in},
     config::settings::HookSettings,
     conversations::{
         event::{Event, Kind},
@@ -25,7 +24,7 @@ use crate::{
     learning::{
         episodes::{Deferred, Episodes, MAX_REQUESTS, StepContext, Watch, trial::ToolCall},
         ingest::Ingest,
-        live_run::LiveRuns,
+        live_run::{LiveRuns, StepFacts},
         run_log::{
             RunFile, RunLog,
             origin::Origin,
@@ -84,23 +83,53 @@ impl Recorder {
             Kind::Prompt { text } => {
                 let observation =
                     event.attachments.map_or_else(|| text.clone(), |hash| Hidden::with_attachments(text, hash));
-                let step = Step { action: PROMPT_ACTION.into(), observation, ..Step::default() };
+                let mut step = Step { action: PROMPT_ACTION.into(), observation, ..Step::default() };
+                self.admit(file, event, &mut step)?;
                 follow_up.learning = self.record_step(file, event, step, None, &follow_up.writes)?;
             }
             Kind::Tool { action, observation } => {
                 let mut step = Step { action: action.clone(), observation: observation.clone(), ..Step::default() };
-                let inner_calls = inner_calls::take(&self.routing, event, &mut step);
+                let inner_calls = self.admit(file, event, &mut step)?;
+                let is_masked = step.action != *action || step.observation != *observation;
+                let masked = is_masked.then(|| step.clone());
+                let masked_call = masked.as_ref().map(|step| ToolCall::new(&step.action, &step.observation));
+                let call = masked_call.as_ref().or(call);
                 follow_up.learning = self.record_step(file, event, step, call, &follow_up.writes)?;
-                self.record_inner_calls(file, inner_calls, &mut follow_up)?;
-                inner_calls::count_routines(&self.routing, file.session(), event);
+                self.record_inner_calls(file, event, inner_calls, &mut follow_up)?;
             }
         }
         Ok(follow_up)
     }
 
-    /// Records the calls that the script of the latest step has made.
-    fn record_inner_calls(&self, file: &mut RunFile, calls: Vec<Event>, follow_up: &mut FollowUp) -> ApiResult<()> {
-        for inner in calls {
+    /// Passes an event's step through its run, and returns the calls of its script.
+    fn admit(&self, file: &mut RunFile, event: &Event, step: &mut Step) -> ApiResult<Vec<Step>> {
+        let is_own_call = matches!(event.kind, Kind::Tool { .. }) && !event.inherited;
+        let has_script = is_own_call && script_id_in(&step.observation).is_some();
+        let key = has_script.then(|| self.routing.run_key(file.session()));
+        let facts = StepFacts {
+            n: file.session().steps.saturating_add(1),
+            subagent: event.subagent.as_deref(),
+            script_taker: key.as_ref().map(|key| (key, self.routing.bank_of(&event.origin))),
+            password_fields: &event.password_fields,
+            passwords: &event.passwords,
+        };
+        self.live_runs.in_file(&event.origin.run_id(), file).record(step, &facts)
+    }
+
+    /// Records the calls that the script of the latest step has made, and redacts them like those that a client sends.
+    fn record_inner_calls(
+        &self,
+        file: &mut RunFile,
+        event: &Event,
+        calls: Vec<Step>,
+        follow_up: &mut FollowUp,
+    ) -> ApiResult<()> {
+        for Step { action, observation, .. } in calls {
+            let mut inner = Event::new(event.id.clone(), event.origin.clone(), Kind::Tool { action, observation });
+            inner.subagent.clone_from(&event.subagent);
+            inner.is_inner = true;
+            self.routing.prepare_for_examples(&mut inner);
+            inner.redact();
             let Some(call) = tool_call(&inner) else { continue };
             let step = Step { action: call.action.into(), observation: call.observation.into(), ..Step::default() };
             let learning = self.record_step(file, &inner, step, Some(&call), &follow_up.writes)?;
@@ -313,8 +342,10 @@ impl Recorder {
         }
         // A client reports its last message at a stop, and its transcript may have that only later.
         for (at, text) in event.said.iter().enumerate() {
-            if !session.has_just_said(text) && !event.said[..at].contains(text) {
-                entries.push(LogEntry::Said { text: text.clone() });
+            let mut masked = text.clone();
+            session.passwords.mask_later(&mut masked);
+            if !session.has_just_said(&masked) && !event.said[..at].contains(text) {
+                entries.push(LogEntry::Said { text: masked });
             }
         }
         Ok(file.append(entries)?)

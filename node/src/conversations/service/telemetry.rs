@@ -236,11 +236,10 @@ impl Telemetry {
     fn record_answer(&self, conversation: &str, end: &Event) -> ApiResult<()> {
         self.run_log.with(conversation, |file| {
             self.recorder.record_context(file, end)?;
-            if let Some(text) = end.said.last()
-                && file.exists()
-                && file.session().answer.as_ref() != Some(text)
-            {
-                file.append(vec![LogEntry::Answer { text: text.clone(), is_call: false }])?;
+            let Some(mut text) = end.said.last().cloned() else { return Ok(()) };
+            file.session().passwords.mask_later(&mut text);
+            if file.exists() && file.session().answer.as_ref() != Some(&text) {
+                file.append(vec![LogEntry::Answer { text, is_call: false }])?;
             }
             Ok(())
         })

@@ -42,6 +42,14 @@ impl Browser {
         }
     }
 
+    /// The password fields of its page, unless an `earlier` state had that page. The daemon gets no page with its ids.
+    pub fn new_password_fields(&self, earlier: &Self) -> Vec<String> {
+        match (&self.0, &earlier.0) {
+            (Some(page), Some(before)) if Arc::ptr_eq(page, before) => Vec::new(),
+            (page, _) => page.as_ref().map(|page| page.password_fields()).unwrap_or_default(),
+        }
+    }
+
     pub fn size_bytes(&self) -> usize {
         self.0.as_ref().map_or(0, |page| page.size_bytes())
     }

@@ -43,6 +43,8 @@ pub(super) struct Batch {
     pub attachments: Option<u32>,
     /// Whether the next event is a call from the same reply as the one before.
     pub is_parallel: bool,
+    /// The password fields of the page that the next event shows.
+    pub password_fields: Vec<String>,
     /// Releases the next batches when this one is dropped.
     holds: Vec<oneshot::Sender<()>>,
 }
@@ -106,6 +108,7 @@ impl Channel {
             said: Vec::new(),
             attachments: None,
             is_parallel: false,
+            password_fields: Vec::new(),
             previous,
             holds: vec![self.hold()],
         }
@@ -162,6 +165,7 @@ impl Batch {
         event.subagent.clone_from(&self.subagent);
         event.said = std::mem::take(&mut self.said);
         event.attachments = self.attachments.take();
+        event.password_fields = std::mem::take(&mut self.password_fields);
         event.parallel = std::mem::take(&mut self.is_parallel);
         event.bound();
         event

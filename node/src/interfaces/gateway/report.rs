@@ -135,6 +135,7 @@ pub(super) fn write(tracker: &Tracker, call: &Call<'_>, unreported: Unreported, 
     let recent = from.max(end.saturating_sub(MAX_REPLAYED_TURNS));
     // The first turn has the task, so it is kept however long the history is.
     for at in (from..recent).take(1).chain(recent..end) {
+        let earlier = reader.browser.clone();
         let events = reader.events(at);
         if !events.is_empty()
             && let Some(reply) = reader.reply_before(at)
@@ -149,6 +150,7 @@ pub(super) fn write(tracker: &Tracker, call: &Call<'_>, unreported: Unreported, 
         batch.is_parallel = reader.is_further_result(at);
         for (kind, suffix) in events.into_iter().zip(["", "-page"]) {
             let id = call.event_id(at) + suffix;
+            batch.password_fields = reader.browser.new_password_fields(&earlier);
             if is_branch && !is_first && at < new_from {
                 batch.push_inherited(id, kind);
             } else {

@@ -5,15 +5,27 @@
 
 use std::collections::HashSet;
 
-use folklore_store::storage::runs::log::RunInfo;
+use folklore_store::{
+    run::{MAX_STEPS, Step},
+    storage::runs::log::RunInfo,
+};
 
 use super::{LiveRun, LiveRuns};
 use crate::{
-    api::ApiResult,
-    learning::run_log::{is_open_recorded_run, open_recorded_run_id, session::LogEntry},
+    api::{ApiResult, TimeMs, script_id_in},
+    learning::run_log::{
+        is_open_recorded_run, open_recorded_run_id,
+        session::{LogEntry, bank_steps::ScriptCalls},
+    },
     recall::results::TrialRun,
-    stats::run_ledger::RunKey,
+    stats::{
+        cost::{CostMeter, MeteredStep},
+        run_ledger::RunKey,
+    },
 };
+
+/// The text of all calls that one run's scripts have made. The run's state has them in memory.
+const MAX_INNER_BYTES: usize = 16 * 1024 * 1024;
 
 fn file_id(run: &RunInfo) -> String {
     open_recorded_run_id(&TrialRun::of(run).key.id)
@@ -42,6 +54,11 @@ impl LiveRuns {
     /// Runs `work` with a run that has not begun. Its state is in memory, until `begin` gives it a file.
     pub fn with_upcoming<T>(&self, key: &RunKey, work: impl FnOnce(&mut LiveRun<'_>) -> ApiResult<T>) -> ApiResult<T> {
         self.with(&open_recorded_run_id(&key.id), work)
+    }
+
+    /// The unparsed lines of a recorded run's file. Empty if it has none.
+    pub fn text_of_recorded(&self, info: &RunInfo) -> ApiResult<String> {
+        Ok(self.log.text(&file_id(info))?)
     }
 
     /// Durably deletes the file of a recorded run that has ended.
@@ -80,12 +97,60 @@ impl LiveRun<'_> {
             return Ok(());
         }
         if !self.file.exists() {
-            let session = self.fileless.take().unwrap_or_default();
+            let mut session = self.fileless.take().unwrap_or_default();
+            session.began_ms = info.began_ms;
+            session.touched_ms = info.began_ms;
+            session.meter = CostMeter::default();
+            session.meter.add_step(&MeteredStep::prompt(None, 0, TimeMs(info.began_ms), &info.task));
             self.file.create((*session).into())?;
         }
         if self.session().lease < info.lease {
             self.append(vec![LogEntry::Leased { number: info.lease }])?;
         }
+        if self.session().in_bank.count() < info.steps {
+            let checkpoint = self.runs.ingest.store().checkpoint_of(&info.id)?;
+            for recorded in checkpoint.steps.iter().take(info.steps as usize) {
+                self.meter_step(recorded.n, recorded.at_ms, &recorded.step);
+            }
+        }
         self.save_setup()
+    }
+
+    /// Keeps the redacted calls of the script whose `result` the next step has. They are durable before that step is,
+    /// so no crash leaves it without them.
+    pub fn keep_inner_calls(&mut self, result: &str, mut calls: Vec<Step>) -> ApiResult<()> {
+        let Some(id) = script_id_in(result).filter(|_| !calls.is_empty()) else { return Ok(()) };
+        let size = |call: &Step| call.action.len() + call.observation.len();
+        let earlier = self.session().in_bank.scripts.iter().flat_map(|script| &script.calls);
+        let mut bytes: usize = earlier.map(size).sum();
+        let made = calls.len();
+        calls.truncate(MAX_STEPS.saturating_sub(self.session().steps as usize + 1));
+        calls.retain(|call| {
+            bytes += size(call);
+            bytes <= MAX_INNER_BYTES
+        });
+        if calls.len() < made {
+            tracing::warn!(script = id, dropped = made - calls.len(), "a run has no room for all calls of its script");
+        }
+        self.needs_sync = true;
+        self.append(vec![LogEntry::Script(ScriptCalls { id: id.to_owned(), calls, has_step: false })])
+    }
+
+    /// A recorded run's `steps`, each followed by the calls of its script, as far as a run has room.
+    pub fn with_inner_calls(&self, steps: Vec<Step>) -> Vec<Step> {
+        let mut scripts = Vec::from_iter(&self.session().in_bank.scripts);
+        let mut room = MAX_STEPS.saturating_sub(steps.len());
+        let mut all = Vec::new();
+        for step in steps {
+            let id = script_id_in(&step.observation);
+            let position = scripts.iter().position(|script| Some(script.id.as_str()) == id);
+            all.push(step);
+            if let Some(position) = position {
+                let calls = &scripts.remove(position).calls;
+                all.extend(calls.iter().take(room).cloned());
+                room = room.saturating_sub(calls.len());
+            }
+        }
+        all
     }
 }

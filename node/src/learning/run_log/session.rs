@@ -1,9 +1,11 @@
 //! The state of one open run, as a fold over its entries.
 
+pub(crate) mod bank_steps;
 mod dialogue;
 mod inspect;
 mod parallel;
 pub(crate) mod parts;
+mod passwords;
 mod transcript;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -13,10 +15,15 @@ use folklore_protocol::{BankId, LessonId, Outcome, Verdict};
 use folklore_store::run::{Run, Step};
 use serde::{Deserialize, Serialize};
 
+use self::{
+    bank_steps::{BankStep, BankSteps, ScriptCalls},
+    passwords::TypedPasswords,
+};
 use super::{case::KeptCase, corrections::RunCorrections, origin::Origin, setup::LoggedSetup, verdicts::Verdicts};
 use crate::{
     api::{ModelTurn, Reason, TimeMs},
     learning::episodes::trial::Trial,
+    privacy::sanitize::TypedPassword,
     recall::{Seen, examples::GivenExamples},
     scripts::inner_steps::INNER_MARK,
     stats::{
@@ -70,6 +77,11 @@ pub(crate) struct Session {
     pub meter: CostMeter,
     #[serde(skip_serializing_if = "LoggedSetup::is_empty")]
     pub setup: LoggedSetup,
+    #[serde(skip_serializing_if = "TypedPasswords::is_empty")]
+    pub passwords: TypedPasswords,
+    /// Empty for a conversation, whose steps are here.
+    #[serde(skip_serializing_if = "BankSteps::is_empty")]
+    pub in_bank: BankSteps,
     /// What the main agent was told.
     #[serde(flatten)]
     main: Context,
@@ -128,6 +140,9 @@ pub(crate) struct Context {
     pub added_bytes: usize,
     /// The latest event whose reply has added text, and the size of that text.
     latest_addition: (String, usize),
+    /// The ids of the password fields on the page that the agent has before it.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub password_fields: Vec<String>,
     /// The invitation to teach and its reminders, since the last compaction.
     pub invitations: Vec<Invitation>,
     request: Option<PendingRequest>,
@@ -258,6 +273,22 @@ pub(crate) enum LogEntry {
         n: u32,
         action: String,
         observation: String,
+    },
+    /// A step of a recorded run, without its texts.
+    BankStep(BankStep),
+    /// The calls of a recorded run's script. They precede its `BankStep`.
+    Script(ScriptCalls),
+    /// A recorded run's agent has reported a call of its model.
+    Active {
+        at_ms: u64,
+    },
+    /// The agent's page has other password fields than the one before.
+    PasswordFields {
+        ids: Vec<String>,
+    },
+    Typed {
+        n: u32,
+        passwords: Vec<TypedPassword>,
     },
     Briefed {
         event: String,
@@ -453,6 +484,11 @@ impl Session {
         Self { origin, counts, began_ms: now_ms, touched_ms: now_ms, ..Self::default() }
     }
 
+    /// Whether its steps are in the bank.
+    pub fn is_recorded(&self) -> bool {
+        self.lease > 0
+    }
+
     /// Whether the conversation is in the control group.
     pub fn is_control(&self) -> bool {
         self.counts.as_ref().is_some_and(|counts| counts.withheld)
@@ -475,7 +511,7 @@ impl Session {
             LogEntry::Setup(setup) => self.setup = *setup,
             LogEntry::Leased { number } => {
                 // The first agent has what its run was given before it began.
-                if self.lease > 0 {
+                if self.is_recorded() {
                     self.main.compact();
                 }
                 self.lease = number;
@@ -517,6 +553,11 @@ impl Session {
                 let step = OwnedStep { step, subagent: subagent.map(String::from), is_parallel: true };
                 push_bounded(&mut self.window, step, WINDOW_STEPS);
             }
+            LogEntry::BankStep(step) => self.add_bank_step(step),
+            LogEntry::Script(script) => self.in_bank.scripts.push(script),
+            LogEntry::Active { at_ms } => self.touched_ms = self.touched_ms.max(at_ms),
+            LogEntry::PasswordFields { ids } => self.context_mut(subagent).password_fields = ids,
+            LogEntry::Typed { n, passwords } => self.passwords.add(n, passwords),
             LogEntry::Briefed { event, loaded } => {
                 let context = self.context_mut(subagent);
                 context.briefed_by = Some(event);
@@ -616,6 +657,7 @@ impl Session {
             compacted: false,
             offers: BTreeMap::new(),
             examples: Vec::new(),
+            password_fields: Vec::new(),
             added_bytes: 0,
             latest_addition: (String::new(), 0),
             invitations: Vec::new(),

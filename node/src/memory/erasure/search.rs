@@ -167,9 +167,8 @@ fn add_imported_cases(services: &Services, phrase: &Phrase, found: &mut Found) -
 }
 
 pub(super) fn is_in_open_run(services: &Services, run: &RunInfo, phrase: &Phrase) -> ApiResult<bool> {
-    let inner_calls = services.ingest.library().scripts.inner_steps.held_for(&run.id);
-    let is_in_inner_call = inner_calls.iter().any(|(_, step)| phrase.is_in_fields(step));
-    if phrase.is_in(&run.name) || phrase.is_in(&run.task) || is_in_inner_call {
+    let is_in_file = services.live_runs.text_of_recorded(run)?.lines().any(|line| phrase.is_in_line(line));
+    if phrase.is_in(&run.name) || phrase.is_in(&run.task) || is_in_file {
         return Ok(true);
     }
     match services.banks.store.checkpoint_of(&run.id) {

@@ -104,7 +104,7 @@ impl History {
             self.add_stored(&mut detail, &stored)?;
             return Ok(detail);
         }
-        let mut detail = page(summary, &self.runs.whole_run(store.checkpoint_of(&info.id)?), offset);
+        let mut detail = page(summary, &self.runs.whole_run(store.checkpoint_of(&info.id)?)?, offset);
         let lessons = self.lessons_of(&detail.run, None)?;
         add_lessons(&mut detail, lessons);
         detail.given_examples = self.shown_examples(&self.runs.given_examples(&info)?)?;

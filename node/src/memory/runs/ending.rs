@@ -112,7 +112,7 @@ impl Runs {
                 let info = &checkpoint.info;
                 let mut response = repeated_end(info, &lease, request.outcome)?;
                 // The node may have stopped between the commits of the first request.
-                self.index_ended(info, self.given_examples(info)?, &self.given_precedents(info)?)?;
+                self.index_ended(info)?;
                 if let Some(row) = self.banks.store.run(&ended.digest)? {
                     self.grade_again(
                         info.bank,
@@ -129,7 +129,6 @@ impl Runs {
         // A request may fail after its run has ended.
         if let Some(info) = self.banks.store.run_info(&lease.name).ok().filter(|info| info.ended.is_some()) {
             self.deliveries.announce(&lease.name)?;
-            self.ingest.library().scripts.inner_steps.release(&info.id);
             self.failover.publish_end(&info)?;
             self.live_runs.end_recorded(&info)?;
         }
@@ -146,14 +145,13 @@ impl Runs {
         let bank = checkpoint.info.bank;
         let state = checkpoint.info.state;
         let info = self.deliveries.leased_run(&lease)?;
-        let measured = self.measure(&checkpoint);
-        let (run, redactions) = finished(self.whole_run(checkpoint), request);
+        let measured = self.measured(&info)?;
+        let (run, redactions) = finished(self.whole_run(checkpoint)?, request);
         let digest = run_in_bank(&bank, &run.digest());
         if let Some(measured) = &measured {
             self.ingest.usage().turns.set_finished(&digest, measured);
         }
-        let row =
-            self.row_of(&info, request.outcome, measured, self.given_examples(&info)?, &self.given_precedents(&info)?)?;
+        let row = self.row_of(&info, request.outcome)?;
         let tally = Tally { row, given: self.ingest.results().with_banks(&bank, &info.given) };
         let library = self.ingest.library();
         let unrelated = library.ledger.unrelated(&TrialRun::of(&info).key);

@@ -22,6 +22,7 @@ use folklore_store::{
 
 use super::{
     marker::{self, Fingerprint},
+    passwords::mark_passwords,
     placeholder, render,
     scan::{Syntax, credential_patterns, scan},
     shape::Shape,
@@ -48,15 +49,6 @@ pub(crate) fn redact_step(action: &mut String, output: &mut String, limit: Optio
     *action = redact_patterns(action, limit);
     *output = redact_patterns(output, limit);
     mask_step(action, output);
-}
-
-/// Replaces passwords that were typed into a page, wherever a call or its output has them.
-pub(crate) fn mark_passwords(passwords: &[String], action: &mut String, output: &mut String) {
-    for password in passwords.iter().filter(|it| !placeholder::occurs_in(it)) {
-        let marker = Fingerprint::of(password).credential_marker();
-        *action = render::replace_value(action, password, &marker);
-        *output = render::replace_value(output, password, &marker);
-    }
 }
 
 /// Redacts and shortens a name, such as that of a session. It identifies the conversation, so it loses only credentials.

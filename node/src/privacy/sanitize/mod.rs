@@ -32,6 +32,7 @@ mod names;
 mod numbered_labels;
 mod operator;
 mod passages;
+mod passwords;
 mod personal_details;
 mod persons;
 pub(crate) mod placeholder;
@@ -64,15 +65,14 @@ pub(crate) use self::{
     caller::{Caller, GATEWAY_AGENT},
     caller_details::{about_shared_caller, personal_values},
     calls::{is_local_work, is_shell_command},
-    conversation::{
-        mark_passwords, mask_message, mask_prompt, mask_step, redact_name, redact_prompt, redact_step, restore_proposed,
-    },
+    conversation::{mask_message, mask_prompt, mask_step, redact_name, redact_prompt, redact_step, restore_proposed},
     identifiers::{RunMemo, ids_in_code},
     injected::{BLOCK_START, INVITATION_START, REQUEST_START, RETRACTION_START, strip_injected},
     judgement::WordJudgement,
     marker::{find as find_markers, id_markers, markers_of},
     operator::{Operator, OperatorText},
     passages::redacted_passages,
+    passwords::{TypedPassword, is_masked_form, mark_passwords, mask_pending_script, typed_by_script},
     redactions::{Redactions, SUPPLIED_VALUE, redact_run, redacted},
     reference::{count_holes, resolve_references},
     render::{replace_value, without_markers},

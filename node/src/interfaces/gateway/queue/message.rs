@@ -77,6 +77,7 @@ impl QueuedMessage {
                 event.operator = None;
                 event.handoff = None;
                 event.mark_altered();
+                event.mask_typed_by_script();
                 event.redact();
             }
             Message::Receipt(save) => redact_receipt(&mut save.receipt),
