@@ -2,7 +2,7 @@
 
 import json
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 
 import pytest
 
@@ -37,11 +37,15 @@ class Wiretap:
         path = request.path if self.has_batches or request.path != BATCH else "/v1/unknown"
         headers = {name: value for name, value in request.headers.items() if name.lower() != "host"}
         response = HTTP.request(request.method, self.daemon.url + path, content=request.body, headers=headers)
-        handler.reply(response.content, response.status_code)
+        # A gateway that stops leaves its long poll.
+        with suppress(ConnectionError):
+            handler.reply(response.content, response.status_code)
 
     @contextmanager
     def gateway(self) -> Iterator[str]:
         with gateway(self.daemon, self.model.url, f"--url={self.relay.url}", FOLKLORE_TOKEN=self.daemon.token) as url:
+            # It has looked up its bank.
+            self.model.received.clear()
             yield url
 
     def take_calls(self) -> list[str]:
@@ -101,6 +105,8 @@ def test_a_further_conversation_joins_its_run_in_one_call(tap: Wiretap) -> None:
                 assert tap.ask(url, messages, reply, "team").count(RULE) == 1
                 assert tap.take_calls() == ONE_EACH
                 messages += [reply, *results]
+        HTTP.post(f"{url}/folklore/end", headers={"Folklore-Run": "team"}).raise_for_status()
+        assert tap.take_calls() == ["/v1/hook/receipts/find", BATCH, "/v1/hook/end"]
     # The second prompt is a step.
     assert [run["steps"] for run in tap.daemon.cli("runs", "--all")["runs"]] == [5]
 

@@ -21,6 +21,17 @@ pub(crate) struct EventBatch {
     /// How to find that conversation, if the gateway does not know it. Its names replace those in the events.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lookup: Option<Lookup>,
+    /// The receipts that mark the end of a run. They are saved first, and a failure to do so fails the call.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub receipts: Vec<KeyedReceipt>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "HookKeyedReceipt")]
+pub(crate) struct KeyedReceipt {
+    /// Each key leads to this receipt from now on.
+    pub keys: Vec<u64>,
+    pub receipt: Receipt,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]

@@ -3,10 +3,7 @@
 use std::collections::BTreeMap;
 
 use folklore_protocol::Outcome;
-use tokio::{
-    sync::oneshot,
-    time::{Instant, timeout},
-};
+use tokio::{sync::oneshot, time::Instant};
 
 use super::{
     conversation::Conversation,
@@ -21,6 +18,7 @@ use crate::{
     api::{ApiResult, Grade},
     conversations::{
         Ended,
+        batch::KeyedReceipt,
         receipts::{FoundReceipt, Receipt},
     },
 };
@@ -44,14 +42,17 @@ impl Tracker {
             self.forget_ended_elsewhere(labels, latest, deadline).await?;
         }
         let runs = self.runs_to_end(labels, latest.as_ref());
-        if let Some(latest) = latest
-            && runs.iter().any(|run| run.session == latest.session && run.branch == latest.branch)
-        {
-            let keys = Keys(labels).of_run(&latest.project);
-            let _ = timeout(RECEIPT_WAIT, self.receipts.save(keys, Receipt { is_closed: true, ..latest })).await;
-        }
         let mut table = self.table.lock();
-        Ok(runs.iter().filter_map(|run| self.end(&mut table, run, grade.known_outcome(), Some(grade))).collect())
+        let mut endings = Vec::new();
+        for run in &runs {
+            let mut receipts = Vec::new();
+            if let Some(latest) = latest.as_ref().filter(|it| run.session == it.session && run.branch == it.branch) {
+                let receipt = Receipt { is_closed: true, ..latest.clone() };
+                receipts.push(KeyedReceipt { keys: Keys(labels).of_run(&latest.project), receipt });
+            }
+            endings.extend(self.end(&mut table, run, grade.known_outcome(), Some(grade), receipts));
+        }
+        Ok(endings)
     }
 
     /// Forgets the earlier runs of a name that another gateway has ended, so that they keep their own grades.
@@ -95,28 +96,26 @@ impl Tracker {
     }
 
     /// Ends the run of a receipt at the caller's request. `None` if the table has none of its conversations.
+    ///
+    /// The `receipts` are saved before the end, in one call with those that mark its conversations.
     pub fn end(
         &self,
         table: &mut Table,
         run: &Receipt,
         outcome: Option<Outcome>,
         grade: Option<&Grade>,
+        mut receipts: Vec<KeyedReceipt>,
     ) -> Option<oneshot::Receiver<Option<ApiResult<Ended>>>> {
-        let (batch, mut conclusion) = table.with_run(run, |conversations| {
-            conversations.iter_mut().for_each(|conversation| self.close_conversation(conversation));
+        let (mut batch, mut conclusion) = table.with_run(run, |conversations| {
+            for conversation in conversations.iter_mut() {
+                conversation.is_closed = true;
+                receipts.push(end_mark(conversation));
+            }
             conclude(conversations, outcome)
         })?;
+        batch.receipts = receipts;
         conclusion.grade = grade.cloned();
         Some(self.recorder.end(batch, conclusion, async { false }))
-    }
-
-    /// Keeps other gateways that have seen the conversation from ending it again.
-    fn close_conversation(&self, conversation: &mut Conversation) {
-        conversation.is_closed = true;
-        let own = conversation.receipt();
-        let first = Receipt { subagent: None, ..own.clone() };
-        let keys = [own, first].map(|receipt| Keys(&conversation.labels).conversation(&receipt));
-        self.receipts.save(keys.into(), Receipt { number: ENDED, ..Receipt::default() });
     }
 
     /// Ends conversations without an outcome. A run ends with the last of its conversations.
@@ -206,6 +205,14 @@ impl Tracker {
         self.end_here(table, vec![oldest]);
         table.remove(oldest).map_or(0, |conversation| conversation.size_bytes())
     }
+}
+
+/// The receipt that keeps other gateways which have seen the conversation from ending it again.
+fn end_mark(conversation: &Conversation) -> KeyedReceipt {
+    let own = conversation.receipt();
+    let first = Receipt { subagent: None, ..own.clone() };
+    let keys = [own, first].map(|receipt| Keys(&conversation.labels).conversation(&receipt));
+    KeyedReceipt { keys: keys.into(), receipt: Receipt { number: ENDED, ..Receipt::default() } }
 }
 
 /// Marks the conversations of one run as ended, and sorts them by their last activity. The last one has the run's answer.

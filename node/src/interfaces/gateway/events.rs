@@ -7,7 +7,7 @@ use crate::{
     api::Grade,
     conversations::{
         Event, Kind, Origin, Reply,
-        batch::Joining,
+        batch::{Joining, KeyedReceipt},
         receipts::{FoundReceipt, Scope},
     },
     privacy::sanitize::GATEWAY_AGENT,
@@ -33,6 +33,8 @@ pub(super) struct Batch {
     subagent: Option<String>,
     /// Each event, with the sender for its reply if the request waits for that.
     pub events: Vec<(Event, Option<oneshot::Sender<Reply>>)>,
+    /// The receipts that tell other gateways of a run's end, if that follows.
+    pub receipts: Vec<KeyedReceipt>,
     /// See [`Channel::joining`].
     pub joining: Option<Box<Joining>>,
     /// What must reach the daemon first.
@@ -104,6 +106,7 @@ impl Channel {
             origin: self.origin.clone(),
             subagent: self.subagent.clone(),
             events: Vec::new(),
+            receipts: Vec::new(),
             joining: self.joining.take(),
             said: Vec::new(),
             attachments: None,

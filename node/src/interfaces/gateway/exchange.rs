@@ -373,7 +373,7 @@ impl Exchange {
         {
             // A provisional session may have been replaced since the request began.
             let run = conversation.receipt();
-            self.tracker.end(&mut table, &run, self.labels.outcome, None);
+            self.tracker.end(&mut table, &run, self.labels.outcome, None, Vec::new());
         }
     }
 

@@ -29,10 +29,10 @@ use crate::{
     api::{ApiResult, TimeMs},
     conversations::{
         Ended, Ending, Event, Judge, Kind, MAX_EVENT_BYTES, Reply,
-        batch::{BatchReply, Continuation, EventBatch, Lookup},
+        batch::{BatchReply, Continuation, EventBatch, KeyedReceipt, Lookup},
         gateways::{GapCause, RunTag},
         placement::move_event,
-        receipts::Scope,
+        receipts::{SaveReceipt, Scope},
     },
     interfaces::hooks::Relay,
 };
@@ -182,16 +182,21 @@ impl Recorder {
                 self.queue.placements.insert(placement, reply.target);
                 replies = reply.replies;
             }
-        } else if !batch.events.is_empty()
+        } else if !(batch.events.is_empty() && batch.receipts.is_empty())
             && self.queue.placements.of(&batch.origin.session).is_none()
             && let Some(reply) = self.post(batch, None).await
         {
             replies = reply.replies;
         }
+        for KeyedReceipt { keys, receipt } in std::mem::take(&mut batch.receipts) {
+            let request = SaveReceipt { scope: self.scope.clone(), keys, receipt };
+            self.queue.send(&batch.origin.session, Message::Receipt(request.into())).await;
+        }
         self.finish(batch, replies).await;
     }
 
-    /// Posts all events in one call, and gives them the names of the conversation that `lookup` has found.
+    /// Posts a batch in one call. If that succeeds, the batch loses its receipts, and its events get the names of the
+    /// conversation that `lookup` has found.
     async fn post(&self, batch: &mut Batch, lookup: Option<Lookup>) -> Option<BatchReply> {
         if size_bytes(batch) > MAX_BATCH_BYTES {
             return None;
@@ -201,10 +206,11 @@ impl Recorder {
             set_urgency(event, sender.as_ref());
         }
         let (events, senders): (Vec<_>, Vec<_>) = batch.events.drain(..).unzip();
-        let mut request = EventBatch { scope: self.scope.clone(), events, lookup };
+        let mut request = EventBatch { scope: self.scope.clone(), events, lookup, receipts: batch.receipts.clone() };
         let reply = self.queue.post_batch(RunTag::of_session(&batch.origin.session), &request).await;
         if let Some(reply) = &reply {
             self.note_answer();
+            batch.receipts.clear();
             if let Some(target) = &reply.target {
                 request.events.iter_mut().for_each(|event| move_event(event, target));
             }

@@ -507,8 +507,11 @@ async fn hook(s: Authorized, input: Input) -> ApiResult<conversations::Reply> {
 async fn hook_batch(s: Authorized, input: Input) -> ApiResult<BatchReply> {
     let deadline = reply_deadline(&input.headers)?;
     s.blocking(move |s| {
-        let EventBatch { scope, events, lookup } = parse_json(&input.body)?;
+        let EventBatch { scope, events, lookup, receipts } = parse_json(&input.body)?;
         let scope = s.confine(conversations::Event::probe(scope.bank, scope.confined))?;
+        for saved in receipts {
+            s.conversations.receipts.save_receipt(&scope, &saved.keys, saved.receipt)?;
+        }
         let events = events.into_iter().map(|event| s.confine(conversations::Event { deadline, ..event }));
         s.conversations.handle_batch(&scope, lookup, events.collect::<ApiResult<_>>()?)
     })
