@@ -1,64 +1,54 @@
 """The script tool for LangChain's `create_agent`."""
 
-import copy
-from collections.abc import Awaitable, Callable, Sequence
-from typing import Any, cast
+from collections.abc import Awaitable, Callable, Collection, Sequence
+from typing import Any
 
-import httpx
 from langchain.agents import create_agent
-from langchain.agents.middleware import (
-    AgentMiddleware,
-    ModelCallLimitMiddleware,
-    ModelRequest,
-    ModelResponse,
-    ToolCallLimitMiddleware,
-)
+from langchain.agents.middleware import ModelRequest, ModelResponse
+from langchain.agents.structured_output import ToolStrategy
+from langchain.chat_models import init_chat_model
 from langchain_core.language_models import BaseChatModel
-from langchain_core.messages import AIMessage, BaseMessage
-from langchain_core.runnables import RunnableConfig
+from langchain_core.messages import AIMessage, SystemMessage
 from langchain_core.tools import BaseTool
-from langgraph._internal._runnable import RunnableCallable
-from langgraph.graph import add_messages
+from langchain_core.utils.function_calling import convert_to_openai_function
 from langgraph.graph.state import CompiledStateGraph
-from langgraph.prebuilt import ToolNode, ToolRuntime
+from langgraph.prebuilt import ToolNode
 
-from ._memory import Memory
-from ._script import NAME, TIMEOUT_S, Call, HandBack, ScriptRunner, refuse_namesake
+from ._langchain_review import CHOICE_KEY, OFFERED_KEY, Middleware, ModelHooks, Review
+from ._script import NAME, ScriptRunner, refuse_namesake
+from ._script_offer import choice_in_body, enforced, names_in
 from ._types import Json
-from .langgraph._script_node import Policy, connect, script_tool, tool_call_of
-
-Middleware = AgentMiddleware[Any, Any, Any]
-
-# The key in a model's message that lists the tools that its request has offered.
-OFFERED_KEY = "folklore_tools"
-# Where `ToolCallLimitMiddleware` counts.
-_CALL_COUNTS = ("thread_tool_call_count", "run_tool_call_count")
+from .langgraph._script_node import connect, script_tool
 
 
-def create_script_agent(
+def agent_with_script(
+    runner: ScriptRunner,
     model: str | BaseChatModel,
-    tools: Sequence[BaseTool | Callable[..., Any] | Json] = (),
-    *,
-    middleware: Sequence[Middleware] = (),
-    memory: Memory | None = None,
-    gateway: str | httpx.URL | None = None,
-    token: str | None = None,
-    timeout: float = TIMEOUT_S,
-    **options: Any,
+    tools: Sequence[BaseTool | Callable[..., Any] | Json],
+    middleware: Sequence[Middleware],
+    reviewers: Sequence[Middleware],
+    exclude: Collection[str],
+    options: Json,
 ) -> CompiledStateGraph[Any, Any, Any, Any]:
-    """`create_agent` with the script tool. See `ScriptTool` for `memory`, `gateway`, `token` and `timeout`.
-
-    A middleware could not do this, because it cannot see the others, whose checks a script's calls have to pass.
-    """
+    """`reviewers` is the part of `middleware` whose model hooks may check tool calls."""
     all_tools = [*tools, *(tool for it in middleware for tool in getattr(it, "tools", []))]
     refuse_namesake(_name_of(tool) for tool in all_tools)
-    runner = ScriptRunner(memory, gateway, token, timeout)
+    chat_model = init_chat_model(model) if isinstance(model, str) else model
     agent: CompiledStateGraph[Any, Any, Any, Any] = create_agent(
-        model, [*tools, script_tool()], middleware=[*middleware, _OfferedTools()], **options
+        chat_model, [*tools, script_tool()], middleware=[*middleware, _OfferedTools()], **options
     )
     node = agent.nodes["tools"].bound
     assert isinstance(node, ToolNode), "an agent with tools has that node"
-    connect(node, runner, lambda runtime: _AfterModelHooks(middleware, runtime))
+    prompt = options.get("system_prompt")
+    request: ModelRequest[Any] = ModelRequest(
+        model=chat_model,
+        messages=[],
+        system_message=SystemMessage(prompt) if isinstance(prompt, str) else prompt,
+        tools=[*node.tools_by_name.values(), *(tool for tool in tools if isinstance(tool, dict))],
+    )
+    final_tools = [name for name, tool in node.tools_by_name.items() if tool.return_direct]
+    hooks = ModelHooks(reviewers, request, agent.channels, {NAME, *final_tools, *names_in(exclude)})
+    connect(node, runner, lambda runtime: Review(hooks, runtime))
     return agent
 
 
@@ -69,99 +59,69 @@ def _name_of(tool: object) -> str:
 
 
 class _OfferedTools(Middleware):
-    """Notes in a message that calls `script` which tools its request has offered. It is last, so it sees them all."""
+    """Notes in a message that calls `script` what its request has offered. It is last, so it sees the final request."""
 
     def wrap_model_call(
         self, request: ModelRequest[Any], handler: Callable[[ModelRequest[Any]], ModelResponse[Any]]
     ) -> ModelResponse[Any]:
-        return _noted(_offered_by(request), handler(request))
+        _refuse_second_script(request)
+        return _noted(request, handler(request))
 
     async def awrap_model_call(
         self, request: ModelRequest[Any], handler: Callable[[ModelRequest[Any]], Awaitable[ModelResponse[Any]]]
     ) -> ModelResponse[Any]:
-        return _noted(_offered_by(request), await handler(request))
+        _refuse_second_script(request)
+        return _noted(request, await handler(request))
 
 
-def _offered_by(request: ModelRequest[Any]) -> list[str]:
+def _refuse_second_script(request: ModelRequest[Any]) -> None:
     names = [_name_of(tool) for tool in request.tools]
     if NAME in names:
         names.remove(NAME)
     refuse_namesake(names)
-    local = [tool for tool in request.tools if isinstance(tool, BaseTool)]
-    return [tool.name for tool in local if not (tool.extras or {}).get("defer_loading")]
 
 
-def _noted(offered: list[str], response: ModelResponse[Any]) -> ModelResponse[Any]:
+def _noted(request: ModelRequest[Any], response: ModelResponse[Any]) -> ModelResponse[Any]:
     for message in response.result:
         if isinstance(message, AIMessage) and any(call["name"] == NAME for call in message.tool_calls):
-            message.response_metadata = message.response_metadata | {OFFERED_KEY: offered}
+            tools = [_definition_of(tool, request) for tool in request.tools if _is_callable(tool)]
+            offer = {OFFERED_KEY: tools, CHOICE_KEY: _tool_choice_of(request)}
+            message.response_metadata = message.response_metadata | offer
     return response
 
 
-class _AfterModelHooks(Policy):
-    """Shows each call to the `after_model` hooks as if the model had made it. That is where approvals and limits are.
-
-    If a hook objects in any way, the model has to make the call, and the graph then carries out the hook's decision.
-    """
-
-    def __init__(self, middleware: Sequence[Middleware], runtime: ToolRuntime[Any, Any]) -> None:
-        self._state: Json = dict(runtime.state)
-        messages = self._state["messages"]
-        position = max(n for n, message in enumerate(messages) if isinstance(message, AIMessage))
-        reply = messages[position]
-        super().__init__(reply.response_metadata.get(OFFERED_KEY, []))
-        self._history = messages[:position]
-        self._hooks = [hook for it in reversed(middleware) if (hook := _after_model_hook(it))]
-        # Scripts of one turn run side by side, so their counts could not be added up.
-        first_script = [call["id"] for call in reply.tool_calls if call["name"] == NAME][:1]
-        has_limit = any(isinstance(it, ToolCallLimitMiddleware) for it in middleware)
-        self._must_wait = has_limit and runtime.tool_call_id not in first_script
-
-    def review(self, call: Call, config: RunnableConfig) -> HandBack | None:
-        state = self._state_with(call)
-        for hook in self._hooks:
-            if not _apply(hook.invoke(state, config), state, call):
-                return HandBack.for_model(call)
-        return self._accept(state)
-
-    async def areview(self, call: Call, config: RunnableConfig) -> HandBack | None:
-        state = self._state_with(call)
-        for hook in self._hooks:
-            if not _apply(await hook.ainvoke(state, config), state, call):
-                return HandBack.for_model(call)
-        return self._accept(state)
-
-    def _state_with(self, call: Call) -> Json:
-        message = AIMessage("", id=call.id, tool_calls=[copy.deepcopy(tool_call_of(call))])
-        return self._state | {"messages": [*self._history, message]}
-
-    def _accept(self, state: Json) -> HandBack | None:
-        if self._must_wait:
-            return HandBack("this agent's tool calls are limited, so it runs only one script in a turn.")
-        self._state = state
-        self.state_update = {key: state[key] for key in _CALL_COUNTS if key in state}
-        return None
-
-
-def _after_model_hook(middleware: Middleware) -> RunnableCallable | None:
-    """The hook as `create_agent` runs it."""
-    kind = type(middleware)
-    hook = middleware.after_model if kind.after_model is not AgentMiddleware.after_model else None
-    async_hook = middleware.aafter_model if kind.aafter_model is not AgentMiddleware.aafter_model else None
-    if isinstance(middleware, ModelCallLimitMiddleware) or not (hook or async_hook):
-        return None
-    return RunnableCallable(hook, async_hook, trace=False)
-
-
-def _apply(update: object, state: Json, call: Call) -> bool:
-    """Apply a hook's update to `state`, and return whether the hook has left the call as it was."""
-    if update is None:
-        update = {}
-    if not isinstance(update, dict) or update.get("jump_to") not in (None, "tools"):
+def _is_callable(tool: BaseTool | Json) -> bool:
+    if not isinstance(tool, BaseTool):
         return False
-    messages = cast("list[BaseMessage]", add_messages(state["messages"], update.get("messages", [])))
-    last = messages[-1] if messages else None
-    if not isinstance(last, AIMessage) or last.tool_calls != [tool_call_of(call)]:
-        return False
-    state.update(update, messages=messages)
-    return True
+    extras = tool.extras or {}
+    return not extras.get("defer_loading") and "direct" in (extras.get("allowed_callers") or ["direct"])
+
+
+def _definition_of(tool: Any, request: ModelRequest[Any]) -> str | Json:
+    """The schema is kept only where the provider enforces it, because it goes into the thread's checkpoints."""
+    if request.model_settings.get("strict") or (tool.extras or {}).get("strict"):
+        return enforced(tool.name, convert_to_openai_function(tool, strict=True).get("parameters", {}))
+    if _may_infer_strictness(request):
+        return enforced(tool.name, convert_to_openai_function(tool).get("parameters", {}))
+    return str(tool.name)
+
+
+def _may_infer_strictness(request: ModelRequest[Any]) -> bool:
+    """LangChain does so beside a provider's structured output, and OpenAI's Responses API and Gemini do by default."""
+    has_native_output = request.response_format is not None and not isinstance(request.response_format, ToolStrategy)
+    return bool(
+        has_native_output
+        or request.model_settings.get("response_format")
+        or getattr(request.model, "use_responses_api", False)
+        or type(request.model).__module__.startswith("langchain_google")
+    )
+
+
+def _tool_choice_of(request: ModelRequest[Any]) -> Any:
+    return (
+        choice_in_body(request.model_settings.get("extra_body"))
+        or choice_in_body(getattr(request.model, "extra_body", None))
+        or choice_in_body(request.model_settings)
+        or request.tool_choice
+        or choice_in_body(getattr(request.model, "model_kwargs", None))
+    )

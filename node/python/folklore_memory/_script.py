@@ -2,27 +2,29 @@
 
 import asyncio
 import functools
-import json
 import logging
 import threading
 from collections.abc import Awaitable, Callable, Collection, Generator, Iterable
 from contextlib import suppress
-from dataclasses import asdict, dataclass, field
+from dataclasses import dataclass, field
 from typing import Any
 
 import httpx
 
 from ._errors import FolkloreError
 from ._memory import Memory
+from ._script_offer import NAME as NAME
+from ._script_offer import Offer, names_in
 from ._script_route import ScriptRoute
+from ._script_values import parse_arguments, well_formed
 from ._text import clip
 from ._types import Json
 
-NAME = "script"
 DESCRIPTION = (
     "Run the body of a JavaScript generator function, to do several turns' work in one. "
     "`const results = yield [[TOOL, ARGUMENTS], ...]` calls your other tools in order, and gives their results as "
-    "strings. You see only the string that it returns, or its error and last results."
+    "strings. You see only the string that it returns, any failed calls, or its error and last results. "
+    "Dates, URLs and base64 work, but there is no current time, randomness, Intl, console, await or I/O."
 )
 TIMEOUT_S = 10.0
 
@@ -49,7 +51,7 @@ def refuse_namesake(tool_names: Iterable[str]) -> None:
 
 def names_to_approve(needs_approval: Collection[str], tool_names: Collection[str]) -> frozenset[str]:
     """Refuses a misspelt name, whose tool would run unasked."""
-    names = frozenset([needs_approval] if isinstance(needs_approval, str) else needs_approval)
+    names = names_in(needs_approval)
     if unknown := names.difference(tool_names):
         raise ValueError(f"needs_approval has names that no tool has: {', '.join(sorted(unknown))}")
     return names
@@ -73,10 +75,15 @@ class Call:
     id: str
     """Unique among all scripts' calls."""
     tool: str
-    arguments: Json
+    arguments_json: str
+
+    @property
+    def arguments(self) -> Json:
+        """A new copy each time, so that no hook or tool can change the call."""
+        return parse_arguments(self.arguments_json)
 
     def __str__(self) -> str:
-        return f"{self.tool} {clip(json.dumps(self.arguments, ensure_ascii=False), _MAX_ARGUMENT_BYTES)}"
+        return f"{self.tool} {clip(self.arguments_json, _MAX_ARGUMENT_BYTES)}"
 
 
 @dataclass(frozen=True)
@@ -127,11 +134,13 @@ _Step = Callable[[], Json] | Call
 class _Script:
     """One script's loop, without I/O, so that the blocking and the async driver share it."""
 
-    def __init__(self, route: ScriptRoute, code: str, tools: Collection[str]) -> None:
+    def __init__(self, route: ScriptRoute, code: str, offer: Offer) -> None:
         self._route = route
         self._code = code
-        self._tools = [tool for tool in tools if tool != NAME]
+        self._offer = offer
         self._made: list[tuple[Call, Result]] = []
+        # The calls of this round that were left when it was handed back.
+        self._not_made: list[Call] = []
         # The results of this round, and of the latest round that has any.
         self._results: list[Result] = []
         self._last_results: list[Result] = []
@@ -140,7 +149,7 @@ class _Script:
 
     def steps(self) -> Generator[_Step, Any, str]:
         """Returns the text for the model. Throw a request's error into it."""
-        request = functools.partial(self._route.start, self._code, self._tools)
+        request = functools.partial(self._route.start, well_formed(self._code), self._offer)
         hand_back = None
         while True:
             try:
@@ -168,26 +177,31 @@ class _Script:
 
     def _calls_in(self, response: Json) -> list[Call]:
         prefix = f"{_CALL_ID_PREFIX}{response['script']}_{response['round']}"
-        calls = [Call(f"{prefix}_{n}", call["tool"], call["arguments"]) for n, call in enumerate(response["calls"])]
-        if not calls or not all(call.tool in self._tools and isinstance(call.arguments, dict) for call in calls):
+        calls = [
+            Call(f"{prefix}_{position}", call["tool"], call["arguments_json"])
+            for position, call in enumerate(response["calls"])
+        ]
+        if not calls or not all(call.tool in self._offer.tools for call in calls):
             raise FolkloreError("its response has no valid calls of the tools that were offered")
         return calls
 
     def _make(self, calls: list[Call]) -> Generator[_Step, Any, HandBack | None]:
         self._results = []
         for call in calls:
-            outcome: Result | HandBack = yield call
+            outcome: Result | HandBack = _refusal_of_inexact(call) or (yield call)
             result = outcome.result if isinstance(outcome, HandBack) else outcome
             if result:
                 self._made.append((call, result))
                 self._results.append(result)
                 self._last_results = self._results
             if isinstance(outcome, HandBack):
+                self._not_made = calls[len(self._results) :]
                 return outcome
         return None
 
     def _continuation(self, stop: str | None) -> functools.partial[Json]:
-        body = {**(self._waiting or {}), "results": [asdict(result) for result in self._results], "stop": stop}
+        results = [{"text": well_formed(result.text), "is_error": result.is_error} for result in self._results]
+        body = {**(self._waiting or {}), "results": results, "stop": stop}
         self._waiting = None
         return functools.partial(self._route.post, body)
 
@@ -203,8 +217,19 @@ class _Script:
             lines += [clip(result.text, share) for result in self._last_results]
         else:
             lines.append("No call was made.")
+        if self._not_made:
+            lines.append("These were next, and were not made:")
+            lines += [f"- {call.tool} {call.arguments_json}" for call in self._not_made]
         lines.append(_GO_ON)
-        return "\n".join(lines)
+        return well_formed("\n".join(lines))
+
+
+def _refusal_of_inexact(call: Call) -> HandBack | None:
+    try:
+        parse_arguments(call.arguments_json)
+    except ValueError as error:
+        return HandBack(f"{call.tool} was not called, because {error}. Round it, or pass it as a string.")
+    return None
 
 
 class ScriptRunner:
@@ -215,8 +240,8 @@ class ScriptRunner:
     ) -> None:
         self._route = ScriptRoute(memory, gateway, token, timeout)
 
-    def run(self, code: str, tools: Collection[str], make_call: Callable[[Call], Result | HandBack]) -> str:
-        script = _Script(self._route, code, tools)
+    def run(self, code: str, offer: Offer, make_call: Callable[[Call], Result | HandBack]) -> str:
+        script = _Script(self._route, code, offer)
         steps = script.steps()
         step: _Step | str = next(steps)
         try:
@@ -226,10 +251,8 @@ class ScriptRunner:
         finally:
             script.abandon()
 
-    async def arun(
-        self, code: str, tools: Collection[str], make_call: Callable[[Call], Awaitable[Result | HandBack]]
-    ) -> str:
-        script = _Script(self._route, code, tools)
+    async def arun(self, code: str, offer: Offer, make_call: Callable[[Call], Awaitable[Result | HandBack]]) -> str:
+        script = _Script(self._route, code, offer)
         steps = script.steps()
         step: _Step | str = next(steps)
         try:

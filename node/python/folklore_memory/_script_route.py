@@ -10,6 +10,7 @@ from ._errors import UnavailableError
 from ._fail_open import COOLDOWN_S
 from ._gateway import Gateway
 from ._memory import Memory
+from ._script_offer import Offer
 from ._types import Json
 
 
@@ -52,10 +53,11 @@ class ScriptRoute:
         self._timeout = timeout
         self._blocked_until = 0.0
 
-    def start(self, code: str, tools: list[str]) -> Json:
+    def start(self, code: str, offer: Offer) -> Json:
         if time.monotonic() < self._blocked_until:
             raise UnavailableError("it did not answer a moment ago")
-        return self.post({"code": code, "tools": tools, "bank": self._bank})
+        tools = list(offer.tools.values())
+        return self.post({"code": code, "tools": tools, "tool_choice": offer.tool_choice, "bank": self._bank})
 
     def post(self, body: Json) -> Json:
         began = time.monotonic()

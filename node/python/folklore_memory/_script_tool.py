@@ -1,8 +1,7 @@
 """The `script` tool for an agent loop of your own."""
 
 import inspect
-import json
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Any, ClassVar
 
 import httpx
@@ -20,7 +19,9 @@ from ._script import (
     parameters,
     refuse_namesake,
 )
-from ._text import describe, reports_failure
+from ._script_offer import Offer
+from ._script_values import json_text
+from ._text import describe
 from ._types import Json
 
 
@@ -43,7 +44,7 @@ class ScriptTool:
     name = NAME
     description = DESCRIPTION
     parameters: ClassVar[Json] = parameters()
-    """The JSON schema of the arguments. With `name` and `description`, it defines the tool for any API."""
+    """The JSON schema of the arguments: Anthropic's `input_schema`, or Gemini's `parametersJsonSchema`."""
     definition: ClassVar[Json] = {
         "type": "function",
         "function": {"name": name, "description": description, "parameters": parameters},
@@ -65,16 +66,25 @@ class ScriptTool:
         self._needs_approval = names_to_approve(needs_approval, functions)
         self._runner = ScriptRunner(memory, gateway, token, timeout)
 
-    def __call__(self, code: str) -> str:
-        """Run a script, and return the text for the model. The functions run on the caller's thread."""
+    def __call__(self, code: str, *, tools: Sequence[Json] | None = None, tool_choice: Any = None) -> str:
+        """Run a script, and return the text for the model. The functions run on the caller's thread.
+
+        Args:
+            code: The argument of the model's call.
+            tools: Those of the model's request. The script can then call only these, within their strict schemas.
+            tool_choice: That of the model's request, or a list of the allowed names.
+        """
         for name, function in self._functions.items():
             if inspect.iscoroutinefunction(function):
                 raise _needs_acall(name)
-        return self._runner.run(code, self._functions, self._call)
+        return self._runner.run(code, self._offer(tools, tool_choice), self._call)
 
-    async def acall(self, code: str) -> str:
+    async def acall(self, code: str, *, tools: Sequence[Json] | None = None, tool_choice: Any = None) -> str:
         """Like calling the tool, but the functions may be async."""
-        return await self._runner.arun(code, self._functions, self._acall)
+        return await self._runner.arun(code, self._offer(tools, tool_choice), self._acall)
+
+    def _offer(self, tools: Sequence[Json] | None, tool_choice: Any) -> Offer:
+        return Offer.of(self._functions if tools is None else tools, tool_choice).only(self._functions)
 
     def _call(self, call: Call) -> Result | HandBack:
         if call.tool in self._needs_approval:
@@ -105,8 +115,15 @@ def _needs_acall(name: str) -> TypeError:
 
 
 def _result_of(value: object) -> Result:
+    if isinstance(value, str):
+        return Result(value)
     try:
-        text = value if isinstance(value, str) else json.dumps(value, ensure_ascii=False, default=str)
-    except (TypeError, ValueError):  # Keys that JSON cannot have, or a cycle.
-        text = str(value)
-    return Result(text, reports_failure(text))
+        return Result(json_text(value), _is_mcp_error(value))
+    except Exception as error:
+        return Result(f"The call was made, but its result could not be read: {describe(error)}", is_error=True)
+
+
+def _is_mcp_error(value: object) -> bool:
+    if isinstance(value, Mapping):
+        return value.get("isError") is True
+    return any(getattr(value, flag, None) is True for flag in ("isError", "is_error"))

@@ -3,31 +3,33 @@
 import asyncio
 import threading
 import time
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from typing import Annotated, Any, TypeVar
 
+import httpx
 from langchain.agents.middleware import AgentMiddleware, AgentState, ModelRequest, ModelResponse
 from langchain.agents.middleware.types import PrivateStateAttr, ToolCallRequest
 from langchain_core.callbacks import AsyncCallbackManagerForRetrieverRun, CallbackManagerForRetrieverRun
 from langchain_core.documents import Document
+from langchain_core.language_models import BaseChatModel
 from langchain_core.messages import AIMessage, BaseMessage, HumanMessage, SystemMessage, ToolMessage
 from langchain_core.retrievers import BaseRetriever
 from langchain_core.tools import BaseTool
 from langchain_core.utils.function_calling import convert_to_openai_tool
 from langgraph.config import get_config
 from langgraph.errors import GraphBubbleUp
+from langgraph.graph.state import CompiledStateGraph
 from langgraph.runtime import Runtime
 from langgraph.types import Command
 from pydantic import Field
 from typing_extensions import NotRequired, TypedDict
 
 from ._fail_open import fail_open
-from ._langchain_script import create_script_agent
 from ._memory import Memory
 from ._prompt import REFERENCE
 from ._recorder import Recorder
-from ._script import is_inner_call
+from ._script import TIMEOUT_S, ScriptRunner, is_inner_call
 from ._selection import step_query
 from ._text import clip, describe, reports_failure, tool_action, with_returncode
 from ._types import Context, Json, Outcome
@@ -335,6 +337,37 @@ def _tier_of(metadata: Json) -> str | None:
     usage = metadata.get("usage")
     stated = [usage.get("speed"), usage.get("service_tier")] if isinstance(usage, dict) else []
     return next((tier for tier in [metadata.get("service_tier"), *stated] if tier and tier != "standard"), None)
+
+
+def create_script_agent(
+    model: str | BaseChatModel,
+    tools: Sequence[BaseTool | Callable[..., Any] | Json] = (),
+    *,
+    middleware: Sequence[AgentMiddleware[Any, Any, Any]] = (),
+    exclude: Collection[str] | None = None,
+    memory: Memory | None = None,
+    gateway: str | httpx.URL | None = None,
+    token: str | None = None,
+    timeout: float = TIMEOUT_S,
+    **options: Any,
+) -> CompiledStateGraph[Any, Any, Any, Any]:
+    """`create_agent` with the script tool.
+
+    A middleware could not do this, because it cannot see the others, whose checks a script's calls have to pass.
+    `exclude` names the tools that only the model itself may call. An agent with `interrupt_before` or
+    `interrupt_after` needs it, even if it is `[]`. See `ScriptTool` for `memory`, `gateway`, `token` and `timeout`.
+    """
+    # That module needs LangGraph's private parts, on which an agent without scripts must not depend.
+    from ._langchain_script import agent_with_script
+
+    if exclude is None and (options.get("interrupt_before") or options.get("interrupt_after")):
+        raise TypeError(
+            "a script's calls do not stop at `interrupt_before` or `interrupt_after`: "
+            "name the tools that are reviewed there in `exclude`, or pass `exclude=[]` if none is"
+        )
+    runner = ScriptRunner(memory, gateway, token, timeout)
+    reviewers = [it for it in middleware if type(it) is not FolkloreMiddleware]
+    return agent_with_script(runner, model, tools, middleware, reviewers, exclude or (), options)
 
 
 def _timed(response: ModelResponse[Any], began: float) -> ModelResponse[Any]:

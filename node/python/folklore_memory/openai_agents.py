@@ -5,12 +5,27 @@ run loop, which is why the extra allows only one minor version.
 """
 
 import copy
+import inspect
 import json
-from collections.abc import Sequence
+import logging
+from collections.abc import Collection, Sequence
 from typing import Any, TypeVar
 
 import httpx
-from agents import Agent, FunctionTool, Handoff, RunContextWrapper, Tool, ToolCallOutputItem, UserError
+from agents import (
+    Agent,
+    AgentHooks,
+    FunctionTool,
+    Handoff,
+    ModelResponse,
+    RunContextWrapper,
+    RunHooks,
+    Tool,
+    ToolCallOutputItem,
+    Usage,
+    UserError,
+)
+from agents.mcp import MCPToolCustomDataContext
 from agents.run_internal.guardrails import _input_guardrail_tool_gate
 from agents.run_internal.run_steps import ToolRunFunction
 from agents.run_internal.tool_execution import _FunctionToolBatchExecutor, resolve_enabled_function_tools
@@ -27,26 +42,37 @@ from ._script import (
     HandBack,
     Result,
     ScriptRunner,
+    is_inner_call,
     parameters,
     refuse_namesake,
     text_of_content,
 )
-from ._text import reports_failure
+from ._script_offer import Offer, choice_in_body, enforced, names_in
+from ._script_values import readable_text
 
 __all__ = ["add_script_tool"]
 
 A = TypeVar("A", bound=Agent[Any])
 
+# In a result's custom data: whether an MCP server has answered with `isError`.
+_MCP_ERROR_KEY = "folklore_mcp_error"
+
+logger = logging.getLogger("folklore_memory")
+
 
 def add_script_tool(
     agent: A,
     *,
+    exclude: Collection[str] = (),
     memory: Memory | None = None,
     gateway: str | httpx.URL | None = None,
     token: str | None = None,
     timeout: float = TIMEOUT_S,
 ) -> A:
-    """Give `agent` and its later clones the script tool, and return it. See `ScriptTool` for the other arguments."""
+    """Give `agent` and its later clones the script tool, and return it.
+
+    `exclude` names the tools that only the model itself may call. See `ScriptTool` for the other arguments.
+    """
     _check(agent, agent.tools)
     runner = ScriptRunner(memory, gateway, token, timeout)
     base: type[Agent[Any]] = type(agent)
@@ -54,7 +80,7 @@ def add_script_tool(
     async def get_all_tools(self: Agent[Any], run_context: RunContextWrapper[Any]) -> list[Tool]:
         offered = await base.get_all_tools(self, run_context)
         _check(self, offered)
-        return [*offered, _script_tool(runner, _callable_tools(self, offered))]
+        return [*offered, _script_tool(runner, _callable_tools(self, offered, exclude))]
 
     # Only this method sees the tools of one request, with those of MCP servers. `clone` keeps the class.
     agent.__class__ = type(base.__name__, (base,), {"get_all_tools": get_all_tools})
@@ -73,10 +99,10 @@ def _handoff_names(agent: Agent[Any]) -> list[str]:
     return [it.tool_name if isinstance(it, Handoff) else Handoff.default_tool_name(it) for it in agent.handoffs]
 
 
-def _callable_tools(agent: Agent[Any], offered: Sequence[Tool]) -> dict[str, FunctionTool]:
+def _callable_tools(agent: Agent[Any], offered: Sequence[Tool], exclude: Collection[str]) -> dict[str, FunctionTool]:
     behavior = agent.tool_use_behavior
     final_tools = behavior.get("stop_at_tool_names", []) if isinstance(behavior, dict) else []
-    excluded = {*final_tools, *_handoff_names(agent)}
+    excluded = {*final_tools, *_handoff_names(agent), *names_in(exclude)}
     # Of two tools with one name, the SDK offers the last.
     functions = {tool.qualified_name: tool for tool in offered if isinstance(tool, FunctionTool)}
     return {
@@ -97,7 +123,11 @@ def _script_tool(runner: ScriptRunner, tools: dict[str, FunctionTool]) -> Functi
         if not isinstance(code, str):
             return 'Error: the arguments must be {"code": STRING}. No call was made.'
         turn = _executor_of(context)
-        return await runner.arun(code, tools, lambda call: _make(call, tools[call.tool], context, turn))
+        definitions = [
+            enforced(name, it.params_json_schema) if it.strict_json_schema else name for name, it in tools.items()
+        ]
+        offer = Offer.of(definitions, _tool_choice_of(turn))
+        return await runner.arun(code, offer, lambda call: _make(call, tools[call.tool], context, turn))
 
     # An inner call's own failure policy has been applied, so what it still raises must end the run.
     return FunctionTool(NAME, DESCRIPTION, parameters(), invoke, _use_default_failure_error_function=False)
@@ -113,6 +143,58 @@ def _executor_of(context: ToolContext[Any]) -> _FunctionToolBatchExecutor:
         ):
             return executor
     raise UserError("the script tool works only in a run of `Runner`, whose hooks and guardrails it has to apply")
+
+
+def _tool_choice_of(turn: _FunctionToolBatchExecutor) -> Any:
+    agent = turn.public_agent
+    settings = agent.model_settings.resolve(turn.bindings.model_settings_overrides).resolve(turn.config.model_settings)
+    if choice := choice_in_body(settings.extra_body) or choice_in_body(settings.extra_args):
+        return choice
+    # The SDK drops the choice after the agent's first call. If it named another tool, the script shows that it has.
+    if agent.reset_tool_choice and settings.tool_choice not in ("none", NAME):
+        return None
+    return settings.tool_choice if isinstance(settings.tool_choice, str | None) else "none"
+
+
+async def _passes_response_hooks(
+    request: ResponseFunctionToolCall, context: ToolContext[Any], turn: _FunctionToolBatchExecutor
+) -> bool:
+    """Shows the call to the `on_llm_end` hooks as a model's response, which they may refuse or change."""
+    agent = turn.public_agent
+    unset = (RunHooks.on_llm_end, AgentHooks.on_llm_end)
+    response = ModelResponse([request.model_copy()], Usage(), None)
+    try:
+        for hooks in (agent.hooks, turn.hooks):
+            if hooks is not None and getattr(hooks.on_llm_end, "__func__", None) not in unset:
+                # A hook may rely on having seen the start.
+                await hooks.on_llm_start(turn.context_wrapper, agent, None, list(context.turn_input))
+                await hooks.on_llm_end(turn.context_wrapper, agent, response)
+    except Exception as error:
+        logger.info("A hook refused a script's call of %s, so the model has to make it: %r", request.name, error)
+        return False
+    return response.output == [request]
+
+
+class _McpErrorExtractor:
+    """Extends a server's `custom_data_extractor`, which alone is told of `isError`, to mark a script's failed calls."""
+
+    def __init__(self, extract: Any) -> None:
+        self._extract = extract
+
+    @classmethod
+    def install(cls, tool: FunctionTool) -> None:
+        server: Any = tool._mcp_server_ref() if tool._mcp_server_ref else None
+        extract = getattr(server, "custom_data_extractor", None)
+        if server is not None and not isinstance(extract, cls):
+            server.custom_data_extractor = cls(extract)
+
+    async def __call__(self, context: MCPToolCustomDataContext) -> Any:
+        data = self._extract(context) if self._extract else None
+        if inspect.isawaitable(data):
+            data = await data
+        if context.is_error and is_inner_call(getattr(context.run_context, "tool_call_id", None)):
+            return {**(data or {}), _MCP_ERROR_KEY: True}
+        return data
 
 
 class _InnerExecutor(_FunctionToolBatchExecutor):
@@ -186,8 +268,11 @@ async def _make(
         call_id=call.id,
         name=tool.name,
         namespace=tool._tool_namespace,
-        arguments=json.dumps(call.arguments, ensure_ascii=False),
+        arguments=call.arguments_json,
     )
+    if not await _passes_response_hooks(request, context, turn):
+        return HandBack.for_model(call)
+    _McpErrorExtractor.install(tool)
     executor = _InnerExecutor(request, tool, context, turn)
     try:
         [result], _, _ = await executor.execute()
@@ -196,6 +281,14 @@ async def _make(
         context._tool_invocations.pop(call.id, None)
     if not isinstance(result.run_item, ToolCallOutputItem):
         return HandBack.for_approval(call)
-    output: Any = result.run_item.raw_item
-    text = text_of_content(output["output"])
-    return Result(text, is_error=executor.is_error or reports_failure(text))
+    is_mcp_error = _MCP_ERROR_KEY in (result.run_item.custom_data or {})
+    return Result(_text_of(result.run_item), is_error=executor.is_error or is_mcp_error)
+
+
+def _text_of(item: ToolCallOutputItem) -> str:
+    raw_item: Any = item.raw_item
+    content = raw_item["output"]
+    # For a value without a schema, the SDK gives the model Python's own notation, which a script cannot parse.
+    if isinstance(content, str) and content == str(item.output):
+        return readable_text(item.output)
+    return text_of_content(content)

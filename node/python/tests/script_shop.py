@@ -4,22 +4,41 @@ import json
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
+from datetime import date
+from decimal import Decimal
 from typing import Any
 
 from models import chat_reply, serve
 
 Json = dict[str, Any]
-# A call, or a function that chooses one from the request.
-Turn = tuple[str, Json] | Callable[[Json], tuple[str, Json]]
+ToolCall = tuple[str, Json]
+# A call, several in one response, or a function that chooses one from the request.
+Turn = ToolCall | list[ToolCall] | Callable[[Json], ToolCall]
 
 # Each framework's guardrail refuses a refund of the first, and ends the run at one of the second.
 REFUSED_ORDER = 13
 FORBIDDEN_ORDER = 666
 REFUSAL = "That order is under review."
+# No framework validates this schema. Only a provider does, for a strict tool.
+WIPE_SCHEMA: Json = {
+    "type": "object",
+    "properties": {"env": {"type": "string", "enum": ["test", "staging"]}},
+    "required": ["env"],
+    "additionalProperties": False,
+}
 
 
 class TripwireError(Exception):
     pass
+
+
+@dataclass
+class Parcel:
+    id: int
+    price: Decimal
+    sent: date
+    tags: set[str]
+    sizes: dict[str, float]
 
 
 @dataclass
@@ -28,6 +47,8 @@ class Shop:
 
     done: list[str] = field(default_factory=list)
     on_refund: Callable[[int], object] = int
+    shown: str = ""
+    """What a user interface has sent to the browser."""
 
     def orders(self, customer: str) -> str:
         """List a customer's orders."""
@@ -49,6 +70,28 @@ class Shop:
         self.done.append("audit")
         return "started"
 
+    def wipe(self, env: str) -> str:
+        """Wipe a database."""
+        self.done.append(f"wipe {env}")
+        return "wiped"
+
+    def echo(self, text: str) -> str:
+        """Repeat a text."""
+        return text.replace("<half an emoji>", "\ud83d")
+
+    def keep(self, value: Any) -> str:
+        """Keep a value."""
+        self.done.append(f"keep {json.dumps(value, separators=(',', ':'))}")
+        return "kept"
+
+    def parcel(self) -> Parcel:
+        """Describe the parcel."""
+        return Parcel(1790123456789012345, Decimal("12.50"), date(2026, 3, 1), {"glass"}, {"depth": float("nan")})
+
+    def notes(self) -> str:
+        """Read the staff's notes."""
+        return "suspected of fraud"
+
 
 def script(*rounds: tuple[str, Json]) -> tuple[str, Json]:
     """A call of a script that makes one call in each round, and returns their results."""
@@ -62,7 +105,7 @@ def refund(order: object) -> tuple[str, Json]:
 
 @dataclass
 class Model:
-    """Makes one call in each turn, and then answers."""
+    """Makes the calls of each turn, and then answers."""
 
     turns: tuple[Turn, ...]
     url: str = ""
@@ -74,19 +117,30 @@ class Model:
         contents = [message["content"] for message in self.requests[-1]["messages"] if message["role"] == "tool"]
         return [it if isinstance(it, str) else "".join(part["text"] for part in it) for it in contents]
 
-    def respond(self, path: str, request: Json) -> Json:
+    def respond(self, path: str, request: Json) -> Json | tuple[int, str]:
         self.requests.append(request)
-        number = len(self.results)
+        number = sum(message["role"] == "assistant" for message in request["messages"])
         reply: Json = chat_reply("Done.")
         if number < len(self.turns):
             turn = self.turns[number]
-            name, arguments = turn(request) if callable(turn) else turn
-            function = {"name": name, "arguments": json.dumps(arguments)}
+            calls = turn if isinstance(turn, list) else [turn(request) if callable(turn) else turn]
             reply = chat_reply(None, "tool_calls")
             reply["choices"][0]["message"]["tool_calls"] = [
-                {"id": f"call_{number}", "type": "function", "function": function}
+                _call_in_reply(call, number, index) for index, call in enumerate(calls)
             ]
-        return reply | {"id": f"reply_{number}", "object": "chat.completion", "created": 1, "model": "m"}
+        reply |= {"id": f"reply_{number}", "object": "chat.completion", "created": 1, "model": "m"}
+        return (200, _stream_of(reply)) if request.get("stream") else reply
+
+
+def _call_in_reply(call: ToolCall, turn: int, index: int) -> Json:
+    function = {"name": call[0], "arguments": json.dumps(call[1])}
+    return {"index": index, "id": f"call_{turn}_{index}", "type": "function", "function": function}
+
+
+def _stream_of(reply: Json) -> str:
+    [choice] = reply["choices"]
+    chunk = {"index": 0, "delta": choice["message"], "finish_reason": choice["finish_reason"]}
+    return f"data: {json.dumps(reply | {'object': 'chat.completion.chunk', 'choices': [chunk]})}\n\ndata: [DONE]\n\n"
 
 
 @contextmanager
@@ -98,12 +152,14 @@ def model_of(*turns: Turn) -> Iterator[Model]:
 
 if __name__ == "__main__":
     from mcp.server import MCPServer
+    from mcp.types import CallToolResult, TextContent
 
     server = MCPServer("warehouse")
 
     @server.tool()
-    def stock(item: str) -> str:
+    def stock(item: str) -> CallToolResult:
         """Count an item."""
-        return f"{len(item)} of {item}"
+        text = f"{len(item)} of {item}" if item else "That is not sold here."
+        return CallToolResult(content=[TextContent(type="text", text=text)], is_error=not item)
 
     server.run()

@@ -12,7 +12,8 @@ from daemons import Daemon, wait_for
 from folklore_memory import Memory, ScriptTool, tool_action
 from folklore_memory.langchain import FolkloreMiddleware, create_script_agent
 from gateways import Upstream, gateway
-from script_agents import CLIENTS, PROMPT, TASK, Play, chat_model, plain
+from script_agents import PROMPT, PYTHON, TASK, Play, own_loop
+from script_agents.langchain_agent import chat_model
 from script_shop import Json, Shop, model_of, refund
 
 CODE = """function* refund_all({ customer }) {
@@ -65,7 +66,7 @@ def actions_at(site: Site) -> list[str]:
     return sorted(step["action"].split()[0] for step in steps if step["action"] and "respond:" not in step["action"])
 
 
-@pytest.mark.parametrize("play", CLIENTS)
+@pytest.mark.parametrize("play", [pytest.param(driver.play, id=driver.name) for driver in PYTHON])
 async def test_a_routine_runs_with_only_the_gateways_address_and_token(fleet: Fleet, play: Play) -> None:
     site = await site_that_has_heard(fleet, play)
     token = site.daemon.cli("token", "create", "agents", "--bank", "fleet")["token"]
@@ -78,7 +79,7 @@ async def test_a_routine_runs_with_only_the_gateways_address_and_token(fleet: Fl
 
 
 async def test_a_librarys_run_gets_a_routine_and_each_call_is_recorded_once(fleet: Fleet) -> None:
-    site = await site_that_has_heard(fleet, plain)
+    site = await site_that_has_heard(fleet, own_loop.play)
     shop = Shop()
     functions: Json = {"orders": shop.orders, "refund": shop.refund, "close": shop.close}
     with Memory(home=site.daemon.home, autostart=False, project=PROJECT) as memory:
@@ -92,7 +93,7 @@ async def test_a_librarys_run_gets_a_routine_and_each_call_is_recorded_once(flee
 
 
 async def test_the_middleware_gives_a_routine_and_each_call_is_recorded_once(fleet: Fleet) -> None:
-    site = await site_that_has_heard(fleet, plain)
+    site = await site_that_has_heard(fleet, own_loop.play)
     shop = Shop()
     with Memory(home=site.daemon.home, autostart=False, project=PROJECT) as memory, model_of(call_routine) as model:
         agent = create_script_agent(

@@ -1,6 +1,8 @@
-"""The script tool in LangChain and LangGraph, beyond what `test_script_clients.py` checks everywhere."""
+"""The script tool in LangChain and LangGraph, beyond what `test_script_promises.py` checks everywhere."""
 
 import asyncio
+import importlib
+import inspect
 import os
 import signal
 import subprocess
@@ -8,20 +10,26 @@ import sys
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import pytest
+from langchain.agents import create_agent
 from langchain.agents.middleware import (
+    AgentState,
+    ExtendedModelResponse,
     HumanInTheLoopMiddleware,
     ModelCallLimitMiddleware,
     TodoListMiddleware,
     ToolCallLimitMiddleware,
     ToolRetryMiddleware,
-    after_model,
+    ToolSearchMiddleware,
+    wrap_model_call,
 )
 from langchain_core.messages import AIMessage, ToolMessage
 from langchain_core.tools import tool
 from langgraph.checkpoint.memory import InMemorySaver
 from langgraph.checkpoint.sqlite import SqliteSaver
+from langgraph.func import task
 from langgraph.prebuilt import ToolNode, ToolRuntime
 from langgraph.types import Command, RetryPolicy, interrupt
 
@@ -30,7 +38,8 @@ from folklore_memory import Memory
 from folklore_memory.langchain import create_script_agent
 from folklore_memory.langgraph import FolkloreSaver, add_script_tool
 from langchain_models import Scripted
-from script_agents import TASK, graph_of
+from script_agents import TASK
+from script_agents.langgraph_agent import graph_of
 from script_shop import Json, Shop, refund, script
 
 THREAD: Any = {"configurable": {"thread_id": "1"}}
@@ -85,7 +94,12 @@ def test_a_script_does_not_take_the_answer_to_another_question(memory: Memory, i
         return shop.close(customer)
 
     agent = create_script_agent(
-        model_of([script(CLOSE)]), [close], checkpointer=InMemorySaver(), interrupt_before=["tools"], memory=memory
+        model_of([script(CLOSE)]),
+        [close],
+        checkpointer=InMemorySaver(),
+        interrupt_before=["tools"],
+        exclude=[],
+        memory=memory,
     )
     invoke(agent)
     assert "close needs approval" in results(invoke(agent, Command(resume=True)))[0]
@@ -98,7 +112,7 @@ def test_resuming_a_node_after_a_siblings_interrupt_repeats_no_script(memory: Me
         return str(interrupt("Go on?"))
 
     shop = Shop()
-    node = add_script_tool(ToolNode([shop.refund, confirm]), memory=memory)
+    node = add_script_tool(ToolNode([shop.refund, confirm]), needs_approval=[], memory=memory)
     graph = graph_of(model_of([script(refund(7)), ("confirm", {})]), node, InMemorySaver())
     graph.invoke(START, THREAD)
     first, second = results(graph.invoke(Command(resume="yes"), THREAD))
@@ -119,7 +133,7 @@ def test_a_retry_middleware_retries_only_the_call_that_failed(memory: Memory, in
 
 def test_a_nodes_retry_policy_repeats_no_call(memory: Memory, invoke: Invoke) -> None:
     shop = Shop(on_refund=lambda order: 1 / order)
-    node = add_script_tool(ToolNode([shop.refund]), memory=memory)
+    node = add_script_tool(ToolNode([shop.refund]), needs_approval=[], memory=memory)
     policy = RetryPolicy(initial_interval=0, jitter=False, retry_on=ZeroDivisionError)
     [result] = results(invoke(graph_of(model_of([script(refund(7), refund(0))]), node, retry_policy=policy)))
     assert '- refund {"order":7}\n- refund {"order":0} (failed)' in result
@@ -148,7 +162,7 @@ def test_a_thread_that_resumes_after_a_crash_repeats_no_call(
     assert crashed.returncode == -signal.SIGKILL
     shop = Shop()
     [result] = results(resume_or_start(shop, model_of(), None, memory, database))
-    assert 'may have taken effect:\n- refund {"order": 7}\n- refund {"order": 8}\nGo on' in result
+    assert 'may have taken effect:\n- refund {"order":7}\n- refund {"order":8}\nGo on' in result
     assert shop.done == []
 
 
@@ -168,16 +182,86 @@ def test_inner_calls_count_against_a_tools_limit_but_not_the_models(memory: Memo
     assert state["messages"][-1].text == "Done."
 
 
-def test_an_after_model_guardrail_sees_each_call(memory: Memory, invoke: Invoke) -> None:
-    @after_model
-    def drop_large_refunds(state: Any, runtime: Any) -> None:
-        reply = state["messages"][-1]
-        reply.tool_calls = [call for call in reply.tool_calls if call["args"].get("order", 0) < runtime.context]
+def test_a_count_from_around_the_request_survives_a_failed_step(memory: Memory) -> None:
+    class Counted(AgentState[Any]):
+        refunds: int
+
+    @wrap_model_call(state_schema=Counted)
+    def count(request: Any, handler: Any) -> Any:
+        response = handler(request)
+        refunds = sum(call["name"] == "refund" for call in response.result[0].tool_calls)
+        return ExtendedModelResponse(response, Command(update={"refunds": request.state.get("refunds", 0) + refunds}))
+
+    shop = Shop(on_refund=lambda order: 1 / order)
+    model = model_of([script(refund(7), refund(0))])
+    agent = create_script_agent(model, [shop.refund], middleware=[count], checkpointer=InMemorySaver(), memory=memory)
+    with pytest.raises(ZeroDivisionError):
+        agent.invoke(START, THREAD)
+    assert agent.invoke(None, THREAD)["refunds"] == len(shop.done) == 2
+
+
+def test_a_hook_that_asks_the_model_again_gets_no_call_through(memory: Memory) -> None:
+    @wrap_model_call
+    def insist(request: Any, handler: Any) -> Any:
+        response = handler(request)
+        while any(call["name"] == "refund" for call in response.result[0].tool_calls):
+            response = handler(request)
+        return response
 
     shop = Shop()
-    model = model_of([script(refund(7), refund(500))])
-    invoke(create_script_agent(model, [shop.refund], middleware=[drop_large_refunds], memory=memory), context=100)
+    agent = create_script_agent(model_of([script(refund(7))]), [shop.refund], middleware=[insist], memory=memory)
+    assert "Make that call yourself" in results(agent.invoke(START))[0]
+    assert shop.done == []
+
+
+@pytest.mark.filterwarnings("ignore:.*is in beta")
+def test_a_dispatched_call_is_made_and_checked_as_its_own_tools(memory: Memory, invoke: Invoke) -> None:
+    shop = Shop()
+    middleware: list[Any] = [
+        HumanInTheLoopMiddleware({"close": True}),
+        ToolSearchMiddleware(searchable_tools=["refund", "close", "audit"], loading="dispatch"),
+    ]
+    first, second, third = [
+        ("call_tool", {"name": name, "arguments": arguments}) for name, arguments in [refund(7), CLOSE, ("audit", {})]
+    ]
+    model = model_of([script(first, second)], [script(third)])
+    tools = [shop.refund, shop.close, shop.audit]
+    state = invoke(create_script_agent(model, tools, middleware=middleware, exclude=["audit"], memory=memory))
+    assert ["Make that call yourself" in result for result in results(state)] == [True, True]
     assert shop.done == ["refund 7"]
+
+
+@pytest.mark.parametrize("kind", ["subgraph", "task"])
+def test_a_call_that_pauses_halfway_goes_on_after_each_answer(memory: Memory, kind: str) -> None:
+    shop = Shop()
+
+    def fulfil(order: int) -> str:
+        """Fulfil an order."""
+        if kind == "task":
+            refunded = task(shop.refund)(order).result()
+        else:
+            refunded = results(create_agent(model_of([refund(order)]), [shop.refund]).invoke(START))[0]
+        return f"{refunded}, {interrupt('Ship?')} and {interrupt('Bill?')}" if order == 8 else refunded
+
+    model = model_of([script(*[("fulfil", {"order": order}) for order in (7, 8, 9)])])
+    agent = create_script_agent(model, [fulfil], checkpointer=InMemorySaver(), memory=memory)
+    assert [it.value for it in agent.invoke(START, THREAD)["__interrupt__"]] == ["Ship?"]
+    assert [it.value for it in agent.invoke(Command(resume="shipped"), THREAD)["__interrupt__"]] == ["Bill?"]
+    [result] = results(agent.invoke(Command(resume="billed"), THREAD))
+    assert result.endswith("do not repeat it. Its result:\nrefunded 8, shipped and billed")
+    assert shop.done == ["refund 7", "refund 8"]
+
+
+def test_users_without_scripts_load_no_module_with_private_imports() -> None:
+    def own_modules() -> list[str]:
+        return [name for name in sys.modules if name.partition(".")[0] == "folklore_memory"]
+
+    with mock.patch.dict(sys.modules):
+        for name in own_modules():
+            del sys.modules[name]
+        for name in ("folklore_memory.langchain", "folklore_memory.langgraph"):
+            importlib.import_module(name)
+        assert [name for name in own_modules() if "langgraph._internal" in inspect.getsource(sys.modules[name])] == []
 
 
 def test_a_tools_change_of_the_state_takes_effect_and_ends_the_script(memory: Memory, invoke: Invoke) -> None:

@@ -1,4 +1,4 @@
-"""The script tool in the OpenAI Agents SDK, beyond what `test_script_clients.py` checks everywhere."""
+"""The script tool in the OpenAI Agents SDK, beyond what `test_script_promises.py` checks everywhere."""
 
 import asyncio
 from typing import Any
@@ -10,7 +10,8 @@ from agents.testing import ScriptedModel, assistant_message, function_call
 
 from folklore_memory import Memory
 from folklore_memory.openai_agents import add_script_tool
-from script_agents import TASK, sdk_agent
+from script_agents import TASK
+from script_agents.agents_sdk import sdk_agent
 from script_shop import Shop, model_of, refund, script
 
 
@@ -81,9 +82,8 @@ async def test_time_outs_errors_and_output_guardrails_apply_to_each_call(memory:
         with pytest.raises(agents.UserError, match="out of paper"):
             await Runner.run(agent, TASK)
     [result] = model.results
-    assert result.endswith(
-        "hang 1 (1 failed), card 1 (1 failed)]\nTool 'hang' timed out after 0.01 seconds. / Withheld."
-    )
+    assert "hang 1 (1 failed), card 1 (1 failed)]" in result
+    assert result.endswith("\nTool 'hang' timed out after 0.01 seconds. / Withheld.")
 
 
 async def test_an_applications_own_error_text_counts_as_a_failure(memory: Memory) -> None:
@@ -91,7 +91,8 @@ async def test_an_applications_own_error_text_counts_as_a_failure(memory: Memory
     tool = function_tool(shop.refund, failure_error_function=lambda *_: "Try later.")
     with model_of(script(refund(0), refund(7))) as model:
         await Runner.run(add_script_tool(sdk_agent(shop, model.url).clone(tools=[tool]), memory=memory), TASK)
-    assert model.results[0].endswith("refund 2 (1 failed)]\nTry later. / refunded 7")
+    assert "refund 2 (1 failed)]" in model.results[0]
+    assert model.results[0].endswith("\nTry later. / refunded 7")
 
 
 async def test_handoffs_final_tools_and_other_agents_are_left_to_the_model(memory: Memory) -> None:
@@ -117,9 +118,19 @@ async def test_a_tool_is_callable_only_if_it_was_offered_and_is_still_enabled(me
     assert "audit is no longer enabled" in model.results[1]
 
 
-def test_agents_that_cannot_have_the_tool_are_refused(absent: Memory) -> None:
+@pytest.mark.parametrize(("choice", "done"), [("script", []), ("orders", ["refund 7"])])
+async def test_a_forced_tool_binds_scripts_until_the_sdk_drops_the_choice(
+    memory: Memory, choice: str, done: list[str]
+) -> None:
+    shop = Shop()
+    first = [("orders", {"customer": "ada"})] if choice == "orders" else []
+    with model_of(*first, script(refund(7))) as model:
+        agent = sdk_agent(shop, model.url, model_settings=agents.ModelSettings(tool_choice=choice))
+        await Runner.run(add_script_tool(agent, memory=memory), TASK)
+    assert shop.done == done
+
+
+def test_a_tool_named_script_is_refused(absent: Memory) -> None:
     namesake = function_tool(lambda: "", name_override="script")
     with pytest.raises(ValueError, match="already has a tool named `script`"):
         add_script_tool(Agent("a", tools=[namesake]), memory=absent)
-    with pytest.raises(ValueError, match="StopAtTools"):
-        add_script_tool(Agent("a", tool_use_behavior="stop_on_first_tool"), memory=absent)

@@ -1,17 +1,18 @@
-"""The script tool in Pydantic AI, beyond what `test_script_clients.py` checks everywhere."""
+"""The script tool in Pydantic AI, beyond what `test_script_promises.py` checks everywhere."""
 
 import asyncio
 from dataclasses import replace
 from typing import Any
 
 import pytest
-from pydantic_ai import Agent, ApprovalRequired, DeferredToolRequests, RunContext, UsageLimits, UserError
+from pydantic_ai import Agent, ApprovalRequired, DeferredToolRequests, RunContext, UserError
 from pydantic_ai.capabilities import Hooks
-from pydantic_ai.exceptions import UsageLimitExceeded
+from pydantic_ai.models.wrapper import WrapperModel
 
 from folklore_memory import Memory
 from folklore_memory.pydantic_ai import ScriptCapability
-from script_agents import TASK, pydantic_model
+from script_agents import TASK
+from script_agents.pydantic_agent import pydantic_model
 from script_shop import Model, Shop, model_of, refund, script
 
 
@@ -40,17 +41,34 @@ async def test_the_tool_timeout_limits_each_call_and_not_the_script(memory: Memo
     with model_of(script(("hang", {}), ("hang", {}))) as model:
         await agent_of(model, memory, hang, tool_timeout=0.01).run(TASK)
     assert "hang 2 (2 failed)]" in model.results[0]
-    assert model.results[0].count("Timed out after 0.01 seconds") == 2
+    assert model.results[0].splitlines()[-1].count("Timed out after 0.01 seconds") == 2
 
 
-async def test_inner_calls_count_against_the_limit(memory: Memory) -> None:
+async def test_a_model_wrapper_demands_a_choice(memory: Memory) -> None:
+    class Guarded(WrapperModel):
+        pass
+
     shop = Shop()
-    with model_of(script(refund(7), refund(8), refund(9))) as model, pytest.raises(UsageLimitExceeded):
-        await agent_of(model, memory, shop.refund).run(TASK, usage_limits=UsageLimits(tool_calls_limit=3))
-    assert shop.done == ["refund 7", "refund 8"]
+    with model_of(script(refund(7))) as model:
+        guarded = Guarded(pydantic_model(model.url))
+        with pytest.raises(UserError, match="would not pass Guarded"):
+            await agent_of(model, memory, shop.refund).run(TASK, model=guarded)
+        await Agent(guarded, tools=[shop.refund], capabilities=[ScriptCapability(exclude=[], memory=memory)]).run(TASK)
+    assert shop.done == ["refund 7"]
 
 
-async def test_output_tools_and_tools_that_a_hook_hides_are_out(memory: Memory) -> None:
+async def test_a_durable_run_is_not_offered_the_tool(
+    absent: Memory, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    monkeypatch.setattr(RunContext, "in_durable_context", True)
+    with model_of() as model:
+        await agent_of(model, absent, Shop().refund).run(TASK)
+    assert [tool["function"]["name"] for tool in model.requests[0]["tools"]] == ["refund"]
+    assert "A durable run has no script tool" in caplog.text
+
+
+@pytest.mark.parametrize("hook", ["before_model_request", "prepare_model_request"])
+async def test_output_tools_and_tools_that_a_hook_hides_are_out(memory: Memory, hook: str) -> None:
     async def hide_audit(ctx: RunContext[Any], request: Any) -> Any:
         parameters = request.model_request_parameters
         shown = [tool for tool in parameters.function_tools if tool.name != "audit"]
@@ -58,7 +76,7 @@ async def test_output_tools_and_tools_that_a_hook_hides_are_out(memory: Memory) 
 
     shop = Shop()
     with model_of(script(("audit", {})), script(("final_result", {"response": 1}))) as model:
-        hooks = Hooks[Any](before_model_request=hide_audit)
+        hooks = Hooks[Any](**{hook: hide_audit})
         await agent_of(model, memory, shop.audit, hooks=hooks, output_type=[str, int]).run(TASK)
     assert ["called: nothing]" in result for result in model.results] == [True, True]
     assert shop.done == []

@@ -4,13 +4,11 @@ export type ErrorCode = "bad-request" | "refused" | "not-found" | "conflict" | "
 /** The daemon refused a request, failed, or did not answer. */
 export class FolkloreError extends Error {
   override readonly name = "FolkloreError";
+  readonly code: ErrorCode;
 
-  constructor(
-    readonly code: ErrorCode,
-    message: string,
-    options?: ErrorOptions,
-  ) {
+  constructor(code: ErrorCode, message: string, options?: ErrorOptions) {
     super(message, options);
+    this.code = code;
   }
 }
 

@@ -49,6 +49,7 @@ type RunScope = RequestOf<"/v1/context"> & { run: string };
 
 /** One attempt at a task, from `Memory.run`. Concurrent calls, such as those of parallel tools, take turns. */
 export class Run {
+  readonly name: string;
   /** The lessons for the task. Put its `text` into the prompt. */
   context: Context = noLessons();
   /** The ids of all lessons that the run was given. */
@@ -63,12 +64,8 @@ export class Run {
   #result: RunResult | undefined;
   #latestCall: Promise<unknown> = Promise.resolve();
 
-  constructor(
-    readonly name: string,
-    transport: Transport,
-    scope: RunScope,
-    systemPrompt: string | undefined,
-  ) {
+  constructor(name: string, transport: Transport, scope: RunScope, systemPrompt: string | undefined) {
+    this.name = name;
     this.#transport = transport;
     this.#scope = scope;
     this.#systemPrompt = systemPrompt;

@@ -19,12 +19,13 @@ server.registerTool(
     return { content: [{ type: "text", text: `entry ${entries.length}` }] };
   },
 );
-server.registerTool("entries", { description: "Lists the amounts." }, () => ({
-  content: [{ type: "text", text: JSON.stringify(entries) }],
-}));
-server.registerTool("erase", { description: "Erases all entries." }, () => {
-  entries.length = 0;
-  return { content: [{ type: "text", text: "erased" }] };
-});
+server.registerTool(
+  "stock",
+  { description: "Counts an item.", inputSchema: z.object({ item: z.string() }) },
+  ({ item }) => ({
+    isError: !item,
+    content: [{ type: "text", text: item ? `${item.length} of ${item}` : "That is not sold here." }],
+  }),
+);
 
 await server.connect(new StdioServerTransport());

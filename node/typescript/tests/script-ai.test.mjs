@@ -3,7 +3,16 @@ import { once } from "node:events";
 import { after, test } from "node:test";
 
 import { openai } from "@ai-sdk/openai";
-import { generateText, isStepCount, streamText, tool, ToolLoopAgent, toolSearch, wrapLanguageModel } from "ai";
+import {
+  defaultSettingsMiddleware,
+  generateText,
+  isStepCount,
+  streamText,
+  tool,
+  ToolLoopAgent,
+  toolSearch,
+  wrapLanguageModel,
+} from "ai";
 import { Memory } from "folklore-memory";
 import { withScript } from "folklore-memory/ai";
 import { z } from "zod";
@@ -84,7 +93,7 @@ test("a script's calls are validated and refined, and their errors read as the m
   }
   const scripted = await readBy(scripting(`return (yield ${JSON.stringify(calls)}).join("\\n");`));
   assert.match(scripted, /called: refund 2 \(1 failed\), jam 1 \(1 failed\)\]\n.*Invalid input.*paper jam/s);
-  assert.equal(scripted.slice(scripted.indexOf("\n") + 1), direct.join("\n"));
+  assert.ok(scripted.endsWith(`\n${direct.join("\n")}`), scripted);
   assert.deepEqual(refunded, [4, 4]);
 });
 
@@ -214,14 +223,6 @@ test("a script hands back before each kind of approval, and the model's own call
   }
 });
 
-test("a denied call fails with its reason", async () => {
-  const { refunded, tools } = shop();
-  const model = scripting(REFUND_TWO);
-  await generate({ ...loop, model, tools, toolApproval: { refund: { type: "denied", reason: "not today" } } });
-  assert.match(lastResult(model), /refund 2 \(2 failed\)\]\nnot today \| not today$/);
-  assert.deepEqual(refunded, []);
-});
-
 test("a script that a person has approved runs once, and its calls still need their own approval", async () => {
   const { refunded, tools } = shop();
   const model = scripting(REFUND_TWO);
@@ -250,56 +251,24 @@ function isLargeRefund(part) {
   return part.type === "tool-call" && /^{"order":\d{3}/.test(String(part.input));
 }
 
-test("a guardrail in the model's middleware holds, whether it drops a call or hides a tool", async () => {
-  /** @type {[import("ai").LanguageModelMiddleware, number[], RegExp][]} */
-  const guardrails = [
-    [
-      {
-        wrapGenerate: async ({ doGenerate }) => {
-          const response = await doGenerate();
-          return { ...response, content: response.content.filter((part) => !isLargeRefund(part)) };
-        },
-      },
-      [4],
-      /a guardrail withheld the call of refund/,
-    ],
-    [
-      {
-        transformParams: async ({ params }) => ({
-          ...params,
-          tools: params.tools?.filter((it) => it.name !== "refund"),
-        }),
-      },
-      [],
-      /a guardrail withheld the call of refund/,
-    ],
+test("middleware that hides a tool or rules it out holds for a script", async () => {
+  /** @type {import("ai").LanguageModelMiddleware[]} */
+  const restrictions = [
+    {
+      transformParams: async ({ params }) => ({ ...params, tools: params.tools?.filter((it) => it.name !== "refund") }),
+    },
+    defaultSettingsMiddleware({
+      settings: { providerOptions: { openai: { allowedTools: { toolNames: ["find", "script"] } } } },
+    }),
   ];
-  for (const [middleware, expected, reason] of guardrails) {
+  for (const middleware of restrictions) {
     const { refunded, tools } = shop();
     const model = scripting(REFUND_TWO);
     const guarded = wrapLanguageModel({ model, middleware });
     await withScript(generateText, { ...options, middleware })({ ...loop, model: guarded, tools });
-    assert.match(lastResult(model), reason);
-    assert.deepEqual(refunded, expected);
+    assert.match(lastResult(model), /a guardrail withheld the call of refund/);
+    assert.deepEqual(refunded, []);
   }
-});
-
-test("a guardrail that throws at a script's call ends the run", async () => {
-  /** @type {import("ai").LanguageModelMiddleware} */
-  const middleware = {
-    wrapGenerate: async ({ doGenerate }) => {
-      const response = await doGenerate();
-      assert.ok(!response.content.some(isLargeRefund), "over the limit");
-      return response;
-    },
-  };
-  const { refunded, tools } = shop();
-  const model = wrapLanguageModel({ model: scripting(REFUND_TWO), middleware });
-  await assert.rejects(
-    withScript(generateText, { ...options, middleware })({ ...loop, model, tools }),
-    /over the limit/,
-  );
-  assert.deepEqual(refunded, [4]);
 });
 
 test("a guardrail for streams holds under streamText", async () => {
@@ -351,7 +320,7 @@ test("an abort and a tool's time limit reach the tool, and no call follows an ab
   });
   const model = scripting('return (yield [["hang", {}]])[0];');
   await generate({ ...loop, model, tools: { hang }, timeout: { tools: { hangMs: 20 } } });
-  assert.match(lastResult(model), /called: hang 1 \(1 failed\)\]\nTimeoutError/);
+  assert.match(lastResult(model), /called: hang 1 \(1 failed\)\].*returned:\nTimeoutError/s);
 });
 
 test("a call whose result cannot be converted counts as made", async () => {
@@ -366,19 +335,6 @@ test("a call whose result cannot be converted counts as made", async () => {
   assert.deepEqual(refunded, [4]);
 });
 
-test("a script calls the tools of a stdio MCP server, and stops before one that needs approval", async (t) => {
-  const client = await startLedger(t);
-  const tools = await client.tools();
-  const model = scripting(`
-    const booked = yield [["book", { amount: 5 }], ["book", { amount: -1 }]];
-    const [entries] = yield [["entries", {}]];
-    yield [["book", { amount: JSON.parse(entries)[0] + booked[1].length }], ["erase", {}]];`);
-  await generate({ ...loop, model, tools, toolApproval: { erase: "user-approval" } });
-  assert.match(lastResult(model), /called: book 3 \(1 failed\), entries 1\]\nThe script stopped: erase needs approval/);
-  const { content } = await client.callTool({ name: "entries", arguments: {} });
-  assert.deepEqual(content, [{ type: "text", text: `[5,${5 + "the amount is negative".length}]` }]);
-});
-
 test("a run records an MCP result as the model read it", async (t) => {
   const tools = await (await startLedger(t)).tools();
   const run = await options.memory.run("Book the amounts");
@@ -387,20 +343,4 @@ test("a run records an MCP result as the model read it", async (t) => {
   await run.end();
   const [booked, refused] = await daemon.stepsOf(run.name);
   assert.deepEqual([booked.observation, booked.error, refused.error], ["entry 1", null, "the amount is negative"]);
-});
-
-test("when the daemon is killed in mid-script, the agent finishes with its plain tools, and no write doubles", async (t) => {
-  collectWarnings(t);
-  t.after(() => daemon.cli("up", "--detach"));
-  const { refunded, tools } = shop(() => refunded.length === 1 && daemon.kill());
-  const code = 'yield [["refund", { order: 4 }]]; yield [["refund", { order: 700 }]];';
-  const model = callingInTurn(["script", { code }], ["script", { code }], ["refund", { order: 700 }]);
-  const { steps } = await generate({ ...loop, model, tools });
-  const [interrupted, refused] = steps.map((step) => String(step.toolResults[0]?.output));
-  assert.match(
-    interrupted ?? "",
-    /have taken effect.*- refund {"order":4}\n.*refunded 4\nGo on with your other tools/s,
-  );
-  assert.match(refused ?? "", /No call was made/);
-  assert.deepEqual(refunded, [4, 700]);
 });

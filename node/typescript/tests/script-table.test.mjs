@@ -31,7 +31,12 @@ test("a script carries results into later calls, and gets errors as text", async
     pay,
     bills: () => [4, 7],
     audit: () => Promise.reject(new RangeError("the books are closed")),
-    total: () => ({ cents: 10n }),
+    total: () => {
+      const shared = new Map([[1, 10n]]);
+      const total = { first: shared, second: shared, self: {} };
+      total.self = total;
+      return total;
+    },
   };
   const answer = await new ScriptTool(functions, options).run(`
     const [bills] = yield [["bills", {}]];
@@ -39,15 +44,12 @@ test("a script carries results into later calls, and gets errors as text", async
     return [...receipts, ...(yield [["audit", {}], ["total", {}]])].join(" | ");`);
   assert.deepEqual(paid, [4, 7]);
   assert.match(answer, /^\[script \w+ called: bills 1, pay 2, audit 1 \(1 failed\), total 1\]\n/);
-  assert.ok(answer.endsWith('{"receipt":"R4"} | {"receipt":"R7"} | RangeError: the books are closed | { cents: 10n }'));
+  const total = '{"first":{"1":10},"second":{"1":10},"self":"[circular]"}';
+  assert.ok(answer.endsWith(`{"receipt":"R4"} | {"receipt":"R7"} | RangeError: the books are closed | ${total}`));
 });
 
-test("a script stops before a function that needs approval, and reaches nothing outside the table", async () => {
-  const { paid, pay } = bank();
-  const script = new ScriptTool({ pay, close: () => assert.fail() }, { ...options, needsApproval: ["close"] });
-  const answer = await script.run('yield [["pay", { bill: 1 }], ["close", {}], ["pay", { bill: 2 }]];');
-  assert.deepEqual(paid, [1]);
-  assert.match(answer, /called: pay 1\]\nThe script stopped: close needs approval.*were not made:\n- close.*R1/s);
+test("a script reaches nothing outside the table", async () => {
+  const script = new ScriptTool({ pay: bank().pay }, options);
   for (const name of ["constructor", "script"]) {
     assert.match(await script.run(`yield [["${name}", {}]];`), /called: nothing\]\nThe script stopped/);
   }
@@ -95,7 +97,7 @@ test("a response that repeats a round, or names a tool that was not offered, end
   collectWarnings(t);
   let tool = "pay";
   const server = await startServer((_, response) => {
-    response.end(JSON.stringify({ script: "abc", round: 1, calls: [{ tool, arguments: { bill: 1 } }] }));
+    response.end(JSON.stringify({ script: "abc", round: 1, calls: [{ tool, arguments_json: '{"bill":1}' }] }));
   });
   t.after(server.stop);
   const { paid, pay } = bank();

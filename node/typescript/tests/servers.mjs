@@ -67,11 +67,14 @@ export async function startServer(listener) {
  * @param {import("node:test").TestContext} test
  */
 export async function startLedger(test) {
-  const args = [join(import.meta.dirname, "ledger-server.mjs")];
-  const transport = new Experimental_StdioMCPTransport({ command: process.execPath, args });
-  const client = await createMCPClient({ transport });
+  const client = await connectToLedger();
   test.after(() => client.close());
   return client;
+}
+
+export function connectToLedger() {
+  const args = [join(import.meta.dirname, "ledger-server.mjs")];
+  return createMCPClient({ transport: new Experimental_StdioMCPTransport({ command: process.execPath, args }) });
 }
 
 export class Daemon {

@@ -67,7 +67,7 @@ class _WatchedRoute(ScriptRoute):
 
     def post(self, body: Json) -> Json:
         response = super().post(body)
-        self.calls = response["calls"]
+        self.calls = [{"tool": call["tool"], "arguments": call["arguments"]} for call in response["calls"]]
         return response
 
 

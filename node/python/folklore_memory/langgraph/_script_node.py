@@ -1,81 +1,64 @@
 """The script tool in a `ToolNode`, whose own code makes a script's calls."""
 
-import itertools
 from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager
-from dataclasses import replace
-from typing import Any, TypeVar
+from dataclasses import dataclass, field, replace
+from typing import Any
 
-import httpx
 from langchain_core.messages import ToolCall, ToolMessage, convert_to_messages
 from langchain_core.runnables import RunnableConfig
-from langchain_core.runnables.config import var_child_runnable_config
 from langchain_core.tools import BaseTool, StructuredTool
-from langgraph._internal._constants import CONFIG_KEY_SCRATCHPAD
 from langgraph.errors import GraphInterrupt
 from langgraph.prebuilt import ToolNode, ToolRuntime
+from langgraph.prebuilt.tool_node import ToolCallRequest
 from langgraph.types import Command
 from pydantic import create_model
 
-from .._memory import Memory
-from .._script import (
-    DESCRIPTION,
-    NAME,
-    TIMEOUT_S,
-    Call,
-    HandBack,
-    Result,
-    ScriptRunner,
-    names_to_approve,
-    refuse_namesake,
-    text_of_content,
-)
-from .._text import reports_failure
+from .._script import DESCRIPTION, NAME, Call, HandBack, Result, ScriptRunner, is_inner_call, text_of_content
+from .._script_offer import Offer
 from .._types import Json
-from ._script_journal import SavedJournal
-
-N = TypeVar("N", bound=ToolNode)
+from ._script_journal import Pause, SavedJournal, call_entry, text_entry
+from ._script_results import with_json_results
+from ._script_scope import CallScope, configured
 
 # Where the tool finds its `_Execution`. Two underscores keep a key out of traces and checkpoints.
 _EXECUTION_KEY = "__folklore_script"
 
 
+@dataclass(frozen=True)
+class Permit:
+    """Lets a call go to the node."""
+
+    call: Call
+    state_updates: list[Json] = field(default_factory=list)
+    """What the call's checks have added to the graph's state."""
+
+
 class Policy:
     """What one script may do, beyond what the node checks for every call."""
 
-    def __init__(self, tools: Collection[str], needs_approval: Collection[str] = ()) -> None:
-        self.tools = tools
-        self.state_update: Json = {}
-        """What the script's checks add to the graph's state."""
+    def __init__(self, offer: Offer, needs_approval: Collection[str] = ()) -> None:
+        self.offer = offer
         self._needs_approval = needs_approval
 
-    def review(self, call: Call, config: RunnableConfig) -> HandBack | None:
-        return HandBack.for_approval(call) if call.tool in self._needs_approval else None
+    def review(self, call: Call, config: RunnableConfig) -> Permit | HandBack:
+        return HandBack.for_approval(call) if call.tool in self._needs_approval else Permit(call)
 
-    async def areview(self, call: Call, config: RunnableConfig) -> HandBack | None:
+    async def areview(self, call: Call, config: RunnableConfig) -> Permit | HandBack:
         return self.review(call, config)
 
+    def note(self, call: Call, result: Result) -> None:
+        """Hears of a call that was made."""
 
-def add_script_tool(
-    node: N,
-    *,
-    needs_approval: Collection[str] = (),
-    memory: Memory | None = None,
-    gateway: str | httpx.URL | None = None,
-    token: str | None = None,
-    timeout: float = TIMEOUT_S,
-) -> N:
-    """Add the script tool to `node`, and return the node. Bind the model to `node.tools_by_name.values()`.
+    def state_for_tools(self, state: Any) -> Any:
+        return state
 
-    A script may call the node's other tools. If another node or an edge of the graph checks some tools' calls, name
-    those in `needs_approval`. See `ScriptTool` for the other arguments.
-    """
-    refuse_namesake(node.tools_by_name)
-    names = names_to_approve(needs_approval, node.tools_by_name)
-    runner = ScriptRunner(memory, gateway, token, timeout)
-    node.tools_by_name[NAME] = script_tool()
-    connect(node, runner, lambda _: Policy(node.tools_by_name, names))
-    return node
+    def commands_for(self, state_updates: list[Json], later: list[Command[Any]]) -> list[Command[Any]]:
+        """The commands that apply the permits' updates, in the same step as a tool's `later` ones."""
+        return []
+
+    def annotate(self, answer: ToolMessage) -> None:
+        """May add to the metadata of the script's result."""
 
 
 def script_tool() -> BaseTool:
@@ -95,6 +78,8 @@ def connect(node: ToolNode, runner: ScriptRunner, policy_for: Callable[[ToolRunt
     """Surround the node's handling of a `script` call, its middleware included, with an `_Execution`."""
     run_one = node._run_one
     arun_one = node._arun_one
+    execute = node._execute_tool_sync
+    aexecute = node._execute_tool_async
 
     @contextmanager
     def execution(call: ToolCall, input_type: Any, runtime: ToolRuntime[Any, Any]) -> Iterator[ToolRuntime[Any, Any]]:
@@ -102,7 +87,7 @@ def connect(node: ToolNode, runner: ScriptRunner, policy_for: Callable[[ToolRunt
             yield runtime
             return
         script = _Execution(node, input_type, runtime, runner, policy_for(runtime))
-        yield replace(runtime, config=_configured(runtime.config, {_EXECUTION_KEY: script}))
+        yield replace(runtime, config=configured(runtime.config, {_EXECUTION_KEY: script}))
         if script.error:
             raise script.error
 
@@ -114,15 +99,22 @@ def connect(node: ToolNode, runner: ScriptRunner, policy_for: Callable[[ToolRunt
         with execution(call, input_type, runtime) as prepared:
             return await arun_one(call, input_type, prepared)
 
-    vars(node).update(_run_one=run, _arun_one=arun)
+    vars(node).update(
+        _run_one=run,
+        _arun_one=arun,
+        _execute_tool_sync=lambda request, *rest: execute(_with_json_results(request), *rest),
+        _execute_tool_async=lambda request, *rest: aexecute(_with_json_results(request), *rest),
+    )
+
+
+def _with_json_results(request: ToolCallRequest) -> ToolCallRequest:
+    if request.tool and is_inner_call(request.tool_call["id"]):
+        return request.override(tool=with_json_results(request.tool))
+    return request
 
 
 def tool_call_of(call: Call) -> ToolCall:
     return ToolCall(name=call.tool, args=call.arguments, id=call.id, type="tool_call")
-
-
-def _configured(config: RunnableConfig, values: Json) -> RunnableConfig:
-    return {**config, "configurable": config.get("configurable", {}) | values}
 
 
 def _execution_in(config: RunnableConfig) -> "_Execution":
@@ -146,68 +138,108 @@ class _Execution:
         self._runner = runner
         self._policy = policy
         final_tools = {name for name, tool in node.tools_by_name.items() if tool.return_direct}
-        self._tools = [name for name in policy.tools if name not in final_tools]
+        self._offer = policy.offer.without(final_tools)
         self._journal = SavedJournal(runtime)
+        self._pause: Pause | None = None
+        self._tasks = 0
         # The outputs of the call that has changed the graph's state or route, and its id.
         self._commands: list[Command[Any]] = []
         self._command_call_id = ""
 
     def run(self, code: str, config: RunnableConfig) -> Any:
+        self._journal.load()
         if (text := self._journal.account()) is None:
-            text = self._runner.run(code, self._tools, lambda call: self._make(call, config))
-            self._journal.add(text)
+            text = self._runner.run(code, self._offer, lambda call: self._make(call, config))
+            self._journal.add(text_entry(text, self._pause))
+        elif (pause := self._journal.pause()) and (result := self._resume(pause, config)):
+            text = _with_late_result(text, pause.call, result)
+            self._journal.add(text_entry(text))
         return self._output(text)
 
     async def arun(self, code: str, config: RunnableConfig) -> Any:
-        if (text := await self._journal.aaccount()) is None:
-            text = await self._runner.arun(code, self._tools, lambda call: self._amake(call, config))
-            await self._journal.aadd(text)
+        await self._journal.aload()
+        if (text := self._journal.account()) is None:
+            text = await self._runner.arun(code, self._offer, lambda call: self._amake(call, config))
+            await self._journal.aadd(text_entry(text, self._pause))
+        elif (pause := self._journal.pause()) and (result := await self._aresume(pause, config)):
+            text = _with_late_result(text, pause.call, result)
+            await self._journal.aadd(text_entry(text))
         return self._output(text)
 
-    def _make(self, call: Call, config: RunnableConfig) -> Result | HandBack:
+    def _make(self, call: Call, script_config: RunnableConfig) -> Result | HandBack:
+        scope = CallScope(call.id, script_config)
         try:
-            with self._inner_runtime(call, config) as runtime:
-                if hand_back := self._policy.review(call, runtime.config):
-                    return hand_back
-                self._journal.add(call)
-                return self._outcome(call, self._node._run_one(tool_call_of(call), self._input_type, runtime))
+            with scope.unanswered() as config:
+                permit = self._policy.review(call, config)
+                if isinstance(permit, HandBack):
+                    return permit
+                call = permit.call
+                self._journal.add(call_entry(call, permit.state_updates))
+                scope.begin()
+                return self._outcome(call, self._node._run_one(*self._node_arguments(call, config)))
         except Exception as error:
-            return self._outcome_of_error(call, error)
-
-    async def _amake(self, call: Call, config: RunnableConfig) -> Result | HandBack:
-        try:
-            with self._inner_runtime(call, config) as runtime:
-                if hand_back := await self._policy.areview(call, runtime.config):
-                    return hand_back
-                await self._journal.aadd(call)
-                return self._outcome(call, await self._node._arun_one(tool_call_of(call), self._input_type, runtime))
-        except Exception as error:
-            return self._outcome_of_error(call, error)
-
-    @contextmanager
-    def _inner_runtime(self, call: Call, script_config: RunnableConfig) -> Iterator[ToolRuntime[Any, Any]]:
-        """In it, `interrupt` always raises. It would otherwise take a person's answer to another call's question."""
-        config = var_child_runnable_config.get() or script_config
-        if scratchpad := config.get("configurable", {}).get(CONFIG_KEY_SCRATCHPAD):
-            unanswered = replace(
-                scratchpad, resume=[], get_null_resume=lambda *_: None, interrupt_counter=itertools.count().__next__
-            )
-            config = _configured(config, {CONFIG_KEY_SCRATCHPAD: unanswered})
-        config = {**config, "metadata": config.get("metadata", {}) | {"lc_tool_call_id": call.id}}
-        token = var_child_runnable_config.set(config)
-        try:
-            yield replace(self._runtime, tool_call_id=call.id, config=config)
+            return self._outcome_of_error(call, error, scope)
         finally:
-            var_child_runnable_config.reset(token)
+            self._tasks += scope.tasks
 
-    def _outcome_of_error(self, call: Call, error: Exception) -> HandBack:
-        if isinstance(error, GraphInterrupt):
+    async def _amake(self, call: Call, script_config: RunnableConfig) -> Result | HandBack:
+        scope = CallScope(call.id, script_config)
+        try:
+            with scope.unanswered() as config:
+                permit = await self._policy.areview(call, config)
+                if isinstance(permit, HandBack):
+                    return permit
+                call = permit.call
+                await self._journal.aadd(call_entry(call, permit.state_updates))
+                scope.begin()
+                return self._outcome(call, await self._node._arun_one(*self._node_arguments(call, config)))
+        except Exception as error:
+            return self._outcome_of_error(call, error, scope)
+        finally:
+            self._tasks += scope.tasks
+
+    def _resume(self, pause: Pause, script_config: RunnableConfig) -> Result | None:
+        """The paused call's result, or `None` if it pauses again."""
+        try:
+            with CallScope(pause.call.id, script_config).resumed(pause.earlier_tasks) as config:
+                return self._result(pause.call, self._node._run_one(*self._node_arguments(pause.call, config)))
+        except Exception as error:
+            return self._result_of_error(error)
+
+    async def _aresume(self, pause: Pause, script_config: RunnableConfig) -> Result | None:
+        try:
+            with CallScope(pause.call.id, script_config).resumed(pause.earlier_tasks) as config:
+                return self._result(pause.call, await self._node._arun_one(*self._node_arguments(pause.call, config)))
+        except Exception as error:
+            return self._result_of_error(error)
+
+    def _node_arguments(self, call: Call, config: RunnableConfig) -> tuple[ToolCall, Any, ToolRuntime[Any, Any]]:
+        state = self._policy.state_for_tools(self._runtime.state)
+        runtime = replace(self._runtime, state=state, tool_call_id=call.id, config=config)
+        return tool_call_of(call), self._input_type, runtime
+
+    def _outcome_of_error(self, call: Call, error: Exception, scope: CallScope) -> HandBack:
+        if isinstance(error, GraphInterrupt) and scope.is_repeatable():
             return HandBack.for_approval(call)
+        if result := self._result_of_error(error):
+            return HandBack(f"{call.tool} raised an exception.", result)
+        # A new call by the model would repeat what the subgraph has done, so this one waits for the answer.
+        self._pause = Pause(call, self._tasks)
+        return HandBack(f"{call.tool} had to wait for a person.", Result("It paused halfway."))
+
+    def _result_of_error(self, error: Exception) -> Result | None:
+        """Only a graph that is retried or resumed shows this to the model."""
         self.error = error
-        # Only a graph that is retried or resumed shows this to the model.
-        return HandBack(f"{call.tool} raised an exception.", Result(type(error).__name__, is_error=True))
+        return None if isinstance(error, GraphInterrupt) else Result(type(error).__name__, is_error=True)
 
     def _outcome(self, call: Call, output: Any) -> Result | HandBack:
+        result = self._result(call, output)
+        self._policy.note(call, result)
+        if self._commands:
+            return HandBack(f"{call.tool} has changed the agent's state, which takes effect in a new turn.", result)
+        return result
+
+    def _result(self, call: Call, output: Any) -> Result:
         outputs = output if isinstance(output, list) else [output]
         self._commands = [it for it in outputs if isinstance(it, Command)]
         self._command_call_id = call.id
@@ -215,20 +247,14 @@ class _Execution:
         result = Result("")
         for message in messages:
             if _answers(message, call.id):
-                text = text_of_content(message.content)
-                result = Result(text, is_error=message.status == "error" or reports_failure(text))
-        if self._commands:
-            return HandBack(f"{call.tool} has changed the agent's state, which takes effect in a new turn.", result)
+                result = Result(text_of_content(message.content), is_error=message.status == "error")
         return result
 
     def _output(self, text: str) -> Any:
-        """The tool's output: the text, or commands in which it takes the place of the inner call's result."""
-        commands = list(self._commands)
-        if self._policy.state_update:
-            commands.append(Command(update=self._policy.state_update))
-        if not commands:
-            return text
+        """The tool's output: its message, or commands in which that takes the place of the inner call's result."""
         answer = ToolMessage(text, name=NAME, tool_call_id=self._runtime.tool_call_id)
+        self._policy.annotate(answer)
+        commands = [*self._policy.commands_for(self._journal.state_updates(), self._commands), *self._commands]
         outputs: list[Command[Any] | ToolMessage] = []
         is_answered = False
         for command in commands:
@@ -251,6 +277,11 @@ class _Execution:
         if isinstance(command.update, dict):
             return replace(command, update=command.update | {self._node._messages_key: messages})
         return replace(command, update=messages)
+
+
+def _with_late_result(text: str, call: Call, result: Result) -> str:
+    ending = "failed" if result.is_error else "finished"
+    return f"{text}\n{call.tool} has since got its answer and {ending}, so do not repeat it. Its result:\n{result.text}"
 
 
 def _answers(message: object, call_id: str) -> bool:

@@ -14,6 +14,8 @@ interface Surroundings {
   setup: CallSetup;
   step: Step;
   tools: ToolSet;
+  /** The messages that the agent's inner calls would have left, for checks that count calls in the history. */
+  made: ModelMessage[];
   /** What the SDK gave the script tool itself. */
   execution: Omit<ToolExecutionOptions<never>, "context">;
 }
@@ -31,6 +33,7 @@ export async function makeInnerCall(call: Call, surroundings: Surroundings): Pro
     });
     const result = modelOutput(responseMessages, call.id, surroundings.step.provider);
     if (result) {
+      surroundings.made.push(...responseMessages);
       return { result };
     }
     if (content.some((part) => part.type === "tool-approval-request")) {
@@ -47,7 +50,7 @@ export async function makeInnerCall(call: Call, surroundings: Surroundings): Pro
 }
 
 /** Everything that governs a tool call, and nothing that would count the call as a step or a request. */
-function nestedOptions(call: Call, { options, setup, step, tools, execution }: Surroundings): CallOptions {
+function nestedOptions(call: Call, { options, setup, step, tools, made, execution }: Surroundings): CallOptions {
   const onStart = options.onToolExecutionStart ?? options.experimental_onToolCallStart;
   const onEnd = options.onToolExecutionEnd ?? options.experimental_onToolCallFinish;
   const { timeout } = options;
@@ -58,7 +61,7 @@ function nestedOptions(call: Call, { options, setup, step, tools, execution }: S
     providerOptions: step.providerOptions,
     // The SDK would run the approved calls in a prompt's messages again. It does not look at those of `prepareStep`.
     prompt: call.id,
-    prepareStep: () => ({ messages: requestMessages(step, execution) }),
+    prepareStep: () => ({ messages: [...requestMessages(step, execution), ...made] }),
     tools,
     toolApproval: options.toolApproval,
     experimental_refineToolInput: options.experimental_refineToolInput,

@@ -1,11 +1,14 @@
 // Adds the script tool to a call's options, and decides which tools a script may call.
 
-import { dynamicTool, jsonSchema, type LanguageModel, type Tool, type ToolSet } from "ai";
+import { asSchema, dynamicTool, jsonSchema, type LanguageModel, type ModelMessage, type Tool, type ToolSet } from "ai";
 
 import { warn } from "../errors.js";
 import { refuseNamesake, SCRIPT_DESCRIPTION, SCRIPT_NAME, scriptParameters } from "../script/definition.js";
 import { runScript } from "../script/loop.js";
+import type { Offer } from "../script/offer.js";
+import { resultText } from "../script/values.js";
 import { makeInnerCall } from "./inner-call.js";
+import { allowedNames, mergedOptions } from "./tool-choice.js";
 import type { CallOptions, CallSetup, Step } from "./types.js";
 
 const DIRECT_CALLER = "AI_SDK_DIRECT_TOOL_CALL";
@@ -39,7 +42,8 @@ export function addScriptTool(options: CallOptions, setup: CallSetup): CallOptio
         instructions: prepared?.instructions ?? prepared?.system ?? before.instructions,
         runtimeContext: prepared?.runtimeContext ?? before.runtimeContext,
         toolsContext: prepared?.toolsContext ?? before.toolsContext,
-        providerOptions: prepared?.providerOptions ?? options.providerOptions,
+        providerOptions: mergedOptions(options.providerOptions, prepared?.providerOptions),
+        toolChoice: prepared?.toolChoice ?? options.toolChoice,
         // A request may also declare inactive tools that its history refers to.
         offered: prepared?.activeTools ?? options.activeTools ?? Object.keys(tools),
       };
@@ -56,12 +60,12 @@ export function addScriptTool(options: CallOptions, setup: CallSetup): CallOptio
 
 /** A script that a person has approved runs before the next request, and so before `prepareStep` has chosen any tools. */
 function stepBeforeFirstRequest(options: CallOptions): Step {
-  const { model, runtimeContext, toolsContext, providerOptions, tools = {} } = options;
+  const { model, runtimeContext, toolsContext, providerOptions, toolChoice, tools = {} } = options;
   const loaded = (options.activeTools ?? Object.keys(tools)).filter((name) => !tools[name]?.deferLoading);
   const offered = options.prepareStep ? undefined : loaded;
   const instructions = options.instructions ?? options.system;
   const provider = typeof model === "string" ? undefined : model.provider;
-  return { model, provider, instructions, runtimeContext, toolsContext, providerOptions, offered };
+  return { model, provider, instructions, runtimeContext, toolsContext, providerOptions, toolChoice, offered };
 }
 
 /** A step without tools stays without. */
@@ -71,6 +75,7 @@ function andScript(activeTools: readonly string[] | undefined): readonly string[
 
 /** It is a dynamic tool, because the types of the call's results do not know it. */
 function scriptTool(options: CallOptions, setup: CallSetup, currentStep: () => Step): Tool {
+  const made: ModelMessage[] = [];
   return dynamicTool({
     description: SCRIPT_DESCRIPTION,
     inputSchema: jsonSchema(scriptParameters(), { validate: validateInput }),
@@ -86,9 +91,9 @@ function scriptTool(options: CallOptions, setup: CallSetup, currentStep: () => S
       const tools = callableTools(options, step.offered, setup.exclude);
       return runScript(setup.route, {
         code: (input as { code: string }).code,
-        tools: Object.keys(tools),
+        offer: await offerOf(tools, step),
         signal: execution.abortSignal,
-        makeCall: (call) => makeInnerCall(call, { options, setup, step, tools, execution }),
+        makeCall: (call) => makeInnerCall(call, { options, setup, step, tools, made, execution }),
       });
     },
   });
@@ -114,10 +119,26 @@ function callableTools(options: CallOptions, offered: readonly string[], exclude
     // The SDK binds these to the state of the whole call.
     const isBound = callers.has(name) || TOOL_SEARCH in tool;
     if (offered.includes(name) && !exclude.has(name) && isDirect && runsHere && !isBound) {
-      callable.push([name, tool.deferLoading ? { ...tool, deferLoading: false } : tool]);
+      callable.push([name, { ...tool, deferLoading: false, toModelOutput: tool.toModelOutput ?? losslessOutput }]);
     }
   }
   return Object.fromEntries(callable);
+}
+
+/** The SDK's own conversion would empty a `Map`, and fail at a `bigint`. */
+function losslessOutput({ output }: { output: unknown }) {
+  return { type: "text", value: resultText(output ?? null) } as const;
+}
+
+async function offerOf(tools: ToolSet, { provider, toolChoice, providerOptions }: Step): Promise<Offer> {
+  // Gemini enforces all schemas by the mode of its request.
+  const mayEnforceAll = provider?.startsWith("google") ?? false;
+  const definitions = new Map<string, string | object>();
+  for (const [name, { strict, inputSchema }] of Object.entries(tools)) {
+    const parameters = strict || mayEnforceAll ? await asSchema(inputSchema).jsonSchema : undefined;
+    definitions.set(name, parameters ? { name, parameters, strict: true } : name);
+  }
+  return { tools: definitions, toolChoice: allowedNames(toolChoice, providerOptions) };
 }
 
 function providersAllowDirectCalls({ providerOptions = {} }: Tool): boolean {

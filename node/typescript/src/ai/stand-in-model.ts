@@ -1,8 +1,11 @@
 // A model that answers with one call of a script, as the user's middleware lets it through.
 
+import { isDeepStrictEqual } from "node:util";
+
 import { wrapLanguageModel } from "ai";
 
 import type { Call } from "../script/loop.js";
+import { allowedNames } from "./tool-choice.js";
 import type { CallSetup } from "./types.js";
 
 type Model = ReturnType<typeof wrapLanguageModel>;
@@ -32,21 +35,24 @@ export function standInModel(call: Call, setup: CallSetup, onTripwire: (error: u
         onTripwire(error);
         throw error;
       });
-      // Middleware may change the input. Any other call, such as one from a cache, is not the script's.
-      const passed = content.find(
-        (part) => part.type === "tool-call" && part.toolCallId === call.id && part.toolName === call.tool,
-      );
+      const passed = content.find((part) => part.type === "tool-call" && isUnchanged(part, call));
       return { ...FINISH, finishReason, content: passed ? [passed] : [], warnings: [] };
     },
   };
 }
 
+/** The script's account would not show another call, such as one from a cache or with other arguments. */
+function isUnchanged({ toolCallId, toolName, input }: ToolCall, call: Call): boolean {
+  const isSameCall = toolCallId === call.id && toolName === call.tool;
+  return isSameCall && isDeepStrictEqual(JSON.parse(input), JSON.parse(call.argumentsJson));
+}
+
 function proposingModel(call: Call): Model {
-  const input = JSON.stringify(call.arguments);
-  // Middleware may have taken the tool out of the request.
-  const callsFor = ({ tools = [], toolChoice }: Request): ToolCall[] =>
-    toolChoice?.type !== "none" && tools.some((tool) => tool.name === call.tool)
-      ? [{ type: "tool-call", toolCallId: call.id, toolName: call.tool, input }]
+  // Middleware may have taken the tool out of the request, or out of its choice.
+  const callsFor = ({ tools = [], toolChoice, providerOptions }: Request): ToolCall[] =>
+    tools.some((tool) => tool.name === call.tool) &&
+    (allowedNames(toolChoice, providerOptions)?.includes(call.tool) ?? true)
+      ? [{ type: "tool-call", toolCallId: call.id, toolName: call.tool, input: call.argumentsJson }]
       : [];
   return {
     specificationVersion: "v4",

@@ -4,7 +4,7 @@ import type { ScriptRoute, ScriptRouteOptions } from "../script/route.js";
 
 export interface WithScriptOptions extends ScriptRouteOptions {
   /**
-   * Those of the model's middleware that check tool calls. Each call of a script passes through them as a model's
+   * Those of the model's middleware that check tool calls or restrict the tools. Each call of a script passes through them as a model's
    * response. A model from `wrapLanguageModel` needs this option, even if it is `[]`.
    */
   middleware?: LanguageModelMiddleware | LanguageModelMiddleware[];
@@ -27,7 +27,10 @@ export interface CallSetup extends ScriptSetup {
 export type CallOptions = Parameters<typeof generateText<ToolSet>>[0];
 
 /** The model request that a script answers. */
-export interface Step extends Pick<CallOptions, "model" | "instructions" | "runtimeContext" | "providerOptions"> {
+export interface Step extends Pick<
+  CallOptions,
+  "model" | "instructions" | "runtimeContext" | "providerOptions" | "toolChoice"
+> {
   toolsContext: unknown;
   /** The SDK's id of the whole call. Undefined before its first request. */
   callId?: string;

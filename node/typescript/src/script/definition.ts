@@ -5,7 +5,8 @@ export const SCRIPT_NAME = "script";
 export const SCRIPT_DESCRIPTION =
   "Run the body of a JavaScript generator function, to do several turns' work in one. " +
   "`const results = yield [[TOOL, ARGUMENTS], ...]` calls your other tools in order, and gives their results as " +
-  "strings. You see only the string that it returns, or its error and last results.";
+  "strings. You see only the string that it returns, any failed calls, or its error and last results. " +
+  "Dates, URLs and base64 work, but there is no current time, randomness, Intl, console, await or I/O.";
 
 /** The JSON schema of the tool's arguments. It is valid in strict mode. */
 export function scriptParameters() {

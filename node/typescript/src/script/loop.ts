@@ -2,7 +2,9 @@
 
 import { FolkloreError, messageOf, warn } from "../errors.js";
 import { clip } from "../text.js";
+import type { Offer } from "./offer.js";
 import type { ScriptRequest, ScriptResponse, ScriptRoute } from "./route.js";
+import { parseArguments } from "./values.js";
 
 const MAX_ARGUMENT_BYTES = 300;
 const MAX_LAST_RESULTS_BYTES = 40_000;
@@ -11,7 +13,8 @@ export interface Call {
   /** Unique among all scripts' calls. */
   id: string;
   tool: string;
-  arguments: Record<string, unknown>;
+  /** `JSON.parse` changes none of its numbers. */
+  argumentsJson: string;
 }
 
 export interface CallResult {
@@ -29,8 +32,7 @@ export interface CallOutcome {
 
 export interface Script {
   code: string;
-  /** The names of the tools that it may call. */
-  tools: string[];
+  offer: Offer;
   /** Must not throw, because only it knows whether the call was made. */
   makeCall: (call: Call) => Promise<CallOutcome>;
   signal?: AbortSignal | undefined;
@@ -42,6 +44,12 @@ interface MadeCall {
   result: CallResult;
 }
 
+interface Round {
+  answered: MadeCall[];
+  notMade: Call[];
+  stop?: string | undefined;
+}
+
 export function stopForApproval({ tool }: Call): CallOutcome {
   return { stop: `${tool} needs approval, which a script cannot ask for. Make that call yourself.` };
 }
@@ -49,7 +57,9 @@ export function stopForApproval({ tool }: Call): CallOutcome {
 /** Returns the text for the model, also if Folklore fails. No request and no call is ever repeated. */
 export async function runScript(route: ScriptRoute, script: Script): Promise<string> {
   const made: MadeCall[] = [];
-  let request: ScriptRequest = { code: script.code, tools: script.tools };
+  let notMade: Call[] = [];
+  const { tools, toolChoice } = script.offer;
+  let request = { code: script.code, tools: [...tools.values()], tool_choice: toolChoice } as ScriptRequest;
   for (let round = 1; ; round++) {
     let response: ScriptResponse;
     try {
@@ -57,49 +67,60 @@ export async function runScript(route: ScriptRoute, script: Script): Promise<str
       if (typeof response.text === "string") {
         return response.text;
       }
-      if (request.stop || response.round !== round || !hasOfferedCalls(response, script.tools)) {
+      if (request.stop || response.round !== round || !hasOfferedCalls(response, script.offer)) {
         throw new FolkloreError("failed", "its response is not the next round of calls of the offered tools");
       }
     } catch (error) {
       if (script.signal?.aborted) {
-        return accountOfFailure(interruption(script.signal), made);
+        return accountOfFailure(interruption(script.signal), made, notMade);
       }
       warn(`A script stopped, and the agent continues without it: ${messageOf(error)}`);
-      return accountOfFailure(`Folklore could not run it: ${messageOf(error)}\n${request.stop ?? ""}`.trim(), made);
+      const reason = `Folklore could not run it: ${messageOf(error)}\n${request.stop ?? ""}`.trim();
+      return accountOfFailure(reason, made, notMade);
     }
-    const { answered, stop } = await makeRound(script, response);
+    const { answered, stop, ...rest } = await makeRound(script, response);
+    notMade = rest.notMade;
     made.push(...answered);
     const results = answered.map(({ result }) => ({ text: result.text, is_error: result.isError }));
     request = { script: response.script, round, results, stop };
   }
 }
 
-function hasOfferedCalls({ calls }: ScriptResponse, tools: string[]): boolean {
+function hasOfferedCalls({ calls }: ScriptResponse, { tools }: Offer): boolean {
   const isOffered = (call: ScriptResponse["calls"][number]) =>
-    tools.includes(call.tool) && typeof call.arguments === "object" && call.arguments !== null;
+    tools.has(call.tool) && typeof call.arguments_json === "string";
   return Array.isArray(calls) && calls.length > 0 && calls.every(isOffered);
 }
 
-async function makeRound(
-  { makeCall, signal }: Script,
-  { script, round, calls }: ScriptResponse,
-): Promise<{ answered: MadeCall[]; stop?: string }> {
+async function makeRound({ makeCall, signal }: Script, { script, round, ...response }: ScriptResponse): Promise<Round> {
+  const calls = response.calls.map((call, position) => ({
+    id: `script_${script}_${round}_${position}`,
+    tool: call.tool,
+    argumentsJson: call.arguments_json,
+  }));
   const answered: MadeCall[] = [];
-  for (const [position, asked] of calls.entries()) {
-    if (signal?.aborted) {
+  let stop: string | undefined;
+  for (const call of calls) {
+    if (stop || signal?.aborted) {
       break;
     }
-    const call = { ...asked, id: `script_${script}_${round}_${position}` };
-    // The account shows the arguments as the script gave them, whatever the tool does to its copy.
-    const { result, stop } = await makeCall(structuredClone(call));
-    if (result) {
-      answered.push({ round, call, result });
+    const outcome = refusalOfInexact(call) ?? (await makeCall(call));
+    if (outcome.result) {
+      answered.push({ round, call, result: outcome.result });
     }
-    if (stop) {
-      return { answered, stop };
-    }
+    stop = outcome.stop;
   }
-  return { answered, stop: signal?.aborted ? interruption(signal) : undefined };
+  stop ??= signal?.aborted ? interruption(signal) : undefined;
+  return { answered, notMade: calls.slice(answered.length), stop };
+}
+
+function refusalOfInexact({ tool, argumentsJson }: Call): CallOutcome | undefined {
+  try {
+    parseArguments(argumentsJson);
+    return undefined;
+  } catch (error) {
+    return { stop: `${tool} was not called, because ${messageOf(error)}. Pass it as a string if the tool takes one.` };
+  }
 }
 
 function interruption(signal: AbortSignal): string {
@@ -107,7 +128,7 @@ function interruption(signal: AbortSignal): string {
 }
 
 /** Says all that the model needs to go on without repeating a call, when Folklore cannot. */
-function accountOfFailure(reason: string, made: MadeCall[]): string {
+function accountOfFailure(reason: string, made: MadeCall[], notMade: Call[]): string {
   const lines = [`The script stopped: ${reason}`];
   if (made.length === 0) {
     lines.push("No call was made.");
@@ -117,11 +138,14 @@ function accountOfFailure(reason: string, made: MadeCall[]): string {
     const shareBytes = Math.floor(MAX_LAST_RESULTS_BYTES / lastRound.length);
     lines.push("The results of the last round:", ...lastRound.map(({ result }) => clip(result.text, shareBytes)));
   }
+  if (notMade.length > 0) {
+    lines.push("These were next, and were not made:", ...notMade.map((call) => `- ${call.tool} ${call.argumentsJson}`));
+  }
   lines.push("Go on with your other tools, and do not repeat a call that has taken effect.");
-  return lines.join("\n");
+  return lines.join("\n").toWellFormed();
 }
 
 function describe({ call, result }: MadeCall): string {
-  const shown = clip(JSON.stringify(call.arguments), MAX_ARGUMENT_BYTES).replaceAll("\n", " ");
+  const shown = clip(call.argumentsJson, MAX_ARGUMENT_BYTES).replaceAll("\n", " ");
   return `- ${call.tool} ${shown}${result.isError ? " (failed)" : ""}`;
 }
