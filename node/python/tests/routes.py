@@ -92,6 +92,8 @@ class Site:
     """A git checkout of `PROJECT`, in which commands run."""
     model_url: str
     """Empty if the site has no model."""
+    environment: str = ""
+    """Empty for production."""
 
     def command(self, *args: str, stdin: str = "") -> str:
         command = [str(PROGRAM), "--data", str(self.daemon.home), *args]
@@ -101,7 +103,13 @@ class Site:
     def variables(self) -> dict[str, str]:
         """The environment variables of its commands."""
         variables = {"HOME": str(self.checkout.parent), "PATH": os.environ["PATH"]}
+        if self.environment:
+            variables["FOLKLORE_ENVIRONMENT"] = self.environment
         return variables | {"FOLKLORE_TEST_WAIT_FACTOR": "25", "FOLKLORE_TEST_LIMIT_FACTOR": "25"}
+
+    @property
+    def environment_header(self) -> dict[str, str]:
+        return {"Folklore-Environment": self.environment} if self.environment else {}
 
     def run(self, command: list[str], stdin: str = "") -> str:
         done = subprocess.run(
@@ -111,7 +119,7 @@ class Site:
         return done.stdout
 
     def memory(self) -> Memory:
-        return Memory(home=self.daemon.home, bank=BANK, project=PROJECT, autostart=False)
+        return Memory(home=self.daemon.home, bank=BANK, project=PROJECT, environment=self.environment, autostart=False)
 
     def grade(self, run: str, job: Job) -> None:
         texts = {"correction": job.correction, "expected": job.expected}
@@ -136,13 +144,20 @@ def through_gateway(site: Site, job: Job) -> str:
             handler.reply(json.dumps({"id": secrets.token_hex(8), "choices": [choice]}).encode())
 
         model.respond = respond
-        with httpx.Client(headers={"Folklore-Run": job.name}, timeout=TIMEOUT, trust_env=False) as client:
+        headers = {"Folklore-Run": job.name} | site.environment_header
+        with httpx.Client(headers=headers, timeout=TIMEOUT, trust_env=False) as client:
             for number, end in enumerate(range(len(system) + 1, len(messages), 2)):
                 body = {"model": "m", "messages": messages[:end], "tools": job.tools or tools}
                 client.post(f"{url}/v1/chat/completions", json=body).raise_for_status()
                 job.before_call(number)
         assert report_outcome(
-            job.name, job.outcome, correction=job.correction, expected=job.expected, gateway=url, timeout=TIMEOUT
+            job.name,
+            job.outcome,
+            correction=job.correction,
+            expected=job.expected,
+            environment=site.environment,
+            gateway=url,
+            timeout=TIMEOUT,
         )
         return model.received[-1].body.decode()
 
@@ -161,7 +176,7 @@ def through_hooks(site: Site, job: Job) -> str:
         else:
             given += hook("PostToolUse", tool_response=call.result, **tool)
     hook("Stop", last_assistant_message=job.answer)
-    site.grade(site.daemon.cli("why", job.name)["conversation"]["id"], job)
+    site.grade(job.name, job)
     return given
 
 
@@ -251,7 +266,7 @@ def through_typescript(site: Site, job: Job) -> str:
 
 def through_mcp(site: Site, job: Job) -> str:
     async def play() -> str:
-        args = ["mcp", "--data", str(site.daemon.home), "--bank", BANK]
+        args = ["mcp", "--data", str(site.daemon.home), "--bank", BANK, "--environment", site.environment]
         async with Client(StdioServerParameters(command=str(PROGRAM), args=args, cwd=site.checkout)) as client:
 
             async def call(tool: str, **arguments: Any) -> str:
@@ -292,7 +307,7 @@ def through_otlp(site: Site, job: Job) -> str:
         chat |= {"operation.name": "chat", "input.messages": json.dumps(history)}
         ids = {"traceId": secrets.token_hex(16), "spanId": secrets.token_hex(8)}
         span = {**ids, "name": "chat", "startTimeUnixNano": "1", "attributes": attributes(chat), "events": events}
-        headers = site.daemon.headers | {"Folklore-Project": PROJECT}
+        headers = site.daemon.headers | {"Folklore-Project": PROJECT} | site.environment_header
         body = {"resourceSpans": [{"scopeSpans": [{"spans": [span]}]}]}
         url = f"{site.daemon.url}/v1/traces"
         httpx.post(url, json=body, headers=headers, timeout=TIMEOUT, trust_env=False).raise_for_status()

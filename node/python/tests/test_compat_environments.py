@@ -201,6 +201,24 @@ def test_finished_runs_and_threads_stay_reachable_by_those_who_made_them(clients
         assert client.count_to(4) == ([0, 1, 2, 3], [3])
 
 
+def test_the_names_and_threads_of_one_environment_are_free_in_the_other(clients: list[Client]) -> None:
+    production, staging = clients
+    for name in (staging.named("refit"), staging.named("launch")):
+        run = production.memory.run("See to it.", name=name)
+        assert (run.name, run.resumed) == (name, False)
+        assert production.memory.run("See to it.", name=name).resumed
+        assert production.memory.grade(name, "success").digest != staging.facts["staging"]["launch"]
+    assert [step.observation for step in staging.run("refit").steps] == ["north"]
+
+    # The release did not record whose thread it is, so staging goes on from what it had at the upgrade.
+    assert production.count_to(3) == ([0, 1, 2], [2])
+    config = {"configurable": {"thread_id": production.named("ticket")}}
+    graph = counter(FolkloreSaver(staging.memory))
+    assert graph.get_state(config).values["done"] == [0, 1]
+    assert graph.invoke({"goal": 5}, config, durability="sync")["done"] == [0, 1, 2, 3, 4]
+    assert production.count_to(4) == ([0, 1, 2, 3], [3])
+
+
 def test_agents_get_the_same_notes_and_routines_and_those_make_the_same_calls(clients: list[Client]) -> None:
     for client in clients:
         recorded = client.facts[client.environment]

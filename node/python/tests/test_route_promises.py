@@ -111,3 +111,34 @@ def test_an_erased_run_leaves_nothing_of_its_steps_or_its_scripts_calls(route: s
     site.daemon.cli("runs", "drop", "--words", "walnut dinghy")
     assert [text for text in texts if site.daemon.has_on_disk(text.encode())] == []
     assert not any((site.daemon.home / "hooks/runs").iterdir())
+
+
+def test_staging_beside_production_has_its_own_run_grade_and_lessons(route: str, site: Site) -> None:
+    staging = replace(site, environment="staging")
+    damaged = replace(test_routes.CORRECTED, name="ticket-7", calls=[OPEN_LOGIN, test_routes.WRONG_CALL])
+    rule = test_routes.RULE
+    with site.memory() as memory:
+        memory.note(HINT, when=["damaged parcel"], decision=True)
+    given = []
+
+    def replay_in_staging() -> None:
+        sandbox = Call("refund", {}, "Paid back in the sandbox.")
+        given.append(play(route, staging, replace(damaged, calls=[sandbox]))[1])
+
+    # Staging does the same job under the same name, and is corrected, while production's run is open.
+    interruption = Interruption(after_calls=1, act=replay_in_staging)
+    ROUTES[route](site, replace(damaged, outcome="success", correction=None, interruption=interruption))
+
+    def by_environment() -> dict[str | None, Json] | None:
+        runs = site.daemon.cli("runs", "--all")["runs"]
+        return {run.get("environment"): run for run in runs} if all(run["outcome"] for run in runs) else None
+
+    runs = wait_for(by_environment, "both grades")
+    assert {name: run["outcome"] for name, run in runs.items()} == {None: "success", "staging": "failure"}
+    with site.memory() as production_memory, staging.memory() as staging_memory:
+        for name, run in runs.items():
+            shown = json.dumps(production_memory.request("runs/show", {"id": run["id"]}))
+            assert ["sandbox" in shown, "marina.example" in shown] == [name == "staging", name is None]
+        assert (HINT in given[0]) == (route != "OTLP")
+        wait_for(lambda: rule in staging_memory.context(damaged.task).text, "staging's rule")
+        assert rule not in production_memory.context(damaged.task).text
