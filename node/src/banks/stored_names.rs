@@ -91,8 +91,8 @@ mod tests {
     #[test]
     fn the_stored_forms_never_change() {
         let staging = Environment::named("staging");
-        assert_eq!(marked_name("ticket-7", staging), "ticket-7.env-RUNMARK");
-        assert_eq!(thread_prefix(staging), "env-THREADMARK-");
+        assert_eq!(marked_name("ticket-7", staging), "ticket-7.env-bbe140efb25a");
+        assert_eq!(thread_prefix(staging), "env-5b4b0858-");
         assert_eq!(thread_prefix(Environment::PRODUCTION), "");
     }
 

@@ -16,6 +16,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
+    environment::{self, Environment},
     learning::run_log::{
         origin::Origin,
         session::{MAX_PACKAGES, Session},
@@ -479,11 +480,11 @@ impl Event {
     }
 
     /// Moves the event into an environment. Production leaves it where its origin says that it is.
-    pub(crate) fn enter(&mut self, environment: crate::environment::Environment) {
+    pub(crate) fn enter(&mut self, environment: Environment) {
         let first = self.origin.visit.as_mut().and_then(|visit| visit.from.first_mut());
         let below = self.checkouts.iter_mut().map(|checkout| &mut checkout.project);
         for project in below.chain(first).chain([&mut self.origin.project]) {
-            *project = crate::environment::join(project, environment.name());
+            *project = environment::join(project, environment.name());
         }
     }
 

@@ -13,7 +13,7 @@ use crate::{
         stored_names::{is_marked, was_given},
     },
     conversations::{Conversations, NamedConversation, Origin},
-    environment::Environment,
+    environment::{self, Environment},
     learning::run_log::names::is_clients_name,
 };
 
@@ -50,7 +50,7 @@ impl Asker {
 /// Whether a conversation that matches `query` is of the environment that it means. One that names none means
 /// production.
 pub(super) fn is_meant(origin: &Origin, query: &RunQuery) -> bool {
-    let (project, environment) = crate::environment::split(&origin.project);
+    let (project, environment) = environment::split(&origin.project);
     let names_none = query.project.is_none_or(|it| it == NameHash::of(project));
     environment.is_none() || !names_none || !is_clients_name(origin, &query.name)
 }

@@ -32,7 +32,7 @@ use crate::{
         triggers,
     },
     sharing::mailbox::Mailboxes,
-    workspace::dependencies::source_paths,
+    workspace::{dependencies::source_paths, project::shared_tags},
 };
 
 /// Coding agents cut a hook's text at 10,000 characters, and the reply has other blocks too.
@@ -381,7 +381,7 @@ impl Injector {
                 None => own_bank,
             };
             advisor.audience.projects = origin.projects();
-            advisor.audience.shared_projects = crate::workspace::project::shared_tags(&origin.project, &origin.aliases);
+            advisor.audience.shared_projects = shared_tags(&origin.project, &origin.aliases);
             let is_briefed = self.has_lessons_of(draft, &advisor.audience.projects);
             let briefing = if is_briefed { None } else { Some((Briefing::Project, session.task.as_str())) };
             self.consult(

@@ -15,7 +15,10 @@ use super::{
 };
 use crate::{
     api::{self, ApiError, ApiResult, EndResponse, Grade, NO_AUTHOR},
-    banks::archive::{self, run_in_bank},
+    banks::{
+        archive::{self, run_in_bank},
+        stored_names::given_name,
+    },
     learning::{
         ending::{FinishedRun, RunEnd, Tally, end_run},
         ingest::{GradedRun, LiveCase},
@@ -233,7 +236,7 @@ impl Runs {
                 || self.ingest.library().precedents.is_in_use());
         let has_new_answer = (expected.is_some() || grade.replaces_corrections())
             && *expected != self.ingest.examples().of_run(&digest).expected;
-        let origin = Origin::Recorded { name: crate::banks::stored_names::given_name(&response.name).to_owned() };
+        let origin = Origin::Recorded { name: given_name(&response.name).to_owned() };
         let live = LiveCase { origin, listing: setup.listing(), follows_exception: facts.follows_exception };
         let answers = has_answers.then(|| GradedRun::new(digest, run, run.outcome.status.into(), grade, live));
 
