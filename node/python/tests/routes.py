@@ -277,7 +277,7 @@ def through_mcp(site: Site, job: Job) -> str:
             given = await call("begin_run", task=job.task, name=job.name)
             [run] = re.findall(r"Began run (\S+)\.", given)
             for number, step in enumerate(job.steps(), 1):
-                job.before_call(number - 1)
+                await asyncio.to_thread(job.before_call, number - 1)
                 given += await call("record_step", run=run, n=number, **step)
             await call("end_run", run=run, outcome=job.outcome, correction=job.correction, expected=job.expected)
             return given

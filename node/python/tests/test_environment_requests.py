@@ -143,6 +143,18 @@ def test_the_command_line_and_mcp_over_http_name_an_environment(daemon: Daemon) 
     assert {run["environment"] for run in daemon.cli("runs", "--all")["runs"]} == {"staging", "ci", "preview"}
 
 
+def test_an_operator_explains_and_erases_the_runs_of_a_name_in_every_environment(
+    daemon: Daemon, clients: Clients
+) -> None:
+    production, staging = clients
+    staging.run("Look at the walnut dinghy.", name="job").end("success")
+    assert daemon.cli("why", "job")["run"]["summary"]["environment"] == "staging-测试"
+    production.run("Look at the walnut dinghy.", name="job").end("success")
+    assert daemon.cli("why", "job")["run"]["summary"].get("environment") is None
+    daemon.cli("runs", "drop", "job")
+    assert not daemon.has_on_disk(b"walnut dinghy")
+
+
 def test_abandoned_runs_of_staging_leave_production_room(clients: Clients) -> None:
     production, staging = clients
     for number in range(128):
