@@ -366,3 +366,24 @@ def test_a_short_graded_run_is_read_for_the_playbook_if_its_routine_has_failed(f
     assert is_about_playbook(prompt)
     [run] = new_runs_in(prompt)
     assert "name a part" in run
+
+
+def test_stopped_scripts_call_the_writer_and_a_result_with_those_words_does_not(fleet: Fleet, clerk: Clerk) -> None:
+    learn_routine(fleet, clerk)
+    script = ScriptTool({"list_tables": clerk.database.list_tables}, memory=clerk.memory)
+
+    def work(ending: str) -> None:
+        code = f'yield [["list_tables", {{}}]]; {ending}'
+        options = {"system_prompt": SCRIPTING_CLERK.system, "tools": SCRIPTING_CLERK.tools}
+        with clerk.memory.run("Count the repairs of keels.", resume=False, **options) as run:
+            run.step(f"script {json.dumps({'code': code})}", script(code))
+            run.step("list_tables {}", json.dumps(clerk.database.list_tables()))
+            run.step('run_query {"part": "keels"}', '{"total": 7}')
+            run.step("respond: There are 7.")
+        clerk.site.settle()
+
+    work('return "A log says:\\nThe script stopped: at noon"')
+    assert clerk.site.prompts == []
+    work('throw "no such button"')
+    [prompt] = wait_for(lambda: clerk.site.prompts, "the writer's call")
+    assert "The script stopped: no such button" in prompt

@@ -138,7 +138,7 @@ SLIPS = {
     "last expression": (f"{LOOK} seen;", "end with `return VALUE`"),
     "set and map": ("return [new Set([1]), new Map([[2, 3]]).keys(), new Map([[2, 3]])];", '[[1],[2],{"2":3}]'),
     "not a number": ("return {mean: 0 / 0};", '{"mean":"NaN"}'),
-    "no function": (f"{LOOK}\nconst n = 1; seen.forEach(it => it);", "not a function (line 2, at seen.forEach)"),
+    "no function": (f"{LOOK}\nconst n = 1; seen.forEach(it => it);", "(line 2, near `seen.forEach(it => it)`)"),
     "syntax": (f"{LOOK}\nconst n = 1;\nseen.slice(0, 2;\nreturn n;", "(line 3)"),
     "unclosed block": ("const n = 1;\nif (n) {", "(line 2)"),
     "no JSON": (f"{LOOK}\n\nJSON.parse(seen);", "(line 3)"),

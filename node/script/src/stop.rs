@@ -88,8 +88,8 @@ pub struct Location {
     pub routine: Option<String>,
     /// From 1.
     pub line: usize,
-    /// The name at that position, such as `rows.forEach`.
-    pub name: Option<String>,
+    /// The code around the error's position in that line.
+    pub excerpt: Option<String>,
 }
 
 impl ScriptError {
@@ -117,8 +117,8 @@ impl fmt::Display for Location {
         if let Some(routine) = &self.routine {
             write!(f, " of {routine}")?;
         }
-        if let Some(name) = &self.name {
-            write!(f, ", at {name}")?;
+        if let Some(excerpt) = &self.excerpt {
+            write!(f, ", near `{excerpt}`")?;
         }
         Ok(())
     }

@@ -20,7 +20,7 @@ impl Services {
         match (request.code, request.script) {
             (Some(code), None) => match self.routines_in(&code, self.script_audience(request.bank.as_deref())?) {
                 Ok(routines) => scripts.start(owner, &code, gate_of(&request.tools, &request.tool_choice)?, &routines),
-                Err(reason) => scripts.refuse(&reason),
+                Err(reason) => scripts.refuse(owner, &reason),
             },
             (None, Some(id)) => scripts.resume(owner, &id, request.round, request.results, request.stop),
             _ => Err(ApiError::bad_request("give `code` to start a script, or `script` to continue one")),

@@ -29,11 +29,6 @@ pub(super) struct Warning<'a> {
     pub text: &'a str,
 }
 
-/// Whether `text` is the result of a script that did not return.
-pub(crate) fn is_stop(text: &str) -> bool {
-    script_id_in(text).is_some() && text.contains(STOPPED)
-}
-
 /// A script's result without its first line and its lists of calls, which name tools that no tool's result has named.
 pub(crate) fn without_account(text: &str) -> String {
     let Some(id) = script_id_in(text) else { return text.to_owned() };

@@ -28,15 +28,24 @@ pub(crate) struct RoutineCall {
     pub outcome: CallOutcome,
 }
 
+/// What a script leaves for the run that records its result.
+#[derive(Default)]
+pub(crate) struct ScriptReport {
+    /// Its tool calls, not redacted.
+    pub steps: Vec<Step>,
+    /// In the order in which they began.
+    pub routine_calls: Vec<RoutineCall>,
+    /// Whether it has ended without returning.
+    pub has_stopped: bool,
+}
+
 struct EndedScript {
     id: String,
-    /// The only bank whose runs may take its steps, if there is one.
+    /// The only bank whose runs may take its report, if there is one.
     owner: Option<BankId>,
-    /// Not redacted. Empty once a run has taken them.
-    steps: Vec<Step>,
+    /// Empty once a run has taken it.
+    report: ScriptReport,
     hosts: Vec<Host>,
-    /// In the order in which they began. Empty once a run has taken them.
-    routine_calls: Vec<RoutineCall>,
 }
 
 pub(crate) struct InnerSteps {
@@ -50,42 +59,29 @@ impl Default for InnerSteps {
 }
 
 impl InnerSteps {
-    pub(super) fn keep(
-        &self,
-        id: String,
-        owner: Option<BankId>,
-        made: Vec<InnerCall>,
-        routine_calls: Vec<RoutineCall>,
-    ) {
-        if made.is_empty() && routine_calls.is_empty() {
+    pub(super) fn keep(&self, id: String, owner: Option<BankId>, report: ScriptReport) {
+        if report.steps.is_empty() && report.routine_calls.is_empty() && !report.has_stopped {
             return;
         }
-        let steps = Vec::from_iter(made.into_iter().map(to_step));
         let mut hosts = Vec::new();
-        for host in steps.iter().flat_map(|step| Host::visited_by(&step.action, &step.observation)) {
+        for host in report.steps.iter().flat_map(|step| Host::visited_by(&step.action, &step.observation)) {
             if !hosts.contains(&host) {
                 hosts.push(host);
             }
         }
-        let bytes = text_bytes(&steps);
-        self.ended.lock().add(EndedScript { id, owner, steps, hosts, routine_calls }, bytes);
+        let bytes = text_bytes(&report.steps);
+        self.ended.lock().add(EndedScript { id, owner, report, hosts }, bytes);
     }
 
-    pub(super) fn take(&self, id: &str, is_owner: impl Fn(Option<BankId>) -> bool) -> Vec<Step> {
+    pub(super) fn take(&self, id: &str, is_owner: impl Fn(Option<BankId>) -> bool) -> ScriptReport {
         let mut ended = self.ended.lock();
-        let Some(mut script) = ended.take(|it| it.id == id && is_owner(it.owner)) else { return Vec::new() };
-        let steps = std::mem::take(&mut script.steps);
+        let Some(mut script) = ended.take(|it| it.id == id && is_owner(it.owner)) else {
+            return ScriptReport::default();
+        };
+        let report = std::mem::take(&mut script.report);
         // The run asks for the parts of these hosts next.
         ended.add(script, 0);
-        steps
-    }
-
-    /// The calls of routines in the script whose `result` a run in `bank` records. Only the first such run gets them.
-    pub fn take_routine_calls(&self, result: &str, store: &Store, bank: &BankId) -> Vec<RoutineCall> {
-        let Some(id) = script_id_in(result) else { return Vec::new() };
-        let mut ended = self.ended.lock();
-        let script = ended.values_mut().rfind(|it| it.id == id && is_within(store, it.owner, bank));
-        script.map(|it| std::mem::take(&mut it.routine_calls)).unwrap_or_default()
+        report
     }
 
     /// The hosts that a script has visited, if `result` is its result and a run in `bank` may have its calls.
@@ -108,7 +104,7 @@ impl InnerSteps {
     }
 }
 
-fn to_step(InnerCall { call, result, .. }: InnerCall) -> Step {
+pub(super) fn to_step(InnerCall { call, result, .. }: InnerCall) -> Step {
     Step {
         think: INNER_MARK.into(),
         action: steps::action(&call.tool, &call.parsed_arguments),

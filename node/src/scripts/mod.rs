@@ -19,10 +19,7 @@ use folklore_fixes::step::StepStatus;
 use folklore_formats::steps;
 use folklore_protocol::{BankId, Lesson, LessonId};
 use folklore_script::{Call, Engine, Gate, Program, Progress, Routine, RoutineUse, StopReason};
-use folklore_store::{
-    run::{Step, elide},
-    storage::bank::Store,
-};
+use folklore_store::{run::elide, storage::bank::Store};
 use parking_lot::Mutex;
 use serde_json::Value;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -31,7 +28,7 @@ use tokio_util::sync::CancellationToken;
 pub(crate) use self::processes::{ENGINE_ARGUMENT, Processes};
 use self::{
     account::Warning,
-    inner_steps::{InnerSteps, RoutineCall},
+    inner_steps::{InnerSteps, RoutineCall, ScriptReport, to_step},
 };
 pub(crate) use crate::api::SCRIPT_TOOL;
 use crate::{
@@ -110,6 +107,7 @@ struct Script {
     asked: Vec<Call>,
     asked_at: Instant,
     made: Vec<InnerCall>,
+    has_returned: bool,
     _slot: OwnedSemaphorePermit,
 }
 
@@ -157,6 +155,7 @@ impl Scripts {
             asked: Vec::new(),
             asked_at: Instant::now(),
             made: Vec::new(),
+            has_returned: false,
             _slot: slot,
         };
         Ok(self.respond(script, progress))
@@ -173,9 +172,10 @@ impl Scripts {
     }
 
     /// Ends a script before its first call, and tells the model why.
-    pub fn refuse(&self, reason: &str) -> ApiResult<ScriptResponse> {
+    pub fn refuse(&self, owner: Option<BankId>, reason: &str) -> ApiResult<ScriptResponse> {
         let id = new_id()?;
         let text = Some(account::of_stop(&id, &[], &[], &[], reason));
+        self.inner_steps.keep(id.clone(), owner, ScriptReport { has_stopped: true, ..ScriptReport::default() });
         Ok(ScriptResponse { script: id, round: 0, calls: Vec::new(), text })
     }
 
@@ -210,9 +210,9 @@ impl Scripts {
         Ok(self.respond(script, progress))
     }
 
-    /// The unredacted calls of the script whose `result` a run in `bank` records. Only the first such run gets them.
-    pub fn take_steps(&self, result: &str, store: &Store, bank: &BankId) -> Vec<Step> {
-        let Some(id) = account::script_id_in(result) else { return Vec::new() };
+    /// The report of the script whose `result` a run in `bank` records. Only the first such run gets it.
+    pub fn take_report(&self, result: &str, store: &Store, bank: &BankId) -> ScriptReport {
+        let Some(id) = account::script_id_in(result) else { return ScriptReport::default() };
         let is_owner = |owner: Option<BankId>| is_within(store, owner, bank);
         // Its client has given up on it, and has written the result itself.
         if let Some(abandoned) = self.take_waiting(id, is_owner) {
@@ -256,10 +256,13 @@ impl Scripts {
         for (routine, call) in script.uses() {
             routine_calls.push(RoutineCall { routine: routine.id, outcome: judgement::outcome_of(call, &script.made) });
         }
-        self.inner_steps.keep(script.id, script.owner, script.made, routine_calls);
+        let steps = script.made.into_iter().map(to_step).collect();
+        let report = ScriptReport { steps, routine_calls, has_stopped: !script.has_returned };
+        self.inner_steps.keep(script.id, script.owner, report);
     }
 
     fn respond(&self, mut script: Script, progress: Progress) -> ScriptResponse {
+        script.has_returned = matches!(progress, Progress::Returned(_));
         let text = match progress {
             Progress::Returned(text) => {
                 account::of_return(&script.id, &script.made, &script.warnings(), text.as_deref())

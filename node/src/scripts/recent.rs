@@ -41,10 +41,6 @@ impl<T> Recent<T> {
         self.entries.iter().map(|entry| &entry.value)
     }
 
-    pub fn values_mut(&mut self) -> impl DoubleEndedIterator<Item = &mut T> {
-        self.entries.iter_mut().map(|entry| &mut entry.value)
-    }
-
     /// Removes the latest value that is wanted.
     pub fn take(&mut self, is_wanted: impl Fn(&T) -> bool) -> Option<T> {
         let position = self.entries.iter().rposition(|entry| is_wanted(&entry.value))?;

@@ -115,6 +115,9 @@ struct Row {
     /// Whether the routine of this row has warned. No later call then makes its use a pass.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     has_warned: bool,
+    /// Whether one of the run's scripts has ended without returning.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    has_stopped_script: bool,
     /// Orders the rows by their first outcome, or else by their end.
     #[serde(default)]
     serial: u64,
@@ -130,6 +133,7 @@ impl Row {
             digest: None,
             is_unanswered: false,
             has_warned: false,
+            has_stopped_script: false,
             serial: 0,
         }
     }
@@ -289,6 +293,16 @@ impl RunLedger {
         let mut state = self.0.lock();
         let row = state.table.row(&run.id).cloned().unwrap_or_else(|| Row::new(run));
         state.put(Row { has_warned: true, ..row }, Vec::new()).map(drop)
+    }
+
+    pub fn set_script_stopped(&self, run: &RunKey) -> Result<(), FileError> {
+        let mut state = self.0.lock();
+        let row = state.table.row(&run.id).cloned().unwrap_or_else(|| Row::new(run));
+        state.put(Row { has_stopped_script: true, ..row }, Vec::new()).map(drop)
+    }
+
+    pub fn has_stopped_script(&self, run: &RunKey) -> bool {
+        self.0.lock().table.row(&run.id).is_some_and(|row| row.has_stopped_script)
     }
 
     pub fn is_unanswered(&self, run: &RunKey) -> bool {

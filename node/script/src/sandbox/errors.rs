@@ -12,7 +12,8 @@ pub(super) const SCRIPT_FILE: &str = "the script";
 /// The line that opens the function around a script's or a routine's code.
 const WRAPPER_LINES: usize = 1;
 const MAX_ERROR_BYTES: usize = 4_000;
-const MAX_NAME_BYTES: usize = 80;
+/// On each side of an error's position.
+const EXCERPT_CHARS: usize = 40;
 const AWAIT_HINT: &str = "A script cannot await: call tools with `const [result] = yield [[TOOL, ARGUMENTS]]`.";
 const YIELD_HINT: &str = "Use yield only in the script's own loops, and not in a callback or an ordinary function.";
 
@@ -69,20 +70,20 @@ impl<'a> Frame<'a> {
 
     fn location(&self, message: &str) -> Location {
         // The position of a syntax error may be within a string, and a thrown `Error` explains itself.
-        let has_name = self.routine.is_none() && message.starts_with("TypeError");
-        let name = if has_name { self.name() } else { None };
-        Location { routine: self.routine.map(String::from), line: self.line, name }
+        let needs_excerpt = self.routine.is_none() && message.starts_with("TypeError");
+        let excerpt = if needs_excerpt { self.excerpt() } else { None };
+        Location { routine: self.routine.map(String::from), line: self.line, excerpt }
     }
 
-    /// The chain of names around the position. Many scripts have one long line, and QuickJS does not say what is "not a
-    /// function".
-    fn name(&self) -> Option<String> {
-        let is_part = |c: char| c.is_alphanumeric() || "_$.".contains(c);
+    /// The code around the position. Many scripts have one long line, and QuickJS does not say what is "not a function".
+    /// It ends at strings, because redaction would miss a part of a secret.
+    fn excerpt(&self) -> Option<String> {
+        let is_code = |c: &char| !"\"'`;".contains(*c);
         let (before, after) = self.text.split_at(self.offset);
-        let start = before.trim_end_matches(is_part).len();
-        let end = self.text.len() - after.trim_start_matches(is_part).len();
-        let name = self.text[start..end].trim_matches('.');
-        (!name.is_empty() && name.len() <= MAX_NAME_BYTES).then(|| name.to_owned())
+        let mut excerpt = Vec::from_iter(before.chars().rev().take_while(is_code).take(EXCERPT_CHARS));
+        excerpt.reverse();
+        excerpt.extend(after.chars().take_while(is_code).take(EXCERPT_CHARS));
+        Some(String::from_iter(excerpt).trim().to_owned()).filter(|excerpt| !excerpt.is_empty())
     }
 
     /// Outside the functions that allow them, `await` and `yield` are plain names.

@@ -14,6 +14,7 @@ use super::{Ingest, IngestError, error::Result};
 use crate::{
     api::ApiResult,
     recall::{results::BankView, routine_record::results_key},
+    scripts::inner_steps::ScriptReport,
     stats::{
         routine_calls::CallOutcome,
         run_ledger::{BankLesson, Counted, RunKey},
@@ -50,11 +51,16 @@ impl Results<'_> {
         Ok(())
     }
 
-    /// Counts the routines that a script has called, if `result` is that of a script. The step is recorded even if this
+    /// Notes how a script of a run has ended, and counts the routines that it has called. Its step is recorded even if this
     /// fails.
-    pub fn count_script(&self, run: &RunKey, bank: &BankId, result: &str) {
+    pub fn count_script(&self, run: &RunKey, bank: &BankId, report: &ScriptReport) {
+        if report.has_stopped
+            && let Err(error) = self.ingest.library.ledger.set_script_stopped(run)
+        {
+            tracing::warn!(%error, "cannot note that a script has stopped");
+        }
         let mut outcomes = BTreeMap::new();
-        for call in self.ingest.library.scripts.inner_steps.take_routine_calls(result, self.ingest.store(), bank) {
+        for call in &report.routine_calls {
             self.ingest.usage().routine_calls.count(call.outcome);
             if outcomes.get(&call.routine) != Some(&CallOutcome::Warned) {
                 outcomes.insert(call.routine, call.outcome);

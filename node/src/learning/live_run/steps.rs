@@ -139,9 +139,9 @@ impl LiveRun<'_> {
     /// Takes all that the script with this `result` has left: counts its routines' calls, and returns its own.
     fn take_script(&self, run: &RunKey, bank: &BankId, result: &str) -> Vec<Step> {
         let ingest = &self.runs.ingest;
-        let calls = ingest.library().scripts.take_steps(result, ingest.store(), bank);
-        ingest.results().count_script(run, bank, result);
-        calls
+        let report = ingest.library().scripts.take_report(result, ingest.store(), bank);
+        ingest.results().count_script(run, bank, &report);
+        report.steps
     }
 
     fn add_passwords(&mut self, n: u32, mut passwords: Vec<TypedPassword>) -> ApiResult<()> {

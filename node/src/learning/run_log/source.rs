@@ -89,6 +89,9 @@ pub(crate) struct Source {
     /// Known only while the run is taken in. Its signals keep what is needed of them.
     #[serde(skip)]
     pub failed_routines: Vec<FailedRoutine>,
+    /// Whether a script has ended without returning. It too is known only while the run is taken in.
+    #[serde(skip)]
+    pub has_stopped_script: bool,
 }
 
 impl Source {
@@ -124,6 +127,7 @@ impl Source {
             hidden_hosts: Vec::new(),
             signals: Vec::new(),
             failed_routines: Vec::new(),
+            has_stopped_script: false,
         }
     }
 

@@ -69,6 +69,7 @@ impl Intake {
         let Some((kind, model)) = &plan.reflection else { return Ok(Taken::default()) };
         if let Some(run) = trial {
             case.input.source.failed_routines = self.ingest.library().failed_routines(&run.key);
+            case.input.source.has_stopped_script = self.ingest.library().ledger.has_stopped_script(&run.key);
         }
         let setup = case.setup.clone();
         if self.assign_track(&mut case, || setup.tools()) {

@@ -9,12 +9,9 @@ use folklore_fixes::failure;
 use folklore_protocol::Outcome;
 use folklore_store::run::Step;
 
-use crate::{
-    learning::{
-        obstacle::{has_obstacle, is_bare_message, is_refusal},
-        writer::{input::JobInput, short_hash},
-    },
-    scripts::account,
+use crate::learning::{
+    obstacle::{has_obstacle, is_bare_message, is_refusal},
+    writer::{input::JobInput, short_hash},
 };
 
 /// So many equal calls with equal results are a loop.
@@ -92,7 +89,7 @@ pub(super) fn of(run: &JobInput, tools: &BTreeMap<String, String>) -> Vec<String
         }
     }
     let mut signals = Vec::from_iter(signals.into_iter().take(MAX_SIGNALS));
-    if steps.iter().any(|step| account::is_stop(&step.observation)) {
+    if run.source.has_stopped_script {
         signals.push(stopped_script());
     }
     if matches!(run.grade.outcome, Outcome::Failure | Outcome::Partial) {
