@@ -1,6 +1,7 @@
 """What Folklore promises about an open run, on every route. Each promise is one test. Names are invented."""
 
 import json
+import re
 from dataclasses import replace
 
 import pytest
@@ -97,7 +98,9 @@ def test_a_run_goes_on_after_a_restart(route: str, site: Site) -> None:
     assert run["cost"]["tool_calls"] == 5
     assert not site.daemon.has_on_disk(b"greenmeadow")
     assert ("open_orders_" in given) == (route in ROUTES_THAT_NAME_TOOLS)
-    assert given.count(HINT) == (0 if route == "OTLP" else 1)
+    # A hook also names each lesson to the user.
+    for_model = re.sub(r'"systemMessage":"[^"]*"', "", given)
+    assert for_model.count(HINT) == (0 if route == "OTLP" else 1)
 
 
 def test_an_erased_run_leaves_nothing_of_its_steps_or_its_scripts_calls(route: str, site: Site) -> None:
