@@ -52,7 +52,11 @@ for (const [name, screen] of Object.entries(SCREENS)) {
       await ui.screenshot({ path: info.outputPath("money.png"), fullPage: true });
     });
 
-    test("a run shows its money, the price that it lacks, or that it got no answer", async ({ ui, daemon, serve }, info) => {
+    test("a run shows its money, the price that it lacks, or that it got no answer", async ({
+      ui,
+      daemon,
+      serve,
+    }, info) => {
       await daemon.configure(PRICES);
       const gateway = await daemon.startGateway(await serve(agentModel), "home");
       await play(gateway, ["large-4.5", "busy"]);

@@ -39,6 +39,41 @@ async function useRoutine(daemon: Daemon, task: string, result: string): Promise
   await daemon.post("end", { run, outcome: "unknown" });
 }
 
+async function suspendRoutine(daemon: Daemon): Promise<void> {
+  for (const boat of ["ketch", "sloop", "yawl"]) await useRoutine(daemon, `Count the ${boat}'s repairs.`, "{}");
+}
+
+test("another site's code is approved or declined before it can be tried again", async ({
+  page,
+  daemon,
+  startDaemon,
+}) => {
+  const author = await startDaemon();
+  await plantRoutine(author);
+  await suspendRoutine(author);
+  // The author's daemon serves no model, so nothing judges the code.
+  await daemon.configure(`[induction]\nprovider = "openai"\nmodel = "judge"\nurl = "${author.url}/no-model"`);
+  author.invite(daemon, "depot", "fleet");
+  await page.goto(daemon.cli("ui"));
+  await open(page, "Review");
+  const item = page.getByRole("listitem").filter({ hasText: "count_repairs" });
+  await expect(item).toContainText(/has yet to judge.*It is suspended/);
+  await expect(item.getByRole("button")).toHaveText(["Approve", "Decline", "Dispute"]);
+  await button(item, "Dispute").click();
+  await expect(page.getByRole("dialog")).toContainText("every site, also its author's");
+  await page.keyboard.press("Escape");
+
+  await button(item, "Approve").click();
+  await submit(page, "Approve");
+  await expect(item.getByRole("button")).toHaveText(["Try again", "Decline", "Dispute"]);
+  await button(item, "Decline").click();
+  await expectAccessible(page);
+  await submit(page, "Decline");
+  await expect(item).toHaveCount(0);
+  expect(daemon.cli("list")).toContain("[held] [routine]");
+  expect(author.cli("list")).not.toMatch(/held|disputed/);
+});
+
 for (const [name, screen] of Object.entries(SCREENS)) {
   test.describe(name, () => {
     test.use(screen);
@@ -72,7 +107,7 @@ for (const [name, screen] of Object.entries(SCREENS)) {
 
     test("a suspended routine waits in Review with its code, and can be tried again", async ({ page, daemon }) => {
       await plantRoutine(daemon);
-      for (const boat of ["ketch", "sloop", "yawl"]) await useRoutine(daemon, `Count the ${boat}'s repairs.`, "{}");
+      await suspendRoutine(daemon);
       await page.goto(daemon.cli("ui"));
       await open(page, "Projects");
       const playbook = page.getByRole("region", { name: /^Playbook/ });
@@ -88,6 +123,45 @@ for (const [name, screen] of Object.entries(SCREENS)) {
       await expect(item).toContainText("is offered for another try");
       await useRoutine(daemon, "Count the barge's repairs.", '{"total": 7}');
       await expect(item).toHaveCount(0);
+    });
+
+    test("Lessons marks a suspended routine, and finds it by kind, state and call name", async ({ page, daemon }) => {
+      await plantRoutine(daemon);
+      await daemon.teach("Tides", "Check the tide table before a launch.", { bank: "fleet" });
+      await suspendRoutine(daemon);
+      await page.goto(daemon.cli("ui"));
+      await open(page, "Lessons");
+      const rows = page.locator("tbody tr");
+      await expect(rows).toHaveText([/Tides.*trusted/, /count_repairs.*suspended/]);
+      await page.getByRole("combobox", { name: "State" }).selectOption("trusted");
+      await expect(rows).toHaveText([/Tides/]);
+      await page.getByRole("combobox", { name: "State" }).selectOption("");
+      await page.getByRole("combobox", { name: "Filter by kind" }).selectOption("routine");
+      await expect(rows).toHaveText([/count_repairs/]);
+
+      const [callName] = /count_repairs_[0-9a-f]{6}/.exec(await rows.innerText()) ?? [""];
+      await page.getByRole("combobox", { name: "Filter by kind" }).selectOption("");
+      await expect(rows).toHaveCount(2);
+      await page.getByRole("textbox", { name: "Task or error" }).fill(callName);
+      await button(page, "Search").click();
+      await expect(card(page, "Routines")).toContainText(`routine ${callName}`);
+      await expectAccessible(page);
+    });
+
+    test("going back shows a routine as code with its description, and warns of failures", async ({ page, daemon }) => {
+      const first = await plantRoutine(daemon);
+      await suspendRoutine(daemon);
+      const corrected = { kind: "procedure", task: "({parts}) Sums the repairs.", supersedes: first };
+      await daemon.teach("count_repairs", CODE.replace("count(*)", "sum(n)"), corrected);
+      await page.goto(daemon.cli("ui"));
+      await open(page, "Lessons");
+      await page.getByRole("link", { name: "count_repairs" }).click();
+      await button(page, "Go back to this version").click();
+      const preview = page.getByRole("dialog");
+      await expect(preview).toContainText("was suspended, and has failed in 3 of 3 runs");
+      await expect(preview).toContainText(DESCRIPTION);
+      await expect(preview).toContainText("sql: `select count(*) from yard_jobs");
+      await expectAccessible(page);
     });
 
     test("a run shows a script's calls under it, and tool calls stand beside turns", async ({ page, daemon }) => {

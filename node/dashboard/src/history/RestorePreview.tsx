@@ -27,7 +27,7 @@ export function RestorePreview({ request }: { request: RestoreRequest }) {
                 </strong>{" "}
                 {effect(change)}
               </p>
-              <ChangedWords words={change.words} labels={["Now", "After going back"]} />
+              <ChangedWords words={change.words} labels={["Now", "After going back"]} isCode={change.is_routine} />
             </div>
           ))}
           {changes.length === 0 ? (

@@ -10,6 +10,7 @@ interface Definition {
   effect: string;
   /** Takes the place of `effect` for one line of a playbook's lesson. */
   effectOnLine?: string;
+  effectOnRoutine?: string;
   takesReason?: boolean;
   isAllowed: () => boolean;
   send: (request: { id: string; bank: string; reason: string }) => Promise<string>;
@@ -18,7 +19,8 @@ interface Definition {
 /** For a lesson that is in no bank yet, or a line that is in no lesson yet. */
 type PrivacyChoice = "share" | "discard";
 type ProposalChoice = "accept" | "reject" | "keep";
-export type Choice = Decision | PrivacyChoice | ProposalChoice | "retry";
+type RoutineChoice = "retry" | "decline";
+export type Choice = Decision | PrivacyChoice | ProposalChoice | RoutineChoice;
 
 const DECISIONS: Record<Choice, Definition> = {
   approve: {
@@ -26,6 +28,9 @@ const DECISIONS: Record<Choice, Definition> = {
     effect:
       "Agents on this node may then be given this text, although it looks dangerous. If this node curates the " +
       "lesson's private bank, so may the agents of the members that accept approvals.",
+    effectOnRoutine:
+      "Agents at this site may then run this code with their tools, and never read it. If it is suspended, it " +
+      "stays so until it is tried again.",
     isAllowed: () => may("admin", "node"),
     send: async ({ id }) => {
       const names = (await call("hook/approve", { id })).banks.map((bank) => bank.bank_name).join(" and ");
@@ -37,7 +42,16 @@ const DECISIONS: Record<Choice, Definition> = {
     question: "Try this routine again?",
     effect: "New runs at this site get it. If it fails once more, it is suspended again.",
     isAllowed: () => may("admin", "node"),
-    send: ({ id }) => call("hook/approve", { id }).then(() => "It is offered again."),
+    send: ({ id }) => call("hook/approve", { id, retry: true }).then(() => "It is offered again."),
+  },
+  decline: {
+    label: "Decline",
+    question: "Decline this routine at this site?",
+    effect:
+      "Agents at this site neither get nor run this version, whatever a model finds. Other sites keep it, and " +
+      "are not told. You can still approve it on its page.",
+    isAllowed: () => may("admin", "node"),
+    send: ({ id }) => call("hook/approve", { id, revoke: true, local: true }).then(() => "Declined at this site."),
   },
   endorse: {
     label: "Endorse",
@@ -47,7 +61,10 @@ const DECISIONS: Record<Choice, Definition> = {
   },
   dispute: {
     label: "Dispute",
-    effect: "You tell all members of the bank that it is wrong.",
+    effect: "You tell all members of the bank that it is wrong. That can take it from the agents of every site.",
+    effectOnRoutine:
+      "You tell all members of the bank that it is wrong. That can take it from the agents of every site, also " +
+      "its author's. To keep another site's routine only from your own agents, decline it instead.",
     takesReason: true,
     isAllowed: () => may("write"),
     send: (request) => call("dispute", request).then(() => "Disputed."),
@@ -105,16 +122,20 @@ interface Props {
   bank: string;
   text: string;
   isLine?: boolean;
+  isRoutine?: boolean;
 }
 
 /** Asks for confirmation and repeats the text, because a live list can move under the pointer. */
-export function DecisionButton({ decision, id, bank, text, isLine }: Props) {
-  const { label, question, effect, effectOnLine = effect, takesReason, isAllowed, send } = DECISIONS[decision];
+export function DecisionButton({ decision, id, bank, text, isLine, isRoutine }: Props) {
+  const definition = DECISIONS[decision];
+  const { label, question, takesReason, isAllowed, send } = definition;
   if (!isAllowed()) return null;
+  const subject = isLine ? "line" : isRoutine ? "routine" : "lesson";
+  const effects = { line: definition.effectOnLine, routine: definition.effectOnRoutine, lesson: definition.effect };
   const body = (
     <>
       <pre>{text}</pre>
-      <p>{isLine ? effectOnLine : effect}</p>
+      <p>{effects[subject] ?? definition.effect}</p>
       {takesReason && (
         <label>
           Reason (optional)
@@ -125,7 +146,7 @@ export function DecisionButton({ decision, id, bank, text, isLine }: Props) {
   );
   const open = () =>
     dialog.set({
-      title: question ?? `${label} this ${isLine ? "line" : "lesson"}?`,
+      title: question ?? `${label} this ${subject}?`,
       body,
       submitLabel: label,
       submit: (field) => send({ id, bank, reason: field("reason") }),

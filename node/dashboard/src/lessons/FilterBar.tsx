@@ -4,7 +4,7 @@ import { type Filters, NO_PROJECT } from "./filters";
 
 type Options = [value: string, label: string][];
 
-const STATES: Options = [["", "Any state"], ...named(["trusted", "unproven", "disputed", "held"])];
+const STATES: Options = [["", "Any state"], ...named(["trusted", "unproven", "disputed", "held", "suspended"])];
 const PERIODS: Options = [
   ["", "Any time"],
   ["1", "Today"],

@@ -20,6 +20,7 @@ export function LessonActions({ shown, isProposal }: { shown: ShownLesson; isPro
       <TeachButton label="Write a correction" bank={bank} draft={lesson} supersedes={[lesson.id]} />
       {why.held && <DecisionButton decision={isProposal ? "accept" : "approve"} {...targetOf(shown)} />}
       {!why.held && routine?.state === "suspended" && <DecisionButton decision="retry" {...targetOf(shown)} />}
+      {why.may_decline && <DecisionButton decision="decline" {...targetOf(shown)} />}
       {!why.held && !routine && pinned_in.length === 0 && <PinButton lessons={lessons} />}
       {pinned_in.length > 0 && <UnpinButton id={lesson.id} projects={pinned_in} />}
       <RemoveButton lessons={lessons} />
@@ -53,5 +54,6 @@ function isChangeable({ standing }: ShownLesson): boolean {
 }
 
 function targetOf({ lesson: { id, title, task, applies_when, content, not_when }, bank, trail }: ShownLesson) {
-  return { id, bank, text: [title, trail.routine && task, applies_when, content, not_when].filter(Boolean).join("\n") };
+  const text = [title, trail.routine && task, applies_when, content, not_when].filter(Boolean).join("\n");
+  return { id, bank, text, isRoutine: Boolean(trail.routine) };
 }

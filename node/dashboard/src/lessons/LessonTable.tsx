@@ -43,7 +43,7 @@ export function LessonTable({ lessons, selected, onSelect }: Props) {
                 <Prose text={lesson.title} />
               </a>
               <p class="meta">
-                <span>{lesson.kind}</span>
+                <span>{lesson.call_name ? `routine ${lesson.call_name}` : lesson.kind}</span>
                 <span>{lesson.domain}</span>
                 <span>bank {bankName(banks, lesson.bank)}</span>
                 {lesson.copies.length > 0 && <span>{plural(lesson.copies.length, "duplicate")}</span>}
@@ -68,6 +68,7 @@ export function LessonTable({ lessons, selected, onSelect }: Props) {
                 held={lesson.held}
                 replacedBy={lesson.replaced_by}
                 stopped={lesson.stopped}
+                suspended={lesson.suspended}
               />{" "}
               {lesson.conflict && <Badge state="conflict" like="disputed" />}
             </td>

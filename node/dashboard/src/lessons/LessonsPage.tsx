@@ -1,7 +1,9 @@
 import { useNode } from "../api/node";
 import { href } from "../router";
 import { Page } from "../ui/Page";
+import { ROUTINE } from "./filters";
 import { LessonList } from "./LessonList";
+import { RoutineMatches } from "./RoutineMatches";
 import { SearchForm } from "./SearchForm";
 import { SearchResults } from "./SearchResults";
 import { TeachButton } from "./TeachButton";
@@ -23,7 +25,9 @@ export function LessonsPage({ params }: { params: URLSearchParams }) {
         kind={kind}
         onSearch={(q, kind) => location.assign(href("lessons", { ...filters, offset: "", q, kind }))}
       />
-      {query ? <SearchResults key={query} query={query} kind={kind} /> : <LessonList filters={filters} />}
+      {!query && <LessonList filters={filters} />}
+      {query && (!kind || kind === ROUTINE) && <RoutineMatches query={query} isOnlyResult={kind === ROUTINE} />}
+      {query && kind !== ROUTINE && <SearchResults key={query} query={query} kind={kind} />}
     </Page>
   );
 }

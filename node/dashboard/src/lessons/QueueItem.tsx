@@ -46,8 +46,16 @@ export function QueueItem({ item }: { item: ReviewItem }) {
         </p>
       )}
       <div class="actions">
-        {choices(item).map((choice) => (
-          <DecisionButton key={choice} decision={choice} id={id} bank={bank} text={text} isLine={Boolean(line)} />
+        {withDecline(item, choices(item)).map((choice) => (
+          <DecisionButton
+            key={choice}
+            decision={choice}
+            id={id}
+            bank={bank}
+            text={text}
+            isLine={Boolean(line)}
+            isRoutine={is_routine}
+          />
         ))}
         {line?.lesson && <a href={lessonHref(line.lesson, bank)}>Its lesson</a>}
         {!item.waiting && (
@@ -70,6 +78,13 @@ function choices({ waiting, proposal, actions, finding }: ReviewItem): Choice[] 
   if (waiting) return actions.includes("approve") ? ["share", "discard"] : ["discard"];
   if (!proposal || !actions.includes("withdraw")) return actions;
   return proposal.removal ? ["withdraw", "keep"] : ["accept", "reject"];
+}
+
+/** Declining concerns only this site, so it stands before the choices that reach all sites. */
+function withDecline({ may_decline }: ReviewItem, others: Choice[]): Choice[] {
+  if (!may_decline) return others;
+  const isLocal = (choice: Choice) => choice === "approve" || choice === "retry";
+  return [...others.filter(isLocal), "decline", ...others.filter((choice) => !isLocal(choice))];
 }
 
 /** The daemon reports a passage with single spaces, whatever the text has. */

@@ -20,6 +20,7 @@ export function Reputation({ shown, byModel }: { shown: ShownLesson; byModel: bo
           held={why.held}
           replacedBy={replaced_by}
           stopped={trail.stopped}
+          suspended={trail.routine?.state === "suspended"}
         />
       }
     >

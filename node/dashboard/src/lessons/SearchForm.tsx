@@ -1,6 +1,7 @@
 import { useLayoutEffect, useState } from "preact/hooks";
 import { reloadQueries } from "../api/client";
 import { KINDS } from "../api/types";
+import { ROUTINE } from "./filters";
 
 interface Props {
   query: string;
@@ -34,7 +35,7 @@ export function SearchForm({ query, kind, onSearch }: Props) {
         onChange={(event) => onSearch(text.trim(), event.currentTarget.value)}
       >
         <option value="">All kinds</option>
-        {KINDS.map((it) => (
+        {[...KINDS, ROUTINE].map((it) => (
           <option key={it}>{it}</option>
         ))}
       </select>

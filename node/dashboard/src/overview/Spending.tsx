@@ -78,7 +78,8 @@ function Sums({
       </dl>
       {unpriced.length > 0 && (
         <p class="notice warn">
-          Without all their prices, and so in none of these sums: {unpriced.join(", ")}. <MissingPrices settings={missing_prices} />
+          Without all their prices, and so in none of these sums: {unpriced.join(", ")}.{" "}
+          <MissingPrices settings={missing_prices} />
         </p>
       )}
     </>
