@@ -338,6 +338,9 @@ impl Review {
         if approved && self.approvals.is_cleared(&lesson) {
             reasons.push("a member's model found it harmless".into());
         }
+        if approved && self.approvals.is_foreign_code(&lesson) {
+            reasons.push("a person has approved it".into());
+        }
         reasons.extend(proposal.as_ref().map(Proposal::reason).or_else(|| self.versions_in_use(bank, id)));
         reasons.extend(undecided.as_ref().map(|it| format!("{}: {}", it.state.as_str(), it.basis)));
         if self.library.is_in_disagreement(&bank.id, id) {
