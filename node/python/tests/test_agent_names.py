@@ -273,10 +273,16 @@ def test_recurring_jobs_after_one_preamble_are_two_agents_although_they_share_th
         "Check old bills for mistakes, report them to your manager, and never write to a customer.",
     ]
     clerk, auditor = (replace(CLERK, system=f"{preamble} {job}") for job in jobs)
+    subjects = iter(SUBJECTS)
+
+    def briefing(yard: Yard, agent: Agent) -> str:
+        # Beside a message that never changes, the gateway would look for the task in the system prompt.
+        return yard.work(f"See to the {next(subjects)}.", agent=agent).requests[0]
+
     learn_tables(yard, clerk)
-    assert TABLES in yard.briefing(clerk)
+    assert TABLES in briefing(yard, clerk)
     [name] = runs_by_agent(site, 3)
-    assert TABLES not in [yard.briefing(auditor) for _ in range(3)][-1]
+    assert TABLES not in [briefing(yard, auditor) for _ in range(3)][-1]
     learn_launching(yard, auditor)
     names = names_of_lessons(site)
     assert names["Tables"] == name != names["Launching"]
@@ -284,10 +290,10 @@ def test_recurring_jobs_after_one_preamble_are_two_agents_although_they_share_th
     site.daemon.stop()
     site.daemon.start()
     with yard_at(site) as yard:
-        texts = [yard.briefing(agent) for agent in (clerk, auditor)]
+        texts = [briefing(yard, agent) for agent in (clerk, auditor)]
         assert [(TABLES in text, CRANE in text) for text in texts] == [(True, False), (False, True)]
         site.daemon.cli("rename-agent", names["Launching"], name, "--yes")
-        assert TABLES in yard.briefing(auditor)
+        assert TABLES in briefing(yard, auditor)
 
 
 @pytest.mark.parametrize("layout", ["{system}\nWhat you know about this customer:\n- {notes}", "{notes}\n\n{system}"])

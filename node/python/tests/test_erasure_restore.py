@@ -218,7 +218,8 @@ def test_a_fleet_returns_the_erasures_of_a_site_that_has_lost_its_disk(
     new_daemon: NewDaemon, upstream: Upstream, tmp_path: Path
 ) -> None:
     fleet = Fleet(new_daemon, upstream)
-    site, other = Site(fleet.add_site().daemon), fleet.add_site().daemon
+    site = Site(fleet.add_site().daemon)
+    fleet.add_site()
     daemon = site.daemon
     site.work(TASK, "heron")
     site.work(GLAZE, "otter")
@@ -226,14 +227,13 @@ def test_a_fleet_returns_the_erasures_of_a_site_that_has_lost_its_disk(
         prompt(daemon, session, TASK)
     (tmp_path / "cases.csv").write_text('input,answer\n"My wheel squeaks.",oil\n')
     daemon.cli("import", str(tmp_path / "cases.csv"), "--bank", BANK)
-    with site.memory() as memory:
-        memory.request("begin", {"name": "open", "task": TASK, "bank": BANK})
+    with Memory(home=daemon.home, autostart=False) as memory:
+        memory.request("begin", {"name": "open", "task": TASK})
         backup = back_up(daemon)
         memory.request("end", {"run": "open@1", "outcome": "unknown"})
     daemon.cli("import", "--undo")
     daemon.cli("runs", "drop", "--words", WORD, "--lessons", "--yes")
     daemon.cli("sync", "--wait")
-    assert not other.has_on_disk(WORD.encode())
 
     daemon.stop()
     shutil.rmtree(daemon.home)

@@ -1,6 +1,7 @@
 """What a team's members and an imported log say about a person stays out of the lessons that others get."""
 
 import json
+import re
 from pathlib import Path
 
 import pytest
@@ -24,7 +25,7 @@ def open_episode(daemon: Daemon, folder: Path) -> str:
     error = "Exit code 1\nValueError: the invoice has no recipient"
     hook("PostToolUseFailure", tool_name="Bash", tool_input={"command": "make test"}, error=error)
     replies = ran("./seed.sh invoices") + ran("./reset.sh cache") + ran("make test") + hook("Stop")
-    return replies.split("episode=")[1].split()[0].strip("\\\"',.)")
+    return str(re.findall(r"episode=(\w+)", replies)[0])
 
 
 @pytest.mark.parametrize("route", ["a person", "an edit", "an agent", "an episode"])
