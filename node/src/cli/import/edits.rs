@@ -1,6 +1,9 @@
 //! Imports an edited export: shows what it would change, and does that once the user agrees.
 
-use std::path::{Path, PathBuf};
+use std::{
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 use super::{ImportArgs, name_of, skipped_line};
 use crate::{
@@ -18,6 +21,8 @@ use crate::{
 const ROUTE: &str = "lessons/import";
 /// The warnings that are printed. `--json` has all.
 const SHOWN_WARNINGS: usize = 20;
+/// The daemon loads each routine and syncs each version, and would go on after this command had given up.
+const TIMEOUT_PER_FILE: Duration = Duration::from_millis(200);
 
 #[derive(Clone, Copy)]
 pub(super) struct Consent {
@@ -113,7 +118,9 @@ pub(super) async fn import_lines(
 /// Prints the preview and the outcome, unless the output is JSON.
 async fn review(mut request: RuleFolder, consent: Consent, context: &mut Context) -> ApiResult<FolderImport> {
     let client = context.client()?;
-    let mut preview: FolderImport = typed(&client.post(ROUTE, &request).await?)?;
+    let files = u32::try_from(request.files.len().max(request.exported.len())).unwrap_or(u32::MAX);
+    let timeout = TIMEOUT_PER_FILE.saturating_mul(files);
+    let mut preview: FolderImport = typed(&client.post_long(ROUTE, &request, timeout).await?)?;
     if !context.out.is_json() {
         context.out.text(&changes(&preview));
     }
@@ -125,7 +132,7 @@ async fn review(mut request: RuleFolder, consent: Consent, context: &mut Context
         return Err(prompt::declined(context, "no rule was changed"));
     }
     request.confirm = Some(preview.plan);
-    let mut done: FolderImport = typed(&client.post(ROUTE, &request).await?)?;
+    let mut done: FolderImport = typed(&client.post_long(ROUTE, &request, timeout).await?)?;
     if !context.out.is_json() {
         context.out.text(&outcome(&done, request.project.as_deref()));
     }
