@@ -2,7 +2,6 @@ import { randomUUID } from "node:crypto";
 import type { RequestListener } from "node:http";
 import { text } from "node:stream/consumers";
 import { expect } from "@playwright/test";
-import type { Daemon } from "./daemon";
 import { card, expectAccessible, open, SCREENS, test } from "./fixtures";
 
 const PRICES = '[prices."large-4.5"]\ninput = 3\noutput = 15\ncache_read = 0.3\ncache_write = 3.75\n';

@@ -129,7 +129,7 @@ def test_a_playbooks_size_and_its_parts_use_are_those_of_real_requests(fleet: Fl
     [playbook] = site.post("handbook", project=PROJECT)["playbooks"]
     assert playbook["tokens"] == pytest.approx(len(added) / 4, abs=1)
 
-    [part] = site.post("list")["lessons"]
+    [part] = site.post("lessons")["lessons"]
     trail = site.daemon.cli("show", part["id"])["trail"]
     assert trail["given"] == part["given"] == len(requests)
     assert (trail["trial"]["on"], trail["trial"]["exempt"], trail["trial"]["withheld_share"]) == (True, True, 0)

@@ -29,7 +29,7 @@ pub(super) fn by_kind(tokens: &TokenUsage) -> KindCounts {
 
 /// A model in one of its provider's tiers, which has one set of prices.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct BilledModel {
+pub(crate) struct BilledModel {
     pub model: String,
     pub tier: Option<String>,
 }
