@@ -68,6 +68,15 @@ def memory_at(site: Site, project: str | None = None, environment: str | None = 
     return Memory(home=site.daemon.home, autostart=False, project=project, environment=environment)
 
 
+def state_of(site: Site, lesson_id: str) -> Json:
+    """All that is shown of a lesson, but for how often this node has given it, which staging's runs raise too."""
+    shown: Json = site.post("show", id=lesson_id)
+    trail = shown["trail"]
+    del trail["given"]
+    trail["notes"] = [note for note in trail["notes"] if not note.startswith("This node has given it")]
+    return shown
+
+
 def projects_of_lessons(site: Site) -> list[str]:
     tags = [tag for lesson_id in site.ids() for tag in site.post("show", id=lesson_id)["lesson"]["tags"]]
     return sorted(tag.removeprefix("project:") for tag in tags if tag.startswith("project:"))
@@ -117,12 +126,12 @@ def test_staging_gets_both_playbooks_and_production_only_its_own(fleet: Fleet, s
 def test_the_writer_of_staging_changes_nothing_in_production(fleet: Fleet, site: Site, yard: Yard, action: str) -> None:
     learn_in_production(fleet, yard)
     [shared] = site.ids()
-    before = site.post("show", id=shared)
+    before = state_of(site, shared)
     operation = lesson(TABLES) if action == "copy" else lesson(NEW_TABLES, action=action, id="L1")
     fleet.write = lambda prompt: [operation] if len(site.prompts) == 2 else []
     work_in_staging(yard)
     assert "L1 (production's)" in site.prompts[1]
-    assert site.post("show", id=shared) == before
+    assert state_of(site, shared) == before
     assert projects_of_lessons(site) == ([PROJECT, STAGING] if action == "copy" else [PROJECT])
 
 
@@ -183,7 +192,7 @@ def test_grades_rules_and_precedents_stay_in_their_environment(fleet: Fleet, sit
         site.read_held_runs()
         [shared] = site.ids()
         site.post("sync")
-        before = site.post("show", id=shared)
+        before = state_of(site, shared)
 
         assert answers_in(decide(staging, "second", expected="refund")) == {"kettle": "repair"}
         decide(staging, "late")
@@ -195,7 +204,7 @@ def test_grades_rules_and_precedents_stay_in_their_environment(fleet: Fleet, sit
             staging.note("Refund every kettle.", when="kettle", supersedes=shared)
         staging.note("The till is out of order.", when="kettle")
         site.post("sync")
-        assert site.post("show", id=shared) == before
+        assert state_of(site, shared) == before
 
         text = decide(production, "third")
         assert "- kettle: repair" in text
