@@ -150,10 +150,12 @@ def test_a_password_that_a_script_types_is_in_none_of_its_steps(yard: Yard) -> N
     assert "bluewater" not in json.dumps(run)
 
 
-def test_a_password_that_a_plain_call_types_is_in_no_file_of_the_run_log(yard: Yard) -> None:
-    yard.work(
-        TASK, [[Call("navigate", {}, PAGE)], [Call("fill", {"bid": "12", "value": "bluewater"}, "Filled.")]], AGENT
-    )
+@pytest.mark.parametrize("is_read_by_script", [False, True])
+def test_a_password_that_a_plain_call_types_is_in_no_file_of_the_run_log(yard: Yard, is_read_by_script: bool) -> None:
+    reading = [[Call("navigate", {}, PAGE)]]
+    if is_read_by_script:
+        reading = in_yard(yard, 'yield [["navigate", {}]]; return "It is open.";', [PAGE])
+    yard.work(TASK, [*reading, [Call("fill", {"bid": "12", "value": "bluewater"}, "Filled.")]], AGENT)
     logged = b"".join(file.read_bytes() for file in (yard.site.daemon.home / "hooks").rglob("*") if file.is_file())
     assert b"Filled." in logged
     assert b"bluewater" not in logged

@@ -52,7 +52,7 @@ impl Receipts {
         let sent = receipt.sent_bytes.take().map(|bytes| (event_of(scope, &receipt).origin, bytes));
         if let Some(reply) = receipt.reply.take() {
             let is_missing = reply == ModelReply::Missing;
-            logged("record a model's reply", self.record_reply(scope, &receipt, reply));
+            logged("record a model's reply", self.record_reply(scope, &mut receipt, reply));
             if is_missing {
                 logged("record an unanswered call", self.record_calls(scope, &receipt, vec![LogEntry::Unanswered]));
             }
@@ -126,7 +126,7 @@ impl Receipts {
     }
 
     /// No later request may repeat the reply, and its run may be graded where no gateway hears of it.
-    fn record_reply(&self, scope: &Event, receipt: &Receipt, reply: ModelReply) -> ApiResult<()> {
+    fn record_reply(&self, scope: &Event, receipt: &mut Receipt, reply: ModelReply) -> ApiResult<()> {
         let mut event = event_of(scope, receipt);
         match &reply {
             // Only reflection and examples need the words of a run that has no name to be graded by.
@@ -152,7 +152,6 @@ impl Receipts {
             }
             let run = self.routing.run_key(file.session());
             self.ingest.library().ledger.set_unanswered(&run, reply == ModelReply::Missing)?;
-            event.said.iter_mut().for_each(|text| file.session().passwords.mask_later(text));
             let is_graded = file.is_ended() && file.session().outcome.is_some();
             let Some(text) = event.said.pop().filter(|_| !is_graded) else { return Ok(()) };
             let is_call = matches!(reply, ModelReply::Calls { .. });

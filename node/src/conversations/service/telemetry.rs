@@ -203,9 +203,11 @@ impl Telemetry {
                 follow_up.writes.run(&self.episodes);
             }
         }
-        if let Some(text) = open_call {
-            self.run_log
-                .with(&conversation, |file| Ok(file.append(vec![LogEntry::Answer { text, is_call: true }])?))?;
+        if let Some(mut text) = open_call {
+            self.run_log.with(&conversation, |file| {
+                file.session().mask_reply(None, &mut text);
+                Ok(file.append(vec![LogEntry::Answer { text, is_call: true }])?)
+            })?;
         }
         Ok(origin)
     }

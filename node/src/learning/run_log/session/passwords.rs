@@ -2,10 +2,11 @@
 
 use std::collections::VecDeque;
 
+use folklore_formats::page::passwords_typed_into;
 use serde::{Deserialize, Serialize};
 
-use super::push_bounded;
-use crate::privacy::sanitize::TypedPassword;
+use super::{Session, push_bounded};
+use crate::privacy::sanitize::{TypedPassword, mark_passwords};
 
 const MAX_PASSWORDS: usize = 256;
 
@@ -42,5 +43,14 @@ impl TypedPasswords {
     fn of_step(&self, n: u32) -> impl Iterator<Item = &TypedPassword> {
         let applying = self.0.iter().filter(move |(step, it)| *step == n || (*step < n && it.is_distinct));
         applying.map(|(_, password)| password)
+    }
+}
+
+impl Session {
+    /// Masks a reply of the model that no step has yet. Its calls may type into the page that its agent has before it.
+    pub fn mask_reply(&self, subagent: Option<&str>, text: &mut String) {
+        self.passwords.mask_later(text);
+        let typed = passwords_typed_into(&self.context(subagent).password_fields, text);
+        mark_passwords(&typed, text, &mut String::new());
     }
 }
