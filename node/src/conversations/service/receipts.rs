@@ -146,6 +146,11 @@ impl Receipts {
         // The reply's request may wait in the spool.
         logged("replay queued events", self.recorder.replay(Some(&event)));
         self.run_log.with(&event.origin.run_id(), |file| {
+            // A gateway that has polled for the reply, or whose script has read the page, could not mask it.
+            let calls = receipt.calls.iter_mut().flatten().map(|(_, action)| action);
+            for text in event.said.iter_mut().chain(calls) {
+                file.session().mask_reply(event.subagent.as_deref(), text);
+            }
             let overtaken = receipt.after.map(|chain| file.session().overtaken(event.subagent.as_deref(), chain));
             if !file.exists() || overtaken == Some(Overtaken::ByOwnTurns) {
                 return Ok(());
