@@ -43,7 +43,8 @@ class Wiretap:
 
     @contextmanager
     def gateway(self) -> Iterator[str]:
-        with gateway(self.daemon, self.model.url, f"--url={self.relay.url}", FOLKLORE_TOKEN=self.daemon.token) as url:
+        env = {"FOLKLORE_TOKEN": self.daemon.token, "FOLKLORE_TEST_WAIT_FACTOR": "25"}
+        with gateway(self.daemon, self.model.url, f"--url={self.relay.url}", wait_ms=TIMEOUT * 1000, **env) as url:
             # It has looked up its bank.
             self.model.received.clear()
             yield url
@@ -142,7 +143,7 @@ def test_the_receipt_waits_for_the_usage_that_a_client_has_asked_for(tap: Wireta
         assert tap.take_calls() == ONE_EACH
     [turn] = receipt["turns"]
     assert receipt["reply"]["text"] == "Paid."
-    assert ("1234" in json.dumps(turn["turn"]["tokens"])) == (usage is not None)
+    assert (turn["turn"]["input_tokens"] == 1234) == (usage is not None)
 
 
 def test_the_events_of_a_batch_that_the_daemon_refuses_go_one_by_one(tap: Wiretap) -> None:

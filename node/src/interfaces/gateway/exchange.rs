@@ -176,7 +176,7 @@ impl Exchange {
     /// Saves the receipt as soon as thinking is signed, because a client may keep that from an interrupted answer.
     pub fn signed(&self, signature: &str) -> Option<Saving> {
         let key = Keys(&self.labels).signature(mark_of_signature(signature));
-        self.receipt.is_reported.then(|| self.hold(vec![key], None, None, Vec::new()).save_with(Vec::new()))
+        self.receipt.is_reported.then(|| self.hold(vec![key], None, None, Vec::new()).save())
     }
 
     /// Records the calls that the provider has run, and then the answer. The receiver closes when that is done.
@@ -290,7 +290,7 @@ impl Exchange {
 
     /// Saves the reply's receipt if that waits for the provider's counts, because none will come.
     pub fn release(&mut self) -> Option<Saving> {
-        Some(self.held.take()?.save_with(Vec::new()))
+        Some(self.held.take()?.save())
     }
 
     /// Notes the provider's counts. If they follow the reply unasked, they need a receipt of their own.
@@ -299,10 +299,12 @@ impl Exchange {
         let usage = usage?;
         self.expects_usage = false;
         let turn = self.meter.set_usage(usage)?;
-        match self.held.take() {
-            Some(held) => Some(held.save_with(self.reportable(turn))),
-            None => self.save_turn(turn),
+        if let Some(held) = self.held.take()
+            && let Some(saving) = held.save_with(self.reportable(turn.clone()))
+        {
+            return Some(saving);
         }
+        self.save_turn(turn)
     }
 
     fn save_turn(&self, turn: ReportedTurn) -> Option<Saving> {
@@ -361,7 +363,7 @@ impl Exchange {
         let turn = self.meter.answered(&Reply::default());
         let held = self.hold(keys, None, Some(answer_of(&Reply::default())), self.reportable(turn));
         self.end_if_graded();
-        held.save_with(Vec::new())
+        held.save()
     }
 
     /// Ends the run if the request came with its outcome.

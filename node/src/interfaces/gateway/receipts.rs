@@ -1,14 +1,17 @@
 //! Saves and finds [receipts](crate::conversations::receipts) at the daemon.
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicBool, AtomicUsize, Ordering},
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicUsize, Ordering},
+    },
+    time::Duration,
 };
 
 use parking_lot::Mutex;
 use tokio::{
     sync::{Semaphore, oneshot},
-    time::{Instant, timeout_at},
+    time::{Instant, timeout, timeout_at},
 };
 use tokio_util::task::TaskTracker;
 
@@ -24,12 +27,15 @@ use crate::{
         receipts::{FindReceipt, FoundReceipt, Receipt, ReportedTurn, SaveReceipt, Scope},
     },
     interfaces::hooks::Relay,
+    timing,
 };
 
 /// Concurrent calls to the daemon.
 const MAX_CALLS: usize = 64;
 /// The receipts that may wait for the daemon.
 const MAX_WAITING: usize = 16_384;
+/// How long a receipt waits for the counts that follow its reply. They usually do so at once.
+const USAGE_WAIT: Duration = Duration::from_millis(500);
 
 pub(super) struct Receipts {
     relay: Arc<Relay>,
@@ -54,10 +60,14 @@ pub(super) struct HeldReceipt {
 }
 
 impl HeldReceipt {
-    pub fn save_with(self, turns: Vec<ReportedTurn>) -> Saving {
-        // A receipt for which there was no room is gone already.
-        drop(self.release.send(turns));
+    pub fn save(self) -> Saving {
         self.saving
+    }
+
+    /// `None` if the receipt has gone without the `turns`, because they have come too late.
+    pub fn save_with(self, turns: Vec<ReportedTurn>) -> Option<Saving> {
+        self.release.send(turns).ok()?;
+        Some(self.saving)
     }
 }
 
@@ -101,13 +111,13 @@ impl Receipts {
 
     /// Like [`Self::save`], in the place of an empty batch.
     pub fn save_in_turn(self: &Arc<Self>, keys: Vec<u64>, receipt: Receipt, turn: Option<Batch>) -> Saving {
-        self.hold(keys, receipt, turn).save_with(Vec::new())
+        self.hold(keys, receipt, turn).save()
     }
 
     /// Like [`Self::save_in_turn`], once the result releases the receipt.
     pub fn hold(self: &Arc<Self>, keys: Vec<u64>, receipt: Receipt, mut turn: Option<Batch>) -> HeldReceipt {
         let (attempted, saving) = oneshot::channel::<()>();
-        let (release, released) = oneshot::channel::<Vec<ReportedTurn>>();
+        let (release, mut released) = oneshot::channel::<Vec<ReportedTurn>>();
         let is_full = self.tasks.len() >= MAX_WAITING;
         let was_full = self.is_overflowing.swap(is_full, Ordering::Relaxed);
         if is_full && !was_full {
@@ -122,7 +132,14 @@ impl Receipts {
         let expected = self.queue.expect(RunTag::of_session(&session));
         let this = self.clone();
         self.tasks.spawn(async move {
-            for later in released.await.unwrap_or_default() {
+            let late_turns = match timeout(timing::wait(USAGE_WAIT), &mut released).await {
+                Ok(turns) => turns.unwrap_or_default(),
+                Err(_) => {
+                    released.close();
+                    released.try_recv().unwrap_or_default()
+                }
+            };
+            for later in late_turns {
                 request.receipt.turns.retain(|estimate| estimate.id != later.id);
                 request.receipt.turns.push(later);
             }
