@@ -24,6 +24,7 @@ from pydantic_ai import (
     ToolReturn,
     ToolReturnPart,
     UserError,
+    capture_run_messages,
 )
 from pydantic_ai._usage_reservations import ToolCallReservation, reserved_tool_calls
 from pydantic_ai.capabilities import AbstractCapability, CapabilityOrdering
@@ -46,6 +47,7 @@ from ._script import (
     text_of_content,
 )
 from ._script_offer import Offer, choice_in_body, enforced, names_in
+from ._script_values import json_text
 from ._types import Json
 
 __all__ = ["ScriptCapability"]
@@ -212,14 +214,13 @@ def _within_limit(ctx: RunContext[Any], part: ToolCallPart) -> Iterator[None]:
 async def _make(ctx: RunContext[Any], call: Call) -> Result | HandBack:
     manager = ctx.tool_manager
     assert manager, "a tool that runs outside a durable engine has its step's manager"
-    requests_before = ctx.usage.requests
     # `handle_call` would ask a handler for approval.
     validated = await manager.validate_tool_call(part_of(call))
     try:
-        with _within_limit(ctx, validated.call):
+        with _within_limit(ctx, validated.call), capture_run_messages() as subagent_messages:
             value = await manager.execute_tool_call(validated)
     except ApprovalRequired:
-        if ctx.usage.requests == requests_before:
+        if not subagent_messages:
             return HandBack.for_approval(call)
         # The tool has run another agent, whose work a new call would repeat.
         begun = Result("It has done part of its work, and the rest needs approval.", is_error=True)
@@ -241,8 +242,15 @@ def _text_of(call: Call, returned: ToolReturn[Any]) -> str:
     part = ToolReturnPart(call.tool, returned.return_value, call.id)
     content = [returned.content] if isinstance(returned.content, str) else returned.content or []
     extra = [item if isinstance(item, str) else {"type": item.kind} for item in [*part.files, *content]]
+    try:
+        return text_of_content([_serialised(part), *extra])
+    except pydantic_core.PydanticSerializationError:  # A lone surrogate, or a type that Pydantic does not know.
+        return text_of_content([json_text(part.content), *extra])
+
+
+def _serialised(part: ToolReturnPart) -> str:
     text = part.model_response_str()
-    if "null" in text and not part.files and not isinstance(part.content, str):
-        # Pydantic AI writes NaN as `null`, which would be zero in a script's arithmetic.
-        text = pydantic_core.to_json(part.content, by_alias=True, bytes_mode="base64", inf_nan_mode="strings").decode()
-    return text_of_content([text, *extra])
+    if "null" not in text or part.files or isinstance(part.content, str):
+        return text
+    # Pydantic AI writes NaN as `null`, which would be zero in a script's arithmetic.
+    return pydantic_core.to_json(part.content, by_alias=True, bytes_mode="base64", inf_nan_mode="strings").decode()

@@ -36,7 +36,7 @@ from langgraph.types import Command, RetryPolicy, interrupt
 from daemons import TIMEOUT, Daemon
 from folklore_memory import Memory
 from folklore_memory.langchain import create_script_agent
-from folklore_memory.langgraph import FolkloreSaver, add_script_tool
+from folklore_memory.langgraph import FolkloreSaver, _script_journal, add_script_tool
 from langchain_models import Scripted
 from script_agents import TASK
 from script_agents.langgraph_agent import graph_of
@@ -197,6 +197,7 @@ def test_a_count_from_around_the_request_survives_a_failed_step(memory: Memory) 
     agent = create_script_agent(model, [shop.refund], middleware=[count], checkpointer=InMemorySaver(), memory=memory)
     with pytest.raises(ZeroDivisionError):
         agent.invoke(START, THREAD)
+    _script_journal._remembered.clear()  # As in another process.
     assert agent.invoke(None, THREAD)["refunds"] == len(shop.done) == 2
 
 
@@ -246,6 +247,7 @@ def test_a_call_that_pauses_halfway_goes_on_after_each_answer(memory: Memory, ki
     model = model_of([script(*[("fulfil", {"order": order}) for order in (7, 8, 9)])])
     agent = create_script_agent(model, [fulfil], checkpointer=InMemorySaver(), memory=memory)
     assert [it.value for it in agent.invoke(START, THREAD)["__interrupt__"]] == ["Ship?"]
+    _script_journal._remembered.clear()  # As in another process.
     assert [it.value for it in agent.invoke(Command(resume="shipped"), THREAD)["__interrupt__"]] == ["Bill?"]
     [result] = results(agent.invoke(Command(resume="billed"), THREAD))
     assert result.endswith("do not repeat it. Its result:\nrefunded 8, shipped and billed")

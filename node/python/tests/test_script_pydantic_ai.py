@@ -44,6 +44,15 @@ async def test_the_tool_timeout_limits_each_call_and_not_the_script(memory: Memo
     assert model.results[0].splitlines()[-1].count("Timed out after 0.01 seconds") == 2
 
 
+async def test_a_value_that_pydantic_cannot_serialise_still_reaches_the_script(memory: Memory) -> None:
+    def title() -> dict[str, str]:
+        return {"title": "cut \ud83d"}
+
+    with model_of(script(("title", {}))) as model:
+        await agent_of(model, memory, title).run(TASK)
+    assert model.results[0].endswith('title 1]\n{"title": "cut \\ud83d"}')
+
+
 async def test_a_model_wrapper_demands_a_choice(memory: Memory) -> None:
     class Guarded(WrapperModel):
         pass

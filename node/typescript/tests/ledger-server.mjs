@@ -19,6 +19,9 @@ server.registerTool(
     return { content: [{ type: "text", text: `entry ${entries.length}` }] };
   },
 );
+server.registerTool("entries", { description: "Lists the amounts." }, () => ({
+  content: [{ type: "text", text: JSON.stringify(entries) }],
+}));
 server.registerTool(
   "stock",
   { description: "Counts an item.", inputSchema: z.object({ item: z.string() }) },

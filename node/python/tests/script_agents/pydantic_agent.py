@@ -101,7 +101,7 @@ def _clerk(shop: Shop, url: str) -> Any:
         """Have the clerk fulfil an order."""
         if ctx.tool_call_approved:
             return str((await _approve_all(clerk, paused[ctx.tool_call_id])).output)
-        paused[ctx.tool_call_id] = await clerk.run(input, usage=ctx.usage)
+        paused[ctx.tool_call_id] = await clerk.run(input)
         raise ApprovalRequired
 
     return fulfil
