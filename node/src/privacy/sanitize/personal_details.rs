@@ -32,7 +32,7 @@ fn pattern(text: &str) -> Regex {
 /// The flat, the town and the postcode after a street.
 fn locality() -> String {
     let flat = r"(?i:apt|apartment|flat|unit|suite)\.? ?#?[A-Za-z0-9]{1,5}|#[A-Za-z0-9]{1,5}";
-    let postcode = r"[0-9]{4,5}(?:-[0-9]{4})?|[A-Z]{1,2}[0-9][A-Z0-9]? ?[0-9][A-Z]{2}|[A-Z][0-9][A-Z] ?[0-9][A-Z][0-9]";
+    let postcode = r"[0-9]{4,5}(?:-[0-9]{4})?|[0-9]{3} [0-9]{2}|[A-Z]{1,2}[0-9][A-Z0-9]? ?[0-9][A-Z]{2}|[A-Z][0-9][A-Z] ?[0-9][A-Z][0-9]";
     let town = r"[A-ZÀ-Þ][A-Za-zÀ-ž-]+(?: [A-ZÀ-Þ][A-Za-zÀ-ž-]+){0,2}";
     format!(r"(?:(?:\.?, | in | )(?:{flat}|{postcode}|{town})\b){{0,5}}")
 }
