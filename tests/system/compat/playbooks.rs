@@ -28,18 +28,28 @@ const OWNERS_LINE: &str = "Do both in one turn.";
 const MEMBERS_LINE: &str = "Book it for the whole tide.";
 const WAITING_LINE: &str = "Bill the work to account 44718820.";
 
+/// The runs behind the undone version keep their times, because the database names them by those as set aside.
+fn refresh_grades_in_use(node: &Node) {
+    let mut undone = files::contents(&node.data().join("hooks/runs")).unwrap_or_default();
+    undone.retain(|(_, bytes)| files::find(bytes, b"bilge").is_some());
+    refresh_grades(node);
+    for (path, bytes) in undone {
+        fs::write(path, bytes).unwrap();
+    }
+}
+
 /// The stopped home of the `owner` or the `member`.
 fn site(release: &str, name: &str) -> Node {
     let node = Node::unmade(name);
     unpack(release, "playbooks.tar.gz", node.scratch());
-    refresh_grades(&node);
+    refresh_grades_in_use(&node);
     node
 }
 
 fn restored_owner(release: &str) -> Node {
     let node = Node::unmade("restored");
     node.json(["restore", fixtures().join(release).join("playbooks.backup").to_str().unwrap()]);
-    refresh_grades(&node);
+    refresh_grades_in_use(&node);
     node
 }
 
