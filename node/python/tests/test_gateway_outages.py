@@ -209,15 +209,31 @@ def test_a_lesson_that_is_gone_leaves_the_files_of_running_and_stopped_gateways(
     running, stopped = tmp_path / "running", tmp_path / "stopped"
     with remote_gateway(yard, stopped) as (url, _):
         await_standby_file(Yard(yard.site, url, yard.model), stopped)
-    # A stopped gateway in the daemon's own home.
-    shutil.copytree(stopped / "hooks/standby", daemon.home / "hooks/standby", dirs_exist_ok=True)
+    # What the running gateway has kept under an earlier `--url`.
+    [folder] = (stopped / "hooks/standby").iterdir()
+    shutil.copytree(folder, running / "hooks/standby/earlier")
     with remote_gateway(yard, running) as (url, _):
         await_standby_file(Yard(yard.site, url, yard.model), running)
         daemon.cli(command, id_of(yard, "varnish"))
         wait_for(lambda: not files_with(running, VARNISH), "the running gateway's deletion")
-    wait_for(lambda: not files_with(daemon.home, VARNISH), "the daemon's deletion")
     with remote_gateway(yard, stopped):
         wait_for(lambda: not files_with(stopped, VARNISH), "the restarted gateway's deletion")
+
+
+def test_the_daemon_deletes_the_outdated_briefings_of_its_homes_stopped_gateways(daemon: Daemon) -> None:
+    folder = daemon.home / "hooks/standby/stopped"
+    folder.mkdir(parents=True)
+    ids = {text: daemon.cli("teach", "--all-projects", text)["id"] for text in (VARNISH, MOORING, SPARES)}
+    for agent, (text, lesson) in enumerate(ids.items()):
+        briefing = {"agent": agent, "prompt": None, "lessons": [lesson], "text": text}
+        staged = daemon.home.with_suffix(".staged")
+        staged.write_text(json.dumps(briefing))
+        staged.rename(folder / f"{agent:016x}.json")
+    daemon.cli("forget", ids[VARNISH])
+    assert not files_with(daemon.home, VARNISH)
+    daemon.cli("withdraw", ids[MOORING])
+    wait_for(lambda: not files_with(daemon.home, MOORING), "the deletion of a withdrawn lesson")
+    assert files_with(daemon.home, SPARES)
 
 
 def test_a_daemon_that_cannot_write_briefs_a_gateways_runs_and_gets_them_later(yard: Yard) -> None:

@@ -3,14 +3,22 @@
 //! Each destination of a home's gateways has a folder, with a file for each agent. The files have the daemon's text as
 //! it was sent, and only hashes of a caller's system prompt. They are not synced, because the daemon has the lessons.
 
-use std::path::{Path, PathBuf};
+use std::{
+    fs::{self, File},
+    path::{Path, PathBuf},
+};
 
 use serde::{Deserialize, Serialize};
 
-use super::files::{self, FileError};
+use super::files::{self, FileError, HOOKS_DIR};
 use crate::integrity;
 
 pub(crate) const STANDBY_DIR: &str = "hooks/standby";
+
+/// Where the gateways of a destination keep their queues. Each locks a file there while it runs.
+pub(crate) fn queue_dir(home: &Path, destination: &str) -> PathBuf {
+    home.join(HOOKS_DIR).join(format!("gateway-{destination}"))
+}
 
 /// The rules and the playbook that all runs of an agent get.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,6 +42,23 @@ impl StandbyFiles {
     /// The folders of all destinations.
     pub fn all(home: &Path) -> Result<Vec<Self>, FileError> {
         Ok(files::list(&home.join(STANDBY_DIR))?.iter().map(|destination| Self::new(home, destination)).collect())
+    }
+
+    /// Deletes the folders of the home's other destinations that have no running gateway, as after a change of `--url`.
+    /// No daemon might ever be asked about their lessons.
+    pub fn remove_unused(&self, home: &Path) -> Result<(), FileError> {
+        for destination in files::list(&home.join(STANDBY_DIR))? {
+            let Self(folder) = Self::new(home, &destination);
+            let queues = queue_dir(home, &destination);
+            let is_held = |name: &String| {
+                let open = || File::options().write(true).open(queues.join(name));
+                name.ends_with(".lock") && open().is_ok_and(|lock| lock.try_lock().is_err())
+            };
+            if folder != self.0 && !files::list(&queues)?.iter().any(is_held) {
+                files::at(&folder, || files::optional(fs::remove_dir_all(&folder)))?;
+            }
+        }
+        Ok(())
     }
 
     fn path(&self, agent: u64) -> PathBuf {

@@ -135,6 +135,7 @@ impl StandbyBriefings {
                 lessons.extend(entry.briefing.lessons.iter().cloned());
             }
         }
+        self.await_files(|this, files| files.remove_unused(&this.relay.home)).await;
         let saved = self.await_files(|_, files| files.read()).await;
         lessons.extend(saved.into_iter().flat_map(|briefing| briefing.lessons));
         lessons

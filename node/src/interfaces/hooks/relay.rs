@@ -18,7 +18,6 @@ use tokio::time::timeout;
 use super::{
     client_error::ClientError,
     delivery::{Delivery, Sender},
-    files::HOOKS_DIR,
     starvation::Deadline,
     throttle::Throttle,
 };
@@ -30,7 +29,7 @@ use crate::{
         digest,
         gateways::{self, GatewayReply, GatewayRequest},
         receipts::{FindReceipt, Leading, ReceiptSearch, SaveReceipt},
-        standby_files::StandbyFiles,
+        standby_files::{self, StandbyFiles},
     },
     interfaces::client::{CallError, Client, remote::Remote},
 };
@@ -65,7 +64,7 @@ pub(crate) struct Context {
 }
 
 pub(crate) struct Relay {
-    home: PathBuf,
+    pub home: PathBuf,
     delivery: Delivery,
     warnings: Throttle,
     recent_warnings: Mutex<HashMap<String, Instant>>,
@@ -86,7 +85,7 @@ impl Relay {
 
     /// Where the gateways for this daemon and bank keep their queues.
     pub fn queue_dir(&self, bank: Option<&str>) -> PathBuf {
-        self.home.join(HOOKS_DIR).join(format!("gateway-{}", self.destination(bank)))
+        standby_files::queue_dir(&self.home, &self.destination(bank))
     }
 
     pub fn standby_files(&self, bank: Option<&str>) -> StandbyFiles {
