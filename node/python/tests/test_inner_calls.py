@@ -176,6 +176,21 @@ def test_a_step_with_a_password_settles_its_mark_and_can_be_repeated_after_a_res
     assert [step["n"] for step in run["steps"] if "admin" in json.dumps(step)] == [4]
 
 
+@pytest.mark.parametrize("is_in_task", [True, False])
+def test_a_run_without_its_file_finds_its_page_in_the_bank(site: Site, is_in_task: bool) -> None:
+    """So it is after a takeover, and after an upgrade."""
+    handle = site.post("begin", task=f"Sign in.\n{PAGE}" if is_in_task else TASK)["run"]
+    site.post("step", run=handle, n=1, action="navigate {}", observation="Open." if is_in_task else PAGE)
+    site.daemon.stop()
+    [file] = (site.daemon.home / "hooks/runs").iterdir()
+    file.unlink()
+    site.restart()
+    site.post("step", run=handle, n=2, action='fill {"bid": "12", "value": "bluewater"}', observation="Filled.")
+    [run] = shown_runs(site)
+    assert run["cost"]["tool_calls"] == 2
+    assert "bluewater" not in json.dumps(run)
+
+
 def test_erasure_names_an_open_run_whose_inner_calls_have_the_words(site: Site) -> None:
     script = scripted(ScriptRoute.of_daemon(site.daemon))
     handle = site.post("begin", task=TASK, name="open")["run"]

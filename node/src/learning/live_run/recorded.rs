@@ -103,13 +103,18 @@ impl LiveRun<'_> {
             session.meter = CostMeter::default();
             session.meter.add_step(&MeteredStep::prompt(None, 0, TimeMs(info.began_ms), &info.task));
             self.file.create((*session).into())?;
+            self.follow_pages([&Step { observation: info.task.clone(), ..Step::default() }])?;
         }
-        if self.session().lease < info.lease {
+        // After a restore, the file may have a later lease than the bank.
+        if self.session().lease != info.lease {
             self.append(vec![LogEntry::Leased { number: info.lease }])?;
         }
-        if self.session().in_bank.count() < info.steps {
+        let known = self.session().in_bank.count();
+        if known < info.steps {
             let checkpoint = self.runs.ingest.store().checkpoint_of(&info.id)?;
-            for recorded in checkpoint.steps.iter().take(info.steps as usize) {
+            let missing = Vec::from_iter(checkpoint.steps.iter().take(info.steps as usize).skip(known as usize));
+            self.follow_pages(missing.iter().map(|recorded| &recorded.step))?;
+            for recorded in missing {
                 self.meter_step(recorded.n, recorded.at_ms, &recorded.step);
             }
         }

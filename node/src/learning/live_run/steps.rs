@@ -86,8 +86,7 @@ impl LiveRun<'_> {
     /// Masks the typed passwords in a new step. Returns the calls of its script, which lose nothing else.
     pub fn record(&mut self, step: &mut Step, facts: &StepFacts<'_>) -> ApiResult<Vec<Step>> {
         let StepFacts { n, subagent, script_taker, password_fields, passwords } = *facts;
-        let earlier_fields = self.session().context(subagent).password_fields.clone();
-        let mut typing = Typing { fields: earlier_fields.clone(), passwords: Vec::new() };
+        let mut typing = self.typing(subagent);
         typing.act(&step.action);
 
         let script = script_id_in(&step.observation);
@@ -109,15 +108,20 @@ impl LiveRun<'_> {
             }
         }
         self.add_passwords(n, typed)?;
-        typing.fields.truncate(MAX_FIELDS);
-        if typing.fields != earlier_fields {
-            self.append(vec![LogEntry::PasswordFields { ids: typing.fields }.of(subagent)])?;
-            self.needs_sync = true;
-        }
+        self.set_password_fields(subagent, typing.fields)?;
         for step in calls.iter_mut().chain([step]) {
             self.mask(n, step);
         }
         Ok(calls)
+    }
+
+    /// Follows the pages in steps that have not passed [`Self::record`] here, such as those of a run that is taken over.
+    pub(super) fn follow_pages<'s>(&mut self, steps: impl IntoIterator<Item = &'s Step>) -> ApiResult<()> {
+        let mut typing = self.typing(None);
+        for step in steps {
+            typing.read_result(step, &[]);
+        }
+        self.set_password_fields(None, typing.fields)
     }
 
     /// Masks a call that has no result yet. `n` is the number of the run's next step.
@@ -142,6 +146,19 @@ impl LiveRun<'_> {
         let report = ingest.library().scripts.take_report(result, ingest.store(), bank);
         ingest.results().count_script(run, bank, &report);
         report.steps
+    }
+
+    fn typing(&self, subagent: Option<&str>) -> Typing {
+        Typing { fields: self.session().context(subagent).password_fields.clone(), passwords: Vec::new() }
+    }
+
+    fn set_password_fields(&mut self, subagent: Option<&str>, mut ids: Vec<String>) -> ApiResult<()> {
+        ids.truncate(MAX_FIELDS);
+        if ids == self.session().context(subagent).password_fields {
+            return Ok(());
+        }
+        self.needs_sync = true;
+        self.append(vec![LogEntry::PasswordFields { ids }.of(subagent)])
     }
 
     fn add_passwords(&mut self, n: u32, mut passwords: Vec<TypedPassword>) -> ApiResult<()> {
