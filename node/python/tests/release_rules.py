@@ -56,7 +56,7 @@ def test_rewrites_travel_both_ways_and_an_upgrade_adds_no_revision(fleet: Fleet)
     write(old, "mixer", "reject")
     all_give(fleet, THIRD)
     revisions = revisions_in(items_of(new.daemon))
-    assert len(revisions) == 2
+    assert len(revisions) == 3, "one for each answer of a writer"
     upgrade(old)
     catch_up(fleet)
     fleet.agree_on(THIRD)
