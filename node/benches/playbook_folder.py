@@ -1,9 +1,8 @@
 #!/usr/bin/env python3
 """The CPU time of importing a playbook's folder, by its number of files. Linux only.
 
-Each size gets a new site of a fleet, and a folder with texts and routines for many hosts. That is imported when all its
-files are new, again without a change, and again after every file was edited. Exits with 1 if an import made another
-number of changes.
+Each size gets a new site of a fleet, and a folder with three parts for each of many hosts. That is imported when all its
+files are new, and again without a change. Exits with 1 if an import made another number of changes.
 """
 
 import argparse
@@ -17,8 +16,9 @@ from back_office import prose
 from events import Json, cpu_seconds, daemon
 
 PROJECT = "yard"
-TEXT_BYTES = 800
-FIRST_PAGE = "orders"
+TITLES = "berths", "survey", "report"
+TEXT_BYTES = 200
+PAGE = "orders.html"
 
 
 def run(program: Path, home: Path, *words: str | Path, stdin: str = "") -> Json:
@@ -35,20 +35,20 @@ def export_folder(program: Path, home: Path, folder: Path) -> None:
     run(program, home, "export", "--format", "playbook", "--project", PROJECT, "--out", folder)
 
 
-def part(number: int) -> str:
-    """Each host has one text and two routines."""
-    host = f"chandler{1000 + number // 3}.example"
-    name = [None, "survey", "report"][number % 3]
-    if name is None:
-        return f"---\nplace: host {host}\n---\n\n# Orders at {host}\n\nStart at {FIRST_PAGE}.\n{prose(TEXT_BYTES)}\n"
-    code = f'function* {name}() {{\n  return (yield [["read_page", {{url: "https://{host}/{FIRST_PAGE}"}}]])[0];\n}}'
-    return f"---\nplace: host {host}\ndescription: Makes a {name} of {host}.\n---\n\n# {name}\n\n```js\n{code}\n```\n"
+def part(number: int, has_routines: bool) -> str:
+    host = f"chandler{1000 + number // len(TITLES)}.example"
+    title = TITLES[number % len(TITLES)]
+    if not has_routines or title == TITLES[0]:
+        return f"---\nplace: host {host}\n---\n\n# {title}\n\nStart at {host}/{PAGE}.\n{prose(TEXT_BYTES)}\n"
+    code = f'function* {title}() {{\n  return (yield [["read_page", {{url: "https://{host}/{PAGE}"}}]])[0];\n}}'
+    fields = f"place: host {host}\ndescription: Makes a {title} of {host}."
+    return f"---\n{fields}\n---\n\n# {title}\n\n```js\n{code}\n```\n"
 
 
-def write_parts(folder: Path, files: int) -> list[Path]:
+def write_parts(folder: Path, files: int, has_routines: bool) -> list[Path]:
     paths = [folder / "agents" / "all" / f"part-{number}.md" for number in range(files)]
     for number, path in enumerate(paths):
-        path.write_text(part(number))
+        path.write_text(part(number, has_routines))
     return paths
 
 
@@ -58,7 +58,7 @@ def children_seconds(pid: int) -> float:
     return sum(map(int, fields[13:15])) / os.sysconf("SC_CLK_TCK")
 
 
-def measure(program: Path, files: int) -> dict[str, float]:
+def measure(program: Path, files: int, has_routines: bool, has_edits: bool) -> dict[str, float]:
     """The seconds that the command and the daemon take together for each import."""
     with tempfile.TemporaryDirectory() as scratch:
         home, folder = Path(scratch, "home"), Path(scratch, "playbook")
@@ -82,22 +82,26 @@ def measure(program: Path, files: int) -> dict[str, float]:
                 return used_seconds() - before
 
             export_folder(program, home, folder)
-            paths = write_parts(folder, files)
+            paths = write_parts(folder, files, has_routines)
             seconds = {"all new": timed_import(files), "unchanged": timed_import(0)}
-            for path in paths:
-                path.write_text(path.read_text().replace(FIRST_PAGE, "invoices"))
-            return seconds | {"all edited": timed_import(files)}
+            if has_edits:
+                for path in paths:
+                    path.write_text(path.read_text().replace(PAGE, "invoices.html"))
+                seconds["all edited"] = timed_import(files)
+            return seconds
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("program", type=Path)
     parser.add_argument("--files", type=int, nargs="+", default=[300, 3_000], help="[default: 300 3000]")
+    parser.add_argument("--routines", action="store_true", help="make two of each host's parts routines")
+    parser.add_argument("--edits", action="store_true", help="also edit every file, and import that")
     options = parser.parse_args()
-    print("| files | all new, s | unchanged, s | all edited, s |\n| --- | --- | --- | --- |")
     for files in options.files:
-        cells = " | ".join(f"{seconds:.2f}" for seconds in measure(options.program, files).values())
-        print(f"| {files:,} | {cells} |", flush=True)
+        times = measure(options.program, files, options.routines, options.edits)
+        figures = ", ".join(f"{seconds:.2f} s {label}" for label, seconds in times.items())
+        print(f"{files:,} files: {figures}", flush=True)
 
 
 if __name__ == "__main__":

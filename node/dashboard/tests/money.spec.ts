@@ -70,7 +70,7 @@ for (const [name, screen] of Object.entries(SCREENS)) {
       await open(ui, "Agents");
       await ui.getByLabel("Sort by").selectOption("Highest cost");
       const rows = ui.getByRole("row", { name: "Ask" });
-      await expect(rows).toHaveText([/\$1\.68/, /in a hurry.*No price/, /no answer from the provider/]);
+      await expect(rows).toHaveText([/\$1\.68/, /no answer from the provider/, /in a hurry.*No price/]);
       await expectAccessible(ui);
       await ui.screenshot({ path: info.outputPath("runs.png"), fullPage: true });
 
