@@ -184,7 +184,7 @@ def test_a_run_without_its_file_finds_its_page_in_the_bank(site: Site, is_in_tas
     site.daemon.stop()
     [file] = (site.daemon.home / "hooks/runs").iterdir()
     file.unlink()
-    site.restart()
+    site.daemon.start()
     site.post("step", run=handle, n=2, action='fill {"bid": "12", "value": "bluewater"}', observation="Filled.")
     [run] = shown_runs(site)
     assert run["cost"]["tool_calls"] == 2
