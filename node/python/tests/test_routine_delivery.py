@@ -22,6 +22,7 @@ from routines import (
     at_host,
     teach,
 )
+from script_route import ScriptRoute
 from test_gateway_outages import first_request, stalled
 from test_places import BROWSER, BUYER, SHOP, first_request_with, learn_two_sites, visiting
 from test_write_tokens import Token
@@ -140,6 +141,8 @@ def test_staging_inherits_a_routine_only_if_it_calls_the_routines_hosts(yard: Ya
     with Memory(home=yard.site.daemon.home, autostart=False, environment="staging") as memory:
         replayed = ScriptTool({"navigate": lambda url: "A page."}, memory=memory)(f"yield* {own.name}()")
     assert "it calls shop.example, which this environment does not use" in replayed
+    at_gateway = ScriptRoute(f"{yard.url}/folklore/script", {"Folklore-Environment": "staging"})
+    assert "which this environment does not use" in at_gateway.run(f"yield* {own.name}()", names=["navigate"])
     # A run that strays there gets the host's routines, and the next one does not follow it.
     assert given("staging", "shop.example") == [False, True, True]
     assert given("staging", "test.shop.example") == [False, False, True]

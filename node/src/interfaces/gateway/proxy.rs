@@ -211,7 +211,9 @@ impl Gateway {
         }
         match own_route(&path) {
             Some("end") if head.method == Method::POST => return self.tracker.grade(labels, body).await,
-            Some("script") if head.method == Method::POST => return scripts::run(&self.tracker.recorder, body).await,
+            Some("script") if head.method == Method::POST => {
+                return scripts::run(&self.tracker.recorder, &labels, body).await;
+            }
             Some(_) => return Err(GatewayError::UnknownRoute),
             None => {}
         }

@@ -7,15 +7,19 @@ use axum::{
     response::{IntoResponse, Response},
 };
 
-use super::{error::GatewayError, recorder::Recorder};
-use crate::api::{ApiError, MAX_SCRIPT_BODY_BYTES, ScriptRequest};
+use super::{error::GatewayError, labels::Labels, recorder::Recorder};
+use crate::{
+    api::{ApiError, MAX_SCRIPT_BODY_BYTES, ScriptRequest},
+    environment::Environment,
+};
 
-pub(super) async fn run(recorder: &Recorder, body: Body) -> Result<Response, GatewayError> {
+pub(super) async fn run(recorder: &Recorder, labels: &Labels, body: Body) -> Result<Response, GatewayError> {
     let bytes = axum::body::to_bytes(body, MAX_SCRIPT_BODY_BYTES).await.map_err(|_| {
         ApiError::bad_request(format!("the body is incomplete, or has more than {MAX_SCRIPT_BODY_BYTES} bytes"))
     })?;
     let mut request: ScriptRequest = serde_json::from_slice(&bytes)
         .map_err(|error| ApiError::bad_request(format!("the body is no request about a script: {error}")))?;
     request.bank.clone_from(&recorder.settings.bank);
-    Ok(Json(recorder.relay.run_script(&request).await?).into_response())
+    let environment = labels.environment.as_deref().map(Environment::named).unwrap_or_default();
+    Ok(Json(recorder.relay.run_script(&request, environment).await?).into_response())
 }

@@ -31,6 +31,7 @@ use crate::{
         receipts::{FindReceipt, Leading, ReceiptSearch, SaveReceipt},
         standby_files::{self, StandbyFiles},
     },
+    environment::Environment,
     interfaces::client::{CallError, Client, remote::Remote},
 };
 
@@ -255,9 +256,9 @@ impl Relay {
     }
 
     /// Makes one attempt, and logs nothing.
-    pub async fn run_script(&self, request: &ScriptRequest) -> ApiResult<ScriptResponse> {
+    pub async fn run_script(&self, request: &ScriptRequest, environment: Environment) -> ApiResult<ScriptResponse> {
         let unanswered = |reason: &str| ApiError::unavailable(format!("the daemon cannot run the script: {reason}"));
-        let client = self.delivery.client().ok_or_else(|| unanswered("it is not running"))?;
+        let client = self.delivery.client().ok_or_else(|| unanswered("it is not running"))?.in_environment(environment);
         let answer = timeout(SCRIPT_TIMEOUT, client.try_post::<ScriptResponse>("script", request)).await;
         answer.map_err(|_| unanswered("it does not answer"))?.map_err(|error| {
             let needs_upgrade = error.is_unknown_request();
