@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """The CPU time of importing a playbook's folder, by its number of files. Linux only.
 
-Each size gets a new site of a fleet, and a folder with three parts for each of many hosts. That is imported when all its
-files are new, and again without a change. Exits with 1 if an import made another number of changes.
+Each size gets a new site of a fleet, and a folder with three parts for each of many hosts. That is imported when all
+its files are new, and again without a change. Exits with 1 if an import made another number of changes.
 """
 
 import argparse

@@ -65,6 +65,9 @@ for (const [name, screen] of Object.entries(SCREENS)) {
       await expect(card(ui, "Money")).toContainText('prices."large-4.5 (priority)".input');
       await expect(card(ui, "Money")).not.toContainText("unknown");
       await expect(card(ui, "Turns and tokens")).toContainText("Left out: 1 run whose last call");
+      for (const name of ["Averages by agent", "Tokens by model"]) {
+        expect(await ui.getByRole("group", { name }).evaluate((it) => it.scrollWidth - it.clientWidth)).toBe(0);
+      }
       await ui.screenshot({ path: info.outputPath("overview.png"), fullPage: true });
 
       await open(ui, "Agents");

@@ -37,9 +37,9 @@ export function AgentCosts({ agents, control, hasPrices }: Props) {
               <th>Agent</th>
               <th class="wide-only">Runs</th>
               <th>Turns</th>
-              <th>Tool calls</th>
+              <th class={hasPrices ? "wide-only" : undefined}>Tool calls</th>
               <th class="wide-only">Seconds</th>
-              <th>Tokens</th>
+              <th class={hasPrices ? "wide-only" : undefined}>Tokens</th>
               <th class="wide-only">Of them cached</th>
               <th class="wide-only">Writer's tokens</th>
               {hasPrices && <th>Cost</th>}
@@ -58,7 +58,7 @@ export function AgentCosts({ agents, control, hasPrices }: Props) {
                     agent.name
                   )}
                 </td>
-                <Averages agent={agent} />
+                <Averages agent={agent} hasPrices={hasPrices} />
                 {hasPrices && <td>{meanCost(agent)}</td>}
                 {control && <TokenVerdict agent={agent} />}
               </tr>
@@ -86,15 +86,17 @@ export function AgentCosts({ agents, control, hasPrices }: Props) {
   );
 }
 
-function Averages({ agent: { totals, writer_tokens_per_run } }: { agent: AgentStats }) {
+function Averages({ agent: { totals, writer_tokens_per_run }, hasPrices }: { agent: AgentStats; hasPrices: boolean }) {
+  // On a phone, these columns give way to the cost.
+  const optional = hasPrices ? "wide-only" : undefined;
   const mean = (sum: number, digits: number) => (totals.runs ? fixed(sum / totals.runs, digits) : "–");
   return (
     <>
       <td class="wide-only">{number(totals.runs)}</td>
       <td>{mean(totals.turns, 1)}</td>
-      <td>{mean(totals.tool_calls ?? 0, 1)}</td>
+      <td class={optional}>{mean(totals.tool_calls ?? 0, 1)}</td>
       <td class="wide-only">{mean(totals.duration_ms / 1000, 1)}</td>
-      <td>
+      <td class={optional}>
         {totals.estimated && "~"}
         {mean(tokensOf(totals), 0)}
       </td>

@@ -22,10 +22,10 @@ export function Spending({ models, money, hasControlGroup }: Props) {
             <tr>
               <th>Model</th>
               <th>Used by</th>
-              <th>Input</th>
+              <th class={money ? "wide-only" : undefined}>Input</th>
               <th class="wide-only">Of it cached</th>
               <th class="wide-only">Cache writes</th>
-              <th>Output</th>
+              <th class={money ? "wide-only" : undefined}>Output</th>
               {money && <th>Cost</th>}
             </tr>
           </thead>
@@ -94,14 +94,16 @@ function savingText({ dollars: { low, high }, conversations }: NonNullable<Money
 
 function ModelRow({ spending, hasPrices }: { spending: ModelSpending; hasPrices: boolean }) {
   const about = spending.estimated ? "~" : "";
+  // A phone has room for the tokens or for their cost.
+  const tokensClass = hasPrices ? "wide-only" : undefined;
   return (
     <tr>
       <td>{pricedName(spending)}</td>
       <td>{spending.role}</td>
-      <td>{about + number(spending.input_tokens ?? 0)}</td>
+      <td class={tokensClass}>{about + number(spending.input_tokens ?? 0)}</td>
       <td class="wide-only">{number(spending.cached_input_tokens ?? 0)}</td>
       <td class="wide-only">{number(spending.cache_write_tokens ?? 0)}</td>
-      <td>{about + number(spending.output_tokens ?? 0)}</td>
+      <td class={tokensClass}>{about + number(spending.output_tokens ?? 0)}</td>
       {hasPrices && <td>{typeof spending.dollars === "number" ? about + dollars(spending.dollars) : "No price"}</td>}
     </tr>
   );
