@@ -60,6 +60,8 @@ fn answered(node: &Node, queries: &[String], wanted: bool) -> f64 {
 fn off_topic_queries_get_nothing_and_paraphrases_get_an_answer_from_the_shared_runs() {
     let data = required_data("");
     let node = Node::started("a");
+    // The customers of these runs are invented, and the queries paraphrase their words.
+    node.json(["bank", "policy", "--customer-data", "no"]);
     let last = node.http().import(&import_shared(&data)).last().expect("events");
     assert_eq!(last["event"], "done", "{last}");
     let off = off_topic();
