@@ -19,6 +19,7 @@ use serde_json::Value;
 use crate::{
     api::{ApiResult, Check},
     banks::archive,
+    learning::run_log,
     privacy::sanitize::{Reason, SUPPLIED_VALUE, is_automatic, mask_prompt, mask_step, private_values_of},
     workspace::notes,
 };
@@ -100,6 +101,12 @@ impl Audit {
                 read_turns(&line, &mut texts, &mut supplied);
             }
             let file = entry.path().strip_prefix(home).unwrap_or(entry.path());
+            if run_log::id_at(file).is_some_and(run_log::is_open_recorded_run) {
+                // Its scripts' calls may keep personal data, as its steps may.
+                let location = || format!("run under way {}", file.display());
+                self.scan_for(Classes::CREDENTIAL, &location, texts.iter().map(String::as_str), []);
+                continue;
+            }
             let location = || format!("conversation {}", file.display());
             self.scan_for(Classes::ALL, &location, texts.iter().map(String::as_str), supplied);
         }
