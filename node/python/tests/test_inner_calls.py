@@ -203,6 +203,17 @@ def test_erasure_names_an_open_run_whose_inner_calls_have_the_words(site: Site) 
     assert not site.daemon.has_on_disk(b"Two orders are open")
 
 
+def test_a_crash_leaves_a_conversation_no_script_without_all_its_calls(yard: Yard) -> None:
+    """The file is cut as a crash would cut it, after the line that has the script's step."""
+    yard.work(TASK, in_yard(yard), AGENT)
+    yard.site.daemon.stop()
+    [file] = (yard.site.daemon.home / "hooks/runs").iterdir()
+    before, result, after = file.read_bytes().partition(b"2 boxes")
+    file.write_bytes(before + result + after.partition(b"\n")[0] + b"\n")
+    yard.site.daemon.start()
+    assert len(inner_calls_of(shown_runs(yard.site)[0])) == 3
+
+
 def test_inner_calls_join_a_step_that_has_waited_in_a_gateways_queue(site: Site) -> None:
     """The gateway reaches the daemon through a server that fails for a while."""
     is_down = True

@@ -130,9 +130,9 @@ pub(crate) struct Event {
     /// Whether the daemon has taken up its `handoff`.
     #[serde(skip)]
     pub(crate) has_new_agent: bool,
-    /// Whether the daemon has made this event of a call that a script has made.
+    /// The number of its step, if the daemon has made this event of a script's call.
     #[serde(skip)]
-    pub(crate) is_inner: bool,
+    pub(crate) inner_step: Option<u32>,
     /// Whether another event of its batch follows, so that it needs no sync of its own.
     #[serde(skip)]
     pub(crate) shares_sync: bool,
@@ -271,7 +271,7 @@ impl Event {
             passwords: Vec::new(),
             work: Vec::new(),
             has_new_agent: false,
-            is_inner: false,
+            inner_step: None,
             shares_sync: false,
             has_tools: false,
             not_latest: false,

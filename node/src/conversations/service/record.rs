@@ -85,17 +85,18 @@ impl Recorder {
                     event.attachments.map_or_else(|| text.clone(), |hash| Hidden::with_attachments(text, hash));
                 let mut step = Step { action: PROMPT_ACTION.into(), observation, ..Step::default() };
                 self.admit(file, event, &mut step)?;
-                follow_up.learning = self.record_step(file, event, step, None, &follow_up.writes)?;
+                follow_up.learning = self.record_step(file, event, step, None, &[], &follow_up.writes)?;
             }
             Kind::Tool { action, observation } => {
                 let mut step = Step { action: action.clone(), observation: observation.clone(), ..Step::default() };
                 let inner_calls = self.admit(file, event, &mut step)?;
+                let inner_calls = self.inner_events(file.session(), event, inner_calls);
                 let is_masked = step.action != *action || step.observation != *observation;
                 let masked = is_masked.then(|| step.clone());
                 let masked_call = masked.as_ref().map(|step| ToolCall::new(&step.action, &step.observation));
                 let call = masked_call.as_ref().or(call);
-                follow_up.learning = self.record_step(file, event, step, call, &follow_up.writes)?;
-                self.record_inner_calls(file, event, inner_calls, &mut follow_up)?;
+                follow_up.learning = self.record_step(file, event, step, call, &inner_calls, &follow_up.writes)?;
+                self.examine_inner_calls(file, &inner_calls, &mut follow_up)?;
             }
         }
         Ok(follow_up)
@@ -116,23 +117,26 @@ impl Recorder {
         self.live_runs.in_file(&event.origin.run_id(), file).record(step, &facts)
     }
 
-    /// Records the calls that the script of the latest step has made, and redacts them like those that a client sends.
-    fn record_inner_calls(
-        &self,
-        file: &mut RunFile,
-        event: &Event,
-        calls: Vec<Step>,
-        follow_up: &mut FollowUp,
-    ) -> ApiResult<()> {
-        for Step { action, observation, .. } in calls {
+    /// Makes events of the calls that follow the next step, and redacts them like those that a client sends.
+    fn inner_events(&self, session: &Session, event: &Event, calls: Vec<Step>) -> Vec<Event> {
+        let mut events = Vec::new();
+        for (n, Step { action, observation, .. }) in (session.steps.saturating_add(2)..=u32::MAX).zip(calls) {
             let mut inner = Event::new(event.id.clone(), event.origin.clone(), Kind::Tool { action, observation });
             inner.subagent.clone_from(&event.subagent);
-            inner.is_inner = true;
+            inner.inner_step = Some(n);
             self.routing.prepare_for_examples(&mut inner);
             inner.redact();
-            let Some(call) = tool_call(&inner) else { continue };
+            events.push(inner);
+        }
+        events
+    }
+
+    /// Records the errors, ratings and episodes of inner calls, whose steps were written with their script's.
+    fn examine_inner_calls(&self, file: &mut RunFile, calls: &[Event], follow_up: &mut FollowUp) -> ApiResult<()> {
+        for inner in calls {
+            let Some(call) = tool_call(inner) else { continue };
             let step = Step { action: call.action.into(), observation: call.observation.into(), ..Step::default() };
-            let learning = self.record_step(file, &inner, step, Some(&call), &follow_up.writes)?;
+            let learning = self.record_step(file, inner, step, Some(&call), &[], &follow_up.writes)?;
             // No later step would make up for a part's reflection.
             if learning.is_some() && !matches!(follow_up.learning, Some(Learning::Part)) {
                 follow_up.learning = learning;
@@ -148,6 +152,7 @@ impl Recorder {
         event: &Event,
         step: Step,
         call: Option<&ToolCall<'_>>,
+        inner_calls: &[Event],
         writes: &Deferred,
     ) -> ApiResult<Option<Learning>> {
         if call.is_some() && !event.hidden_hosts.is_empty() {
@@ -178,6 +183,11 @@ impl Recorder {
         if !causes.is_empty() {
             entries.push(LogEntry::Failed { causes });
         }
+        if !inner_calls.is_empty() {
+            // An event that comes again is skipped, so nothing would make up for calls that a crash has cut off.
+            entries.extend(inner_calls.iter().filter_map(inner_entry));
+            entries = vec![LogEntry::Together(entries)];
+        }
         append(file, event, entries)?;
         if let Some(call) = call {
             self.counters.count_errors(&event.origin, call);
@@ -188,10 +198,11 @@ impl Recorder {
         append(file, event, entries)?;
 
         let session = file.session();
-        Ok(if session.steps > 0 && session.steps.is_multiple_of(PART_STEPS) && self.lesson_writer.plan().is_some() {
+        let n = event.inner_step.unwrap_or(session.steps - inner_calls.len() as u32);
+        Ok(if n > 0 && n.is_multiple_of(PART_STEPS) && self.lesson_writer.plan().is_some() {
             Some(Learning::Part)
         } else if learns_now {
-            Some(Learning::Fix { step: session.steps })
+            Some(Learning::Fix { step: n })
         } else if session.is_window_due() {
             Some(Learning::Window)
         } else {
@@ -260,11 +271,10 @@ impl Recorder {
         let Step { action, observation, .. } = step;
         let is_parallel = event.parallel;
         if let Some(call) = call {
-            let mut entries = vec![if event.is_inner {
-                LogEntry::InnerStep { n, action, observation }
-            } else {
-                LogEntry::Step { event: id, at_ms, n, action, observation, is_parallel }
-            }];
+            if let Some(n) = event.inner_step {
+                return self.rate(session, event, n, call, writes);
+            }
+            let mut entries = vec![LogEntry::Step { event: id, at_ms, n, action, observation, is_parallel }];
             entries.extend(self.rate(session, event, n, call, writes));
             return entries;
         }
@@ -432,6 +442,11 @@ impl Recorder {
         }
         Ok(())
     }
+}
+
+fn inner_entry(event: &Event) -> Option<LogEntry> {
+    let Kind::Tool { action, observation } = event.kind.clone() else { return None };
+    Some(LogEntry::InnerStep { n: event.inner_step?, action, observation })
 }
 
 /// Why the conversation's agent cannot be asked for a lesson now, if it cannot.

@@ -274,6 +274,8 @@ pub(crate) enum LogEntry {
         action: String,
         observation: String,
     },
+    /// Entries in one line, so that a crash leaves all of them or none.
+    Together(Vec<LogEntry>),
     /// A step of a recorded run, without its texts.
     BankStep(BankStep),
     /// The calls of a recorded run's script. They precede its `BankStep`.
@@ -553,6 +555,7 @@ impl Session {
                 let step = OwnedStep { step, subagent: subagent.map(String::from), is_parallel: true };
                 push_bounded(&mut self.window, step, WINDOW_STEPS);
             }
+            LogEntry::Together(entries) => entries.into_iter().for_each(|entry| self.apply_to(subagent, entry)),
             LogEntry::BankStep(step) => self.add_bank_step(step),
             LogEntry::Script(script) => self.in_bank.scripts.push(script),
             LogEntry::Active { at_ms } => self.touched_ms = self.touched_ms.max(at_ms),
