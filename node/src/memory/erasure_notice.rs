@@ -14,7 +14,7 @@ use crate::{
 
 const DONE_SETTING: &str = "erased-runs:";
 
-/// Call this once the runs are erased. Returns a warning if it fails, because erasure must work on a full disk.
+/// Returns a warning if it fails, because erasure must work on a full disk.
 pub(super) fn leave_with_fleet(
     ingest: &Ingest,
     banks: &Banks,

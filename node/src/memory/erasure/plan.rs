@@ -31,6 +31,9 @@ impl Plan {
     ) -> ApiResult<()> {
         let log = ErasureLog::of(services.banks.home.dir());
         let entry = self.to_entry(services, phrase)?;
+        let tell_fleet = || leave_with_fleet(&services.ingest, &services.banks, &services.lessons.mailboxes, &entry);
+        // First, because the repetition of an interrupted erasure no longer finds all of these runs.
+        let untold = tell_fleet();
         let (mut left, unlogged) = log.record(&entry, || {
             let mut left = queues.erase(&self.found.queued)?;
             for thread in &self.found.threads {
@@ -42,8 +45,8 @@ impl Plan {
             self.carry_out(services, conversations, phrase, report).map(|()| left)
         })?;
         left.extend(unlogged);
-        let Services { ingest, banks, lessons, .. } = services;
-        report.elsewhere.extend(leave_with_fleet(ingest, banks, &lessons.mailboxes, &entry));
+        // The erasure may have made room on a full disk.
+        report.elsewhere.extend(untold.and_then(|_| tell_fleet()));
         report_copies(report, left);
         Ok(())
     }
