@@ -113,6 +113,24 @@ def test_an_import_keeps_the_tier(daemon: Daemon, tmp_path: Path) -> None:
     assert tiers_of(imported(daemon, tmp_path / "run.json", [request, response | details])["cost"]) == [("m", "fast")]
 
 
+def test_a_trace_keeps_the_tier(daemon: Daemon, tmp_path: Path) -> None:
+    def message(role: str, text: str) -> str:
+        return json.dumps([{"role": role, "parts": [{"type": "text", "content": text}]}])
+
+    fields = {
+        "gen_ai.operation.name": "chat",
+        "gen_ai.response.model": "m",
+        "gen_ai.input.messages": message("user", "Where is the ketch?"),
+        "gen_ai.output.messages": message("assistant", ANSWER),
+        "gen_ai.usage.input_tokens": "100",
+        "openai.response.service_tier": "flex",
+    }
+    attributes = [{"key": key, "value": {"stringValue": value}} for key, value in fields.items()]
+    span = {"traceId": "a" * 32, "spanId": "b" * 16, "name": "chat m", "attributes": attributes}
+    export = {"resourceSpans": [{"scopeSpans": [{"spans": [span]}]}]}
+    assert tiers_of(imported(daemon, tmp_path / "trace.json", export)["cost"]) == [("m", "flex")]
+
+
 @dataclass
 class PricedSite:
     daemon: Daemon

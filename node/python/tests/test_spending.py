@@ -144,8 +144,8 @@ def test_an_estimate_counts_the_reasoning_once_in_every_api(daemon: Daemon, url:
         assert (cost["output_tokens"], cost["estimated"]) == (1_003, True), (route, type(reply))
 
 
-def imported(daemon: Daemon, path: Path, messages: list[Json]) -> Json:
-    path.write_text(json.dumps(messages))
+def imported(daemon: Daemon, path: Path, content: Json | list[Json]) -> Json:
+    path.write_text(json.dumps(content))
     daemon.cli("import", str(path))
     (task,) = daemon.cli("attempts", "Where is the ketch?")["tasks"]
     return HTTP.post(f"{daemon.url}/v1/runs/show", json={"id": task["runs"][0]["run"]}, headers=daemon.headers).json()
