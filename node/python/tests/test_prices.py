@@ -113,7 +113,11 @@ def test_an_import_keeps_the_tier(daemon: Daemon, tmp_path: Path) -> None:
     assert tiers_of(imported(daemon, tmp_path / "run.json", [request, response | details])["cost"]) == [("m", "fast")]
 
 
-def test_a_trace_keeps_the_tier(daemon: Daemon, tmp_path: Path) -> None:
+@pytest.mark.parametrize(
+    "tier",
+    [{"openai.response.service_tier": "flex"}, {"ai.response.providerMetadata": '{"openai": {"serviceTier": "flex"}}'}],
+)
+def test_a_trace_keeps_the_tier(daemon: Daemon, tmp_path: Path, tier: dict[str, str]) -> None:
     def message(role: str, text: str) -> str:
         return json.dumps([{"role": role, "parts": [{"type": "text", "content": text}]}])
 
@@ -123,7 +127,7 @@ def test_a_trace_keeps_the_tier(daemon: Daemon, tmp_path: Path) -> None:
         "gen_ai.input.messages": message("user", "Where is the ketch?"),
         "gen_ai.output.messages": message("assistant", ANSWER),
         "gen_ai.usage.input_tokens": "100",
-        "openai.response.service_tier": "flex",
+        **tier,
     }
     attributes = [{"key": key, "value": {"stringValue": value}} for key, value in fields.items()]
     span = {"traceId": "a" * 32, "spanId": "b" * 16, "name": "chat m", "attributes": attributes}

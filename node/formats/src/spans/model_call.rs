@@ -50,10 +50,20 @@ pub(super) fn of(span: &Span, turns: &[(u64, Turn)]) -> Option<(Key, CallSpan)> 
         response: (!response.is_empty()).then(|| key(&[&response])),
         start: span.start,
         end: span.end,
-        tokens: tokens.or_tier(&Tier::of_names([&*span.text(&TIERS)])),
+        tokens: with_tier(tokens, span),
         is_total: !kinds.is_empty() && !is_named_call,
     };
     Some((own_key, call))
+}
+
+/// The Vercel AI SDK has the tier in a JSON text with each provider's own fields.
+fn with_tier(tokens: UsageByModel, span: &Span) -> UsageByModel {
+    let mut tokens = tokens.or_tier(&Tier::of_names([span.text(&TIERS).as_str()]));
+    let metadata: Value = serde_json::from_str(&span.text(&["ai.response.providerMetadata"])).unwrap_or_default();
+    for provider in metadata.as_object().into_iter().flat_map(|providers| providers.values()) {
+        tokens = tokens.or_tier_of(provider).or_tier_of(&provider["usage"]).or_tier_of(&provider["usageMetadata"]);
+    }
+    tokens
 }
 
 /// Some exporters write numbers as text or with a decimal point.
