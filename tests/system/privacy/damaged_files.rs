@@ -26,6 +26,7 @@ const EXEMPT: &[(&str, &str)] = &[
     ("hooks/losses", "its files have only a length, which is a best-effort count"),
     ("imports/*.runs", "only earlier releases write it"),
     ("hooks/gateway-*", "only a gateway has one, and it checks each message as it reads it"),
+    ("hooks/standby", "only a gateway writes it, and a damaged file is deleted when it is read"),
     ("daemon.json", "each start rewrites it"),
     ("*.tmp", "it exists only during a write"),
     ("replaced-*", "the node never reads it"),
