@@ -34,6 +34,8 @@ fn jobs(node: &Node) -> Value {
 /// Imports the made-up runs for the model and returns how many jobs were queued.
 #[track_caller]
 fn import(node: &Node) -> u64 {
+    // The model's lessons quote their runs, and would otherwise wait for a person.
+    node.json(["bank", "policy", "--customer-data", "no"]);
     let file = hotel_file(node.scratch(), "desk.json", 0..RUNS);
     let imported = node.run(["import".into(), file.into_os_string(), "--induce".into(), "openai".into()]).ok().json();
     assert_eq!((&imported["runs"], &imported["lessons"]), (&json!(RUNS), &json!(0)), "{imported}");
