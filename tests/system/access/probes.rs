@@ -261,7 +261,11 @@ impl Fixture {
         runs.as_array_mut().unwrap().retain(|run| run["bank"] == bank.id);
         let has_job = owner.get("jobs").1.to_string().contains(&bank.job);
         let lessons = ok(owner, "list", json!({"bank": bank.id}));
-        json!([self.node.bank(&bank.id), lessons, self.node.show(&bank.lesson), runs, has_job])
+        let mut shown = self.node.show(&bank.lesson);
+        // Each query raises this statistic, which one of the notes explains.
+        shown["trail"]["given"].take();
+        shown["trail"]["notes"].as_array_mut().unwrap().retain(|note| !text(note).starts_with("This node has given"));
+        json!([self.node.bank(&bank.id), lessons, shown, runs, has_job])
     }
 }
 
