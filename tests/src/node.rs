@@ -325,6 +325,13 @@ impl Node {
         text(&self.json(["bank", "invite"])["ticket"])
     }
 
+    /// Lets the lessons of the default bank keep their callers' words. Without them, the made-up runs would all teach
+    /// the same.
+    #[track_caller]
+    pub fn declare_no_customer_data(&self) {
+        self.json(["bank", "policy", "--customer-data", "no"]);
+    }
+
     /// Teaches a lesson and returns its id.
     #[track_caller]
     pub fn teach(&self, lesson: &Value) -> String {

@@ -190,7 +190,7 @@ fn runs_that_are_private_or_in_a_public_bank_are_told_to_nobody() {
 fn what_other_nodes_lessons_say_of_their_attempts_is_shown_beside_the_runs() {
     let (mut a, b) = (Node::started("a"), Node::started("b"));
     // Otherwise a lesson does not carry its caller's task.
-    a.json(["bank", "policy", "--customer-data", "no"]);
+    a.declare_no_customer_data();
     join(&a, &b);
     let imported = |node: &Node| {
         let file = hotel_file(node.scratch(), "desk.json", 0..3);

@@ -59,6 +59,7 @@ fn a_damaged_bank_says_so_uses_no_number_twice_and_gets_everything_back_from_a_p
         let (mut a, mut b) = (Node::new("a"), Node::new("b"));
         let link = Link::between(&mut a, &mut b);
         let bank = join(&a, &b);
+        a.declare_no_customer_data();
         let file = hotel_file(a.scratch(), "desk.json", 0..40);
         let last = a.http().import(&json!({"paths": [file]})).last().expect("events");
         assert_eq!(last["event"], "done", "{last}");

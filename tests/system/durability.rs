@@ -46,6 +46,7 @@ fn manual_what_an_import_reported_survives_a_kill_with_four_seeds() {
 
 fn kill_imports(seeds: &[u64]) {
     let control = Node::started("control");
+    control.declare_no_customer_data();
     import_all(&control, &run_files(&control));
     let whole: BTreeSet<String> = control.lesson_ids().into_iter().collect();
     assert!(whole.len() as u64 >= FILES * RUNS_A_FILE / 2, "the made-up runs teach only {} lessons", whole.len());
@@ -53,6 +54,7 @@ fn kill_imports(seeds: &[u64]) {
     for &seed in seeds {
         let mut dice = Dice(seed);
         let mut node = Node::started("killed");
+        node.declare_no_customer_data();
         let files = run_files(&node);
         let mut events = node.http().import(&json!({"paths": files}));
         let (wanted, pause) = (dice.below(FILES - 4), Duration::from_micros(dice.below(30_000)));

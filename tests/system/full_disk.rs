@@ -44,6 +44,7 @@ fn an_answer_on_a_small_disk() {
     let url = format!("http://{}", model.address);
     node.up_args = ["--induce", "openai", "--induce-model", "m", "--induce-url", &url].map(Into::into).to_vec();
     node.up();
+    node.declare_no_customer_data();
     let file = hotel_file(node.scratch(), "desk.json", 0..1);
     node.run(["import".into(), file.into_os_string(), "--induce".into(), "openai".into()]).ok();
     until("the model is asked", PATIENCE, || (!model.heard().is_empty()).then_some(()));

@@ -105,6 +105,7 @@ fn a_signal_ends_the_daemon_well_and_takes_its_notice_back() {
 #[cfg_attr(not(unix), ignore = "needs Unix")]
 fn a_signal_during_an_import_ends_it_between_files_and_loses_nothing_reported() {
     let mut node = Node::started("a");
+    node.declare_no_customer_data();
     let files: Vec<_> =
         (0..40).map(|n| hotel_file(node.scratch(), &format!("{n:02}.json"), n * 10..n * 10 + 10)).collect();
     let mut events = node.http().import(&json!({"paths": files}));

@@ -133,6 +133,7 @@ fn contacts_too_short_for_the_backlog_still_get_it_across() {
 fn a_node_killed_again_and_again_while_it_catches_up_gets_there() {
     let (mut a, mut b) = (Node::new("a"), Node::new("b"));
     let link = Link::between(&mut a, &mut b);
+    a.declare_no_customer_data();
     let bank = join(&a, &b);
     link.cut();
     link.seen_as_cut(&a, &b);

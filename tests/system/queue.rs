@@ -35,7 +35,7 @@ fn jobs(node: &Node) -> Value {
 #[track_caller]
 fn import(node: &Node) -> u64 {
     // The model's lessons quote their runs, and would otherwise wait for a person.
-    node.json(["bank", "policy", "--customer-data", "no"]);
+    node.declare_no_customer_data();
     let file = hotel_file(node.scratch(), "desk.json", 0..RUNS);
     let imported = node.run(["import".into(), file.into_os_string(), "--induce".into(), "openai".into()]).ok().json();
     assert_eq!((&imported["runs"], &imported["lessons"]), (&json!(RUNS), &json!(0)), "{imported}");

@@ -87,6 +87,7 @@ fn a_copy_made_while_the_node_was_writing_can_be_put_back() {
     let (mut a, mut b) = (Node::new("a"), Node::new("b"));
     let link = Link::between(&mut a, &mut b);
     let bank = join(&a, &b);
+    a.declare_no_customer_data();
     let files: Vec<_> =
         (0..20).map(|n| hotel_file(a.scratch(), &format!("{n:02}.json"), n * 10..n * 10 + 10)).collect();
     let mut events = a.http().import(&json!({"paths": files}));

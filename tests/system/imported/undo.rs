@@ -21,6 +21,7 @@ fn lessons_file(node: &Node, topics: impl IntoIterator<Item = impl ToString>) ->
 #[test]
 fn an_undo_takes_back_one_import_which_can_then_be_repeated() {
     let mut node = Node::started("a");
+    node.declare_no_customer_data();
     import(&node, &hotel_file(node.scratch(), "old.json", 0..1), &[]);
     let mut before = [node.lesson_ids(), vec![node.teach(&lesson("east"))]].concat();
     let (hotel, session) = (hotel_file(node.scratch(), "new.json", 0..3), fixture("claude-code-fix.jsonl"));
