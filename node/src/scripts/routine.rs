@@ -158,7 +158,7 @@ pub(crate) fn strings(code: &str) -> impl Iterator<Item = String> {
 /// The hosts that the code may call: those of its URLs, and strings that have the form of a host. Code can join a host
 /// to its scheme, so a dotted name such as `user.email` counts too. Of `${tenant}.shop.example`, the domain counts.
 pub(crate) fn named_hosts(code: &str) -> BTreeSet<Host> {
-    let in_url = regex::regex!(r"//(?:[^\s/@]*@)?\.?([\w-]+(?:\.[\w-]+)*(?::[0-9]+)?)");
+    let in_url = regex::regex!(r"(?:^|[:\s])//(?:[^\s/@]*@)?\.?([\w-]+(?:\.[\w-]+)*(?::[0-9]+)?)");
     let bare = regex::regex!(
         r"(?:^|\s)\.?((?:(?:[\w-]+\.)+\p{L}{2,}|[0-9]+(?:\.[0-9]+){3}|localhost)(?::[0-9]+)?|[a-z][\w-]*:[0-9]{2,5})(/|$)"
     );

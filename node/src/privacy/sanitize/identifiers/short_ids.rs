@@ -67,7 +67,6 @@ pub(crate) fn ids_in_code<'s>(code: &str, steps: impl Iterator<Item = &'s Step>)
     found
 }
 
-/// The ids that have a digit. No record has the id 0.
 fn ids_of<'s>(steps: impl Iterator<Item = &'s Step>) -> HashMap<String, Meaning> {
     let mut ids = HashMap::new();
     for call in steps.filter(|step| step.is_call()) {
@@ -75,7 +74,7 @@ fn ids_of<'s>(steps: impl Iterator<Item = &'s Step>) -> HashMap<String, Meaning>
         for text in [plain(&call.action), plain(&call.observation)] {
             for (label, value) in labelled_values(&text) {
                 let meaning = Meaning::of(label, tool);
-                if meaning != Meaning::Unknown && value != "0" && value.contains(char::is_numeric) {
+                if meaning != Meaning::Unknown && has_form_of_id(value) {
                     let known = ids.entry(value.to_owned()).or_insert(meaning);
                     *known = meaning.max(*known);
                 }
@@ -83,6 +82,12 @@ fn ids_of<'s>(steps: impl Iterator<Item = &'s Step>) -> HashMap<String, Meaning>
         }
     }
     ids
+}
+
+/// One word with a digit. A script's step has code, in which a label may precede an expression. No record has the id 0.
+fn has_form_of_id(value: &str) -> bool {
+    let is_word = value.chars().all(|c| c.is_alphanumeric() || "-_.#".contains(c));
+    is_word && value != "0" && value.contains(char::is_numeric)
 }
 
 /// Whether a number has the form of a limit or a size.
@@ -100,6 +105,7 @@ mod tests {
             ("whoami {}", r#"{"customer_id": 731, "account": 7, "order_count": 12, "uid": 408}"#),
             (r#"get_order {"id": 50}"#, r#"{"invoice_ids": [1, 73]}"#),
             (r#"click {"id": 192}"#, r#"{"id": 3}"#),
+            (r#"script {"code": "f(`tickets/${ticket}`)[0]; f({ order_id: rows[1].id })"}"#, "done"),
         ];
         let steps =
             steps.map(|(action, result)| Step { action: action.into(), observation: result.into(), ..Step::default() });
@@ -112,6 +118,7 @@ mod tests {
             ("const mine = 73;", "73"),
             ("f({ uid: '408' })", "408"),
             ("f({ limit: 50, page: 1, n: 12 }, rows[7], byte | 192)", ""),
+            ("f(`tickets/${ticket}`)[0]; f({ order_id: rows[1].id })", ""),
             ("for (let id = 3; ; ) f({ customer_id: 208 })", ""),
         ] {
             assert_eq!(Vec::from_iter(ids_in_code(code, steps.iter())).join(" "), expected, "{code}");
