@@ -83,7 +83,8 @@ fn a_control_conversation_gets_and_rates_no_lesson_but_teaches() {
     agent.end();
     let stats = node.json(["stats"]);
     assert_eq!(["given", "helped", "hurt"].map(|name| stats["totals"][name].as_u64()), [Some(0); 3]);
-    assert_eq!(stats["control"]["without_lessons"], json!({"conversations": 1, "open": 0, "recalled": 1}));
+    let expected = json!({"conversations": 1, "graded": 0, "open": 0, "recalled": 1, "unanswered": 0});
+    assert_eq!(stats["control"]["without_lessons"], expected);
 
     // A conversation from before the setting keeps its lessons, and joins neither group.
     crash_and_restart(&mut node, "1");
