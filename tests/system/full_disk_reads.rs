@@ -4,11 +4,12 @@ use std::{fs, io::Write, path::Path};
 
 use folklore_tests::{
     Node,
-    files::find,
     inside::{inside, is_inside},
     node::text,
 };
 use serde_json::{Value, json};
+
+use crate::privacy::machine::unpacked;
 
 const DISK: &str = "/mnt";
 
@@ -19,10 +20,8 @@ fn no_read_is_silently_short_on_a_full_disk() {
         let setup = format!("mount -t tmpfs -o size=48m tmpfs {DISK}");
         return inside(&["-m"], &setup, "no_read_is_silently_short_on_a_full_disk");
     }
-    // Whether sled can still read depends on where the failed write lands.
-    let sizes =
-        [(20, 750), (20, 400), (24, 10), (28, 750), (32, 10), (36, 400), (16, 10), (40, 750), (22, 200), (44, 10)];
-    let failed = sizes.into_iter().any(|(lessons, words)| reads_fail(lessons, words));
+    // Whether sled can still read depends on where the failed write lands, which any further key in a home can move.
+    let failed = (29..64).any(reads_fail);
     assert!(failed, "no read failed, so this test has shown nothing");
 }
 
@@ -33,14 +32,14 @@ fn teach(node: &Node, name: &str, content: &str) -> Option<(String, String)> {
 }
 
 /// Fills the disk under a node and checks each kind of read. Returns whether any of them failed.
-fn reads_fail(lessons: usize, words: usize) -> bool {
+fn reads_fail(lessons: usize) -> bool {
     let (mut node, peer) = (Node::new_on(Path::new(DISK), "a"), Node::started("peer"));
     node.up();
     let small = |n| teach(&node, &format!("pre{n}z"), &format!("Content {n} of the thirty letters in this."));
     let mut taught: Vec<_> = (0..lessons).map(|n| small(n).expect("there is room")).collect();
     let (ticket, mut filler) = (node.ticket(), fs::File::create(node.scratch().join("filler")).expect("a file"));
     while filler.write_all(&[0; 4096]).is_ok() {}
-    let content = (1..=words).map(|n| n.to_string()).collect::<Vec<_>>().join(" ");
+    let content = (1..=750).map(|n| n.to_string()).collect::<Vec<_>>().join(" ");
     taught.extend((lessons..2_000).map_while(|n| teach(&node, &format!("full{n}z"), &content)));
     assert!(taught.len() < 2_000, "the disk is not full");
 
@@ -61,8 +60,8 @@ fn reads_fail(lessons: usize, words: usize) -> bool {
     }
     let bundle = peer.scratch().join("bundle").display().to_string();
     let written = node.run(["bundle", "write", &bundle]).code == Some(0);
-    let bundled = |bytes: Vec<u8>| taught.iter().filter(|(name, _)| find(&bytes, name.as_bytes()).is_some()).count();
-    check("bundle", written.then(|| bundled(fs::read(&bundle).expect("a bundle"))), taught.len());
+    let bundled = |content: String| taught.iter().filter(|(name, _)| content.contains(name.as_str())).count();
+    check("bundle", written.then(|| bundled(unpacked(&fs::read(&bundle).expect("a bundle")))), taught.len());
     peer.json(["bank", "join", &ticket]);
     let synced = peer.run(["sync", "--wait", "--timeout", "3"]).code == Some(0);
     check("sync", synced.then(|| peer.lessons().len()), taught.len());

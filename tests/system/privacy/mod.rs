@@ -5,7 +5,7 @@ mod damaged_files;
 mod erasure;
 mod home_files;
 mod leaks;
-mod machine;
+pub mod machine;
 mod paths;
 mod personal;
 mod scanned;
