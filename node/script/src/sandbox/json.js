@@ -1,5 +1,6 @@
 // Makes JSON exact, so that a value which a script passes from one tool to the next arrives unchanged. Evaluates to the
 // functions that write a script's calls and its result. `json.rs` has the native functions, and explains the spellings.
+/* global URLSearchParams -- from urls.js */
 ({ restore, spellingOf }) => {
   const { parse, stringify, rawJSON } = JSON;
   const ROUNDED = "may have been rounded. Keep a number of this size as a string or a BigInt";
