@@ -53,6 +53,11 @@ def play(route: str, site: Site, job: Job) -> tuple[Json, str]:
         return memory.request("runs/show", {"id": run["id"]}), given
 
 
+def wait_for_recorded_traces(site: Site) -> None:
+    """A grade records a trace that still waits for late spans. Its file has no run yet, and so knows no password."""
+    wait_for(lambda: not any((site.daemon.home / "hooks/traces").glob("*.json")), "the end of the trace's wait")
+
+
 def test_a_typed_password_reaches_neither_the_disk_nor_the_writer(route: str, site: Site, upstream: Upstream) -> None:
     passwords = ["greenmeadow", "bluewater", "redharbour", "greyanchor"]
     after_page = 'yield [["fill", {bid: "11", value: "Seagull"}], ["fill", {bid: "12", value: "blue" + "water"}]];'
@@ -72,6 +77,7 @@ def test_a_typed_password_reaches_neither_the_disk_nor_the_writer(route: str, si
     prompt = wait_for(lambda: [it.body for it in upstream.received if b"Welcome aboard" in it.body], "the writer")[0]
     for text in json.dumps(run), prompt.decode():
         assert [word for word in [*passwords, "Seagull", "Cormorant"] if word in text] == ["Seagull", "Cormorant"]
+    wait_for_recorded_traces(site)
     assert [word for word in passwords if site.daemon.has_on_disk(word.encode())] == []
 
 
@@ -96,6 +102,7 @@ def test_a_run_goes_on_after_a_restart(route: str, site: Site) -> None:
     assert tools == ["click", "script", "refund", "navigate", "fill", "navigate"]
     assert (steps[2]["action"], steps[2]["is_inner"]) == ('refund {"order":"kettle"}', True)
     assert run["cost"]["tool_calls"] == 5
+    wait_for_recorded_traces(site)
     assert not site.daemon.has_on_disk(b"greenmeadow")
     assert ("open_orders_" in given) == (route in ROUTES_THAT_NAME_TOOLS)
     # A hook also names each lesson to the user.
