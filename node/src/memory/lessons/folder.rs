@@ -5,6 +5,7 @@
 //! the folder.
 
 mod export;
+mod known_places;
 mod matching;
 mod place;
 mod plan;

@@ -12,7 +12,7 @@ use folklore_store::{
     storage::bank::BankInfo,
 };
 
-use super::{Lessons, place::KnownPlaces, text};
+use super::{Lessons, known_places::KnownPlaces, text};
 use crate::{
     api::{ApiError, ApiResult, RuleFile, RuleFolder, RuleText},
     privacy::sanitize::brief,

@@ -1,13 +1,8 @@
 //! The line `place:` of a rule's file: `host NAME`, `tools NAME, NAME`, or `agent`.
 
-use std::collections::{BTreeSet, HashMap};
-
 use folklore_protocol::Lesson;
 
-use super::{
-    matching::Rules,
-    text::{line_of, place_line},
-};
+use super::{matching::Rules, text::place_line};
 use crate::{
     api::{ApiError, ApiResult, RuleFile},
     privacy::sanitize::brief,
@@ -15,22 +10,6 @@ use crate::{
 };
 
 const AGENT: &str = "agent";
-
-/// The places of a project's versions.
-#[derive(Default)]
-pub(super) struct KnownPlaces {
-    all: BTreeSet<Place>,
-    /// Tools keep their line when their definitions change, and the latest ones count.
-    by_line: HashMap<String, Place>,
-}
-
-impl KnownPlaces {
-    /// The oldest version's comes first.
-    pub fn add(&mut self, place: &Place) {
-        self.by_line.extend(line_of(place).map(|line| (line, place.clone())));
-        self.all.insert(place.clone());
-    }
-}
 
 impl Rules<'_> {
     /// The place that a file names, if it names one.
