@@ -19,6 +19,7 @@ const EMPTY: &str = "its files are empty";
 const EXEMPT: &[(&str, &str)] = &[
     ("hooks/approved", EMPTY),
     ("hooks/refused", EMPTY),
+    ("hooks/retried", EMPTY),
     ("hooks/taught-by-agent", EMPTY),
     ("hooks/fired-*", EMPTY),
     ("damage", EMPTY),
