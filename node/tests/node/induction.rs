@@ -285,6 +285,7 @@ async fn an_answer_is_mended_once_and_one_that_stays_broken_is_no_lesson() {
 async fn a_run_without_a_label_is_judged_and_the_verdict_is_marked_as_such() {
     let (dir, fake) = (tempfile::tempdir().unwrap(), Fake::new([]).await);
     let node = Running::start(&dir.path().join("home"), options(&fake)).await;
+    node.declare_no_customer_data().await;
     let path = unlabelled_run();
     let path = path.display().to_string();
     let done = import(&node, &path, "openai").await;
@@ -432,6 +433,7 @@ async fn a_contrast_falls_with_the_label_of_either_run_and_comes_again_with_it()
 async fn what_a_model_said_of_runs_falls_with_a_label_and_is_asked_for_again() {
     let (dir, fake) = (tempfile::tempdir().unwrap(), Fake::new([]).await);
     let node = Running::start(&dir.path().join("home"), options(&fake)).await;
+    node.declare_no_customer_data().await;
     for (small, large, wanted) in [(false, true, 1), (true, true, 0), (false, true, 1)] {
         let mut request = two_agents(dir.path(), small, large);
         request["induce"] = json!("openai");
@@ -482,6 +484,7 @@ async fn what_several_runs_teach_at_once_stands_as_long_as_one_of_them_has_its_l
 async fn a_model_may_judge_runs_that_came_before_it_was_named() {
     let (dir, fake) = (tempfile::tempdir().unwrap(), Fake::new([]).await);
     let node = Running::start(&dir.path().join("home"), options(&fake)).await;
+    node.declare_no_customer_data().await;
     let path = unlabelled_run().display().to_string();
     import(&node, &path, "extractive").await;
     assert!(lessons(&node).await.is_empty(), "nobody has said how it went");
@@ -576,6 +579,7 @@ async fn a_run_that_stands_in_a_file_twice_has_the_label_of_either() {
 async fn an_agents_own_model_gets_the_prompt_and_its_answer_is_checked_alike() {
     let (dir, fake) = (tempfile::tempdir().unwrap(), Fake::new([]).await);
     let node = Running::start(&dir.path().join("home"), UpOptions::default()).await;
+    node.declare_no_customer_data().await;
     let path = file(dir.path(), "desk.json", &[run("booking-1", 0, 0.0, "north"), run("booking-1", 1, 1.0, "south")]);
     let done = import(&node, &path, "agent").await;
     assert!(done["no_lesson"][0]["reason"].as_str().unwrap().contains("--backend agent"), "{done}");
@@ -726,6 +730,7 @@ fn held(jobs: &Value) -> usize {
 async fn a_verdict_is_kept_and_not_paid_for_again_when_there_is_no_budget_for_the_lessons() {
     let (dir, fake) = (tempfile::tempdir().unwrap(), Fake::new([]).await);
     let node = Running::start(&dir.path().join("home"), options(&fake)).await;
+    node.declare_no_customer_data().await;
     let path = unlabelled_run();
     node.import(&json!({"paths": [path], "induce": "openai", "max_calls": 1})).await;
     until(&node, "the lessons are held back", |jobs| held(jobs) == 1).await;
@@ -905,6 +910,7 @@ async fn misbehave(provider: ChatProvider) {
         ..InductionOptions::default()
     };
     let node = Running::start(&dir.path().join("home"), UpOptions { induction, ..UpOptions::default() }).await;
+    node.declare_no_customer_data().await;
     let mut fakes = Vec::new();
     for (name, acts, ..) in misbehaviours() {
         let fake = Fake::new(acts).await;

@@ -65,6 +65,11 @@ impl Running {
         self.value(verb, sent).await
     }
 
+    /// Lets the default bank's lessons keep the words of imported chats, which scripted models repeat.
+    pub async fn declare_no_customer_data(&self) {
+        self.post("bank/policy/set", &serde_json::json!({"customer_data": false})).await;
+    }
+
     /// The last event of an import, which must succeed.
     pub async fn import(&self, body: &Value) -> Value {
         let text = self.post_text("import", body).await;

@@ -101,6 +101,7 @@ impl Desk {
             ],
         }]);
         fs::write(self.path("runs.json"), run.to_string()).unwrap();
+        self.node.declare_no_customer_data();
         self.node.run(["import", self.path("runs.json").to_str().unwrap(), "--induce", backend])
     }
 

@@ -69,6 +69,7 @@ impl Site {
 
     /// Imports a failed run of `steps` tool calls, from which the rules can extract a pitfall.
     async fn import(&self, provider: &str, booking: &str, steps: usize) {
+        self.node.declare_no_customer_data().await;
         let step = |number: usize| {
             let function =
                 json!({"name": "update_booking", "arguments": json!({"id": booking, "page": number}).to_string()});
