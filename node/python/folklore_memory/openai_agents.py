@@ -176,7 +176,7 @@ async def _passes_response_hooks(
 
 
 class _McpErrorExtractor:
-    """Extends a server's `custom_data_extractor`, which alone is told of `isError`, to mark a script's failed calls."""
+    """Marks a script's failed calls through a server's `custom_data_extractor`, the only hook that gets `isError`."""
 
     def __init__(self, extract: Any) -> None:
         self._extract = extract
