@@ -24,9 +24,29 @@ pub(crate) struct CaseGrade {
     pub is_corrected_in_words: bool,
     /// Orders the cases of the evidence, and tells a case's grades apart. Zero for a case that is not kept there.
     pub graded_ms: u64,
+    /// Oldest first. They do not change the outcome, which only the team can give.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub complaints: Vec<Complaint>,
+}
+
+/// A user's word that a run went wrong. It may be mistaken or hostile, so it never sets a rule.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Complaint {
+    /// What the user said, or the reason of a rejection. May be empty for a rejection.
+    pub words: String,
+    /// The call that was rejected, with its arguments.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rejected_call: Option<String>,
 }
 
 impl CaseGrade {
+    /// Whether a grader, a reviewer or a user has said that the run went wrong.
+    pub fn has_feedback(&self) -> bool {
+        matches!(self.outcome, Outcome::Failure | Outcome::Partial)
+            || self.correction.is_some()
+            || !self.complaints.is_empty()
+    }
+
     pub fn rank(&self) -> Rank {
         Rank { outcome: self.outcome, score: self.score }
     }
@@ -42,6 +62,7 @@ impl From<Outcome> for CaseGrade {
             correction: None,
             is_corrected_in_words: false,
             graded_ms: 0,
+            complaints: Vec::new(),
         }
     }
 }
@@ -65,11 +86,22 @@ struct StoredGrade {
     is_corrected_in_words: Option<bool>,
     #[serde(default)]
     graded_ms: u64,
+    #[serde(default)]
+    complaints: Vec<Complaint>,
 }
 
 impl From<StoredGrade> for CaseGrade {
     fn from(stored: StoredGrade) -> Self {
-        let StoredGrade { outcome, score, reason, mut expected, correction, is_corrected_in_words, graded_ms } = stored;
+        let StoredGrade {
+            outcome,
+            score,
+            reason,
+            mut expected,
+            correction,
+            is_corrected_in_words,
+            graded_ms,
+            complaints,
+        } = stored;
         let is_corrected_in_words = match (is_corrected_in_words, &correction) {
             (Some(stated), _) => stated,
             (None, None) => false,
@@ -79,7 +111,7 @@ impl From<StoredGrade> for CaseGrade {
                 !text.starts_with(EXPECTED_ANSWER)
             }
         };
-        Self { outcome, score, reason, expected, correction, is_corrected_in_words, graded_ms }
+        Self { outcome, score, reason, expected, correction, is_corrected_in_words, graded_ms, complaints }
     }
 }
 
