@@ -76,6 +76,8 @@ function andScript(activeTools: readonly string[] | undefined): readonly string[
 /** It is a dynamic tool, because the types of the call's results do not know it. */
 function scriptTool(options: CallOptions, setup: CallSetup, currentStep: () => Step): Tool {
   const made: ModelMessage[] = [];
+  // Scripts of one step run side by side. Their calls take turns, so that a check which counts calls sees them all.
+  let latestCall: Promise<unknown> = Promise.resolve();
   return dynamicTool({
     description: SCRIPT_DESCRIPTION,
     inputSchema: jsonSchema(scriptParameters(), { validate: validateInput }),
@@ -93,7 +95,11 @@ function scriptTool(options: CallOptions, setup: CallSetup, currentStep: () => S
         code: (input as { code: string }).code,
         offer: await offerOf(tools, step),
         signal: execution.abortSignal,
-        makeCall: (call) => makeInnerCall(call, { options, setup, step, tools, made, execution }),
+        makeCall: (call) => {
+          const outcome = latestCall.then(() => makeInnerCall(call, { options, setup, step, tools, made, execution }));
+          latestCall = outcome;
+          return outcome;
+        },
       });
     },
   });
