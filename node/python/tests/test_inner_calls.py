@@ -92,6 +92,21 @@ def test_inner_calls_are_recorded_once_and_like_the_models_own(site: Site, tmp_p
     assert not inner_calls_of(play(site, route, tmp_path, "again", script))
 
 
+@pytest.mark.parametrize("route", ["gateway", "Python", "OTLP"])
+def test_inner_calls_survive_a_crash_before_their_step_and_cannot_be_read_meanwhile(
+    site: Site, tmp_path: Path, route: str
+) -> None:
+    script = scripted(ScriptRoute.of_daemon(site.daemon))
+    site.daemon.kill()
+    assert not site.daemon.has_on_disk(RESULTS[0].encode())
+    assert not site.daemon.has_on_disk(script.result.split()[1].encode())
+    site.daemon.start()
+    assert len(inner_calls_of(play(site, route, tmp_path, "crashed", script))) == len(RESULTS)
+    assert not list((site.daemon.home / "scripts").iterdir())
+    site.restart()
+    assert not inner_calls_of(play(site, route, tmp_path, "again", script))
+
+
 def test_inner_calls_that_have_spans_of_their_own_are_recorded_once(site: Site) -> None:
     def span(number: int, parent: int, attributes: dict[str, str]) -> Json:
         values = [{"key": f"gen_ai.{key}", "value": {"stringValue": value}} for key, value in attributes.items()]

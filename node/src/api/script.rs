@@ -6,7 +6,9 @@ use serde_json::{Map, Value, value::RawValue};
 
 /// The size of one round's results.
 pub(crate) const MAX_SCRIPT_BODY_BYTES: usize = 16 << 20;
-pub(crate) const SCRIPT_ID_LETTERS: usize = 10;
+pub(crate) const SCRIPT_ID_LETTERS: usize = 13;
+/// Stored runs may have ids of this length.
+const SHORTEST_STORED_ID: usize = 10;
 /// The words around the id in the first line of a script's result.
 pub(crate) const ACCOUNT_START: &str = "[script ";
 pub(crate) const ACCOUNT_AFTER_ID: &str = " called: ";
@@ -14,8 +16,9 @@ pub(crate) const ACCOUNT_AFTER_ID: &str = " called: ";
 /// The id of the script whose result this is. A framework may have wrapped that result, or marked it as failed.
 pub(crate) fn script_id_in(text: &str) -> Option<&str> {
     text.match_indices(ACCOUNT_START).find_map(|(at, _)| {
-        let (id, rest) = text[at + ACCOUNT_START.len()..].split_at_checked(SCRIPT_ID_LETTERS)?;
-        let is_id = id.bytes().all(|byte| byte.is_ascii_lowercase()) && rest.starts_with(ACCOUNT_AFTER_ID);
+        let after_start = &text[at + ACCOUNT_START.len()..];
+        let (id, rest) = after_start.split_at(after_start.bytes().take_while(u8::is_ascii_lowercase).count());
+        let is_id = (SHORTEST_STORED_ID..=SCRIPT_ID_LETTERS).contains(&id.len()) && rest.starts_with(ACCOUNT_AFTER_ID);
         is_id.then_some(id)
     })
 }

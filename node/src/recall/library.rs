@@ -118,7 +118,7 @@ impl Library {
             setups: Arc::new(AgentSetups::open(home.dir().join("episodes").join("setups.json"))),
             places: Arc::default(),
             environment_hosts: Arc::default(),
-            scripts: Arc::default(),
+            scripts: Arc::new(Scripts::of_home(home.dir())),
             routines: Arc::default(),
             named_hosts: Arc::default(),
             precedents,

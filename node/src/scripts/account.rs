@@ -83,7 +83,7 @@ pub(super) fn of_stop(
     text
 }
 
-/// Such as `[script abcdefghij called: search 1, fetch 4 (1 failed)]`.
+/// Such as `[script abcdefghijklm called: search 1, fetch 4 (1 failed)]`.
 fn summary(id: &str, made: &[InnerCall]) -> String {
     let mut tools: Vec<&str> = Vec::new();
     for inner in made {

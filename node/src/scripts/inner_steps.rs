@@ -1,14 +1,13 @@
 //! The calls that scripts have made, as steps on their way into runs. In a run they follow their script's own step.
 
-use std::time::Duration;
+use std::{path::Path, time::Duration};
 
-use folklore_formats::steps;
 use folklore_protocol::{BankId, LessonId};
 use folklore_store::{run::Step, storage::bank::Store};
-use parking_lot::Mutex;
-use serde_json::Value;
+use parking_lot::{Mutex, MutexGuard};
+use serde::{Deserialize, Serialize};
 
-use super::{InnerCall, account::script_id_in, recent::Recent};
+use super::{account::script_id_in, recent::Recent, report_files::ReportFiles};
 use crate::{banks::shards::is_within, scope::Host, stats::routine_calls::CallOutcome};
 
 /// The `think` of a call that a script has made. A [`Step`] cannot gain a field, because its encoding defines digests.
@@ -23,13 +22,14 @@ pub(crate) fn is_inner(step: &Step) -> bool {
 }
 
 /// One call of a routine, and how it has ended.
+#[derive(Serialize, Deserialize)]
 pub(crate) struct RoutineCall {
     pub routine: LessonId,
     pub outcome: CallOutcome,
 }
 
 /// What a script leaves for the run that records its result.
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 pub(crate) struct ScriptReport {
     /// Its tool calls, not redacted.
     pub steps: Vec<Step>,
@@ -39,6 +39,7 @@ pub(crate) struct ScriptReport {
     pub has_stopped: bool,
 }
 
+#[derive(Serialize, Deserialize)]
 struct EndedScript {
     id: String,
     /// The only bank whose runs may take its report, if there is one.
@@ -48,17 +49,17 @@ struct EndedScript {
     hosts: Vec<Host>,
 }
 
+/// The reports of ended scripts. Each is in memory, and in a file until its run has stored it.
 pub(crate) struct InnerSteps {
     ended: Mutex<Recent<EndedScript>>,
-}
-
-impl Default for InnerSteps {
-    fn default() -> Self {
-        Self { ended: Mutex::new(Recent::new(MAX_KEPT_BYTES)) }
-    }
+    files: ReportFiles,
 }
 
 impl InnerSteps {
+    pub(super) fn of_home(home: &Path) -> Self {
+        Self { ended: Mutex::new(Recent::new(MAX_KEPT_BYTES)), files: ReportFiles::of_home(home) }
+    }
+
     pub(super) fn keep(&self, id: String, owner: Option<BankId>, report: ScriptReport) {
         if report.steps.is_empty() && report.routine_calls.is_empty() && !report.has_stopped {
             return;
@@ -69,25 +70,35 @@ impl InnerSteps {
                 hosts.push(host);
             }
         }
-        let bytes = text_bytes(&report.steps);
-        self.ended.lock().add(EndedScript { id, owner, report, hosts }, bytes);
+        let script = EndedScript { id, owner, report, hosts };
+        if let Err(error) = self.files.write(&script.id, &script) {
+            tracing::warn!(%error, "cannot write a script's calls, so a restart before its step would lose them");
+        }
+        self.add(&mut self.ended.lock(), script);
     }
 
     pub(super) fn take(&self, id: &str, is_owner: impl Fn(Option<BankId>) -> bool) -> ScriptReport {
-        let mut ended = self.ended.lock();
+        let mut ended = self.ended_with(id);
         let Some(mut script) = ended.take(|it| it.id == id && is_owner(it.owner)) else {
             return ScriptReport::default();
         };
         let report = std::mem::take(&mut script.report);
         // The run asks for the parts of these hosts next.
-        ended.add(script, 0);
+        self.add(&mut ended, script);
         report
+    }
+
+    /// Deletes the file of the script with this `result`, now that a run has stored its calls.
+    pub fn release(&self, result: &str) {
+        if let Some(id) = script_id_in(result) {
+            self.files.delete(id);
+        }
     }
 
     /// The hosts that a script has visited, if `result` is its result and a run in `bank` may have its calls.
     pub fn hosts_behind(&self, result: &str, store: &Store, bank: Option<BankId>) -> Vec<Host> {
         let Some(id) = script_id_in(result) else { return Vec::new() };
-        let ended = self.ended.lock();
+        let ended = self.ended_with(id);
         match ended.values().rfind(|it| it.id == id) {
             Some(script) if bank.map_or(script.owner.is_none(), |bank| is_within(store, script.owner, &bank)) => {
                 script.hosts.clone()
@@ -98,17 +109,30 @@ impl InnerSteps {
 
     /// Drops what has waited too long, and returns whether anything is left.
     pub(super) fn expire(&self) -> bool {
+        let has_files = self.files.delete_older_than(MAX_UNCLAIMED_AGE);
         let mut ended = self.ended.lock();
         ended.drop_older_than(MAX_UNCLAIMED_AGE);
-        !ended.is_empty()
+        has_files || !ended.is_empty()
     }
-}
 
-pub(super) fn to_step(InnerCall { call, result, .. }: InnerCall) -> Step {
-    Step {
-        think: INNER_MARK.into(),
-        action: steps::action(&call.tool, &call.parsed_arguments),
-        observation: steps::observation(&Value::String(result.text), result.is_error),
+    /// The ended scripts, with the one that has this id even if an earlier process has run it.
+    fn ended_with(&self, id: &str) -> MutexGuard<'_, Recent<EndedScript>> {
+        let mut ended = self.ended.lock();
+        if ended.values().rev().all(|it| it.id != id) {
+            match self.files.read(id) {
+                Ok(Some(script)) => self.add(&mut ended, script),
+                Ok(None) => {}
+                Err(error) => tracing::warn!(%error, "cannot read a script's calls, so its run lacks them"),
+            }
+        }
+        ended
+    }
+
+    fn add(&self, ended: &mut Recent<EndedScript>, script: EndedScript) {
+        let bytes = text_bytes(&script.report.steps);
+        for evicted in ended.add(script, bytes) {
+            self.files.delete(&evicted.id);
+        }
     }
 }
 

@@ -6,11 +6,13 @@ mod judgement;
 pub(crate) mod permissions;
 mod processes;
 mod recent;
+mod report_files;
 pub(crate) mod routine;
 pub(crate) mod source;
 
 use std::{
     collections::HashMap,
+    path::Path,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -19,7 +21,10 @@ use folklore_fixes::step::StepStatus;
 use folklore_formats::steps;
 use folklore_protocol::{BankId, Lesson, LessonId};
 use folklore_script::{Call, Engine, Gate, Program, Progress, Routine, RoutineUse, StopReason};
-use folklore_store::{run::elide, storage::bank::Store};
+use folklore_store::{
+    run::{Step, elide},
+    storage::bank::Store,
+};
 use parking_lot::Mutex;
 use serde_json::Value;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -28,7 +33,7 @@ use tokio_util::sync::CancellationToken;
 pub(crate) use self::processes::{ENGINE_ARGUMENT, Processes};
 use self::{
     account::Warning,
-    inner_steps::{InnerSteps, RoutineCall, ScriptReport, to_step},
+    inner_steps::{INNER_MARK, InnerSteps, RoutineCall, ScriptReport},
 };
 pub(crate) use crate::api::SCRIPT_TOOL;
 use crate::{
@@ -55,17 +60,6 @@ pub(crate) struct Scripts {
     slots: Arc<Semaphore>,
 }
 
-impl Default for Scripts {
-    fn default() -> Self {
-        Self {
-            processes: Processes::default(),
-            inner_steps: InnerSteps::default(),
-            waiting: Mutex::default(),
-            slots: Arc::new(Semaphore::new(MAX_RUNNING)),
-        }
-    }
-}
-
 /// A call that a script has had made.
 #[derive(Debug, Clone)]
 pub(crate) struct InnerCall {
@@ -74,6 +68,7 @@ pub(crate) struct InnerCall {
     pub result: ScriptResult,
     /// By its client's flag, or by its result's own words, which are read as for any step of a run.
     pub has_failed: bool,
+    step: Step,
 }
 
 impl InnerCall {
@@ -86,7 +81,7 @@ impl InnerCall {
         let has_failed = result.is_error
             || StepStatus::of(&observation).is_failure()
             || folklore_fixes::failure(&action, &observation).is_some();
-        Self { round, call, result, has_failed }
+        Self { round, call, result, has_failed, step: Step { think: INNER_MARK.into(), action, observation } }
     }
 }
 
@@ -127,6 +122,15 @@ impl Script {
 }
 
 impl Scripts {
+    pub fn of_home(home: &Path) -> Self {
+        Self {
+            processes: Processes::default(),
+            inner_steps: InnerSteps::of_home(home),
+            waiting: Mutex::default(),
+            slots: Arc::new(Semaphore::new(MAX_RUNNING)),
+        }
+    }
+
     /// Starts `code`, which may call `routines` and the tools that `gate` allows.
     pub fn start(
         &self,
@@ -256,7 +260,7 @@ impl Scripts {
         for (routine, call) in script.uses() {
             routine_calls.push(RoutineCall { routine: routine.id, outcome: judgement::outcome_of(call, &script.made) });
         }
-        let steps = script.made.into_iter().map(to_step).collect();
+        let steps = script.made.into_iter().map(|call| call.step).collect();
         let report = ScriptReport { steps, routine_calls, has_stopped: !script.has_returned };
         self.inner_steps.keep(script.id, script.owner, report);
     }
@@ -291,9 +295,29 @@ fn to_api(Call { tool, arguments, .. }: Call) -> ScriptCall {
     ScriptCall { tool, arguments_json: arguments.get().to_owned(), arguments }
 }
 
-/// Letters only, and short, so that redaction takes it for neither a secret nor a customer's number.
+/// The id is also the key of the script's report. It has as many letters as redaction lets pass.
 fn new_id() -> ApiResult<String> {
     let mut bytes = [0; SCRIPT_ID_LETTERS];
     getrandom::fill(&mut bytes).map_err(|error| ApiError::failed(error.to_string()))?;
-    Ok(bytes.iter().map(|byte| char::from(b'a' + byte % 26)).collect())
+    Ok(id_of(&bytes))
+}
+
+fn id_of(random: &[u8]) -> String {
+    random.iter().map(|byte| char::from(b'a' + byte % 26)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::privacy::sanitize::{mask_step, redacted};
+
+    #[test]
+    fn redaction_leaves_a_scripts_id_alone() {
+        for seed in 0..1_000_u32 {
+            let id = id_of(&blake3::hash(&seed.to_le_bytes()).as_bytes()[..SCRIPT_ID_LETTERS]);
+            let mut result = redacted(&account::of_return(&id, &[], &[], Some("Done.")));
+            mask_step(&mut "script {}".to_owned(), &mut result);
+            assert_eq!(account::script_id_in(&result), Some(id.as_str()));
+        }
+    }
 }

@@ -25,15 +25,19 @@ impl<T> Recent<T> {
         Self { entries: VecDeque::new(), bytes: 0, max_bytes }
     }
 
-    pub fn add(&mut self, value: T, text_bytes: usize) {
+    /// Returns the values that have had to make room.
+    pub fn add(&mut self, value: T, text_bytes: usize) -> Vec<T> {
         let bytes = ENTRY_BYTES + text_bytes;
         self.entries.push_back(Entry { value, added: Instant::now(), bytes });
         self.bytes += bytes;
+        let mut evicted = Vec::new();
         while self.bytes > self.max_bytes
             && let Some(oldest) = self.entries.pop_front()
         {
             self.bytes -= oldest.bytes;
+            evicted.push(oldest.value);
         }
+        evicted
     }
 
     /// Oldest first.

@@ -249,6 +249,8 @@ pub(crate) const FILES: &[HomeFile] = &[
     )
     .erased_by("`runs drop`")
     .expires("when delivered"),
+    left_out(&["scripts"], Unchecked, Separate, "ended scripts' calls, encrypted with a key that only their agent has")
+        .expires("when their run has them, or after an hour"),
     left_out(&["hooks/gateway-*", "hooks/gateways.json"], Unchecked, Separate, "each gateway's queue, and their list")
         .erased_by("`runs drop`")
         .expires("when delivered; delete a retired gateway's queue by hand"),

@@ -99,6 +99,11 @@ impl Recorder {
                 self.examine_inner_calls(file, &inner_calls, &mut follow_up)?;
             }
         }
+        if let Kind::Tool { observation, .. } = &event.kind
+            && !event.inherited
+        {
+            self.ingest.library().scripts.inner_steps.release(observation);
+        }
         Ok(follow_up)
     }
 

@@ -123,7 +123,13 @@ impl LiveRun<'_> {
 
     /// Keeps the redacted calls of the script whose `result` the next step has. They are durable before that step is,
     /// so no crash leaves it without them.
-    pub fn keep_inner_calls(&mut self, result: &str, mut calls: Vec<Step>) -> ApiResult<()> {
+    pub fn keep_inner_calls(&mut self, result: &str, calls: Vec<Step>) -> ApiResult<()> {
+        self.append_inner_calls(result, calls)?;
+        self.runs.ingest.library().scripts.inner_steps.release(result);
+        Ok(())
+    }
+
+    fn append_inner_calls(&mut self, result: &str, mut calls: Vec<Step>) -> ApiResult<()> {
         let Some(id) = script_id_in(result).filter(|_| !calls.is_empty()) else { return Ok(()) };
         let size = |call: &Step| call.action.len() + call.observation.len();
         let earlier = self.session().in_bank.scripts.iter().flat_map(|script| &script.calls);
