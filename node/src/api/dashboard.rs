@@ -168,6 +168,9 @@ pub(crate) struct RunDetail {
     /// What graders have said besides the outcome.
     #[serde(default)]
     pub grade: GradeDetail,
+    /// Its grade, corrections, rejected calls and complaints, oldest first.
+    #[serde(default)]
+    pub feedback: Vec<super::Feedback>,
     /// Whether `end` takes the run's id. False for the copy of another node's run, and for a saved state.
     #[serde(default)]
     pub gradable: bool,

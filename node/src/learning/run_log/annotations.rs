@@ -1,22 +1,35 @@
-//! Reads, replaces and erases a run's cases and corrections, without parsing its steps.
+//! Reads, replaces and erases a run's cases and feedback, without parsing its steps.
 //!
 //! A new version is durable before the old one is erased. After a crash between the two, the later one counts.
 
-use std::path::Path;
+use std::{fs, path::Path, time::UNIX_EPOCH};
 
 use folklore_store::run_log::Line;
 
-use super::{RunLog, case::KeptCase, corrections::RunCorrections, is_conversation, session::LogEntry};
+use super::{
+    RunLog, case::KeptCase, corrections::RunCorrections, feedback::RunFeedback, is_conversation, is_open_recorded_run,
+    session::LogEntry,
+};
 use crate::{
-    api::ApiResult,
+    api::{ApiResult, TimeMs},
     config::private_files::{self as files, FileError},
     integrity,
     learning::source_id::SourceId,
 };
 
-/// Whether a complete line has a case or corrections.
+/// Whether a complete line has a case or feedback.
 pub(crate) fn is_annotation(line: &[u8]) -> bool {
-    (line.starts_with(br#"{"case":"#) || line.starts_with(br#"{"corrections":"#)) && line.ends_with(b"\n")
+    (line.starts_with(br#"{"case":"#) || is_feedback(line)) && line.ends_with(b"\n")
+}
+
+fn is_feedback(line: &[u8]) -> bool {
+    line.starts_with(br#"{"feedback":"#) || line.starts_with(br#"{"corrections":"#)
+}
+
+/// The time of a file's last change.
+fn changed_at(path: &Path) -> TimeMs {
+    let modified = fs::metadata(path).and_then(|file| file.modified()).unwrap_or(UNIX_EPOCH);
+    TimeMs(modified.duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as u64)
 }
 
 /// Oldest first. A damaged one has no entry.
@@ -38,9 +51,56 @@ impl RunLog {
         Ok(cases)
     }
 
+    /// Empty if the run has no file.
+    pub fn feedback(&self, id: &str) -> Result<RunFeedback, FileError> {
+        let (path, content) = self.log.content(id)?;
+        let lines = integrity::lines(&content).filter(|line| is_feedback(line) && line.ends_with(b"\n"));
+        let mut feedback = RunFeedback::default();
+        match lines.filter_map(|line| integrity::decode_line::<LogEntry>(&path, line)).last() {
+            Some(LogEntry::Feedback(latest)) => feedback = latest,
+            Some(LogEntry::Corrections(corrections)) => feedback.set_corrections(corrections, changed_at(&path)),
+            _ => {}
+        }
+        Ok(feedback)
+    }
+
+    /// Durably changes a run's feedback, and returns it. Fails to add any to a conversation that has been deleted.
+    ///
+    /// `change` may be called twice, because most calls change nothing and need not wait for another run's sync.
+    pub fn change_feedback(
+        &self,
+        id: &str,
+        change: impl Fn(&mut RunFeedback) -> ApiResult<()>,
+    ) -> ApiResult<RunFeedback> {
+        let before = self.feedback(id)?;
+        let mut feedback = before.clone();
+        change(&mut feedback)?;
+        if feedback == before {
+            return Ok(feedback);
+        }
+        let _changing = self.changing_feedback.lock();
+        let mut feedback = self.feedback(id)?;
+        change(&mut feedback)?;
+        self.replace_feedback(id, &feedback)?;
+        Ok(feedback)
+    }
+
+    /// Durably erases all feedback on a run.
+    pub fn erase_feedback(&self, id: &str) -> ApiResult<()> {
+        let _changing = self.changing_feedback.lock();
+        self.replace_feedback(id, &RunFeedback::default())
+    }
+
+    fn replace_feedback(&self, id: &str, feedback: &RunFeedback) -> ApiResult<()> {
+        let kept = usize::from(!feedback.is_empty());
+        if kept > 0 {
+            self.annotate(id, LogEntry::Feedback(feedback.clone()))?;
+        }
+        Ok(self.erase_versions(id, kept, |entry| matches!(entry, LogEntry::Feedback(_) | LogEntry::Corrections(_)))?)
+    }
+
     pub fn corrections(&self, id: &str) -> Result<Option<RunCorrections>, FileError> {
-        let corrections = |entry| if let LogEntry::Corrections(all) = entry { Some(all) } else { None };
-        Ok(self.annotations(id)?.into_iter().rev().find_map(corrections))
+        Ok(self.feedback(id)?.corrections())
     }
 
     fn annotations(&self, id: &str) -> Result<Vec<LogEntry>, FileError> {
@@ -60,11 +120,10 @@ impl RunLog {
 
     /// Durably replaces a run's corrections. Fails for a conversation that has been deleted.
     pub fn set_corrections(&self, id: &str, corrections: RunCorrections) -> ApiResult<()> {
-        let kept = usize::from(!corrections.is_empty());
-        if kept > 0 {
-            self.annotate(id, LogEntry::Corrections(corrections))?;
-        }
-        Ok(self.erase_versions(id, kept, |entry| matches!(entry, LogEntry::Corrections(_)))?)
+        let _changing = self.changing_feedback.lock();
+        let mut feedback = self.feedback(id)?;
+        feedback.set_corrections(corrections, TimeMs::now());
+        self.replace_feedback(id, &feedback)
     }
 
     /// Durably erases the annotations for which `has_words` holds.
@@ -77,14 +136,14 @@ impl RunLog {
 
     fn annotate(&self, id: &str, entry: LogEntry) -> ApiResult<()> {
         self.with(id, |file| {
-            if is_conversation(id) {
+            if is_conversation(id) || is_open_recorded_run(id) {
                 return Ok(file.annotate(entry)?);
             }
-            // The file of any other run has only annotations, and its corrections expire by its time.
+            // The file of any other run has only annotations, and its feedback expires by its time.
             file.set_ended(true)?;
             match entry {
                 _ if !file.exists() => file.create(entry)?,
-                LogEntry::Corrections(_) => file.append_without_reopening(vec![entry])?,
+                LogEntry::Feedback(_) => file.append_without_reopening(vec![entry])?,
                 _ => file.annotate(entry)?,
             }
             Ok(())

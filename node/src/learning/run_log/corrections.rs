@@ -10,18 +10,18 @@ const MAX_JOINED: usize = 16;
 const MAX_JOINED_BYTES: usize = 2 * MAX_CORRECTION_BYTES;
 
 #[derive(Debug, Serialize, Deserialize)]
-struct KeptCorrection {
-    remark: CorrectionText,
+pub(super) struct KeptCorrection {
+    pub remark: CorrectionText,
     /// The timestamp of the import that brought it.
-    import_stamp_ms: Option<u64>,
+    pub import_stamp_ms: Option<u64>,
 }
 
-/// The corrections of one run.
+/// The corrections among a run's [feedback](super::feedback). Earlier releases stored them in this form.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct RunCorrections {
     /// Oldest first.
-    entries: Vec<KeptCorrection>,
-    is_incomplete: bool,
+    pub(super) entries: Vec<KeptCorrection>,
+    pub(super) is_incomplete: bool,
 }
 
 impl RunCorrections {
@@ -65,7 +65,12 @@ impl RunCorrections {
 
     /// Oldest first.
     pub fn into_texts(self) -> impl Iterator<Item = String> {
-        self.entries.into_iter().map(|entry| entry.remark.text)
+        self.into_remarks().map(|remark| remark.text)
+    }
+
+    /// Oldest first.
+    pub fn into_remarks(self) -> impl Iterator<Item = CorrectionText> {
+        self.entries.into_iter().map(|entry| entry.remark)
     }
 
     fn bytes(&self) -> usize {

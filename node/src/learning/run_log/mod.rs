@@ -4,7 +4,7 @@
 //! | --- | --- | --- |
 //! | its steps and its outcome | yes | no: the bank has them, because peers may fetch them |
 //! | its [`setup`], its usage, what it was given and its scripts' calls: a [`session`] | yes | while a recorded run is open, in a second file |
-//! | its [`corrections`] | yes | yes |
+//! | its [`feedback`] | yes | yes |
 //! | its [`case`] for the writer, which refers to its steps | yes | yes |
 //!
 //! Peers are served from the bank alone, so no peer request can reach these files.
@@ -12,6 +12,7 @@
 mod annotations;
 pub(crate) mod case;
 pub(crate) mod corrections;
+pub(crate) mod feedback;
 pub(crate) mod grade;
 pub(crate) mod names;
 pub(crate) mod origin;
@@ -71,6 +72,8 @@ pub(crate) struct RunLog {
     /// The conversations that were created since the start, and after the first search all others.
     names: Mutex<NameIndex>,
     are_all_named: Mutex<bool>,
+    /// Held from reading a run's feedback to writing its next version.
+    changing_feedback: Mutex<()>,
 }
 
 impl RunLog {
@@ -79,6 +82,7 @@ impl RunLog {
             log: folklore_store::run_log::RunLog::new(home.join(DIR)),
             names: Mutex::default(),
             are_all_named: Mutex::new(false),
+            changing_feedback: Mutex::new(()),
         }
     }
 

@@ -19,7 +19,10 @@ use self::{
     bank_steps::{BankStep, BankSteps, ScriptCalls},
     passwords::TypedPasswords,
 };
-use super::{case::KeptCase, corrections::RunCorrections, origin::Origin, setup::LoggedSetup, verdicts::Verdicts};
+use super::{
+    case::KeptCase, corrections::RunCorrections, feedback::RunFeedback, origin::Origin, setup::LoggedSetup,
+    verdicts::Verdicts,
+};
 use crate::{
     api::{ModelTurn, Reason, TimeMs},
     learning::episodes::trial::Trial,
@@ -391,7 +394,9 @@ pub(crate) enum LogEntry {
     },
     /// What the writer keeps of the run, to compare it with others.
     Case(Box<KeptCase>),
-    /// All corrections of the run so far.
+    /// All feedback on the run so far.
+    Feedback(RunFeedback),
+    /// The feedback that earlier releases kept.
     Corrections(RunCorrections),
     /// An entry that belongs to a subagent.
     Subagent {
@@ -503,7 +508,8 @@ impl Session {
     }
 
     pub fn apply(&mut self, entry: LogEntry) {
-        self.entries += u64::from(!matches!(entry, LogEntry::Case(_) | LogEntry::Corrections(_)));
+        self.entries +=
+            u64::from(!matches!(entry, LogEntry::Case(_) | LogEntry::Feedback(_) | LogEntry::Corrections(_)));
         self.apply_to(None, entry);
     }
 
@@ -518,7 +524,7 @@ impl Session {
                 }
                 self.lease = number;
             }
-            LogEntry::Case(_) | LogEntry::Corrections(_) => {}
+            LogEntry::Case(_) | LogEntry::Feedback(_) | LogEntry::Corrections(_) => {}
             LogEntry::Subagent { id, entry } => self.apply_to(Some(&id), *entry),
             LogEntry::Task { event, at_ms, text } => {
                 self.meter.add_step(&MeteredStep::prompt(subagent, 0, TimeMs(at_ms), &text));

@@ -8,10 +8,7 @@ use folklore_store::run::Run;
 use super::{LessonWriter, case::CapturedRun, evidence::EvidenceEntry, short_hash};
 use crate::{
     api::ApiResult,
-    learning::{
-        ingest::{Reflected, SourceId},
-        run_log::corrections::RunCorrections,
-    },
+    learning::ingest::{Reflected, SourceId},
     precedents::{CaseId, Origin},
     stats::ended_runs::EndedKind,
 };
@@ -38,13 +35,13 @@ impl LessonWriter {
         self.queue.update(bank, changes).map(|()| dropped)
     }
 
-    /// Deletes a conversation's corrections, its evidence, its waiting lessons and inputs, and their jobs.
+    /// Deletes a conversation's feedback, its evidence, its waiting lessons and inputs, and their jobs.
     pub fn erase_conversation(&self, conversation: &str) -> ApiResult<()> {
         let name = short_hash(conversation);
         let logs = self.cases.log.latest_first(|id| id == conversation || id.starts_with(&name))?;
         self.erase_sources(&[SourceId::conversation(conversation)])?;
         self.queue.erase(conversation)?;
-        logs.iter().try_for_each(|(id, _)| self.cases.log.set_corrections(id, RunCorrections::default()))
+        logs.iter().try_for_each(|(id, _)| self.cases.log.erase_feedback(id))
     }
 
     /// Takes finished runs out of the evidence and the queue, and the conversations that they were stored from.
@@ -54,7 +51,7 @@ impl LessonWriter {
         for ended in self.ingest.usage().ended.newest_first() {
             if ended.kind == EndedKind::Conversation && ended.digest.is_some_and(|digest| runs.contains(&digest)) {
                 ids.push(SourceId::conversation(&ended.id));
-                self.cases.log.set_corrections(&ended.id, RunCorrections::default())?;
+                self.cases.log.erase_feedback(&ended.id)?;
                 self.queue.erase(&ended.id)?;
             }
         }
@@ -62,9 +59,10 @@ impl LessonWriter {
         self.queue.drop_jobs_about(&runs)
     }
 
-    /// Erases the corrections of a finished run, under whichever name they were given.
-    pub fn erase_corrections(&self, bank: BankId, run: &Run) -> ApiResult<()> {
-        self.intake.corrections.remove(&CapturedRun::of_any_run(bank, run, 0))
+    /// Erases the feedback on a finished run, under whichever name it was given.
+    pub fn erase_feedback(&self, bank: BankId, run: &Run) -> ApiResult<()> {
+        let ids = self.intake.corrections.ids_of(&CapturedRun::of_any_run(bank, run, 0))?;
+        ids.iter().try_for_each(|id| self.cases.log.erase_feedback(id))
     }
 
     /// Erases the cases and the corrections for which `has_words` holds from a run's file. Its steps stay.

@@ -1,6 +1,7 @@
 //! Decides what becomes of a run that has ended or was graded: a job now, a job later, or only a place in the evidence.
 
 mod corrections;
+mod feedback;
 mod grades;
 mod imported_case;
 mod imports;
@@ -61,11 +62,8 @@ pub(crate) struct Taken {
 }
 
 impl Intake {
-    /// The way in for every case: durably keeps it and queues its reflection, as far as `plan` has one.
-    ///
-    /// `trial` says which lessons the run was given or denied. Without it, a failure gets a selective reflection in
-    /// place of a guess, and the run's failed routines are not known.
-    pub fn take(&self, plan: &JobPlan, mut case: CapturedRun, trial: Option<&TrialRun<'_>>) -> ApiResult<Taken> {
+    /// Does the work of [`Self::take`], once the case has its feedback.
+    fn take_planned(&self, plan: &JobPlan, mut case: CapturedRun, trial: Option<&TrialRun<'_>>) -> ApiResult<Taken> {
         let Some((kind, model)) = &plan.reflection else { return Ok(Taken::default()) };
         if let Some(run) = trial {
             case.input.source.failed_routines = self.ingest.library().failed_routines(&run.key);

@@ -24,7 +24,7 @@ const MAX_AGE: Duration = Duration::from_secs(30 * 24 * 3600);
 const MAX_RUNS: usize = 8_192;
 
 pub(crate) struct KeptCorrections {
-    log: Arc<RunLog>,
+    pub(super) log: Arc<RunLog>,
     /// The runs that were last active before this time have been swept.
     swept_until: Mutex<SystemTime>,
 }
@@ -54,14 +54,14 @@ impl KeptCorrections {
         Ok(())
     }
 
-    /// Deletes the corrections beyond the limits of age and number.
+    /// Deletes the feedback beyond the limits of age and number.
     pub(super) fn sweep(&self) -> ApiResult<()> {
         let mut swept_until = self.swept_until.lock();
         let limit = SystemTime::now() - MAX_AGE;
         let old = self.log.latest_first(|_| true)?.into_iter().filter(|(_, at)| (*swept_until..limit).contains(at));
         let surplus = self.log.latest_first(|id| !is_conversation(id))?.into_iter().skip(MAX_RUNS);
         for (id, _) in old.chain(surplus) {
-            self.log.set_corrections(&id, RunCorrections::default())?;
+            self.log.erase_feedback(&id)?;
         }
         *swept_until = limit;
         Ok(())
@@ -91,7 +91,8 @@ impl KeptCorrections {
         self.ids_of(run)?.iter().try_for_each(|id| self.log.set_corrections(id, RunCorrections::default()))
     }
 
-    fn ids_of(&self, run: &CapturedRun) -> ApiResult<Vec<String>> {
+    /// The files that may have feedback on a run.
+    pub(super) fn ids_of(&self, run: &CapturedRun) -> ApiResult<Vec<String>> {
         let own = log_id(run);
         let suffix = identity_suffix(run);
         let runs = self.log.latest_first(|id| id == own || id.ends_with(&suffix))?;

@@ -54,6 +54,11 @@ pub(super) fn corrected(bank: &BankId, transcript: &str) -> Key {
     key(&format!("corrected {bank} {transcript}"))
 }
 
+/// The [`fingerprint`] of the rejections and complaints that the writer has got with a transcript.
+pub(super) fn objected(bank: &BankId, transcript: &str) -> Key {
+    key(&format!("objected {bank} {transcript}"))
+}
+
 /// A text as a value, which is never zero.
 pub(super) fn fingerprint(text: &str) -> u64 {
     u64::from_le_bytes(key(text)).max(1)

@@ -24,6 +24,7 @@ mod case_store;
 mod commit;
 mod erasure;
 mod evidence;
+mod feedback;
 mod followed;
 mod held_out;
 mod imported_cases;
@@ -62,6 +63,7 @@ use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
 pub(crate) use self::{
     case::{CapturedRun, imported_conversation, is_masked, transcript_of},
     evidence::{CASES_DIR, MAX_IMPORTED_CASES},
+    feedback::{FeedbackOn, add_current_grade},
     input::JobInput,
     intake::{Added, CaseImport, ImportedCase, Reading, Taken},
     interest::is_trivial,

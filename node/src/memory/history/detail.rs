@@ -13,6 +13,7 @@ use crate::{
     api::{self, ApiError, ApiResult, RunDetail, RunSummary, TimeMs},
     banks::{archive, remote_runs::BankRun},
     conversations::{Conversations, ShownConversation},
+    learning::writer::{FeedbackOn, add_current_grade},
     memory::runs::{current_outcome, to_detail, to_summary},
     privacy::sanitize::redacted,
     recall::results::TrialRun,
@@ -30,6 +31,10 @@ impl History {
     ) -> ApiResult<RunDetail> {
         let mut detail = self.find_detail(conversations, request, may_read_conversations)?;
         self.name_agent(&mut detail.run);
+        if let Some(outcome) = detail.run.outcome {
+            let reason = detail.grade.reason.as_deref().unwrap_or_default();
+            add_current_grade(&mut detail.feedback, outcome, reason, detail.run.touched);
+        }
         detail.price = detail.cost.as_ref().and_then(|cost| self.finder.ingest.usage().price_of(cost));
         Ok(detail)
     }
@@ -125,6 +130,7 @@ impl History {
         let lessons = self.lessons_of(&detail.run, None)?;
         add_lessons(&mut detail, lessons);
         detail.grade.corrections = self.lesson_writer.intake.corrections.of_conversation(&detail.run.id)?;
+        detail.feedback = self.lesson_writer.feedback(FeedbackOn::Logged(&detail.run.id))?;
         let Some(row) = row else { return Ok(detail) };
         if detail.run.outcome.is_some() {
             // A model may have judged the stored run.
@@ -153,6 +159,7 @@ impl History {
         }
         detail.examples = self.shown_examples(&made.examples)?;
         detail.grade.corrections.extend(self.lesson_writer.intake.corrections.of_run(bank.id, run)?);
+        detail.feedback.extend(self.lesson_writer.feedback(FeedbackOn::Finished(bank.id, run))?);
         let lessons = self.lessons_of(&detail.run, Some((*digest, run)))?;
         add_lessons(detail, lessons);
         detail.lessons.retain(|id| detail.examples.iter().all(|example| example.id != *id));
@@ -204,6 +211,7 @@ fn page(summary: RunSummary, run: &Run, offset: usize) -> RunDetail {
         project: project::main_name(&run.tags),
         answer: answer_of(run),
         grade: api::GradeDetail::default(),
+        feedback: Vec::new(),
         gradable: true,
         given_examples: Vec::new(),
         given_precedents: Vec::new(),

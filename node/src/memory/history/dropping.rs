@@ -243,7 +243,7 @@ impl History {
             return Ok(Vec::new());
         }
         for (bank, run) in finished.values() {
-            self.lesson_writer.erase_corrections(*bank, run)?;
+            self.lesson_writer.erase_feedback(*bank, run)?;
         }
         let mut recorded = self.banks.view.runs(&self.banks.store);
         recorded.retain(|run| run.ended.is_some_and(|it| finished.contains_key(&it.digest)));

@@ -1,0 +1,103 @@
+//! Reads the feedback on a run, and adds a complaint to it.
+
+use folklore_protocol::{BankId, Outcome};
+use folklore_store::run::{MAX_REASON_BYTES, Run, elide};
+
+use super::{
+    LessonWriter, Taken,
+    case::{CapturedRun, without_secrets},
+    case_store::log_id,
+};
+use crate::{
+    api::{ApiResult, Feedback, TimeMs},
+    learning::{
+        job_plan::JobPlan,
+        run_log::{
+            case::StepsLocation,
+            grade::{CaseGrade, Complaint},
+        },
+    },
+};
+
+/// A run whose feedback is asked for.
+#[derive(Clone, Copy)]
+pub(crate) enum FeedbackOn<'a> {
+    /// A conversation or an open recorded run, by the id of its file in the run log.
+    Logged(&'a str),
+    /// A recorded or imported run that has ended.
+    Finished(BankId, &'a Run),
+}
+
+impl LessonWriter {
+    /// The kept feedback on a run, oldest first. [`add_current_grade`] adds a grade that has no entry.
+    pub fn feedback(&self, run: FeedbackOn<'_>) -> ApiResult<Vec<Feedback>> {
+        let ids = match run {
+            FeedbackOn::Logged(id) => vec![id.to_owned()],
+            FeedbackOn::Finished(bank, run) => {
+                self.intake.corrections.ids_of(&CapturedRun::of_any_run(bank, run, 0))?
+            }
+        };
+        let mut all = Vec::new();
+        for id in ids {
+            all.extend(self.cases.log.feedback(&id)?.iter().cloned());
+        }
+        all.sort_by_key(Feedback::at);
+        Ok(all)
+    }
+
+    /// Durably adds complaints to an open or ended run of any route, and has the writer read the run with them.
+    /// A repeated complaint changes nothing, and neither does one about a run that has been erased.
+    ///
+    /// `run` is the whole case as [`super::Intake::take`] has got it. The caller holds none of the writer's locks.
+    pub fn add_complaints(&self, mut run: CapturedRun, complaints: &[Complaint]) -> ApiResult<Taken> {
+        let Some(model) = self.plan().or(self.models.author()) else { return Ok(Taken::default()) };
+        let _not_erasing = self.erasing.read();
+        if !self.still_has(&run)? {
+            return Ok(Taken::default());
+        }
+        let id = log_id(&run);
+        let at = TimeMs(self.ingest.now_ms());
+        let masked = |text: &str| self.masked_feedback(&run.input.source.bank, text);
+        self.cases.log.change_feedback(&id, |feedback| {
+            for Complaint { words, rejected_call } in complaints {
+                feedback.add_found(match rejected_call {
+                    Some(call) => {
+                        Feedback::Rejection { at, call: masked(call), reason: masked(words), by_staff: false }
+                    }
+                    None => Feedback::Complaint { at, words: masked(words) },
+                });
+            }
+            Ok(())
+        })?;
+        // The run may have been graded since the caller got it. Its corrections come from its kept feedback.
+        let grade = self.cases.kept(&id, run.input.source.id())?.map_or(run.input.grade, |kept| kept.stored.grade);
+        run.input.grade = CaseGrade { correction: None, ..grade };
+        self.intake.take(&JobPlan::of_imported_grade(model, false), run, None)
+    }
+
+    /// The words of a rejection or a complaint as they are kept: without secrets, and shortened.
+    pub fn masked_feedback(&self, bank: &BankId, text: &str) -> String {
+        elide(&without_secrets(text, self.ingest.library().strictness(bank)), MAX_REASON_BYTES)
+    }
+
+    fn still_has(&self, run: &CapturedRun) -> ApiResult<bool> {
+        let source = &run.input.source;
+        Ok(match (&run.input.location, source.run) {
+            (Some(StepsLocation::Log(position)), _) => {
+                self.cases.log.read(&source.conversation, |session| session.began_ms)? == Some(position.began_ms)
+            }
+            (_, Some(digest)) => self.ingest.store().run_outcome(&digest).is_some(),
+            (_, None) => self.cases.log.read(&source.conversation, |_| ())?.is_some(),
+        })
+    }
+}
+
+/// Makes a run's feedback agree with its outcome. Passes have no entry, nor have the grades of earlier releases.
+pub(crate) fn add_current_grade(feedback: &mut Vec<Feedback>, outcome: Outcome, reason: &str, at: TimeMs) {
+    let is_kept = |it: &Feedback| matches!(it, Feedback::Grade { outcome: kept, .. } if *kept == outcome);
+    if outcome != Outcome::Unknown && !feedback.iter().any(is_kept) {
+        feedback.retain(|it| !matches!(it, Feedback::Grade { .. }));
+        feedback.push(Feedback::Grade { at, outcome, reason: reason.to_owned() });
+        feedback.sort_by_key(Feedback::at);
+    }
+}

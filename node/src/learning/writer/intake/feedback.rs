@@ -1,0 +1,104 @@
+//! Brings a run's kept feedback to its case, so that every route and every later reading has all of it.
+
+use folklore_fixes::is_refused_call;
+use folklore_protocol::Outcome;
+use folklore_store::run::{MAX_REASON_BYTES, elide};
+
+use super::{Intake, Taken};
+use crate::{
+    api::{ApiResult, Feedback, TimeMs},
+    learning::{
+        job_plan::{JobPlan, ReflectionKind},
+        render::Transcript,
+        run_log::{
+            feedback::RunFeedback,
+            grade::{CaseGrade, Correction},
+        },
+        writer::{
+            case::CapturedRun,
+            case_store::log_id,
+            ledger::{self, Ledger},
+        },
+    },
+    recall::results::TrialRun,
+};
+
+impl Intake {
+    /// The way in for every case: durably keeps it and queues its reflection, as far as `plan` has one. A run is read
+    /// again if it has a rejection or a complaint that the writer has not had.
+    ///
+    /// `trial` says which lessons the run was given or denied. Without it, a failure gets a selective reflection in
+    /// place of a guess, and the run's failed routines are not known.
+    pub fn take(&self, plan: &JobPlan, mut case: CapturedRun, trial: Option<&TrialRun<'_>>) -> ApiResult<Taken> {
+        let Some((_, model)) = &plan.reflection else { return Ok(Taken::default()) };
+        let feedback = self.keep_feedback_in(&case)?;
+        case.input.grade.complaints = feedback.complaints();
+        let objections = Vec::from_iter(feedback.objections().map(ToString::to_string));
+        let bank = case.input.source.bank;
+        let objected = ledger::objected(&bank, &case.identity);
+        let fingerprint = ledger::fingerprint(&objections.join("\0"));
+        if objections.is_empty() || Ledger::new(self.ingest.store()).get(&objected) == fingerprint {
+            return self.take_planned(plan, case, trial);
+        }
+
+        let mut plan = plan.clone();
+        attach_corrections(&mut case.input.grade, &feedback);
+        if case.input.grade.correction.is_some() {
+            plan.reflection = Some((ReflectionKind::Correction, model.clone()));
+        }
+        let readings = [ledger::covered, ledger::graded, ledger::guessed, ledger::corrected];
+        self.queue.update(bank, readings.map(|key| (key(&bank, &case.identity), 0)))?;
+        let taken = self.take_planned(&plan, case, trial)?;
+        // Last, so that a crash leads to a second reading and not to none.
+        self.queue.update(bank, [(objected, fingerprint)])?;
+        Ok(taken)
+    }
+
+    /// Keeps the case's grade and the rejections that its steps show, and returns all feedback on its run.
+    ///
+    /// A pass is kept only in the place of another grade, because most runs would otherwise cost a write.
+    fn keep_feedback_in(&self, case: &CapturedRun) -> ApiResult<RunFeedback> {
+        let log = &self.corrections.log;
+        let id = log_id(case);
+        // An import can be undone, and leaves nothing behind then.
+        if case.input.source.import_stamp_ms.is_some() {
+            return Ok(log.feedback(&id)?);
+        }
+        let at = TimeMs(self.ingest.now_ms());
+        let CaseGrade { outcome, reason, .. } = &case.input.grade;
+        log.change_feedback(&id, |feedback| {
+            let has_grade = feedback.iter().any(|it| matches!(it, Feedback::Grade { .. }));
+            if matches!(outcome, Outcome::Failure | Outcome::Partial) || (*outcome == Outcome::Success && has_grade) {
+                feedback.set_grade(Feedback::Grade { at, outcome: *outcome, reason: reason.clone() });
+            }
+            // A user who sits with their agent interrupts it all the time, and their next prompt says why.
+            if case.input.source.is_unattended {
+                refused_calls(&case.input.transcript, at).for_each(|rejection| feedback.add_found(rejection));
+            }
+            Ok(())
+        })
+    }
+}
+
+/// The calls whose result is a framework's wording for a refusal. Any tool can return those words, so none is staff's.
+fn refused_calls(transcript: &Transcript, at: TimeMs) -> impl Iterator<Item = Feedback> {
+    let refused = transcript.steps.iter().filter(|step| step.is_call() && is_refused_call(&step.observation));
+    refused.map(move |step| Feedback::Rejection {
+        at,
+        call: elide(&step.action, MAX_REASON_BYTES),
+        reason: elide(step.observation.trim(), MAX_REASON_BYTES),
+        by_staff: false,
+    })
+}
+
+/// Gives a grade that has no correction of its own the run's kept ones.
+fn attach_corrections(grade: &mut CaseGrade, feedback: &RunFeedback) {
+    if grade.correction.is_some() {
+        return;
+    }
+    let mut earlier = Vec::from_iter(feedback.corrections().unwrap_or_default().into_remarks());
+    if let Some(latest) = earlier.pop() {
+        grade.correction = Some(Correction { latest, earlier, is_incomplete: false, runs: Vec::new() });
+        grade.is_corrected_in_words = true;
+    }
+}
