@@ -35,6 +35,7 @@ pub(crate) mod job_plan;
 pub(crate) mod lines;
 pub(crate) mod live_run;
 pub(crate) mod obstacle;
+pub(crate) mod questions;
 pub(crate) mod render;
 pub(crate) mod run_finder;
 pub(crate) mod run_log;

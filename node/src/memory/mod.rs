@@ -21,6 +21,7 @@ mod import;
 mod inbox;
 mod jobs;
 mod lessons;
+pub(crate) mod questions;
 mod recall;
 mod relearning;
 pub(crate) mod restoration;

@@ -12,6 +12,7 @@ use crate::{
     banks::{service::Banks, shards::is_within},
     learning::{
         ingest::{DISCARDED_DIR, Ingest, WaitingLesson},
+        questions::Answer,
         teaching::{Destination, Teacher},
         writer::LessonWriter,
     },
@@ -133,6 +134,7 @@ impl Waiting {
         let has_unread_lines =
             matches!(&destination, Destination::Line { into, .. } if self.teacher.awaits_person(into));
         let id = self.teacher.release(&lesson)?;
+        self.lesson_writer.questions.note_decision(&lesson.id(), &Answer::Yes)?;
         let mut banks = Vec::new();
         if !has_unread_lines {
             let is_part = matches!(destination, Destination::Line { .. }) || is_routine(&lesson.fields);
@@ -161,6 +163,7 @@ impl Waiting {
                 "{DISCARDED_DIR} keeps a copy, so that the writer cannot offer it again: 'folklore runs drop --words' erases that"
             ));
         }
+        self.lesson_writer.questions.note_decision(&lesson.id(), &Answer::No)?;
         self.ingest.waiting().remove(&lesson.id())?;
         Ok(Some(api::ForgetResponse { id: lesson.id().to_string(), erased: true, left, ..Default::default() }))
     }

@@ -365,10 +365,10 @@ pub(crate) const FILES: &[HomeFile] = &[
     copied(&["episodes/prose.json"], Document, Absent, "which agents' latest messages were prose")
         .expires("the oldest agents, when full"),
     copied(
-        &["episodes/waiting"],
+        &["episodes/waiting", "episodes/questions"],
         Document,
         ErasedBy(Eraser::WaitingLessons),
-        "lessons that wait in `review`, with the words that redaction would take",
+        "lessons that wait in `review`, with the words that redaction would take, and questions about feedback",
     )
     .erased_by("`forget`, `runs drop`, `import --undo`"),
     copied(

@@ -261,6 +261,13 @@ fn learning() -> Vec<Route> {
         post_async("/v1/induce/answer", WriteLessons, "Submit a model's answer to an induction prompt", induce_answer)
             .body_limit(MAX_ANSWER_BODY_BYTES)
             .environments(Within),
+        get("/v1/mistakes/questions", ReadConversations, "List this site's open questions about feedback", |s| {
+            Ok(api::OpenQuestions { questions: crate::memory::questions::list(s)? })
+        }),
+        post_async("/v1/mistakes/answer", Approve, "Answer a question about feedback", |s, q| {
+            crate::memory::questions::answer(s.grades(), q)
+        })
+        .environments(Within),
         get("/v1/jobs", ReadBank, "List model jobs", |s| Ok(s.jobs.report())),
         post("/v1/jobs/retry", ManageJobs, "Retry model jobs", |s, q| s.jobs.retry(&q)).environments(Unaffected),
         deletion("/v1/jobs/drop", ManageJobs, "Drop model jobs", |s, q| s.jobs.remove(&q)).environments(ProductionOnly),

@@ -27,6 +27,7 @@ impl LessonWriter {
         self.intake.corrections.forget_import(stamp_ms)?;
         drop(updating);
         self.ingest.waiting().erase_all(|lesson| lesson.import_stamp_ms == Some(stamp_ms))?;
+        self.questions.erase_all(|question| question.import_stamp_ms == Some(stamp_ms))?;
         let changes =
             self.queue.import_history().reflected(stamp_ms)?.into_iter().rev().filter_map(|entry| match entry {
                 Reflected::Ledger { key, before } => Some((key, before)),
@@ -92,6 +93,7 @@ impl LessonWriter {
         self.erase_precedents(ids)?;
         self.intake.evidence.lock().erase(ids)?;
         self.ingest.waiting().erase(ids)?;
+        self.questions.erase(ids)?;
         self.queue.erase_from_comparisons(ids)
     }
 
@@ -105,6 +107,7 @@ impl LessonWriter {
         let mut evidence = self.intake.evidence.lock();
         let released = self.intake.release(&mut evidence, |it| it.id == id && it.state.held_until().is_some());
         evidence.expire(|it| it.id == id).and(released)?;
+        self.questions.expire(&[id])?;
         self.queue.detach_from_conversation(conversation)
     }
 
@@ -113,6 +116,7 @@ impl LessonWriter {
         let ids = BTreeSet::from_iter(runs.iter().copied().map(SourceId::Run));
         let mut evidence = self.intake.evidence.lock();
         evidence.expire(|it| ids.contains(&it.id))?;
+        self.questions.expire(&Vec::from_iter(ids.iter().copied()))?;
         self.queue.detach_from(|source| ids.contains(&source.id()))?;
         // An induction has no input of its own, and would wait for its run for ever.
         self.queue.drop_inductions(|work| work.runs.iter().any(|run| ids.contains(&SourceId::Run(*run))))

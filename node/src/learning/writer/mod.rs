@@ -85,6 +85,7 @@ use super::{
     episodes::Episodes,
     ingest::{Backend, Ingest},
     job_plan::Models,
+    questions::Questions,
     run_log::RunLog,
     teaching::Teacher,
 };
@@ -98,6 +99,7 @@ use crate::{
 pub(crate) struct LessonWriter {
     pub intake: Arc<Intake>,
     pub queue: Arc<Queue>,
+    pub questions: Arc<Questions>,
     known: Arc<KnownLessons>,
     ingest: Ingest,
     cases: CaseStore,
@@ -132,7 +134,8 @@ impl LessonWriter {
         });
         let lineage = teacher.approvals().leftovers().lineage.clone();
         let known = Arc::new(KnownLessons { ingest: ingest.clone(), teacher, lineage });
-        Self { intake, queue, known, ingest, cases, episodes, models, erasing: Arc::default() }
+        let questions = Arc::new(Questions::new(home));
+        Self { intake, queue, questions, known, ingest, cases, episodes, models, erasing: Arc::default() }
     }
 
     /// The log that has its cases.

@@ -17,7 +17,7 @@ use crate::{
     learning::{
         episodes,
         ingest::{DISCARDED_DIR, IMPORTS_DIR, WAITING_DIR},
-        run_log,
+        questions, run_log,
         writer::{CASES_DIR, INPUTS_DIR},
     },
     memory::{Services, grades::EVALUATIONS_DIR, history::Selection},
@@ -27,13 +27,14 @@ use crate::{
 
 const SEARCHED: [&str; 5] = [HOOKS_DIR, episodes::DIR, IMPORTS_DIR, usage::FILE, DAEMON_LOG];
 /// The folders whose files are deleted whole, each with the kind of its files.
-const DELETED: [(&str, &str); 6] = [
+const DELETED: [(&str, &str); 7] = [
     (STANDBY_DIR, "standby briefing"),
     (INPUTS_DIR, "model job"),
     (EVALUATIONS_DIR, "evaluation"),
     ("hooks/clients", "hook's state"),
     (WAITING_DIR, "waiting lesson"),
     (DISCARDED_DIR, "discarded rule"),
+    (questions::DIR, "question"),
 ];
 
 /// The paths within `home` of the files that have the phrase, except the [queues]. A file may be deleted meanwhile.

@@ -1,0 +1,192 @@
+//! Keeps the questions that feedback has left for the operator.
+//!
+//! A question may quote a user, so each is a private file that no peer can reach, and is erased with its runs. An
+//! answered one stays, so that the writer sees the answer and a repeated commit does not ask again.
+
+use std::path::{Path, PathBuf};
+
+use folklore_protocol::{BankId, LessonId};
+use folklore_store::run::digest_hex;
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+
+use super::source_id::SourceId;
+use crate::{activity, api::ApiResult, config::private_files as files, integrity};
+
+/// The directory in a home.
+pub(crate) const DIR: &str = "episodes/questions";
+/// Beyond this, the oldest answered questions are deleted, and then the oldest open ones.
+const MAX_QUESTIONS: usize = 1_000;
+const ID_DIGITS: usize = 12;
+
+/// Why a question was asked.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Topic {
+    /// The writer has asked it.
+    Doubt,
+    /// Only a user says that the run went wrong.
+    Complaint,
+    /// The team's feedback has changed nothing.
+    NoChange,
+    /// Runs keep making a mistake although they have its fix.
+    FixFailed,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Answer {
+    Yes,
+    No,
+    /// The words are kept as a correction of the run.
+    InWords,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Question {
+    pub bank: BankId,
+    /// The tags of its run's projects and agent.
+    pub tags: Vec<String>,
+    pub run: SourceId,
+    /// The name under which that run is erased.
+    pub conversation: String,
+    pub topic: Topic,
+    pub text: String,
+    pub asked_ms: u64,
+    /// The waiting lessons that a yes releases.
+    pub held: Vec<LessonId>,
+    pub mistake: Option<String>,
+    /// The runs from which its words may come. It is erased with any of them.
+    pub sources: Vec<SourceId>,
+    /// The timestamp of the import that its run belongs to.
+    pub import_stamp_ms: Option<u64>,
+    pub answer: Option<Answer>,
+}
+
+impl Question {
+    /// The same words about the same run are one question.
+    pub fn id(&self) -> String {
+        let hash = blake3::hash(format!("{} {} {}", self.bank, self.run, self.text).as_bytes());
+        hash.to_hex()[..ID_DIGITS].to_owned()
+    }
+
+    /// The id by which commands find its run.
+    pub fn run_id(&self) -> String {
+        match &self.run {
+            SourceId::Run(key) => digest_hex(key),
+            SourceId::Conversation(_) => self.conversation.clone(),
+        }
+    }
+
+    pub fn is_open(&self) -> bool {
+        self.answer.is_none()
+    }
+
+    /// Whether it has nothing that a yes would confirm.
+    pub fn needs_words(&self) -> bool {
+        matches!(self.topic, Topic::NoChange | Topic::FixFailed)
+    }
+}
+
+/// All calls block, and a success is durable.
+pub(crate) struct Questions {
+    dir: PathBuf,
+    /// Held while files change.
+    changing: Mutex<()>,
+}
+
+impl Questions {
+    pub fn new(home: &Path) -> Self {
+        Self { dir: home.join(DIR), changing: Mutex::default() }
+    }
+
+    /// The open and the answered ones, oldest first.
+    pub fn all(&self) -> ApiResult<Vec<Question>> {
+        let mut questions = Vec::new();
+        for name in files::list(&self.dir)?.into_iter().filter(|name| name.ends_with(".json")) {
+            let path = self.dir.join(name);
+            let Some(bytes) = files::read(&path)? else { continue };
+            match integrity::decode::<Question>(&path, &bytes) {
+                Ok(question) => questions.push(question),
+                Err(error) => tracing::warn!(path = %path.display(), %error, "a question is damaged"),
+            }
+        }
+        questions.sort_by_cached_key(|it| (it.asked_ms, it.id()));
+        Ok(questions)
+    }
+
+    /// Makes `asked` the open questions about `runs`. One that has been answered is not asked again.
+    pub fn replace_open(&self, runs: &[SourceId], asked: Vec<Question>) -> ApiResult<()> {
+        let _changing = self.changing.lock();
+        let mut earlier = self.all()?;
+        let ids = Vec::from_iter(asked.iter().map(Question::id));
+        let mut count = earlier.len();
+        for mut question in asked {
+            match earlier.iter().find(|it| it.id() == question.id()) {
+                Some(same) if !same.is_open() && question.held.is_empty() => continue,
+                Some(same) => question.asked_ms = same.asked_ms,
+                None => count += 1,
+            }
+            self.write(&question)?;
+            activity::note();
+            tracing::warn!(id = %question.id(), "a question waits for a person; see 'folklore mistakes'");
+        }
+        earlier.retain(|it| !ids.contains(&it.id()));
+        for outdated in earlier.extract_if(.., |it| it.is_open() && runs.contains(&it.run)) {
+            self.remove(&outdated)?;
+            count -= 1;
+        }
+        earlier.sort_by_key(Question::is_open);
+        earlier.iter().take(count.saturating_sub(MAX_QUESTIONS)).try_for_each(|it| self.remove(it))
+    }
+
+    /// Closes the question with this id, unless it has been erased meanwhile.
+    pub fn close(&self, id: &str, answer: &Answer) -> ApiResult<()> {
+        let _changing = self.changing.lock();
+        match self.all()?.into_iter().find(|it| it.id() == id) {
+            Some(question) => self.write(&Question { answer: Some(answer.clone()), held: Vec::new(), ..question }),
+            None => Ok(()),
+        }
+    }
+
+    /// Notes a person's decision on a waiting lesson. A question is closed once all that it holds has been decided.
+    pub fn note_decision(&self, lesson: &LessonId, answer: &Answer) -> ApiResult<()> {
+        let _changing = self.changing.lock();
+        for mut question in self.all()?.into_iter().filter(|it| it.held.contains(lesson)) {
+            question.held.retain(|held| held != lesson);
+            if question.held.is_empty() {
+                question.answer = Some(answer.clone());
+            }
+            self.write(&question)?;
+        }
+        Ok(())
+    }
+
+    /// Deletes the questions that may have words of any of `sources`.
+    pub fn erase(&self, sources: &[SourceId]) -> ApiResult<()> {
+        self.erase_all(|question| question.sources.iter().any(|source| sources.contains(source)))
+    }
+
+    /// Deletes the questions about runs that expire. One that holds a lesson stays as long as that does.
+    pub fn expire(&self, runs: &[SourceId]) -> ApiResult<()> {
+        self.erase_all(|question| runs.contains(&question.run) && question.held.is_empty())
+    }
+
+    pub fn erase_all(&self, is_unwanted: impl Fn(&Question) -> bool) -> ApiResult<()> {
+        let _changing = self.changing.lock();
+        self.all()?.iter().filter(|it| is_unwanted(it)).try_for_each(|it| self.remove(it))
+    }
+
+    fn write(&self, question: &Question) -> ApiResult<()> {
+        Ok(files::replace_json(&self.path(question), question)?)
+    }
+
+    fn remove(&self, question: &Question) -> ApiResult<()> {
+        files::remove(&self.path(question))?;
+        Ok(())
+    }
+
+    fn path(&self, question: &Question) -> PathBuf {
+        self.dir.join(format!("{}.json", question.id()))
+    }
+}
