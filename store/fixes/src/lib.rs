@@ -76,7 +76,7 @@ pub use dependency::dependencies;
 pub use episode::{Dismissal, EPISODE_STEPS, Ending, Episode, EpisodeTracker, Progress, episodes};
 pub use outcome::{failure, is_mistaken_error};
 pub use recovery::recoveries;
-pub use refusal::is_refused_call;
+pub use refusal::{is_refused_call, is_rejected_call};
 pub use retry::same_goal;
 pub use signature::{ErrorSignature, lookup_tags};
 pub use tool_error::ToolError;

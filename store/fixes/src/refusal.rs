@@ -23,6 +23,11 @@ pub fn is_refused_call(result: &str) -> bool {
     }
 }
 
+/// Like [`is_refused_call`], without a call that still waits for its approver.
+pub fn is_rejected_call(result: &str) -> bool {
+    is_refused_call(result) && !regex!(r"(?i)requires confirmation, please approve").is_match(result)
+}
+
 /// Whether a sentence of `text` is a refusal. It may follow a label, or be a string in a wrapper.
 fn states_refusal(text: &str) -> bool {
     regex!(
@@ -44,6 +49,8 @@ fn states_refusal(text: &str) -> bool {
         r"|user doesn't want to (proceed|take this action)",
         r"|permission for this (tool use|action) (was|has been) denied",
         r"|operation cancelled\] reason:",
+        // Strands: `CONFIRMATION_FAILED: Approve "refund"?`
+        r"|(?-i:CONFIRMATION_FAILED): ",
         r")",
     )
     .is_match(text)

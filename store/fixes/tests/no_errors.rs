@@ -1,6 +1,8 @@
 //! Invented results that look like errors and are none: a person's refusal, and what passing tests print.
 
-use folklore_fixes::{Analysis, causes, episodes, failure, is_mistaken_error, is_refused_call, recoveries, step::Step};
+use folklore_fixes::{
+    Analysis, causes, episodes, failure, is_mistaken_error, is_refused_call, is_rejected_call, recoveries, step::Step,
+};
 
 const CALL: &str = r#"fire_kiln {"id":12}"#;
 const REAL: &str = "error: the glaze table is missing";
@@ -32,6 +34,7 @@ fn a_refusal_is_neither_an_error_nor_a_success_in_any_wrapper() {
         "The user has declined to run this tool.",
         "The user chose to skip the tool call, they want to proceed without running it",
         "The user denied this operation.",
+        "CONFIRMATION_FAILED: Approve fire_kiln?",
     ] {
         for wrapper in [
             "@",
@@ -46,6 +49,7 @@ fn a_refusal_is_neither_an_error_nor_a_success_in_any_wrapper() {
             let result = wrapper.replace('@', sentence);
             let step = Analysis::of(CALL, &result);
             assert!(is_refused_call(&result) && !step.has_failed() && !step.succeeded, "{result}");
+            assert_eq!(is_rejected_call(&result), !sentence.contains("please approve"), "{result}");
             let steps = [Step::new("", CALL, &result), Step::new("", "load_kiln {}", "ok"), Step::new("", CALL, "ok")];
             assert!(recoveries("Fire it", &steps).is_empty() && episodes(&steps).is_empty(), "{result}");
         }

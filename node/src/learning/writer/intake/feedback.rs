@@ -1,6 +1,6 @@
 //! Brings a run's kept feedback to its case, so that every route and every later reading has all of it.
 
-use folklore_fixes::is_refused_call;
+use folklore_fixes::is_rejected_call;
 use folklore_protocol::Outcome;
 use folklore_store::run::{MAX_REASON_BYTES, elide};
 
@@ -82,7 +82,7 @@ impl Intake {
 
 /// The calls whose result is a framework's wording for a refusal. Any tool can return those words, so none is staff's.
 fn refused_calls(transcript: &Transcript, at: TimeMs) -> impl Iterator<Item = Feedback> {
-    let refused = transcript.steps.iter().filter(|step| step.is_call() && is_refused_call(&step.observation));
+    let refused = transcript.steps.iter().filter(|step| step.is_call() && is_rejected_call(&step.observation));
     refused.map(move |step| Feedback::Rejection {
         at,
         call: elide(&step.action, MAX_REASON_BYTES),
