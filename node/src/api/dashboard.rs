@@ -69,6 +69,10 @@ pub(crate) struct RecentRunsRequest {
     pub error: Option<String>,
     /// Only the runs of the agent with this name, or with this tag from `playbooks` of `handbook`.
     pub agent: Option<String>,
+    /// Only the finished runs that got the lesson with this id, prefix of an id or call name.
+    pub lesson: Option<String>,
+    /// What they have done with `lesson`. Defaults to `given`.
+    pub lesson_use: super::LessonUseKind,
     /// Only the runs in the control group, or with false only the others.
     pub control: Option<bool>,
     /// Only the runs with at least this many turns.
@@ -149,6 +153,9 @@ pub(crate) struct RunDetail {
     pub total: usize,
     /// Ids of the lessons that the agent was given.
     pub given: Vec<String>,
+    /// The steps that have called the routines among them.
+    #[serde(default)]
+    pub routine_steps: Vec<super::RoutineStep>,
     /// Ids of the lessons that it would have got, but for a trial or because they are stopped.
     #[serde(default)]
     pub withheld: Vec<String>,

@@ -4,7 +4,7 @@ use folklore_protocol::results::PassRate;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Author, BankLabel, RoutineRecord, RunSummary, TimeMs};
+use super::{Author, BankLabel, LessonRuns, PlaceLabel, RoutineRecord, RunSummary, TimeMs};
 
 /// The sites that a trail lists.
 pub(crate) const MAX_TRAIL_SITES: usize = 50;
@@ -17,6 +17,7 @@ pub(crate) struct LessonTrail {
     /// Null if this node has no record of its teaching.
     pub origin: Option<LessonOrigin>,
     /// What the published results show: for example `helps`, `hurts`, `declined`, `contested`, `undecided` or `untried`.
+    /// A part of a playbook has `not-compared`, because no trial withholds it.
     pub finding: String,
     /// Whether agents no longer get it, because it hurts.
     pub stopped: bool,
@@ -29,6 +30,15 @@ pub(crate) struct LessonTrail {
     /// How often this node gave it to an agent, as in a list of lessons. Not all of these are `uses`.
     #[serde(default)]
     pub given: u64,
+    /// This site's runs that got it, whatever their subject.
+    #[serde(default)]
+    pub runs_here: LessonRuns,
+    /// The agent whose runs it was written for, if it names one. Untrusted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub agent_name: Option<String>,
+    /// The tools or the host that it belongs to. Every agent that uses those gets it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub place: Option<PlaceLabel>,
     /// What a person can do about the finding.
     pub remedy: Option<String>,
     /// Up to 50 sites that have used or withheld it: this node first, then those that count, the busiest first.

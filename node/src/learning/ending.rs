@@ -12,7 +12,7 @@ use crate::{
     api::{ApiResult, NoExample},
     recall::results::TrialRun,
     stats::{
-        ended_runs::{EndedKind, EndedRun},
+        ended_runs::{EndedKind, EndedRun, LessonUses},
         run_ledger::BankLesson,
     },
 };
@@ -68,8 +68,10 @@ pub(crate) fn end_run(ingest: &Ingest, writer: &LessonWriter, end: RunEnd<'_>) -
         ingest.results().count_run(&trial.key, given, row.outcome, digest)?;
     }
     let mut report = finished.as_ref().map(|it| store(ingest, &bank, it, plan)).transpose()?.unwrap_or_default();
-    if let Some(Tally { row, .. }) = tally {
-        ingest.usage().ended.note(&trial.key, EndedRun { digest, ..row });
+    if let Some(Tally { row, given }) = tally {
+        let ledger = &ingest.library().ledger;
+        let lessons = LessonUses::new(given.iter().map(|(_, id)| id), |id| ledger.has_routine_worked(&trial.key, id));
+        ingest.usage().ended.note(&trial.key, EndedRun { digest, lessons, ..row });
     }
     let mut no_example = None;
     if let Some(FinishedRun { digest, score, answers, .. }) = &finished {

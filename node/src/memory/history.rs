@@ -7,6 +7,7 @@ mod explain;
 mod precedents;
 mod precedents_check;
 mod recent;
+mod routine_steps;
 mod search;
 mod sources;
 mod supporters;

@@ -7,6 +7,7 @@ mod feedback;
 pub(super) mod folder;
 mod handbook;
 mod listing;
+mod peer_lessons;
 pub(super) mod place_label;
 mod places;
 mod playbook_changes;

@@ -154,7 +154,7 @@ fn counts_in_words(uses: u64, failures: u64) -> String {
     let runs = if uses == 1 { "run" } else { "runs" };
     match (uses, failures) {
         (0, _) => "No run has used it yet.".to_owned(),
-        (_, 0) => format!("It was used in {uses} {runs}, and failed in none."),
+        (_, 0) => format!("It was used in {uses} {runs}, and its calls failed in none."),
         _ => format!("It was used in {uses} {runs}, and failed in {failures}."),
     }
 }

@@ -42,6 +42,14 @@ pub(crate) fn without_account(text: &str) -> String {
     format!("{before}{rest}")
 }
 
+/// What a script's result says went wrong: the warning of the routine with this call name, or else why the script has
+/// stopped, or else its first failed call. A stored step has no field for these.
+pub(crate) fn trouble_in<'a>(result: &'a str, call_name: &str) -> Option<&'a str> {
+    let (_, account) = result.split_once(&format!("{ACCOUNT_START}{}", script_id_in(result)?))?;
+    let headings = [warning_heading(call_name), STOPPED.to_owned(), format!("{FAILED}\n- ")];
+    headings.iter().find_map(|heading| account.split_once(heading.as_str())?.1.lines().next())
+}
+
 /// Lists the failed calls, because what a script returns may claim that all went well.
 pub(super) fn of_return(id: &str, made: &[InnerCall], warnings: &[Warning<'_>], returned: Option<&str>) -> String {
     let mut text = format!("{}{}", summary(id, made), warning_lines(warnings));
@@ -128,7 +136,11 @@ fn warning_lines(warnings: &[Warning<'_>]) -> String {
     let mut lines = String::new();
     for Warning { call_name, text } in warnings {
         let text = shorten_unredacted(&one_line(text), MAX_WARNING_BYTES);
-        let _ = write!(lines, "\nWarning from {call_name}, whose result may be incomplete: {text}");
+        let _ = write!(lines, "{}{text}", warning_heading(call_name));
     }
     lines
+}
+
+fn warning_heading(call_name: &str) -> String {
+    format!("\nWarning from {call_name}, whose result may be incomplete: ")
 }

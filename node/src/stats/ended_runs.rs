@@ -3,6 +3,7 @@
 //! Pass rates and the list of finished runs are both read from it. A run has one row, so a new grade moves its count.
 //! The oldest rows are folded into daily totals, which no later grade changes.
 
+mod lesson_uses;
 mod pass_rates;
 #[cfg(test)]
 mod tests;
@@ -17,6 +18,7 @@ use folklore_protocol::{BankId, LessonId, Outcome, RunDigest};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::lesson_uses::{CountedLessons, LessonKey, LessonUses, UseCounts};
 use super::{
     days::{DAY_MS, first_ms},
     given_counts::GivenCount,
@@ -66,6 +68,9 @@ pub(crate) struct EndedRun {
     /// The storage key of the finished run.
     #[serde(default, with = "encoding::digest")]
     pub digest: Option<RunDigest>,
+    /// Empty for a run of an earlier release.
+    #[serde(default, skip_serializing_if = "LessonUses::is_empty")]
+    pub lessons: LessonUses,
     /// The first examples that a recorded run was given. A conversation has them in the run log.
     #[serde(default, skip_serializing_if = "Vec::is_empty", with = "encoding::lessons")]
     pub given_examples: Vec<LessonId>,
@@ -161,6 +166,9 @@ impl EndedRuns {
             if run.cost.is_none() {
                 run.cost.clone_from(&known.cost);
                 run.error_causes.clone_from(&known.error_causes);
+            }
+            if run.lessons.is_empty() {
+                run.lessons.clone_from(&known.lessons);
             }
             run.given_examples.clone_from(&known.given_examples);
             run.given_precedents.clone_from(&known.given_precedents);

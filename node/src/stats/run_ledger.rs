@@ -351,6 +351,11 @@ impl RunLedger {
         failed.flat_map(|row| row.arms.keys().copied()).collect()
     }
 
+    /// Whether a run's use of a routine has counted as a pass. `None` if none has counted.
+    pub fn has_routine_worked(&self, run: &RunKey, routine: &LessonId) -> Option<bool> {
+        self.0.lock().table.row(&run.for_routine(routine).id)?.grade?.has_passed()
+    }
+
     /// This node's totals for a lesson, published or not.
     pub fn totals(&self, lesson: &BankLesson) -> Option<LessonResults> {
         self.0.lock().table.totals(lesson).cloned()

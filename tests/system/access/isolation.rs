@@ -88,6 +88,7 @@ fn a_read_token_writes_nothing_and_learns_no_full_bank_id() {
     let before = state();
     let queries = [
         "attempts",
+        "bank/member",
         "bank/members",
         "bank/policy",
         "bank/resolve",

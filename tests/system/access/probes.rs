@@ -147,7 +147,7 @@ impl Fixture {
             "bank/members" | "bank/policy" | "review" => in_bank(&[json!({})]),
             "cure" => in_bank(&[json!({}), json!({"error": "No module named"}), json!({"lesson": taught})]),
             "bank/policy/set" => in_bank(&[json!({"author_quota": 500})]),
-            "bank/admit" | "bank/owner" | "bank/remove" => in_bank(&[json!({"node": OTHER_NODE})]),
+            "bank/admit" | "bank/member" | "bank/owner" | "bank/remove" => in_bank(&[json!({"node": OTHER_NODE})]),
             "bank/revoke" => in_bank(&[json!({"invitation": "ci"})]),
             "peers/drop" => vec![json!({"peer": OTHER_NODE})],
             "bank/use" | "bank/leave" => vec![json!({"bank": id})],

@@ -297,7 +297,7 @@ pub(crate) const FILES: &[HomeFile] = &[
     copied(&["hooks/team-invitations"], Unchecked, Absent, "how often you were invited to each team"),
     copied(&["hooks/control.jsonl"], Log, Absent, "the control group's counts and costs")
         .expires("the oldest rows, when full"),
-    copied(&["hooks/ended.jsonl"], Log, Absent, "the id, time, project, outcome and score of each ended run")
+    copied(&["hooks/ended.jsonl"], Log, Absent, "the id, time, project, outcome, score and lessons of each ended run")
         .expires("the oldest rows, when full; their totals stay"),
     copied(&["hooks/turns"], AppendedLog, Absent, "the times and token counts of finished recorded and imported runs")
         .expires("the oldest runs, when full"),

@@ -9,7 +9,7 @@ use crate::{
     learning::run_log::session::{LogEntry, Session, bank_steps::BankStep},
     stats::{
         cost::{Measured, is_tool_call},
-        ended_runs::{EndedKind, EndedRun},
+        ended_runs::{EndedKind, EndedRun, LessonUses},
         given_counts::GivenCount,
         usage::Usage,
     },
@@ -89,6 +89,7 @@ pub(crate) fn row_of(session: &Session, id: String, bank: BankId) -> EndedRun {
         outcome: session.outcome.unwrap_or(Outcome::Unknown),
         score: None,
         digest: None,
+        lessons: LessonUses::default(),
         given_examples: Vec::new(),
         given_precedents: Vec::new(),
         work: session.work.first().cloned(),

@@ -77,7 +77,7 @@ impl History {
             may_read_conversations?;
         }
         let (summary, run) = self.archived(key)?;
-        let mut detail = page(summary, &run, offset);
+        let mut detail = self.page(summary, &run, offset);
         add_cost(&mut detail, self.finder.ingest.usage().turns.finished(&key));
         if let Some(row) = row {
             detail.run.touched = TimeMs(row.at_ms);
@@ -100,7 +100,7 @@ impl History {
             && !info.is_state()
         {
             let stored = self.finder.load(ended.digest)?;
-            let mut detail = page(summary, &stored.run, offset);
+            let mut detail = self.page(summary, &stored.run, offset);
             add_cost(&mut detail, self.runs.measured(&info)?);
             if let Some(row) = self.finder.ingest.usage().ended.find(|row| row.id == detail.run.id) {
                 detail.cost = detail.cost.take().or_else(|| row.cost.clone());
@@ -109,7 +109,7 @@ impl History {
             self.add_stored(&mut detail, &stored)?;
             return Ok(detail);
         }
-        let mut detail = page(summary, &self.runs.whole_run(store.checkpoint_of(&info.id)?)?, offset);
+        let mut detail = self.page(summary, &self.runs.whole_run(store.checkpoint_of(&info.id)?)?, offset);
         let lessons = self.lessons_of(&detail.run, None)?;
         add_lessons(&mut detail, lessons);
         detail.given_examples = self.shown_examples(&self.runs.given_examples(&info)?)?;
@@ -120,7 +120,7 @@ impl History {
 
     fn show_conversation(&self, summary: RunSummary, shown: ShownConversation, offset: usize) -> ApiResult<RunDetail> {
         let row = self.finder.ingest.usage().ended.find(|row| row.id == summary.id && row.at_ms >= summary.began.0);
-        let mut detail = page(summary, &shown.run, offset);
+        let mut detail = self.page(summary, &shown.run, offset);
         detail.withheld = shown.withheld.iter().map(ToString::to_string).collect();
         detail.cost = shown.meter.cost();
         detail.turns = shown.meter.turns();
@@ -142,6 +142,34 @@ impl History {
             self.add_stored(&mut detail, &stored)?;
         }
         Ok(detail)
+    }
+
+    /// One page of steps. `run` may hold only the latest of the steps that `summary` counts.
+    fn page(&self, summary: RunSummary, run: &Run, offset: usize) -> RunDetail {
+        let first = (summary.steps as usize).saturating_sub(run.steps.len()) + 1;
+        let steps = run.steps.iter().enumerate().skip(offset).take(api::RUN_PAGE);
+        RunDetail {
+            run: RunSummary { task: redacted(&run.task), ..summary },
+            steps: steps.map(|(position, step)| to_detail(first + position, step)).collect(),
+            total: run.steps.len(),
+            given: run.injected.clone(),
+            routine_steps: self.routine_steps(run, first),
+            withheld: Vec::new(),
+            lessons: Vec::new(),
+            read_for: Vec::new(),
+            project: project::main_name(&run.tags),
+            answer: answer_of(run),
+            grade: api::GradeDetail::default(),
+            feedback: Vec::new(),
+            gradable: true,
+            given_examples: Vec::new(),
+            given_precedents: Vec::new(),
+            examples: Vec::new(),
+            comparison: None,
+            cost: None,
+            price: None,
+            turns: Vec::new(),
+        }
     }
 
     /// Adds what is known from the finished run.
@@ -193,33 +221,6 @@ fn add_cost(detail: &mut RunDetail, measured: Option<Measured>) {
     if let Some(Measured { cost, turns, .. }) = measured {
         detail.cost = Some(cost);
         detail.turns = turns;
-    }
-}
-
-/// One page of steps. `run` may hold only the latest of the steps that `summary` counts.
-fn page(summary: RunSummary, run: &Run, offset: usize) -> RunDetail {
-    let first = (summary.steps as usize).saturating_sub(run.steps.len()) + 1;
-    let steps = run.steps.iter().enumerate().skip(offset).take(api::RUN_PAGE);
-    RunDetail {
-        run: RunSummary { task: redacted(&run.task), ..summary },
-        steps: steps.map(|(position, step)| to_detail(first + position, step)).collect(),
-        total: run.steps.len(),
-        given: run.injected.clone(),
-        withheld: Vec::new(),
-        lessons: Vec::new(),
-        read_for: Vec::new(),
-        project: project::main_name(&run.tags),
-        answer: answer_of(run),
-        grade: api::GradeDetail::default(),
-        feedback: Vec::new(),
-        gradable: true,
-        given_examples: Vec::new(),
-        given_precedents: Vec::new(),
-        examples: Vec::new(),
-        comparison: None,
-        cost: None,
-        price: None,
-        turns: Vec::new(),
     }
 }
 

@@ -8,7 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use folklore_protocol::BankId;
+use folklore_protocol::{BankId, LessonId};
 use folklore_store::storage::runs::log::RunInfo;
 
 use self::listed::{Listed, needs_costs, sort};
@@ -33,11 +33,12 @@ const MAX_SEARCHED_RUNS: usize = 100_000;
 const MAX_LISTED_PROJECTS: usize = 256;
 
 impl History {
-    /// One page of the open or of the finished runs.
+    /// One page of the open or of the finished runs. `lesson` is the one that the request names.
     pub fn recent(
         &self,
         conversations: &Conversations,
         request: &api::RecentRunsRequest,
+        lesson: Option<LessonId>,
         readable: Readable,
     ) -> ApiResult<api::RecentRuns> {
         let words = Words::parse(&request.text)?;
@@ -55,6 +56,9 @@ impl History {
         matches.retain(|(_, run)| run.passes(request, readable));
         if let Some(agent) = &request.agent {
             matches.retain(|(_, run)| run.is_of_agent(agent, &self.finder.ingest.library().agents));
+        }
+        if let Some(lesson) = &lesson {
+            matches.retain(|(_, run)| run.has_used(lesson, request.lesson_use));
         }
         if let Some(words) = &words {
             response.partial = !self.search(conversations, &mut matches, words, readable)?;

@@ -3,10 +3,10 @@
 use std::cmp::Reverse;
 
 use folklore_protocol::{
-    LessonId,
+    LessonId, Outcome,
     results::{Evaluation, Finding, PassRate},
 };
-use folklore_store::storage::bank::BankInfo;
+use folklore_store::{catalogue::QueryOptions, storage::bank::BankInfo};
 
 use super::Lessons;
 use crate::{
@@ -20,6 +20,13 @@ const MAX_CANDIDATES: usize = 50;
 /// An undecided lesson shows no gain once it has this many graded runs with it, and as many without.
 const MIN_RUNS_WITHOUT_GAIN: u64 = 8;
 const CHARS_PER_TOKEN: usize = 4;
+
+const ONLY_PARTS: &str = "The parts and routines of a playbook come whatever the task, so they are not ranked. Each \
+    counts the runs that got it, and only a control group measures a playbook as a whole.";
+const NONE_COUNTED: &str = "Graded runs have had lessons, but none is ranked yet. A run counts for the lessons on its \
+    subject, once its result is published, and never for the parts of a playbook.";
+const NONE_GIVEN: &str =
+    "No graded run has had a lesson yet. Results appear once agents with lessons end runs with an outcome.";
 
 struct Candidate<'a> {
     bank: &'a BankInfo,
@@ -35,14 +42,19 @@ impl Lessons {
         let banks = self.banks.preferred(bank)?;
         let mut helping = Vec::new();
         let mut failing = Vec::new();
-        let mut graded_banks = Vec::new();
+        let mut has_results = false;
+        let mut without_trials = None;
         for bank in &banks {
             let mut evaluations = library.read_results(&bank.id, |mut view| view.evaluations())?;
             evaluations.retain(|(_, evaluation)| evaluation.finding != Finding::Untried);
             // The results of routines' calls are no grades, and their keys name no lesson.
             evaluations.retain(|(id, _)| self.banks.catalogue.standing(id, Some(&bank.id)).is_some());
-            if !evaluations.is_empty() {
-                graded_banks.push(bank);
+            has_results |= !evaluations.is_empty();
+            if without_trials.is_none()
+                && !library.decisions(bank)?.trials.is_on
+                && evaluations.iter().any(|(id, _)| self.could_be_in_trial(bank, id))
+            {
+                without_trials = Some(bank);
             }
             for (id, evaluation) in evaluations {
                 if evaluation.finding == Finding::Helps {
@@ -59,25 +71,46 @@ impl Lessons {
         let is_undecided = |lesson: &RankedLesson| lesson.finding == Finding::Undecided.as_str();
         costing.sort_by_key(|it| (is_undecided(it), Reverse(it.uses.saturating_mul(it.tokens_per_use))));
         costing.truncate(MAX_RANKED_LESSONS);
-        Ok(api::LessonRanking { earning, costing, hint: self.hint(&graded_banks, has_grades)? })
+        let hint = if has_results {
+            let how = without_trials.map(wording::how_to_start_trials);
+            how.map(|how| format!("Trials are off. To see which lessons earn their tokens, {how}."))
+        } else {
+            Some(self.why_no_results(&banks, has_grades))
+        };
+        Ok(api::LessonRanking { earning, costing, hint })
     }
 
-    fn hint(&self, graded_banks: &[&BankInfo], has_grades: bool) -> ApiResult<Option<String>> {
-        if graded_banks.is_empty() && has_grades {
-            let hint =
-                "No graded run has had a lesson yet. Results appear once agents with lessons end runs with an outcome.";
-            return Ok(Some(hint.into()));
+    fn could_be_in_trial(&self, bank: &BankInfo, id: &LessonId) -> bool {
+        let Ok(Some(listed)) = self.recallable(&bank.id, id) else { return false };
+        !self.is_given_whatever_the_task(bank, &listed.lesson)
+            && self.ingest.library().may_withhold(&bank.id, id, Recipients::ThisNode)
+    }
+
+    fn why_no_results(&self, banks: &[BankInfo], has_grades: bool) -> String {
+        if self.has_only_parts(banks) {
+            return ONLY_PARTS.into();
         }
-        if graded_banks.is_empty() {
-            return Ok(Some(format!("To see which lessons earn their tokens, {}.", wording::HOW_TO_GRADE)));
+        if !has_grades {
+            return format!("To see which lessons earn their tokens, {}.", wording::HOW_TO_GRADE);
         }
-        for bank in graded_banks {
-            if !self.ingest.library().decisions(bank)?.trials.is_on {
-                let how = wording::how_to_start_trials(bank);
-                return Ok(Some(format!("Trials are off. To see which lessons earn their tokens, {how}.")));
+        let graded_with_lessons = self.ingest.usage().ended.find(|run| {
+            run.outcome != Outcome::Unknown && !run.lessons.is_empty() && banks.iter().any(|bank| bank.id == run.bank)
+        });
+        if graded_with_lessons.is_some() { NONE_COUNTED.into() } else { NONE_GIVEN.into() }
+    }
+
+    /// Whether the banks have lessons, and the latest are all parts of playbooks.
+    fn has_only_parts(&self, banks: &[BankInfo]) -> bool {
+        let mut has_parts = false;
+        for bank in banks {
+            let options = QueryOptions { bank: Some(bank.id), ..QueryOptions::default() };
+            let (latest, _) = self.banks.catalogue.newest(&options, 0, MAX_CANDIDATES);
+            if !latest.iter().all(|it| self.is_given_whatever_the_task(bank, &it.lesson)) {
+                return false;
             }
+            has_parts |= !latest.is_empty();
         }
-        Ok(None)
+        has_parts
     }
 
     /// Leaves out the lessons that can no longer be recalled.

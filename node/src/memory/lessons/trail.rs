@@ -9,7 +9,7 @@ use folklore_protocol::{
 };
 use folklore_store::storage::bank::BankInfo;
 
-use super::Lessons;
+use super::{Lessons, place_label::place_label};
 use crate::{
     api::{self, ApiResult, MAX_TRAIL_SITES, TimeMs},
     banks::names::SiteNames,
@@ -20,10 +20,12 @@ use crate::{
         results::{FROM_CONVERSATION, FROM_CORRECTION, FROM_PAST_CASES, wording},
         rules::PLAYBOOK_TAG,
     },
-    scope::PLACED_TAG,
+    scope::{PLACED_TAG, Place},
     scripts::routine::is_routine,
 };
 
+/// The finding of a playbook's part that has no results.
+const NOT_COMPARED: &str = "not-compared";
 const WHICH_RUNS: &str = "on its subject, once their agent has reported outcomes";
 
 /// Finds the runs behind a lesson. Only a caller that may read conversations has one.
@@ -65,28 +67,43 @@ impl Lessons {
         notes.extend(self.review.exception_notes(&bank.id, id));
         let given = self.ingest.usage().times_given(id);
         let own_uses = sites.iter().find(|site| site.member == self.banks.me).map_or(0, |site| site.results.uses());
-        notes.extend(given_note(given, own_uses, is_part));
+        if !is_part {
+            notes.extend(given_note(given, own_uses));
+        }
+        let runs_here = self.count_uses(&lesson).by_lesson.into_values().next().unwrap_or_default();
         let record = match &lesson {
             Some(lesson) => self.record(&bank.id, lesson).map(LessonRecord::advice),
             None => reliance::record(&evaluation),
         };
-        let mut summary = wording::summary(evaluation.finding, stopped).to_owned();
+        let (finding, mut summary) = if is_part && evaluation.finding == Finding::Untried {
+            (NOT_COMPARED, grades_in_words(runs_here.given, "got"))
+        } else {
+            (evaluation.finding.as_str(), wording::summary(evaluation.finding, stopped).to_owned())
+        };
+        let mut routine = lesson.as_ref().and_then(|it| self.ingest.library().routine_record(&bank.id, it));
+        if let Some(routine) = routine.as_mut().filter(|_| runs_here.called.graded > 0) {
+            // A routine that returns a wrong result raises no error, so only grades show that.
+            routine.summary = format!("{} {}", routine.summary, grades_in_words(runs_here.called, "called"));
+        }
         if self.ingest.library().site_exceptions().contains(id) {
             summary += " It is this site's exception, so no writer reads its runs, and their grades stay here.";
         }
         Ok(api::LessonTrail {
             origin,
-            finding: evaluation.finding.as_str().into(),
+            finding: finding.into(),
             stopped,
             summary,
             record,
             remedy: if is_current { remedy(bank, id, evaluation.finding, &trial, &sites) } else { None },
             trial,
             given,
+            runs_here,
+            agent_name: lesson.as_ref().and_then(|it| self.ingest.library().agents.name_of(&it.tags)),
+            place: lesson.as_ref().and_then(|it| place_label(&Place::of(&it.tags))),
             total_sites: sites.len(),
             sites: sites.iter().take(MAX_TRAIL_SITES).map(|site| describe(site, &names)).collect(),
             notes,
-            routine: lesson.and_then(|it| self.ingest.library().routine_record(&bank.id, &it)),
+            routine,
         })
     }
 
@@ -117,7 +134,7 @@ impl Lessons {
     }
 
     /// Whether a lesson comes as a [part of a playbook](crate::recall::Selection::unrelated), for which no grade counts.
-    fn is_given_whatever_the_task(&self, bank: &BankInfo, lesson: &Lesson) -> bool {
+    pub(super) fn is_given_whatever_the_task(&self, bank: &BankInfo, lesson: &Lesson) -> bool {
         let library = self.ingest.library();
         let is_given_whole = library.has_playbooks && library.is_fleet_bank(&bank.id);
         is_routine(lesson) || lesson.tags.has(PLACED_TAG) || (lesson.tags.has(PLAYBOOK_TAG) && is_given_whole)
@@ -199,18 +216,26 @@ impl Lessons {
 }
 
 /// Explains why a list shows a lesson as given more often than its results show uses.
-fn given_note(given: u64, uses: u64, is_part: bool) -> Option<String> {
+fn given_note(given: u64, uses: u64) -> Option<String> {
     if given <= uses {
         return None;
     }
     let times = if given == 1 { "once".to_owned() } else { format!("{given} times") };
-    let reason = if is_part {
-        "A part of a playbook comes whatever the task, so those runs are no uses, and their grades do not count for it."
-    } else {
-        "Only the ended runs on its subject are uses. In a fleet, runs on other subjects may get it too, and no trial \
-         withholds it from those."
-    };
-    Some(format!("This node has given it {times}. {reason}"))
+    Some(format!(
+        "This node has given it {times}. Only the ended runs on its subject are uses. In a fleet, runs on other subjects \
+         may get it too, and no trial withholds it from those."
+    ))
+}
+
+/// `verb` says what the runs did with the lesson.
+fn grades_in_words(api::RunOutcomes { runs, graded, passed }: api::RunOutcomes, verb: &str) -> String {
+    let noun = if runs == 1 { "run" } else { "runs" };
+    let start = format!("At this site, {runs} ended {noun} {verb} it");
+    match (runs, graded) {
+        (0, _) => "No ended run at this site is on record with it.".to_owned(),
+        (_, 0) => format!("{start}, and none was graded."),
+        _ => format!("{start}: {passed} passed, {} failed, and {} had no grade.", graded - passed, runs - graded),
+    }
 }
 
 fn describe(site: &Site, names: &SiteNames<'_>) -> api::SiteResults {

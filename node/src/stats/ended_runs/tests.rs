@@ -19,6 +19,7 @@ fn run(age_ms: u64, outcome: Outcome) -> EndedRun {
         outcome,
         score: None,
         digest: None,
+        lessons: LessonUses::default(),
         given_examples: vec![LessonId([3; 32])],
         given_precedents: Vec::new(),
         work: None,

@@ -6,7 +6,7 @@ use std::{
     sync::Arc,
 };
 
-use folklore_protocol::{Outcome, RunDigest};
+use folklore_protocol::{LessonId, Outcome, RunDigest};
 use folklore_store::{
     example::agent::{is_work_tag, may_be_same},
     run::digest_hex,
@@ -14,13 +14,13 @@ use folklore_store::{
 };
 
 use crate::{
-    api::{self, RunCost, RunOrder, RunSummary},
+    api::{self, LessonUseKind, RunCost, RunOrder, RunSummary},
     environment,
     memory::history::search::Readable,
     recall::agents::Agents,
     stats::{
         cost::RunFigures,
-        ended_runs::{EndedKind, EndedRun},
+        ended_runs::{EndedKind, EndedRun, LessonKey},
         usage::Usage,
     },
 };
@@ -103,6 +103,16 @@ impl Listed {
             Self::Open { figures, .. } => figures.error_causes.contains(cause),
             Self::Conversation(row) | Self::Stored(row, ..) => row.error_causes.contains(cause),
         }
+    }
+
+    pub fn has_used(&self, lesson: &LessonId, kind: LessonUseKind) -> bool {
+        let (Self::Conversation(row) | Self::Stored(row, ..)) = self else { return false };
+        let keys = match kind {
+            LessonUseKind::Given => &row.lessons.given,
+            LessonUseKind::Called => &row.lessons.called,
+            LessonUseKind::Failed => &row.lessons.failed,
+        };
+        keys.contains(&LessonKey::of(lesson))
     }
 
     /// `agent` is a name or a work tag.
