@@ -47,7 +47,7 @@ pub(crate) struct DashboardSession {
 pub(crate) struct Empty {}
 
 /// Request body of `runs/recent`.
-#[derive(Debug, Default, Deserialize, JsonSchema)]
+#[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct RecentRunsRequest {
     /// Bank name or id. Defaults to all banks.
@@ -62,8 +62,11 @@ pub(crate) struct RecentRunsRequest {
     /// Only the runs of this project, as `projects` names it. Empty for the runs without one.
     pub project: Option<String>,
     /// Only the runs that contain all these words, in any letter case. Names and listed tasks are searched, and the
-    /// whole text of the finished runs that the caller may read.
+    /// feedback and the whole text of the finished runs that the caller may read.
     pub text: String,
+    /// Only the runs that have failed, or have a correction, a rejected call or a complaint, with all these words in
+    /// that feedback. Empty for any words. A run is found only by a caller who may read its steps.
+    pub feedback: Option<String>,
     /// Only the runs that had this error: the `cause` of one of `top_errors`, in `stats`. A run is found by its first
     /// 16 distinct errors, and only by a caller who may read its steps.
     pub error: Option<String>,
@@ -89,7 +92,7 @@ pub(crate) struct RecentRunsRequest {
 
 /// The order of a list of runs. The highest figure comes first, and among equals the latest run. Runs that were not
 /// measured, or that lack a price, come last.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum RunOrder {
     #[default]
@@ -115,12 +118,16 @@ pub(crate) struct RecentRuns {
     /// What their tokens have cost, by id. Empty if the settings have no `prices`.
     #[serde(default)]
     pub prices: std::collections::BTreeMap<String, super::RunPrice>,
+    /// By id, why they went wrong: up to 3 of the latest reasons, corrections, rejected calls and complaints, each in one
+    /// shortened line. Only for the runs whose steps the caller may read. Untrusted.
+    #[serde(default)]
+    pub feedback: std::collections::BTreeMap<String, Vec<String>>,
     /// Total number of matching runs.
     pub total: usize,
     /// Up to 256 projects that have runs, whatever the other filters.
     #[serde(default)]
     pub projects: Vec<String>,
-    /// Whether older runs have yet to be searched for `text`. Repeating the request continues the search.
+    /// Whether older runs have yet to be searched for `text` or `feedback`. Repeating the request continues the search.
     #[serde(default)]
     pub partial: bool,
     /// The id of the nearest matching run that is listed before `around`.

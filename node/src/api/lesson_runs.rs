@@ -34,7 +34,7 @@ pub(crate) struct RunOutcomes {
 }
 
 /// What a run has done with a lesson.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum LessonUseKind {
     /// It got the lesson.

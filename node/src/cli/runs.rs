@@ -1,6 +1,7 @@
 //! `folklore runs`: list and erase runs.
 
 mod erasure;
+mod feedback;
 
 use clap::{Args, Subcommand};
 
@@ -23,6 +24,9 @@ pub(super) struct RunsArgs {
     /// Only the runs of the agent with this name
     #[arg(long, value_name = "NAME")]
     agent: Option<String>,
+    /// List the finished runs that failed, or have a correction, a rejected call or a complaint, with these words in it
+    #[arg(long, value_name = "WORDS", num_args = 0..=1, default_missing_value = "", conflicts_with = "all")]
+    feedback: Option<String>,
     #[command(subcommand)]
     command: Option<RunsCommand>,
 }
@@ -39,7 +43,10 @@ pub(super) async fn run(args: RunsArgs, context: &mut Context) -> ApiResult<u8> 
     match args.command {
         Some(RunsCommand::Drop(args)) => erasure::run(args, context).await,
         Some(RunsCommand::Retention(args)) => retention::run(args, context).await,
-        None => context.post("runs", &RunsRequest { all: args.all, agent: args.agent }, list).await,
+        None => match args.feedback {
+            Some(words) => feedback::search(words, args.agent, context).await,
+            None => context.post("runs", &RunsRequest { all: args.all, agent: args.agent }, list).await,
+        },
     }
 }
 

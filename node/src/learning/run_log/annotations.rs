@@ -2,7 +2,7 @@
 //!
 //! A new version is durable before the old one is erased. After a crash between the two, the later one counts.
 
-use std::{fs, path::Path, time::UNIX_EPOCH};
+use std::{fs, path::Path, sync::atomic::Ordering, time::UNIX_EPOCH};
 
 use folklore_store::run_log::Line;
 
@@ -96,7 +96,15 @@ impl RunLog {
         if kept > 0 {
             self.annotate(id, LogEntry::Feedback(feedback.clone()))?;
         }
-        Ok(self.erase_versions(id, kept, |entry| matches!(entry, LogEntry::Feedback(_) | LogEntry::Corrections(_)))?)
+        let erased =
+            self.erase_versions(id, kept, |entry| matches!(entry, LogEntry::Feedback(_) | LogEntry::Corrections(_)));
+        self.feedback_changes.fetch_add(1, Ordering::Release);
+        Ok(erased?)
+    }
+
+    /// Grows whenever any run's feedback has changed, so that a search knows when its results are outdated.
+    pub fn feedback_changes(&self) -> u64 {
+        self.feedback_changes.load(Ordering::Acquire)
     }
 
     pub fn corrections(&self, id: &str) -> Result<Option<RunCorrections>, FileError> {
@@ -128,10 +136,12 @@ impl RunLog {
 
     /// Durably erases the annotations for which `has_words` holds.
     pub fn erase_annotations_with(&self, id: &str, has_words: impl Fn(&str) -> bool) -> Result<(), FileError> {
-        self.log.erase(id, |_, content| {
+        let erased = self.log.erase(id, |_, content| {
             let is_unwanted = |text: &[u8]| is_annotation(text) && has_words(&String::from_utf8_lossy(text));
             files::lines_at(content).filter(|(_, text)| is_unwanted(text)).map(|(line, _)| line).collect()
-        })
+        });
+        self.feedback_changes.fetch_add(1, Ordering::Release);
+        erased
     }
 
     fn annotate(&self, id: &str, entry: LogEntry) -> ApiResult<()> {

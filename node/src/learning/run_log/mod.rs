@@ -22,7 +22,11 @@ pub(crate) mod source;
 mod state;
 pub(crate) mod verdicts;
 
-use std::{path::Path, sync::Arc, time::SystemTime};
+use std::{
+    path::Path,
+    sync::{Arc, atomic::AtomicU64},
+    time::SystemTime,
+};
 
 use folklore_store::run_log::FileInfo;
 use parking_lot::Mutex;
@@ -74,6 +78,7 @@ pub(crate) struct RunLog {
     are_all_named: Mutex<bool>,
     /// Held from reading a run's feedback to writing its next version.
     changing_feedback: Mutex<()>,
+    feedback_changes: AtomicU64,
 }
 
 impl RunLog {
@@ -83,6 +88,7 @@ impl RunLog {
             names: Mutex::default(),
             are_all_named: Mutex::new(false),
             changing_feedback: Mutex::new(()),
+            feedback_changes: AtomicU64::new(0),
         }
     }
 

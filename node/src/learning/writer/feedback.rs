@@ -45,6 +45,11 @@ impl LessonWriter {
         Ok(all)
     }
 
+    /// Grows whenever any run's feedback has changed.
+    pub fn feedback_changes(&self) -> u64 {
+        self.cases.log.feedback_changes()
+    }
+
     /// Durably adds complaints to an open or ended run of any route, and has the writer read the run with them.
     /// A repeated complaint changes nothing, and neither does one about a run that has been erased.
     ///

@@ -1,5 +1,6 @@
 //! Filters, sorts and pages through runs. Finished runs come from their index, so only one page of them is read.
 
+mod feedback;
 mod listed;
 
 use std::{
@@ -11,10 +12,13 @@ use std::{
 use folklore_protocol::{BankId, LessonId};
 use folklore_store::storage::runs::log::RunInfo;
 
-use self::listed::{Listed, needs_costs, sort};
+use self::{
+    feedback::{brief_lines, searched_text},
+    listed::{Listed, needs_costs, sort},
+};
 use super::{
     History,
-    search::{Readable, Words},
+    search::{Readable, Sought, Words},
 };
 use crate::{
     api::{self, ApiResult, ErrorCode, RunCost, RunSummary, TimeMs},
@@ -28,8 +32,6 @@ use crate::{
 
 /// How long one request reads runs for a search.
 const SEARCH_TIME: Duration = Duration::from_millis(300);
-/// The progress of a search starts afresh at this size, which is more than the index has rows.
-const MAX_SEARCHED_RUNS: usize = 100_000;
 const MAX_LISTED_PROJECTS: usize = 256;
 
 impl History {
@@ -41,7 +43,11 @@ impl History {
         lesson: Option<LessonId>,
         readable: Readable,
     ) -> ApiResult<api::RecentRuns> {
-        let words = Words::parse(&request.text)?;
+        let mut searches = Vec::new();
+        if let Some(text) = &request.feedback {
+            searches.push(Sought::InFeedback(Words::parse(text)?.unwrap_or_default()));
+        }
+        searches.extend(Words::parse(&request.text)?.map(Sought::Anywhere));
         let only = self.banks.search_filter(request.bank.as_deref())?;
         self.runs.failover.delete_ended_copies()?;
         let mut all = if request.finished {
@@ -60,8 +66,8 @@ impl History {
         if let Some(lesson) = &lesson {
             matches.retain(|(_, run)| run.has_used(lesson, request.lesson_use));
         }
-        if let Some(words) = &words {
-            response.partial = !self.search(conversations, &mut matches, words, readable)?;
+        for sought in &searches {
+            response.partial |= !self.search(conversations, &mut matches, sought, readable)?;
         }
         response.total = matches.len();
         if let Some(id) = &request.around {
@@ -82,6 +88,12 @@ impl History {
             if let Some(cost) = self.listed_cost(run) {
                 response.prices.extend(usage.price_of(&cost).map(|price| (summary.id.clone(), price)));
                 response.costs.insert(summary.id.clone(), cost);
+            }
+            if run.is_readable(readable) {
+                let lines = brief_lines(&self.adverse_feedback(run)?);
+                if !lines.is_empty() {
+                    response.feedback.insert(summary.id.clone(), lines);
+                }
             }
             response.runs.push(summary);
         }
@@ -189,32 +201,45 @@ impl History {
         }
     }
 
-    /// Keeps the runs that are known to have the words. Returns whether all have been read.
+    /// Keeps the runs that are known to match. Returns whether all have been read.
     fn search(
         &self,
         conversations: &Conversations,
         runs: &mut Vec<(usize, &Listed)>,
-        words: &Words,
+        sought: &Sought,
         readable: Readable,
     ) -> ApiResult<bool> {
-        let progress = self.searches.progress(words, readable);
+        let progress = self.searches.progress(sought, readable);
         let mut progress = progress.lock();
-        if progress.len() > MAX_SEARCHED_RUNS {
-            progress.clear();
-        }
+        progress.restart_if_outdated(self.lesson_writer.feedback_changes());
         let unread: Vec<&Listed> =
-            runs.iter().map(|(_, run)| *run).filter(|run| !progress.contains_key(&run.version())).collect();
+            runs.iter().map(|(_, run)| *run).filter(|run| !progress.matched.contains_key(&run.version())).collect();
         let deadline = Instant::now() + SEARCH_TIME;
-        let mut is_complete = true;
+        progress.is_complete = true;
         for run in unread {
             if Instant::now() > deadline {
-                is_complete = false;
+                progress.is_complete = false;
                 break;
             }
-            progress.insert(run.version(), self.has_words(conversations, run, words, readable)?);
+            progress.matched.insert(run.version(), self.is_match(conversations, run, sought, readable)?);
         }
-        runs.retain(|(_, run)| progress.get(&run.version()) == Some(&true));
-        Ok(is_complete)
+        runs.retain(|(_, run)| progress.matched.get(&run.version()) == Some(&true));
+        Ok(progress.is_complete)
+    }
+
+    fn is_match(
+        &self,
+        conversations: &Conversations,
+        run: &Listed,
+        sought: &Sought,
+        readable: Readable,
+    ) -> ApiResult<bool> {
+        let feedback = if run.is_readable(readable) { self.adverse_feedback(run)? } else { Vec::new() };
+        let feedback_text = searched_text(&feedback);
+        match sought {
+            Sought::InFeedback(words) => Ok(!feedback.is_empty() && words.are_in(&[&feedback_text])),
+            Sought::Anywhere(words) => self.has_words(conversations, run, &words.missing_in(&feedback_text), readable),
+        }
     }
 
     fn has_words(

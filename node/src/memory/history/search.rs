@@ -12,9 +12,11 @@ use crate::api::{ApiError, ApiResult};
 const MAX_TEXT_BYTES: usize = 256;
 /// The searches whose progress is kept.
 const MAX_SEARCHES: usize = 8;
+/// The progress of a search starts afresh at this size, which is more than the index has rows.
+const MAX_SEARCHED_RUNS: usize = 100_000;
 
 /// In lower case. A text matches if it contains all of them.
-#[derive(Clone, PartialEq, Eq, Hash)]
+#[derive(Clone, Default, PartialEq, Eq, Hash)]
 pub(super) struct Words(Vec<String>);
 
 impl Words {
@@ -30,6 +32,12 @@ impl Words {
     pub fn are_in(&self, texts: &[&str]) -> bool {
         let text = texts.join("\n").to_lowercase();
         self.0.iter().all(|word| text.contains(word.as_str()))
+    }
+
+    /// Those that `text` lacks.
+    pub fn missing_in(&self, text: &str) -> Self {
+        let text = text.to_lowercase();
+        Self(self.0.iter().filter(|word| !text.contains(word.as_str())).cloned().collect())
     }
 
     /// `more` are further texts of the run.
@@ -56,10 +64,35 @@ pub(crate) struct Readable {
     pub conversations: bool,
 }
 
-/// Whether each run that was read has matched, by a hash of its id and time.
-type Progress = Arc<Mutex<HashMap<u64, bool>>>;
+/// What a search looks for.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub(super) enum Sought {
+    /// In a run's text and its feedback.
+    Anywhere(Words),
+    /// In the feedback of a run that has some.
+    InFeedback(Words),
+}
 
-pub(crate) struct RunSearches(Memo<(Words, Readable), Progress>);
+#[derive(Default)]
+pub(super) struct Progress {
+    /// Whether each run that was read has matched, by a hash of its id, time and outcome.
+    pub matched: HashMap<u64, bool>,
+    pub is_complete: bool,
+    /// The count of changes to feedback when the search began.
+    feedback_changes: u64,
+}
+
+impl Progress {
+    /// Forgets the results if feedback has changed since. An unfinished search goes on, or it might never end.
+    pub fn restart_if_outdated(&mut self, feedback_changes: u64) {
+        let is_outdated = self.is_complete && self.feedback_changes != feedback_changes;
+        if is_outdated || self.matched.is_empty() || self.matched.len() > MAX_SEARCHED_RUNS {
+            *self = Self { feedback_changes, ..Self::default() };
+        }
+    }
+}
+
+pub(crate) struct RunSearches(Memo<(Sought, Readable), Arc<Mutex<Progress>>>);
 
 impl Default for RunSearches {
     fn default() -> Self {
@@ -68,8 +101,8 @@ impl Default for RunSearches {
 }
 
 impl RunSearches {
-    pub(super) fn progress(&self, words: &Words, readable: Readable) -> Progress {
-        self.0.get_or_compute((words.clone(), readable), Arc::default)
+    pub(super) fn progress(&self, sought: &Sought, readable: Readable) -> Arc<Mutex<Progress>> {
+        self.0.get_or_compute((sought.clone(), readable), Arc::default)
     }
 }
 

@@ -149,12 +149,14 @@ impl Listed {
             && request.error.as_ref().is_none_or(|cause| self.is_readable(readable) && self.has_error(cause))
     }
 
-    /// Changes when the run goes on.
+    /// Changes when the run goes on, or gets another outcome.
     pub fn version(&self) -> u64 {
         let mut hasher = DefaultHasher::new();
         match self {
             Self::Open { summary, .. } => (&summary.id, &summary.task).hash(&mut hasher),
-            Self::Conversation(row) | Self::Stored(row, ..) => (&row.id, row.at_ms).hash(&mut hasher),
+            Self::Conversation(row) | Self::Stored(row, ..) => {
+                (&row.id, row.at_ms, row.outcome as u8).hash(&mut hasher)
+            }
         }
         hasher.finish()
     }

@@ -1,0 +1,42 @@
+//! `folklore runs --feedback`: find the finished runs that someone has found fault with.
+
+use crate::{
+    api::{ApiResult, RecentRuns, RecentRunsRequest},
+    cli::{
+        Context,
+        words::{count, len, one_line},
+    },
+    conversations::gateway_run_name,
+    interfaces::client::typed,
+};
+
+pub(super) async fn search(words: String, agent: Option<String>, context: &mut Context) -> ApiResult<u8> {
+    let client = context.client()?;
+    let request = RecentRunsRequest { finished: true, feedback: Some(words), agent, ..RecentRunsRequest::default() };
+    loop {
+        // The daemon reads runs for a short time, and goes on when it is asked again.
+        let answer = client.post("runs/recent", &request).await?;
+        if !typed::<RecentRuns>(&answer)?.partial {
+            return context.show(&answer, list);
+        }
+    }
+}
+
+fn list(page: &RecentRuns) -> String {
+    if page.runs.is_empty() {
+        return "no finished run has such feedback".to_owned();
+    }
+    let mut lines = Vec::new();
+    for run in &page.runs {
+        let stored_name = if run.name.is_empty() { &run.id } else { &run.name };
+        let name = gateway_run_name(run).unwrap_or(stored_name);
+        let outcome = run.outcome.map(|outcome| outcome.to_string()).unwrap_or_default();
+        lines.push(format!("{}  {outcome}  {}  {}", one_line(name), run.touched, one_line(&run.task)));
+        lines.extend(page.feedback.get(&run.id).into_iter().flatten().map(|line| format!("  {line}")));
+    }
+    let more = (page.total as u64).saturating_sub(len(&page.runs));
+    if more > 0 {
+        lines.push(format!("and {}: add words, or see them all in 'folklore ui'", count(more, "older run")));
+    }
+    lines.join("\n")
+}
