@@ -62,7 +62,7 @@ def gateway_client(node: Node, model: Chat, options: list[str], timeout_s: float
 @contextmanager
 def gateway_to(node: Node, url: str, options: list[str], timeout_s: float | None) -> Iterator[httpx.Client]:
     """Runs `folklore gateway` with `options` in front of the model server at `url`."""
-    command = [*node.command, "gateway", "--upstream", url, "--listen", "127.0.0.1:0", *options]
+    command = [*node.command, "--json", "gateway", "--upstream", url, "--listen", "127.0.0.1:0", *options]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
         try:
             assert process.stdout

@@ -21,14 +21,17 @@ class SiteError(Exception):
 class Node:
     def __init__(self, program: str, home: Path) -> None:
         self.home = home
-        self.command = [program, "--data", str(home), "--json"]
+        self.command = [program, "--data", str(home)]
         self.memory = Memory(home=home, bank=BANK, autostart=False, timeout=TIMEOUT_S)
 
     def cli(self, *arguments: str) -> Any:
+        return json.loads(self.text("--json", *arguments))
+
+    def text(self, *arguments: str) -> str:
         done = subprocess.run([*self.command, *arguments], capture_output=True, text=True, check=False)
         if done.returncode:
-            raise SiteError(f"folklore {arguments[0]} failed: {done.stdout}{done.stderr}")
-        return json.loads(done.stdout)
+            raise SiteError(f"folklore {arguments[:2]} failed: {done.stdout}{done.stderr}")
+        return done.stdout
 
     @contextmanager
     def running(self) -> Iterator["Node"]:

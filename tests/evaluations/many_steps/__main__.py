@@ -11,7 +11,8 @@ from ..common import command
 from ..common.chat import Chat, Json
 from ..common.models import Models, choose_models
 from ..common.writer import desk_writers
-from . import planted, public, report, two_apps
+from . import bank, planted, public, report, two_apps
+from .again import do_again
 from .agent import Arm, Route, awaited_terminals, direct, through_site
 from .drift import drift
 from .environment import Environments, with_renaming, with_system_prompt
@@ -24,7 +25,7 @@ from .sites import DEFAULT_SITE, empty_site
 from .web import INVOICING, TRACKER, web_tasks
 
 APPS = {"web": [TRACKER], "xero-invoicing": [INVOICING], two_apps.SET: [TRACKER, INVOICING]}
-SETS = ("office", *APPS)
+SETS = ("office", bank.SET, *APPS)
 
 
 def numbers(text: str) -> list[int]:
@@ -61,7 +62,10 @@ def print_learned(folder: Path, summary: Json) -> None:
 
 
 def environments(task_set: str, benchmarks: Path, system: Path | None = None) -> Environments:
-    tasks = office_tasks(benchmarks) if task_set == "office" else web_tasks(benchmarks, APPS[task_set])
+    if task_set in APPS:
+        tasks = web_tasks(benchmarks, APPS[task_set])
+    else:
+        tasks = bank.bank_tasks(benchmarks) if task_set == bank.SET else office_tasks(benchmarks)
     return with_system_prompt(tasks, system.read_text().strip()) if system else tasks
 
 
@@ -69,7 +73,13 @@ def run_learn(arguments: argparse.Namespace) -> None:
     runs = as_offered(read_runs(arguments.runs, arguments.set, arguments.tasks), arguments.script)
     with open_writer(arguments) as writer:
         summary = learn(
-            arguments.program, arguments.output, runs, writer, graded=arguments.graded, after=arguments.after
+            arguments.program,
+            arguments.output,
+            runs,
+            writer,
+            graded=arguments.graded,
+            confirms=arguments.confirm,
+            after=arguments.after,
         )
     print_learned(arguments.output, summary)
 
@@ -95,6 +105,17 @@ def run_test(arguments: argparse.Namespace) -> None:
         elif arguments.script:
             route = through_site(arguments.program, stack.enter_context(empty_site(arguments.program)), script=True)
         Arm(arguments.output, tasks, agent_models(arguments), route).run(named_tasks(arguments), arguments.at_once)
+
+
+def run_again(arguments: argparse.Namespace) -> None:
+    tasks = environments(arguments.set, arguments.benchmarks, arguments.system)
+    models = agent_models(arguments)
+
+    def arm_at(site: str) -> Arm:
+        home = home_of(arguments.memory, site).resolve(strict=True)
+        return Arm(arguments.output, tasks, models, through_site(arguments.program, home, script=arguments.script))
+
+    print(do_again(arguments.memory, arm_at, arguments.at_once))
 
 
 def run_drift(arguments: argparse.Namespace) -> None:
@@ -164,6 +185,7 @@ def parse_arguments() -> argparse.Namespace:
     step.add_argument("--runs", type=Path, required=True, metavar="DIR", help="the recorded runs")
     step.add_argument("--tasks", type=numbers, default=[], help="learn only from the runs of these tasks [all]")
     step.add_argument("--graded", action="store_true", help="send outcomes, and the checker's words")
+    step.add_argument("--confirm", action="store_true", help="answer the writer's questions with yes")
     step.add_argument("--after", type=Path, metavar="DIR", help="go on with the sites of this earlier output")
 
     step = steps.add_parser(
@@ -178,6 +200,11 @@ def parse_arguments() -> argparse.Namespace:
     step.add_argument("--memory", type=Path, metavar="DIR", help="the output of `learn` or `follow` [no memory]")
     step.add_argument("--site", choices=list("abc"), default=DEFAULT_SITE, help="[%(default)s]")
     step.add_argument("--at-once", type=command.positive, default=8, metavar="N", help="[%(default)s]")
+
+    step = steps.add_parser("again", parents=[agent, script], help="corrected tasks come again, at another site")
+    step.set_defaults(run=run_again)
+    step.add_argument("--memory", type=Path, required=True, metavar="DIR", help="the output of `learn --graded`")
+    step.add_argument("--at-once", type=command.positive, default=3, metavar="N", help="at each site [%(default)s]")
 
     step = steps.add_parser("drift", parents=[agent], help="one site mends its routines after a renaming")
     step.set_defaults(run=run_drift)

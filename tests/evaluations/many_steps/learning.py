@@ -24,6 +24,7 @@ logger = logging.getLogger(__package__)
 PLAYBOOK = "playbook.txt"
 ROUTINES = "routines.js"
 SUMMARY = "learned.json"
+MISTAKES = "mistakes.txt"
 
 
 def home_of(folder: Path, site: str) -> Path:
@@ -38,9 +39,13 @@ def learn(
     *,
     names: str = "abc",
     graded: bool = False,
+    confirms: bool = False,
     after: Path | None = None,
 ) -> Json:
-    """Deals the runs to the sites in turn. With `after`, the sites are copies of those of that earlier round."""
+    """Deals the runs to the sites in turn. With `after`, the sites are copies of those of that earlier round.
+
+    With `confirms`, an operator says yes to the writer's questions after the heal.
+    """
     example = next(iter(runs.values()))
     with new_round(program, folder, writer, names) as (sites, model):
         if after:
@@ -58,9 +63,33 @@ def learn(
             logger.info("the link is healed; waiting until the sites agree")
             if len(names) > 1:
                 sites.await_agreement()
+            questions = {node: node.memory.request("mistakes/questions", {})["questions"] for node in sites.nodes}
+            if confirms:
+                _confirm(questions)
+                sites.await_agreement()
             lessons = survey(sites.nodes)
-    costs = writer_costs(model.calls, model.calls[calls_while_cut:])
-    return save_results(program, folder, sites, example, {"runs": len(runs), "graded": graded, **costs, **lessons})
+            write_whole(folder / MISTAKES, sites.nodes[-1].text("mistakes"))
+
+    corrected_at = json.loads((after / SUMMARY).read_text())["corrected_at"] if after else {}
+    for node, share in shares.items():
+        corrected_at |= {name: node.home.name for name, run in share if graded and not run.passed}
+    figures = {
+        "runs": len(runs),
+        "graded": graded,
+        "corrected_at": corrected_at,
+        "questions": [question for asked in questions.values() for question in asked],
+        **writer_costs(model.calls, model.calls[calls_while_cut:]),
+        **lessons,
+    }
+    return save_results(program, folder, sites, example, figures)
+
+
+def _confirm(questions: dict[Node, list[Json]]) -> None:
+    """A question that proposes nothing stays open."""
+    for node, asked in questions.items():
+        for question in asked:
+            if not question.get("needs_words"):
+                node.cli("mistakes", "answer", question["id"], "yes")
 
 
 @contextmanager

@@ -77,5 +77,6 @@ def learning_summary(summary: Json) -> str:
         *(f"  {line}" for line in waiting),
         f"{len(summary['waiting_routines'])} of {summary['routines']} routines wait for review.",
         *summary["waiting_routines"],
+        *(f"Question: {question['text']}" for question in summary.get("questions", [])),
     ]
     return "\n".join(lines)

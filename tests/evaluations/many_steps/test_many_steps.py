@@ -9,7 +9,9 @@ from ..common.chat import Json
 from ..common.nodes import BANK, Node
 from . import two_apps, web
 from .__main__ import numbers
+from .again import do_again
 from .agent import Arm, Route, direct, do_task, through_site
+from .bank import correction, described
 from .cost import cost_with_caching
 from .environment import ToolCall, Verdict, with_system_prompt
 from .helpdesk import TOOLS, helpdesk_run
@@ -114,6 +116,25 @@ def test_a_follower_with_another_prompt_gets_only_the_tools_notes(program: str, 
     assert [message["content"] for message in run.messages[:2]] == [OTHER_PROMPT, "Do chore 0."]
     for text in ("".join(run.added.values()), (tmp_path / "followed" / PLAYBOOK).read_text()):
         assert [place for place, note in two_apps.NOTES.items() if note in text] == [two_apps.TOOL_PLACE]
+
+
+def test_a_corrected_task_comes_again_at_another_site(program: str, tmp_path: Path) -> None:
+    runs = {"desk-000": helpdesk_run(0), "desk-001": replace(helpdesk_run(1), passed=False, reason="Refund it all.")}
+    writer = constant_writer('{"operations": []}')
+    summary = learn(program, tmp_path / "learned", runs, writer, names="ab", graded=True, confirms=True)
+    assert summary["corrected_at"] == {"desk-001": "b"}
+
+    def arm_at(site: str) -> Arm:
+        return Arm(tmp_path / site, lambda _: nullcontext(Refund()), lambda _: nullcontext(scripted_agent), direct)
+
+    assert "| desk-001 | b | a | yes |" in do_again(tmp_path / "learned", arm_at, at_once=1)
+    assert list(read_runs(tmp_path / "a", "desk")) == ["desk-001"]
+
+
+def test_a_reviewer_names_the_wrapped_calls_that_differ() -> None:
+    wrapped = ToolCall("call_discoverable_agent_tool", {"agent_tool_name": "pay", "arguments": '{"sum": 5}'})
+    verdict = correction(["close {}", 'pay {"sum": 6.0}'], ["close {}", described(wrapped)])
+    assert verdict.reason.endswith('done: pay {"sum": 6.0}. Should not have been done: pay {"sum": 5.0}.')
 
 
 def test_task_numbers_have_spans_and_steps() -> None:
