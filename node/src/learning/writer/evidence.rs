@@ -11,6 +11,7 @@ mod entry;
 mod imported;
 mod removed;
 mod retries;
+mod surplus;
 mod system_prompts;
 mod undone;
 mod window;

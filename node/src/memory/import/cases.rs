@@ -223,7 +223,8 @@ impl<'a> ImportedCases<'a> {
         }
         if reading.dropped > 0 {
             let reason = format!(
-                "a site keeps {MAX_IMPORTED_CASES} imported cases at most, so the {} oldest were deleted",
+                "a site keeps {MAX_IMPORTED_CASES} imported cases at most, so {} were deleted: the oldest, and \
+                 production's last",
                 reading.dropped
             );
             notes.add(NoteKind::Remark, &reason, "");

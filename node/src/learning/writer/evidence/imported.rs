@@ -16,6 +16,7 @@ use super::{
     agent,
     case_log::{self, CaseLine, DIR, EXTENSION},
     entry::{EvidenceEntry, Location},
+    surplus::{CaseSize, surplus},
 };
 use crate::{
     api::ApiResult,
@@ -250,21 +251,19 @@ impl Imported {
         Ok(removed)
     }
 
-    /// Deletes the oldest cases beyond the limits, and returns their number.
+    /// Deletes the cases beyond the limits, and returns their number.
     pub fn limit(&mut self) -> ApiResult<usize> {
         let bytes: u64 = self.entries().map(|it| it.bytes).sum();
         if self.entries().count() <= MAX_IMPORTED_CASES && bytes <= MAX_IMPORTED_BYTES {
             return Ok(0);
         }
-        let mut sizes = Vec::from_iter(self.entries().map(|it| (it.order(), it.bytes)));
-        sizes.sort_unstable();
-        let mut bytes = 0;
-        let kept = sizes.iter().rev().take(MAX_IMPORTED_CASES).take_while(|(_, size)| {
-            bytes += size;
-            bytes <= MAX_IMPORTED_BYTES
-        });
-        let oldest = kept.last().map(|(order, _)| *order);
-        Ok(self.remove(|it| oldest.is_none_or(|oldest| it.order() < oldest))?.len())
+        let mut cases = Vec::new();
+        for file in &self.files {
+            let is_production = file.agent.environment().is_none();
+            cases.extend(file.entries().map(|it| CaseSize { is_production, order: it.order(), bytes: it.bytes }));
+        }
+        let surplus = surplus(cases, MAX_IMPORTED_CASES, MAX_IMPORTED_BYTES);
+        Ok(self.remove(|it| surplus.contains(&it.order()))?.len())
     }
 
     /// Deletes the files without an intact case whose import's timestamp `is_unwanted`.
