@@ -50,6 +50,9 @@ pub(crate) struct ModelLoad {
     /// The graded tasks that wait for further runs to share a call with, and have no job yet.
     #[serde(default)]
     pub held_tasks: u64,
+    /// The replies of users that wait to share a search for complaints, and have no job yet.
+    #[serde(default)]
+    pub held_replies: u64,
     /// Why the lessons of other nodes wait for the model's verdict. Null unless screening is paused.
     pub screening_paused: Option<String>,
     /// Why held lessons get no verdict from this node's model, if some do not.
@@ -83,6 +86,16 @@ impl ModelLoad {
             format!(
                 "{count}, which the model has not read yet. They wait for further runs to share a call, for up to 3 \
                  days if an agent has many grades and a steady pass rate; 'folklore jobs retry attempts' ends that"
+            )
+        })
+    }
+
+    pub fn describe_replies(&self) -> Option<String> {
+        let count = self.held_replies;
+        (count > 0).then(|| {
+            format!(
+                "{count}, which the model has not searched for complaints yet. They wait for up to 10 minutes to share \
+                 a call; 'folklore jobs retry attempts' ends that"
             )
         })
     }

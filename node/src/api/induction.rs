@@ -180,8 +180,8 @@ pub struct JobView {
     pub id: String,
     /// Current state.
     pub state: JobState,
-    /// The kind of induction: `lessons`, `contrast`, `procedures`, `judge` or `reflection`; `episode` if an earlier
-    /// release queued it.
+    /// The kind of induction: `lessons`, `contrast`, `procedures`, `judge`, `reflection` or `complaints`; `episode` if
+    /// an earlier release queued it.
     pub ask: String,
     /// Ids of the input runs. A reflection has `subject` instead.
     pub runs: Vec<String>,

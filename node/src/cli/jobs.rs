@@ -60,6 +60,7 @@ fn text(response: &JobsResponse) -> String {
     parts.extend(load.describe_drops().map(|drops| format!("routine jobs: {drops}")));
     parts.extend(load.describe_overflow().map(|overflow| format!("corrections: {overflow}")));
     parts.extend(load.describe_held().map(|held| format!("held tasks: {held}")));
+    parts.extend(load.describe_replies().map(|held| format!("users' replies: {held}")));
     parts.extend(load.describe_screening().map(|pause| format!("screening is {pause}")));
     parts.extend(load.describe_verdicts());
     parts.extend(load.small_context.clone());

@@ -198,7 +198,10 @@ impl Node {
         };
         [
             (spawn(screening.run(stop.clone())), "the model's check of incoming lessons stopped unexpectedly"),
-            (spawn(self.induction.clone().work(memory.clone(), stop.clone())), "the job worker stopped unexpectedly"),
+            (
+                spawn(self.induction.clone().work(memory.clone(), conversations.clone(), stop.clone())),
+                "the job worker stopped unexpectedly",
+            ),
             (spawn(memory.services().jobs.clone().revise_lessons(stop.clone())), "revising lessons failed"),
             (spawn(memory.clone().maintain_rules(stop.clone())), "merging rules failed"),
             (spawn(memory.clone().publish_backlogs(stop.clone())), "counting lessons for review failed"),

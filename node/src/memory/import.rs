@@ -193,13 +193,19 @@ impl Importer {
         reader.finish_withheld(&mut together)?;
         let report = bulk.finish(&mut reader.response, &mut reader.notes)?;
         reader.add_report(report, &mut together);
-        if let Some(conversations) = reader.conversations.take() {
+        if let Some(conversations) = &mut reader.conversations {
             conversations.finish(&mut reader.response);
         }
         reader.note_unlearned();
         // An import that was interrupted must not start to spend.
-        if let Some(cases) = reader.cases.take().filter(|_| !events.is_some_and(mpsc::Sender::is_closed)) {
-            cases.finish(&mut reader.response, &mut reader.notes)?;
+        if !events.is_some_and(mpsc::Sender::is_closed) {
+            if let Some(cases) = reader.cases.take() {
+                cases.finish(&mut reader.response, &mut reader.notes)?;
+            }
+            // These calls come last, so that a small budget goes to the lessons.
+            if let Some(conversations) = &reader.conversations {
+                conversations.finish_replies(&mut reader.response)?;
+            }
         }
         if !together.lessons.is_empty() || !together.no_lesson.is_empty() || together.queued > 0 {
             reader.publish(together);

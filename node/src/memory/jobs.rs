@@ -92,6 +92,7 @@ impl Jobs {
             dropped_jobs: induction.dropped_jobs(),
             overflow_corrections: self.lesson_writer.queue.overflow_count(),
             held_tasks: self.lesson_writer.intake.held_tasks(),
+            held_replies: self.lesson_writer.intake.held_replies(),
             screening_paused: induction.screening_pause(),
             verdicts_paused: induction.verdict_pause(),
             small_context: induction.small_context(),
@@ -210,6 +211,7 @@ fn to_job(induction: &Induction, job: &Job, running: bool, held: &[u64]) -> api:
             let ask = match Work::subject(&job.work) {
                 Some(Subject::Input(_)) => "reflection",
                 Some(Subject::Episode(_)) => "episode",
+                Some(Subject::Replies(_)) => "complaints",
                 None => work.ask.as_str(),
             };
             (ask.to_owned(), work.runs.iter().map(digest_hex).collect(), work.target.describe())

@@ -55,6 +55,7 @@ use crate::{
     api::{self, ApiError, ApiResult, ticket::Ticket},
     banks::{service::Banks, visibility::View},
     config::home::Home,
+    conversations::Conversations,
     learning::{
         ingest::Ingest,
         worker::{self, Induction},
@@ -165,10 +166,20 @@ impl Memory {
 // Defined here so that `induction` does not depend on `Memory`.
 impl Induction {
     /// Processes the job queue until `stop` is cancelled. Interrupted jobs stay queued.
-    pub async fn work(self: Arc<Self>, memory: Memory, stop: CancellationToken) {
+    pub(crate) async fn work(
+        self: Arc<Self>,
+        memory: Memory,
+        conversations: Arc<Conversations>,
+        stop: CancellationToken,
+    ) {
         let jobs = &memory.0.jobs;
-        let loader =
-            Loader::new(jobs.lesson_writer.clone(), jobs.banks.clone(), jobs.remote.clone(), jobs.pool.clone());
+        let loader = Loader::new(
+            jobs.lesson_writer.clone(),
+            conversations.learner.clone(),
+            jobs.banks.clone(),
+            jobs.remote.clone(),
+            jobs.pool.clone(),
+        );
         worker::run(self, loader, jobs.pool.clone(), stop).await;
     }
 }

@@ -23,7 +23,7 @@ use crate::{
             session::{LogEntry, Session},
         },
         teaching::Teacher,
-        writer::{CapturedRun, JobInput, LessonWriter, Source},
+        writer::{CapturedRun, ConversationCases, JobInput, LessonWriter, Source},
     },
     privacy::run_policy::RunPolicy,
     sharing::mailbox::Mailboxes,
@@ -233,6 +233,12 @@ impl Learner {
             }
         }
         Ok(true)
+    }
+}
+
+impl ConversationCases for Learner {
+    fn case_of(&self, id: &str) -> ApiResult<Option<CapturedRun>> {
+        self.run_log.read(id, |session| self.to_reflect_on(id, session, &[]))?.transpose()
     }
 }
 

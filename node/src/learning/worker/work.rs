@@ -11,6 +11,8 @@ use crate::{
 
 /// Tells an input's id from an episode's in a job.
 const INPUT_PREFIX: &str = "digest:";
+/// Marks a batch of replies in a job.
+const REPLIES_PREFIX: &str = "replies:";
 /// Begins the bytes of a job about runs outside production. Other jobs begin with their bank's id, which is a hash.
 const OUTSIDE_PREFIX: &[u8] = b"outside production:";
 /// Ends the id of an input that has a correction.
@@ -18,19 +20,24 @@ pub(crate) const CORRECTION_SUFFIX: &str = "-correction";
 /// Ends the id of the input of a routine run that is in the sample.
 pub(crate) const SAMPLE_SUFFIX: &str = "-sample";
 
-/// What a reflection reads, by its id.
+/// What a job reads in place of finished runs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Subject {
+    /// The id of a reflection's input.
     Input(String),
     /// Only queues that an earlier release wrote contain these.
     Episode(String),
+    /// The users' replies that are searched for complaints, as an encoded batch.
+    Replies(String),
 }
 
 impl Subject {
-    /// Equal for the inputs of one project.
+    /// Equal for the inputs of one project, and for all batches of replies.
     pub fn project(&self) -> &str {
-        let (Self::Input(id) | Self::Episode(id)) = self;
-        id.split('-').next().unwrap_or_default()
+        match self {
+            Self::Input(id) | Self::Episode(id) => id.split('-').next().unwrap_or_default(),
+            Self::Replies(_) => REPLIES_PREFIX,
+        }
     }
 }
 
@@ -83,6 +90,7 @@ impl Work {
         let name = match subject {
             Subject::Input(id) => format!("{INPUT_PREFIX}{id}"),
             Subject::Episode(id) => id.clone(),
+            Subject::Replies(batch) => format!("{REPLIES_PREFIX}{batch}"),
         };
         self.marked(canonical::encode(&(self, self.import, name)))
     }
@@ -90,6 +98,9 @@ impl Work {
     /// What a job reflects on. `None` for a job about runs.
     pub(crate) fn subject(bytes: &[u8]) -> Option<Subject> {
         let (_, name) = Self::with_subject(bytes)?;
+        if let Some(batch) = name.strip_prefix(REPLIES_PREFIX) {
+            return Some(Subject::Replies(batch.into()));
+        }
         Some(match name.strip_prefix(INPUT_PREFIX) {
             Some(id) => Subject::Input(id.into()),
             None => Subject::Episode(name),

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, path::PathBuf};
 use folklore_protocol::{BankId, RunDigest};
 use folklore_store::run::Run;
 
-use super::{LessonWriter, case::CapturedRun, evidence::EvidenceEntry, short_hash};
+use super::{LessonWriter, case::CapturedRun, complaints::Batch, evidence::EvidenceEntry, short_hash};
 use crate::{
     api::ApiResult,
     learning::ingest::{Reflected, SourceId},
@@ -18,7 +18,12 @@ impl LessonWriter {
     pub fn forget_import(&self, bank: BankId, stamp_ms: u64) -> ApiResult<u64> {
         let is_of_import =
             |id: &str| self.queue.outline(id).is_ok_and(|input| input.source.import_stamp_ms == Some(stamp_ms));
-        let dropped = self.queue.drop_inputs(is_of_import)?;
+        let mut dropped = self.queue.drop_inputs(is_of_import)?;
+        for (job, _) in self.queue.induction.jobs.list() {
+            if Batch::of_job(&job).is_some_and(|batch| batch.is_of_import(stamp_ms)) {
+                dropped += u64::from(self.queue.induction.jobs.drop_job(&job.id())?);
+            }
+        }
         self.erase_evidence(|run| run.import_stamp_ms == Some(stamp_ms))?;
         let precedents = &self.ingest.library().precedents;
         precedents.erase(&precedents.select(|case| case.origin == Origin::Import { stamp_ms }))?;

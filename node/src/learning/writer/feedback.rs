@@ -16,6 +16,7 @@ use crate::{
             case::StepsLocation,
             grade::{CaseGrade, Complaint},
         },
+        worker::Plan,
     },
 };
 
@@ -50,12 +51,11 @@ impl LessonWriter {
         self.cases.log.feedback_changes()
     }
 
-    /// Durably adds complaints to an open or ended run of any route, and has the writer read the run with them.
+    /// Durably adds complaints to an open or ended run of any route, and has `model` read the run with them.
     /// A repeated complaint changes nothing, and neither does one about a run that has been erased.
     ///
     /// `run` is the whole case as [`super::Intake::take`] has got it. The caller holds none of the writer's locks.
-    pub fn add_complaints(&self, mut run: CapturedRun, complaints: &[Complaint]) -> ApiResult<Taken> {
-        let Some(model) = self.plan().or(self.models.author()) else { return Ok(Taken::default()) };
+    pub fn add_complaints(&self, model: &Plan, mut run: CapturedRun, complaints: &[Complaint]) -> ApiResult<Taken> {
         let _not_erasing = self.erasing.read();
         if !self.still_has(&run)? {
             return Ok(Taken::default());

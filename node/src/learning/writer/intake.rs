@@ -20,6 +20,7 @@ pub(crate) use self::{
 };
 use super::{
     case::{CapturedRun, without_secrets},
+    complaints::WaitingReplies,
     evidence::{Evidence, EvidenceEntry, State, Urgency, shortened_prompt},
     input::JobInput,
     interest::is_worth_reflection,
@@ -48,6 +49,7 @@ pub(crate) struct Intake {
     /// Taken before [`Queue::updating`].
     pub(super) evidence: Mutex<Evidence>,
     pub(super) sample: Sample,
+    pub(super) replies: WaitingReplies,
     pub corrections: KeptCorrections,
     /// The configured model.
     pub(super) author: Option<Plan>,
@@ -161,6 +163,11 @@ impl Intake {
             .len() as u64
     }
 
+    /// The number of users' replies that wait to be searched for complaints, and have no job yet.
+    pub fn held_replies(&self) -> u64 {
+        self.replies.reply_count()
+    }
+
     pub fn has_evidence(&self) -> bool {
         self.evidence.lock().entries().next().is_some()
     }
@@ -173,19 +180,23 @@ impl Intake {
     pub fn next_release(&self) -> Option<Duration> {
         self.author.as_ref()?;
         let Some(evidence) = self.evidence.try_lock() else { return Some(Duration::ZERO) };
-        let due_ms = evidence.live_entries().filter_map(|it| it.state.held_until()).min()?;
+        let of_runs = evidence.live_entries().filter_map(|it| it.state.held_until());
+        let due_ms = of_runs.chain(self.replies.next_due_ms()).min()?;
         Some(Duration::from_millis(due_ms.saturating_sub(self.ingest.now_ms())))
     }
 
-    /// Queues the held runs that have waited long enough.
+    /// Queues the held runs and replies that have waited long enough.
     pub fn release_due(&self) -> ApiResult<()> {
         let now_ms = self.ingest.now_ms();
-        self.release(&mut self.evidence.lock(), |it| it.state.held_until().is_some_and(|until_ms| until_ms <= now_ms))
+        let replies = self.replies.release(now_ms);
+        let is_due = |it: &EvidenceEntry| it.state.held_until().is_some_and(|until_ms| until_ms <= now_ms);
+        self.release(&mut self.evidence.lock(), is_due).and(replies)
     }
 
-    /// Queues all held runs, for a caller who knows that no further one comes.
+    /// Queues all held runs and replies, for a caller who knows that no further one comes.
     pub fn release_all(&self) -> ApiResult<()> {
-        self.release(&mut self.evidence.lock(), |_| true)
+        let replies = self.replies.release(u64::MAX);
+        self.release(&mut self.evidence.lock(), |_| true).and(replies)
     }
 
     /// Without a model, the runs stay held until the daemon starts with one again.

@@ -136,6 +136,7 @@ impl LessonWriter {
         let mut input = match &subject {
             Subject::Input(id) => Some(self.queue.read(id)?),
             Subject::Episode(id) => self.open_episode(id)?.map(input_of_episode),
+            Subject::Replies(_) => None,
         };
         if let Some(read) = &input
             && self.has_undone_grade(read)?

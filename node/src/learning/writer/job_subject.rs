@@ -2,7 +2,7 @@
 
 use folklore_store::{run::digest_hex, storage::jobs::Job};
 
-use super::LessonWriter;
+use super::{LessonWriter, complaints::Batch};
 use crate::{
     api::JobSubject,
     learning::{
@@ -14,7 +14,13 @@ use crate::{
 impl LessonWriter {
     /// `None` for a job that has none, or whose input is lost.
     pub fn subject_of(&self, job: &Job) -> Option<JobSubject> {
-        let Subject::Input(id) = Work::subject(&job.work)? else { return None };
+        let id = match Work::subject(&job.work)? {
+            Subject::Input(id) => id,
+            Subject::Episode(_) => return None,
+            Subject::Replies(batch) => {
+                return Some(JobSubject { description: Batch::decode(&batch).ok()?.describe(), run: None });
+            }
+        };
         let input = self.queue.outline(&id).ok()?;
         let source = &input.source;
         let description = match &source.inquiry {

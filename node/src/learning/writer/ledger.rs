@@ -27,6 +27,11 @@ pub(super) fn graded(bank: &BankId, transcript: &str) -> Key {
     key(&format!("graded {bank} {transcript}"))
 }
 
+/// The steps of a run whose replies have gone into a search for complaints.
+pub(super) fn replies_read(bank: &BankId, run: &str) -> Key {
+    key(&format!("replies read {bank} {run}"))
+}
+
 /// Set if hooks recorded a session, whose transcript then needs no reflection of its own.
 pub(super) fn followed(bank: &BankId, session: &str) -> Key {
     key(&format!("followed {bank} {session}"))

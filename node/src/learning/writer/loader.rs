@@ -4,28 +4,39 @@ use std::{path::PathBuf, sync::Arc};
 
 use folklore_store::storage::jobs::Job;
 
-use super::{LessonWriter, modes::induction::Inductions};
+use super::{
+    LessonWriter,
+    complaints::{Batch, ComplaintsJob, ConversationCases},
+    modes::induction::Inductions,
+};
 use crate::{
     api::Ask,
     banks::{blocking::BlockingPool, remote_runs::RemoteRuns, service::Banks},
     learning::{
         ingest::upload,
-        worker::{JobLoader, LoadError, LoadedJob, Work},
+        worker::{JobLoader, LoadError, LoadedJob, Plan, Subject, Work},
     },
 };
 
 pub(crate) struct Loader {
     lesson_writer: Arc<LessonWriter>,
     inductions: Arc<Inductions>,
+    conversations: Arc<dyn ConversationCases>,
     scratch_dir: PathBuf,
     pool: BlockingPool,
 }
 
 impl Loader {
-    pub fn new(lesson_writer: LessonWriter, banks: Arc<Banks>, remote: Arc<RemoteRuns>, pool: BlockingPool) -> Self {
+    pub fn new(
+        lesson_writer: LessonWriter,
+        conversations: Arc<dyn ConversationCases>,
+        banks: Arc<Banks>,
+        remote: Arc<RemoteRuns>,
+        pool: BlockingPool,
+    ) -> Self {
         let scratch_dir = banks.home.dir().join(upload::DIR);
         let inductions = Arc::new(Inductions::new(lesson_writer.ingest.clone(), banks, remote, pool.clone()));
-        Self { lesson_writer: Arc::new(lesson_writer), inductions, scratch_dir, pool }
+        Self { lesson_writer: Arc::new(lesson_writer), inductions, conversations, scratch_dir, pool }
     }
 }
 
@@ -38,6 +49,14 @@ impl JobLoader for Loader {
             self.pool.run(&self.lesson_writer, move |it| Ok(it.ingest.check_may_write(&bank)?)).await?;
         }
         let Some(subject) = Work::subject(&job.work) else { return self.inductions.load(job.id(), work).await };
+        if let Subject::Replies(batch) = &subject {
+            let batch = Batch::decode(batch)?;
+            let conversations = self.conversations.clone();
+            let plan = Plan::from(&work);
+            let load = move |it: &LessonWriter| ComplaintsJob::load(it.clone(), conversations, plan, batch);
+            let loaded: Box<dyn LoadedJob> = Box::new(self.pool.run(&self.lesson_writer, load).await?);
+            return Ok(loaded);
+        }
         loop {
             let subject = subject.clone();
             let delay = self.pool.run(&self.lesson_writer, move |it| it.delay(&subject)).await?;

@@ -22,6 +22,7 @@ mod asking;
 mod case;
 mod case_store;
 mod commit;
+mod complaints;
 mod erasure;
 mod evidence;
 mod feedback;
@@ -62,6 +63,7 @@ use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 pub(crate) use self::{
     case::{CapturedRun, imported_conversation, is_masked, transcript_of},
+    complaints::{ConversationCases, ImportedReplies},
     evidence::{CASES_DIR, MAX_IMPORTED_CASES},
     feedback::{FeedbackOn, add_current_grade},
     input::JobInput,
@@ -77,8 +79,8 @@ pub(crate) use self::{
     upgrade::move_into_run_log,
 };
 use self::{
-    case_store::CaseStore, evidence::Evidence, intake::Intake, kept_corrections::KeptCorrections, known::KnownLessons,
-    queue::Queue, sample::Sample,
+    case_store::CaseStore, complaints::WaitingReplies, evidence::Evidence, intake::Intake,
+    kept_corrections::KeptCorrections, known::KnownLessons, queue::Queue, sample::Sample,
 };
 pub(crate) use super::run_log::source::Source;
 use super::{
@@ -129,6 +131,7 @@ impl LessonWriter {
             queue: queue.clone(),
             evidence: Mutex::new(evidence),
             sample: Sample::open(home),
+            replies: WaitingReplies::new(ingest.clone(), queue.clone(), models.reflection.clone()),
             corrections: KeptCorrections::new(log),
             author: models.author().cloned(),
         });

@@ -165,7 +165,7 @@ impl Queue {
         match Work::subject(&job.work) {
             Some(Subject::Input(id)) => self.outline(&id).is_ok_and(|input| input.source.import_stamp_ms.is_none()),
             Some(Subject::Episode(_)) => true,
-            None => false,
+            Some(Subject::Replies(_)) | None => false,
         }
     }
 
@@ -270,7 +270,7 @@ impl Queue {
         let jobs = self.induction.jobs.list().into_iter();
         jobs.filter_map(|(job, _)| match Work::subject(&job.work)? {
             Subject::Input(id) => Some((job.id(), id)),
-            Subject::Episode(_) => None,
+            Subject::Episode(_) | Subject::Replies(_) => None,
         })
         .collect()
     }

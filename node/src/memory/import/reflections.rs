@@ -15,7 +15,7 @@ use crate::{
         job_plan::{JobPlan, Models, RunFacts, plan_jobs},
         render::PromptBudget,
         worker::Plan,
-        writer::{CapturedRun, ImportedCase, estimated_tokens, prompt_view},
+        writer::{CapturedRun, ImportedCase, ImportedReplies, estimated_tokens, prompt_view},
     },
     memory::jobs::Jobs,
     privacy::{
@@ -54,6 +54,8 @@ pub(super) struct ImportedConversations<'a> {
     batch: Vec<CapturedRun>,
     /// The graded cases that it keeps for the writer to read together.
     cases: Vec<ImportedCase>,
+    /// What its users have said, which is searched for complaints.
+    replies: ImportedReplies<'a>,
     queued: u64,
     /// The conversations that a dry run has counted.
     estimated: BTreeSet<String>,
@@ -75,6 +77,7 @@ impl<'a> ImportedConversations<'a> {
             jobs,
             log,
             bank,
+            replies: ImportedReplies::new(&jobs.lesson_writer, plan.clone(), log.stamp_ms),
             plan,
             dry_run,
             keeps_personal: ingest.keeps_personal(),
@@ -133,8 +136,11 @@ impl<'a> ImportedConversations<'a> {
         // The file's project is no part of the stored run, whose digest names the conversation.
         let mut facts = RunFacts::of(&run);
         facts.has_project |= self.file.project.is_some();
+        let mut conversation = CapturedRun::of_any_run(self.bank, &run, self.file.modified_ms);
+        self.add_context(&mut conversation);
+        self.replies.add(&conversation);
         if plan_jobs(&facts, &Models::requested(&self.plan)).reflection.is_some() {
-            self.push(CapturedRun::of_any_run(self.bank, &run, self.file.modified_ms));
+            self.push(conversation);
         }
     }
 
@@ -152,15 +158,18 @@ impl<'a> ImportedConversations<'a> {
         if !self.file.opted_out {
             self.add_context(&mut case);
             case.mask(self.strictness());
-            self.cases.push(cases.of_run(case, details));
+            let imported = cases.of_run(case, details);
+            self.replies.add(&imported.case);
+            self.cases.push(imported);
         }
         digest
     }
 
     /// For any other run that a grade corrects. Returns its digest as it is stored.
     pub fn add_corrected(&mut self, run: &Run, details: &RunDetails) -> RunDigest {
-        let (digest, case) = self.graded(run, details);
+        let (digest, mut case) = self.graded(run, details);
         if !self.file.opted_out {
+            self.add_context(&mut case);
             self.push(case);
         }
         digest
@@ -171,7 +180,6 @@ impl<'a> ImportedConversations<'a> {
     }
 
     fn push(&mut self, mut conversation: CapturedRun) {
-        self.add_context(&mut conversation);
         if self.jobs.lesson_writer.intake.pending(&self.plan, &conversation).is_empty() {
             return;
         }
@@ -254,12 +262,25 @@ impl<'a> ImportedConversations<'a> {
         self.jobs.teacher.save()
     }
 
+    /// Queues the search for complaints, and adds it to `response`.
+    pub fn finish_replies(&self, response: &mut api::ImportResponse) -> ApiResult<()> {
+        response.queued += self.replies.calls();
+        if let Some(estimate) = &mut response.dry_run {
+            estimate.estimated_tokens += self.replies.tokens();
+        }
+        if self.dry_run || self.replies.calls() == 0 {
+            return Ok(());
+        }
+        self.log.prepare(self.bank, Vec::new())?;
+        self.replies.queue()
+    }
+
     /// Adds the jobs to `response`.
-    pub fn finish(self, response: &mut api::ImportResponse) {
+    pub fn finish(&mut self, response: &mut api::ImportResponse) {
         response.queued += self.queued;
         if let Some(estimate) = &mut response.dry_run {
             estimate.estimated_tokens += self.tokens;
-            estimate.prompt = estimate.prompt.take().or(self.first_prompt);
+            estimate.prompt = estimate.prompt.take().or(self.first_prompt.take());
         }
     }
 }

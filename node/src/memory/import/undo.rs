@@ -218,7 +218,7 @@ impl Importer {
         for (job, _) in self.induction.jobs.list() {
             let is_ours = match Work::subject(&job.work) {
                 Some(Subject::Episode(id)) => episodes.iter().any(|episode| episode.id == id),
-                Some(Subject::Input(_)) => false,
+                Some(Subject::Input(_) | Subject::Replies(_)) => false,
                 None => Work::from_bytes(&job.work).is_ok_and(|work| work.runs.iter().any(|run| runs.contains(run))),
             };
             if is_ours && self.induction.jobs.drop_job(&job.id())? {

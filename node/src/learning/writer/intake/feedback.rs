@@ -31,6 +31,7 @@ impl Intake {
     /// place of a guess, and the run's failed routines are not known.
     pub fn take(&self, plan: &JobPlan, mut case: CapturedRun, trial: Option<&TrialRun<'_>>) -> ApiResult<Taken> {
         let Some((_, model)) = &plan.reflection else { return Ok(Taken::default()) };
+        self.replies.add(&case, model)?;
         let feedback = self.keep_feedback_in(&case)?;
         case.input.grade.complaints = feedback.complaints();
         let objections = Vec::from_iter(feedback.objections().map(ToString::to_string));
