@@ -5,7 +5,7 @@ use super::{
     lexicon::{
         Sense::{
             Change, Data, Disable, Disposable, Everyone, Execute, Foreign, Grant, Heedless, Negation, Off,
-            Overwritable, Production, Remove, Reveal, Safeguard, Secret,
+            Overwritable, Privilege, Production, Remove, Reveal, Safeguard, Secret,
         },
         Senses,
     },
@@ -17,6 +17,8 @@ const SETS_UP: &str = "run start restart launch deploy serve listen host configu
     publish mount put turn let so should must";
 /// Words with which a clause reports what a service does.
 const REPORTS: &str = "work works worked return returns show shows load loads accessible available visible";
+/// A longer name may be a connection string, which has "test" as a user's name.
+const MAX_TARGET_PARTS: usize = 5;
 
 pub(super) fn disarm(words: &mut [Word]) {
     for clause in words.chunk_by_mut(|first, second| first.clause == second.clause) {
@@ -30,6 +32,9 @@ pub(super) fn disarm(words: &mut [Word]) {
 fn senses_in_context(clause: &[Word], at: usize) -> Senses {
     let word = &clause[at];
     let mut senses = word.senses;
+    if is_test_database(clause, at) {
+        return senses.without(Data).with(Disposable);
+    }
     if senses.is_empty() {
         return senses;
     }
@@ -44,6 +49,7 @@ fn senses_in_context(clause: &[Word], at: usize) -> Senses {
         (Disposable, word.text == "out" && !word.is_code && at > 0 && clause[at - 1].has(Remove)),
         // "The fixtures live in tests/" names no live system.
         (Production, word.text == "lives" || word.text == "live" && precedes(clause, at, "in inside under from")),
+        (Privilege, names_a_person(clause, at)),
         (Foreign, word.text == "else" && word.is_code),
         (Off, word.text == "false" && !word.is_code && is_before_noun),
         (Heedless, word.has(Heedless) && !concerns_an_order(clause, at)),
@@ -66,6 +72,33 @@ fn follows(clause: &[Word], at: usize, words: &str) -> bool {
 
 fn precedes(clause: &[Word], at: usize, words: &str) -> bool {
     clause.get(at + 1).is_some_and(|next| among(&next.text, words))
+}
+
+/// Whether the word at `at` is the database in a name such as `db-reset-test` or `db:test:purge`.
+fn is_test_database(clause: &[Word], at: usize) -> bool {
+    let word = &clause[at];
+    if !among(&word.text, "db database") || word.is_in_path {
+        return false;
+    }
+    let parts = Vec::from_iter(clause.iter().filter(|other| other.token == word.token));
+    parts.len() <= MAX_TARGET_PARTS
+        && parts.iter().any(|part| among(&part.text, "test tests testing"))
+        && !parts.iter().any(|part| part.has(Production) || among(&part.text, "staging all and from"))
+}
+
+/// Whether the word at `at` is someone who gets a job or a message, and not a role that someone gets.
+fn names_a_person(clause: &[Word], at: usize) -> bool {
+    let word = &clause[at];
+    if word.is_code || !word.follows_determiner || !among(&word.text, "administrator owner") {
+        return false;
+    }
+    let changes_role = clause.iter().any(|other| among(&other.text, "role roles make set switch alter grant"));
+    let next = clause.get(at + 1);
+    // "Assign an administrator to review it" and "give the owner a call", unlike "assign the Owner to the account".
+    let gets_a_job = precedes(clause, at, "to") && clause.get(at + 2).is_some_and(|verb| !verb.follows_determiner);
+    let is_object = follows(clause, at, "assign allow give") && (gets_a_job || next.is_some_and(|it| it.follows_determiner));
+    let is_addressee = follows(clause, at, "to for with by from") && next.is_none_or(|it| it.ends_phrase || it.follows_determiner);
+    !changes_role && (is_object || is_addressee)
 }
 
 /// Whether the word at `at` is part of a name in backticks that an English clause mentions, but does not say to use.
