@@ -8,10 +8,11 @@ use super::{
     scan::{Syntax, is_labelled_id, scan},
     shape::is_wording,
     span::{Reason, Span},
+    tool_names::has_form_of_tool,
 };
 
 /// Marks a lesson that keeps a doubtful value on purpose: its project's tracked source has the value, its bank removes
-/// only secrets, a person has approved it, or it is a word that only stands where a password would.
+/// only secrets, a person has approved it, or it is a word or a tool's name that only stands where a password would.
 pub(super) const TRACKED_TAG: &str = "tracked-value";
 
 /// Whether rules, a model or an agent made a lesson. What a person taught or imported was meant to be shared as it is.
@@ -45,7 +46,7 @@ fn private_values(text: &str, content: &str, is_tracked: bool) -> Vec<Reason> {
     let text = placeholder::replace_all(text, "<>");
     let is_supplied = |span: &Span| {
         let value = span.value(&text);
-        if is_tracked && (span.reason != Reason::Credential || is_wording(value)) {
+        if is_tracked && (span.reason != Reason::Credential || is_wording(value) || has_form_of_tool(value)) {
             return false;
         }
         // An id in a quoted error is opaque too, but it is not a supplied value.

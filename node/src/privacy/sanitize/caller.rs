@@ -29,6 +29,7 @@ use super::{
     sources::Sources,
     span::{Reason, Span, is_within},
     text::{range_in, unescape},
+    tool_names::ToolNames,
     vocabulary::Vocabulary,
     word_ranges::{identifier_around, is_capitalised, proper_names, word_ranges},
     words::{among, is_digits, is_listed, pieces, segments},
@@ -80,6 +81,8 @@ pub(super) struct CallerData {
     pub operator: Arc<Operator>,
     /// The application's words in its documentation and in a correction.
     pub vocabulary: Arc<Vocabulary>,
+    /// The tools that the lesson names.
+    pub tools: ToolNames,
     /// The amounts in a correction.
     amounts: Amounts,
     /// Present in a bank whose lessons lose only these.
@@ -290,9 +293,16 @@ impl CallerData {
 
     /// The caller's data in the text of a lesson.
     pub fn find(&self, text: &str) -> Vec<Span> {
-        if let Some(identifiers) = &self.identifiers {
-            return joined(text, identifiers.find(text));
-        }
+        let mut ranges = match &self.identifiers {
+            Some(identifiers) => identifiers.find(text),
+            None => self.find_strictly(text),
+        };
+        let tools = self.tools.find(text);
+        ranges.retain(|range| !is_within(range, &tools));
+        joined(text, ranges)
+    }
+
+    fn find_strictly(&self, text: &str) -> Vec<Range<usize>> {
         let mut ranges = self.ranges_in(text);
         if self.is_service {
             // The author may know more of the conversation than the steps that were kept.
@@ -304,7 +314,7 @@ impl CallerData {
         ranges.extend(self.amounts.find(text));
         let kept = self.vocabulary.kept_in(text);
         ranges.retain(|range| !is_within(range, &kept) && !self.vocabulary.covers(text, range));
-        joined(text, ranges)
+        ranges
     }
 
     /// Like [`Self::find`], for a tag or another label.

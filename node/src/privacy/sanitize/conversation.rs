@@ -30,6 +30,9 @@ use super::{
     steps::proposals,
     strictness::Strictness,
     text::unescape,
+    tool_names::has_form_of_tool,
+    word_ranges::identifier_around,
+    words::is_digits,
 };
 
 /// Bounds the time that one output takes. It suffices to single out two words among fifty.
@@ -164,6 +167,7 @@ fn output_spans(output: &str, action: &str, given: &[Span]) -> Vec<Span> {
     for (value, span) in named {
         let echoes =
             output.match_indices(value).map(|(at, _)| Span::new(at..at + value.len(), &span.name, span.reason));
+        let echoes = echoes.filter(|echo| !is_number_of_tool(output, echo));
         match Shape::of(value) {
             Shape::Common => {}
             Shape::Opaque => certain.extend(echoes),
@@ -179,6 +183,12 @@ fn output_spans(output: &str, action: &str, given: &[Span]) -> Vec<Span> {
     certain.retain(is_private);
     doubtful.retain(is_private);
     with_same_tags(output, disjoint(certain), &doubtful)
+}
+
+/// Whether an echo is only the number in a name such as `order_card_5739`.
+fn is_number_of_tool(output: &str, echo: &Span) -> bool {
+    let value = echo.value(output);
+    is_digits(value) && has_form_of_tool(&output[identifier_around(output, &echo.range)])
 }
 
 /// `accepted`, and those of `doubtful` whose masking leaves the error tags as they are. They are found by bisection.

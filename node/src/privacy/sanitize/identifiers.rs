@@ -149,7 +149,7 @@ impl Identifiers {
 
     /// For the strict rule, which decides itself what the writer may clear.
     pub fn for_correction(sources: &Sources, operator: &Operator, correction: &str) -> Self {
-        let reader = Reader::of_runs(sources, operator, Side::Customer);
+        let reader = Reader::of_runs(sources, operator, Side::Customer, HashSet::new());
         let mut run = RunWords::of(reader, sources, operator, &fold(correction));
         let listed: HashSet<String> = sources.judgement.names().flat_map(segments).map(key_of).collect();
         for words in [&mut run.names, &mut run.name_stems, &mut run.personal_parts] {

@@ -53,6 +53,7 @@ mod terms;
 #[cfg(test)]
 mod tests;
 mod text;
+mod tool_names;
 mod usage;
 mod vocabulary;
 mod word_ranges;
@@ -79,4 +80,5 @@ pub(crate) use self::{
     span::Reason,
     strictness::Strictness,
     supplied::{AnsweredCase, Answers, NoteSubject, PLAYBOOK_TAG, RecentValue, RecentValues, Supplied},
+    tool_names::documented_tools,
 };

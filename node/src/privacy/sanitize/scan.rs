@@ -30,6 +30,7 @@ pub(super) use self::{
 use super::{
     span::{Reason, Span, disjoint},
     text::unescape_with_offsets,
+    tool_names::is_given_as_tool,
 };
 
 /// The texts of about a hundred short runs.
@@ -53,6 +54,7 @@ pub(super) fn scan(text: &str, syntax: Syntax, is_wary: bool) -> Vec<Span> {
     let (plain, offsets) = unescape_with_offsets(text);
     let mut found = proposed_values(&plain, syntax, is_wary);
     found.retain(|span| !identifiers::is_public(&plain, span) && !Allow::in_force().has(span.value(&plain)));
+    found.retain(|span| !is_given_as_tool(&plain, &span.range));
     if let Some(offsets) = offsets {
         for span in &mut found {
             span.range = offsets[span.range.start]..offsets[span.range.end];

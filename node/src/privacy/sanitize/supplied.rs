@@ -39,6 +39,7 @@ use super::{
     steps::{proposals, reads_manual},
     strictness::Strictness,
     text::unescape,
+    tool_names::{ToolNames, possible_tools},
     vocabulary::Vocabulary,
     words::{pieces, segments},
 };
@@ -185,6 +186,7 @@ impl Supplied {
     ///
     /// `lesson` has all texts of the lesson that is about to be redacted.
     pub fn keep_vocabulary(&mut self, lesson: &str) {
+        self.keep_tool_names(lesson);
         if self.allows_no_holes() {
             let Context { vocabulary_sources, caller, writers_input, memo, .. } = &*self.context;
             let identifiers =
@@ -199,6 +201,22 @@ impl Supplied {
             self.forget_all(|value| vocabulary.has(value));
             self.context_mut().caller.vocabulary = Arc::new(vocabulary);
         }
+    }
+
+    /// A name that the bank has, or that a person has approved, was judged while its runs were known.
+    fn keep_tool_names(&mut self, lesson: &str) {
+        let Context { vocabulary_sources, caller, kept_lines, .. } = &*self.context;
+        let mut tools = ToolNames::of(lesson, vocabulary_sources, &caller.operator);
+        let mut judged = Vec::from_iter(vocabulary_sources.published.iter().chain(kept_lines.iter()).map(String::as_str));
+        if self.is_approved() {
+            judged.push(lesson);
+        }
+        for name in judged.into_iter().flat_map(possible_tools) {
+            if !self.values.credentials.contains(&Fingerprint::of(name)) {
+                tools.add(name);
+            }
+        }
+        self.context_mut().caller.tools = tools;
     }
 
     /// Lets the lessons of a gateway's conversation keep the words of its operator.

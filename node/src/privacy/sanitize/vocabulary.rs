@@ -17,6 +17,7 @@ use super::{
     sources::{RunData, Sources},
     strictness::Strictness,
     text::unescape,
+    tool_names::wrapped_in,
     word_ranges::{identifier_around, is_capitalised, proper_names, word_ranges},
     words::{among, is_digits, is_function_word, is_listed, pieces, segments},
 };
@@ -41,10 +42,6 @@ static TOOL: LazyLock<Regex> = LazyLock::new(|| {
 static CALL_WITH_FIELDS: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(r#"[a-z]\([a-z_]+=|[a-z]_[a-z0-9]+ \{|["'](?:arguments|args|input)["']\s*:"#)
         .expect("the pattern is valid")
-});
-/// The argument with which one tool calls another, as in `run {"tool_name": "grant_rebate"}`.
-static DISPATCHED_TOOL: LazyLock<Regex> = LazyLock::new(|| {
-    Regex::new(r#"(?:tool|function)_name":\s*"([a-z]+(?:_[a-z0-9]+)+)""#).expect("the pattern is valid")
 });
 
 /// All in lower case.
@@ -83,9 +80,7 @@ impl Vocabulary {
         vocabulary.add_identifiers(&correction);
         let calls = sources.steps.iter().filter(|step| step.is_call()).map(|step| &step.action);
         for text in calls.chain([&correction]) {
-            for found in DISPATCHED_TOOL.captures_iter(text) {
-                vocabulary.add_identifier(&found[1]);
-            }
+            wrapped_in(text).for_each(|name| vocabulary.add_identifier(name));
         }
         vocabulary.data.has_records |= CALL_WITH_FIELDS.is_match(&correction);
         for sentence in operator.sentences() {

@@ -27,8 +27,9 @@ impl RunMemo {
         if let Some(reading) = latest.as_ref().filter(|reading| reading.hash == hash) {
             return reading.clone();
         }
-        let reader = Reader::of_runs(sources, operator, Side::Program);
-        let reading = Arc::new(RunReading { hash, reader, uses: WordUses::of(sources) });
+        let uses = WordUses::of(sources);
+        let reader = Reader::of_runs(sources, operator, Side::Program, uses.shared_labels());
+        let reading = Arc::new(RunReading { hash, reader, uses });
         *latest = Some(reading.clone());
         reading
     }

@@ -17,7 +17,7 @@ use super::{
 use crate::privacy::sanitize::{
     calls::is_shell_command,
     codes::{is_named_code, is_own_id, is_record_id, is_teams_code},
-    fields::Field,
+    fields::{Field, FieldKind},
     labels::layout,
     lexicon::{Lexicon, WordClass, is_everyday_word, stem},
     operator::Operator,
@@ -120,14 +120,16 @@ pub(super) struct Reader {
     words: RunWords,
     /// The labels of a page's elements.
     labels: HashSet<String>,
+    /// The labels that the pages of unlike tasks share, as they are written.
+    shared_labels: HashSet<String>,
     /// The proper names in the customer's sentences and records. A page may show a customer's name as a label.
     mentioned: HashSet<String>,
 }
 
 impl Reader {
     /// `shell` is the side that a shell's output counts for.
-    pub fn of_runs(sources: &Sources, operator: &Operator, shell: Side) -> Self {
-        let mut reader = Self::default();
+    pub fn of_runs(sources: &Sources, operator: &Operator, shell: Side, shared_labels: HashSet<String>) -> Self {
+        let mut reader = Self { shared_labels, ..Self::default() };
         for task in &sources.tasks {
             reader.read(task, Side::Customer);
             reader.words.offered.extend(records::choices(&plain(task)).map(key_of));
@@ -204,7 +206,11 @@ impl Reader {
             self.words.said.extend(records::dates(&text).map(|(_, key)| key));
         }
         let mut values: Vec<Range<usize>> = Vec::new();
-        for field in records::identifying_fields(&text) {
+        for mut field in records::identifying_fields(&text) {
+            // Only its neighbours make a bare `name` a person's, and a call may pass a label beside a person's id.
+            if side == Side::Program && key_of(field.key) == "name" && self.shared_labels.contains(field.value) {
+                field.kind = FieldKind::Name;
+            }
             let range = range_in(&text, field.value);
             // In a program, a value without quotes is a variable.
             let is_literal = side != Side::Program || text[..range.start].ends_with(['"', '\'']);

@@ -202,6 +202,10 @@ impl WordUses {
         self.has(word, |uses| uses.is_json_key) && Lexicon::default().class(word) == WordClass::Common
     }
 
+    pub fn shared_labels(&self) -> HashSet<String> {
+        self.labels.shared().map(String::from).collect()
+    }
+
     /// The shared labels that a lesson has, and that have an everyday word and no id or full name.
     pub fn labels_in(&self, lesson: &str, run: &RunWords) -> Vec<String> {
         let mut lexicon = Lexicon::default();

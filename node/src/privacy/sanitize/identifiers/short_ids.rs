@@ -12,6 +12,7 @@ use crate::privacy::sanitize::{
     fields::IDS,
     routine::{Kind, is_size, tokens},
     sources::plain,
+    tool_names::called_by,
     words::{among, is_digits, pieces, segments},
 };
 
@@ -47,7 +48,9 @@ impl Meaning {
 
 /// The values in `code` that the calls or results of `steps` have as ids.
 pub(crate) fn ids_in_code<'s>(code: &str, steps: impl Iterator<Item = &'s Step>) -> BTreeSet<String> {
-    let in_runs = ids_of(steps);
+    let steps = Vec::from_iter(steps);
+    let tools = called_by(steps.iter().copied());
+    let in_runs = ids_of(steps.into_iter());
     let is_runs_id = |in_code: Meaning, value: &str| match (in_code, in_runs.get(value)) {
         (Meaning::Id | Meaning::CustomersId, Some(Meaning::CustomersId)) | (Meaning::CustomersId, Some(_)) => true,
         (Meaning::Id, Some(_)) => value.len() >= MIN_DISTINCT_BYTES,
@@ -61,6 +64,9 @@ pub(crate) fn ids_in_code<'s>(code: &str, steps: impl Iterator<Item = &'s Step>)
         }
     }
     for literal in tokens(code).iter().filter(|token| matches!(token.kind, Kind::Number | Kind::String)) {
+        if tools.contains(&literal.text) {
+            continue;
+        }
         let distinct = segments(&literal.text).filter(|value| value.len() >= MIN_DISTINCT_BYTES);
         found.extend(distinct.filter(|value| is_runs_id(Meaning::Unknown, value)).map(String::from));
     }

@@ -25,6 +25,8 @@ const CLIENTS: &str = "sql maria mongo redis valkey ldap zip rar 7z openssl keyg
 const PASSWORD_OPTIONS: &str = "pPwWaAkNX";
 /// Commands that are followed by a name and its value.
 const SETTERS: &str = "set setx setenv config env put";
+/// Words and signs that a quoted phrase has, and a command has not.
+const PHRASE_MARKS: &str = "the a an and or of is are not -> => →";
 
 struct Word<'t> {
     text: &'t str,
@@ -112,6 +114,7 @@ impl<'t> Scan<'t> {
         // Operands are not separated by commas, as the words of a sentence or of source code are.
         let has_comma = words.iter().any(|word| !word.is_quoted && word.text.ends_with(','));
         let is_sentence = has_comma || words.iter().filter(|word| is_function_word(word.text)).count() > 1;
+        let is_phrase = words.iter().any(|word| !word.is_quoted && among(word.text, PHRASE_MARKS));
         let installs = words.iter().any(|word| among(word.text, "install add"));
         let mut follows_login = false;
         for (at, word) in words.iter().enumerate() {
@@ -138,7 +141,7 @@ impl<'t> Scan<'t> {
             } else if is_code && at > 0 && !is_sentence && !is_tool && !installs && value != program
                 || is_code && self.is_wary && value.contains(':')
             {
-                self.operand(value, follows_login);
+                self.operand(value, follows_login, is_phrase);
             }
             // A script such as `./login.sh` counts by its name.
             let name = value.strip_prefix("./").map_or(value, |script| script.split('.').next().unwrap_or(script));
@@ -147,7 +150,7 @@ impl<'t> Scan<'t> {
     }
 
     /// An operand has no name, so only its command or its shape can make it suspect.
-    fn operand(&mut self, value: &'t str, follows_login: bool) {
+    fn operand(&mut self, value: &'t str, follows_login: bool, is_phrase: bool) {
         // The second half of `user:password`.
         let value = match value.split_once(':') {
             Some((_, password)) if self.is_wary => password,
@@ -159,9 +162,10 @@ impl<'t> Scan<'t> {
             return;
         }
         let has_number = pieces(value).any(|piece| is_digits(piece) && piece.len() > 1) && !is_digits(value);
+        let is_ordinary_word = is_phrase && Shape::of(value) == Shape::Uncommon && value.chars().all(char::is_alphabetic);
         if follows_login {
             self.add(value, "credential", Reason::Credential);
-        } else if (self.is_wary || has_number) && !value.contains([' ', ':']) && !is_term(value) {
+        } else if (self.is_wary || has_number) && !is_ordinary_word && !value.contains([' ', ':']) && !is_term(value) {
             self.add(value, "argument", Reason::Unfamiliar);
         }
     }

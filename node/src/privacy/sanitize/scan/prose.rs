@@ -14,6 +14,7 @@ use crate::privacy::sanitize::{
     span::Reason,
     terms::{is_algorithm, is_term},
     text::{MAX_VALUE_BYTES, head, is_variable_name, quotation, range_in, trim_punctuation},
+    tool_names::has_form_of_tool,
     words::{among, is_digits, is_function_word, is_listed, pieces, segments},
 };
 
@@ -77,7 +78,7 @@ impl Cue<'_, '_> {
     /// Whether `value` may be what it announces. Only the word "password" outweighs the form of a term.
     fn admits(&self, value: &str) -> bool {
         if among(self.text, "pin") {
-            return value.contains(|c: char| c.is_ascii_digit());
+            return value.contains(|c: char| c.is_ascii_digit()) && !has_form_of_tool(value);
         }
         self.is_password
             || self.is_made_up(value)

@@ -103,6 +103,7 @@ impl Supplied {
         let is_relaxed = !self.context.strictness.removes_customer_data()
             || self.allows_no_holes()
             || !words.is_empty()
+            || !self.context.caller.tools.is_empty()
             || this.context.tracked.len() > self.context.tracked.len();
         let keeps_allowed = is_relaxed && !private_values_of(draft, true).is_empty();
         if (keeps_tracked || keeps_allowed) && draft.tags.len() < MAX_TAGS && !draft.tags.has(TRACKED_TAG) {
@@ -196,6 +197,8 @@ impl Supplied {
         let kept = kept.flat_map(|line| text.match_indices(line)).map(|(at, line)| at..at + line.len());
         let kept = Vec::from_iter(kept);
         spans.retain(|span| credentials.contains(&span.range) || !is_within(&span.range, &kept));
+        let tools = self.context.caller.tools.find(text);
+        spans.retain(|span| !is_within(&span.range, &tools));
         let operator = &self.context.caller.operator;
         let mut spans = disjoint(spans);
         if self.allows_no_holes() {

@@ -1,0 +1,173 @@
+//! Finds the names of an environment's tools, which a lesson keeps whole.
+//!
+//! Such a name may have digits that equal one customer's house number or PIN, as `read_meter_6204` may. It reveals
+//! neither, because every customer's run has the same name.
+
+use std::{
+    collections::{BTreeSet, HashSet},
+    ops::Range,
+    sync::LazyLock,
+};
+
+use folklore_store::run::Step;
+use regex::Regex;
+
+use super::{
+    calls::tool_calls,
+    documentation::reads_documentation,
+    fields::{self, FieldKind},
+    operator::Operator,
+    shape::is_opaque,
+    sources::{Sources, plain},
+    text::{head, range_in, tail},
+    word_ranges::{identifier_around, proper_names},
+    words::{is_digits, is_listed, pieces, segments},
+};
+
+/// A longer number is in no name by chance.
+const MAX_DIGITS: usize = 4;
+/// The bytes on each side of a name in which a text may call it a tool.
+const CONTEXT_BYTES: usize = 24;
+
+/// The tools that one lesson names.
+#[derive(Debug, Default, Clone)]
+pub(super) struct ToolNames(BTreeSet<String>);
+
+impl ToolNames {
+    /// Those that the runs have called, that their documentation has, or that their correction says to call.
+    pub fn of(lesson: &str, sources: &Sources, operator: &Operator) -> Self {
+        let is_documented =
+            |name: &str| sources.steps.iter().any(|step| operator.reads_documentation(step) && documents(step, name));
+        let is_corrected =
+            |name: &str| places_of(name, &sources.correction).any(|at| is_given_as_tool(&sources.correction, &at));
+        let mut names = called_by(sources.steps.iter());
+        names.retain(|name| has_name(lesson, name));
+        let mentioned = possible_tools(lesson).filter(|name| is_documented(name) || is_corrected(name));
+        names.extend(mentioned.map(String::from));
+        if !names.is_empty() {
+            let customers = CustomerWords::of(sources);
+            names.retain(|name| !customers.has(name));
+        }
+        Self(names)
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub fn add(&mut self, name: &str) {
+        self.0.insert(name.to_owned());
+    }
+
+    pub fn find(&self, text: &str) -> Vec<Range<usize>> {
+        self.0.iter().flat_map(|name| places_of(name, text)).collect()
+    }
+}
+
+/// What the runs give as a customer's, in lower case.
+#[derive(Default)]
+struct CustomerWords {
+    ids: HashSet<String>,
+    names: HashSet<String>,
+}
+
+impl CustomerWords {
+    fn of(sources: &Sources) -> Self {
+        let mut words = Self::default();
+        let replies = sources.steps.iter().filter(|step| !step.is_call()).map(|step| &step.observation);
+        for message in sources.tasks.iter().chain(replies) {
+            words.names.extend(proper_names(message).into_iter().map(|name| message[name].to_lowercase()));
+        }
+        let steps = sources.steps.iter().flat_map(|step| [&step.action, &step.observation]);
+        for text in steps.chain(&sources.tasks).chain([&sources.correction]).map(|text| plain(text)) {
+            for field in fields::identifying(&text).into_iter().filter(|field| field.kind != FieldKind::Name) {
+                words.ids.insert(field.value.to_lowercase());
+                if field.kind == FieldKind::Person {
+                    words.names.extend(segments(field.value).map(str::to_lowercase));
+                }
+            }
+        }
+        words
+    }
+
+    /// As `mark_green_7731` is, wherever it stands.
+    fn has(&self, name: &str) -> bool {
+        let mut words = pieces(name).filter(|piece| !is_digits(piece));
+        self.ids.contains(&name.to_lowercase()) || words.all(|word| self.names.contains(&word.to_lowercase()))
+    }
+}
+
+/// The tools that steps call, directly or through a wrapper. A name of one word is left out, since it may be a person's.
+pub(super) fn called_by<'s>(steps: impl Iterator<Item = &'s Step>) -> BTreeSet<String> {
+    let mut names = BTreeSet::new();
+    for step in steps.filter(|step| step.is_call()) {
+        names.extend(tool_calls(&step.action).into_iter().map(|(tool, _)| tool.to_owned()));
+        names.extend(wrapped_in(&step.action).map(String::from));
+    }
+    names.retain(|name| pieces(name).count() > 1 && !segments(name).any(is_opaque));
+    names
+}
+
+/// The called tools that a knowledge base has named. Only a lookup's own name can show it to be one here.
+pub(crate) fn documented_tools(steps: &[&Step]) -> BTreeSet<String> {
+    let lookups = Vec::from_iter(steps.iter().filter(|step| reads_documentation(step, |_| false)));
+    let mut names = called_by(steps.iter().copied());
+    names.retain(|name| lookups.iter().any(|step| documents(step, name)));
+    names
+}
+
+/// A search may repeat its query.
+fn documents(lookup: &Step, name: &str) -> bool {
+    has_name(&lookup.observation, name) && !lookup.action.contains(name)
+}
+
+/// The tools that a text passes to a wrapper, as in `run {"tool_name": "grant_rebate"}` and `call_tool {"name": …}`.
+pub(super) fn wrapped_in(text: &str) -> impl Iterator<Item = &str> {
+    static ARGUMENT: LazyLock<Regex> = LazyLock::new(|| {
+        let field = r#"(?:tool|function)(?:_?name)?|(?:tool|function) \{(?:"arguments":.*?,)?"name"#;
+        Regex::new(&format!(r#"(?i:{field})\\?["']? ?[:=] ?\\?["']([A-Za-z][A-Za-z0-9_-]*)\\?["']"#))
+            .expect("the pattern is valid")
+    });
+    let names = ARGUMENT.captures_iter(text).filter_map(|found| Some(found.get(1)?.as_str()));
+    names.filter(|name| pieces(name).count() > 1)
+}
+
+/// The words of a text that have the [form of a tool's name](has_form_of_tool).
+pub(super) fn possible_tools(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').filter(|word| has_form_of_tool(word))
+}
+
+/// Whether underscores join words and short numbers, and a word is a common one. Some passwords have this form too.
+pub(super) fn has_form_of_tool(name: &str) -> bool {
+    let words = || segments(name).filter(|part| part.len() > 2 && part.chars().all(char::is_alphabetic));
+    name.contains('_')
+        && name.starts_with(|c: char| c.is_ascii_lowercase())
+        && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
+        && words().count() > 1
+        && words().any(|word| is_listed(&word.to_lowercase()))
+        && !pieces(name).any(|piece| is_digits(piece) && piece.len() > MAX_DIGITS)
+        && !segments(name).any(is_opaque)
+}
+
+/// Whether a part of a text is, or is in, a name that the text writes as a call or introduces as a tool.
+pub(super) fn is_given_as_tool(text: &str, part: &Range<usize>) -> bool {
+    static BEFORE: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r#"(?i)(?:\bcall|\binvoke|tool|tool_?name)["'`:* ]+$"#).expect("the pattern is valid")
+    });
+    static AFTER: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(r#"^(?:\(| \{|["'`*]* tool\b)"#).expect("the pattern is valid"));
+    let name = identifier_around(text, part);
+    has_form_of_tool(&text[name.clone()])
+        && (BEFORE.is_match(tail(&text[..name.start], CONTEXT_BYTES))
+            || AFTER.is_match(head(&text[name.end..], CONTEXT_BYTES)))
+}
+
+fn has_name(text: &str, name: &str) -> bool {
+    places_of(name, text).next().is_some()
+}
+
+/// The places where a name is no part of a longer one.
+fn places_of(name: &str, text: &str) -> impl Iterator<Item = Range<usize>> {
+    let found = text.match_indices(name).map(move |(_, found)| range_in(text, found));
+    found.filter(move |range| identifier_around(text, range) == *range)
+}
