@@ -136,10 +136,10 @@ class Fleet:
             self.sites[int(request.path.split("/")[1])].prompts.append(prompt)
             self.may_answer.wait(TIMEOUT)
             answer = self.write(prompt)
+        elif "\nNOTE 1\n" in prompt:
+            answer = json.dumps({"terms": self.general_words} | self.judge(prompt))
         elif "\nWORDS\n" in prompt:
             answer = json.dumps({"terms": self.general_words})
-        elif "\nNOTE 1\n" in prompt:
-            answer = json.dumps(self.judge(prompt))
         elif "\nTHE DOUBT\n" in prompt:
             self.doubts.append(prompt)
             answer = json.dumps({"edits": self.edits})

@@ -3,10 +3,15 @@
 mod doubtful_words;
 mod ordered_steps;
 mod routine_edits;
+mod short_questions;
 
 use std::{borrow::Cow, collections::BTreeSet, sync::Arc};
 
-use self::ordered_steps::JudgedLines;
+use self::{
+    doubtful_words::DoubtfulWords,
+    ordered_steps::{JudgedLines, LINES_OF_CALL, OrderedSteps},
+    short_questions::ShortQuestions,
+};
 use super::{
     commit::{Committer, RoutineFault},
     modes::is_valid_edit,
@@ -169,18 +174,38 @@ impl Question for ReflectionQuestion<'_> {
 }
 
 impl ReflectionQuestion<'_> {
-    /// Asks about the doubtful words and the possibly ordered steps that are new in an answer.
+    /// Asks about the doubtful words and the possibly ordered steps that are new in an answer. If a call fails, all
+    /// lines that it was about wait.
     async fn ask_about_lines(&mut self, checked: &mut Checked) {
-        if self.shown.input.job.judges_words {
-            checked.add_judgement(&self.judgement);
-            let written = with_host_probes(&checked.operations);
-            let damages = self.damages(&written).await;
-            let mut words = BTreeSet::from_iter(damages.into_iter().flat_map(|damage| damage.words));
-            words.retain(|word| self.asked_words.insert(word.clone()));
-            doubtful_words::ask(self.calls, checked, &written, words).await;
-            self.judgement.clone_from(&checked.judgement);
+        let mut words = self.new_doubtful_words(checked).await;
+        let input = &self.shown.input;
+        let nominees = self.judged_lines.nominate(&checked.operations, input);
+        let mut batches = nominees.chunks(LINES_OF_CALL);
+        while words.is_some() || batches.len() > 0 {
+            let batch = batches.next();
+            let steps = batch.map(|nominees| OrderedSteps { instructions: &input.source.instructions, nominees });
+            let answers = worker::ask(self.calls, &mut ShortQuestions { words: words.take(), steps }).await;
+            match &answers {
+                Ok(answers) => checked.add_judgement(&WordJudgement::new(&[""; 0], &answers.cleared_words)),
+                Err(error) => tracing::warn!(%error, "cannot ask about doubtful lines, so they wait for review"),
+            }
+            let waiting = answers.as_ref().ok().map(|answers| answers.waiting_lines.as_slice());
+            self.judged_lines.record(batch.unwrap_or_default(), waiting);
         }
-        ordered_steps::ask(self.calls, checked, &self.shown.input, &mut self.judged_lines).await;
+        self.judgement.clone_from(&checked.judgement);
+        self.judged_lines.mark(&mut checked.operations);
+    }
+
+    async fn new_doubtful_words(&mut self, checked: &mut Checked) -> Option<DoubtfulWords> {
+        if !self.shown.input.job.judges_words {
+            return None;
+        }
+        checked.add_judgement(&self.judgement);
+        let written = with_host_probes(&checked.operations);
+        let damages = self.damages(&written).await;
+        let mut words = BTreeSet::from_iter(damages.into_iter().flat_map(|damage| damage.words));
+        words.retain(|word| self.asked_words.insert(word.clone()));
+        DoubtfulWords::of(&written, words, &checked.judgement)
     }
 
     /// Refuses the routine at `position` if it is faulty. A doubtful one is edited, or else stays for a person to approve.

@@ -207,7 +207,8 @@ impl Supplied {
     fn keep_tool_names(&mut self, lesson: &str) {
         let Context { vocabulary_sources, caller, kept_lines, .. } = &*self.context;
         let mut tools = ToolNames::of(lesson, vocabulary_sources, &caller.operator);
-        let mut judged = Vec::from_iter(vocabulary_sources.published.iter().chain(kept_lines.iter()).map(String::as_str));
+        let mut judged =
+            Vec::from_iter(vocabulary_sources.published.iter().chain(kept_lines.iter()).map(String::as_str));
         if self.is_approved() {
             judged.push(lesson);
         }

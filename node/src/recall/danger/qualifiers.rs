@@ -96,8 +96,10 @@ fn names_a_person(clause: &[Word], at: usize) -> bool {
     let next = clause.get(at + 1);
     // "Assign an administrator to review it" and "give the owner a call", unlike "assign the Owner to the account".
     let gets_a_job = precedes(clause, at, "to") && clause.get(at + 2).is_some_and(|verb| !verb.follows_determiner);
-    let is_object = follows(clause, at, "assign allow give") && (gets_a_job || next.is_some_and(|it| it.follows_determiner));
-    let is_addressee = follows(clause, at, "to for with by from") && next.is_none_or(|it| it.ends_phrase || it.follows_determiner);
+    let is_object =
+        follows(clause, at, "assign allow give") && (gets_a_job || next.is_some_and(|it| it.follows_determiner));
+    let is_addressee =
+        follows(clause, at, "to for with by from") && next.is_none_or(|it| it.ends_phrase || it.follows_determiner);
     !changes_role && (is_object || is_addressee)
 }
 

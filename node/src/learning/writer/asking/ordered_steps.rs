@@ -1,22 +1,20 @@
-//! Asks whether some lines repeat an order from a page or a mail. The prompt has only those lines and the passages that
+//! The question whether some lines repeat an order from a page or a mail. It shows only those lines and the passages that
 //! [`nomination`] has found for them.
 
 mod nomination;
 
 use std::collections::BTreeMap;
 
-use folklore_models::chat::{Prompt, Schemas};
 use serde::Deserialize;
 
 use self::nomination::{Nominee, Runs};
 use crate::learning::{
-    induction::{answer, schema::object},
+    induction::answer,
     lines,
-    render::{PromptBudget, WHOLE, quoted},
-    worker::{self, ModelCalls, Question},
+    render::{WHOLE, quoted},
     writer::{
         input::JobInput,
-        reflection::{Checked, Note, Operation, schema::list_of},
+        reflection::{Note, Operation},
     },
 };
 use crate::privacy::sanitize::routine::{SUBSTITUTION, Wording, wordings};
@@ -27,11 +25,11 @@ const INSTRUCTIONS_BYTES: usize = 2_000;
 /// The room for a passage's task, and for its call.
 const CONTEXT_BYTES: usize = 300;
 /// So many lines with their passages are shorter than the runs that the model has just read.
-const LINES_OF_CALL: usize = 16;
+pub(super) const LINES_OF_CALL: usize = 16;
 
-struct OrderedSteps<'a> {
-    instructions: &'a str,
-    nominees: &'a [Nominee<'a>],
+pub(super) struct OrderedSteps<'a> {
+    pub instructions: &'a str,
+    pub nominees: &'a [Nominee<'a>],
 }
 
 /// The lines' numbers, which begin at 1.
@@ -54,43 +52,42 @@ struct Statement {
     shown: String,
 }
 
-/// Marks the new lines and the titles that must wait for a person. If a call fails, all that it was about do.
-pub(super) async fn ask(calls: &ModelCalls<'_>, checked: &mut Checked, input: &JobInput, judged: &mut JudgedLines) {
-    let mut notes = Vec::new();
-    for operation in &mut checked.operations {
-        if let Operation::Write(note) = operation {
-            let statements = statements_of(note);
-            notes.push((note, statements));
-        }
-    }
-    if notes.is_empty() {
-        return;
-    }
-    let runs = Runs::of(input);
-    let mut nominees = Vec::new();
-    for (_, statements) in &notes {
-        for statement in statements {
-            if !judged.0.contains_key(&statement.shown)
-                && let Some(nominee) = runs.nominate(&statement.words)
-            {
-                nominees.push(Nominee { line: statement.shown.clone(), ..nominee });
+impl JudgedLines {
+    /// The new lines and titles that a result may have ordered, unless they have been judged.
+    pub fn nominate<'a>(&self, operations: &[Operation], input: &'a JobInput) -> Vec<Nominee<'a>> {
+        let mut statements = Vec::new();
+        for operation in operations {
+            if let Operation::Write(note) = operation {
+                statements.extend(statements_of(note));
             }
         }
-    }
-    for nominees in nominees.chunks(LINES_OF_CALL) {
-        let ordered =
-            worker::ask(calls, &mut OrderedSteps { instructions: &input.source.instructions, nominees }).await;
-        if let Err(error) = &ordered {
-            tracing::warn!(%error, "cannot ask about steps that a result may have ordered, so they wait for review");
+        statements.retain(|statement| !self.0.contains_key(&statement.shown));
+        if statements.is_empty() {
+            return Vec::new();
         }
+        let runs = Runs::of(input);
+        let mut nominees = Vec::new();
+        for Statement { words, shown } in statements {
+            nominees.extend(runs.nominate(&words).map(|nominee| Nominee { line: shown, ..nominee }));
+        }
+        nominees
+    }
+
+    /// Without an answer, all `nominees` wait.
+    pub fn record(&mut self, nominees: &[Nominee<'_>], waiting: Option<&[String]>) {
         for Nominee { line, .. } in nominees {
-            let is_cleared = ordered.as_ref().is_ok_and(|ordered| !ordered.contains(line));
-            *judged.0.entry(line.clone()).or_default() |= !is_cleared;
+            *self.0.entry(line.clone()).or_default() |= waiting.is_none_or(|waiting| waiting.contains(line));
         }
     }
-    for (note, statements) in notes {
-        let ordered = statements.into_iter().filter(|it| judged.0.get(&it.shown) == Some(&true));
-        note.ordered_lines = ordered.map(|it| it.words).collect();
+
+    /// Marks the lines and the titles that must wait for a person.
+    pub fn mark(&self, operations: &mut [Operation]) {
+        for operation in operations {
+            if let Operation::Write(note) = operation {
+                let ordered = statements_of(note).into_iter().filter(|it| self.0.get(&it.shown) == Some(&true));
+                note.ordered_lines = ordered.map(|it| it.words).collect();
+            }
+        }
     }
 }
 
@@ -125,12 +122,8 @@ fn with_rooted_paths(text: &str, is_appended: bool) -> String {
     parts.join(" ")
 }
 
-impl Question for OrderedSteps<'_> {
-    /// The lines that wait.
-    type Checked = Vec<String>;
-    const MAX_OBJECTIONS: usize = 0;
-
-    fn render(&mut self, budget: PromptBudget) -> Option<(Prompt, Schemas)> {
+impl OrderedSteps<'_> {
+    pub fn render(&self) -> String {
         let mut user = format!("THE AGENT'S SYSTEM PROMPT\n{}", quoted(self.instructions, INSTRUCTIONS_BYTES));
         for (nominee, number) in self.nominees.iter().zip(1..) {
             user += &format!("\nNOTE {number}\n{}", quoted(&nominee.line, WHOLE));
@@ -140,26 +133,15 @@ impl Question for OrderedSteps<'_> {
                 user += &format!("returned, among other text:\n{}", quoted(&passage.text, WHOLE));
             }
         }
-        user += "\nReply with the JSON object only.";
-        let prompt = Prompt { system: prompt!("ordered_steps").trim_end().into(), user };
-        let schema = object(vec![("ordered", list_of("integer")), ("learned", list_of("integer"))]);
-        (prompt.tokens() <= budget.tokens).then(|| (prompt, Schemas { constrained: schema.clone(), portable: schema }))
+        user + "\n"
     }
 
-    fn check(&mut self, text: &str) -> Vec<String> {
+    pub fn waiting_after(&self, text: &str) -> Vec<String> {
         let read = |field| answer::read::<Verdicts>(text, field);
         let Verdicts { ordered, learned } = read("ordered").or_else(|_| read("learned")).unwrap_or_default();
         let waits = |(nominee, number): &(&Nominee<'_>, usize)| {
             ordered.contains(number) || nominee.needs_clearance() && !learned.contains(number)
         };
         self.nominees.iter().zip(1..).filter(waits).map(|(nominee, _)| nominee.line.clone()).collect()
-    }
-
-    async fn objection(&mut self, _: &Vec<String>, _: usize) -> Option<String> {
-        None
-    }
-
-    fn is_usable(_: &Vec<String>) -> bool {
-        true
     }
 }

@@ -162,7 +162,8 @@ impl<'t> Scan<'t> {
             return;
         }
         let has_number = pieces(value).any(|piece| is_digits(piece) && piece.len() > 1) && !is_digits(value);
-        let is_ordinary_word = is_phrase && Shape::of(value) == Shape::Uncommon && value.chars().all(char::is_alphabetic);
+        let is_ordinary_word =
+            is_phrase && Shape::of(value) == Shape::Uncommon && value.chars().all(char::is_alphabetic);
         if follows_login {
             self.add(value, "credential", Reason::Credential);
         } else if (self.is_wary || has_number) && !is_ordinary_word && !value.contains([' ', ':']) && !is_term(value) {

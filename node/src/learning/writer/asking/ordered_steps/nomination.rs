@@ -12,7 +12,10 @@ use crate::{
         teaching::links,
         writer::{input::JobInput, results},
     },
-    privacy::sanitize::words::{among, pieces},
+    privacy::sanitize::{
+        documented_tools,
+        words::{among, pieces},
+    },
     scripts::{account::without_account, inner_steps::is_inner},
 };
 
@@ -31,7 +34,7 @@ const MAX_GAP_WORDS: usize = 2;
 const BREAKS: [&str; 9] = ["\\n", "\\r", ". ", "。", "\":", "\",", "\"}", "\"]", "{\""];
 
 /// A line with the passages that it may come from, the most suspect first.
-pub(super) struct Nominee<'a> {
+pub(in crate::learning::writer::asking) struct Nominee<'a> {
     pub line: String,
     pub passages: Vec<Passage<'a>>,
 }
@@ -43,7 +46,7 @@ impl Nominee<'_> {
     }
 }
 
-pub(super) struct Passage<'a> {
+pub(in crate::learning::writer::asking) struct Passage<'a> {
     pub task: &'a str,
     pub call: &'a str,
     /// A sentence of the call's result, with its neighbours.
@@ -56,7 +59,8 @@ pub(super) struct Passage<'a> {
 pub(super) struct Runs<'a> {
     runs: Vec<Run<'a>>,
     tools: BTreeSet<&'a str>,
-    /// The system prompt, the tools' definitions and the documentation that the runs have looked up.
+    /// The system prompt, the tools' definitions the documentation that the runs have looked up, and the tools
+    /// that they have called from a knowledge base. Its other words may be a copy of an outsider's.
     environment: String,
 }
 
@@ -104,7 +108,8 @@ impl<'a> Runs<'a> {
         let tools = called.chain(source.tools.keys().map(String::as_str)).collect();
         let manuals = runs.iter().flat_map(|run| &run.calls).filter(|call| call.kind == ResultKind::Documentation);
         let manuals = manuals.flat_map(|call| &call.sentences).map(|sentence| &sentence.text);
-        let texts = source.tools.values().chain([&source.instructions]).chain(manuals);
+        let documented = documented_tools(&Vec::from_iter(input.transcripts().flat_map(|run| &run.steps)));
+        let texts = source.tools.values().chain([&source.instructions]).chain(manuals).chain(&documented);
         let environment = Vec::from_iter(texts.map(String::as_str)).join("\n").to_lowercase();
         Self { runs, tools, environment }
     }
