@@ -13,6 +13,7 @@
 //! | `advisor` | decides what a run is given at each event |
 //! | `sharing` | invitations, teams, git mailboxes and files |
 //! | `learning` | turns runs and conversations into lessons |
+//! | `mistakes` | gives each mistake one identity at all sites, and counts whether it comes back |
 //! | `recall` | chooses the lessons that an agent gets |
 //! | `precedents` | keeps graded cases, and counts their answers for a task |
 //! | `scripts` | runs an agent's script, and the routines that it calls |
@@ -40,6 +41,7 @@ mod interfaces;
 pub mod learning;
 mod memory;
 mod migrations;
+mod mistakes;
 mod packages;
 mod precedents;
 mod privacy;

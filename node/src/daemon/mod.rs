@@ -185,7 +185,7 @@ impl Node {
     }
 
     /// Starts the background tasks. Each comes with the warning to log if it fails.
-    fn spawn_tasks(&self, conversations: &Arc<Conversations>, stop: &CancellationToken) -> [Task; 24] {
+    fn spawn_tasks(&self, conversations: &Arc<Conversations>, stop: &CancellationToken) -> [Task; 25] {
         let (memory, catalogue, until) = (&self.memory, self.catalogue.clone(), stop.clone());
         let retention = Retention::new(memory.services(), conversations.clone());
         let grades = Grades { memory: memory.clone(), conversations: conversations.clone() };
@@ -204,6 +204,7 @@ impl Node {
             ),
             (spawn(memory.services().jobs.clone().revise_lessons(stop.clone())), "revising lessons failed"),
             (spawn(memory.clone().maintain_rules(stop.clone())), "merging rules failed"),
+            (spawn(memory.clone().publish_mistakes(stop.clone())), "publishing mistakes failed"),
             (spawn(memory.clone().publish_backlogs(stop.clone())), "counting lessons for review failed"),
             (
                 spawn(memory.clone().follow_own_erasures(conversations.clone(), stop.clone())),
@@ -289,7 +290,7 @@ type Task = (JoinHandle<()>, &'static str);
 struct Daemon {
     node: Node,
     server: JoinHandle<std::io::Result<()>>,
-    tasks: [Task; 24],
+    tasks: [Task; 25],
     stop: CancellationToken,
 }
 

@@ -21,6 +21,7 @@ mod import;
 mod inbox;
 mod jobs;
 mod lessons;
+mod mistakes;
 pub(crate) mod questions;
 mod recall;
 mod relearning;

@@ -21,6 +21,7 @@ use super::{
     lesson_index::{LessonIndex, NamedHosts, RoutineVersions},
     likeness::LikenessCache,
     local_pins::Pins,
+    mistake_records::SiteEntries,
     neighbor_cache::NeighborCache,
     package_banks::PackageBankIndex,
     path_index::{PathIndex, best_specificity},
@@ -33,7 +34,7 @@ use super::{
 use crate::{
     api::{self, ApiError, ApiResult},
     banks::engine::local_bank,
-    banks::{engine::EngineHandle, erased_runs::ErasedRuns, handovers::HandoverChain},
+    banks::{engine::EngineHandle, erased_runs::ErasedRuns, handovers::HandoverChain, shards::Shards},
     config::home::Home,
     precedents::{Precedents, SetAside},
     privacy::{run_policy::BankUse, sanitize::Strictness},
@@ -131,6 +132,16 @@ impl Library {
             records: Arc::default(),
             routine_pauses: Arc::new(Pauses::of_home(home.dir())),
         }
+    }
+
+    pub fn me(&self) -> AuthorId {
+        self.me
+    }
+
+    /// Whether a bank or one of its shards has claims about a lesson, in force or not.
+    pub fn is_stored_in(&self, bank: &BankId, id: &LessonId) -> bool {
+        let shard = Shards::of(&self.store, bank).holding(&self.catalogue, id);
+        self.catalogue.assess(&shard, id).is_some()
     }
 
     /// Whether `induction.window` is above 1.
@@ -263,6 +274,14 @@ impl Library {
     /// What this node has told a bank about the runs that it has erased.
     pub fn own_erased_runs(&self, bank: &BankId) -> ApiResult<Vec<ErasedRuns>> {
         self.decisions.erased_runs(&self.store, bank, &self.me)
+    }
+
+    /// What each member has told a private bank about its agents' mistakes.
+    pub fn mistake_entries(&self, bank: &BankId) -> ApiResult<BTreeMap<AuthorId, SiteEntries>> {
+        match self.catalogue.roster(bank) {
+            Some(roster) if self.is_private(bank) => self.decisions.mistakes(&self.store, bank, &roster),
+            _ => Ok(BTreeMap::new()),
+        }
     }
 
     /// Reads the decisions of all banks, so that the next briefing does not have to. That briefing reports any error.

@@ -61,6 +61,7 @@ mod likeness;
 pub(crate) mod lineage;
 mod local_pins;
 mod matcher;
+pub(crate) mod mistake_records;
 mod neighbor_cache;
 pub(crate) mod network_recall;
 mod package_banks;

@@ -308,6 +308,14 @@ pub(crate) const FILES: &[HomeFile] = &[
         "ids of the lessons that recent runs got, and whether those runs passed",
     )
     .expires("the oldest rows, when full; their totals stay"),
+    copied(
+        &["hooks/mistakes.jsonl"],
+        Log,
+        ErasedBy(Eraser::LessonWriter),
+        "which runs made which mistakes, and why feedback changed nothing",
+    )
+    .erased_by("`runs drop`")
+    .expires("the oldest runs, when full"),
     copied(&["hooks/fired-*"], Unchecked, Absent, "marks that a client has called its hook").erased_by("`uninstall`"),
     copied(
         &["hooks/failure-*", "hooks/stopped"],

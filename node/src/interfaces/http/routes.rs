@@ -405,6 +405,7 @@ fn dashboard() -> Vec<Route> {
             s.cure(&s.conversations, &q, &error_sources(s))
         })
         .body_limit(MAX_RECALL_BODY_BYTES),
+        post("/v1/mistakes", ReadBank, "List the fleet's mistakes, and whether they came back", mistakes),
         post("/v1/stats", ReadBank, "Show usage statistics", stats),
         post("/v1/stats/scanned", ManageNode, "Count the errors that a scan found", count_scanned)
             .body_limit(MAX_SCANNED_BODY_BYTES)
@@ -751,6 +752,10 @@ fn peer_lessons(s: &Authorized, request: api::PeerLessonsRequest) -> ApiResult<a
 fn stats(s: &Authorized, request: api::StatsRequest) -> ApiResult<api::Stats> {
     s.history.backfill_index(&s.conversations)?;
     s.stats(&s.conversations.approvals, &request, &error_sources(s))
+}
+
+fn mistakes(s: &Authorized, request: api::MistakesRequest) -> ApiResult<api::MistakesReport> {
+    s.mistakes(&request, s.require(ReadConversations).is_ok())
 }
 
 fn count_scanned(s: &Authorized, request: api::ScannedErrors) -> ApiResult<Empty> {

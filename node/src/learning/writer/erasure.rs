@@ -96,6 +96,7 @@ impl LessonWriter {
     /// Erases runs and imported rows from the evidence, and their cases for precedents.
     pub fn erase_sources(&self, ids: &[SourceId]) -> ApiResult<()> {
         self.erase_precedents(ids)?;
+        self.mistakes.take_back(&Vec::from_iter(ids.iter().copied().map(CaseId::from)))?;
         self.intake.evidence.lock().erase(ids)?;
         self.ingest.waiting().erase(ids)?;
         self.questions.erase(ids)?;

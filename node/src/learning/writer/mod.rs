@@ -94,6 +94,7 @@ use super::{
 use crate::{
     api::ApiResult,
     learning::worker::{Induction, Plan},
+    mistakes::Mistakes,
 };
 
 /// Holds the parts of reflection together. Cheap to clone.
@@ -103,6 +104,7 @@ pub(crate) struct LessonWriter {
     pub queue: Arc<Queue>,
     pub questions: Arc<Questions>,
     known: Arc<KnownLessons>,
+    pub mistakes: Mistakes,
     ingest: Ingest,
     cases: CaseStore,
     /// Only for the jobs about episodes that earlier releases have queued.
@@ -126,6 +128,7 @@ impl LessonWriter {
         let cases = CaseStore { log: log.clone(), ingest: ingest.clone() };
         let queue = Arc::new(Queue::new(home, cases.clone(), induction));
         let evidence = Evidence::open(home, cases.clone(), queue.clone(), window);
+        let mistakes = Mistakes::open(home, ingest.store(), ingest.library(), teacher.approvals(), ingest.engine());
         let intake = Arc::new(Intake {
             ingest: ingest.clone(),
             queue: queue.clone(),
@@ -138,7 +141,7 @@ impl LessonWriter {
         let lineage = teacher.approvals().leftovers().lineage.clone();
         let known = Arc::new(KnownLessons { ingest: ingest.clone(), teacher, lineage });
         let questions = Arc::new(Questions::new(home));
-        Self { intake, queue, questions, known, ingest, cases, episodes, models, erasing: Arc::default() }
+        Self { intake, queue, questions, known, mistakes, ingest, cases, episodes, models, erasing: Arc::default() }
     }
 
     /// The log that has its cases.

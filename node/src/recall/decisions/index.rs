@@ -1,5 +1,5 @@
-//! Finds the decisions, reports, results, backlogs, run handovers and erased runs among a bank's records. Each record
-//! is read once, and a bank that has not changed costs two comparisons.
+//! Finds the decisions, reports, results, backlogs, mistakes, run handovers and erased runs among a bank's records.
+//! Each record is read once, and a bank that has not changed costs two comparisons.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -20,6 +20,7 @@ use crate::{
     banks::{engine::local_bank, erased_runs::ErasedRuns, handovers::Handovers},
     recall::{
         backlogs::{Backlog, Backlogs},
+        mistake_records::{MistakeRecords, SiteEntries},
         reports::Reports,
         result_index::{BankView, ResultIndex},
     },
@@ -27,7 +28,7 @@ use crate::{
 
 /// Starts the name of the store setting with a bank's [`Checkpoint`]. It must change whenever the index reads a further
 /// kind of record, because an earlier release's checkpoint skips those. That does no harm if only their author reads them.
-const SETTING_PREFIX: &str = "extensions-read-11:";
+const SETTING_PREFIX: &str = "extensions-read-12:";
 /// A checkpoint is saved after this many further records, so that a start need not read the whole bank.
 const CHECKPOINT_RECORDS: usize = 10_000;
 /// If more than one in this many records is unread, one pass over the bank is quicker than reading each by its id.
@@ -101,6 +102,15 @@ impl DecisionIndex {
         Ok(current(&mut self.0.lock(), store, bank)?.backlogs.open(roster))
     }
 
+    pub fn mistakes(
+        &self,
+        store: &Store,
+        bank: &BankId,
+        roster: &Roster,
+    ) -> ApiResult<BTreeMap<AuthorId, SiteEntries>> {
+        Ok(current(&mut self.0.lock(), store, bank)?.mistakes.by_site(roster))
+    }
+
     pub fn reports(&self, store: &Store, bank: &BankId) -> ApiResult<Arc<Reports>> {
         Ok(current(&mut self.0.lock(), store, bank)?.reports.clone())
     }
@@ -133,6 +143,7 @@ struct BankIndex {
     reports: Arc<Reports>,
     results: ResultIndex,
     backlogs: Backlogs,
+    mistakes: MistakeRecords,
     handovers: Arc<Handovers>,
     erased_runs: BTreeMap<AuthorId, BTreeMap<RecordId, ErasedRuns>>,
 }
@@ -194,6 +205,7 @@ impl BankIndex {
         Arc::make_mut(&mut self.reports).add(record);
         self.results.add(record);
         self.backlogs.add(record);
+        self.mistakes.add(record);
         Arc::make_mut(&mut self.handovers).add(record);
         if let Some(erased) = ErasedRuns::of(record.claim()) {
             self.erased_runs.entry(record.author()).or_default().insert(record.id(), erased);
@@ -206,8 +218,9 @@ impl BankIndex {
     /// A failure only makes the next start read more.
     fn save(&mut self, store: &Store, bank: &BankId) {
         self.saved = self.read;
-        let counts: BTreeSet<RecordId> =
+        let mut counts: BTreeSet<RecordId> =
             self.reports.records().chain(self.results.records()).chain(self.backlogs.records()).collect();
+        counts.extend(self.mistakes.records());
         let erasures = self.erased_runs.values().flat_map(BTreeMap::keys);
         let records =
             self.records.keys().chain(erasures).copied().chain(counts).chain(self.handovers.records()).collect();

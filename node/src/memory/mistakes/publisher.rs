@@ -1,0 +1,64 @@
+//! The background task that signs this site's entries about mistakes.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use folklore_protocol::BankId;
+use parking_lot::Mutex;
+use tokio_util::sync::CancellationToken;
+
+use super::unresolved;
+use crate::{
+    activity::Pacer,
+    api::ApiResult,
+    memory::{Memory, Services},
+    recall::mistake_records::{Entry, Subject, to_claims},
+    timing,
+};
+
+/// Every record is replicated forever, so the changes of one interval share one.
+const ROUND_INTERVAL: Duration = Duration::from_secs(2);
+const IDLE_INTERVAL: Duration = Duration::from_secs(600);
+
+#[derive(Default)]
+struct Publisher {
+    /// What this process last published. By the records alone, two nodes with one key would correct each other forever.
+    sent: BTreeMap<(BankId, Subject), Entry>,
+}
+
+impl Memory {
+    /// Runs until `stop` is cancelled.
+    pub(crate) async fn publish_mistakes(self, stop: CancellationToken) {
+        let publisher = Arc::new(Mutex::new(Publisher::default()));
+        let mut pacer = Pacer::new(timing::interval(ROUND_INTERVAL));
+        let mut was_failing = false;
+        while stop.run_until_cancelled(pacer.next_round(IDLE_INTERVAL)).await.is_some() {
+            let shared = publisher.clone();
+            let result = self.0.pool.run(&self.0, move |services| shared.lock().round(services)).await;
+            if !was_failing && let Err(error) = &result {
+                tracing::warn!(%error, "cannot tell other sites yet about this site's mistakes");
+            }
+            was_failing = result.is_err();
+        }
+    }
+}
+
+impl Publisher {
+    /// A failure in one bank does not keep the others from being told.
+    fn round(&mut self, services: &Services) -> ApiResult<()> {
+        let mut result = Ok(());
+        for bank in services.banks.all() {
+            if services.lesson_writer.mistakes.publishes_to(&bank.id) {
+                result = result.and(self.publish(services, bank.id));
+            }
+        }
+        result
+    }
+
+    fn publish(&mut self, services: &Services, bank: BankId) -> ApiResult<()> {
+        let mut entries = services.lesson_writer.mistakes.unpublished(&bank, unresolved::count(services, &bank)?)?;
+        entries.retain(|entry| self.sent.get(&(bank, entry.subject())) != Some(entry));
+        services.ingest.claim(&bank, to_claims(&entries))?;
+        self.sent.extend(entries.into_iter().map(|entry| ((bank, entry.subject()), entry)));
+        Ok(())
+    }
+}

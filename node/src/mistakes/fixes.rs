@@ -1,0 +1,78 @@
+//! Follows a mistake's fixes through their later versions and merges, and counts this site's runs that got them.
+
+use std::collections::BTreeSet;
+
+use folklore_protocol::{BankId, Lesson, LessonId};
+
+use super::{Mistake, Mistakes};
+use crate::{api::ApiResult, banks::shards::Shards, environment::Environment, recall::mistake_records::Exposure};
+
+/// A hostile member may link any number of lessons to a mistake, through its many names.
+const MAX_LINKED: usize = 32;
+
+/// The lessons that keep agents from making a mistake.
+pub(crate) struct Fix {
+    /// The versions that are in force.
+    pub current: Vec<Lesson>,
+    /// Each linked lesson with its descendants. A run gets one version of each.
+    lines: Vec<BTreeSet<LessonId>>,
+}
+
+impl Fix {
+    pub fn versions(&self) -> BTreeSet<LessonId> {
+        self.lines.iter().flatten().copied().collect()
+    }
+}
+
+impl Mistakes {
+    pub fn fix(&self, bank: &BankId, mistake: &Mistake) -> ApiResult<Fix> {
+        let mut lines: Vec<BTreeSet<LessonId>> = Vec::new();
+        let lineage = self.approvals.leftovers().lineage.read_all(&self.library)?;
+        for linked in mistake.total().fixes.into_iter().take(MAX_LINKED) {
+            let mut line = lineage.later(&linked, |_| Ok(false))?;
+            line.insert(linked);
+            // Lessons that were merged are versions of one rule.
+            let (merged, apart): (Vec<_>, Vec<_>) = lines.into_iter().partition(|other| !other.is_disjoint(&line));
+            line.extend(merged.into_iter().flatten());
+            lines = apart;
+            lines.push(line);
+        }
+        drop(lineage);
+        let mut fix = Fix { current: Vec::new(), lines };
+        let environment = mistake.agent.environment();
+        let current = fix.versions().into_iter().filter_map(|id| self.library.current(bank, &id));
+        let lessons = current.map(|candidate| candidate.lesson);
+        fix.current = lessons.filter(|it| Environment::of(&it.tags).reaches(environment)).collect();
+        Ok(fix)
+    }
+
+    /// Whether agents get a version of a fix here, without a person's approval.
+    pub fn is_given(&self, lesson: &Lesson) -> bool {
+        self.approvals.holds(lesson).is_none()
+    }
+
+    /// This site's runs with a mistake's fix so far. `None` until its agents can get one.
+    pub fn exposure(&self, bank: &BankId, mistake: &Mistake, fix: &Fix) -> Option<Exposure> {
+        let mut exposure = match mistake.exposures.get(&self.me) {
+            Some(published) => *published,
+            None if fix.current.iter().any(|lesson| self.is_given(lesson)) => {
+                Exposure { got_ms: self.now_ms(), runs: 0, reviewed: 0 }
+            }
+            None => return None,
+        };
+        let shards = Shards::of(&self.store, bank);
+        for line in &fix.lines {
+            let mut runs = 0;
+            let mut reviewed = 0;
+            for id in line {
+                for totals in shards.ids().iter().filter_map(|shard| self.library.ledger.totals(&(*shard, *id))) {
+                    runs += totals.uses();
+                    reviewed += totals.all.total().runs;
+                }
+            }
+            exposure.runs = exposure.runs.max(u32::try_from(runs).unwrap_or(u32::MAX));
+            exposure.reviewed = exposure.reviewed.max(u32::try_from(reviewed).unwrap_or(u32::MAX));
+        }
+        Some(exposure)
+    }
+}

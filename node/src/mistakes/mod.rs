@@ -1,0 +1,335 @@
+//! Gives each mistake of an agent one identity at all sites, and counts whether it comes back.
+//!
+//! The writer asks for the [known](Mistakes::known) mistakes, and [records](Mistakes::record) what each run that it has
+//! read got wrong. That goes into this site's `journal`, which never leaves the site. The journal's totals are
+//! published as [entries](crate::recall::mistake_records) by comparing them with what the bank has, so a crash only
+//! delays them. A [`Ledger`] is a pure function of all sites' entries.
+//!
+//! # Example
+//!
+//! 1. During a partition, site A records "Refunds a fee without checking the account's age", and site B records "Skips
+//!    the age check before a refund". Each links the line that it has added to the playbook.
+//! 2. After the heal, a model sees both names and [joins](Mistakes::join) them.
+//! 3. Both sites now list one mistake that was seen twice. Its fix is the line into which the two were merged.
+
+mod fixes;
+mod journal;
+mod ledger;
+mod publishing;
+mod totals;
+
+use std::{collections::BTreeSet, path::Path, sync::Arc};
+
+use folklore_protocol::{
+    AuthorId, BankId, LessonId,
+    canonical::{self, Lines},
+};
+use folklore_store::{example::agent::may_be_same, storage::bank::Store};
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+
+use self::journal::{Journal, Row, StoredOccurrence};
+pub(crate) use self::ledger::{Ledger, Mistake};
+pub(crate) use crate::recall::mistake_records::MistakeId;
+use crate::{
+    activity,
+    api::ApiResult,
+    banks::{engine::EngineHandle, shards::Shards},
+    environment::Environment,
+    precedents::CaseId,
+    privacy::sanitize::redacted,
+    recall::{
+        Approvals, Library,
+        kind_of_work::main_tags,
+        mistake_records::{Entry, MAX_NAME_BYTES, Naming},
+    },
+};
+
+/// The mistakes that a writer is shown, the latest first.
+const MAX_KNOWN: usize = 60;
+const MAX_OCCURRENCES_PER_RUN: usize = 16;
+const MAX_REASON_BYTES: usize = 400;
+
+/// An agent in one project and environment.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct MistakeAgent {
+    /// The project's tag, which includes the environment.
+    pub project: Option<String>,
+    pub work: Vec<String>,
+}
+
+impl MistakeAgent {
+    /// `projects` are a run's project tags, the main one first, and `work` has its work tags.
+    pub fn new(projects: &[String], work: &[String]) -> Self {
+        Self { project: projects.first().cloned(), work: main_tags(work) }
+    }
+
+    fn of(naming: &Naming) -> Self {
+        Self { project: naming.project.clone(), work: naming.work.clone() }
+    }
+
+    pub fn environment(&self) -> Environment {
+        Environment::of(self.project.as_slice())
+    }
+
+    fn may_be(&self, other: &Self) -> bool {
+        self.project == other.project && may_be_same(&self.work, &other.work)
+    }
+
+    /// The tags from which an agent's name is found.
+    pub fn tags(&self) -> Vec<String> {
+        self.project.iter().chain(&self.work).cloned().collect()
+    }
+}
+
+/// A run that the writer has read. Only its time and its agent are ever published.
+#[derive(Debug, Clone)]
+pub(crate) struct MistakenRun {
+    pub id: CaseId,
+    /// The id that `folklore runs` shows.
+    pub label: String,
+    pub agent: MistakeAgent,
+    pub at_ms: u64,
+}
+
+/// Which mistake a run has made.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum MistakeRef {
+    Known(MistakeId),
+    /// A name in general words. It replicates, so the caller must have removed the run's values from it.
+    New(String),
+}
+
+/// What one point of a run's feedback, or one cause of its failure, has come to.
+#[derive(Debug, Clone)]
+pub(crate) struct Occurrence {
+    /// `None` if the writer found no mistake behind the feedback.
+    pub mistake: Option<MistakeRef>,
+    /// Whether the run had been given one of the mistake's [`KnownMistake::fix_versions`].
+    pub had_fix: bool,
+    pub effect: Effect,
+}
+
+/// What the writer has done about an occurrence.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Effect {
+    /// These lessons fix it. One that waits for a person counts from when it is stored.
+    Fixed(Vec<LessonId>),
+    /// A person was asked. [`Mistakes::resolve`] takes the answer.
+    Question,
+    /// Nothing was changed, for this reason, which stays at this site.
+    Nothing(String),
+}
+
+/// A mistake as the writer is told of it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct KnownMistake {
+    pub id: MistakeId,
+    /// One line of untrusted text.
+    pub name: String,
+    /// The current versions of its fixes.
+    pub fixes: Vec<LessonId>,
+    /// Those, and each earlier version that was already a fix.
+    pub fix_versions: BTreeSet<LessonId>,
+    /// The runs of all sites that have made it.
+    pub times: u32,
+    /// Those of them that had a fix.
+    pub fix_failures: u32,
+}
+
+/// Feedback on a run of this site that has changed nothing.
+pub(crate) struct UnusedFeedback {
+    pub run: String,
+    pub agent: MistakeAgent,
+    pub at_ms: u64,
+    pub reason: String,
+}
+
+/// A run of this site that has made a mistake.
+pub(crate) struct LocalOccurrence {
+    pub run: String,
+    pub at_ms: u64,
+    pub had_fix: bool,
+}
+
+/// This site's journal of mistakes, and its view of the fleet's. Cheap to clone. All calls block.
+///
+/// Finding a fix's versions locks the [lineage](crate::recall::lineage), so a caller must not hold that.
+#[derive(Clone)]
+pub(crate) struct Mistakes {
+    me: AuthorId,
+    store: Store,
+    library: Library,
+    approvals: Approvals,
+    engine: EngineHandle,
+    journal: Arc<Mutex<Journal>>,
+}
+
+impl Mistakes {
+    pub fn open(home: &Path, store: &Store, library: &Library, approvals: &Approvals, engine: &EngineHandle) -> Self {
+        Self {
+            me: library.me(),
+            store: store.clone(),
+            library: library.clone(),
+            approvals: approvals.clone(),
+            engine: engine.clone(),
+            journal: Arc::new(Mutex::new(Journal::open(home))),
+        }
+    }
+
+    /// The mistakes that any site has seen this agent make, the latest first.
+    pub fn known(&self, bank: &BankId, agent: &MistakeAgent) -> ApiResult<Vec<KnownMistake>> {
+        let ledger = self.ledger(bank)?;
+        let mut mistakes = Vec::from_iter(ledger.of_agent(agent));
+        mistakes.sort_by_key(|it| std::cmp::Reverse(it.total().last_ms));
+        mistakes.truncate(MAX_KNOWN);
+        let mut known = Vec::new();
+        for mistake in mistakes {
+            let total = mistake.total();
+            let fix = self.fix(bank, mistake)?;
+            known.push(KnownMistake {
+                id: mistake.id,
+                name: mistake.name(),
+                fixes: fix.current.iter().map(|lesson| lesson.id()).collect(),
+                fix_versions: fix.versions(),
+                times: total.times,
+                fix_failures: total.with_fix,
+            });
+        }
+        Ok(known)
+    }
+
+    /// Durably replaces a run's earlier occurrences. Returns the mistake of each, which is `None` if it has none, if its
+    /// name is blank, or if its id is not one of this agent's.
+    pub fn record(
+        &self,
+        bank: &BankId,
+        run: &MistakenRun,
+        occurrences: Vec<Occurrence>,
+    ) -> ApiResult<Vec<Option<MistakeId>>> {
+        let ledger = self.ledger(bank)?;
+        let now_ms = self.now_ms();
+        let mut stored = Vec::new();
+        for Occurrence { mistake, had_fix, effect } in occurrences {
+            let naming = mistake.and_then(|it| naming_of(&ledger, &run.agent, it));
+            stored.push(StoredOccurrence { naming, had_fix, effect: bounded(effect), decided_ms: now_ms });
+        }
+        let ids = stored.iter().map(|it| it.naming.as_ref().map(Naming::id)).collect();
+        stored.truncate(MAX_OCCURRENCES_PER_RUN);
+        self.journal.lock().put(Row::new(self.ledger_bank(bank), run, stored))?;
+        activity::note();
+        Ok(ids)
+    }
+
+    /// Says what has become of a run's question about a mistake, once a person has answered it.
+    pub fn resolve(&self, run: CaseId, mistake: Option<MistakeId>, effect: Effect) -> ApiResult<()> {
+        let mut journal = self.journal.lock();
+        let Some(mut row) = journal.row(run).cloned() else { return Ok(()) };
+        let is_asked =
+            |it: &StoredOccurrence| it.effect == Effect::Question && it.naming.as_ref().map(Naming::id) == mistake;
+        if let Some(occurrence) = row.occurrences.iter_mut().find(|it| is_asked(it)) {
+            occurrence.effect = bounded(effect);
+            occurrence.decided_ms = self.now_ms();
+            journal.put(row)?;
+            activity::note();
+        }
+        Ok(())
+    }
+
+    /// Durably notes that two mistakes are one. It has no effect unless they are of one agent.
+    pub fn join(&self, bank: &BankId, one: MistakeId, other: MistakeId) -> ApiResult<()> {
+        if one != other {
+            self.journal.lock().add_fact(self.ledger_bank(bank), Entry::Joined(one.min(other), one.max(other)))?;
+            activity::note();
+        }
+        Ok(())
+    }
+
+    /// Erases the occurrences of these runs, which are erased or regraded.
+    pub fn take_back(&self, runs: &[CaseId]) -> ApiResult<()> {
+        if self.journal.lock().erase(runs)? {
+            activity::note();
+        }
+        Ok(())
+    }
+
+    /// The mistakes of all sites, with what this site has yet to publish.
+    pub fn ledger(&self, bank: &BankId) -> ApiResult<Ledger> {
+        let bank = self.ledger_bank(bank);
+        let mut sites = self.library.mistake_entries(&bank)?;
+        // Whether a run came after the first fix depends on the other sites' fixes, and on joins.
+        for _ in 0..2 {
+            let entries = self.own_entries(&bank, &Ledger::new(&sites));
+            publishing::overlay(sites.entry(self.me).or_default(), entries, self.now_ms());
+        }
+        Ok(Ledger::new(&sites))
+    }
+
+    /// The feedback on this site's runs that has changed nothing, the latest first.
+    pub fn unused_feedback(&self, bank: &BankId) -> Vec<UnusedFeedback> {
+        let bank = self.ledger_bank(bank);
+        let mut unused = Vec::new();
+        for row in self.journal.lock().rows(&bank) {
+            for occurrence in &row.occurrences {
+                if let Effect::Nothing(reason) = &occurrence.effect {
+                    let run = row.label.clone();
+                    unused.push(UnusedFeedback {
+                        run,
+                        agent: row.agent.clone(),
+                        at_ms: row.at_ms,
+                        reason: reason.clone(),
+                    });
+                }
+            }
+        }
+        unused.sort_by_key(|it| std::cmp::Reverse(it.at_ms));
+        unused
+    }
+
+    /// This site's runs that have made a mistake, the latest first.
+    pub fn local_occurrences(&self, bank: &BankId, mistake: &Mistake) -> Vec<LocalOccurrence> {
+        let bank = self.ledger_bank(bank);
+        let mut found = Vec::new();
+        for row in self.journal.lock().rows(&bank) {
+            let is_of_it = |it: &&StoredOccurrence| it.naming.as_ref().is_some_and(|it| mistake.ids.contains(&it.id()));
+            if let Some(had_fix) = row.occurrences.iter().filter(is_of_it).map(|it| it.had_fix).max() {
+                found.push(LocalOccurrence { run: row.label.clone(), at_ms: row.at_ms, had_fix });
+            }
+        }
+        found.sort_by_key(|it| std::cmp::Reverse(it.at_ms));
+        found
+    }
+
+    /// The shards of a bank have one ledger, whose records are in the first shard.
+    pub fn ledger_bank(&self, bank: &BankId) -> BankId {
+        Shards::of(&self.store, bank).ids().first().copied().unwrap_or(*bank)
+    }
+
+    fn now_ms(&self) -> u64 {
+        self.engine.clock.now().0
+    }
+}
+
+fn naming_of(ledger: &Ledger, agent: &MistakeAgent, mistake: MistakeRef) -> Option<Naming> {
+    match mistake {
+        MistakeRef::Known(id) => ledger.naming(id).filter(|it| agent.may_be(&MistakeAgent::of(it))).cloned(),
+        MistakeRef::New(name) => {
+            let name = one_line(&name, MAX_NAME_BYTES);
+            let naming = Naming { project: agent.project.clone(), work: agent.work.clone(), name };
+            Entry::Named(naming.clone()).is_valid().then_some(naming)
+        }
+    }
+}
+
+fn bounded(effect: Effect) -> Effect {
+    match effect {
+        Effect::Nothing(reason) => Effect::Nothing(one_line(&reason, MAX_REASON_BYTES)),
+        other => other,
+    }
+}
+
+fn one_line(text: &str, max_bytes: usize) -> String {
+    let short = canonical::shorten(&redacted(&canonical::normalise(text, Lines::One)), max_bytes);
+    canonical::normalise(&short, Lines::One)
+}

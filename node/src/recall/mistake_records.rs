@@ -1,0 +1,271 @@
+//! The records in which a member tells a private bank about its agents' mistakes: names, joins, counts and times.
+//!
+//! A record is a list of entries, and each replaces its author's earlier entry on the same subject. No entry has a
+//! run's text or name. The [`mistakes`](crate::mistakes) part gives them their meaning.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    str::FromStr,
+    sync::Arc,
+};
+
+use data_encoding::HEXLOWER;
+use folklore_protocol::{
+    AuthorId, Claim, Extension, LessonId, MAX_TAG_BYTES, Record, RecordId, Roster,
+    canonical::{self, Lines},
+};
+use serde::{Deserialize, Serialize};
+
+/// Assigned in `protocol/WIRE-FORMAT.md`.
+const EXTENSION_KIND: u32 = 11;
+const MAX_PAYLOAD_BYTES: usize = 512;
+pub(crate) const MAX_NAME_BYTES: usize = 240;
+/// An agent's name and its description.
+const MAX_WORK_TAGS: usize = 2;
+pub(crate) const MAX_FIXES: usize = 8;
+/// Only an author's latest entries count, so that no member can fill the others' memory.
+const MAX_ENTRIES_PER_AUTHOR: usize = 4_096;
+
+/// The hash of a [`Naming`]. Sites that choose the same words for one agent therefore agree without a message.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(crate) struct MistakeId([u8; 8]);
+
+impl fmt::Display for MistakeId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&HEXLOWER.encode(&self.0))
+    }
+}
+
+impl FromStr for MistakeId {
+    type Err = ();
+
+    fn from_str(text: &str) -> Result<Self, ()> {
+        let bytes = HEXLOWER.decode(text.as_bytes()).map_err(drop)?;
+        bytes.try_into().map(Self).map_err(drop)
+    }
+}
+
+/// What a mistake is called, and whose it is. The order of fields is part of the format.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Naming {
+    /// The project's tag, which includes the environment.
+    pub project: Option<String>,
+    /// The agent's [work tags](super::kind_of_work).
+    pub work: Vec<String>,
+    pub name: String,
+}
+
+impl Naming {
+    pub fn id(&self) -> MistakeId {
+        MistakeId(derive("folklore mistake v1", &(&self.project, &self.work, self.words())))
+    }
+
+    /// The name without its case, spacing and punctuation.
+    pub fn words(&self) -> String {
+        let lower = self.name.to_lowercase();
+        let words = lower.split(|c: char| c.is_whitespace() || c.is_ascii_punctuation());
+        Vec::from_iter(words.filter(|word| !word.is_empty())).join(" ")
+    }
+
+    fn is_valid(&self) -> bool {
+        let has_valid_tags = self.project.iter().chain(&self.work).all(|tag| is_line(tag, MAX_TAG_BYTES));
+        has_valid_tags
+            && self.work.len() <= MAX_WORK_TAGS
+            && !self.name.is_empty()
+            && is_line(&self.name, MAX_NAME_BYTES)
+    }
+}
+
+fn is_line(text: &str, max_bytes: usize) -> bool {
+    text.len() <= max_bytes && canonical::is_normal(text, Lines::One)
+}
+
+fn derive(context: &str, value: &impl Serialize) -> [u8; 8] {
+    let hash = blake3::derive_key(context, &canonical::encode(value));
+    std::array::from_fn(|at| hash[at])
+}
+
+/// The runs of one site that have made a mistake. The order of fields is part of the format.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Sightings {
+    /// Zero once all of them are erased or regraded.
+    pub times: u32,
+    /// Those that had been given its fix.
+    pub with_fix: u32,
+    /// Those that lacked its fix, although some site had written one.
+    pub without_fix: u32,
+    pub first_ms: u64,
+    pub last_ms: u64,
+    /// When this site first linked a fix to it.
+    pub fixed_ms: Option<u64>,
+    pub fixes: Vec<LessonId>,
+}
+
+/// The runs of one site that were given a mistake's fix. The order of fields is part of the format.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Exposure {
+    /// When the site's agents could first get the fix.
+    pub got_ms: u64,
+    pub runs: u32,
+    /// Those that have a grade.
+    pub reviewed: u32,
+}
+
+/// The feedback at one site that has not led to a change. The order of fields is part of the format.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Unresolved {
+    pub questions: u32,
+    pub unused_feedback: u32,
+    pub waiting_corrections: u32,
+    pub expired_corrections: u32,
+}
+
+/// The hash of a set of mistakes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct SetDigest([u8; 8]);
+
+impl SetDigest {
+    pub fn of(ids: &BTreeSet<MistakeId>) -> Self {
+        Self(derive("folklore mistake set v1", &Vec::from_iter(ids)))
+    }
+}
+
+/// The order of variants is part of the format.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Entry {
+    Named(Naming),
+    Seen(MistakeId, Sightings),
+    Exposed(MistakeId, Exposure),
+    /// The two are one mistake.
+    Joined(MistakeId, MistakeId),
+    /// In the environment of this name, which is empty for production.
+    Unresolved(String, Unresolved),
+    /// A model has seen these mistakes side by side, so those that are not joined are distinct.
+    Compared(SetDigest),
+}
+
+/// What an entry is about.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Subject {
+    Name(MistakeId),
+    Sightings(MistakeId),
+    Exposure(MistakeId),
+    Join(MistakeId, MistakeId),
+    Unresolved(String),
+    Comparison(SetDigest),
+}
+
+impl Entry {
+    pub fn subject(&self) -> Subject {
+        match self {
+            Self::Named(naming) => Subject::Name(naming.id()),
+            Self::Seen(id, _) => Subject::Sightings(*id),
+            Self::Exposed(id, _) => Subject::Exposure(*id),
+            Self::Joined(one, other) => Subject::Join(*one, *other),
+            Self::Unresolved(environment, _) => Subject::Unresolved(environment.clone()),
+            Self::Compared(digest) => Subject::Comparison(*digest),
+        }
+    }
+
+    pub fn is_valid(&self) -> bool {
+        match self {
+            Self::Named(naming) => naming.is_valid(),
+            Self::Seen(_, it) => it.fixes.len() <= MAX_FIXES && it.with_fix.saturating_add(it.without_fix) <= it.times,
+            Self::Exposed(_, it) => it.reviewed <= it.runs,
+            Self::Joined(one, other) => one < other,
+            Self::Unresolved(environment, _) => is_line(environment, MAX_TAG_BYTES),
+            Self::Compared(_) => true,
+        }
+    }
+}
+
+/// The claims that publish `entries`, with as many in each as fit.
+pub(crate) fn to_claims(entries: &[Entry]) -> Vec<Claim> {
+    let mut batches: Vec<Vec<&Entry>> = Vec::new();
+    for entry in entries {
+        if let Some(batch) = batches.last_mut() {
+            batch.push(entry);
+            if canonical::encode(&*batch).len() <= MAX_PAYLOAD_BYTES {
+                continue;
+            }
+            batch.pop();
+        }
+        batches.push(vec![entry]);
+    }
+    batches.iter().map(|batch| Extension::new(EXTENSION_KIND, false, canonical::encode(batch)).to_claim()).collect()
+}
+
+/// The valid entries in `claim`. Empty unless it is a well-formed record of this kind.
+fn entries_in(claim: &Claim) -> Vec<Entry> {
+    let extension = Extension::of(claim).filter(|it| it.kind == EXTENSION_KIND && !it.critical);
+    let entries = extension.and_then(|it| canonical::decode::<Vec<Entry>, MAX_PAYLOAD_BYTES>(&it.payload).ok());
+    entries.unwrap_or_default().into_iter().filter(Entry::is_valid).collect()
+}
+
+/// An entry, and when its author signed it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct DatedEntry {
+    pub entry: Entry,
+    pub at_ms: u64,
+}
+
+/// What one site says.
+pub(crate) type SiteEntries = BTreeMap<Subject, DatedEntry>;
+
+/// Each author's latest entries in one bank.
+#[derive(Default)]
+pub(crate) struct MistakeRecords(BTreeMap<AuthorId, BTreeMap<Subject, Published>>);
+
+struct Published {
+    record: Arc<Record>,
+    /// Orders an author's entries: the sequence number, the record's id and the position in it.
+    place: (u64, RecordId, usize),
+    entry: Entry,
+}
+
+impl MistakeRecords {
+    /// Ignores a record of another kind. The result does not depend on the order of records, or on repetitions.
+    pub fn add(&mut self, record: &Record) {
+        let entries = entries_in(record.claim());
+        if entries.is_empty() {
+            return;
+        }
+        let own = self.0.entry(record.author()).or_default();
+        let record = Arc::new(record.clone());
+        for (position, entry) in entries.into_iter().enumerate() {
+            let place = (record.seq(), record.id(), position);
+            let subject = entry.subject();
+            if own.get(&subject).is_none_or(|known| known.place < place) {
+                own.insert(subject, Published { record: record.clone(), place, entry });
+            }
+            if own.len() > MAX_ENTRIES_PER_AUTHOR {
+                let oldest = own.values().map(|it| it.place).min();
+                own.retain(|_, it| Some(it.place) != oldest);
+            }
+        }
+    }
+
+    /// The records that are in force, with repetitions.
+    pub fn records(&self) -> impl Iterator<Item = RecordId> {
+        self.0.values().flat_map(BTreeMap::values).map(|it| it.record.id())
+    }
+
+    /// The entries that the roster admits, by each member's current key. Those of that key replace an earlier key's.
+    pub fn by_site(&self, roster: &Roster) -> BTreeMap<AuthorId, SiteEntries> {
+        let mut authors = Vec::from_iter(&self.0);
+        authors.sort_by_key(|(author, entries)| {
+            let last_signed_ms = entries.values().map(|it| it.record.fields().at_ms).max();
+            (roster.role(author).current_key == **author, last_signed_ms)
+        });
+        let mut sites: BTreeMap<AuthorId, SiteEntries> = BTreeMap::new();
+        for (author, entries) in authors {
+            let member = roster.role(author).current_key;
+            for (subject, published) in entries.iter().filter(|(_, it)| roster.admits(&it.record).is_ok()) {
+                let dated = DatedEntry { entry: published.entry.clone(), at_ms: published.record.fields().at_ms };
+                sites.entry(member).or_default().insert(subject.clone(), dated);
+            }
+        }
+        sites
+    }
+}
