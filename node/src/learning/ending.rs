@@ -63,6 +63,9 @@ pub(crate) struct Conclusion {
 pub(crate) fn end_run(ingest: &Ingest, writer: &LessonWriter, end: RunEnd<'_>) -> ApiResult<Conclusion> {
     let RunEnd { bank, plan, trial, tally, finished, case } = end;
     let digest = finished.as_ref().map(|it| it.digest);
+    let has_tally = tally.is_some();
+    let stored_outcome = finished.as_ref().map(|it| Outcome::from(it.run.outcome.status));
+    let outcome = tally.as_ref().map(|it| it.row.outcome).or(stored_outcome).unwrap_or(Outcome::Unknown);
     // The node that has taken a run over counts it.
     if let Some(Tally { row, given }) = tally.as_ref().filter(|it| it.row.kind != EndedKind::Replaced) {
         ingest.results().count_run(&trial.key, given, row.outcome, digest)?;
@@ -81,6 +84,13 @@ pub(crate) fn end_run(ingest: &Ingest, writer: &LessonWriter, end: RunEnd<'_>) -
         if let Some(answers) = answers {
             no_example = ingest.examples().grade(&bank, answers, None)?;
         }
+    }
+    let is_corrected = case.as_ref().is_some_and(|case| case.input.grade.correction.is_some());
+    if is_corrected || outcome != Outcome::Unknown {
+        // A late grade may know its run only by the digest.
+        let ended = digest.and_then(|digest| ingest.library().ledger.key_of_ended(&digest));
+        let key = if has_tally { &trial.key } else { ended.as_ref().unwrap_or(&trial.key) };
+        ingest.results().count_verdict(key, is_corrected || outcome != Outcome::Success)?;
     }
     let taken = case.map_or_else(|| Ok(Taken::default()), |case| writer.intake.take(plan, case, Some(&trial)));
     if let Some(FinishedRun { run, .. }) = &finished

@@ -3,6 +3,9 @@
 //! A run that has called a routine is counted and published like a graded run, and passes if its last call returned
 //! and none warned. These results have [a key of their own](results_key), so nothing that reads a lesson's grades takes them for such.
 //!
+//! A run that has called it and then fails or is corrected counts against it too, under a [further key](verdicts_key).
+//! That suspends nothing, because most mistakes are the model's. The writer reads the code and decides.
+//!
 //! A tool may be down, or broken at one site only. So a site's own latest runs outweigh the other sites', and a
 //! suspension is a circuit breaker: after a pause, the routine is offered until a run has tried it.
 
@@ -25,6 +28,11 @@ pub(crate) fn results_key(routine: &LessonId) -> LessonId {
     LessonId(blake3::derive_key("folklore 2026 results of a routine v1", &routine.0))
 }
 
+/// The id for the runs that went wrong after they had called the routine with this [`results_key`].
+pub(crate) fn verdicts_key(results: &LessonId) -> LessonId {
+    LessonId(blake3::derive_key("folklore 2026 verdicts on a routine v1", &results.0))
+}
+
 /// A routine that has warned in a run, or whose last call there has failed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct FailedRoutine {
@@ -42,6 +50,12 @@ struct Runs {
 }
 
 impl Runs {
+    /// The number of runs at all sites, and of those that have failed.
+    fn counts(&self) -> (u64, u64) {
+        let totals = Vec::from_iter(self.elsewhere.iter().chain([&self.here]).map(|site| site.total()));
+        (totals.iter().map(|it| it.runs).sum(), totals.iter().map(|it| it.runs - it.passed).sum())
+    }
+
     fn show_failure(&self) -> bool {
         if keeps_failing(self.here) || has_last_worked(self.here) {
             return keeps_failing(self.here);
@@ -70,11 +84,10 @@ impl Library {
         let id = lesson.id();
         let runs = self.runs_with(bank, &id);
         let state = self.routine_state(&id, &runs);
-        let totals = Vec::from_iter(runs.elsewhere.iter().chain([&runs.here]).map(|site| site.total()));
-        let uses = totals.iter().map(|it| it.runs).sum();
-        let failures = totals.iter().map(|it| it.runs - it.passed).sum();
+        let (uses, failures) = runs.counts();
+        let (_, wrong_runs) = self.runs_under(bank, verdicts_key(&results_key(&id))).counts();
         let is_current = self.catalogue.standing(&id, Some(bank)).is_some_and(|(.., it)| !it.withdrawn);
-        let mut summary = counts_in_words(uses, failures);
+        let mut summary = counts_in_words(uses, failures, wrong_runs);
         let mut remedy = None;
         if is_current {
             summary.extend(state_in_words(state, keeps_failing(runs.here)));
@@ -133,9 +146,12 @@ impl Library {
         }
     }
 
-    /// This site's runs count before they are published. Those of a public bank's guests never do.
     fn runs_with(&self, bank: &BankId, routine: &LessonId) -> Runs {
-        let key = results_key(routine);
+        self.runs_under(bank, results_key(routine))
+    }
+
+    /// This site's runs count before they are published. Those of a public bank's guests never do.
+    fn runs_under(&self, bank: &BankId, key: LessonId) -> Runs {
         let published = |view: BankView<'_>| {
             let members = view.results().by_member(&key, view.roster).into_iter();
             let counted = members.filter(|(member, _)| !view.is_guest(member));
@@ -150,10 +166,14 @@ impl Library {
     }
 }
 
-fn counts_in_words(uses: u64, failures: u64) -> String {
+fn counts_in_words(uses: u64, failures: u64, wrong_runs: u64) -> String {
     let runs = if uses == 1 { "run" } else { "runs" };
     match (uses, failures) {
         (0, _) => "No run has used it yet.".to_owned(),
+        _ if wrong_runs > 0 => {
+            let calls = if failures == 0 { "Its calls all returned".to_owned() } else { format!("Its calls failed in {failures}") };
+            format!("It was used in {uses} {runs}, of which {wrong_runs} failed or got a correction. {calls}.")
+        }
         (_, 0) => format!("It was used in {uses} {runs}, and its calls failed in none."),
         _ => format!("It was used in {uses} {runs}, and failed in {failures}."),
     }

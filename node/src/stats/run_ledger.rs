@@ -66,6 +66,11 @@ impl RunKey {
         Self { id, agent: String::new(), session: None, environment: self.environment.clone() }
     }
 
+    /// The key of what this run's grade says about a routine that it has called, whose results have the id `results`.
+    pub fn for_verdict(&self, results: &LessonId) -> Self {
+        Self { id: hash(&[&self.id, "verdict", &results.to_string()]), ..self.for_routine(results) }
+    }
+
     fn routines_prefix(&self) -> String {
         format!("{}/", self.id)
     }
@@ -354,6 +359,17 @@ impl RunLedger {
     /// Whether a run's use of a routine has counted as a pass. `None` if none has counted.
     pub fn has_routine_worked(&self, run: &RunKey, routine: &LessonId) -> Option<bool> {
         self.0.lock().table.row(&run.for_routine(routine).id)?.grade?.has_passed()
+    }
+
+    /// All that has counted under a run's [keys for routines](RunKey::for_routine).
+    pub fn called_routines(&self, run: &RunKey) -> Vec<BankLesson> {
+        let prefix = run.routines_prefix();
+        self.0.lock().table.rows_with_prefix(&prefix).flat_map(|row| row.arms.keys().copied()).collect()
+    }
+
+    /// The key of the ended run that is stored under `digest`, if the ledger has it.
+    pub fn key_of_ended(&self, digest: &RunDigest) -> Option<RunKey> {
+        self.0.lock().table.row_of_digest(digest).map(|row| row.run.clone())
     }
 
     /// This node's totals for a lesson, published or not.

@@ -13,7 +13,7 @@ use folklore_store::{run::Run, storage::runs::RunRow};
 use super::{Ingest, IngestError, error::Result};
 use crate::{
     api::ApiResult,
-    recall::{results::BankView, routine_record::results_key},
+    recall::{results::BankView, routine_record::{results_key, verdicts_key}},
     scripts::inner_steps::ScriptReport,
     stats::{
         routine_calls::CallOutcome,
@@ -98,6 +98,20 @@ impl Results<'_> {
         } else {
             // The other sites must learn of a suspension, and of its end, without waiting for a batch.
             self.publish_all(bank, |results| graded_runs(results) > 0)?;
+        }
+        Ok(())
+    }
+
+    /// Durably counts a run that `went_wrong` against each routine that it has called, or else takes that back.
+    pub fn count_verdict(&self, run: &RunKey, went_wrong: bool) -> ApiResult<()> {
+        let ledger = &self.ingest.library.ledger;
+        for (bank, results) in ledger.called_routines(run) {
+            let key = run.for_verdict(&results);
+            if went_wrong || !ledger.arms(&key).is_empty() {
+                let outcome = if went_wrong { Outcome::Failure } else { Outcome::Success };
+                let published = |lesson: &BankLesson| self.published(lesson);
+                self.publish_due(&ledger.end(&key, &[(bank, verdicts_key(&results))], outcome, None, published)?);
+            }
         }
         Ok(())
     }
