@@ -21,7 +21,7 @@ use folklore_protocol::{
     canonical::{Lines, normalise},
 };
 
-use super::triggers;
+use super::{rules::CHECK_TAG, triggers};
 use crate::{
     api::{Reliance, SHORT_ID_CHARS, short_id},
     environment::environment_of,
@@ -63,6 +63,7 @@ const TRUNCATED: &str = " [truncated]\n";
 /// only its author's claim.
 const REVIEWED: &str = "Source: a reviewer corrected an agent that did otherwise.";
 const REVIEWED_AGAIN: &str = "Source: a reviewer.";
+const CHECK: &str = "Required: an agent that did otherwise got such a task wrong.";
 const PAST_CASES: &str = "Source: the right answers of past cases.";
 /// Ends the header if a lesson is for one subject. Without a limit, an agent applies a convention everywhere.
 const ONE_SUBJECT: &str = ". A lesson that names a subject holds only for it, not for similar ones";
@@ -107,7 +108,12 @@ impl LessonToRender<'_> {
         self.lesson.tags.has(triggers::ONE_SUBJECT_TAG)
     }
 
-    pub(super) fn is_reviewed(&self) -> bool {
+    /// Whether a line names its source, to which [`FROM_ONE_RUN`] would add only doubt.
+    pub(super) fn names_mistake(&self) -> bool {
+        self.is_reviewed() || self.lesson.tags.has(CHECK_TAG)
+    }
+
+    fn is_reviewed(&self) -> bool {
         self.is_for_one_subject() && !self.lesson.tags.has(GUESS_TAG) && !self.is_from_past_cases()
     }
 
@@ -131,9 +137,12 @@ impl LessonToRender<'_> {
             return (whole.chars().count() <= room).then(|| label + &whole);
         }
         let reliance =
-            self.reliance.filter(|it| !it.remark.is_empty() && (!self.is_reviewed() || it.remark != FROM_ONE_RUN));
+            self.reliance.filter(|it| !it.remark.is_empty() && (!self.names_mistake() || it.remark != FROM_ONE_RUN));
         let remark = reliance.map(|it| format!("({})\n", normalise(&it.remark, Lines::One))).unwrap_or_default();
         let mut source = if self.is_reviewed() { quote(source) } else { String::new() };
+        if self.lesson.tags.has(CHECK_TAG) && self.source() == Source::Team {
+            source += &quote(CHECK);
+        }
         if self.is_from_past_cases() {
             source += &quote(PAST_CASES);
         }

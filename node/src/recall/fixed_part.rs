@@ -120,7 +120,7 @@ impl Selection {
             lines += &compact::quote(&conflict.strip_suffix(':').map_or(conflict.clone(), |note| format!("{note}.")));
         }
         if let Some(Reliance { remark, .. }) = self.reliance.get(id)
-            && !(entry.is_reviewed() && remark == FROM_ONE_RUN)
+            && !(entry.names_mistake() && remark == FROM_ONE_RUN)
         {
             lines += &format!("({})\n", normalise(remark, Lines::One));
         }

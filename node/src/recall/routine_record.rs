@@ -171,7 +171,11 @@ fn counts_in_words(uses: u64, failures: u64, wrong_runs: u64) -> String {
     match (uses, failures) {
         (0, _) => "No run has used it yet.".to_owned(),
         _ if wrong_runs > 0 => {
-            let calls = if failures == 0 { "Its calls all returned".to_owned() } else { format!("Its calls failed in {failures}") };
+            let calls = if failures == 0 {
+                "Its calls all returned".to_owned()
+            } else {
+                format!("Its calls failed in {failures}")
+            };
             format!("It was used in {uses} {runs}, of which {wrong_runs} failed or got a correction. {calls}.")
         }
         (_, 0) => format!("It was used in {uses} {runs}, and its calls failed in none."),

@@ -15,6 +15,8 @@ pub(crate) use crate::privacy::sanitize::PLAYBOOK_TAG;
 use crate::{banks::shards::Shards, privacy::sanitize::is_automatic, scope::PLACED_TAG};
 
 pub(crate) const RULE_TAG: &str = "from-runs";
+/// Marks a part of a playbook that was written to prevent a mistake. No other part takes its room.
+pub(crate) const CHECK_TAG: &str = "playbook-check";
 /// Marks a rule that replaces several.
 pub(crate) const MERGED_TAG: &str = "merged";
 /// Marks a rule whose site disputes another site's version.

@@ -13,7 +13,10 @@ use folklore_store::{run::Run, storage::runs::RunRow};
 use super::{Ingest, IngestError, error::Result};
 use crate::{
     api::ApiResult,
-    recall::{results::BankView, routine_record::{results_key, verdicts_key}},
+    recall::{
+        results::BankView,
+        routine_record::{results_key, verdicts_key},
+    },
     scripts::inner_steps::ScriptReport,
     stats::{
         routine_calls::CallOutcome,

@@ -10,12 +10,14 @@ use serde_json::Value;
 
 use super::{
     quote::{WHOLE, quoted, shortened},
-    results::{self, Parts, Shown},
+    results::{self, Parts, Reading, Shown},
     transcript::Transcript,
 };
 use crate::scripts::{SCRIPT_TOOL, inner_steps::is_inner};
 
 const TASK_BYTES: usize = 1_500;
+/// In a close reading, for the task and for each message.
+const CLOSE_MESSAGE_BYTES: usize = 4_000;
 const MIN_CALL_BYTES: usize = 240;
 const MAX_CALL_BYTES: usize = 1_000;
 const MIN_CODE_BYTES: usize = 2_000;
@@ -49,19 +51,33 @@ struct PreparedStep<'t> {
 pub(crate) struct Turns<'t> {
     task: &'t str,
     steps: Vec<PreparedStep<'t>>,
+    reading: Reading,
     /// The number of its turns, as far as its steps are kept.
     pub count: usize,
 }
 
 /// Renders runs one after another, and remembers what it has shown of their results.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct TurnWriter {
     shown: Shown,
+    /// The room that a message of the present run has at least.
+    message_bytes: usize,
 }
 
 impl<'t> Turns<'t> {
     pub fn of(transcript: &'t Transcript) -> Self {
+        Self::new(transcript, &[], Reading::Survey)
+    }
+
+    /// A run in which the cause of a mistake is sought. A result that is cut keeps the first passages with the words of
+    /// the `feedback`.
+    pub fn of_mistake(transcript: &'t Transcript, feedback: &[&'t str]) -> Self {
+        Self::new(transcript, feedback, Reading::Close)
+    }
+
+    fn new(transcript: &'t Transcript, feedback: &[&'t str], reading: Reading) -> Self {
         let mut unexplained: HashSet<&str> = transcript.steps.iter().flat_map(values_of_call).collect();
+        unexplained.extend(feedback.iter().copied().flat_map(results::values));
         for value in results::values(&transcript.task) {
             unexplained.remove(value);
         }
@@ -73,9 +89,9 @@ impl<'t> Turns<'t> {
                 count += 1;
             }
             position += group.len();
-            prepare(&mut steps, &group[0], &group[1..], count, &mut unexplained);
+            prepare(&mut steps, &group[0], &group[1..], count, &mut unexplained, reading);
         }
-        Self { task: &transcript.task, steps, count }
+        Self { task: &transcript.task, steps, reading, count }
     }
 
     /// The task and the first calls, without their results.
@@ -96,6 +112,7 @@ fn prepare<'t>(
     inner_calls: &'t [Step],
     turn: usize,
     unexplained: &mut HashSet<&'t str>,
+    reading: Reading,
 ) {
     // A later result only echoes what the agent has sent.
     for value in values_of_call(step) {
@@ -110,10 +127,10 @@ fn prepare<'t>(
     }
     let mut inner = Vec::new();
     for call in inner_calls {
-        prepare(&mut inner, call, &[], turn, unexplained);
+        prepare(&mut inner, call, &[], turn, unexplained, reading);
     }
     let has_failed = failure(&step.action, &step.observation).is_some();
-    let result = Parts::new(&step.observation, unexplained);
+    let result = Parts::new(&step.observation, unexplained, reading);
     steps.push(PreparedStep { step, turn, repeats: 1, has_failed, result, inner });
 }
 
@@ -129,7 +146,11 @@ fn values_of_call(step: &Step) -> impl Iterator<Item = &str> {
 
 impl TurnWriter {
     pub fn render(&mut self, run: &Turns<'_>, limits: TurnLimits) -> String {
-        let task = labelled("task", &shortened(run.task, TASK_BYTES.max(limits.result_bytes)));
+        self.message_bytes = match run.reading {
+            Reading::Survey => 0,
+            Reading::Close => limits.result_bytes.saturating_mul(4).min(CLOSE_MESSAGE_BYTES),
+        };
+        let task = labelled("task", &shortened(run.task, TASK_BYTES.max(limits.result_bytes).max(self.message_bytes)));
         task + &self.render_steps(&run.steps, 0, limits)
     }
 
@@ -159,12 +180,13 @@ impl TurnWriter {
         let limit = limits.result_bytes;
         let call_bytes = limit.clamp(MIN_CALL_BYTES, MAX_CALL_BYTES);
         // Words that no call follows are the answer.
-        let prose_bytes = if step.action.is_empty() { call_bytes } else { limit.min(MAX_CALL_BYTES) / 2 };
+        let message_bytes = call_bytes.max(self.message_bytes);
+        let prose_bytes = if step.action.is_empty() { message_bytes } else { limit.min(MAX_CALL_BYTES) / 2 };
         let prose = if is_inner(step) { "" } else { step.think.as_str() };
         let mut text = labelled("assistant", &shortened(prose, prose_bytes));
         if step.is_message() {
-            text += &labelled("assistant", &shortened(step.words().unwrap_or_default(), call_bytes));
-            return text + &labelled("user", &shortened(&step.observation, call_bytes));
+            text += &labelled("assistant", &shortened(step.words().unwrap_or_default(), message_bytes));
+            return text + &labelled("user", &shortened(&step.observation, message_bytes));
         }
         let code = code_of(&step.action);
         let is_script = code.is_some() || !prepared.inner.is_empty();

@@ -47,6 +47,14 @@ impl CaseGrade {
             || !self.complaints.is_empty()
     }
 
+    /// What the team has said about the run: its corrections and the grader's reason.
+    pub fn teams_words(&self) -> Vec<&str> {
+        let mut texts = self.correction.as_ref().map(Correction::texts).unwrap_or_default();
+        texts.push(&self.reason);
+        texts.retain(|text| !text.is_empty());
+        texts
+    }
+
     pub fn rank(&self) -> Rank {
         Rank { outcome: self.outcome, score: self.score }
     }
@@ -157,6 +165,11 @@ pub(crate) struct Correction {
 }
 
 impl Correction {
+    /// Whether the run has had an earlier correction, which the latest one may overrule.
+    pub fn is_amendment(&self) -> bool {
+        !self.earlier.is_empty() || self.is_incomplete
+    }
+
     /// Oldest first.
     pub fn remarks(&self) -> impl DoubleEndedIterator<Item = &CorrectionText> {
         self.earlier.iter().chain([&self.latest])

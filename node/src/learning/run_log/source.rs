@@ -55,6 +55,9 @@ pub(crate) struct Source {
     /// The lessons that the conversation was given, unless its agent has reported on them itself.
     #[serde(default)]
     pub unreported: Vec<LessonId>,
+    /// All lessons that it was given, if it is on a track.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub given: Vec<LessonId>,
     #[serde(default)]
     pub inquiry: Option<Inquiry>,
     /// The storage key of a recorded or imported run. `None` for a conversation of hooks or the gateway.
@@ -116,6 +119,7 @@ impl Source {
             instructions: String::new(),
             import_stamp_ms: None,
             unreported: Vec::new(),
+            given: Vec::new(),
             inquiry: None,
             run: None,
             work: Vec::new(),

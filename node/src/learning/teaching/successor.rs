@@ -32,7 +32,7 @@ use crate::{
     recall::{
         is_hold_tag, kind_of_work,
         results::SAFETY_TAG,
-        rules::{PLAYBOOK_TAG, RULE_TAG},
+        rules::{CHECK_TAG, PLAYBOOK_TAG, RULE_TAG},
         support, triggers,
     },
     scope::{self, PLACED_TAG, Place, Scope, StatedScope, TEAM_TAG},
@@ -160,6 +160,9 @@ impl Teacher {
         // A person's correction of a part of a playbook takes that part's place.
         if !is_personal && !is_automatic(&draft.evidence) && readable.iter().any(|old| old.tags.has(PLAYBOOK_TAG)) {
             fields.tags.extend([PLAYBOOK_TAG.into(), RULE_TAG.into()]);
+            if readable.iter().any(|old| old.tags.has(CHECK_TAG)) {
+                fields.tags.push(CHECK_TAG.into());
+            }
         }
         if is_personal {
             // An exception also replaces the earlier versions of the rules that it names, so they need no tags.

@@ -49,7 +49,7 @@ pub(crate) use self::{
     job::{Completion, JobLoader, LoadError, LoadedJob},
     question::{Question, ask, clear_terms, damage_or_none, objections},
     scheduler::run,
-    work::{CORRECTION_SUFFIX, SAMPLE_SUFFIX, Subject},
+    work::{CORRECTION_SUFFIX, FEEDBACK_SUFFIX, SAMPLE_SUFFIX, Subject},
 };
 pub use self::{
     question::objection,

@@ -18,6 +18,8 @@ impl Induction {
     pub(crate) fn queue_making_room(&self, works: Vec<Vec<u8>>, now_ms: u64) -> Result<Queued, QueueError> {
         let are_corrections = works.iter().all(|work| Work::is_correction(work));
         let queue = if are_corrections { Jobs::queue_urgent } else { Jobs::queue };
+        // The caller keeps these until there is room.
+        let have_feedback = works.iter().all(|work| Work::has_feedback(work));
         let _alone = self.shedding.lock();
         let wanted = works.len();
         let are_outside = works.iter().all(|work| Work::is_outside(work));
@@ -30,7 +32,7 @@ impl Induction {
         let dropped = self.drop_routine_jobs(wanted, are_outside);
         // The queue does not grow by this, so the slots that are kept for corrections stay theirs.
         let queued = if dropped == wanted { self.jobs.queue_urgent(works, now_ms) } else { Err(QueueError::Full) };
-        let refused = if queued.is_err() && !are_corrections { wanted } else { 0 };
+        let refused = if queued.is_err() && !have_feedback { wanted } else { 0 };
         self.count_dropped((dropped + refused) as u64);
         queued
     }
@@ -53,7 +55,7 @@ impl Induction {
     /// many it has dropped.
     fn drop_routine_jobs(&self, wanted: usize, only_outside: bool) -> usize {
         let mut candidates = self.jobs.list();
-        candidates.retain(|(job, is_running)| !is_running && !Work::is_correction(&job.work));
+        candidates.retain(|(job, is_running)| !is_running && !Work::has_feedback(&job.work));
         candidates.retain(|(job, _)| !only_outside || Work::is_outside(&job.work));
         candidates.sort_by_cached_key(|(job, _)| (!Work::is_outside(&job.work), !Work::is_sample(&job.work)));
         let mut dropped = 0;
@@ -128,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn samples_and_then_old_jobs_give_way_but_corrections_never_do() {
+    fn samples_and_then_old_jobs_give_way_but_feedback_never_does() {
         let dir = tempfile::tempdir().unwrap();
         let store = Store::open(dir.path(), OpenOptions::default()).unwrap().store;
         let induction = Induction::new(InductionOptions::default(), Jobs::open(store.clone()).0, store);
@@ -137,7 +139,7 @@ mod tests {
             let work = reflection_job(id);
             induction.jobs.list().iter().any(|(job, _)| job.work == work)
         };
-        for id in ["first-correction", "old", "pass-sample"] {
+        for id in ["first-feedback", "old", "pass-sample"] {
             queue(id).unwrap();
         }
         // A reservation takes a slot, and cannot be dropped.
@@ -150,7 +152,7 @@ mod tests {
         assert_eq!(["old", "new"].map(has), [false, true]);
         queue("third-correction").unwrap();
         assert!(queue("last").is_err() && queue("fourth-correction").is_err());
-        assert_eq!(["first-correction", "second-correction", "third-correction"].map(has), [true; 3]);
+        assert_eq!(["first-feedback", "second-correction", "third-correction"].map(has), [true; 3]);
         assert_eq!(induction.dropped_jobs().count, 4);
     }
 }

@@ -17,6 +17,8 @@ const REPLIES_PREFIX: &str = "replies:";
 const OUTSIDE_PREFIX: &[u8] = b"outside production:";
 /// Ends the id of an input that has a correction.
 pub(crate) const CORRECTION_SUFFIX: &str = "-correction";
+/// Ends the id of an input that has other feedback, such as a failure. Its job is not urgent, but is never shed.
+pub(crate) const FEEDBACK_SUFFIX: &str = "-feedback";
 /// Ends the id of the input of a routine run that is in the sample.
 pub(crate) const SAMPLE_SUFFIX: &str = "-sample";
 
@@ -110,6 +112,11 @@ impl Work {
     /// Whether a job reads a correction. Its subject is encoded last, so most jobs need not be decoded.
     pub(crate) fn is_correction(bytes: &[u8]) -> bool {
         bytes.ends_with(CORRECTION_SUFFIX.as_bytes()) && Self::subject(bytes).is_some()
+    }
+
+    /// Whether a job reads a correction, a failure or a complaint.
+    pub(super) fn has_feedback(bytes: &[u8]) -> bool {
+        Self::is_correction(bytes) || (bytes.ends_with(FEEDBACK_SUFFIX.as_bytes()) && Self::subject(bytes).is_some())
     }
 
     /// Whether a job reads a routine run of the sample.

@@ -183,7 +183,7 @@ impl ReflectionQuestion<'_> {
         let mut batches = nominees.chunks(LINES_OF_CALL);
         while words.is_some() || batches.len() > 0 {
             let batch = batches.next();
-            let steps = batch.map(|nominees| OrderedSteps { instructions: &input.source.instructions, nominees });
+            let steps = batch.map(|nominees| OrderedSteps { input, nominees });
             let answers = worker::ask(self.calls, &mut ShortQuestions { words: words.take(), steps }).await;
             match &answers {
                 Ok(answers) => checked.add_judgement(&WordJudgement::new(&[""; 0], &answers.cleared_words)),

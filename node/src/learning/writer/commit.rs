@@ -133,7 +133,7 @@ impl Committer {
     fn apply_each(&self, answer: &Answered) -> ApiResult<Vec<LessonId>> {
         let input = &answer.shown.input;
         let source = &input.source;
-        if input.grade.correction.is_some() {
+        if support::may_take_back(source, &input.grade) {
             if !input.job.earlier_lessons.is_empty() || !input.job.shared_lessons.is_empty() {
                 // Retract first, or a new lesson could be merged into one that goes.
                 support::take_back_support(&self.ingest, input, &self.without_ruined(input, &answer.operations)?)?;

@@ -121,6 +121,8 @@ impl LessonWriter {
     pub fn expire_finished(&self, runs: &[RunDigest]) -> ApiResult<()> {
         let ids = BTreeSet::from_iter(runs.iter().copied().map(SourceId::Run));
         let mut evidence = self.intake.evidence.lock();
+        let is_unread_feedback = |it: &EvidenceEntry| it.has_feedback && it.state.held_until().is_some();
+        self.intake.release(&mut evidence, |it| ids.contains(&it.id) && is_unread_feedback(it))?;
         evidence.expire(|it| ids.contains(&it.id))?;
         self.questions.expire(&Vec::from_iter(ids.iter().copied()))?;
         self.queue.detach_from(|source| ids.contains(&source.id()))?;

@@ -8,6 +8,7 @@
 mod agent;
 mod case_log;
 mod entry;
+mod habit;
 mod imported;
 mod removed;
 mod retries;
@@ -30,7 +31,8 @@ use self::{agent::Agent, imported::Imported};
 pub(super) use self::{
     case_log::CaseLine,
     entry::{EvidenceEntry, State, summary_of},
-    imported::{CaseFile, ImportedEntry, NewCase, agent_key},
+    habit::{Habit, RunCounts},
+    imported::{AgentKey, CaseFile, ImportedEntry, NewCase, agent_key},
     removed::RefusedChange,
     system_prompts::{FixedText, shortened_prompt},
     window::{MAX_COMPARED, MAX_READ_BYTES, by_relevance, read_window, take_attempts},

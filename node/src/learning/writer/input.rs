@@ -84,6 +84,7 @@ impl JobInput {
             agent: source.agent,
             import_stamp_ms: source.import_stamp_ms,
             hidden_hosts: source.hidden_hosts,
+            given: source.given,
             place: job.place,
         }
     }
@@ -106,6 +107,16 @@ impl JobInput {
     /// The other runs that the writer reads for the first time.
     pub fn new_runs(&self) -> impl Iterator<Item = &ShownRun> {
         self.job.others.iter().filter(|run| !run.place.is_earlier)
+    }
+
+    /// The grades of the job's own run and of its other new runs.
+    pub fn grades_of_new_runs(&self) -> impl Iterator<Item = &CaseGrade> {
+        std::iter::once(&self.grade).chain(self.new_runs().map(|run| &run.grade))
+    }
+
+    /// Whether any run that the writer reads as new [has feedback](CaseGrade::has_feedback).
+    pub fn has_feedback(&self) -> bool {
+        self.grades_of_new_runs().any(CaseGrade::has_feedback)
     }
 
     /// The corrections of all runs in the prompt.

@@ -71,12 +71,13 @@ impl Intake {
             case.input.source.failed_routines = self.ingest.library().failed_routines(&run.key);
             case.input.source.has_stopped_script = self.ingest.library().ledger.has_stopped_script(&run.key);
         }
-        let setup = case.setup.clone();
-        if self.assign_track(&mut case, || setup.tools()) {
-            return Ok(Taken { jobs: self.queue_on_track(model, case)?, warning: None });
+        let is_on_track = self.assign_live_track(&mut case)?;
+        if is_on_track && let Some(run) = trial.filter(|run| !run.given.is_empty()) {
+            case.input.source.given = run.given.to_vec();
         }
         let jobs = match kind {
             ReflectionKind::Correction => return self.queue_corrected(model, case),
+            _ if is_on_track => self.queue_on_track(model, case)?,
             ReflectionKind::Guess => self.queue_graded(model, case, trial, plan.keeps_evidence)?,
             ReflectionKind::Selective => self.queue_graded(model, case, None, plan.keeps_evidence)?,
             ReflectionKind::Routine => self.queue_routine(model, case.input.source.bank, vec![case])?,

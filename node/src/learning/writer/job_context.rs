@@ -72,6 +72,9 @@ pub(crate) struct ShownRun {
     pub import_stamp_ms: Option<u64>,
     #[serde(skip)]
     pub hidden_hosts: Vec<Host>,
+    /// See [`Source::given`](super::Source::given).
+    #[serde(skip)]
+    pub given: Vec<LessonId>,
     #[serde(skip)]
     pub place: Place,
 }

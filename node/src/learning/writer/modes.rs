@@ -3,8 +3,8 @@
 //! | mode | reads | writes |
 //! | --- | --- | --- |
 //! | [`conversation`] | one conversation, or the attempts at one task | short lessons |
-//! | [`rules`] | many graded runs of one agent | a rule for each subject |
-//! | [`playbook`] | many runs of one agent with tools, graded or not | the rules of its playbook |
+//! | [`rules`] | many graded decisions of one agent | a rule for each subject |
+//! | [`playbook`] | many runs of one agent with tools, and all feedback on them | its playbook, checks and routines |
 //! | [`induction`] | a stored run, or some of one task | ReasoningBank's lessons, verdicts and procedures |
 //!
 //! The worker runs any of them as a [`LoadedJob`](crate::learning::worker::LoadedJob). The first three are *reflections*:
@@ -21,6 +21,7 @@ pub(crate) use self::playbook::MAX_CHARS as PLACE_CHARS;
 pub(super) use self::playbook::is_valid_edit;
 use super::{
     commit::Commits,
+    evidence::Habit,
     input::JobInput,
     known::LessonSelection,
     reflection::{Checks, Prompts},
@@ -48,7 +49,7 @@ pub(super) fn of_job(settings: &Induction, input: &JobInput) -> &'static Mode {
     BY_PRECEDENCE.into_iter().find(|mode| mode.runs.reads(settings, input)).unwrap_or(&conversation::MODE)
 }
 
-/// The mode that puts an uncorrected run on its own track, if any does.
-pub(super) fn claiming(settings: &Induction, run: &JobInput) -> Option<&'static Mode> {
-    BY_PRECEDENCE.into_iter().find(|mode| mode.runs.claims(settings, run))
+/// The mode that puts a run on its own track, if any does.
+pub(super) fn claiming(settings: &Induction, run: &JobInput, habit: Habit) -> Option<&'static Mode> {
+    BY_PRECEDENCE.into_iter().find(|mode| mode.runs.claims(settings, run, habit))
 }

@@ -28,7 +28,7 @@ use crate::{
     learning::{
         ingest::{ImportHistory, Ingest, IngestError, Reflected, SourceId},
         run_log::{case::StoredCase, source::Source},
-        worker::{CORRECTION_SUFFIX, Induction, Plan, SAMPLE_SUFFIX, Subject, Work},
+        worker::{CORRECTION_SUFFIX, FEEDBACK_SUFFIX, Induction, Plan, SAMPLE_SUFFIX, Subject, Work},
     },
 };
 
@@ -74,6 +74,7 @@ impl Queue {
         let suffix = match (&grade.correction, &source.sampled_kinds) {
             _ if source.relearning().is_some() => format!("{RELEARNING_MARK}{CORRECTION_SUFFIX}"),
             (Some(_), _) => CORRECTION_SUFFIX.to_owned(),
+            (None, _) if grade.has_feedback() => FEEDBACK_SUFFIX.to_owned(),
             (None, Some(_)) => SAMPLE_SUFFIX.to_owned(),
             (None, None) => String::new(),
         };
@@ -94,10 +95,10 @@ impl Queue {
             self.queue_jobs(source.bank, jobs, settings)?;
         } else if self.queue_run_jobs(source.bank, jobs, settings.clone())? == 0 {
             ids.iter().try_for_each(|id| files::remove(&self.path(id)).map(drop))?;
-            let overflows = grade.correction.is_some() && self.put_overflow(run, &ids[0])?;
+            let overflows = grade.has_feedback() && self.put_overflow(run, &ids[0])?;
             return if overflows { self.write(source.bank, &settings).map(|()| ids) } else { Ok(Vec::new()) };
         }
-        if grade.correction.is_some() {
+        if grade.has_feedback() {
             self.remove_overflow(run)?;
         }
         Ok(ids)
@@ -126,7 +127,7 @@ impl Queue {
     }
 
     /// Like [`Self::queue_jobs`], for a run that has just ended: old routine jobs make room. Returns the number of
-    /// jobs, which is 0 if the queue is full of corrections. Nothing is written then.
+    /// jobs, which is 0 if the queue is full of feedback. Nothing is written then.
     pub(super) fn queue_run_jobs(&self, bank: BankId, jobs: Vec<Vec<u8>>, settings: Settings) -> ApiResult<u64> {
         let count = jobs.len() as u64;
         match self.induction.queue_making_room(jobs, self.ingest.now_ms()) {
@@ -212,7 +213,7 @@ impl Queue {
         self.drop_inputs(|id| names.contains(conversation_in(id)) && self.outline(id).is_ok_and(is_read)).map(drop)
     }
 
-    /// Drops the jobs of a conversation, and its correction that waits for room.
+    /// Drops the jobs of a conversation, and its feedback that waits for room.
     pub(super) fn erase(&self, conversation: &str) -> ApiResult<()> {
         self.erase_overflow(conversation)?;
         let name = short_hash(conversation);

@@ -7,7 +7,7 @@ use folklore_store::run::Run;
 
 use super::{
     case::CapturedRun,
-    evidence::{Evidence, EvidenceEntry},
+    evidence::{Evidence, EvidenceEntry, Habit},
     input::JobInput,
 };
 use crate::{
@@ -23,8 +23,8 @@ pub(super) trait RunSelection: Sync {
         None
     }
 
-    /// Whether a fleet's site with these settings puts an uncorrected run on its track.
-    fn claims(&self, _settings: &Induction, _run: &JobInput) -> bool {
+    /// Whether a fleet's site with these settings puts a run on its track, if the run's agent has this habit.
+    fn claims(&self, _settings: &Induction, _run: &JobInput, _habit: Habit) -> bool {
         false
     }
 

@@ -12,7 +12,10 @@ use super::{
 };
 use crate::{
     api::ApiResult,
-    learning::ingest::{CORRECTED, Ingest, Relation, is_label_free},
+    learning::{
+        ingest::{CORRECTED, Ingest, Relation, is_label_free},
+        run_log::{grade::CaseGrade, source::Source},
+    },
 };
 
 /// Notes a conversation that is about to be read for the first time. Call it before its steps count as covered.
@@ -23,6 +26,14 @@ pub(super) fn note_reading(ledger: &mut Ledger<'_>, conversation: &CapturedRun) 
     if !is_covered && !is_followed {
         ledger.set(&ledger::linked(&source.id()), 1);
     }
+}
+
+/// Whether a grade's correction puts the lessons of its run in doubt.
+///
+/// A track's lessons come from many runs, and one mistake says little against them. There the writer mends what is to
+/// blame, and only an amendment takes anything back: what the earlier correction has taught.
+pub(super) fn may_take_back(source: &Source, grade: &CaseGrade) -> bool {
+    grade.correction.as_ref().is_some_and(|correction| source.track.is_none() || correction.is_amendment())
 }
 
 /// Lists in a corrected input the current lessons that its run wrote or confirmed.
@@ -55,6 +66,9 @@ fn lessons_of_corrected(ingest: &Ingest, input: &JobInput) -> ApiResult<BTreeMap
     let JobInput { source, grade, transcript, .. } = input;
     let mut lessons = BTreeMap::new();
     let Some(correction) = &grade.correction else { return Ok(lessons) };
+    if !may_take_back(source, grade) {
+        return Ok(lessons);
+    }
     for id in input.ids() {
         let linked = ingest.sources().lessons_of(&id).into_iter().filter(|it| it.bank == source.bank);
         lessons.extend(linked.map(|it| (it.lesson, it.relation)));

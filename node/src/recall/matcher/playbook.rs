@@ -13,7 +13,7 @@ use crate::{
     recall::{
         Candidate, Selection, Selector,
         kind_of_work::work_tags,
-        rules::{PLAYBOOK_TAG, RULE_TAG},
+        rules::{CHECK_TAG, PLAYBOOK_TAG, RULE_TAG},
     },
     scope::{Host, PLACED_TAG, Place, ToolSet, USUAL_HOST_TAG},
 };
@@ -32,12 +32,13 @@ pub(crate) struct UsualHosts<'a> {
 
 impl Selector<'_> {
     /// The parts that a run begins with and lacks: the agent's, its tools' and its usual hosts', each the best
-    /// supported first. Those of public banks come last.
+    /// supported first. Checks come before all of them, so that no budget leaves one out for another part. Those of public banks come last.
     pub fn for_playbook(self, usual: UsualHosts<'_>) -> Selection {
         let mut parts = Vec::new();
         for mut group in [self.agents_parts(), self.tools_parts(), self.usual_hosts_parts(usual)] {
             // All sites must give the same text.
             group.sort_by_key(|it| (Reverse(it.standing.evidence.iter().map(|it| it.attempts).max()), it.lesson.id()));
+            group.sort_by_key(|it| !it.lesson.tags.has(CHECK_TAG));
             parts.extend(group);
         }
         let is_fixed = self.eligibility.audience.has_fixed_part;

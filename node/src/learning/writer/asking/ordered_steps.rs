@@ -22,13 +22,14 @@ use crate::privacy::sanitize::routine::{SUBSTITUTION, Wording, wordings};
 /// The code that is shown on each side of a routine's words.
 const CODE_CONTEXT_BYTES: usize = 80;
 const INSTRUCTIONS_BYTES: usize = 2_000;
+const CORRECTIONS_BYTES: usize = 8_000;
 /// The room for a passage's task, and for its call.
 const CONTEXT_BYTES: usize = 300;
 /// So many lines with their passages are shorter than the runs that the model has just read.
 pub(super) const LINES_OF_CALL: usize = 16;
 
 pub(super) struct OrderedSteps<'a> {
-    pub instructions: &'a str,
+    pub input: &'a JobInput,
     pub nominees: &'a [Nominee<'a>],
 }
 
@@ -124,7 +125,14 @@ fn with_rooted_paths(text: &str, is_appended: bool) -> String {
 
 impl OrderedSteps<'_> {
     pub fn render(&self) -> String {
-        let mut user = format!("THE AGENT'S SYSTEM PROMPT\n{}", quoted(self.instructions, INSTRUCTIONS_BYTES));
+        let mut user =
+            format!("THE AGENT'S SYSTEM PROMPT\n{}", quoted(&self.input.source.instructions, INSTRUCTIONS_BYTES));
+        // A step that the team asks for is no result's order.
+        let mistakes = self.input.grades_of_new_runs().filter(|grade| grade.has_feedback());
+        let corrections = Vec::from_iter(mistakes.flat_map(|grade| grade.teams_words())).join("\n");
+        if !corrections.is_empty() {
+            user += &format!("\n{}{}", prompt!("teams_corrections"), quoted(&corrections, CORRECTIONS_BYTES));
+        }
         for (nominee, number) in self.nominees.iter().zip(1..) {
             user += &format!("\nNOTE {number}\n{}", quoted(&nominee.line, WHOLE));
             for passage in &nominee.passages {

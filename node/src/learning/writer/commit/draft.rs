@@ -69,6 +69,8 @@ impl Committer {
         }
         // Strategies and pitfalls compete for the briefing. What a user or a grader said about one subject comes with it.
         let is_about_one_subject = match note.kind {
+            // A playbook comes before every task, and its checks must carry over to similar ones.
+            _ if note.track.is_some() => false,
             _ if is_corrected => !note.always,
             _ if is_guess => !note.always && !note.when.is_empty(),
             NoteKind::Decision => !note.always,
@@ -119,7 +121,7 @@ fn judged_by(ingest: &Ingest, input: &JobInput, note: &Note, earlier_versions: &
     let mut grades = Vec::from_iter(supporters.map(|run| (&run.grade, run.import_stamp_ms)));
     grades.retain(|(grade, _)| grade.correction.is_some());
     let rests_on_own_run = note.runs.as_ref().is_none_or(|listed| listed.contains(&input.job.place.number));
-    if input.grade.correction.is_some() && (rests_on_own_run || grades.is_empty()) {
+    if input.grade.correction.is_some() && (rests_on_own_run || (grades.is_empty() && note.track.is_none())) {
         grades.push((&input.grade, input.source.import_stamp_ms));
     }
     // An imported right answer is stored as a correction, although no agent may ever have had its case.

@@ -16,7 +16,7 @@ use crate::{
             source::Source,
         },
         writer::{
-            case::CapturedRun, case_store::CaseStore, input::JobInput, ledger, queue::Reference, short_hash,
+            case::CapturedRun, case_store::CaseStore, input::JobInput, ledger, queue::Reference, short_hash, support,
             terms::Terms,
         },
     },
@@ -100,6 +100,11 @@ pub(in crate::learning::writer) struct EvidenceEntry {
     pub import_stamp_ms: Option<u64>,
     pub is_corrected: bool,
     pub is_corrected_in_words: bool,
+    /// Its correction may take back what the run has taught. On a track, only one that follows another does that.
+    pub may_take_back: bool,
+    /// See [`CaseGrade::has_feedback`].
+    pub has_feedback: bool,
+    pub is_on_track: bool,
     /// It has failed, was corrected, or met an obstacle.
     pub is_failure: bool,
     pub terms: Terms,
@@ -134,6 +139,9 @@ impl EvidenceEntry {
             import_stamp_ms: source.import_stamp_ms,
             is_corrected,
             is_corrected_in_words: grade.is_corrected_in_words,
+            may_take_back: support::may_take_back(source, grade),
+            has_feedback: grade.has_feedback(),
+            is_on_track: source.track.is_some(),
             is_failure: is_corrected || grade.outcome != Outcome::Success || summary.has_obstacle,
             terms: Terms::from_hashes(summary.terms),
             steps,

@@ -72,9 +72,9 @@ impl Evidence {
         cases
     }
 
-    /// The correction of a run that has taught something needs its own call, which may take that back.
+    /// A correction that may take back what its run has taught needs its own call.
     pub fn may_share_call(&self, run: &EvidenceEntry, job: &Source) -> bool {
-        let is_new_correction = run.is_corrected && run.state != State::Settled;
+        let is_new_correction = run.may_take_back && run.state != State::Settled;
         self.is_stored(run)
             && !self.is_set_aside(&run.id, run.graded_ms)
             && !self.is_import_set_aside(run.import_stamp_ms, job)

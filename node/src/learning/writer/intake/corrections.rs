@@ -4,7 +4,7 @@
 
 use folklore_protocol::{BankId, RunDigest};
 
-use super::{Intake, Taken};
+use super::{Intake, Taken, grades::grade_of};
 use crate::{
     api::{ApiResult, Ask, OLDEST_LEFT_OUT, QUEUE_FULL},
     banks::archive::run_in_bank,
@@ -13,7 +13,8 @@ use crate::{
         worker::Plan,
         writer::{
             case::CapturedRun,
-            evidence::{State, Urgency},
+            evidence::{Evidence, State, Urgency},
+            input::JobInput,
             ledger::{self, Ledger},
             support,
         },
@@ -26,7 +27,7 @@ impl Intake {
         let bank = conversation.input.source.bank;
         let id = conversation.input.source.id();
         let mut evidence = self.evidence.lock();
-        if evidence.entries().any(|it| it.id == id && !it.is_corrected) {
+        if evidence.entries().any(|it| it.id == id && !it.is_corrected && !it.is_on_track) {
             evidence.erase(&[id])?;
         }
         let _updating = self.queue.updating.lock();
@@ -65,6 +66,10 @@ impl Intake {
         }
         support::note_reading(&mut ledger, &conversation);
         ledger.set(&corrected, fingerprint);
+        if conversation.input.source.track.is_some() {
+            // A later pass must find that the run was graded, and so take back its checks.
+            ledger.set(&ledger::graded(&bank, &conversation.identity), grade_of(&conversation.input.grade));
+        }
         ledger.set(&ledger::covered(&bank, &conversation.identity), conversation.steps.max(1) as u64);
         let waiting = self.queue.waiting_inputs(&conversation.input);
         let mut all = match self.corrections.get(&conversation)? {
@@ -78,11 +83,7 @@ impl Intake {
         let id = conversation.input.source.id();
         let mut state = State::Queued;
         if self.mode_of(&conversation.input.source).keeps_all_runs() {
-            // A correction in words that amends an earlier grade is never routine.
-            let was_graded = evidence.entries().any(|it| it.id == id && it.is_graded());
-            let is_amended = conversation.input.grade.is_corrected_in_words && was_graded;
-            let is_urgent = is_amended || !self.ingest.sources().lessons_of(&id).is_empty();
-            let urgency = if is_urgent { Urgency::Now } else { Urgency::Paced };
+            let urgency = self.urgency_of_correction(&evidence, &conversation.input);
             state = self.keep(&mut evidence, plan, &mut conversation, urgency, &mut ledger)?;
         } else if evidence.entries().any(|it| it.id == id) {
             evidence.erase(&[id])?;
@@ -103,6 +104,15 @@ impl Intake {
         self.release(&mut evidence, |it| it.id == id && it.state == State::Queued)?;
         self.drop_induction_jobs(&bank, &correction)?;
         Ok(Taken { jobs: 1, warning: correction.is_incomplete.then(|| OLDEST_LEFT_OUT.into()) })
+    }
+
+    /// A correction that may take back what its run has taught does not wait for others.
+    fn urgency_of_correction(&self, evidence: &Evidence, JobInput { source, grade, .. }: &JobInput) -> Urgency {
+        let id = source.id();
+        // Neither does a correction in words that amends an earlier grade.
+        let is_amended = grade.is_corrected_in_words && evidence.entries().any(|it| it.id == id && it.is_graded());
+        let has_taught = !self.ingest.sources().lessons_of(&id).is_empty();
+        if support::may_take_back(source, grade) && (is_amended || has_taught) { Urgency::Now } else { Urgency::Paced }
     }
 
     /// What is left of a run's corrections when none is kept: they have expired, or an earlier release got them.

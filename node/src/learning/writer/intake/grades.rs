@@ -162,7 +162,11 @@ impl Intake {
 
     /// Lets a run be read again if it has turned out to be a failure or no failure after all, or if its grade
     /// `overturns` one in the evidence.
-    fn reopen_if_regraded(&self, CapturedRun { identity, input, .. }: &CapturedRun, overturns: bool) -> ApiResult<()> {
+    pub(super) fn reopen_if_regraded(
+        &self,
+        CapturedRun { identity, input, .. }: &CapturedRun,
+        overturns: bool,
+    ) -> ApiResult<()> {
         let source = &input.source;
         let ledger = Ledger::new(self.ingest.store());
         let [graded, covered, corrected] =

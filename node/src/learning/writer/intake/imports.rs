@@ -16,11 +16,11 @@ use crate::{
             corrections::RunCorrections,
             source::{HeldOut, Inquiry, Source},
         },
-        worker::Plan,
+        worker::{FEEDBACK_SUFFIX, Plan},
         writer::{
             LessonWriter,
             case::{CapturedRun, without_secrets},
-            evidence::{CaseFile, Evidence, FixedText, ImportedEntry, NewCase, agent_key},
+            evidence::{AgentKey, CaseFile, Evidence, FixedText, Habit, ImportedEntry, NewCase, RunCounts, agent_key},
             held_out,
             input::JobInput,
             ledger::{self, Ledger},
@@ -197,9 +197,10 @@ impl<'a> CaseImport<'a> {
         let mut cases =
             Vec::from_iter(cases.into_iter().enumerate().filter(|(at, _)| last.contains(at)).map(|it| it.1));
         let instructions = intake.fixed_texts(&cases);
+        let habits = if self.plan.is_some() { intake.habits(&cases) } else { BTreeMap::new() };
         for ImportedCase { case, tools, .. } in &mut cases {
-            if self.plan.is_some() {
-                intake.assign_track(case, || RunTools::clone(tools));
+            if let Some(habit) = habits.get(&agent_key(&case.input.source)) {
+                intake.assign_track(case, *habit, || RunTools::clone(tools));
             }
             case.input.source.model = self.plan.as_ref().and_then(|plan| intake.other_model(plan));
             case.input.source.replaces_induction = true;
@@ -249,7 +250,8 @@ impl<'a> CaseImport<'a> {
         if self.previewed.is_none() && !inputs.is_empty() {
             before_writing()?;
             self.note_held_out(&inputs)?;
-            self.queue(plan, &inputs, &marks)?;
+            let with_feedback = evidence.imported.entries().filter(|it| it.has_feedback).map(|it| it.id).collect();
+            self.queue(plan, &inputs, &marks, &with_feedback)?;
         }
         Ok(reading)
     }
@@ -359,12 +361,24 @@ impl<'a> CaseImport<'a> {
     }
 
     /// Queues the jobs, atomically with the `marks` that keep a further import from paying for their cases again.
-    fn queue(&self, plan: &Plan, inputs: &[JobInput], marks: &[ledger::Key]) -> ApiResult<()> {
+    fn queue(
+        &self,
+        plan: &Plan,
+        inputs: &[JobInput],
+        marks: &[ledger::Key],
+        with_feedback: &BTreeSet<SourceId>,
+    ) -> ApiResult<()> {
         let Intake { queue, ingest, .. } = &*self.lesson_writer.intake;
         let _updating = queue.updating.lock();
         let mut jobs = Vec::new();
         for input in inputs {
-            jobs.push(queue.save_input(plan, input_id(plan, &input.source.conversation, input), input)?);
+            let mut id = input_id(plan, &input.source.conversation, input);
+            if let Some(Inquiry::History { runs, .. }) = &input.source.inquiry
+                && runs.iter().any(|run| with_feedback.contains(run))
+            {
+                id += FEEDBACK_SUFFIX;
+            }
+            jobs.push(queue.save_input(plan, id, input)?);
         }
         let mut ledger = Ledger::new(ingest.store());
         marks.iter().for_each(|mark| ledger.set(mark, 1));
@@ -373,6 +387,22 @@ impl<'a> CaseImport<'a> {
 }
 
 impl Intake {
+    /// The habit of each agent that has some of these cases, which count towards it.
+    fn habits(&self, cases: &[ImportedCase]) -> BTreeMap<AgentKey, Habit> {
+        let mut agents = BTreeMap::new();
+        for ImportedCase { case, .. } in cases {
+            let source = &case.input.source;
+            let (_, counts) = agents.entry(agent_key(source)).or_insert((source, RunCounts::default()));
+            if self.is_claimed(case) {
+                counts.on_track += 1;
+            } else {
+                counts.decisions += 1;
+            }
+        }
+        let evidence = self.evidence.lock();
+        agents.into_iter().map(|(key, (source, counts))| (key, evidence.habit(source, counts))).collect()
+    }
+
     /// Whether a run has been offered to the writer before, with any grade or none.
     fn has_seen(&self, case: &CapturedRun) -> bool {
         let ledger = Ledger::new(self.ingest.store());

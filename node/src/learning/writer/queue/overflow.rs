@@ -1,4 +1,4 @@
-//! Keeps the corrections for which the job queue has no room, one private file for each run, and queues them later.
+//! Keeps the runs with feedback for which the job queue has no room, one private file for each, and queues them later.
 
 use std::{cmp::Reverse, fs, path::PathBuf};
 
@@ -47,12 +47,12 @@ impl Queue {
         Ok(())
     }
 
-    /// The corrections that wait for room in the queue.
+    /// The runs with feedback that wait for room in the queue.
     pub fn overflow_count(&self) -> u64 {
         self.overflow_names().map_or(0, |names| names.len() as u64)
     }
 
-    /// Queues the oldest of those corrections, as far as there is room.
+    /// Queues the oldest of those runs, as far as there is room.
     pub fn queue_overflow(&self, plan: &Plan) -> ApiResult<()> {
         let mut paths: Vec<_> = self.overflow_names()?.iter().map(|name| self.home.join(DIR).join(name)).collect();
         paths.sort_by_cached_key(|path| Reverse(fs::metadata(path).ok().map(|file| files::age(&file))));

@@ -418,6 +418,7 @@ impl Checker<'_> {
             ordered_lines: Vec::new(),
             published: Vec::new(),
             track: None,
+            is_check: false,
             place: None,
             is_usual_host: false,
             when: reflected_phrases(when),

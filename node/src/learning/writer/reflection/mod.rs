@@ -96,6 +96,10 @@ pub(crate) struct KnownLesson {
     pub is_kept_by_person: bool,
     /// See [`RunSelection::track`](super::run_selection::RunSelection::track).
     pub track: Option<&'static str>,
+    /// See [`CHECK_TAG`](crate::recall::rules::CHECK_TAG).
+    pub is_check: bool,
+    /// The lessons that it has replaced, if its mode shows which ones a run was given.
+    pub earlier_versions: Vec<LessonId>,
     pub place: Place,
     /// How the prompt names its place. Empty unless its mode shows places.
     pub place_label: String,
@@ -206,6 +210,8 @@ pub(crate) struct Note {
     pub published: Vec<String>,
     /// `None` for that of the lessons that it replaces.
     pub track: Option<&'static str>,
+    /// See [`KnownLesson::is_check`].
+    pub is_check: bool,
     /// `None` for that of the lessons that it replaces.
     pub place: Option<Place>,
     pub is_usual_host: bool,
@@ -261,6 +267,7 @@ impl Note {
 #[serde(rename_all = "lowercase")]
 pub(crate) enum NoteKind {
     #[default]
+    #[serde(alias = "check")]
     Strategy,
     #[serde(alias = "dead end", alias = "dead-end", alias = "dead_end")]
     Pitfall,

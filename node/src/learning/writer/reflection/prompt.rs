@@ -20,6 +20,8 @@ pub(crate) const INSTRUCTIONS_BYTES: usize = 6_000;
 pub(crate) const LESSONS_BYTES: usize = 24_000;
 /// The further room for routines, which holds those of three sites for one place.
 const ROUTINES_BYTES: usize = 48_000;
+/// The same for checks.
+const CHECKS_BYTES: usize = 36_000;
 
 /// A mode's prompts.
 pub(crate) trait Prompts: Sync {
@@ -101,12 +103,19 @@ impl Reflection {
         let count = self.known.len().div_ceil(divisor);
         let mut text_room = LESSONS_BYTES / divisor;
         let mut routines_room = ROUTINES_BYTES / divisor;
+        let mut checks_room = CHECKS_BYTES / divisor;
         for (position, known) in self.known.iter_mut().enumerate() {
             let former = known.former.as_ref().map_or(0, |former| former.content.len());
             let better = known.better.as_ref().map_or(0, |better| better.content.len());
             let description = known.routine.as_ref().map_or(0, |routine| routine.description.len());
             let size = known.content.len() + former + better + description;
-            let room = if known.routine.is_some() { &mut routines_room } else { &mut text_room };
+            let room = if known.routine.is_some() {
+                &mut routines_room
+            } else if known.is_check {
+                &mut checks_room
+            } else {
+                &mut text_room
+            };
             known.is_shown &= position < count && size <= *room;
             if known.is_shown {
                 *room -= size;

@@ -9,14 +9,13 @@ use regex::Regex;
 use serde_json::json;
 
 use super::{
-    MAX_CHARS, Playbook,
-    lessons::has_grades,
-    places,
+    MAX_CHARS, MAX_CHECK_CHARS, Playbook, places,
     room::{self, Room},
     routines::{self, Mentions},
 };
 use crate::{
     learning::lines::{self, Rewrite},
+    learning::run_log::{grade::CaseGrade, source::Inquiry},
     learning::writer::{
         input::JobInput,
         modes::rules,
@@ -33,14 +32,13 @@ const LIMITS: Limits = Limits { operations: 16, words: 400, chars: 3_000 };
 const LIMITS_WITH_ROUTINES: Limits = Limits { operations: 24, ..LIMITS };
 /// A model counts characters badly, so a playbook is refused only well above the size that it is told.
 const REFUSED_CHARS: usize = MAX_CHARS + MAX_CHARS / 4;
+const REFUSED_CHECK_CHARS: usize = MAX_CHECK_CHARS + MAX_CHECK_CHARS / 4;
+const KEEP_CHECK: &str = "only feedback can take anything out of a check: keep all of its lines";
 
 impl Checks for Playbook {
     fn form(&self, input: &JobInput) -> AnswerForm {
         let mut fields = rules::MODE.checks.form(input).fields;
         fields.push(("place", json!({"type": "string"})));
-        if has_grades(input) {
-            fields.push(("from_grades", json!({"type": "boolean"})));
-        }
         let keeps_routines = input.job.keeps_routines;
         if keeps_routines {
             fields.extend(["code", "example"].map(|name| (name, json!({"type": "string"}))));
@@ -48,7 +46,12 @@ impl Checks for Playbook {
         AnswerForm {
             limits: if keeps_routines { LIMITS_WITH_ROUTINES } else { LIMITS },
             actions: &["add", "confirm", "replace", "retire"],
-            kinds: if keeps_routines { &["strategy", "pitfall", "routine"] } else { &["strategy", "pitfall"] },
+            kinds: match (keeps_routines, input.has_feedback()) {
+                (false, false) => &["strategy", "pitfall"],
+                (false, true) => &["strategy", "pitfall", "check"],
+                (true, false) => &["strategy", "pitfall", "routine"],
+                (true, true) => &["strategy", "pitfall", "check", "routine"],
+            },
             fields,
             objects_to_every_refusal: true,
             lesson_shape: LessonShape::List,
@@ -61,6 +64,9 @@ impl Checks for Playbook {
         if let (Action::Retire, [old]) = (&change.action, &change.old[..])
             && old.track.is_some()
         {
+            if old.is_check && !may_cut_checks(&checker.reflection.input) {
+                return Err(KEEP_CHECK.into());
+            }
             return if old.is_own { Ok(Operation::Retire(old.id)) } else { Err(NOT_RETIRABLE.into()) };
         }
         if checker.reflection.input.job.keeps_routines && writes_routine(change.value) {
@@ -71,12 +77,15 @@ impl Checks for Playbook {
         }
         let mut operation = rules::MODE.checks.operation(checker, change)?;
         if let Operation::Write(note) = &mut operation {
-            let is_from_grades = change.value["from_grades"] == true && has_grades(&checker.reflection.input);
+            note.is_check = is_check(note, change, &checker.reflection.input)?;
             let replaces_other = !change.old.is_empty() && change.old.iter().all(|old| old.track.is_none());
-            if !is_from_grades && !replaces_other {
+            if note.is_check || !replaces_other {
                 note.track = Some(PLAYBOOK_TAG);
             }
-            if note.track.is_some() || change.old.iter().any(|old| old.track.is_some()) {
+            if note.is_check {
+                // A host's parts may come after the call that the check is about.
+                note.place = Some(Place::Agent);
+            } else if note.track.is_some() {
                 let stated = change.value["place"].as_str().unwrap_or_default();
                 places::assign(note, stated, &change.old, checker.reflection)?;
             }
@@ -97,7 +106,9 @@ impl Checks for Playbook {
         // Each place with its routines apart from its text, which another call may be about.
         let mut rooms = BTreeSet::new();
         for operation in &checked.operations {
-            if let Operation::Write(note) = operation {
+            if let Operation::Write(note) = operation
+                && !note.is_check
+            {
                 rooms.extend(note.place.clone().map(|place| (place, note.is_routine())));
             }
         }
@@ -105,6 +116,7 @@ impl Checks for Playbook {
             let merged = reflection.known.iter().filter(|it| it.routine.is_some() && it.correction.is_none());
             rooms.extend(merged.map(|it| (it.place.clone(), true)));
         }
+        fit_checks(reflection, checked);
         for (place, is_for_routines) in rooms {
             if is_for_routines {
                 routines::review(&place, reflection, checked);
@@ -113,6 +125,40 @@ impl Checks for Playbook {
             }
         }
     }
+}
+
+/// Whether a job may drop a check or some of its lines. One that only saves turns may not.
+fn may_cut_checks(input: &JobInput) -> bool {
+    input.has_feedback() || matches!(input.source.inquiry, Some(Inquiry::Merge { .. } | Inquiry::Revision { .. }))
+}
+
+/// Whether a note is a check. The next version of a part keeps that part's kind, and so its room.
+fn is_check(note: &Note, change: &Change<'_>, input: &JobInput) -> Result<bool, String> {
+    let checks = Vec::from_iter(change.old.iter().filter(|old| old.is_check));
+    let has_other_part = change.old.iter().any(|old| old.track.is_some() && !old.is_check);
+    if checks.is_empty() {
+        return Ok(change.value["kind"] == "check" && input.has_feedback() && !has_other_part);
+    }
+    if has_other_part {
+        return Err("merge a check only with other checks".into());
+    }
+    let old_lines: usize = checks.iter().map(|old| old.content.lines().count()).sum();
+    if note.text.lines().count() < old_lines && !may_cut_checks(input) {
+        return Err(KEEP_CHECK.into());
+    }
+    Ok(true)
+}
+
+fn fit_checks(reflection: &Reflection, checked: &mut Checked) {
+    if !checked.operations.iter().any(|it| matches!(it, Operation::Write(note) if note.is_check)) {
+        return;
+    }
+    let size_after = |operations: &[Operation]| room::checks_size(&reflection.known, operations);
+    Room { limit: REFUSED_CHECK_CHARS, size_after: &size_after }.enforce(checked, |size| {
+        format!(
+            "the checks would have {size} characters: join those with one cause, and shorten all to {MAX_CHECK_CHARS}"
+        )
+    });
 }
 
 fn fit_text(place: &Place, reflection: &Reflection, checked: &mut Checked) {
@@ -181,7 +227,9 @@ fn refuse_faulty_lines(note: &mut Note, shown: &Reflection, old: &[&KnownLesson]
     let source = &shown.input.source;
     let runs = shown.input.transcripts().flat_map(|run| run.texts()).map(|(_, text)| text);
     let context = shown.known.iter().map(|it| &it.content).chain(source.tools.values()).chain([&source.instructions]);
-    let seen: HashSet<String> = runs.chain(context.map(String::as_str)).flat_map(words).collect();
+    // A reviewer may name the tool that the agent never found.
+    let feedback = shown.input.grades_of_new_runs().flat_map(CaseGrade::teams_words);
+    let seen: HashSet<String> = runs.chain(context.map(String::as_str)).chain(feedback).flat_map(words).collect();
     refuse_lines(note, old, |line| names_element_by_number(line) || has_invented_code(line, &seen));
     if note.text.is_empty() {
         return Err("name a page's elements by their labels, and put only words of the runs in backticks".into());

@@ -15,7 +15,10 @@ use crate::{
         visits::Visits,
     },
     privacy::sanitize::routine::is_routine,
-    recall::{Candidate, rules::PLAYBOOK_TAG},
+    recall::{
+        Candidate,
+        rules::{CHECK_TAG, PLAYBOOK_TAG},
+    },
     scope::{Host, PLACED_TAG},
     scripts::routine::named_hosts,
 };
@@ -33,7 +36,7 @@ impl LessonSelection for Playbook {
             known.rules_of_agent(input).into_iter().partition(is_playbook);
         lessons.extend(corrected.iter().cloned());
         lessons.sort_by(|one, other| one.lesson.title.cmp(&other.lesson.title));
-        lessons.sort_by_key(|it| is_routine(&it.lesson));
+        lessons.sort_by_key(|it| (is_routine(&it.lesson), !it.lesson.tags.has(CHECK_TAG)));
         if !input.source.is_merge() {
             let others = known.candidates(input, remote, other_rules).into_iter().filter(|it| !is_playbook(it));
             lessons.extend(others.take(MAX_OTHER_LESSONS));
@@ -51,6 +54,9 @@ impl LessonSelection for Playbook {
                 && rules::may_rewrite(known, input, it);
             let mut lesson = known.describe(input, it, if may_replace { Replaceable::Yes } else { Replaceable::No });
             lesson.place = job_places.place_of(&it.lesson.tags);
+            if input.has_feedback() {
+                lesson.earlier_versions = known.ingest.catalogue().earlier_versions(&it.bank, &lesson.id);
+            }
             lesson.place_label = places::label(&lesson.place, &visits);
             if let Some(routine) = &mut lesson.routine {
                 let is_called = |host: &Host| visits.hosts.iter().any(|visit| visit.host == *host);
@@ -74,7 +80,7 @@ impl LessonSelection for Playbook {
     }
 }
 
-/// Whether any of a job's new runs has a grade.
-pub(super) fn has_grades(input: &JobInput) -> bool {
-    input.new_runs().map(|run| &run.grade).chain([&input.grade]).any(|grade| grade.outcome != Outcome::Unknown)
+/// Whether the team has graded or corrected any of a job's new runs. A complaint is no grade.
+fn has_grades(input: &JobInput) -> bool {
+    input.grades_of_new_runs().any(|grade| grade.outcome != Outcome::Unknown || grade.correction.is_some())
 }

@@ -1,4 +1,5 @@
 //! Decides when an agent's runs are read: soon at first, then ever more rarely, and quickly again after a change.
+//! A run with feedback is always read, and soon.
 //!
 //! The decision depends only on the kept runs, so a restart forgets nothing.
 
@@ -9,7 +10,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use super::{
     RUNS_OF_CALL,
-    signals::{Kind, failed_grade, stopped_script},
+    signals::{Kind, stopped_script},
 };
 use crate::{
     learning::writer::evidence::{EvidenceEntry, MAX_HOLD_MS},
@@ -25,6 +26,10 @@ pub(super) const YOUNG_RUNS: usize = 32;
 const ROUTINE_PAUSE: Duration = Duration::from_secs(15 * 60);
 const NEWS_PAUSE: Duration = Duration::from_secs(15);
 const RUNS_PER_DOUBLING: usize = 4;
+/// The runs with feedback that one call reads, if they are short.
+pub(super) const MAX_FEEDBACK_RUNS: usize = 8;
+/// Where feedback is common, it waits longer for a full call, up to this limit.
+const MAX_FEEDBACK_PAUSE: Duration = Duration::from_secs(5 * 60);
 /// A known error surges if it is in most of the latest runs, and was rare in those before them.
 const SURGE_RUNS: usize = 5;
 const SURGE_ERRORS: usize = 3;
@@ -46,13 +51,19 @@ const MAX_HELD: usize = 32;
 #[derive(Clone, Copy)]
 pub(super) struct PacedRun<'a> {
     pub is_held: bool,
+    pub has_feedback: bool,
     pub steps: usize,
     pub signals: &'a [String],
 }
 
 impl<'a> PacedRun<'a> {
     pub fn of(run: &'a EvidenceEntry) -> Self {
-        Self { is_held: run.state.held_until().is_some(), steps: run.steps, signals: &run.signals }
+        Self {
+            is_held: run.state.held_until().is_some(),
+            has_feedback: run.has_feedback,
+            steps: run.steps,
+            signals: &run.signals,
+        }
     }
 
     pub fn has_failed_routine(self) -> bool {
@@ -83,7 +94,6 @@ impl<'r, 'a> History<'r, 'a> {
         Kind::Stuck.among(run.signals).next().is_some()
             || run.has_failed_routine()
             || run.steps > self.median_steps.saturating_mul(2)
-            || run.signals.contains(&failed_grade())
             || self.unknown(run, Kind::Error).next().is_some()
     }
 
@@ -132,6 +142,15 @@ impl<'r, 'a> History<'r, 'a> {
         series >= SERIES_OF_STOPS && UNCOMMON_RUNS * count(read, &stop) <= read.len()
     }
 
+    /// How long a run with feedback waits for further ones. A reviewer often corrects several runs in one sitting.
+    fn pause_for_feedback(&self) -> Duration {
+        if self.all.iter().filter(|it| it.has_feedback && it.is_held).count() + 1 >= MAX_FEEDBACK_RUNS {
+            return Duration::ZERO;
+        }
+        let recent = self.all.iter().rev().take(RECENT_RUNS).filter(|it| it.has_feedback).count();
+        doubled(NEWS_PAUSE, recent / MAX_FEEDBACK_RUNS).min(MAX_FEEDBACK_PAUSE)
+    }
+
     /// How long a signal that the writer does not know waits. Each further one of its kind waits for more runs.
     fn pause_for_new(&self, kind: Kind) -> Duration {
         let earlier = self.firsts(kind, self.all.len().saturating_sub(RECENT_RUNS));
@@ -158,13 +177,13 @@ pub(super) fn hold_ms(run: PacedRun<'_>, before: &[PacedRun<'_>]) -> Option<u64>
     if has_new_failure {
         pause = pause.min(history.pause_for_new(Kind::Routine));
     }
-    let failed = failed_grade();
-    if run.signals.contains(&failed) {
-        pause = pause.min(doubled(NEWS_PAUSE, count(before, &failed)));
+    if run.has_feedback {
+        pause = pause.min(history.pause_for_feedback());
     }
     let held = history.unread().iter().filter(|it| it.is_held).count();
     let is_news = history.is_notable(run) || history.unknown(run, Kind::Tools).next().is_some();
-    let is_needed = has_new_failure
+    let is_needed = run.has_feedback
+        || has_new_failure
         || read < YOUNG_RUNS
         || held < FIRST_HELD
         || due - unread < RUNS_OF_CALL

@@ -1,4 +1,5 @@
-//! The prompt about an agent's runs, turn by turn. All results share one limit, which is as high as the room allows.
+//! The prompt about an agent's runs, turn by turn. The results of runs with feedback share one limit, and so do
+//! all others. Each is as high as its room allows.
 
 use std::collections::BTreeMap;
 
@@ -6,12 +7,15 @@ use folklore_models::chat::Prompt;
 use folklore_protocol::Outcome;
 
 use super::{
-    CHARS_BESIDE_ROUTINES, MAX_CHARS, MAX_CODE_CHARS, Playbook, RUN_BYTES, lessons::has_grades, places,
-    room::text_size, routines::called_tools, runs::EARLIER_RUNS,
+    CHARS_BESIDE_ROUTINES, FEEDBACK_RUN_BYTES, MAX_CHARS, MAX_CHECK_CHARS, MAX_CODE_CHARS, Playbook, RUN_BYTES,
+    feedback, places,
+    room::{checks_size, text_size},
+    routines::called_tools,
+    runs::EARLIER_RUNS,
 };
 use crate::{
     learning::{
-        render::{PromptBudget, TurnLimits, TurnWriter, Turns, WHOLE, quoted, shortened},
+        render::{PromptBudget, Transcript, TurnLimits, TurnWriter, Turns, WHOLE, quoted, shortened},
         run_log::source::Inquiry,
         writer::{
             input::JobInput,
@@ -33,7 +37,10 @@ const LIMIT_STEP: usize = 16;
 const CHARS_PER_WORD: usize = 6;
 /// Fewer runs do not show what is general.
 const MIN_RUNS_OF_ROUTINES: usize = 3;
-const REASON_BYTES: usize = 600;
+/// The share of a run without feedback, in a call that has some.
+const BYTES_BESIDE_FEEDBACK: usize = 5 * 1024;
+/// The runs without feedback that such a call should have.
+const COMPARED_RUNS: usize = 2;
 
 impl Prompts for Playbook {
     /// The budget's bytes are for the new runs. In a small context, all else shrinks with them.
@@ -45,8 +52,9 @@ impl Prompts for Playbook {
             let context_divisor = (divisor / 2).max(1);
             shown.limit_lessons(context_divisor);
             shown.removed = removed::fitting(&reflection.removed, removed::MAX_BYTES / context_divisor);
-            choose_runs(&mut shown.input, room / divisor, if divisor == 1 { EARLIER_RUNS } else { 0 });
-            let prompt = render(&shown, room / divisor, context_divisor);
+            let rooms = RunRooms::of(&shown.input, room / divisor);
+            choose_runs(&mut shown.input, rooms, if divisor == 1 { EARLIER_RUNS } else { 0 });
+            let prompt = render(&shown, rooms, context_divisor);
             if prompt.tokens() <= budget.tokens {
                 return Some((prompt, shown));
             }
@@ -59,45 +67,96 @@ impl Prompts for Playbook {
     }
 }
 
-/// Keeps the first new runs that have room for their share, at least one, and some `earlier` ones.
-fn choose_runs(input: &mut JobInput, room: usize, earlier: usize) {
-    let (mut read, mut new): (Vec<_>, Vec<_>) =
-        std::mem::take(&mut input.job.others).into_iter().partition(|run| run.place.is_earlier);
-    let share = |texts: Vec<(_, &str)>| texts.iter().map(|(_, text)| text.len()).sum::<usize>().min(RUN_BYTES);
-    let mut used = share(input.transcript.texts());
-    let fitting = new.iter().take_while(|run| {
-        used += share(run.transcript.texts());
-        used <= room
-    });
-    let count = fitting.count().max(usize::from(!input.has_run()));
-    new.truncate(count);
-    read.truncate(earlier);
-    input.job.others = new.into_iter().chain(read).collect();
+/// The bytes for a call's new runs.
+#[derive(Clone, Copy)]
+struct RunRooms {
+    with_feedback: usize,
+    others: usize,
+    /// The share of one of the others.
+    of_other: usize,
 }
 
-fn render(shown: &Reflection, room: usize, context_divisor: usize) -> Prompt {
+impl RunRooms {
+    fn of(input: &JobInput, room: usize) -> Self {
+        if input.has_feedback() {
+            Self { with_feedback: room - room / 4, others: room / 4, of_other: BYTES_BESIDE_FEEDBACK }
+        } else {
+            Self { with_feedback: 0, others: room, of_other: RUN_BYTES }
+        }
+    }
+}
+
+/// Keeps the first new runs that have room for their share, and some `earlier` ones. At least one new run stays, and
+/// one with feedback if there is any.
+fn choose_runs(input: &mut JobInput, rooms: RunRooms, earlier: usize) {
+    let (mut read, new): (Vec<_>, Vec<_>) =
+        std::mem::take(&mut input.job.others).into_iter().partition(|run| run.place.is_earlier);
+    let (mut with_feedback, mut others): (Vec<_>, Vec<_>) = new.into_iter().partition(|run| run.grade.has_feedback());
+    let has_feedback = input.grade.has_feedback();
+    let own = |is_among_them: bool| is_among_them.then_some(&input.transcript);
+
+    let count = fitting(own(has_feedback), &with_feedback, FEEDBACK_RUN_BYTES, rooms.with_feedback);
+    with_feedback.truncate(count.max(usize::from(!has_feedback)));
+    let count = fitting(own(!has_feedback), &others, rooms.of_other, rooms.others);
+    others.truncate(count.max(usize::from(!input.has_run() && with_feedback.is_empty())));
+    read.truncate(earlier);
+    input.job.others = with_feedback.into_iter().chain(others).chain(read).collect();
+}
+
+/// How many of `runs` have room beside the job's `own`, if none takes more than `share`.
+fn fitting(own: Option<&Transcript>, runs: &[ShownRun], share: usize, room: usize) -> usize {
+    let size = |run: &Transcript| run.texts().iter().map(|(_, text)| text.len()).sum::<usize>().min(share);
+    let mut used = own.map_or(0, size);
+    let fits = |run: &&ShownRun| {
+        used += size(&run.transcript);
+        used <= room
+    };
+    runs.iter().take_while(fits).count()
+}
+
+fn render(shown: &Reflection, rooms: RunRooms, context_divisor: usize) -> Prompt {
     let mut runs = shown.input.runs();
+    let earlier = render_earlier(shown, &runs);
     runs.sort_by_key(|run| run.place.number);
     let mut background = tools(&shown.input, context_divisor);
     background += &places::render_hosts(&Visits::of(&shown.input));
     background += &removed::render(&shown.removed, &runs);
-    let (earlier, new): (Vec<_>, Vec<_>) = runs.iter().partition(|run| run.place.is_earlier);
-    if !earlier.is_empty() {
-        background += "EARLIER RUNS, IN OUTLINE\n";
-        for run in earlier {
-            let turns = Turns::of(&run.transcript);
-            background += &format!("{}{}\n", heading(run, &turns), turns.outline());
-        }
-    }
+    background += &earlier;
+    let new = Vec::from_iter(runs.iter().filter(|run| !run.place.is_earlier));
     shown.assemble(Sections {
         role: role(shown),
         instructions_heading: "THE AGENT'S SYSTEM PROMPT",
         instructions_bytes: INSTRUCTIONS_BYTES / context_divisor,
         background,
         about_lesson,
-        new_runs: render_new(&new, room.min(MIN_ROOM.max(new.len() * RUN_BYTES))),
+        new_runs: render_new(shown, new, rooms),
         question: question(shown),
     })
+}
+
+/// The earlier ones among `runs`, which has the most relevant first. A mistake shows best beside runs that went well, so
+/// some have their results if the new runs have too few such.
+fn render_earlier(shown: &Reflection, runs: &[ShownRun]) -> String {
+    let (mut earlier, new): (Vec<_>, Vec<_>) = runs.iter().partition(|run| run.place.is_earlier);
+    let mut text = String::new();
+    if shown.input.has_feedback() {
+        let lacking = COMPARED_RUNS.saturating_sub(new.iter().filter(|run| !run.grade.has_feedback()).count());
+        let compared = Vec::from_iter(earlier.extract_if(.., |run| !run.grade.has_feedback()).take(lacking));
+        if !compared.is_empty() {
+            let room = compared.len() * BYTES_BESIDE_FEEDBACK;
+            text += "EARLIER RUNS WITHOUT FEEDBACK, FOR COMPARISON\n";
+            text += &render_runs(shown, &compared, room, &mut TurnWriter::default());
+        }
+    }
+    if !earlier.is_empty() {
+        text += "EARLIER RUNS, IN OUTLINE\n";
+        earlier.sort_by_key(|run| run.place.number);
+        for run in earlier {
+            let turns = Turns::of(&run.transcript);
+            text += &format!("{}{}\n", heading(run, &turns), turns.outline());
+        }
+    }
+    text
 }
 
 /// Whether the writer should leave the first routines to the next call, which would have to rewrite them.
@@ -122,34 +181,57 @@ fn tools(input: &JobInput, divisor: usize) -> String {
     if text.is_empty() { text } else { format!("THE AGENT'S TOOLS\n{text}\n") }
 }
 
-fn render_new(runs: &[&ShownRun], room: usize) -> String {
+/// The runs with feedback come first, so that they have the passages which other runs share.
+fn render_new(shown: &Reflection, runs: Vec<&ShownRun>, rooms: RunRooms) -> String {
     if runs.is_empty() {
         return "There is no new run.\n\n".into();
     }
-    let turns = Vec::from_iter(runs.iter().map(|run| Turns::of(&run.transcript)));
-    let render = |limits: TurnLimits| {
-        let mut writer = TurnWriter::default();
+    let (with_feedback, others): (Vec<_>, Vec<_>) = runs.into_iter().partition(|run| run.grade.has_feedback());
+    let mut writer = TurnWriter::default();
+    let room = rooms.with_feedback.min(with_feedback.len() * FEEDBACK_RUN_BYTES);
+    let text = render_runs(shown, &with_feedback, room, &mut writer);
+    let room = rooms.others.min(MIN_ROOM.max(others.len() * rooms.of_other));
+    text + &render_runs(shown, &others, room, &mut writer)
+}
+
+/// Feedback is never shortened for the sake of `room`, and takes none of it.
+fn render_runs(shown: &Reflection, runs: &[&ShownRun], room: usize, writer: &mut TurnWriter) -> String {
+    let mut prepared = Vec::new();
+    let mut room = room;
+    for run in runs {
+        let remarks = feedback::render(run, &shown.known);
+        let turns = if run.grade.has_feedback() {
+            room = room.saturating_add(remarks.len());
+            Turns::of_mistake(&run.transcript, &feedback::texts(&run.grade))
+        } else {
+            Turns::of(&run.transcript)
+        };
+        prepared.push((heading(run, &turns), turns, remarks));
+    }
+    let render = |limits: TurnLimits, writer: &mut TurnWriter| {
         let mut text = String::new();
-        for (run, turns) in runs.iter().zip(&turns) {
-            text += &format!("{}{}{}\n", heading(run, turns), writer.render(turns, limits), reason(run));
+        for (heading, turns, remarks) in &prepared {
+            text += &format!("{heading}{}{remarks}\n", writer.render(turns, limits));
         }
         text
     };
+    let before = writer.clone();
+    let fits = |limits: TurnLimits| render(limits, &mut before.clone()).len() <= room;
     let longest = runs.iter().map(|run| run.transcript.steps.len()).max().unwrap_or(0);
     let mut limits = TurnLimits { result_bytes: 0, steps: longest };
-    while limits.steps > 2 && render(limits).len() > room {
+    while limits.steps > 2 && !fits(limits) {
         limits.steps = limits.steps * 3 / 4;
     }
     let mut too_large = MAX_RESULT_BYTES;
     while too_large - limits.result_bytes > LIMIT_STEP {
         let tried = TurnLimits { result_bytes: limits.result_bytes.midpoint(too_large), ..limits };
-        if render(tried).len() <= room {
+        if fits(tried) {
             limits = tried;
         } else {
             too_large = tried.result_bytes;
         }
     }
-    render(limits)
+    render(limits, writer)
 }
 
 fn heading(run: &ShownRun, turns: &Turns<'_>) -> String {
@@ -162,13 +244,6 @@ fn heading(run: &ShownRun, turns: &Turns<'_>) -> String {
         text += ", ends without an answer";
     }
     text + "\n"
-}
-
-fn reason(run: &ShownRun) -> String {
-    match run.grade.reason.as_str() {
-        "" => String::new(),
-        reason => format!("the grader's reason:\n{}", quoted(&shortened(reason, REASON_BYTES), WHOLE)),
-    }
 }
 
 fn about_lesson(known: &KnownLesson) -> String {
@@ -184,6 +259,9 @@ fn about_lesson(known: &KnownLesson) -> String {
         );
     }
     match known.track {
+        Some(_) if known.is_check => {
+            format!("Title: {:?}. {} characters. This is a check.\n", known.title, known.content.chars().count())
+        }
         Some(_) => format!(
             "Title: {:?}. {} characters. Place: {}.\n",
             known.title,
@@ -195,7 +273,7 @@ fn about_lesson(known: &KnownLesson) -> String {
 }
 
 fn sizes(shown: &Reflection) -> String {
-    let parts = shown.known.iter().filter(|it| it.track.is_some());
+    let parts = shown.known.iter().filter(|it| it.track.is_some() && !it.is_check);
     let sizes = BTreeMap::from_iter(parts.map(|it| (it.place_label.as_str(), text_size(&it.place, &shown.known, &[]))));
     let mut text = format!("The playbook's texts have {} characters now", sizes.values().sum::<usize>());
     if sizes.len() > 1 {
@@ -222,6 +300,16 @@ fn sizes(shown: &Reflection) -> String {
     text
 }
 
+/// Empty unless the playbook has checks, or the job may write some.
+fn about_checks(shown: &Reflection) -> String {
+    let size = checks_size(&shown.known, &[]);
+    if size == 0 && !shown.input.has_feedback() {
+        return String::new();
+    }
+    let text = format!("Checks have {MAX_CHECK_CHARS} characters of their own, and take {size} now.\n");
+    if size == 0 { text } else { text + prompt!("existing_checks") }
+}
+
 /// The limits on routines that depend on the runs. Empty unless the job keeps any.
 fn about_routines(shown: &Reflection) -> String {
     if !shown.input.job.keeps_routines {
@@ -242,7 +330,8 @@ fn question(shown: &Reflection) -> String {
     let input = &shown.input;
     let sizes = sizes(shown);
     let about_routines = about_routines(shown);
-    let mut about_runs = vec![sizes.as_str(), about_routines.as_str()];
+    let about_checks = about_checks(shown);
+    let mut about_runs = vec![sizes.as_str(), about_checks.as_str(), about_routines.as_str()];
     about_runs.extend(match input.source.inquiry {
         Some(Inquiry::Merge { .. }) => Some(prompt!("merge")),
         Some(Inquiry::Revision { .. }) => Some(prompt!("revision")),
@@ -253,8 +342,11 @@ fn question(shown: &Reflection) -> String {
     if input.job.keeps_routines && input.source.is_merge() {
         about_runs.push(prompt!("merge_routines"));
     }
-    if has_grades(input) {
-        about_runs.push(prompt!("grades"));
+    if input.has_feedback() {
+        about_runs.push(prompt!("feedback"));
+        if shown.known.iter().any(|it| it.is_shown && it.routine.is_some()) {
+            about_runs.push(prompt!("feedback_on_routines"));
+        }
     }
     let mut about_lessons = if shown.removed.is_empty() { Vec::new() } else { vec![prompt!("removed")] };
     if shown.known.iter().any(|it| it.is_shown && it.correction.is_some()) {

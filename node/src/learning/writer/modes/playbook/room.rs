@@ -59,9 +59,19 @@ pub(super) fn lessons_at<'a>(
 /// the writer's room, because an imported file may be of any length.
 pub(super) fn text_size(place: &Place, known: &[KnownLesson], operations: &[Operation]) -> usize {
     let (kept, written) = lessons_at(place, known, operations);
-    let takes_room = |it: &&KnownLesson| it.routine.is_none() && (it.place == Place::Agent || it.correction.is_none());
+    let takes_room = |it: &&KnownLesson| {
+        it.routine.is_none() && !it.is_check && (it.place == Place::Agent || it.correction.is_none())
+    };
     let kept = kept.into_iter().filter(takes_room).map(|it| &it.content);
-    let written = written.into_iter().filter(|it| !it.is_routine()).map(|it| &it.text);
+    let written = written.into_iter().filter(|it| !it.is_routine() && !it.is_check).map(|it| &it.text);
+    kept.chain(written).map(|text| text.chars().count()).sum()
+}
+
+/// The characters of the checks among `known`, after some operations.
+pub(super) fn checks_size(known: &[KnownLesson], operations: &[Operation]) -> usize {
+    let (kept, written) = lessons_at(&Place::Agent, known, operations);
+    let kept = kept.into_iter().filter(|it| it.is_check).map(|it| &it.content);
+    let written = written.into_iter().filter(|it| it.is_check).map(|it| &it.text);
     kept.chain(written).map(|text| text.chars().count()).sum()
 }
 

@@ -1,6 +1,7 @@
 //! Claims an agent's runs with tools, and fills a window with the unread ones that have most to teach.
 
 use std::{
+    cmp::Reverse,
     collections::{BTreeMap, BTreeSet},
     time::Duration,
 };
@@ -9,8 +10,8 @@ use folklore_protocol::{Lesson, Outcome};
 use folklore_store::run::Run;
 
 use super::{
-    Playbook, RUN_BYTES, RUNS_OF_CALL,
-    pace::{self, History, PacedRun, YOUNG_RUNS},
+    FEEDBACK_RUN_BYTES, FEEDBACK_RUNS_OF_CALL, Playbook, RUN_BYTES, RUNS_OF_CALL,
+    pace::{self, History, MAX_FEEDBACK_RUNS, PacedRun, YOUNG_RUNS},
     signals,
 };
 use crate::{
@@ -25,24 +26,28 @@ use crate::{
         worker::Induction,
         writer::{
             case::CapturedRun,
-            evidence::{Evidence, EvidenceEntry, State},
+            evidence::{Evidence, EvidenceEntry, Habit, State},
             input::JobInput,
             interest::is_worth_reflection,
             job_context::PassedOver,
             modes::rules,
             run_selection::{Burst, RunSelection},
+            terms::Frequencies,
         },
     },
     recall::rules::PLAYBOOK_TAG,
+    scripts::SCRIPT_TOOL,
 };
 
 /// With fewer calls, a run that went well has no way to shorten.
 const MIN_CALLS: usize = 2;
-/// A graded run with fewer calls, or within [`RUN_BYTES`], is a decision. The rules mode compares dozens of those.
+/// A graded run with fewer calls, or within [`RUN_BYTES`], is a decision unless its agent has a playbook. The
+/// rules mode compares dozens of those.
 const MIN_CALLS_OF_GRADED_RUN: usize = 5;
 /// The new runs of a call, if they are short, and the earlier ones of which it shows an outline.
 const MAX_NEW_RUNS: usize = 12;
 pub(super) const EARLIER_RUNS: usize = 4;
+const FEEDBACK_ROOM: usize = FEEDBACK_RUNS_OF_CALL * FEEDBACK_RUN_BYTES;
 const CALLS_OF_IMPORT: usize = 3;
 /// The room for one tool's definition, and for all that are kept with a run.
 const TOOL_BYTES: usize = 2_000;
@@ -55,19 +60,25 @@ impl RunSelection for Playbook {
         Some(PLAYBOOK_TAG)
     }
 
-    fn claims(&self, settings: &Induction, run: &JobInput) -> bool {
-        if !settings.has_playbooks() || !run.source.is_comparable() || run.grade.expected.is_some() {
+    /// A run with a right answer is a decision, whatever its agent does otherwise.
+    fn claims(&self, settings: &Induction, run: &JobInput, habit: Habit) -> bool {
+        let JobInput { source, grade, transcript, .. } = run;
+        if !settings.has_playbooks() || !source.is_comparable() || grade.expected.is_some() {
             return false;
         }
-        if !run.source.failed_routines.is_empty() {
+        let has_script = transcript.steps.iter().any(|step| tool_of(step) == Some(SCRIPT_TOOL));
+        if !source.failed_routines.is_empty() || (has_script && grade.has_feedback()) {
             return true;
         }
-        let calls = run.transcript.steps.iter().filter(|step| step.is_call()).count();
-        if run.grade.outcome == Outcome::Unknown {
-            return calls >= MIN_CALLS || (calls > 0 && is_worth_reflection(&run.source, &run.transcript));
+        let calls = transcript.steps.iter().filter(|step| step.is_call()).count();
+        if grade.outcome != Outcome::Unknown || grade.correction.is_some() {
+            let bytes: usize = transcript.texts().iter().map(|(_, text)| text.len()).sum();
+            return habit == Habit::HasPlaybook || (calls >= MIN_CALLS_OF_GRADED_RUN && bytes > RUN_BYTES);
         }
-        let bytes: usize = run.transcript.texts().iter().map(|(_, text)| text.len()).sum();
-        calls >= MIN_CALLS_OF_GRADED_RUN && bytes > RUN_BYTES
+        let reads_complaint = habit == Habit::HasPlaybook || (habit == Habit::Unknown && calls > 0);
+        calls >= MIN_CALLS
+            || (calls > 0 && is_worth_reflection(source, transcript))
+            || (reads_complaint && grade.has_feedback())
     }
 
     /// After a handoff, a run belongs to the agent that has made most of its calls.
@@ -107,29 +118,42 @@ impl RunSelection for Playbook {
     }
 
     fn fill_window(&self, evidence: &Evidence, input: &mut JobInput) -> ApiResult<bool> {
-        set_up_job(evidence, input);
-        match input.source.inquiry {
+        let is_readable = match input.source.inquiry {
             // Sites share their agent's environment, so another site's merge needs no second reading of the runs.
-            Some(Inquiry::Verification { .. }) => Ok(false),
-            Some(Inquiry::Merge { .. }) => Ok(true),
-            Some(Inquiry::History { .. } | Inquiry::Relearning(_)) => rules::MODE.runs.fill_window(evidence, input),
+            Some(Inquiry::Verification { .. }) => false,
+            Some(Inquiry::Merge { .. }) => true,
+            Some(Inquiry::History { .. } | Inquiry::Relearning(_)) => rules::MODE.runs.fill_window(evidence, input)?,
             Some(Inquiry::Revision { .. } | Inquiry::Guess { .. }) | None => {
-                fill_from_live_runs(evidence, input).map(|()| true)
+                fill_from_live_runs(evidence, input)?;
+                true
             }
-        }
+        };
+        set_up_job(evidence, input);
+        Ok(is_readable)
     }
 
-    /// A few calls show an environment, however many runs a log has. The latest runs are read last.
+    /// Every run with feedback is read. Of the others, a few calls show an environment, however many a log has. The
+    /// latest runs are read last.
     fn plan_import(&self, cases: &[&EvidenceEntry]) -> Option<Vec<Vec<usize>>> {
         let all = Vec::from_iter(cases.iter().map(|it| PacedRun::of(it)));
         let history = History::new(&all, 0);
         let wanted = CALLS_OF_IMPORT * RUNS_OF_CALL;
-        let (notable, routine): (Vec<usize>, Vec<usize>) = (0..all.len()).partition(|at| history.is_notable(all[*at]));
+        let (with_feedback, others): (Vec<usize>, Vec<usize>) = (0..all.len()).partition(|at| all[*at].has_feedback);
+        let (notable, routine): (Vec<usize>, Vec<usize>) =
+            others.into_iter().partition(|at| history.is_notable(all[*at]));
         let mut chosen = in_turn(spread(notable, wanted), spread(routine, wanted));
         chosen.truncate(wanted);
         chosen.sort_unstable();
-        let size = chosen.len().div_ceil(chosen.len().div_ceil(RUNS_OF_CALL).max(1)).max(1);
-        Some(chosen.chunks(size).map(<[usize]>::to_vec).collect())
+
+        let bytes: usize = with_feedback.iter().map(|at| (cases[*at].bytes as usize).min(FEEDBACK_RUN_BYTES)).sum();
+        let for_feedback = bytes.div_ceil(FEEDBACK_ROOM).max(with_feedback.len().div_ceil(MAX_FEEDBACK_RUNS));
+        let others_of_call = if with_feedback.is_empty() { RUNS_OF_CALL } else { MAX_NEW_RUNS };
+        let calls = for_feedback.max(chosen.len().div_ceil(others_of_call));
+        let share = |runs: &[usize], call: usize| {
+            runs[(call * runs.len()).div_ceil(calls)..((call + 1) * runs.len()).div_ceil(calls)].to_vec()
+        };
+        let plan = (0..calls).map(|call| [share(&with_feedback, call), share(&chosen, call)].concat());
+        Some(plan.filter(|runs| !runs.is_empty()).collect())
     }
 
     fn fill_from_import<'e>(
@@ -138,8 +162,9 @@ impl RunSelection for Playbook {
         input: &mut JobInput,
         cases: Vec<&'e EvidenceEntry>,
     ) -> ApiResult<()> {
+        rules::fill_history(evidence, input, cases)?;
         set_up_job(evidence, input);
-        rules::fill_history(evidence, input, cases)
+        Ok(())
     }
 
     fn revision(&self, ingest: &Ingest, lesson: &Lesson, first: CapturedRun, runs: &[Run]) -> CapturedRun {
@@ -147,15 +172,17 @@ impl RunSelection for Playbook {
     }
 }
 
+/// Call it once the window is filled.
 fn set_up_job(evidence: &Evidence, input: &mut JobInput) {
     input.job.omits_task = true;
     if evidence.settings().configured.prompt_bytes.is_none() {
-        input.job.extra_bytes = (RUNS_OF_CALL * RUN_BYTES).saturating_sub(DEFAULT_PROMPT_BYTES);
+        let for_feedback = if input.has_feedback() { FEEDBACK_ROOM } else { 0 };
+        input.job.extra_bytes = (RUNS_OF_CALL * RUN_BYTES + for_feedback).saturating_sub(DEFAULT_PROMPT_BYTES);
     }
 }
 
-/// Adds the unread runs, and then the latest of the others. Once the playbook is no longer young, one call stands for
-/// all unread runs, whether they fit or not.
+/// Adds the unread runs, those with feedback first, and then some that were read. Once the playbook is no longer young,
+/// one call stands for all unread runs without feedback, whether they fit or not.
 fn fill_from_live_runs(evidence: &Evidence, input: &mut JobInput) -> ApiResult<()> {
     let (own, others) = evidence.own_and_others(input);
     let (mut read, mut unread): (Vec<&EvidenceEntry>, Vec<&EvidenceEntry>) =
@@ -164,6 +191,10 @@ fn fill_from_live_runs(evidence: &Evidence, input: &mut JobInput) -> ApiResult<(
         // A revision reads the latest runs again.
         unread.extend(read.split_off(read.len().saturating_sub(RUNS_OF_CALL)));
     }
+    let all = Vec::from_iter(read.iter().chain(&unread).map(|it| PacedRun::of(it)));
+    let history = History::new(&all, read.len());
+    let (mut new, unread): (Vec<_>, Vec<_>) = unread.into_iter().partition(|it| it.has_feedback);
+    new.truncate(MAX_FEEDBACK_RUNS - usize::from(input.grade.has_feedback()));
     if read.len() >= YOUNG_RUNS {
         let name = |it: &&EvidenceEntry| PassedOver {
             graded_ms: it.graded_ms,
@@ -171,15 +202,30 @@ fn fill_from_live_runs(evidence: &Evidence, input: &mut JobInput) -> ApiResult<(
         };
         input.job.passed_over = unread.iter().map(name).collect();
     }
-    let all = Vec::from_iter(read.iter().chain(&unread).map(|it| PacedRun::of(it)));
-    let history = History::new(&all, read.len());
+    let earlier = earlier_runs(read, own.into_iter().chain(new.iter().copied()));
     let (mut notable, routine): (Vec<_>, Vec<_>) =
         unread.into_iter().rev().partition(|it| history.is_notable(PacedRun::of(it)));
     notable.sort_by_key(|it| !PacedRun::of(it).has_failed_routine());
-    let new = Vec::from_iter(in_turn(notable, routine).into_iter().take(MAX_NEW_RUNS - 1));
+    new.extend(in_turn(notable, routine).into_iter().take(MAX_NEW_RUNS - 1));
     let ids = BTreeSet::from_iter(new.iter().map(|it| it.id));
-    let chosen = new.into_iter().chain(read.into_iter().rev().take(EARLIER_RUNS));
+    let chosen = new.into_iter().chain(earlier);
     rules::attach(evidence, input, own, &Vec::from_iter(rules::readable(chosen)), &ids)
+}
+
+/// The latest of the `read` runs that have no feedback. If some `new` runs have any, the most similar ones instead.
+fn earlier_runs<'e>(
+    mut read: Vec<&'e EvidenceEntry>,
+    new: impl Iterator<Item = &'e EvidenceEntry>,
+) -> Vec<&'e EvidenceEntry> {
+    read.retain(|it| !it.has_feedback);
+    read.reverse();
+    let wanted = Vec::from_iter(new.filter(|it| it.has_feedback).map(|it| &it.terms));
+    if !wanted.is_empty() {
+        let frequencies = Frequencies::of(read.iter().map(|it| &it.terms));
+        read.sort_by_cached_key(|run| Reverse(wanted.iter().map(|it| frequencies.similarity(it, &run.terms)).max()));
+    }
+    read.truncate(EARLIER_RUNS);
+    read
 }
 
 /// Two notable runs, then a routine one, and so on. A stuck run teaches most beside one that went well.

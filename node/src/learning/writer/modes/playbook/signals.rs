@@ -22,7 +22,7 @@ const GIVING_UP: [&str; 7] = ["unable to", "not able to", "could not", "couldn't
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
-    /// A call has failed, or the run has by its grade.
+    /// A call has failed.
     Error,
     /// The run has looped or given up.
     Stuck,
@@ -57,11 +57,6 @@ impl Kind {
     }
 }
 
-/// The signal of a run that a grader has failed.
-pub(super) fn failed_grade() -> String {
-    Kind::Error.signal("the grade")
-}
-
 /// The signal of a run in which any script has not returned. A renamed button stops scripts with other words in each
 /// task, and fails no routine, because the model's next script works.
 pub(super) fn stopped_script() -> String {
@@ -91,9 +86,6 @@ pub(super) fn of(run: &JobInput, tools: &BTreeMap<String, String>) -> Vec<String
     let mut signals = Vec::from_iter(signals.into_iter().take(MAX_SIGNALS));
     if run.source.has_stopped_script {
         signals.push(stopped_script());
-    }
-    if matches!(run.grade.outcome, Outcome::Failure | Outcome::Partial) {
-        signals.push(failed_grade());
     }
     if run.grade.outcome != Outcome::Success && run.transcript.last_words().is_none_or(gives_up) {
         signals.push(Kind::Stuck.signal("the end"));

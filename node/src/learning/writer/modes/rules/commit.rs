@@ -19,8 +19,8 @@ use crate::{
         },
     },
     recall::rules::{
-        CORRECTED_TAG, DISAGREEMENT_TAG, MERGED_TAG, REVISED_IN_DISPUTE_TAG, RULE_TAG, recovered_tag, relearned_tag,
-        restored_from, reversals_tag,
+        CHECK_TAG, CORRECTED_TAG, DISAGREEMENT_TAG, MERGED_TAG, REVISED_IN_DISPUTE_TAG, RULE_TAG, recovered_tag,
+        relearned_tag, restored_from, reversals_tag,
     },
     scope::Place,
 };
@@ -95,6 +95,9 @@ fn make_rule(committer: &Committer, lesson: &mut ProjectLesson, answer: &Answere
     tags.push(RULE_TAG.into());
     let mut replaced = answer.shown.known.iter().filter(|known| note.replaces.contains(&known.id));
     tags.extend(note.track.or_else(|| replaced.find_map(|known| known.track)).map(String::from));
+    if note.is_check {
+        tags.push(CHECK_TAG.into());
+    }
     // The site of a held version verifies the rewrite, as after any merge.
     let is_others = |held: &Replaced| {
         library

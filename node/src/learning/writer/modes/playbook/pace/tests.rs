@@ -6,7 +6,7 @@ fn calls(runs: usize, signals: impl Fn(usize) -> Vec<String>) -> Vec<usize> {
     let mut kept: Vec<PacedRun<'_>> = Vec::new();
     let mut calls = Vec::new();
     for (signals, number) in signals.iter().zip(1..) {
-        let mut run = PacedRun { is_held: false, steps: 8, signals };
+        let mut run = PacedRun { is_held: false, has_feedback: false, steps: 8, signals };
         match hold_ms(run, &kept) {
             Some(0) => {
                 calls.push(number);
@@ -91,10 +91,23 @@ fn errors_and_tools_that_differ_for_each_caller_do_not_keep_the_writer_busy() {
 
 #[test]
 fn stuck_and_long_runs_are_held_between_rare_calls_and_routine_ones_are_not() {
-    let routine = PacedRun { is_held: false, steps: 8, signals: &[] };
+    let routine = PacedRun { is_held: false, has_feedback: false, steps: 8, signals: &[] };
     let mut before = vec![routine; 200];
     before.extend([PacedRun { is_held: true, ..routine }; FIRST_HELD]);
     assert_eq!(hold_ms(routine, &before), None);
     assert!(hold_ms(PacedRun { steps: 20, ..routine }, &before) > Some(0));
     assert!(hold_ms(PacedRun { signals: &[Kind::Stuck.signal("search")], ..routine }, &before) > Some(0));
+}
+
+#[test]
+fn feedback_always_waits_briefly_until_it_fills_a_call() {
+    let routine = PacedRun { is_held: false, has_feedback: false, steps: 8, signals: &[] };
+    let corrected = PacedRun { has_feedback: true, ..routine };
+    let mut before = vec![routine; 200];
+    before.extend([PacedRun { is_held: true, ..routine }; MAX_HELD]);
+    for _ in 1..MAX_FEEDBACK_RUNS {
+        assert_eq!(hold_ms(corrected, &before), Some(NEWS_PAUSE.as_millis() as u64));
+        before.push(PacedRun { is_held: true, ..corrected });
+    }
+    assert_eq!(hold_ms(corrected, &before), Some(0));
 }
