@@ -43,6 +43,14 @@ pub(crate) enum Feedback {
     Complaint { at: TimeMs, words: String },
 }
 
+/// Who gives a run's approvals. `anyone` may be a customer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Approver {
+    Staff,
+    Anyone,
+}
+
 impl Feedback {
     /// When this node got it. For feedback that an earlier release has kept, when its run last changed.
     pub fn at(&self) -> TimeMs {

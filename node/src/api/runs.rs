@@ -85,6 +85,20 @@ pub struct StepRequest {
     /// earlier is settled; list the number twice to settle both. Resending a step settles nothing further.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub settles: Vec<u32>,
+    /// An approver has not allowed the call in `action`, and `observation` is the reason, if any. The run goes on.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub rejected: bool,
+    /// Only staff give this agent's approvals, so a rejection is a correction. Otherwise it is a complaint, which sets
+    /// no rule.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub staff_approves: bool,
+}
+
+impl StepRequest {
+    /// Who has rejected its call, if anyone has.
+    pub(crate) fn rejected_by(&self) -> Option<super::Approver> {
+        self.rejected.then_some(if self.staff_approves { super::Approver::Staff } else { super::Approver::Anyone })
+    }
 }
 
 /// Response of `step`, sent once the step is durable.

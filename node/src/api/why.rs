@@ -56,6 +56,12 @@ pub(crate) struct RunReport {
     /// Whether it has no job yet, because it waits for further runs to share a call with.
     #[serde(default)]
     pub awaits_runs: bool,
+    /// Whether that model has read it. False also for a run that an earlier release has read.
+    #[serde(default)]
+    pub was_read: bool,
+    /// Its grade, corrections, rejected calls and complaints, oldest first.
+    #[serde(default)]
+    pub feedback: Vec<super::Feedback>,
     /// The jobs about it that are waiting, running or failed. A job that is done leaves the queue.
     pub jobs: Vec<JobView>,
     /// What keeps waiting jobs from running, if it has any job.

@@ -15,7 +15,8 @@ use crate::{
 
 /// Reads a step from stdin: {"n":1,"think":…,"action":…,"observation":…}. "started":true marks an action with side
 /// effects before it runs. "settles":[N] resolves the action that was marked as started in step N. "usage":{…} is the
-/// usage object of the model's response before the step, and may also come without a step.
+/// usage object of the model's response before the step, and may also come without a step. "rejected":true marks a call
+/// that its approver did not allow.
 #[derive(Debug, Args)]
 pub(super) struct StepArgs {
     /// Run handle from 'begin' or 'resume', as RUN@LEASE
@@ -41,7 +42,7 @@ pub(super) async fn run(args: StepArgs, context: &mut Context) -> ApiResult<u8> 
     if request.as_ref().is_ok_and(MeteredStepRequest::has_only_usage) {
         return context.show(&answer, |done: &StepResponse| format!("recorded the usage; next {}", done.next));
     }
-    if !args.recall || done.started {
+    if !args.recall || done.started || request.as_ref().is_ok_and(|it| it.step.rejected) {
         return context.show(&answer, shown);
     }
     let step = request.map_err(|error| wrong(error.to_string()))?.step;

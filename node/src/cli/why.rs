@@ -222,8 +222,11 @@ fn examples(run: &RunReport) -> Vec<String> {
     sections
 }
 
-fn learning(run: &RunReport, whole: &Report) -> [String; 2] {
-    [section("Model", &run::model(run)), section("Learned", &run::learned(run, names(&run.learned, whole)))]
+fn learning(run: &RunReport, whole: &Report) -> Vec<String> {
+    let mut parts = Vec::from_iter(run::feedback(run).map(|lines| section("Feedback", &lines)));
+    parts.push(section("Model", &run::model(run)));
+    parts.push(section("Learned", &run::learned(run, names(&run.learned, whole))));
+    parts
 }
 
 fn head(report: &ConversationReport) -> String {
@@ -248,6 +251,7 @@ fn conversation(report: &ConversationReport, whole: &Report) -> Vec<String> {
     if let Some(run) = gateway_run {
         parts.extend(learning(run, whole));
     } else {
+        parts.extend(whole.run.iter().filter_map(run::feedback).map(|lines| section("Feedback", &lines)));
         parts.extend(whole.run.iter().filter(|run| !run.jobs.is_empty()).map(|run| section("Model", &run::model(run))));
         let learned = whole.run.as_ref().map_or(&report.learned, |run| &run.learned);
         if !learned.is_empty() {

@@ -80,6 +80,9 @@ pub(crate) struct Event {
     /// The call came in the same reply of the model as the call before it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) parallel: bool,
+    /// The call was not allowed by this approver, and its observation is the reason.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) rejected_by: Option<crate::api::Approver>,
     /// The agent may not write now, as in plan mode, so the reply does not ask it to teach or rate.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) read_only: bool,
@@ -256,6 +259,7 @@ impl Event {
             unawaited: false,
             inherited: false,
             urgent: false,
+            rejected_by: None,
             read_only: false,
             tools: Vec::new(),
             loaded: Vec::new(),

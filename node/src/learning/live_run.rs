@@ -8,10 +8,12 @@
 //! | [`setup`] | the system prompt, the tools, and the hosts that redaction hides |
 //! | [`given`] | its lessons and examples |
 //! | [`steps`] | its typed passwords, and its scripts' calls |
+//! | [`feedback`] | its rejected calls |
 //! | [`meter`] | its cost |
 //! | [`recorded`] | the file of a run whose steps are in the bank |
 //! | [`unlogged`] | what must not or cannot be in a file |
 
+mod feedback;
 mod given;
 mod meter;
 mod recorded;
@@ -25,6 +27,7 @@ use self::unlogged::UnloggedRuns;
 pub(crate) use self::{
     given::GivenLesson,
     meter::{ReportedCall, measured, row_of},
+    recorded::file_id as open_file_of,
     setup::{RunSetup, RunTools},
     steps::StepFacts,
 };

@@ -36,6 +36,7 @@ pub(crate) mod lines;
 pub(crate) mod live_run;
 pub(crate) mod obstacle;
 pub(crate) mod questions;
+pub(crate) mod rejection;
 pub(crate) mod render;
 pub(crate) mod run_finder;
 pub(crate) mod run_log;

@@ -50,7 +50,7 @@ use crate::{
     },
     config::home::refuse_secret,
     environment::{self, Environment, environment_of},
-    learning::{ingest::Ingest, live_run::LiveRuns, writer::LessonWriter},
+    learning::{ingest::Ingest, live_run::LiveRuns, rejection::rejected_observation, writer::LessonWriter},
     privacy::sanitize::{OperatorText, Redactions, altered, brief, placeholder, redacted},
     recall::{agent_setups::Setup, deliveries::Deliveries, results::TrialRun},
     stats::run_ledger::RunKey,
@@ -236,10 +236,16 @@ impl Runs {
                 "a started mark settles nothing: put 'settles' in the step that determined the earlier results",
             ));
         }
+        if request.rejected {
+            if request.started || given.action.is_empty() {
+                return Err(ApiError::bad_request("a rejected step needs its call as 'action', and is not 'started'"));
+            }
+            given.observation = rejected_observation(&given.observation);
+        }
         let n = request.n;
         let leased = info.as_ref().filter(|info| info.ended.is_none() && info.lease == lease.number);
         if let Some(info) = leased {
-            self.admit(info, n, request.started, &mut given)?;
+            self.admit(info, &request, &mut given)?;
         }
         let mut redactions = Redactions::default();
         let mut step = redacted_step(&given, info.as_ref().is_some_and(|info| info.shared), &mut redactions);

@@ -3,9 +3,9 @@
 use folklore_protocol::Outcome;
 
 use crate::{
-    api::{JobState, JobView, RunCost, RunPrice, RunReport, dollar_text, missing_prices_text},
+    api::{Feedback, JobState, JobView, RunCost, RunPrice, RunReport, dollar_text, missing_prices_text},
     backtest::wording::grouped,
-    cli::words::{bank_label, count, indent, short_hash, with_lines},
+    cli::words::{bank_label, count, indent, one_line, short_hash, with_lines},
 };
 
 /// The first lines for a run of the gateway or of telemetry, whose `project` is known, or of `begin` and `end`.
@@ -97,12 +97,24 @@ pub(super) fn model(run: &RunReport) -> String {
             format!("{model} will read the run together with further ones.\nTo do so now: folklore jobs retry attempts")
         }
         (Some(model), None) => format!("{model} gets the run once it has ended."),
+        (Some(model), Some(_)) if run.was_read => format!("{model} has read this run."),
         (Some(model), Some(Outcome::Success)) if run.samples_passes => format!(
-            "{model} has no work left on this run.\n\
+            "{model} has passed over this run.\n\
              It reads only a sample of the runs that pass without an error."
         ),
+        (Some(model), Some(Outcome::Unknown)) if run.samples_passes => format!("{model} has passed over this run."),
         (Some(model), Some(_)) => format!("{model} has no work left on this run."),
     }
+}
+
+/// One line for each piece of feedback. `None` if a grade without a reason is all, since the head has that.
+pub(super) fn feedback(run: &RunReport) -> Option<String> {
+    let is_bare_grade = |it: &Feedback| matches!(it, Feedback::Grade { reason, .. } if reason.is_empty());
+    if run.feedback.iter().all(is_bare_grade) {
+        return None;
+    }
+    let lines = run.feedback.iter().map(|it| format!("{}  {}", it.at(), one_line(&it.to_string())));
+    Some(lines.collect::<Vec<_>>().join("\n"))
 }
 
 fn job(job: &JobView, queue_error: Option<&str>) -> String {

@@ -90,6 +90,10 @@ impl Recorder {
             Kind::Tool { action, observation } => {
                 let mut step = Step { action: action.clone(), observation: observation.clone(), ..Step::default() };
                 let inner_calls = self.admit(file, event, &mut step)?;
+                if let Some(approver) = event.rejected_by.filter(|_| !event.inherited) {
+                    let bank = self.routing.bank_of(&event.origin);
+                    self.live_runs.in_file(&conversation, file).reject(&bank, &step, approver)?;
+                }
                 let inner_calls = self.inner_events(file.session(), event, inner_calls);
                 let is_masked = step.action != *action || step.observation != *observation;
                 let masked = is_masked.then(|| step.clone());

@@ -4,7 +4,7 @@ use folklore_protocol::Outcome;
 use tokio::{sync::oneshot, time::Instant};
 
 use crate::{
-    api::Grade,
+    api::{Approver, Grade},
     conversations::{
         Event, Kind, Origin, Reply,
         batch::{Joining, KeyedReceipt},
@@ -45,6 +45,8 @@ pub(super) struct Batch {
     pub attachments: Option<u32>,
     /// Whether the next event is a call from the same reply as the one before.
     pub is_parallel: bool,
+    /// Who has rejected the call of the next event.
+    pub rejected_by: Option<Approver>,
     /// The password fields of the page that the next event shows.
     pub password_fields: Vec<String>,
     /// Releases the next batches when this one is dropped.
@@ -111,6 +113,7 @@ impl Channel {
             said: Vec::new(),
             attachments: None,
             is_parallel: false,
+            rejected_by: None,
             password_fields: Vec::new(),
             previous,
             holds: vec![self.hold()],
@@ -170,6 +173,7 @@ impl Batch {
         event.attachments = self.attachments.take();
         event.password_fields = std::mem::take(&mut self.password_fields);
         event.parallel = std::mem::take(&mut self.is_parallel);
+        event.rejected_by = self.rejected_by.take();
         event.bound();
         event
     }

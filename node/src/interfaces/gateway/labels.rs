@@ -3,7 +3,7 @@
 use axum::http::{HeaderMap, HeaderValue};
 use folklore_protocol::Outcome;
 
-use super::{error::GatewayError, history::hash};
+use super::{error::GatewayError, history::hash, rejections::Rejections};
 use crate::{api::parse_outcome, environment};
 
 const MAX_NAME_BYTES: usize = 200;
@@ -21,6 +21,7 @@ pub(super) struct Labels {
     pub outcome: Option<Outcome>,
     /// Whether the call is an agent's task, if the caller says.
     pub is_task: Option<bool>,
+    pub rejections: Rejections,
     /// Whether the client's library says that it has sent the request before.
     pub is_retry: bool,
     /// The hash of the caller's Folklore token and its environment. A history that is replayed in another environment
@@ -39,6 +40,7 @@ impl Labels {
     pub fn take(headers: &mut HeaderMap, token: Option<&str>) -> Result<Self, GatewayError> {
         let agent = take_header(headers, "Folklore-Agent");
         let agent = agent.map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned());
+        let rejections = Rejections::take(headers)?;
         let mut text = |name: &'static str| {
             let value = take_header(headers, name);
             match value.map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned()) {
@@ -66,6 +68,7 @@ impl Labels {
             environment,
             outcome,
             is_task,
+            rejections,
             is_retry: headers.get(RETRY_COUNT).is_some_and(|count| count != "0"),
             caller,
         })

@@ -72,6 +72,7 @@ mod queue;
 mod rebuilt;
 mod receipts;
 mod recorder;
+mod rejections;
 mod reply_form;
 mod reply_parser;
 mod report;

@@ -17,7 +17,9 @@ use super::{
     tracker::Tracker,
 };
 use crate::{
+    api::Approver,
     conversations::Kind,
+    learning::rejection::rejected_observation,
     privacy::sanitize::{OperatorText, is_local_work},
     prompts::{self, Parts, SystemTask},
 };
@@ -148,6 +150,7 @@ pub(super) fn write(tracker: &Tracker, call: &Call<'_>, unreported: Unreported, 
             batch.attachments = call.request.attachments(*place);
         }
         batch.is_parallel = reader.is_further_result(at);
+        batch.rejected_by = reader.rejected_by(at);
         for (kind, suffix) in events.into_iter().zip(["", "-page"]) {
             let id = call.event_id(at) + suffix;
             batch.password_fields = reader.browser.new_password_fields(&earlier);
@@ -214,11 +217,16 @@ impl TurnReader<'_> {
         is_result(at) && at.checked_sub(1).is_some_and(is_result)
     }
 
+    fn rejected_by(&self, at: usize) -> Option<Approver> {
+        let Some(Turn::Result(result, _)) = self.call.turn(at) else { return None };
+        self.call.labels.rejections.approver_of(result, at >= self.call.outline.fresh_from())
+    }
+
     /// One event, or none. A prompt that shows a page has a second one for the page.
     fn events(&mut self, at: usize) -> Vec<Kind> {
         match self.call.turn(at) {
             Some(Turn::Prompt(prompt, _)) => self.of_prompt(at, prompt),
-            Some(Turn::Result(result, _)) => vec![self.of_result(result)],
+            Some(Turn::Result(result, _)) => vec![self.of_result(result, self.rejected_by(at).is_some())],
             _ => Vec::new(),
         }
     }
@@ -250,13 +258,14 @@ impl TurnReader<'_> {
         events
     }
 
-    fn of_result(&mut self, result: &ToolResult) -> Kind {
+    fn of_result(&mut self, result: &ToolResult, is_rejected: bool) -> Kind {
         let call = self.referenced.and_then(|reply| reply.calls.iter().find(|(id, _)| *id == result.call_id));
         let action = match call {
             Some((_, action)) if result.action.is_empty() => action,
             _ => &result.action,
         };
         let parts = match &self.call.prompt {
+            _ if is_rejected => Parts { page: None, rest: rejected_observation(&result.observation()) },
             Some(next) if !self.call.is_retry => Parts { page: next.parts.page.clone(), rest: result.observation() },
             // A test's output or a file may quote a page, and means the same each time.
             _ if !result.call_id.is_empty() && is_local_work(action) => {

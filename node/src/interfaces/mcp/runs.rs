@@ -75,6 +75,10 @@ pub(super) struct RecordStep {
     /// Set before an unrepeatable action; then log its result
     #[serde(default)]
     started: bool,
+    // For programs. Listing it would cost every agent tokens.
+    #[serde(default)]
+    #[schemars(skip)]
+    rejected: bool,
 }
 
 impl Tool for RecordStep {
@@ -82,11 +86,15 @@ impl Tool for RecordStep {
     const IF_NOT_FOUND: &str = USE_A_HANDLE;
 
     async fn call(self, target: &Target<impl Backend>) -> ApiResult<String> {
-        let Self { run, n, action, observation, exit_code, started } = self;
+        let Self { run, n, action, observation, exit_code, started, rejected } = self;
         let observation = exited_observation(exit_code.into(), &observation);
-        let request = api::StepRequest { run, n, action, observation, started, ..Default::default() };
+        // A model may fill in these fields, so none declares that the approver is staff.
+        let request = api::StepRequest { run, n, action, observation, started, rejected, ..Default::default() };
         let query = api::ContextRequest::for_step(&request);
         let next = target.backend.execute(request).await?.next;
+        if rejected {
+            return Ok(format!("Recorded. Next step: {next}."));
+        }
         if started {
             return Ok(format!("Marked step {n} as started."));
         }

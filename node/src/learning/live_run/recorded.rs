@@ -27,7 +27,8 @@ use crate::{
 /// The text of all calls that one run's scripts have made. The run's state has them in memory.
 const MAX_INNER_BYTES: usize = 16 * 1024 * 1024;
 
-fn file_id(run: &RunInfo) -> String {
+/// The id of the file that a recorded run has while it is open.
+pub(crate) fn file_id(run: &RunInfo) -> String {
     open_recorded_run_id(&TrialRun::of(run).key.id)
 }
 

@@ -23,7 +23,7 @@ pub(crate) fn is_annotation(line: &[u8]) -> bool {
 }
 
 fn is_feedback(line: &[u8]) -> bool {
-    line.starts_with(br#"{"feedback":"#) || line.starts_with(br#"{"corrections":"#)
+    [r#"{"feedback":"#, r#"{"rejection":"#, r#"{"corrections":"#].iter().any(|start| line.starts_with(start.as_bytes()))
 }
 
 /// The time of a file's last change.
@@ -56,10 +56,17 @@ impl RunLog {
         let (path, content) = self.log.content(id)?;
         let lines = integrity::lines(&content).filter(|line| is_feedback(line) && line.ends_with(b"\n"));
         let mut feedback = RunFeedback::default();
-        match lines.filter_map(|line| integrity::decode_line::<LogEntry>(&path, line)).last() {
-            Some(LogEntry::Feedback(latest)) => feedback = latest,
-            Some(LogEntry::Corrections(corrections)) => feedback.set_corrections(corrections, changed_at(&path)),
-            _ => {}
+        let mut rejections = Vec::new();
+        for entry in lines.filter_map(|line| integrity::decode_line::<LogEntry>(&path, line)) {
+            match entry {
+                LogEntry::Feedback(later) => feedback = later,
+                LogEntry::Corrections(corrections) => feedback.set_corrections(corrections, changed_at(&path)),
+                LogEntry::Rejection(rejection) => rejections.push(rejection),
+                _ => {}
+            }
+        }
+        for rejection in rejections {
+            feedback.add_reported(rejection);
         }
         Ok(feedback)
     }
@@ -67,39 +74,41 @@ impl RunLog {
     /// Durably changes a run's feedback, and returns it. Fails to add any to a conversation that has been deleted.
     ///
     /// `change` may be called twice, because most calls change nothing and need not wait for another run's sync.
-    pub fn change_feedback(
-        &self,
-        id: &str,
-        change: impl Fn(&mut RunFeedback) -> ApiResult<()>,
-    ) -> ApiResult<RunFeedback> {
+    pub fn change_feedback(&self, id: &str, change: impl Fn(&mut RunFeedback)) -> ApiResult<RunFeedback> {
         let before = self.feedback(id)?;
         let mut feedback = before.clone();
-        change(&mut feedback)?;
-        if feedback == before {
-            return Ok(feedback);
-        }
+        change(&mut feedback);
+        if feedback == before { Ok(feedback) } else { self.rewrite_feedback(id, change) }
+    }
+
+    fn rewrite_feedback(&self, id: &str, change: impl FnOnce(&mut RunFeedback)) -> ApiResult<RunFeedback> {
         let _changing = self.changing_feedback.lock();
-        let mut feedback = self.feedback(id)?;
-        change(&mut feedback)?;
-        self.replace_feedback(id, &feedback)?;
+        let before = self.feedback(id)?;
+        let mut feedback = before.clone();
+        change(&mut feedback);
+        let kept = usize::from(!feedback.is_empty());
+        if kept > 0 {
+            self.annotate(id, LogEntry::Feedback(feedback.clone()))?;
+        }
+        let is_version = |entry: &LogEntry| matches!(entry, LogEntry::Feedback(_) | LogEntry::Corrections(_));
+        // A rejection that has come meanwhile stays.
+        let is_taken_in = |entry: &LogEntry| matches!(entry, LogEntry::Rejection(it) if before.has(it));
+        let erased = self.erase_versions(id, kept, is_version).and_then(|()| self.erase_versions(id, 0, is_taken_in));
+        self.note_changed_feedback();
+        erased?;
         Ok(feedback)
     }
 
     /// Durably erases all feedback on a run.
     pub fn erase_feedback(&self, id: &str) -> ApiResult<()> {
         let _changing = self.changing_feedback.lock();
-        self.replace_feedback(id, &RunFeedback::default())
+        let erased = self.erase_versions(id, 0, |entry| !matches!(entry, LogEntry::Case(_)));
+        self.note_changed_feedback();
+        Ok(erased?)
     }
 
-    fn replace_feedback(&self, id: &str, feedback: &RunFeedback) -> ApiResult<()> {
-        let kept = usize::from(!feedback.is_empty());
-        if kept > 0 {
-            self.annotate(id, LogEntry::Feedback(feedback.clone()))?;
-        }
-        let erased =
-            self.erase_versions(id, kept, |entry| matches!(entry, LogEntry::Feedback(_) | LogEntry::Corrections(_)));
+    pub fn note_changed_feedback(&self) {
         self.feedback_changes.fetch_add(1, Ordering::Release);
-        Ok(erased?)
     }
 
     /// Grows whenever any run's feedback has changed, so that a search knows when its results are outdated.
@@ -128,10 +137,7 @@ impl RunLog {
 
     /// Durably replaces a run's corrections. Fails for a conversation that has been deleted.
     pub fn set_corrections(&self, id: &str, corrections: RunCorrections) -> ApiResult<()> {
-        let _changing = self.changing_feedback.lock();
-        let mut feedback = self.feedback(id)?;
-        feedback.set_corrections(corrections, TimeMs::now());
-        self.replace_feedback(id, &feedback)
+        self.rewrite_feedback(id, |feedback| feedback.set_corrections(corrections, TimeMs::now())).map(drop)
     }
 
     /// Durably erases the annotations for which `has_words` holds.
@@ -140,7 +146,7 @@ impl RunLog {
             let is_unwanted = |text: &[u8]| is_annotation(text) && has_words(&String::from_utf8_lossy(text));
             files::lines_at(content).filter(|(_, text)| is_unwanted(text)).map(|(line, _)| line).collect()
         });
-        self.feedback_changes.fetch_add(1, Ordering::Release);
+        self.note_changed_feedback();
         erased
     }
 

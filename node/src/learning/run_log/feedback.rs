@@ -6,9 +6,9 @@ use super::{
     corrections::{KeptCorrection, RunCorrections},
     grade::{Complaint, CorrectionText},
 };
-use crate::api::{ApiError, ApiResult, Feedback, TimeMs};
+use crate::api::{Feedback, TimeMs};
 
-/// The rejections and complaints of one run. Corrections have their own limit.
+/// The rejections and complaints of one run. The writer still sees further ones in the run's steps.
 const MAX_OBJECTIONS: usize = 64;
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -36,18 +36,16 @@ impl RunFeedback {
         self.entries.iter().map(|kept| &kept.feedback)
     }
 
-    /// Adds a rejection or a complaint that its sender has reported, unless the request is a repetition.
-    pub fn add_reported(&mut self, new: Feedback) -> ApiResult<()> {
-        if self.iter().any(|old| is_repetition(old, &new)) {
-            return Ok(());
+    /// Adds a rejection that the agent's program has reported, unless it has that already.
+    pub fn add_reported(&mut self, new: Feedback) {
+        if !self.is_full() && !self.has(&new) {
+            self.push(new);
         }
-        if self.is_full() {
-            return Err(ApiError::refused(format!(
-                "the run has {MAX_OBJECTIONS} rejections and complaints, which is the limit: send a correction instead"
-            )));
-        }
-        self.push(new);
-        Ok(())
+    }
+
+    /// Whether it has this rejection or complaint, from whatever time.
+    pub fn has(&self, feedback: &Feedback) -> bool {
+        self.iter().any(|old| is_repetition(old, feedback))
     }
 
     /// Adds a rejection or a complaint that was read from the run's steps, unless one that it has says the same.

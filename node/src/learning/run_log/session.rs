@@ -24,7 +24,7 @@ use super::{
     verdicts::Verdicts,
 };
 use crate::{
-    api::{ModelTurn, Reason, TimeMs},
+    api::{Feedback, ModelTurn, Reason, TimeMs},
     learning::episodes::trial::Trial,
     privacy::sanitize::TypedPassword,
     recall::{Seen, examples::GivenExamples},
@@ -396,6 +396,8 @@ pub(crate) enum LogEntry {
     Case(Box<KeptCase>),
     /// All feedback on the run so far.
     Feedback(RunFeedback),
+    /// Feedback that has come with a step. The next `Feedback` entry takes it in.
+    Rejection(Feedback),
     /// The feedback that earlier releases kept.
     Corrections(RunCorrections),
     /// An entry that belongs to a subagent.
@@ -412,6 +414,10 @@ impl From<Session> for LogEntry {
 }
 
 impl LogEntry {
+    fn is_annotation(&self) -> bool {
+        matches!(self, Self::Case(_) | Self::Feedback(_) | Self::Rejection(_) | Self::Corrections(_))
+    }
+
     /// Assigns the entry to `subagent`, or leaves it with the main agent.
     pub fn of(self, subagent: Option<&str>) -> Self {
         match subagent {
@@ -508,8 +514,7 @@ impl Session {
     }
 
     pub fn apply(&mut self, entry: LogEntry) {
-        self.entries +=
-            u64::from(!matches!(entry, LogEntry::Case(_) | LogEntry::Feedback(_) | LogEntry::Corrections(_)));
+        self.entries += u64::from(!entry.is_annotation());
         self.apply_to(None, entry);
     }
 
@@ -524,7 +529,7 @@ impl Session {
                 }
                 self.lease = number;
             }
-            LogEntry::Case(_) | LogEntry::Feedback(_) | LogEntry::Corrections(_) => {}
+            LogEntry::Case(_) | LogEntry::Feedback(_) | LogEntry::Rejection(_) | LogEntry::Corrections(_) => {}
             LogEntry::Subagent { id, entry } => self.apply_to(Some(&id), *entry),
             LogEntry::Task { event, at_ms, text } => {
                 self.meter.add_step(&MeteredStep::prompt(subagent, 0, TimeMs(at_ms), &text));

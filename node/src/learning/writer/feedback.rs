@@ -7,13 +7,16 @@ use super::{
     LessonWriter, Taken,
     case::{CapturedRun, without_secrets},
     case_store::log_id,
+    ledger::{self, Ledger},
 };
 use crate::{
     api::{ApiResult, Feedback, TimeMs},
     learning::{
+        ingest::SourceId,
         job_plan::JobPlan,
         run_log::{
             case::StepsLocation,
+            feedback::RunFeedback,
             grade::{CaseGrade, Complaint},
         },
         worker::Plan,
@@ -72,7 +75,6 @@ impl LessonWriter {
                     None => Feedback::Complaint { at, words: masked(words) },
                 });
             }
-            Ok(())
         })?;
         // The run may have been graded since the caller got it. Its corrections come from its kept feedback.
         let grade = self.cases.kept(&id, run.input.source.id())?.map_or(run.input.grade, |kept| kept.stored.grade);
@@ -80,8 +82,25 @@ impl LessonWriter {
         self.intake.take(&JobPlan::of_imported_grade(model, false), run, None)
     }
 
+    /// Durably copies the feedback in a recorded run's open `file` to where it outlasts the run's end.
+    pub fn keep_feedback(&self, file: &str, bank: BankId, run: &Run, name: &str) -> ApiResult<()> {
+        let given = self.cases.log.feedback(file)?;
+        if given.is_empty() {
+            return Ok(());
+        }
+        let id = log_id(&CapturedRun::of_recorded(bank, run, Some(name), &self.ingest));
+        let add = |feedback: &mut RunFeedback| given.iter().for_each(|it| feedback.add_reported(it.clone()));
+        self.cases.log.change_feedback(&id, add).map(drop)
+    }
+
+    /// Whether a model's answer about one of these runs has been stored. Earlier releases did not note that.
+    pub fn has_read(&self, runs: &[SourceId]) -> bool {
+        let ledger = Ledger::new(self.ingest.store());
+        runs.iter().any(|run| ledger.get(&ledger::read(run)) != 0)
+    }
+
     /// The words of a rejection or a complaint as they are kept: without secrets, and shortened.
-    pub fn masked_feedback(&self, bank: &BankId, text: &str) -> String {
+    fn masked_feedback(&self, bank: &BankId, text: &str) -> String {
         elide(&without_secrets(text, self.ingest.library().strictness(bank)), MAX_REASON_BYTES)
     }
 

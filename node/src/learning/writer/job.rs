@@ -229,7 +229,9 @@ impl LessonWriter {
         }
         let mut evidence = self.intake.evidence.lock();
         let keys = evidence.note_read(input);
-        self.queue.update(input.source.bank, keys.into_iter().map(|key| (key, 0)))?;
+        let runs = input.new_runs().map(|run| run.id).chain([input.source.id()]);
+        let readings = runs.map(|run| (super::ledger::read(&run), 1));
+        self.queue.update(input.source.bank, keys.into_iter().map(|key| (key, 0)).chain(readings))?;
         Ok(written)
     }
 

@@ -64,6 +64,11 @@ pub(super) fn objected(bank: &BankId, transcript: &str) -> Key {
     key(&format!("objected {bank} {transcript}"))
 }
 
+/// Set once the writer has answered a prompt in which a run was new.
+pub(super) fn read(run: &SourceId) -> Key {
+    key(&format!("read {run}"))
+}
+
 /// A text as a value, which is never zero.
 pub(super) fn fingerprint(text: &str) -> u64 {
     u64::from_le_bytes(key(text)).max(1)

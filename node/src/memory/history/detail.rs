@@ -13,7 +13,10 @@ use crate::{
     api::{self, ApiError, ApiResult, RunDetail, RunSummary, TimeMs},
     banks::{archive, remote_runs::BankRun},
     conversations::{Conversations, ShownConversation},
-    learning::writer::{FeedbackOn, add_current_grade},
+    learning::{
+        live_run::open_file_of,
+        writer::{FeedbackOn, add_current_grade},
+    },
     memory::runs::{current_outcome, to_detail, to_summary},
     privacy::sanitize::redacted,
     recall::results::TrialRun,
@@ -114,6 +117,7 @@ impl History {
         add_lessons(&mut detail, lessons);
         detail.given_examples = self.shown_examples(&self.runs.given_examples(&info)?)?;
         add_cost(&mut detail, self.runs.measured(&info)?);
+        detail.feedback = self.lesson_writer.feedback(FeedbackOn::Logged(&open_file_of(&info)))?;
         detail.gradable = info.copy_of.is_none() && !info.is_state();
         Ok(detail)
     }

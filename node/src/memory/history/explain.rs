@@ -14,7 +14,11 @@ use crate::{
     api::{self, ApiError, ApiResult, Check, JobState, LessonInBank, RunReport, RunSummary, short_id},
     banks::{archive, engine::local_bank},
     conversations::{Conversations, Origin, gateway_run_name},
-    learning::{ingest::SourceId, writer::imported_conversation},
+    learning::{
+        ingest::SourceId,
+        live_run::open_file_of,
+        writer::{FeedbackOn, add_current_grade, imported_conversation},
+    },
     memory::{briefings::main_tag, runs::to_summary},
     privacy::sanitize::{brief, redacted},
     recall::{
@@ -243,12 +247,15 @@ impl History {
         let left_out = summary.bank.parse().map(|bank| self.finder.ingest.left_out().reasons(&bank, &sources));
         let left_out = left_out.unwrap_or_default();
         let examples = stored.iter().flat_map(|(key, _)| self.finder.ingest.examples().of_run(key).examples);
+        let feedback = self.reported_feedback(&summary, stored)?;
         Ok(RunReport {
             name: summary.name.clone(),
             bank: self.shareable_bank(&summary).as_ref().map(Into::into),
             model: self.lesson_writer.correction_plan().map(|plan| plan.target.describe()),
             samples_passes: self.lesson_writer.models().samples(),
             awaits_runs: self.lesson_writer.intake.is_held(&sources),
+            was_read: self.lesson_writer.has_read(&sources),
+            feedback,
             queue_error: error.filter(|_| !jobs.is_empty()),
             jobs,
             given: Vec::new(),
@@ -266,6 +273,21 @@ impl History {
             price: None,
             summary,
         })
+    }
+
+    fn reported_feedback(&self, summary: &RunSummary, stored: &[(RunDigest, Run)]) -> ApiResult<Vec<api::Feedback>> {
+        let recorded = self.recorded().find(|info| info.id.to_string() == summary.id);
+        let file = recorded.map_or_else(|| summary.id.clone(), |info| open_file_of(&info));
+        let mut feedback = self.lesson_writer.feedback(FeedbackOn::Logged(&file))?;
+        let mut reason = String::new();
+        if let Some((_, run)) = stored.last()
+            && let Ok(bank) = summary.bank.parse()
+        {
+            feedback.extend(self.lesson_writer.feedback(FeedbackOn::Finished(bank, run))?);
+            reason = redacted(run.outcome.reason.as_deref().unwrap_or_default());
+        }
+        add_current_grade(&mut feedback, summary.outcome.unwrap_or(Outcome::Unknown), &reason, summary.touched);
+        Ok(feedback)
     }
 
     /// The fixes that the rules found in a conversation. They cite its steps at that moment, which are not stored.

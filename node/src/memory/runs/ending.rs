@@ -23,7 +23,7 @@ use crate::{
         ending::{FinishedRun, RunEnd, Tally, end_run},
         ingest::{GradedRun, LiveCase},
         job_plan::{RunFacts, plan_jobs},
-        live_run::RunSetup,
+        live_run::{RunSetup, open_file_of},
         writer::CapturedRun,
     },
     precedents::Origin,
@@ -154,6 +154,7 @@ impl Runs {
         if let Some(measured) = &measured {
             self.ingest.usage().turns.set_finished(&digest, measured);
         }
+        self.lesson_writer.keep_feedback(&open_file_of(&info), bank, &run, &lease.name)?;
         let row = self.row_of(&info, request.outcome)?;
         let tally = Tally { row, given: self.ingest.results().with_banks(&bank, &info.given) };
         let library = self.ingest.library();

@@ -17,13 +17,14 @@ use crate::{
 };
 
 impl Runs {
-    /// Masks the typed passwords in a step, and durably keeps the calls of its script.
-    pub(super) fn admit(&self, info: &RunInfo, n: u32, is_started: bool, step: &mut Step) -> ApiResult<()> {
+    /// Masks the typed passwords in a step, and durably keeps its rejection and the calls of its script.
+    pub(super) fn admit(&self, info: &RunInfo, request: &api::StepRequest, step: &mut Step) -> ApiResult<()> {
+        let n = request.n;
         let next = info.steps.saturating_add(1);
         self.live_runs.with_recorded(info, |run| {
             // Unlike advice, a step fails if its run's file cannot be written.
             run.follow_bank(info)?;
-            if is_started {
+            if request.started {
                 return run.announce(next, step);
             }
             if n != next {
@@ -39,6 +40,9 @@ impl Runs {
                 self.note_values(&info.name, &given, &call)?;
                 self.count_step(run, info, &given, &call)?;
                 calls.push(call);
+            }
+            if let Some(approver) = request.rejected_by() {
+                run.reject(&info.bank, step, approver)?;
             }
             run.keep_inner_calls(&step.observation, calls)
         })

@@ -2,14 +2,13 @@
 
 use folklore_fixes::is_rejected_call;
 use folklore_protocol::Outcome;
-use folklore_store::run::{MAX_REASON_BYTES, elide};
 
 use super::{Intake, Taken};
 use crate::{
-    api::{ApiResult, Feedback, TimeMs},
+    api::{ApiResult, Approver, Feedback, TimeMs},
     learning::{
         job_plan::{JobPlan, ReflectionKind},
-        render::Transcript,
+        rejection::rejection_in,
         run_log::{
             feedback::RunFeedback,
             grade::{CaseGrade, Correction},
@@ -17,6 +16,7 @@ use crate::{
         writer::{
             case::CapturedRun,
             case_store::log_id,
+            input::JobInput,
             ledger::{self, Ledger},
         },
     },
@@ -67,29 +67,29 @@ impl Intake {
         }
         let at = TimeMs(self.ingest.now_ms());
         let CaseGrade { outcome, reason, .. } = &case.input.grade;
+        let rejections = self.rejections_in(case, at);
         log.change_feedback(&id, |feedback| {
             let has_grade = feedback.iter().any(|it| matches!(it, Feedback::Grade { .. }));
             if matches!(outcome, Outcome::Failure | Outcome::Partial) || (*outcome == Outcome::Success && has_grade) {
                 feedback.set_grade(Feedback::Grade { at, outcome: *outcome, reason: reason.clone() });
             }
-            // A user who sits with their agent interrupts it all the time, and their next prompt says why.
-            if case.input.source.is_unattended {
-                refused_calls(&case.input.transcript, at).for_each(|rejection| feedback.add_found(rejection));
+            for rejection in &rejections {
+                feedback.add_found(rejection.clone());
             }
-            Ok(())
         })
     }
-}
 
-/// The calls whose result is a framework's wording for a refusal. Any tool can return those words, so none is staff's.
-fn refused_calls(transcript: &Transcript, at: TimeMs) -> impl Iterator<Item = Feedback> {
-    let refused = transcript.steps.iter().filter(|step| step.is_call() && is_rejected_call(&step.observation));
-    refused.map(move |step| Feedback::Rejection {
-        at,
-        call: elide(&step.action, MAX_REASON_BYTES),
-        reason: elide(step.observation.trim(), MAX_REASON_BYTES),
-        by_staff: false,
-    })
+    /// The calls whose result is a framework's wording for a rejection. Any tool can return that, so none is staff's.
+    fn rejections_in(&self, case: &CapturedRun, at: TimeMs) -> Vec<Feedback> {
+        let JobInput { source, transcript, .. } = &case.input;
+        // A user who sits with their agent interrupts it all the time, and their next prompt says why.
+        if !source.is_unattended {
+            return Vec::new();
+        }
+        let strictness = self.ingest.library().strictness(&source.bank);
+        let rejected = transcript.steps.iter().filter(|step| step.is_call() && is_rejected_call(&step.observation));
+        rejected.map(|step| rejection_in(step, Approver::Anyone, strictness, at)).collect()
+    }
 }
 
 /// Gives a grade that has no correction of its own the run's kept ones.
