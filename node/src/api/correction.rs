@@ -35,6 +35,10 @@ pub(crate) const RUN_MAY_BE_SPLIT: &str = "the grade is stored, but another site
 pub(crate) const NODE_REFUSED: &str = "the grade is stored, but no other site will learn from it, because the fleet \
     does not accept this node: see 'folklore doctor'";
 
+/// The starts of two more such warnings.
+pub(crate) const GRADE_WAITS: &str = "the grade is stored at this site, and waits to be delivered";
+pub(crate) const SEVERAL_RUNS: &str = "the grade is stored, but several runs have this name";
+
 const LESSONS_STAY: &str =
     "the grade is stored, but lessons from this run stay in use, because they have other support";
 
@@ -51,7 +55,7 @@ pub(crate) fn staying_lessons(lessons: &[LessonId]) -> Option<String> {
 pub(crate) fn is_about_run(reason: &str) -> bool {
     [RUN_LACKS_STEPS, CALL_TOO_LONG, CALL_NOT_DECODED, RUN_LACKS_ANSWER, RUN_MAY_BE_SPLIT, NODE_REFUSED]
         .contains(&reason)
-        || reason.starts_with(LESSONS_STAY)
+        || [LESSONS_STAY, GRADE_WAITS, SEVERAL_RUNS].iter().any(|start| reason.starts_with(start))
 }
 
 /// Whether a reason for "no lesson" warns the sender of a grade.

@@ -96,6 +96,11 @@ impl Grade {
         self.known_outcome().is_none() && !self.teaches() && !self.replaces_corrections()
     }
 
+    /// Whether it gives or removes a correction or a right answer.
+    pub fn is_review(&self) -> bool {
+        self.correction.is_some() || self.expected.is_some() || self.replaces_corrections()
+    }
+
     pub fn replaces_corrections(&self) -> bool {
         self.replace_corrections == Some(true)
     }
@@ -277,6 +282,10 @@ pub(crate) struct Graded {
     /// Name or id of the member that has the run and has stored the grade. Absent if that is this node.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub site: Option<String>,
+    /// Whether the run could not be reached. This site then keeps the grade and delivers it later, and the fields
+    /// about the run are empty.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub waiting: bool,
 }
 
 #[cfg(test)]

@@ -69,6 +69,7 @@ mod time;
 mod tokens;
 mod trail;
 mod transfer;
+mod undelivered;
 mod upload;
 pub(crate) mod version;
 mod why;
@@ -133,6 +134,8 @@ pub use time::{ParseTimeError, TimeMs};
 pub(crate) use tokens::*;
 pub(crate) use trail::*;
 pub(crate) use transfer::*;
+pub use undelivered::UndeliveredCounts;
+pub(crate) use undelivered::{DeliveryState, UndeliveredGrade};
 pub(crate) use upload::*;
 pub(crate) use why::*;
 

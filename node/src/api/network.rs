@@ -333,6 +333,9 @@ pub(crate) struct Status {
     /// The number of lessons that `review` lists for a conflict, in the banks that the caller sees.
     #[serde(default)]
     pub lessons_in_conflict: u64,
+    /// The grades that this site keeps for runs of other sites.
+    #[serde(default)]
+    pub undelivered_grades: super::UndeliveredCounts,
     /// The threads of checkpointers, in the banks that the token reaches.
     #[serde(default)]
     pub threads: ThreadCounts,

@@ -81,6 +81,47 @@ pub(crate) enum GradeQuestion {
     Find(RunQuery),
     /// A part of the encrypted grade for an offer. Answered with bytes: none, or after the last part the encrypted result.
     Piece { offer: ExchangeKey, bytes: Vec<u8>, is_last: bool },
+    /// Answered with [`Namesakes`] by each member that has something to report.
+    List(NamesakesQuery),
+}
+
+/// A member lists at most this many runs of one name.
+pub(crate) const MAX_NAMESAKES: usize = 8;
+
+/// Asks for all runs of a name.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct NamesakesQuery {
+    pub run: RunQuery,
+    pub environment: String,
+    /// How long the grade has waited. A younger run only reuses the name.
+    pub min_age_ms: u64,
+}
+
+/// The runs that have one name at a member. Ages do not depend on how its clock is set.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Namesakes {
+    /// The latest first.
+    pub runs: Vec<Namesake>,
+    /// The number of earlier ones.
+    pub unlisted: u32,
+    /// Whether some were left out as too young.
+    pub has_later: bool,
+    /// Whether it has none, but one of its gateways may yet send one.
+    pub may_bring: bool,
+    /// The time since it has last erased a run of the name. It is told only for a grade that has waited.
+    pub erased_age_ms: Option<u64>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Namesake {
+    /// In hex. A grade for it reaches this run alone.
+    pub id: String,
+    /// The time since it began.
+    pub age_ms: u64,
+    /// The time since its last step, or since the end of a recorded run.
+    pub idle_ms: u64,
+    /// For a gateway's run, the mark that its parts at other members have too.
+    pub opening: Option<NameHash>,
 }
 
 /// A member's offer to take one grade for a run that it has.

@@ -73,7 +73,11 @@ pub(super) async fn run(args: EndArgs, context: &mut Context) -> ApiResult<u8> {
     context.post("end", &GradeRequest::new(run, grade.checked()?), shown).await
 }
 
-fn shown(Graded { ended: InBank { response: ended, bank }, site }: &Graded) -> String {
+fn shown(Graded { ended: InBank { response: ended, bank }, site, waiting }: &Graded) -> String {
+    if *waiting {
+        let reasons = Vec::from_iter(ended.no_lesson.iter().map(|none| none.reason.as_str()));
+        return format!("{}: {}", ended.name, reasons.join("; "));
+    }
     let place = site.as_ref().map(|site| format!(" at {site}")).unwrap_or_default();
     let is_warning = |reason: &str| NoExample::is_reason(reason) || is_about_run(reason);
     if ended.known && !ended.no_lesson.iter().any(|none| none.reason == NO_AUTHOR || is_warning(&none.reason)) {

@@ -34,6 +34,7 @@ pub(super) fn text(s: &Status) -> String {
         ("re-ranker", &reranking.as_ref().map(ToString::to_string).unwrap_or_default()),
         ("service", &s.embedding.as_ref().map(embedding).unwrap_or_default()),
         ("jobs", &format!("{} waiting, {} failed", s.jobs.waiting, s.jobs.failed)),
+        ("grades", &s.undelivered_grades.summary().unwrap_or_default()),
         ("conflicts", &conflicts(*lessons_in_conflict)),
         ("model", &s.induction.as_ref().map(induction).unwrap_or_default()),
         ("traffic", &traffic(s.traffic, *wire_traffic)),

@@ -1,7 +1,8 @@
 //! The names of runs that their own storage does not keep, so that a late grade still finds them.
 //!
 //! A trace's id leads to its conversation. A recorded run's name leads to its digest, because the store remembers only
-//! the latest names. Writes survive the end of the process, but are not synced.
+//! the latest names. The id of a grade from another site leads to its run's name, so that it is taken only once.
+//! Writes survive the end of the process, but are not synced.
 
 use std::path::PathBuf;
 
@@ -68,6 +69,12 @@ impl RunAliases {
     pub fn of(&self, name: &NameHash) -> Vec<Alias> {
         let (_, aliases) = &*self.load();
         aliases.iter().filter(|alias| alias.name == *name).copied().collect()
+    }
+
+    /// The aliases of some runs.
+    pub fn leading_to(&self, is_wanted: impl Fn(&NameHash) -> bool) -> Vec<Alias> {
+        let (_, aliases) = &*self.load();
+        aliases.iter().filter(|alias| is_wanted(&alias.target)).copied().collect()
     }
 
     fn load(&self) -> MappedMutexGuard<'_, (LineLog, Vec<Alias>)> {

@@ -22,7 +22,7 @@ use parking_lot::Mutex;
 
 pub use self::recovery::Opening;
 pub(crate) use self::{load::check_losses, stores::check_closed_stores};
-use super::{jobs::Jobs, threads::Threads};
+use super::{grades::Outbox, jobs::Jobs, threads::Threads};
 use crate::{
     api::{self, ApiError, ApiResult},
     banks::{blocking::wait, engine::Snapshot, peers::Peers, service::Banks},
@@ -46,6 +46,7 @@ pub(crate) struct Admin {
     pub(super) review: Arc<Review>,
     pub(super) mailboxes: Arc<Mailboxes>,
     pub(super) threads: Arc<Threads>,
+    pub(super) grade_outbox: Arc<Outbox>,
     pub(super) http: SocketAddr,
     pub(super) opening: Opening,
     pub(super) verifying: Arc<Mutex<Option<api::Verifying>>>,
@@ -60,6 +61,7 @@ impl Admin {
         let mut response = self.visible_status()?;
         response.lessons_in_conflict =
             self.banks.all().iter().map(|bank| self.review.in_conflict(bank).len() as u64).sum();
+        response.undelivered_grades = self.grade_outbox.counts(&self.banks);
         response.threads = self.threads.counts()?.0;
         if self.banks.view.bank.is_none() {
             response.reranking = reranker::progress(&self.banks.catalogue);
@@ -98,6 +100,7 @@ impl Admin {
             network: api::NetworkInfo::default(),
             wire_traffic: None,
             lessons_in_conflict: 0,
+            undelivered_grades: api::UndeliveredCounts::default(),
             threads: api::ThreadCounts::default(),
             reranking: None,
         })
@@ -133,6 +136,7 @@ impl Admin {
             commit: api::version::Build::current().commit,
             wire_traffic: None,
             lessons_in_conflict: 0,
+            undelivered_grades: api::UndeliveredCounts::default(),
             threads: api::ThreadCounts::default(),
             reranking: None,
             fleet: self.is_fleet_site(),

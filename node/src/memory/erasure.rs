@@ -4,6 +4,7 @@ mod elsewhere;
 mod escapes;
 mod files;
 mod masks;
+mod names;
 mod phrase;
 mod plan;
 mod queues;
@@ -203,6 +204,14 @@ fn select(
             let id = messages.iter().find(|message| is_named(message, name)).and_then(|it| it.session.clone());
             runs.extend(id.map(|id| DropRunResponse { name: name.clone(), id, copy_of: String::new(), steps: 0 }));
         }
+        let waiting_grades = services.grade_outbox.named(name, banks);
+        if let Some(number) = waiting_grades.first()
+            && runs.is_empty()
+            && !is_recorded
+        {
+            runs.push(DropRunResponse { name: name.clone(), id: number.to_string(), copy_of: String::new(), steps: 0 });
+        }
+        found.waiting_grades.extend(waiting_grades);
         if runs.is_empty() && (is_recorded || !is_repeat) {
             return Err(ApiError::not_found(format!(
                 "nothing was erased, because '{name}' is no finished run or conversation of this node: \
@@ -211,6 +220,8 @@ fn select(
         }
         named.extend(runs);
     }
+
+    found.run_names = names::hashes(banks, conversations, &found.runs, &names);
 
     let sessions = found.sessions();
     let queued = queues::with_conversations(messages, |message| {
@@ -236,6 +247,9 @@ fn describe(services: &Services, found: &Found) -> ApiResult<Vec<TextHolder>> {
     }
     for session in &found.queued_sessions() - &found.sessions() {
         holders.push(holder("queued conversation", session.to_owned(), ""));
+    }
+    for number in &found.waiting_grades {
+        holders.push(holder("waiting grade", number.to_string(), ""));
     }
     for thread in &found.threads {
         holders.push(holder("thread", thread.key.to_string(), &thread.name));

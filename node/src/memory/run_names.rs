@@ -121,7 +121,7 @@ pub(super) fn continuation_id(conversation: &RunSummary) -> RunId {
 }
 
 /// Whether `run` is a continuation of the conversation with this id.
-fn continues(run: &RunInfo, conversation: &str) -> bool {
+pub(super) fn continues(run: &RunInfo, conversation: &str) -> bool {
     run.id.0.ends_with(&short_hash(conversation))
 }
 

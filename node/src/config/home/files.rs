@@ -268,11 +268,14 @@ pub(crate) const FILES: &[HomeFile] = &[
     copied(&["hooks/evaluations"], Document, Separate, "OpenTelemetry evaluations that wait for their runs")
         .erased_by("`runs drop`")
         .expires("when delivered, or after 7 days"),
+    copied(&["hooks/grades"], Document, Separate, "grades that wait for a run at another site, and their notices")
+        .erased_by("`runs drop`, here or at the run's site")
+        .expires("when delivered; otherwise it becomes a notice within 7 days, which lasts 7 more"),
     copied(
         &["hooks/aliases.jsonl"],
         Log,
         Absent,
-        "hashes of the names of ended runs and of trace ids, for late grades",
+        "hashes of the names of ended runs, of trace ids and of grades that other sites have sent",
     )
     .expires("the oldest rows, when full"),
     copied(&["hooks/clients"], Unchecked, Separate, "what one hook call remembers for the next")

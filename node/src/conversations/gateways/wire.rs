@@ -104,8 +104,11 @@ pub(crate) struct GatewayReply {
     /// The probed gateway has stopped, or does not answer.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_gone: bool,
-    /// The run has gone on at another member, so its grade must go to `/v1/end`.
+    /// The run has gone on at another member, or the name may mean another run, so its grade must go to `/v1/end`.
     pub is_elsewhere: bool,
+    /// Several runs have the name, and none has just finished. A correction must go to `/v1/end`, which lists them.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_ambiguous: bool,
     /// What the run's grader must be told.
     pub warnings: Vec<String>,
 }

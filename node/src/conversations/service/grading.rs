@@ -9,7 +9,7 @@ use crate::{
     conversations::{gateways::RunTag, traces::WaitingTrace},
     environment::Environment,
     learning::run_log::{
-        names::{given_name, listed_name},
+        names::{given_name, is_clients_name, listed_name},
         origin::Origin,
         session::LogEntry,
         verdicts::Verdicts,
@@ -28,6 +28,16 @@ pub(crate) struct NamedConversation {
 impl NamedConversation {
     pub fn id(&self) -> String {
         self.origin.run_id()
+    }
+
+    /// The branches of a conversation, and its visits to other projects, have the same.
+    pub fn session(&self) -> &str {
+        &self.origin.session
+    }
+
+    /// Whether its client has chosen this name for it.
+    pub fn was_called(&self, name: &NameHash) -> bool {
+        is_clients_name(&self.origin, name)
     }
 
     /// How gateways refer to it. `None` unless it is a gateway's named run.
@@ -132,6 +142,11 @@ impl Conversations {
             opening_mark: session.opening_mark().in_environment(environment),
             continuation_mark: session.continuation_mark().in_environment(environment),
         })
+    }
+
+    /// The time of its latest step.
+    pub(crate) fn touched_ms(&self, found: &NamedConversation) -> ApiResult<u64> {
+        Ok(self.run_log.read(&found.id(), |session| session.touched_ms)?.unwrap_or(found.began_ms))
     }
 
     /// Records the spans that still wait, and the `verdicts`. The end of the conversation makes them durable.

@@ -230,14 +230,15 @@ fn conclude(conversations: &mut [&mut Conversation], outcome: Option<Outcome>) -
 
 /// The conversations that the end of a named run applies to.
 ///
-/// If the name was used before, those are the ones without an outcome. If all have one, it is the latest.
+/// If the name was used before, those are the ones that the caller has not ended. If it has ended all, it is the latest.
 fn conversations_of_run<'a>(table: &'a Table, labels: &'a Labels) -> Vec<&'a Conversation> {
     let mut named: Vec<_> = table.continued_by(labels).map(|(_, it)| it).filter(|it| it.is_reported).collect();
     named.reverse();
-    if named.iter().all(|it| it.has_outcome) {
+    let is_open = |conversation: &&Conversation| !conversation.has_outcome && !conversation.is_closed;
+    if !named.iter().any(is_open) {
         return Vec::from_iter(named.pop());
     }
-    named.retain(|it| !it.has_outcome);
+    named.retain(is_open);
     named
 }
 

@@ -36,6 +36,9 @@ struct EndReply {
     /// The other member that has the run.
     #[serde(skip_serializing_if = "Option::is_none")]
     site: Option<String>,
+    /// The run could not be reached, so the daemon keeps the grade and delivers it later.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    waiting: bool,
 }
 
 /// What the daemon has said about a grade.
@@ -44,6 +47,7 @@ struct Stored {
     queued: u64,
     warnings: Vec<String>,
     site: Option<String>,
+    waiting: bool,
 }
 
 impl Tracker {
@@ -52,8 +56,9 @@ impl Tracker {
         let grade = body::grade(body, labels.outcome).await?;
         let is_corrected = grade.correction.is_some() || grade.expected.is_some();
         let settled = self.settle(&run, &labels, &grade).await?;
-        let own = if settled.is_elsewhere { None } else { self.end_own_run(&labels, &grade).await? };
-        let Stored { conversations, queued, warnings, site } = match own {
+        let may_be_other_run = settled.is_elsewhere || (settled.is_ambiguous && grade.is_review());
+        let own = if may_be_other_run { None } else { self.end_own_run(&labels, &grade).await? };
+        let Stored { conversations, queued, warnings, site, waiting } = match own {
             Some(mut stored) => {
                 stored.warnings.retain(|warning| !settled.warnings.contains(warning));
                 if !grade.is_plain_end() {
@@ -64,7 +69,7 @@ impl Tracker {
             None => self.grade_other_run(&run, labels.project_selector(), grade).await?,
         };
         let queued = is_corrected.then_some(queued);
-        let mut reply = EndReply { run, conversations, queued, warning: None, stored: false, site };
+        let mut reply = EndReply { run, conversations, queued, warning: None, stored: false, site, waiting };
         if !warnings.is_empty() {
             let warning = warnings.join("; ");
             tracing::warn!("{warning}");
@@ -109,6 +114,7 @@ impl Tracker {
             queued: stored.iter().filter_map(|ended| ended.queued).sum(),
             warnings: Vec::from_iter(stored.into_iter().find_map(|ended| ended.warning)),
             site: None,
+            waiting: false,
         }))
     }
 
@@ -116,12 +122,14 @@ impl Tracker {
     async fn grade_other_run(&self, run: &str, project: Option<String>, grade: Grade) -> Result<Stored, GatewayError> {
         let bank = self.recorder.settings.bank.clone();
         let request = GradeRequest { run: run.to_owned(), bank, project, environment: None, grade };
-        let Graded { ended, site } = match self.recorder.relay.grade(&request).await.ok_or(GatewayError::NotRecorded)? {
-            Err(error) if error.code == ErrorCode::NotFound => return Err(GatewayError::UnknownRun(request.run)),
-            graded => graded?,
-        };
+        let Graded { ended, site, waiting } =
+            match self.recorder.relay.grade(&request).await.ok_or(GatewayError::NotRecorded)? {
+                Err(error) if error.code == ErrorCode::NotFound => return Err(GatewayError::UnknownRun(request.run)),
+                graded => graded?,
+            };
         let reasons = ended.response.no_lesson.into_iter().map(|none| none.reason);
         let warnings = reasons.filter(|reason| is_about_correction(reason)).collect();
-        Ok(Stored { conversations: 1, queued: ended.response.queued, warnings, site })
+        let conversations = if waiting { 0 } else { 1 };
+        Ok(Stored { conversations, queued: ended.response.queued, warnings, site, waiting })
     }
 }

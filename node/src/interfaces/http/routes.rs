@@ -460,7 +460,8 @@ fn administration() -> Vec<Route> {
         post("/v1/doctor", ManageNode, "Run health checks", |s, q| {
             let last_run = Vec::from_iter(s.history.check_last_run(&s.conversations));
             let precedents = Vec::from_iter(s.history.check_precedents(retention(s).limits_cases()));
-            s.admin.doctor(q, [last_run, precedents, s.waiting.checks()?, s.tokens.problems()].concat())
+            let grades = Vec::from_iter(s.grade_outbox.check(&s.banks));
+            s.admin.doctor(q, [last_run, precedents, grades, s.waiting.checks()?, s.tokens.problems()].concat())
         })
         .environments(Unaffected),
         get("/v1/tokens", ManageNode, "List tokens", |s| Ok(api::TokenList { tokens: s.tokens.list() })),

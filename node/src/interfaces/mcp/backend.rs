@@ -33,7 +33,7 @@ operations! {
     "begin": BeginRequest -> BeginResponse;
     "step": StepRequest -> StepResponse;
     "resume": ResumeRequest -> ResumeResponse;
-    "end": GradeRequest -> EndResponse;
+    "end": GradeRequest -> Graded;
     "induce": InduceRequest -> InduceResponse;
     "induce/answer": InduceAnswerRequest -> InduceAnswerResponse;
 }

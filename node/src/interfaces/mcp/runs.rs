@@ -201,7 +201,12 @@ impl Tool for EndRun {
         let judged_by = Some("self".into());
         let grade =
             api::Grade { score, pass_mark, reason, correction, expected, judged_by, ..outcome.into() }.checked()?;
-        let ended = target.backend.execute(api::GradeRequest::new(run, grade)).await?;
+        let graded = target.backend.execute(api::GradeRequest::new(run, grade)).await?;
+        let ended = graded.ended.response;
+        if graded.waiting {
+            let reasons = Vec::from_iter(ended.no_lesson.iter().map(|none| none.reason.as_str()));
+            return Ok(format!("Run {}: {}.", ended.name, reasons.join("; ")));
+        }
         let mut summary = format!("Ended run {}. {}", ended.name, learned(&ended.lessons));
         if ended.no_lesson.iter().any(|none| none.reason == api::NO_AUTHOR) {
             summary += " No model is configured to read the correction; use teach instead.";
@@ -209,7 +214,8 @@ impl Tool for EndRun {
         if ended.no_lesson.iter().any(|none| none.reason == api::OLDEST_LEFT_OUT) {
             summary += &format!(" Warning: {}.", api::OLDEST_LEFT_OUT);
         }
-        for none in ended.no_lesson.iter().filter(|none| api::NoExample::is_reason(&none.reason)) {
+        let is_warning = |reason: &str| api::NoExample::is_reason(reason) || reason.starts_with(api::SEVERAL_RUNS);
+        for none in ended.no_lesson.iter().filter(|none| is_warning(&none.reason)) {
             summary += &format!(" Warning: {}.", none.reason);
         }
         Ok(match (reflect, ended.outcome) {

@@ -41,7 +41,8 @@ pub(crate) fn is_clients_name(origin: &Origin, name: &NameHash) -> bool {
 /// `why` shows this much of the id of a conversation that has no name.
 const SHOWN_ID_CHARS: usize = 12;
 
-fn names_of(origin: &Origin) -> Vec<NameHash> {
+/// Every name by which a conversation is found.
+pub(crate) fn names_of(origin: &Origin) -> Vec<NameHash> {
     let id = origin.run_id();
     let mut names = vec![NameHash::of(&id), NameHash::of(&listed_name(origin))];
     // A visit to another project shares its session with the conversation that the other names stand for.

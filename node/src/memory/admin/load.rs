@@ -131,7 +131,7 @@ fn explain(cause: DropCause) -> String {
         }
         DropCause::Remote => "by hooks or gateways on other machines: run 'folklore doctor' there".into(),
         DropCause::Grade => "because they were grades whose runs were never recorded, had expired or could not be \
-            reached: see the logs of the daemon and the gateway, and hooks.keep_seconds"
+            reached: see 'folklore mistakes', the logs of the daemon and the gateway, and hooks.keep_seconds"
             .into(),
     }
 }

@@ -20,17 +20,22 @@ use crate::{
         questions, run_log,
         writer::{CASES_DIR, INPUTS_DIR},
     },
-    memory::{Services, grades::EVALUATIONS_DIR, history::Selection},
+    memory::{
+        Services,
+        grades::{EVALUATIONS_DIR, OUTBOX_DIR},
+        history::Selection,
+    },
     precedents,
     stats::usage,
 };
 
 const SEARCHED: [&str; 5] = [HOOKS_DIR, episodes::DIR, IMPORTS_DIR, usage::FILE, DAEMON_LOG];
 /// The folders whose files are deleted whole, each with the kind of its files.
-const DELETED: [(&str, &str); 7] = [
+const DELETED: [(&str, &str); 8] = [
     (STANDBY_DIR, "standby briefing"),
     (INPUTS_DIR, "model job"),
     (EVALUATIONS_DIR, "evaluation"),
+    (OUTBOX_DIR, "waiting grade"),
     ("hooks/clients", "hook's state"),
     (WAITING_DIR, "waiting lesson"),
     (DISCARDED_DIR, "discarded rule"),

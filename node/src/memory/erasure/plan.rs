@@ -61,6 +61,7 @@ impl Plan {
             conversations: found.runs.conversations.keys().cloned().collect(),
             sessions: (&found.sessions() | &found.queued_sessions()).into_iter().map(session_hash).collect(),
             run_logs: recorded.iter().map(|run| run.id.to_string()).collect(),
+            run_names: found.run_names.clone(),
             lessons: lessons.clone(),
             ..Erasure::default()
         })
@@ -86,9 +87,13 @@ impl Plan {
         }
         self.erase_lessons(services, report)?;
         files::erase_evaluations(services.banks.home.dir(), conversations, runs)?;
+        for number in &self.found.waiting_grades {
+            services.grade_outbox.remove(*number)?;
+        }
         left.extend(services.history.erase_selection(conversations, runs)?);
         if let Some(phrase) = phrase {
             conversations.receipts.erase_matching(|text| phrase.is_in(text))?;
+            services.grade_outbox.erase_matching(|line| phrase.is_in_line(line))?;
             left.extend(files::erase(services, phrase)?);
         }
         left.extend(pooling.erase_now());

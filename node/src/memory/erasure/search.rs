@@ -29,6 +29,10 @@ pub(super) struct Found {
     pub lessons: BTreeSet<LessonId>,
     pub threads: Vec<FoundThread>,
     pub queued: Vec<Message>,
+    /// The numbers of the grades that wait here under a given name.
+    pub waiting_grades: BTreeSet<u64>,
+    /// The hashes of the names that the selected runs have.
+    pub run_names: BTreeSet<String>,
     /// Paths within the home.
     pub files: Vec<PathBuf>,
     /// What cannot be searched or erased, and why.

@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::{sync::Notify, time::Instant};
 
-use super::{Grades, Submission};
+use super::{Grades, Submission, sending::Undelivered};
 use crate::{
     activity,
     api::{self, ApiError, ApiResult, ErrorCode, Grade, TimeMs},
@@ -199,13 +199,16 @@ impl Grades {
         let query = |name: &str| RunQuery::new(name, None, environment);
         let grades = self.seen_through(View { bank: Some(queued.bank), environment, ..self.memory.banks().view });
         let mut delivered = grades.deliver(query(&queued.run), queued.submission.clone()).await?;
-        if delivered.is_err()
+        if matches!(delivered, Err(Undelivered::Missing(_)))
             && queued.age() >= timing::interval(PREFER_TRACE)
             && let Some((response, submission)) = &queued.by_response
         {
-            delivered = grades.deliver(query(response), submission.clone()).await?.or(delivered);
+            match grades.deliver(query(response), submission.clone()).await? {
+                Err(Undelivered::Missing(_)) => {}
+                by_response => delivered = by_response,
+            }
         }
-        let graded = delivered.map_err(|missing| missing.into_error(&queued.run, environment))?;
+        let graded = delivered.map_err(|undelivered| undelivered.into_error(&queued.run, environment))?;
         activity::note();
         for none in graded.ended.response.no_lesson.iter().filter(|none| api::is_about_correction(&none.reason)) {
             tracing::warn!(trace = queued.run, "{}", none.reason);
@@ -252,7 +255,7 @@ fn to_submission(run: &str, evaluations: &[(Evaluation, bool)]) -> Submission {
     if !explanations.is_empty() {
         grade.correction = Some(stored_text(&explanations.join("\n\n")));
     }
-    Submission { grade, verdicts }
+    Submission { verdicts, ..grade.into() }
 }
 
 /// Redacts and shortens a grader's text. The first cut bounds the work, and leaves a margin so that redaction sees the

@@ -38,7 +38,7 @@ impl Grades {
         let banks = self.memory.banks();
         let Ok(run) = banks.view.run(&banks.store, &lease.name) else { return Ok(None) };
         let found = Found { began_ms: 0, target: Target::Open(Lease { name: run.name, number: lease.number }) };
-        self.apply(found, Submission { grade, verdicts: Default::default() }, None).map(Some)
+        self.apply(found, grade.into(), None).map(Some)
     }
 
     fn end_recorded(&self, lease: &Lease, grade: Grade) -> ApiResult<InBank<EndResponse>> {
@@ -54,19 +54,23 @@ impl Grades {
     /// The latest visible run that matches `query`.
     pub(super) fn find(&self, query: &RunQuery, grader: Asker) -> ApiResult<Option<Found>> {
         let banks = self.memory.banks();
-        let is_visible = |origin: &Origin| {
-            // Choosing a bank for hooks shares their lessons, but not the user's conversations.
-            let is_own = grader == Asker::Caller && (origin.confined || banks.view.bank.is_none());
-            origin.unattended || is_own
-        };
-        let named = run_names::resolve(banks, &self.conversations, query, grader, is_visible)?;
+        let named = run_names::resolve(banks, &self.conversations, query, grader, |it| self.may_reach(it, grader))?;
         let conversation =
             named.conversation.map(|it| Found { began_ms: it.began_ms, target: Target::Conversation(it.into()) });
         let recorded = match named.recorded {
             Some(run) => self.gradable(run, grader)?,
-            None => self.find_finished(query, grader)?,
+            None => {
+                let latest = self.all_finished(query, grader)?.into_iter().next();
+                latest.map(|(digest, began_ms)| Found { began_ms, target: Target::Finished(digest) })
+            }
         };
         Ok(conversation.into_iter().chain(recorded).max_by_key(|found| found.began_ms))
+    }
+
+    /// Choosing a bank for hooks shares their lessons, but not the user's conversations.
+    pub(super) fn may_reach(&self, origin: &Origin, grader: Asker) -> bool {
+        let is_own = grader == Asker::Caller && (origin.confined || self.memory.banks().view.bank.is_none());
+        origin.unattended || is_own
     }
 
     /// How gateways refer to the run of `query`. `None` if it is known to be none of theirs.
@@ -87,10 +91,14 @@ impl Grades {
         Ok(self.memory.ingest().now_ms().saturating_sub(part.map_or(found.began_ms, |part| part.touched_ms)))
     }
 
-    fn gradable(&self, run: RunInfo, grader: Asker) -> ApiResult<Option<Found>> {
+    pub(super) fn is_gradable(&self, run: &RunInfo, grader: Asker) -> ApiResult<bool> {
         let is_hidden = grader == Asker::Member && run.tags.has(PRIVATE_TAG);
         // After a takeover, the grade belongs to the other node's branch.
-        if is_hidden || self.memory.services().runs.failover.successor(&run)?.is_some() {
+        Ok(!is_hidden && self.memory.services().runs.failover.successor(run)?.is_none())
+    }
+
+    fn gradable(&self, run: RunInfo, grader: Asker) -> ApiResult<Option<Found>> {
+        if !self.is_gradable(&run, grader)? {
             return Ok(None);
         }
         let target = match run.ended {
@@ -100,12 +108,14 @@ impl Grades {
         Ok(Some(Found { began_ms: run.began_ms, target }))
     }
 
-    /// Finds a finished run by its digest, or by a name that the store has forgotten.
-    fn find_finished(&self, query: &RunQuery, grader: Asker) -> ApiResult<Option<Found>> {
+    /// Finds finished runs by their digest, or by a name that the store has forgotten. The latest comes first, and each
+    /// has the time of its end, or zero if that is unknown.
+    pub(super) fn all_finished(&self, query: &RunQuery, grader: Asker) -> ApiResult<Vec<(RunDigest, u64)>> {
+        let mut finished = Vec::new();
         let banks = self.memory.banks();
         let names = stored_names::aliases_for(&query.name, banks.view.environment);
         let aliases = names.iter().flat_map(|name| self.conversations.aliases.of(name).into_iter().rev());
-        for (target, began_ms) in aliases.map(|alias| (alias.target, alias.at_ms)).chain([(query.name, 0)]) {
+        for (target, ended_ms) in aliases.map(|alias| (alias.target, alias.at_ms)).chain([(query.name, 0)]) {
             let NameHash(digest) = target;
             let Some(row) = banks.store.run(&digest)? else { continue };
             let is_visible =
@@ -118,10 +128,10 @@ impl Grades {
             if is_asked_for(grader, Environment::of(&run.tags), banks, query)
                 && (grader == Asker::Caller || is_open_to_members(&run))
             {
-                return Ok(Some(Found { began_ms, target: Target::Finished(digest) }));
+                finished.push((digest, ended_ms));
             }
         }
-        Ok(None)
+        Ok(finished)
     }
 
     pub(super) fn apply(
@@ -147,7 +157,7 @@ impl Grades {
     }
 
     fn end_conversation(&self, found: NamedConversation, submission: Submission) -> ApiResult<InBank<EndResponse>> {
-        let Submission { mut grade, verdicts } = submission;
+        let Submission { mut grade, verdicts, .. } = submission;
         let is_evaluation = !verdicts.is_empty();
         // An evaluation may be about one span of a run that is still at work.
         if is_evaluation && found.is_incomplete() {

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use folklore_protocol::{AuthorId, BankId, canonical};
+use folklore_protocol::{AuthorId, BankId, Outcome, canonical};
 use parking_lot::Mutex;
 
 use super::{
@@ -11,11 +11,16 @@ use super::{
 };
 use crate::{
     activity::Busy,
-    api::{self, ApiError, ApiResult, EndResponse},
+    api::{self, ApiError, ApiResult, EndResponse, Grade},
     banks::{
         blocking::wait,
-        grade_questions::{ExchangeKey, GradeQuestion, GradeReceiver, Offer, RunQuery},
+        grade_questions::{
+            ExchangeKey, GradeQuestion, GradeReceiver, NameHash, Namesakes, NamesakesQuery, Offer, RunQuery,
+        },
+        visibility::View,
     },
+    conversations::Alias,
+    environment::Environment,
     memory::run_names::Asker,
 };
 
@@ -45,6 +50,7 @@ impl GradeReceiver for Receiver {
             GradeQuestion::Piece { offer, bytes, is_last } => {
                 self.receive(&offer, &bytes, is_last)?.as_ref().map(canonical::encode)
             }
+            GradeQuestion::List(query) => self.list(bank, &query)?.as_ref().map(canonical::encode),
         })
     }
 }
@@ -64,6 +70,14 @@ impl Receiver {
         let offer = Offer { key: key.public, age_ms };
         self.keep(OpenOffer { key, bank, query, envelope: Vec::new() });
         Ok(Some(offer))
+    }
+
+    fn list(&self, bank: BankId, query: &NamesakesQuery) -> ApiResult<Option<Namesakes>> {
+        let environment = Environment::named(&query.environment);
+        let grades = self.grades.seen_through(View { bank: Some(bank), environment, ..View::default() });
+        let mut list = grades.namesakes(&query.run, Asker::Member, query.min_age_ms)?;
+        list.may_bring = list.runs.is_empty() && grades.conversations.gateways.may_bring(query.run.name.into(), bank);
+        Ok(if list == Namesakes::default() { None } else { Some(list) })
     }
 
     fn keep(&self, offer: OpenOffer) {
@@ -103,12 +117,27 @@ impl Receiver {
         let mut submission: Submission = serde_json::from_slice(json)
             .map_err(|error| ApiError::bad_request(format!("cannot read the grade ({error}): upgrade that node")))?;
         submission.grade = submission.grade.checked()?;
+        let receipt = submission.id.as_ref().map(|id| NameHash::of(&format!("\0grade {id} of {sender}")));
+        let is_repeated = receipt.is_some_and(|receipt| !grades.conversations.aliases.of(&receipt).is_empty());
+        if is_repeated {
+            // The sender only lacks the confirmation, and a newer grade may have come meanwhile.
+            submission = Grade::from(Outcome::Unknown).into();
+        }
         let _busy = Busy::begin();
         let settled = wait(grades.settle(*query, None))?;
         let found = grades.find(query, Asker::Member)?;
         let found =
             found.ok_or_else(|| ApiError::unavailable("the run is not recorded there: send the grade again"))?;
         let mut ended = grades.apply(found, submission, settled.warning)?.response;
+        if let Some(name) = receipt
+            && !is_repeated
+        {
+            grades.conversations.aliases.add(Alias {
+                name,
+                target: query.name,
+                at_ms: grades.memory.ingest().now_ms(),
+            });
+        }
         tracing::info!(%sender, outcome = %ended.outcome, "a member has graded a run of this node");
         // The other reasons and the redactions describe the run's steps, which stay here.
         ended.no_lesson.retain(|none| api::is_about_correction(&none.reason));

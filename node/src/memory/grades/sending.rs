@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use folklore_protocol::{AuthorId, BankId};
+use folklore_protocol::{AuthorId, BankId, SurveyReply};
 use folklore_store::{
     run::{MAX_LINE_BYTES, clean, one_line, shorten},
     storage::bank::BankInfo,
@@ -12,9 +12,10 @@ use futures::future::try_join_all;
 use super::{
     Grades, Submission,
     envelope::{MAX_ENVELOPE_BYTES, OneTimeKey},
+    receiving::UNRECORDED_AGE_MS,
 };
 use crate::{
-    api::{self, ApiError, ApiResult, EndResponse, Graded, InBank},
+    api::{self, ApiError, ApiResult, EndResponse, ErrorCode, Graded, InBank},
     banks::{
         engine::{decode_reply, local_bank},
         grade_questions::{GradeQuestion, Offer, RunQuery},
@@ -49,16 +50,45 @@ impl Holder {
     }
 }
 
+/// Why a grade has not reached its run.
+pub(super) enum Undelivered {
+    Missing(Missing),
+    /// The member that has the run has not confirmed the grade, and may do so later.
+    Unconfirmed(ApiError),
+}
+
+impl Undelivered {
+    pub fn into_error(self, run: &str, environment: Environment) -> ApiError {
+        match self {
+            Self::Missing(missing) => missing.into_error(run, environment),
+            Self::Unconfirmed(error) => error,
+        }
+    }
+}
+
 /// No node that has answered has the run.
+#[derive(Default)]
 pub(super) struct Missing {
-    /// The names of the members that have not answered.
-    silent: Vec<String>,
+    /// The members that have not answered, with their names.
+    silent: BTreeMap<AuthorId, String>,
     /// Whether this node is a query-only member of a bank, whose other members it cannot ask.
     is_query_only: bool,
 }
 
 impl Missing {
-    pub fn into_error(self, run: &str, environment: Environment) -> ApiError {
+    pub fn have_all_answered(&self) -> bool {
+        self.silent.is_empty()
+    }
+
+    pub fn silent_names(&self) -> String {
+        let mut names = Vec::from_iter(self.silent.values().take(MAX_NAMED).cloned()).join(", ");
+        if self.silent.len() > MAX_NAMED {
+            names += &format!(" and {} more", self.silent.len() - MAX_NAMED);
+        }
+        names
+    }
+
+    fn into_error(self, run: &str, environment: Environment) -> ApiError {
         let run = brief(&redacted(run));
         if self.silent.is_empty() && self.is_query_only {
             return ApiError::not_found(format!(
@@ -71,13 +101,10 @@ impl Missing {
                  'folklore runs --all' lists a node's runs"
             ));
         }
-        let mut members = self.silent[..self.silent.len().min(MAX_NAMED)].join(", ");
-        if self.silent.len() > MAX_NAMED {
-            members += &format!(" and {} more", self.silent.len() - MAX_NAMED);
-        }
         ApiError::unavailable(format!(
-            "the grade was not stored: run '{run}' may be at a member that is down or cut off ({members}). \
-             Send it again later, or to the run's own node"
+            "run '{run}' was not ended: it may be at a member that is down or cut off ({}). Try again later, or at \
+             the run's own node",
+            self.silent_names()
         ))
     }
 }
@@ -96,26 +123,41 @@ impl Grades {
         roster.is_some_and(|roster| roster.may_write(member) && !roster.role(member).left)
     }
 
+    /// The banks whose members are asked for a run. Blocks.
+    pub(super) fn searched_banks(&self) -> Vec<BankInfo> {
+        let mut banks = self.memory.banks().all();
+        banks.retain(|bank| !bank.is_public() && !local_bank::is_local(bank));
+        banks
+    }
+
     /// The member with the latest run that matches `query`.
     pub(super) async fn find_holder(&self, query: RunQuery) -> ApiResult<Result<Holder, Missing>> {
-        let mut banks = self.blocking(|this| Ok(this.memory.banks().all())).await?;
-        banks.retain(|bank| !bank.is_public() && !local_bank::is_local(bank));
+        let banks = self.blocking(|this| Ok(this.searched_banks())).await?;
         let searches: Vec<_> =
             banks.iter().map(|bank| self.search(bank, query, timing::wait(SEARCH_TIMEOUT))).collect();
         let searches = try_join_all(searches).await?;
         self.blocking(move |this| Ok(this.choose_holder(&banks, searches))).await
     }
 
-    pub(super) async fn search(&self, bank: &BankInfo, query: RunQuery, wait: Duration) -> ApiResult<Search> {
+    /// The replies of a bank's members, and the members that have given none.
+    pub(super) async fn survey(
+        &self,
+        bank: BankId,
+        question: &Question,
+        wait: Duration,
+    ) -> ApiResult<(Vec<SurveyReply>, Vec<AuthorId>)> {
         let engine = &self.memory.banks().engine;
-        let question = Question::Grade(GradeQuestion::Find(query));
-        let survey = engine.survey(bank.id, &question, wait.as_millis() as u64).await?;
+        let replies = engine.survey(bank, question, wait.as_millis() as u64).await?.replies;
         // A member that has announced its stop still has its runs.
-        let mut silent: Vec<AuthorId> =
-            engine.presence(bank.id).await?.members.iter().map(|member| member.id).collect();
+        let mut silent: Vec<AuthorId> = engine.presence(bank).await?.members.iter().map(|member| member.id).collect();
+        silent.retain(|member| replies.iter().all(|reply| reply.member != *member));
+        Ok((replies, silent))
+    }
+
+    pub(super) async fn search(&self, bank: &BankInfo, query: RunQuery, wait: Duration) -> ApiResult<Search> {
+        let (replies, silent) = self.survey(bank.id, &Question::Grade(GradeQuestion::Find(query)), wait).await?;
         let mut holders = Vec::new();
-        for reply in survey.replies {
-            silent.retain(|member| *member != reply.member);
+        for reply in replies {
             if let Some(offer) = decode_reply(&reply) {
                 holders.push(Holder { bank: bank.clone(), member: reply.member, route: reply.route, offer });
             }
@@ -125,17 +167,26 @@ impl Grades {
 
     fn choose_holder(&self, banks: &[BankInfo], searches: Vec<Search>) -> Result<Holder, Missing> {
         let mut holders = Vec::new();
-        let mut silent = BTreeMap::new();
+        let mut missing = Missing::default();
         for (bank, search) in banks.iter().zip(searches) {
             holders.extend(search.holders.into_iter().filter(|holder| self.may_grade(&bank.id, &holder.member)));
-            let names = SiteNames::new(self.memory.banks(), bank);
-            for member in search.silent.into_iter().filter(|member| self.may_grade(&bank.id, member)) {
-                silent.insert(member, site_name(&names, &member));
-            }
+            self.note_missing(&mut missing, bank, &search.silent);
         }
-        let latest = holders.into_iter().min_by_key(Holder::age_ms);
-        let is_query_only = banks.iter().any(|bank| self.memory.banks().catalogue.query_only(&bank.id).is_some());
-        latest.ok_or_else(|| Missing { silent: silent.into_values().collect(), is_query_only })
+        holders.into_iter().min_by_key(Holder::age_ms).ok_or(missing)
+    }
+
+    /// Adds the members of a bank that may have the run, although they have not offered it. Blocks.
+    pub(super) fn note_missing(&self, missing: &mut Missing, bank: &BankInfo, silent: &[AuthorId]) {
+        let names = SiteNames::new(self.memory.banks(), bank);
+        for member in silent.iter().filter(|member| self.may_grade(&bank.id, member)) {
+            missing.silent.insert(*member, site_name(&names, member));
+        }
+        missing.is_query_only |= self.memory.banks().catalogue.query_only(&bank.id).is_some();
+    }
+
+    /// Blocks.
+    pub(super) fn site_name(&self, bank: &BankInfo, member: &AuthorId) -> String {
+        site_name(&SiteNames::new(self.memory.banks(), bank), member)
     }
 
     /// The name of another site that has a run of this name, if one answers.
@@ -147,16 +198,27 @@ impl Grades {
     }
 
     async fn name_of(&self, Holder { bank, member, .. }: Holder) -> ApiResult<String> {
-        self.blocking(move |this| Ok(site_name(&SiteNames::new(this.memory.banks(), &bank), &member))).await
+        self.blocking(move |this| Ok(this.site_name(&bank, &member))).await
     }
 
-    pub(super) async fn send(&self, holder: Holder, submission: &Submission) -> ApiResult<Graded> {
+    pub(super) async fn send(&self, holder: Holder, submission: &Submission) -> ApiResult<Result<Graded, Undelivered>> {
         let result = self.exchange(&holder, submission).await;
         let bank = Some((&holder.bank).into());
+        // It has offered to take the grade only in case one of its gateways has the run.
+        let is_in_doubt = holder.age_ms() == UNRECORDED_AGE_MS;
         let site = self.name_of(holder).await?;
-        match result {
-            Ok(ended) => Ok(Graded { ended: InBank { response: printable(ended), bank }, site: Some(site) }),
-            Err(error) => Err(ApiError::new(error.code, format!("the run is at {site}: {}", line(&error.message)))),
+        let error = match result {
+            Ok(ended) => {
+                let ended = InBank { response: printable(ended), bank };
+                return Ok(Ok(Graded { ended, site: Some(site), waiting: false }));
+            }
+            Err(error) => ApiError::new(error.code, format!("the run is at {site}: {}", line(&error.message))),
+        };
+        // A gateway's queue is a matter of seconds, and its run would seem to have begun after a waiting grade.
+        if error.code == ErrorCode::Unavailable && !is_in_doubt {
+            Ok(Err(Undelivered::Unconfirmed(error)))
+        } else {
+            Err(error)
         }
     }
 
@@ -174,8 +236,7 @@ impl Grades {
             let question =
                 Question::Grade(GradeQuestion::Piece { offer: holder.offer.key, bytes: piece.into(), is_last });
             let reply = banks.engine.ask_member(holder.bank.id, &holder.route, &question, PIECE_TIMEOUT_MS).await?;
-            result =
-                reply.ok_or_else(|| ApiError::unavailable("it has not confirmed the grade, so send that again"))?;
+            result = reply.ok_or_else(|| ApiError::unavailable("it has not confirmed the grade"))?;
         }
         serde_json::from_slice::<ApiResult<EndResponse>>(&key.open_result(result)?)
             .map_err(|error| ApiError::failed(format!("its reply cannot be read: {error}")))?
@@ -193,6 +254,9 @@ fn printable(mut ended: EndResponse) -> EndResponse {
         *text = line(text);
     }
     ended.no_lesson.retain(|none| api::is_about_correction(&none.reason));
+    for none in &mut ended.no_lesson {
+        none.reason = one_line(&clean(&none.reason));
+    }
     EndResponse { replaced: Vec::new(), redacted: Vec::new(), ..ended }
 }
 

@@ -6,6 +6,7 @@ use folklore_protocol::BankId;
 
 use super::{
     Grades,
+    candidates::Candidate,
     receiving::UNRECORDED_AGE_MS,
     sending::{Holder, SEARCH_TIMEOUT, Search},
 };
@@ -14,11 +15,13 @@ use crate::{
     banks::{
         engine::local_bank,
         grade_questions::{NameHash, RunQuery},
+        visibility::View,
     },
     conversations::{
         Origin, RunPart,
         gateways::{GapCause, GatewayCall, GatewayId, GatewayReply, Gateways, RunTag},
     },
+    environment::Environment,
     memory::run_names::is_meant,
     timing,
 };
@@ -26,9 +29,9 @@ use crate::{
 pub(super) const STILL_QUEUED: &str =
     "the grade was not stored, because a gateway may still have steps of its run: try again";
 /// The wait for other members if the run looks complete here.
-const SHORT_SEARCH: Duration = Duration::from_secs(1);
+pub(super) const SHORT_SEARCH: Duration = Duration::from_secs(1);
 /// Another member's run of the same name is an earlier run if it has been idle for this much longer.
-const MAX_PAUSE_MS: u64 = 30 * 60 * 1_000;
+pub(super) const MAX_PAUSE_MS: u64 = 30 * 60 * 1_000;
 /// Every member works for each question, so a larger fleet is not asked about a pass of a run that looks complete.
 const MAX_ASKED_ABOUT_PASS: usize = 32;
 
@@ -85,9 +88,29 @@ impl Grades {
                 let mut settled = this.settle(query, Some(id)).await?;
                 reply.is_elsewhere = this.find_later_part(query, &mut settled, teaches).await?.is_some();
                 reply.warnings.extend(settled.warning.map(String::from));
+                if settled.part.is_some() && !reply.is_elsewhere {
+                    let environment = Environment::of_project(project.as_deref().unwrap_or_default());
+                    let this = this.seen_through(View { environment, ..this.memory.banks().view });
+                    this.check_reused_name(query, teaches, &mut reply).await?;
+                }
             }
         }
         Ok(reply)
+    }
+
+    /// A gateway ends its caller's latest run itself. If the name may mean another, the grade must go to `/v1/end`.
+    async fn check_reused_name(&self, query: RunQuery, teaches: bool, reply: &mut GatewayReply) -> ApiResult<()> {
+        let candidates = self.candidates_now(query, teaches).await?;
+        if !candidates.are_several() {
+            return Ok(());
+        }
+        reply.is_ambiguous = candidates.are_ambiguous();
+        if candidates.first().is_some_and(Candidate::is_own_gateways) {
+            reply.warnings.push(candidates.warning("this caller's latest"));
+        } else {
+            reply.is_elsewhere = true;
+        }
+        Ok(())
     }
 
     async fn update_gateways(&self, update: impl FnOnce(&Gateways) + Send + 'static) -> ApiResult<()> {

@@ -16,7 +16,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     api::{ApiResult, TimeMs},
+    banks::grade_questions::NameHash,
     config::private_files::{self as files, FileError},
+    environment::Environment,
     integrity::{self, Flaw},
     learning::ingest::SourceId,
 };
@@ -37,6 +39,8 @@ pub(crate) struct Erasure {
     pub sessions: BTreeSet<String>,
     /// The ids of recorded runs, which may be open in the backup, and the [hashes](state_hash) of state logs' keys.
     pub run_logs: BTreeSet<String>,
+    /// The [hashes](run_name_hash) of the runs' names, for which grades may wait at other sites.
+    pub run_names: BTreeSet<String>,
     /// The times of the imports that were undone.
     pub imports: BTreeSet<u64>,
     pub lessons: ErasedLessons,
@@ -57,12 +61,13 @@ pub(crate) struct ErasedLessons {
 
 impl Erasure {
     fn merge(&mut self, other: Self) {
-        let Self { words, sources, conversations, sessions, run_logs, imports, lessons, forgotten } = other;
+        let Self { words, sources, conversations, sessions, run_logs, run_names, imports, lessons, forgotten } = other;
         self.words.extend(Vec::from_iter(words.into_iter().filter(|it| !self.words.contains(it))));
         self.sources.extend(sources);
         self.conversations.extend(conversations);
         self.sessions.extend(sessions);
         self.run_logs.extend(run_logs);
+        self.run_names.extend(run_names);
         self.imports.extend(imports);
         self.lessons.all.extend(lessons.all);
         self.lessons.lost.extend(lessons.lost);
@@ -80,6 +85,10 @@ impl Erasure {
 
 pub(crate) fn session_hash(session: &str) -> String {
     short_hash(&[b"session", session.as_bytes()])
+}
+
+pub(crate) fn run_name_hash(bank: &BankId, environment: Environment, name: &NameHash) -> String {
+    short_hash(&[format!("run name in {bank} {environment}").as_bytes(), &name.0])
 }
 
 pub(crate) fn state_hash(bank: BankId, key: &str) -> String {
@@ -169,6 +178,18 @@ impl ErasureLog {
             )
         });
         Ok((done, warning))
+    }
+
+    /// The time of the latest erasure of a run that had one of these [names](run_name_hash).
+    pub fn latest_of_names(&self, hashes: &[String]) -> Result<Option<TimeMs>, FileError> {
+        let content = files::read(&self.0)?.unwrap_or_default();
+        // Each attempt of a waiting grade asks, so only the lines that have a hash are parsed.
+        let has_name = |line: &&[u8]| {
+            let line = String::from_utf8_lossy(line);
+            hashes.iter().any(|hash| line.contains(hash.as_str()))
+        };
+        let lines = Vec::from_iter(integrity::lines(&content).filter(has_name)).concat();
+        Ok(integrity::decode_appended::<Entry>(&self.0, &lines).iter().map(|entry| TimeMs(entry.at_ms)).max())
     }
 
     fn append(&self, erasure: &Erasure) -> Result<(), FileError> {
