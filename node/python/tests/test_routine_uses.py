@@ -222,11 +222,11 @@ def test_a_routines_own_warn_is_no_warning(clerk: Clerk) -> None:
 def test_grades_and_uses_are_kept_apart(clerk: Clerk, routine: Version) -> None:
     clerk.work()
     clerk.site.daemon.cli("sync")
-    assert "outcome" in clerk.site.post("stats")["ranking"]["hint"]
+    assert "not ranked" in clerk.site.post("stats")["ranking"]["hint"]
     for _ in range(FAILED_RUNS_TO_SUSPEND):
         clerk.work(outcome="failure")
     assert record(clerk.site, routine) == (4, 0, "active")
-    assert clerk.site.post("show", id=routine.id)["trail"]["finding"] == "untried"
+    assert clerk.site.post("show", id=routine.id)["trail"]["finding"] == "not-compared"
 
 
 def test_a_gateways_runs_count_too_and_a_failure_that_a_script_catches(clerk: Clerk, routine: Version) -> None:

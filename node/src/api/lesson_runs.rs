@@ -104,10 +104,21 @@ pub(crate) struct PeerLesson {
     pub is_routine: bool,
     /// False if it was replaced or withdrawn.
     pub is_current: bool,
-    /// The names of the mistakes that it fixes. Untrusted.
-    pub fixes: Vec<String>,
+    /// The mistakes that it fixes.
+    pub fixes: Vec<FixedMistake>,
     /// When it reached this node, if that is on record.
     pub arrived: Option<TimeMs>,
     /// The runs here that got it.
     pub runs: LessonRuns,
+}
+
+/// A mistake that a lesson fixes.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct FixedMistake {
+    /// Its id in `mistakes`.
+    pub id: String,
+    /// What the agent does wrong. Untrusted.
+    pub name: String,
+    /// Null for production.
+    pub environment: Option<String>,
 }

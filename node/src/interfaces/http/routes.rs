@@ -320,7 +320,9 @@ fn sharing() -> Vec<Route> {
 fn membership() -> Vec<Route> {
     vec![
         post("/v1/bank/members", ReadBank, "List members and invitations", |s, q| s.governance.members(&q)),
-        post("/v1/bank/member", ReadBank, "Show what a member has taught, and its use here", peer_lessons),
+        post("/v1/bank/member", ReadBank, "Show what a member has taught, and its use here", |s, q| {
+            s.lessons.of_peer(&q)
+        }),
         post("/v1/bank/policy", ReadBank, "Show a bank's policy", |s, q| s.governance.policy(&q)),
         post("/v1/bank/policy/set", ManageBank, "Change a bank's policy", |s, q: api::PolicyUpdate| {
             if q.approval == Some(false) {
@@ -744,10 +746,6 @@ fn recent_runs(s: &Authorized, request: api::RecentRunsRequest) -> ApiResult<api
     let conversations = s.require(ReadConversations).is_ok();
     let lesson = request.lesson.as_deref().map(|id| s.lessons.resolve(id)).transpose()?;
     s.history.recent(&s.conversations, &request, lesson, Readable { recorded_runs, conversations })
-}
-
-fn peer_lessons(s: &Authorized, request: api::PeerLessonsRequest) -> ApiResult<api::PeerLessons> {
-    s.lessons.of_peer(&request, &Default::default())
 }
 
 fn stats(s: &Authorized, request: api::StatsRequest) -> ApiResult<api::Stats> {

@@ -18,8 +18,8 @@ use crate::{
 /// The latest lessons of a member that are read.
 const MAX_READ_LESSONS: usize = 5_000;
 
-/// By lesson, the names of the mistakes that it fixes.
-pub(crate) type FixedMistakes = BTreeMap<LessonId, Vec<String>>;
+/// By lesson, the mistakes that it fixes.
+type FixedMistakes = BTreeMap<LessonId, Vec<api::FixedMistake>>;
 
 /// A lesson that the member was the first to teach.
 struct Taught {
@@ -29,7 +29,7 @@ struct Taught {
 }
 
 impl Lessons {
-    pub fn of_peer(&self, request: &api::PeerLessonsRequest, fixed: &FixedMistakes) -> ApiResult<api::PeerLessons> {
+    pub fn of_peer(&self, request: &api::PeerLessonsRequest) -> ApiResult<api::PeerLessons> {
         let bank = self.banks.resolve(request.bank.as_deref())?;
         let member = parse_node_id(&request.node)?;
         if !self.banks.catalogue.authors(&bank.id).contains_key(&member)
@@ -40,6 +40,7 @@ impl Lessons {
             ));
         }
         let (taught, partial) = self.first_taught_by(&bank, &member)?;
+        let fixed = &self.fixed_mistakes(&bank)?;
         let group = |is_wanted: &dyn Fn(&Lesson) -> bool| {
             let wanted = || taught.iter().filter(|it| is_wanted(&it.lesson));
             let current = wanted().filter(|it| it.is_current).count() as u64;
@@ -62,6 +63,19 @@ impl Lessons {
             counted.insert(LessonKey::of(&lesson.id()), environment_of(&lesson.tags).map(String::from));
         }
         self.ingest.usage().ended.count_uses(&counted, |bank| self.banks.view.shows(&self.banks.store, bank))
+    }
+
+    fn fixed_mistakes(&self, bank: &BankInfo) -> ApiResult<FixedMistakes> {
+        let mistakes = &self.lesson_writer.mistakes;
+        let mut fixed = FixedMistakes::new();
+        for mistake in mistakes.ledger(&bank.id)?.mistakes {
+            let environment = mistake.agent.environment().name().map(String::from);
+            let label = api::FixedMistake { id: mistake.id.to_string(), name: mistake.name(), environment };
+            for version in mistakes.fix(&bank.id, &mistake)?.versions() {
+                fixed.entry(version).or_default().push(label.clone());
+            }
+        }
+        Ok(fixed)
     }
 
     /// The latest first, and whether there are older ones. Examples are left out.

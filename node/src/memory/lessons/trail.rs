@@ -76,15 +76,10 @@ impl Lessons {
             None => reliance::record(&evaluation),
         };
         let (finding, mut summary) = if is_part && evaluation.finding == Finding::Untried {
-            (NOT_COMPARED, grades_in_words(runs_here.given, "got"))
+            (NOT_COMPARED, grades_in_words(runs_here.given))
         } else {
             (evaluation.finding.as_str(), wording::summary(evaluation.finding, stopped).to_owned())
         };
-        let mut routine = lesson.as_ref().and_then(|it| self.ingest.library().routine_record(&bank.id, it));
-        if let Some(routine) = routine.as_mut().filter(|_| runs_here.called.graded > 0) {
-            // A routine that returns a wrong result raises no error, so only grades show that.
-            routine.summary = format!("{} {}", routine.summary, grades_in_words(runs_here.called, "called"));
-        }
         if self.ingest.library().site_exceptions().contains(id) {
             summary += " It is this site's exception, so no writer reads its runs, and their grades stay here.";
         }
@@ -103,7 +98,7 @@ impl Lessons {
             total_sites: sites.len(),
             sites: sites.iter().take(MAX_TRAIL_SITES).map(|site| describe(site, &names)).collect(),
             notes,
-            routine,
+            routine: lesson.and_then(|it| self.ingest.library().routine_record(&bank.id, &it)),
         })
     }
 
@@ -227,10 +222,9 @@ fn given_note(given: u64, uses: u64) -> Option<String> {
     ))
 }
 
-/// `verb` says what the runs did with the lesson.
-fn grades_in_words(api::RunOutcomes { runs, graded, passed }: api::RunOutcomes, verb: &str) -> String {
+fn grades_in_words(api::RunOutcomes { runs, graded, passed }: api::RunOutcomes) -> String {
     let noun = if runs == 1 { "run" } else { "runs" };
-    let start = format!("At this site, {runs} ended {noun} {verb} it");
+    let start = format!("At this site, {runs} ended {noun} got it");
     match (runs, graded) {
         (0, _) => "No ended run at this site is on record with it.".to_owned(),
         (_, 0) => format!("{start}, and none was graded."),
