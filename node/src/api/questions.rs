@@ -40,6 +40,8 @@ pub(crate) struct HeldChange {
     pub id: String,
     /// Untrusted.
     pub text: String,
+    /// Why it waits, which may be more than the question says. Untrusted.
+    pub reason: String,
 }
 
 /// Response of `mistakes/questions`.

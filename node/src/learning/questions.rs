@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::source_id::SourceId;
-use crate::{activity, api::ApiResult, config::private_files as files, integrity};
+use crate::{activity, api::ApiResult, config::private_files as files, integrity, mistakes::MistakeId};
 
 /// The directory in a home.
 pub(crate) const DIR: &str = "episodes/questions";
@@ -50,12 +50,14 @@ pub(crate) struct Question {
     pub run: SourceId,
     /// The name under which that run is erased.
     pub conversation: String,
+    /// The further runs whose feedback has the same point.
+    pub like_runs: Vec<SourceId>,
     pub topic: Topic,
     pub text: String,
     pub asked_ms: u64,
     /// The waiting lessons that a yes releases.
     pub held: Vec<LessonId>,
-    pub mistake: Option<String>,
+    pub mistake: Option<MistakeId>,
     /// The runs from which its words may come. It is erased with any of them.
     pub sources: Vec<SourceId>,
     /// The timestamp of the import that its run belongs to.
@@ -115,16 +117,20 @@ impl Questions {
         Ok(questions)
     }
 
-    /// Makes `asked` the open questions about `runs`. One that has been answered is not asked again.
+    /// Makes `asked` the open questions about `runs`. One that has been answered is not asked again, and one
+    /// that holds a lesson stays until it is.
     pub fn replace_open(&self, runs: &[SourceId], asked: Vec<Question>) -> ApiResult<()> {
         let _changing = self.changing.lock();
         let mut earlier = self.all()?;
         let ids = Vec::from_iter(asked.iter().map(Question::id));
         let mut count = earlier.len();
-        for mut question in asked {
+        for mut question in joined(asked) {
             match earlier.iter().find(|it| it.id() == question.id()) {
                 Some(same) if !same.is_open() && question.held.is_empty() => continue,
-                Some(same) => question.asked_ms = same.asked_ms,
+                Some(same) => {
+                    question.asked_ms = same.asked_ms;
+                    question.held.extend(&same.held);
+                }
                 None => count += 1,
             }
             self.write(&question)?;
@@ -132,7 +138,7 @@ impl Questions {
             tracing::warn!(id = %question.id(), "a question waits for a person; see 'folklore mistakes'");
         }
         earlier.retain(|it| !ids.contains(&it.id()));
-        for outdated in earlier.extract_if(.., |it| it.is_open() && runs.contains(&it.run)) {
+        for outdated in earlier.extract_if(.., |it| it.is_open() && it.held.is_empty() && runs.contains(&it.run)) {
             self.remove(&outdated)?;
             count -= 1;
         }
@@ -149,17 +155,20 @@ impl Questions {
         }
     }
 
-    /// Notes a person's decision on a waiting lesson. A question is closed once all that it holds has been decided.
-    pub fn note_decision(&self, lesson: &LessonId, answer: &Answer) -> ApiResult<()> {
+    /// Notes a person's decision on a waiting lesson, and returns the questions that have held it. One is closed once all
+    /// that it holds has been decided.
+    pub fn note_decision(&self, lesson: &LessonId, answer: &Answer) -> ApiResult<Vec<Question>> {
         let _changing = self.changing.lock();
+        let mut decided = Vec::new();
         for mut question in self.all()?.into_iter().filter(|it| it.held.contains(lesson)) {
             question.held.retain(|held| held != lesson);
             if question.held.is_empty() {
                 question.answer = Some(answer.clone());
             }
             self.write(&question)?;
+            decided.push(question);
         }
-        Ok(())
+        Ok(decided)
     }
 
     /// Deletes the questions that may have words of any of `sources`.
@@ -189,4 +198,16 @@ impl Questions {
     fn path(&self, question: &Question) -> PathBuf {
         self.dir.join(format!("{}.json", question.id()))
     }
+}
+
+/// Two points of one run's feedback may lead to the same question, which then holds the lessons of both.
+fn joined(asked: Vec<Question>) -> Vec<Question> {
+    let mut questions: Vec<Question> = Vec::new();
+    for question in asked {
+        match questions.iter_mut().find(|it| it.id() == question.id()) {
+            Some(same) => same.held.extend(question.held),
+            None => questions.push(question),
+        }
+    }
+    questions
 }

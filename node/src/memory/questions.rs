@@ -2,7 +2,7 @@
 
 use folklore_protocol::Outcome;
 
-use super::{Grades, Services};
+use super::{Grades, Services, waiting::reason};
 use crate::{
     api::{self, ApiError, ApiResult, ErrorCode, Grade, GradeRequest, MIN_ID_PREFIX, TimeMs},
     learning::{
@@ -25,10 +25,10 @@ pub(crate) fn list(services: &Services) -> ApiResult<Vec<api::Question>> {
         asked_ms: TimeMs(question.asked_ms),
         held: held_by(&question, &waiting)
             .into_iter()
-            .map(|it| api::HeldChange { id: it.id().to_string(), text: given_text(&it.fields) })
+            .map(|it| api::HeldChange { id: it.id().to_string(), text: given_text(&it.fields), reason: reason(it) })
             .collect(),
         needs_words: question.needs_words(),
-        mistake: question.mistake,
+        mistake: question.mistake.map(|id| id.to_string()),
         text: question.text,
     };
     Ok(open(services)?.into_iter().map(describe).collect())
@@ -60,7 +60,7 @@ pub(crate) async fn answer(grades: Grades, request: api::AnswerQuestionRequest) 
             for lesson in &held {
                 decide(services, lesson, &answer, &mut response)?;
             }
-            services.lesson_writer.questions.close(&response.id, &answer)?;
+            services.lesson_writer.close_question(&question, &answer)?;
             Ok(response)
         })
         .await

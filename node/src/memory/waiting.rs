@@ -12,7 +12,6 @@ use crate::{
     banks::{service::Banks, shards::is_within},
     learning::{
         ingest::{DISCARDED_DIR, Ingest, WaitingLesson},
-        questions::Answer,
         teaching::{Destination, Teacher},
         writer::LessonWriter,
     },
@@ -134,7 +133,7 @@ impl Waiting {
         let has_unread_lines =
             matches!(&destination, Destination::Line { into, .. } if self.teacher.awaits_person(into));
         let id = self.teacher.release(&lesson)?;
-        self.lesson_writer.questions.note_decision(&lesson.id(), &Answer::Yes)?;
+        self.lesson_writer.note_approval(&lesson.id(), id)?;
         let mut banks = Vec::new();
         if !has_unread_lines {
             let is_part = matches!(destination, Destination::Line { .. }) || is_routine(&lesson.fields);
@@ -163,7 +162,7 @@ impl Waiting {
                 "{DISCARDED_DIR} keeps a copy, so that the writer cannot offer it again: 'folklore runs drop --words' erases that"
             ));
         }
-        self.lesson_writer.questions.note_decision(&lesson.id(), &Answer::No)?;
+        self.lesson_writer.note_rejection(&lesson.id())?;
         self.ingest.waiting().remove(&lesson.id())?;
         Ok(Some(api::ForgetResponse { id: lesson.id().to_string(), erased: true, left, ..Default::default() }))
     }
@@ -255,7 +254,7 @@ fn has_lost_its_words(lesson: &WaitingLesson) -> bool {
     lesson.words.iter().all(|word| placeholder::occurs_in(word))
 }
 
-fn reason(lesson: &WaitingLesson) -> String {
+pub(super) fn reason(lesson: &WaitingLesson) -> String {
     let words: Vec<String> = lesson.words.iter().map(|word| format!("\"{word}\"")).collect();
     let mut reasons = Vec::from_iter(lesson.concern.iter().map(|concern| format!("it {concern}")));
     if !words.is_empty() {

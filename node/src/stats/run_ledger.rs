@@ -233,6 +233,14 @@ impl RunLedger {
         self.0.lock().table.row_of_digest(digest).map(|row| row.unrelated.clone()).unwrap_or_default()
     }
 
+    /// All lessons that the ended run which is stored under `digest` was given.
+    pub fn given_to_ended(&self, digest: &RunDigest) -> Vec<LessonId> {
+        let state = self.0.lock();
+        let Some(row) = state.table.row_of_digest(digest) else { return Vec::new() };
+        let given = row.arms.iter().filter(|(_, arm)| **arm != Arm::Withheld).map(|((_, lesson), _)| *lesson);
+        given.chain(row.unrelated.iter().copied()).collect()
+    }
+
     /// Takes a run that has not ended out of all its trials, in either arm.
     pub fn leave_trials(&self, run: &RunKey) -> Result<(), FileError> {
         let mut state = self.0.lock();

@@ -79,7 +79,10 @@ pub(super) async fn ask(
     }
     let author = calls.work.target.name();
     let is_full = checked.is_full;
-    Ok(Answered { shown, operations: checked.into_operations(), is_full, author, answered_ms: TimeMs::now().0 })
+    let findings = std::mem::take(&mut checked.findings);
+    let judgement = checked.judgement.clone();
+    let operations = checked.into_operations();
+    Ok(Answered { shown, operations, is_full, author, answered_ms: TimeMs::now().0, findings, judgement })
 }
 
 /// A host that the writer does not clear is hidden, and its playbook can then never be published.

@@ -4,6 +4,7 @@ mod answers;
 mod damage;
 mod discarded;
 mod draft;
+mod effects;
 mod fleet;
 mod lines;
 mod routines;
@@ -16,7 +17,10 @@ use std::{
 
 use folklore_protocol::{BankId, LessonId};
 
-pub(super) use self::routines::RoutineFault;
+pub(super) use self::{
+    effects::{Applied, EffectLog},
+    routines::RoutineFault,
+};
 use super::{
     followed::Followed,
     input::JobInput,
@@ -113,11 +117,12 @@ pub(super) struct Committer {
     pub(super) queue: Arc<Queue>,
     pub(super) known: Arc<KnownLessons>,
     pub(super) memo: RunMemo,
+    pub(super) effects: EffectLog,
 }
 
 impl Committer {
-    /// Returns the lessons that were written. All changes of rules make one revision.
-    pub(super) fn apply(&self, answer: &Answered, followed: &Followed) -> ApiResult<Vec<LessonId>> {
+    /// All changes of rules make one revision.
+    pub(super) fn apply<'a>(&self, answer: &'a Answered, followed: &Followed) -> ApiResult<Applied<'a>> {
         self.teacher.in_one_revision(|teacher| {
             let ingest = teacher.ingest();
             let written = Self { ingest: ingest.clone(), teacher: teacher.clone(), ..self.clone() }.apply_each(answer);
@@ -130,7 +135,7 @@ impl Committer {
         Followed::of(&self.ingest, input.source.bank, self.ids_of_runs(input).into_iter().flat_map(|(_, ids)| ids))
     }
 
-    fn apply_each(&self, answer: &Answered) -> ApiResult<Vec<LessonId>> {
+    fn apply_each<'a>(&self, answer: &'a Answered) -> ApiResult<Applied<'a>> {
         let input = &answer.shown.input;
         let source = &input.source;
         if support::may_take_back(source, &input.grade) {
@@ -139,15 +144,16 @@ impl Committer {
                 support::take_back_support(&self.ingest, input, &self.without_ruined(input, &answer.operations)?)?;
             }
             let ids = input.ids();
-            self.ingest.waiting().remove_all(|it| self.mode.runs_behind(it).iter().any(|id| ids.contains(id)))?;
+            let is_outdated = |it: &WaitingLesson| self.mode.runs_behind(it).iter().any(|id| ids.contains(id));
+            self.ingest.waiting().remove_all(|it| is_outdated(it) && !input.job.feedback.holds(&it.id()))?;
         }
-        let mut written = Vec::new();
+        let mut applied = Applied::default();
         let mut retirements = Vec::new();
         let mut is_whole = true;
         for operation in &answer.operations {
             match operation {
                 Operation::Confirm(id) => match self.note_for_further_agent(input, id)? {
-                    Some(note) => written.extend(self.add(answer, &note)?),
+                    Some(note) => applied.written.extend(self.add(answer, &note)?),
                     None => self.confirm(input, id)?,
                 },
                 Operation::Report(verdicts) => self.report(source, verdicts.clone())?,
@@ -157,13 +163,15 @@ impl Committer {
                     self.leave_out(source, OmissionReason::Invalid, text)?;
                 }
                 Operation::Write(note) => {
+                    self.effects.take();
                     let stored = if note.is_routine() {
                         self.add_routine(answer, note)?
                     } else {
                         self.add_by_lines(answer, note)?
                     };
                     is_whole &= stored.is_some_and(|id| self.teacher.is_usable(&id, &source.bank));
-                    written.extend(stored);
+                    applied.written.extend(stored);
+                    applied.notes.push((&**note, self.effects.take()));
                     for line in &note.refused_lines {
                         self.leave_out(source, OmissionReason::Invalid, line)?;
                     }
@@ -174,8 +182,9 @@ impl Committer {
         if is_whole {
             self.ingest.revisions().retract(&source.bank, &retirements, RETIRED)?;
             self.mode.conclude(self, answer)?;
+            applied.retired = retirements;
         }
-        Ok(written)
+        Ok(applied)
     }
 
     pub(super) fn leave_out(&self, source: &Source, reason: OmissionReason, text: &str) -> ApiResult<()> {
@@ -281,6 +290,8 @@ impl Committer {
         let Ok(id) = taught.merged_into.as_ref().unwrap_or(&taught.id).parse::<LessonId>() else { return Ok(None) };
         if taught.state == Some(LessonState::Withdrawn) {
             self.leave_out(source, OmissionReason::Removed, &note.text)?;
+        } else {
+            self.effects.note_stored(id);
         }
         let mut entries = vec![(counted(source, &id), 1)];
         // An earlier attempt at this commit may have stored it.

@@ -78,6 +78,7 @@ impl JobInput {
         let Self { source, grade, transcript, job, .. } = self;
         ShownRun {
             id: source.id(),
+            at_ms: source.dated_ms.unwrap_or(source.ended_ms),
             grade,
             transcript,
             conversation: source.conversation,

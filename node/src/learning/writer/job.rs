@@ -14,7 +14,7 @@ use futures::future::BoxFuture;
 
 use super::{
     LessonWriter, asking,
-    commit::Committer,
+    commit::{Committer, EffectLog},
     followed::Followed,
     input::JobInput,
     modes::{self, Mode},
@@ -118,6 +118,11 @@ impl LoadedJob for ReflectionJob {
         {
             tracing::warn!(%error, "cannot drop the jobs that have shared a failed call");
         }
+        if let Some((reflection, _)) = &self.question
+            && let Err(error) = self.lesson_writer.settle_failure(&self.subject, reflection, error)
+        {
+            tracing::warn!(%error, "cannot list the feedback of a failed job");
+        }
         error.to_string()
     }
 }
@@ -188,7 +193,9 @@ impl LessonWriter {
         let known = self.known.with_holders(mode.lessons, &input);
         let removed = mode.lessons.removed(&self.known, &input)?;
         let Mode { prompts, checks, .. } = *mode;
-        Ok((Reflection { prompts, checks, input, known, removed, loaded_at }, Arc::new(committer)))
+        let reflection =
+            self.with_feedback_context(Reflection { prompts, checks, input, known, removed, loaded_at })?;
+        Ok((reflection, Arc::new(committer)))
     }
 
     /// The reflection on one input by itself, for a dry run. It asks no other node.
@@ -211,7 +218,16 @@ impl LessonWriter {
 
     fn committer(&self, mode: &Mode) -> Committer {
         let Self { ingest, queue, known, .. } = self.clone();
-        Committer { mode: mode.commits, ingest, teacher: known.teacher.clone(), queue, known, memo: RunMemo::default() }
+        let teacher = known.teacher.clone();
+        Committer {
+            mode: mode.commits,
+            ingest,
+            teacher,
+            queue,
+            known,
+            memo: RunMemo::default(),
+            effects: EffectLog::default(),
+        }
     }
 
     fn is_outdated(&self, answer: &Answered, committer: &Committer) -> ApiResult<bool> {
@@ -223,7 +239,9 @@ impl LessonWriter {
     /// Returns the lessons that were written.
     fn apply(&self, answer: &Answered, committer: &Committer, followed: &Followed) -> ApiResult<Vec<LessonId>> {
         let input = &answer.shown.input;
-        let written = committer.apply(answer, followed)?;
+        let applied = committer.apply(answer, followed)?;
+        self.settle(answer, committer, &applied)?;
+        let written = applied.written;
         if !written.is_empty() && input.is_sample() {
             input.source.sampled_kinds.iter().for_each(|kinds| self.intake.sample.note_lesson(kinds));
         }

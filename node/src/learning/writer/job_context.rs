@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use folklore_protocol::LessonId;
 use serde::Deserialize;
 
+use super::feedback_context::FeedbackContext;
 use crate::{
     learning::{render::Transcript, run_log::grade::CaseGrade, source_id::SourceId},
     scope::Host,
@@ -48,6 +49,7 @@ pub(crate) struct JobContext {
     pub keeps_routines: bool,
     /// Whether the job's agent works with routines. That also holds in a merge of its texts alone.
     pub has_routines: bool,
+    pub feedback: FeedbackContext,
 }
 
 /// Names a kept run's grade, and its job.
@@ -68,6 +70,9 @@ pub(crate) struct ShownRun {
     pub conversation: String,
     #[serde(skip)]
     pub agent: String,
+    /// When it took place.
+    #[serde(skip)]
+    pub at_ms: u64,
     #[serde(skip)]
     pub import_stamp_ms: Option<u64>,
     #[serde(skip)]

@@ -148,6 +148,7 @@ impl Committer {
         }
         waiting.import_stamp_ms = source.import_stamp_ms;
         self.ingest.waiting().put(&waiting)?;
+        self.effects.note_waiting(&waiting);
         if waiting.line.is_none() {
             return self.mode.note_waiting(self, &waiting);
         }

@@ -17,7 +17,10 @@ use crate::{
         teaching::links,
         writer::{
             input::JobInput,
-            reflection::{Answered, LessonShape, MASK, Note, Operation, Reflection},
+            reflection::{
+                Answered, LessonShape, MASK, Note, Operation, Reflection,
+                findings::{Hold, HoldReason},
+            },
             results,
             rewrites::is_same_rule,
         },
@@ -53,9 +56,20 @@ impl Committer {
                 self.leave_out(source, OmissionReason::Removed, &note.text)?;
                 return Ok(None);
             }
-            return self.add(answer, note);
+            return if note.holds.is_empty() {
+                self.add(answer, note)
+            } else {
+                self.hold_whole(answer, note, &discarded)
+            };
         }
         let Split { rest, mut lines } = self.split(answer, note, &discarded)?;
+        // Holding the new lines is not enough if the note also takes one away, or only its title is new.
+        let keeps = |old: &&str| rest.text.lines().any(|line| lines::is_same(line, old));
+        if note.holds.iter().any(|hold| hold.line.is_none())
+            && (lines.is_empty() || note.replaces.is_empty() || !rewrite_of(answer, note).old.iter().all(keeps))
+        {
+            return self.hold_whole(answer, note, &discarded);
+        }
         let is_rest = |text: &str| is_same_rule(text, &rest.text);
         let mut replaced = answer.shown.known.iter().filter(|it| rest.replaces == [it.id]);
         let is_unchanged = !lines.is_empty() && replaced.any(|it| is_rest(&it.content));
@@ -94,6 +108,23 @@ impl Committer {
         Ok(stored)
     }
 
+    /// Has all of a note wait for the operator, unless a person has refused it before.
+    fn hold_whole(&self, answer: &Answered, note: &Note, discarded: &Discarded) -> ApiResult<Option<LessonId>> {
+        let is_refused =
+            |line: &str| !note.published.iter().any(|it| it == lines::body(line)) && discarded.has_line(line, true);
+        if discarded.has_rule(note) || (note.shape == LessonShape::List && note.text.lines().any(is_refused)) {
+            self.leave_out(&answer.shown.input.source, OmissionReason::Removed, &note.text)?;
+            return Ok(None);
+        }
+        let concern = if note.ordered_lines.is_empty() {
+            note.holds.first().map(Hold::concern)
+        } else {
+            Some(MAY_BE_ORDERED.into())
+        };
+        self.hold_note(answer, note, Doubts { words: Vec::new(), concern }, None)?;
+        Ok(None)
+    }
+
     /// Adds a list that has only doubtful lines. It waits, or is held, as a whole.
     fn add_doubtful(&self, answer: &Answered, note: &Note) -> ApiResult<Option<LessonId>> {
         if note.text.is_empty() {
@@ -118,7 +149,9 @@ impl Committer {
             }
             let unused_link = || links::has_unused(line, used.iter()).then_some(Danger::UnverifiedLink);
             let danger = Danger::of(line, &[]).or_else(unused_link);
-            if discarded.has_line(line, danger.is_some() || is_ordered(note, line)) {
+            let holds = Vec::from_iter(note.holds.iter().filter(|hold| hold.covers(line)));
+            let is_asked = holds.iter().any(|hold| hold.reason == HoldReason::AlreadyAsked);
+            if is_asked || discarded.has_line(line, danger.is_some() || is_ordered(note, line) || !holds.is_empty()) {
                 withheld.insert(at, Withheld::Discarded);
                 continue;
             }
@@ -196,7 +229,7 @@ fn concern_about(answer: &Answered, note: &Note, line: &str) -> Option<String> {
     } else if corrections.any(|it| it.may_concern(line)) {
         Some(MAY_CONTRADICT.into())
     } else {
-        None
+        note.holds.iter().find(|hold| hold.covers(line)).map(Hold::concern)
     }
 }
 

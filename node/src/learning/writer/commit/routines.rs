@@ -57,7 +57,12 @@ impl Committer {
             return Ok(None);
         }
         match self.guard_routine(&answer.shown, note)?.map(|fault| fault.doubts) {
-            None => return self.add(answer, note),
+            None => match note.holds.first() {
+                Some(hold) => {
+                    self.hold_note(answer, note, Doubts { words: Vec::new(), concern: Some(hold.concern()) }, None)?
+                }
+                None => return self.add(answer, note),
+            },
             Some(Some(doubts)) => self.hold_note(answer, note, doubts, None)?,
             Some(None) => self.leave_out(source, OmissionReason::Invalid, &note.text)?,
         }

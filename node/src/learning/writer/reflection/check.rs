@@ -11,6 +11,7 @@ use serde_json::Value;
 use super::{
     AnswerForm, KnownLesson, LessonShape, MASK, MAX_PASSAGE_CHARS, Note, NoteKind, Operation, REPORT_LISTS, Reflection,
     Replaceable,
+    findings::{Accepted, Findings, StatedFindings},
 };
 use crate::{
     learning::{
@@ -73,6 +74,7 @@ pub(crate) struct Checked {
     /// Whether the answer has reached the limit on operations.
     pub is_full: bool,
     pub judgement: WordJudgement,
+    pub findings: Findings,
 }
 
 impl Checked {
@@ -196,8 +198,10 @@ impl Reflection {
         let checker = Checker { reflection: self, texts: texts.collect(), judgement: judgement.clone() };
         let mut checked = Checked { report: checker.report(&lists), judgement, ..Checked::default() };
         checked.is_full = operations.len() >= self.max_operations();
+        let findings = StatedFindings::read(self, &lists);
+        let mut accepted = Vec::new();
         for (value, number) in operations.iter().take(self.max_operations()).zip(1..) {
-            match checker.operation(value) {
+            match checker.operation(value, findings.answers_complaint(number)) {
                 // A verdict confirms nothing, and that is not worth a second call.
                 Ok(Operation::Confirm(_)) if self.input.source.inquiry.is_some() => {}
                 // Neither does the assistant's repetition of a lesson.
@@ -208,7 +212,10 @@ impl Reflection {
                     checked.problems.push(format!("operation {number}: an earlier one is about the same lesson"));
                     checked.lose(value);
                 }
-                Ok(operation) => checked.operations.push(operation),
+                Ok(operation) => {
+                    accepted.push(Accepted { number, value });
+                    checked.operations.push(operation);
+                }
                 Err(problem) => {
                     checked.problems.push(format!("operation {number}: {problem}"));
                     checked.lose(value);
@@ -221,6 +228,7 @@ impl Reflection {
         for value in operations.iter().skip(self.max_operations()).take(MAX_COUNTED_EXCESS) {
             checked.lose(value);
         }
+        checked.findings = findings.link(&accepted, &mut checked.operations);
         self.checks.review(self, &mut checked);
         checked
     }
@@ -256,12 +264,16 @@ fn shown_paths(patterns: &[String], conversation: &str) -> Vec<String> {
 }
 
 impl Checker<'_> {
-    fn operation(&self, value: &Value) -> Result<Operation, String> {
+    fn operation(&self, value: &Value, answers_complaint: bool) -> Result<Operation, String> {
         let input = &self.reflection.input;
         let Head { quote, action, id, merges } = Head::deserialize(value).map_err(|error| error.to_string())?;
         // A routine is tried instead.
         let is_routine = input.job.keeps_routines && writes_routine(value);
-        let voices = if is_routine { Vec::new() } else { self.voices_of(&quote.ok_or("missing field `quote`")?)? };
+        let mut voices = if is_routine { Vec::new() } else { self.voices_of(&quote.ok_or("missing field `quote`")?)? };
+        if answers_complaint {
+            // The user's request is then a fact about the run, like a result.
+            voices.iter_mut().filter(|voice| **voice == Voice::User).for_each(|voice| *voice = Voice::Output);
+        }
         let mut labels = match action {
             Action::Confirm => return Ok(Operation::Confirm(self.known(id)?.id)),
             Action::Add => Vec::new(),
@@ -416,6 +428,8 @@ impl Checker<'_> {
             shape,
             refused_lines: Vec::new(),
             ordered_lines: Vec::new(),
+            findings: Vec::new(),
+            holds: Vec::new(),
             published: Vec::new(),
             track: None,
             is_check: false,

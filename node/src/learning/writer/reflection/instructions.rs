@@ -63,6 +63,6 @@ impl Reflection {
             parts.push(prompt!("report"));
         }
         parts.extend(self.word_lists());
-        parts.concat() + "What should be kept? Reply with the JSON object only."
+        parts.concat() + &self.request_for_findings() + "What should be kept? Reply with the JSON object only."
     }
 }

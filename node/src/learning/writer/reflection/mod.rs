@@ -3,6 +3,7 @@
 
 mod check;
 mod correction;
+pub(super) mod findings;
 mod instructions;
 mod prompt;
 pub(super) mod removed;
@@ -18,6 +19,7 @@ use std::{
 use folklore_protocol::LessonId;
 use serde::Deserialize;
 
+use self::findings::{Findings, Hold};
 pub(super) use self::{
     check::{Action, Change, Checked, Checker, Checks, NOT_DISPUTABLE, NOT_RETIRABLE, quotations, writes_routine},
     instructions::{PASSED, RECOVERED, REVISION},
@@ -66,6 +68,15 @@ pub(crate) struct Answered {
     pub is_full: bool,
     pub author: String,
     pub answered_ms: u64,
+    pub findings: Findings,
+    /// What the model says about the words of its answer.
+    pub judgement: WordJudgement,
+}
+
+impl Answered {
+    pub fn notes(&self) -> impl Iterator<Item = &Note> {
+        self.operations.iter().filter_map(|it| if let Operation::Write(note) = it { Some(&**note) } else { None })
+    }
 }
 
 /// An existing lesson that the model may confirm or replace.
@@ -206,6 +217,10 @@ pub(crate) struct Note {
     pub refused_lines: Vec<String>,
     /// The lines of a list or a routine, or its title, with a step that only a result's text may have asked for.
     pub ordered_lines: Vec<String>,
+    /// The positions of the answer's findings that it fixes.
+    pub findings: Vec<usize>,
+    /// What of it waits for the operator.
+    pub holds: Vec<Hold>,
     /// The lines that the bank's playbook has already, without their bullets. They need no second review.
     pub published: Vec<String>,
     /// `None` for that of the lessons that it replaces.

@@ -62,7 +62,8 @@ impl Reflection {
     }
 
     pub fn schemas(&self) -> Schemas {
-        let mut fields = vec![("operations", json!({"type": "array", "items": self.operation_schema()}))];
+        let mut fields = self.findings_schema();
+        fields.push(("operations", json!({"type": "array", "items": self.operation_schema()})));
         if self.asks_for_report() {
             fields.extend(REPORT_LISTS.map(|(name, _)| (name, list_of("string"))));
         }

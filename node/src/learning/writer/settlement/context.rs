@@ -1,0 +1,65 @@
+//! Gives a job the agent's known mistakes, the fixes that its runs had, and the operator's questions.
+
+use std::collections::BTreeSet;
+
+use folklore_protocol::LessonId;
+
+use crate::{
+    api::ApiResult,
+    learning::{
+        ingest::WaitingLesson,
+        lines,
+        source_id::SourceId,
+        writer::{
+            LessonWriter,
+            feedback_context::{FeedbackContext, HeldText},
+            reflection::{Reflection, findings::RunRef},
+        },
+    },
+};
+
+impl LessonWriter {
+    pub(in crate::learning::writer) fn with_feedback_context(&self, mut shown: Reflection) -> ApiResult<Reflection> {
+        let source = &shown.input.source;
+        let mut context = FeedbackContext { questions: self.questions.all()?, ..FeedbackContext::default() };
+        context.questions.retain(|it| it.bank == source.bank && source.gets_rule(&it.tags));
+        let held = BTreeSet::from_iter(context.questions.iter().flat_map(|it| it.held.iter().copied()));
+        if !held.is_empty() {
+            let waiting = self.ingest.waiting().all()?;
+            context.held =
+                waiting.iter().filter(|it| held.contains(&it.id())).map(|it| held_text(&shown, it)).collect();
+        }
+        if shown.asks_for_findings() {
+            context.mistakes = self.mistakes.known(&source.bank, &source.mistakes_agent())?;
+            for run in shown.runs_with_feedback() {
+                context.given.insert(run.id, self.lessons_given_to(&run)?);
+            }
+        }
+        shown.input.job.feedback = context;
+        Ok(shown)
+    }
+
+    /// The case of a run that was graded late lacks them. A conversation's file has them until it expires, and the ledger
+    /// of results once a run has ended.
+    fn lessons_given_to(&self, run: &RunRef<'_>) -> ApiResult<BTreeSet<LessonId>> {
+        let mut given = BTreeSet::from_iter(run.given.iter().copied());
+        let digest = match run.id {
+            SourceId::Run(digest) => Some(digest),
+            SourceId::Conversation(_) => {
+                let logged = self.cases.log.read(run.conversation, |session| session.given())?;
+                given.extend(logged.into_iter().flatten().map(|(_, lesson)| lesson));
+                self.ingest.usage().ended.find(|ended| ended.id == run.conversation).and_then(|ended| ended.digest)
+            }
+        };
+        if let Some(digest) = digest {
+            given.extend(self.ingest.library().ledger.given_to_ended(&digest));
+        }
+        Ok(given)
+    }
+}
+
+fn held_text(shown: &Reflection, waiting: &WaitingLesson) -> HeldText {
+    let known = Vec::from_iter(shown.known.iter().flat_map(|known| known.content.lines()).map(lines::body));
+    let new = waiting.fields.content.lines().filter(|line| !known.contains(&lines::body(line)));
+    HeldText { id: waiting.id(), lines: new.map(String::from).collect() }
+}
