@@ -16,6 +16,7 @@ from ._gateway import report_outcome
 from ._memory import Memory
 from ._model import ModelServer
 from ._recorder import Recorder
+from ._rejections import rejection_headers
 from ._run import Run
 from ._script_tool import ScriptTool
 from ._text import tool_action
@@ -71,6 +72,7 @@ __all__ = [
     "Taught",
     "UnavailableError",
     "Verdict",
+    "rejection_headers",
     "report_outcome",
     "tool_action",
 ]

@@ -74,6 +74,7 @@ class AsyncRun:
     use = _threaded(Run.use)
     starting = _threaded(Run.starting)
     step = _threaded(Run.step)
+    reject = _threaded(Run.reject)
     add_usage = _threaded(Run.add_usage)
     user_turn = _threaded(Run.user_turn)
     rate = _threaded(Run.rate)

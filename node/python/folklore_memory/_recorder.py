@@ -50,6 +50,12 @@ class Recorder:
                 return fix
         return self._unrecorded_lessons(self.steps[-1]) if recall else Context()
 
+    def reject(self, action: str, reason: str = "", *, staff_approves: bool = False, think: str = "") -> None:
+        """See `Run.reject`."""
+        self.steps.append(Step(action, reason, think))
+        if self.run:
+            self._guard.call(self.run.reject, action, reason, staff_approves=staff_approves, think=think)
+
     def add_usage(
         self,
         usage: object,

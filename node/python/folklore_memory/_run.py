@@ -3,7 +3,7 @@
 import logging
 import threading
 from collections.abc import Sequence
-from dataclasses import asdict, replace
+from dataclasses import asdict, dataclass, replace
 from types import TracebackType
 
 from ._errors import BadRequestError, ConflictError, FolkloreError, NotFoundError, RefusedError, UnavailableError
@@ -18,6 +18,12 @@ from ._types import Context, Json, LessonRequest, Outcome, RunResult, Step, Verd
 from ._usage import usage_fields
 
 logger = logging.getLogger("folklore_memory")
+
+
+@dataclass(frozen=True)
+class _RejectedStep(Step):
+    rejected: bool = True
+    staff_approves: bool = False
 
 
 def end_run(transport: Transport, request: Json, correction: str, expected: str = "") -> RunResult:
@@ -128,6 +134,13 @@ class Run:
             except FolkloreError as error:
                 logger.info("cannot look up a step's lessons: %s", error)
         return Context()
+
+    def reject(self, action: str, reason: object = "", *, staff_approves: bool = False, think: str = "") -> None:
+        """Record a call that its approver has not allowed, in place of its `step`. The run goes on.
+
+        With `staff_approves`, it is a correction. Otherwise it is a complaint, which sets no rule.
+        """
+        self._record(_RejectedStep(clip(action), clip(grader_text(reason)), clip(think), staff_approves=staff_approves))
 
     def add_usage(
         self,

@@ -26,6 +26,7 @@ from pydantic import Field
 from typing_extensions import NotRequired, TypedDict
 
 from ._fail_open import fail_open
+from ._langchain_rejections import RejectionHeaders, is_rejection
 from ._memory import Memory
 from ._prompt import REFERENCE
 from ._recorder import Recorder
@@ -128,6 +129,8 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
             optionally the expected answer. Recovery lessons need no label.
         is_failure: Whether a tool call failed. By default: its status is `error` or its text starts with an error.
         learn_corrections: Whether a user's standing rule becomes a lesson. Turn it off for untrusted users.
+        staff_approves: Only staff answer `HumanInTheLoopMiddleware`, so a rejection is a correction. Otherwise it is a
+            complaint, which sets no rule.
     """
 
     state_schema = FolkloreState
@@ -140,6 +143,7 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
         judge: Callable[[Sequence[BaseMessage]], _Grade] | None = None,
         is_failure: Callable[[ToolMessage], bool] = _is_failure,
         learn_corrections: bool = True,
+        staff_approves: bool = False,
     ) -> None:
         super().__init__()
         self.memory = memory or Memory()
@@ -148,6 +152,7 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
         self._judge = judge
         self._is_failure = is_failure
         self._learn_corrections = learn_corrections
+        self._staff_approves = staff_approves
         self._latest_prompt = ""
         self._latest_tools: Sequence[BaseTool | Json] = ()
         self._precedents: dict[str, str] = {}
@@ -328,7 +333,10 @@ class FolkloreMiddleware(AgentMiddleware[FolkloreState, Any]):
             elif isinstance(message, ToolMessage) and (action := actions.get(message.tool_call_id)):
                 metadata = message.response_metadata
                 failed = metadata.get(FAILED_KEY, True) if LESSONS_KEY in metadata else self._is_failure(message)
-                recorder.step(action, message.text, returncode=int(failed), think=think, recall=False)
+                if is_rejection(message):
+                    recorder.reject(action, message.text, staff_approves=self._staff_approves, think=think)
+                else:
+                    recorder.step(action, message.text, returncode=int(failed), think=think, recall=False)
                 think = ""
 
 
@@ -345,6 +353,7 @@ def create_script_agent(
     *,
     middleware: Sequence[AgentMiddleware[Any, Any, Any]] = (),
     exclude: Collection[str] | None = None,
+    staff_approves: bool = False,
     memory: Memory | None = None,
     gateway: str | httpx.URL | None = None,
     token: str | None = None,
@@ -356,6 +365,7 @@ def create_script_agent(
     A middleware could not do this, because it cannot see the others, whose checks a script's calls have to pass.
     `exclude` names the tools that only the model itself may call. An agent with `interrupt_before` or
     `interrupt_after` needs it, even if it is `[]`. See `ScriptTool` for `memory`, `gateway`, `token` and `timeout`.
+    A gateway is told of each call that a person rejects: see `rejection_headers` for `staff_approves`.
     """
     # That module needs LangGraph's private parts, on which an agent without scripts must not depend.
     from ._langchain_script import agent_with_script
@@ -367,6 +377,7 @@ def create_script_agent(
         )
     runner = ScriptRunner(memory, gateway, token, timeout)
     reviewers = [it for it in middleware if type(it) is not FolkloreMiddleware]
+    middleware = [*middleware, RejectionHeaders(staff_approves=staff_approves)]
     return agent_with_script(runner, model, tools, middleware, reviewers, exclude or (), options)
 
 

@@ -26,6 +26,8 @@ from agents import (
     UserError,
 )
 from agents.mcp import MCPToolCustomDataContext
+from agents.models.chatcmpl_helpers import HEADERS_OVERRIDE as CHAT_HEADERS
+from agents.models.openai_responses import _HEADERS_OVERRIDE as RESPONSES_HEADERS
 from agents.run_internal.guardrails import _input_guardrail_tool_gate
 from agents.run_internal.run_steps import ToolRunFunction
 from agents.run_internal.tool_execution import _FunctionToolBatchExecutor, resolve_enabled_function_tools
@@ -34,6 +36,7 @@ from agents.tool_context import ToolContext
 from openai.types.responses import ResponseFunctionToolCall
 
 from ._memory import Memory
+from ._rejections import rejection_headers, without_rejections
 from ._script import (
     DESCRIPTION,
     NAME,
@@ -64,6 +67,7 @@ def add_script_tool(
     agent: A,
     *,
     exclude: Collection[str] = (),
+    staff_approves: bool = False,
     memory: Memory | None = None,
     gateway: str | httpx.URL | None = None,
     token: str | None = None,
@@ -71,7 +75,8 @@ def add_script_tool(
 ) -> A:
     """Give `agent` and its later clones the script tool, and return it.
 
-    `exclude` names the tools that only the model itself may call. See `ScriptTool` for the other arguments.
+    `exclude` names the tools that only the model itself may call. A gateway is told of each call that its approver
+    rejects: see `rejection_headers` for `staff_approves`, and `ScriptTool` for the other arguments.
     """
     _check(agent, agent.tools)
     runner = ScriptRunner(memory, gateway, token, timeout)
@@ -80,11 +85,20 @@ def add_script_tool(
     async def get_all_tools(self: Agent[Any], run_context: RunContextWrapper[Any]) -> list[Tool]:
         offered = await base.get_all_tools(self, run_context)
         _check(self, offered)
+        _report_rejections(run_context, staff_approves=staff_approves)
         return [*offered, _script_tool(runner, _callable_tools(self, offered, exclude))]
 
     # Only this method sees the tools of one request, with those of MCP servers. `clone` keeps the class.
     agent.__class__ = type(base.__name__, (base,), {"get_all_tools": get_all_tools})
     return agent
+
+
+def _report_rejections(context: RunContextWrapper[Any], *, staff_approves: bool) -> None:
+    """An agent's settings are shared by its runs, so the headers go where the SDK keeps those of the current task."""
+    ids = [call_id for record in context._approvals.values() for call_id in record.rejected]
+    headers = rejection_headers(ids, staff_approves=staff_approves)
+    for variable in CHAT_HEADERS, RESPONSES_HEADERS:
+        variable.set(without_rejections(variable.get() or {}) | headers or None)
 
 
 def _check(agent: Agent[Any], tools: Sequence[Tool]) -> None:

@@ -9,6 +9,7 @@ import logging
 from collections.abc import Collection, Iterator
 from contextlib import contextmanager
 from dataclasses import replace
+from itertools import takewhile
 from typing import Any
 
 import httpx
@@ -31,10 +32,11 @@ from pydantic_ai.capabilities import AbstractCapability, CapabilityOrdering
 from pydantic_ai.exceptions import ApprovalRequired, CallDeferred, ToolFailedError, ToolRetryError
 from pydantic_ai.models import ModelRequestContext
 from pydantic_ai.models.fallback import FallbackModel
-from pydantic_ai.settings import ToolOrOutput
+from pydantic_ai.settings import ModelSettings, ToolOrOutput
 
 from ._memory import Memory
 from ._pydantic_ai_review import Trial, exchange, part_of, unreachable_checks, with_inner_calls
+from ._rejections import rejection_headers
 from ._script import (
     DESCRIPTION,
     NAME,
@@ -62,13 +64,15 @@ class ScriptCapability(AbstractCapability[Any]):
     """Gives an agent the script tool: list it in `capabilities`.
 
     `exclude` names the tools that only the model itself may call. An agent with node hooks or its own `WrapperModel`
-    needs it, even if it is `[]`, because those do not see a script's calls. See `ScriptTool` for the other arguments.
+    needs it, even if it is `[]`, because those do not see a script's calls. A gateway is told of each call that its
+    approver denies: see `rejection_headers` for `staff_approves`, and `ScriptTool` for the other arguments.
     """
 
     def __init__(
         self,
         *,
         exclude: Collection[str] | None = None,
+        staff_approves: bool = False,
         memory: Memory | None = None,
         gateway: str | httpx.URL | None = None,
         token: str | None = None,
@@ -76,6 +80,7 @@ class ScriptCapability(AbstractCapability[Any]):
     ) -> None:
         super().__init__()
         self._exclude = None if exclude is None else names_in(exclude)
+        self._staff_approves = staff_approves
         self._runner = ScriptRunner(memory, gateway, token, timeout)
         self._step: _Step | None = None
         self._made: list[ModelMessage] = []
@@ -113,7 +118,7 @@ class ScriptCapability(AbstractCapability[Any]):
                 f"a script's calls would not pass {' or '.join(checks)}: name the tools that are checked there in "
                 "`ScriptCapability(exclude=[...])`, or pass `exclude=[]` if none is"
             )
-        return request_context
+        return _with_rejections(request_context, staff_approves=self._staff_approves)
 
     async def after_model_request(
         self, ctx: RunContext[Any], *, request_context: ModelRequestContext, response: ModelResponse
@@ -133,6 +138,18 @@ class ScriptCapability(AbstractCapability[Any]):
         # its calls and not their sum.
         tool = Tool(script, name=NAME, description=DESCRIPTION, sequential=True)
         return FunctionToolset([tool], id="folklore")
+
+
+def _with_rejections(request: ModelRequestContext, *, staff_approves: bool) -> ModelRequestContext:
+    latest = takewhile(lambda message: not isinstance(message, ModelResponse), reversed(request.messages))
+    parts = [part for message in latest for part in message.parts if isinstance(part, ToolReturnPart)]
+    ids = [part.tool_call_id for part in parts if part.outcome == "denied"]
+    headers = rejection_headers(ids, staff_approves=staff_approves)
+    if not headers:
+        return request
+    settings: ModelSettings = {**(request.model.settings or {}), **(request.model_settings or {})}
+    settings["extra_headers"] = {**settings.get("extra_headers", {}), **headers}
+    return replace(request, model_settings=settings)
 
 
 class _Step:

@@ -1,6 +1,7 @@
 export { FolkloreError, type ErrorCode } from "./errors.js";
 export { reportOutcome, type ReportOptions } from "./gateway.js";
 export { Memory, type MemoryOptions, type RunOptions } from "./memory.js";
+export { rejectionHeaders, type RejectionOptions } from "./rejections.js";
 export type { EndOptions, ModelStep, Run, StepOptions } from "./run.js";
 export type { ToolDefinition } from "./script/definition.js";
 export { type ScriptRunOptions, ScriptTool, type ScriptToolOptions, type ToolFunction } from "./script/table.js";

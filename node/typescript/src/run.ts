@@ -2,6 +2,7 @@ import { endRun, selectLessons } from "./calls.js";
 import { isUnavailable, messageOf, warn } from "./errors.js";
 import { expectedText, gradeOptions, graderText, outcomeName, scoreOf } from "./grades.js";
 import { type Message, modelOutput } from "./model-output.js";
+import type { RejectionOptions } from "./rejections.js";
 import { asText, clip, MAX_TASK_BYTES, reportsFailure, toolAction, withReturncode } from "./text.js";
 import type { Transport } from "./transport.js";
 import type { Context, Outcome, RequestOf, RunResult } from "./types.js";
@@ -45,6 +46,7 @@ export interface ModelStep {
 }
 
 type Step = Pick<RequestOf<"/v1/step">, "action" | "observation" | "think">;
+type RejectedStep = Step & Pick<RequestOf<"/v1/step">, "rejected" | "staff_approves">;
 type RunScope = RequestOf<"/v1/context"> & { run: string };
 
 /** One attempt at a task, from `Memory.run`. Concurrent calls, such as those of parallel tools, take turns. */
@@ -103,6 +105,16 @@ export class Run {
       warn(`Run ${this.name} goes on without a step's lessons: ${messageOf(error)}`);
       return noLessons();
     }
+  }
+
+  /** Records a call that its approver has not allowed, in place of its `step`. The run goes on. */
+  async reject(action: string, reason?: unknown, { staffApproves = false }: RejectionOptions = {}): Promise<void> {
+    const step: RejectedStep = {
+      ...toStep(action, graderText(reason) ?? "", {}),
+      rejected: true,
+      staff_approves: staffApproves,
+    };
+    await this.#send([step]);
   }
 
   /**

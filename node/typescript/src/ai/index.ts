@@ -4,8 +4,9 @@ import { type Agent, asSchema, generateText, type Output, streamText, ToolLoopAg
 
 import { refuseNamesake, scriptDefinition, type ToolDefinition } from "../script/definition.js";
 import { ScriptRoute } from "../script/route.js";
+import { addRejections } from "./rejections.js";
 import { addScriptTool } from "./script-tool.js";
-import type { CallOptions, ScriptSetup, WithScriptOptions } from "./types.js";
+import type { CallOptions, CallSetup, ScriptSetup, WithScriptOptions } from "./types.js";
 
 export type { WithScriptOptions } from "./types.js";
 
@@ -17,7 +18,7 @@ type AgentCall = Parameters<AnyAgent["generate"]>[0];
  * Returns `generateText`, `streamText` or a `ToolLoopAgent` with the script tool added to every call.
  *
  * It takes the function, and not the tools, so that it sees each call's final options: no approval rule can be added
- * behind its back.
+ * behind its back. A gateway is also told of each call that its approver denies.
  */
 export function withScript<T extends Scriptable>(target: T, options?: WithScriptOptions): T;
 export function withScript(target: unknown, options: WithScriptOptions = {}): unknown {
@@ -25,18 +26,23 @@ export function withScript(target: unknown, options: WithScriptOptions = {}): un
     route: new ScriptRoute(options),
     middleware: options.middleware && [options.middleware].flat(),
     exclude: new Set(options.exclude),
+    staffApproves: options.staffApproves,
   };
   if (target === generateText) {
-    return async (call: CallOptions) => generateText(addScriptTool(call, { ...setup, isStreamed: false }));
+    return async (call: CallOptions) => generateText(prepare(call, { ...setup, isStreamed: false }));
   }
   if (target === streamText) {
-    return (call: CallOptions) => streamText(addScriptTool(call, { ...setup, isStreamed: true }));
+    return (call: CallOptions) => streamText(prepare(call, { ...setup, isStreamed: true }));
   }
   // A subclass may have checks of its own, which a copy of its settings would lose.
   if (target instanceof ToolLoopAgent && target.constructor === ToolLoopAgent) {
     return agentWithScript(target as AnyAgent, setup);
   }
   throw new TypeError("withScript takes generateText, streamText or a ToolLoopAgent of `ai`, and no subclass");
+}
+
+function prepare(call: CallOptions, setup: CallSetup): CallOptions {
+  return addScriptTool(addRejections(call, setup), setup);
 }
 
 function agentWithScript({ settings }: AnyAgent, setup: ScriptSetup): AnyAgent {
@@ -52,7 +58,7 @@ function agentWithScript({ settings }: AnyAgent, setup: ScriptSetup): AnyAgent {
           onToolExecutionStart: both(settings.onToolExecutionStart, call.onToolExecutionStart),
           onToolExecutionEnd: both(settings.onToolExecutionEnd, call.onToolExecutionEnd),
         };
-        return addScriptTool(final, { ...setup, isStreamed }) as unknown as typeof base;
+        return prepare(final, { ...setup, isStreamed }) as unknown as typeof base;
       },
     });
   const agent = new ToolLoopAgent(settings);

@@ -1,8 +1,9 @@
 import type { generateText, LanguageModelMiddleware, ToolSet } from "ai";
 
+import type { RejectionOptions } from "../rejections.js";
 import type { ScriptRoute, ScriptRouteOptions } from "../script/route.js";
 
-export interface WithScriptOptions extends ScriptRouteOptions {
+export interface WithScriptOptions extends ScriptRouteOptions, RejectionOptions {
   /**
    * Those of the model's middleware that check tool calls or restrict the tools. Each call of a script passes through them as a model's
    * response. A model from `wrapLanguageModel` needs this option, even if it is `[]`.
@@ -12,7 +13,7 @@ export interface WithScriptOptions extends ScriptRouteOptions {
   exclude?: readonly string[];
 }
 
-export interface ScriptSetup {
+export interface ScriptSetup extends RejectionOptions {
   route: ScriptRoute;
   middleware: LanguageModelMiddleware[] | undefined;
   exclude: ReadonlySet<string>;
