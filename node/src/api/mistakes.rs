@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Author, BankLabel, TimeMs};
+use super::{Author, BankLabel, Question, TimeMs, UndeliveredGrade};
 
 /// Request body of `mistakes`. The report is about the request's environment.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
@@ -23,30 +23,35 @@ pub(crate) struct MistakesReport {
     pub bank: BankLabel,
     /// Null for production.
     pub environment: Option<String>,
-    /// In the order in which they were first seen.
+    /// By their state, the most urgent first, and then in the order in which they were first seen.
     pub mistakes: Vec<MistakeInfo>,
+    /// This site's open questions, oldest first. Empty for a caller who may not read runs.
+    pub questions: Vec<Question>,
     /// The latest feedback on this site's runs that has changed nothing. Empty for a caller who may not read runs.
     pub unused_feedback: Vec<UnusedFeedback>,
+    /// The latest grades and corrections that this site could not deliver to their runs. Empty for a caller who may not
+    /// read runs.
+    pub undelivered: Vec<UndeliveredGrade>,
     /// The bank's sites, this one first.
     pub sites: Vec<ReportingSite>,
     /// Why the report may be incomplete, as sentences.
     pub warnings: Vec<String>,
 }
 
-/// Whether a mistake has stopped.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+/// Whether a mistake has stopped. The most urgent state comes first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum MistakeState {
+    /// It came back in a run that had its fix.
+    CameBack,
     /// No fix is in force.
     Unfixed,
     /// Its fix waits for a person's approval at this site.
     FixHeld,
-    /// No feedback has shown it since its fix. That says nothing about the runs that nobody has reviewed.
-    NotSeenSince,
     /// It came back only in runs that lacked its fix.
     CameBackWithoutFix,
-    /// It came back in a run that had its fix.
-    CameBack,
+    /// No feedback has shown it since its fix. That says nothing about the runs that nobody has reviewed.
+    NotSeenSince,
 }
 
 /// One mistake, with the totals of all sites.
@@ -104,6 +109,9 @@ pub(crate) struct MistakeFix {
     pub title: String,
     /// Untrusted.
     pub content: String,
+    /// Those lines of `content` that were written for this mistake. Empty if that is not known, as after a rewording.
+    /// Untrusted.
+    pub lines: Vec<String>,
     /// Whether it waits for a person's approval at this site.
     pub held: bool,
 }
@@ -157,6 +165,6 @@ pub(crate) struct ReportingSite {
     pub unused_feedback: u32,
     /// The corrections that have not reached their run yet.
     pub waiting_corrections: u32,
-    /// The corrections whose run was never found.
+    /// The corrections that have expired or were refused, or whose run is in doubt.
     pub expired_corrections: u32,
 }

@@ -11,7 +11,7 @@ use super::words::{indent, table};
 
 /// Headings and their subcommands. One that is missing here is listed under the last heading.
 const GROUPS: [(&str, &str); 8] = [
-    ("Run a fleet", "fleet gateway backtest rename-agent"),
+    ("Run a fleet", "fleet gateway mistakes backtest rename-agent"),
     ("Everyday commands", "install scan teach list edit remove why team ui status"),
     ("Tend lessons", "show recall tidy cure pin project review approve rate endorse dispute withdraw forget stats"),
     ("Import and export", "import formats induce jobs export backup restore"),

@@ -42,6 +42,7 @@ mod list;
 mod logging;
 mod manual;
 mod mcp;
+mod mistakes;
 mod output;
 mod peers;
 mod pin;
@@ -190,6 +191,8 @@ enum Command {
     Status,
     /// Open the dashboard with a one-time login link
     Ui(ui::UiArgs),
+    /// List the fleet's mistakes, their fixes, and whether they came back
+    Mistakes(mistakes::MistakesArgs),
     /// Show what memory saves, the lessons learned, and the most repeated errors
     Stats(stats::StatsArgs),
     /// Begin a run, a durable record of an agent's steps
@@ -558,6 +561,7 @@ fn dispatch(command: Command, verbose: u8, launch: up::BoxedLaunch, context: &mu
         Command::Uninstall(target) => install::uninstall(&target, context),
         Command::Status => wait(status::run(context)),
         Command::Ui(args) => wait(ui::run(args, context)),
+        Command::Mistakes(args) => wait(mistakes::run(args, context)),
         Command::Stats(args) => wait(stats::run(args, context)),
         Command::Begin(args) => wait(begin::run(args, context)),
         Command::Step(args) => wait(step::run(args, context)),

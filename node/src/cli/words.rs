@@ -97,6 +97,17 @@ pub(super) fn when(time: Option<TimeMs>) -> String {
     time.map_or_else(|| "never".to_owned(), |t| t.to_string())
 }
 
+/// `5 minutes ago`, or `never`.
+pub(super) fn ago(time: Option<TimeMs>) -> String {
+    match time.map(|time| TimeMs::now().0.saturating_sub(time.0) / 60_000) {
+        None => "never".into(),
+        Some(0) => "just now".into(),
+        Some(minutes @ ..120) => format!("{} ago", count(minutes, "minute")),
+        Some(minutes @ ..2_880) => format!("{} hours ago", minutes / 60),
+        Some(minutes) => format!("{} days ago", minutes / 1_440),
+    }
+}
+
 /// `unproven (taught by 1, helped 0, hurt 0, disputed 0)`.
 pub(super) fn standing(s: &Standing) -> String {
     format!(

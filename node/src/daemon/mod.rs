@@ -48,6 +48,7 @@ use crate::{
     learning::{
         ingest::maintain_pools,
         ingest::upload::{self, Uploads},
+        mistake_joins::MistakeJoins,
         screening::Screening,
         worker::Induction,
     },
@@ -185,7 +186,7 @@ impl Node {
     }
 
     /// Starts the background tasks. Each comes with the warning to log if it fails.
-    fn spawn_tasks(&self, conversations: &Arc<Conversations>, stop: &CancellationToken) -> [Task; 25] {
+    fn spawn_tasks(&self, conversations: &Arc<Conversations>, stop: &CancellationToken) -> [Task; 26] {
         let (memory, catalogue, until) = (&self.memory, self.catalogue.clone(), stop.clone());
         let retention = Retention::new(memory.services(), conversations.clone());
         let grades = Grades { memory: memory.clone(), conversations: conversations.clone() };
@@ -196,7 +197,16 @@ impl Node {
             induction: self.induction.clone(),
             scratch: memory.home().dir().join(upload::DIR),
         };
+        let lesson_writer = &memory.services().lesson_writer;
+        let joins = MistakeJoins {
+            mistakes: lesson_writer.mistakes.clone(),
+            store: memory.ingest().store().clone(),
+            induction: self.induction.clone(),
+            plan: lesson_writer.correction_plan(),
+            scratch: screening.scratch.clone(),
+        };
         [
+            (spawn(joins.run(stop.clone())), "joining the names of mistakes failed"),
             (spawn(screening.run(stop.clone())), "the model's check of incoming lessons stopped unexpectedly"),
             (
                 spawn(self.induction.clone().work(memory.clone(), conversations.clone(), stop.clone())),
@@ -290,7 +300,7 @@ type Task = (JoinHandle<()>, &'static str);
 struct Daemon {
     node: Node,
     server: JoinHandle<std::io::Result<()>>,
-    tasks: [Task; 25],
+    tasks: [Task; 26],
     stop: CancellationToken,
 }
 

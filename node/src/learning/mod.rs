@@ -34,6 +34,7 @@ pub(crate) mod ingest;
 pub(crate) mod job_plan;
 pub(crate) mod lines;
 pub(crate) mod live_run;
+pub(crate) mod mistake_joins;
 pub(crate) mod obstacle;
 pub(crate) mod questions;
 pub(crate) mod rejection;

@@ -5,7 +5,12 @@ use std::collections::BTreeSet;
 use folklore_protocol::{BankId, Lesson, LessonId};
 
 use super::{Mistake, Mistakes};
-use crate::{api::ApiResult, banks::shards::Shards, environment::Environment, recall::mistake_records::Exposure};
+use crate::{
+    api::ApiResult,
+    banks::shards::Shards,
+    environment::Environment,
+    recall::mistake_records::{Exposure, LineDigest},
+};
 
 /// A hostile member may link any number of lessons to a mistake, through its many names.
 const MAX_LINKED: usize = 32;
@@ -15,35 +20,48 @@ pub(crate) struct Fix {
     /// The versions that are in force.
     pub current: Vec<Lesson>,
     /// Each linked lesson with its descendants. A run gets one version of each.
-    lines: Vec<BTreeSet<LessonId>>,
+    histories: Vec<BTreeSet<LessonId>>,
 }
 
 impl Fix {
     pub fn versions(&self) -> BTreeSet<LessonId> {
-        self.lines.iter().flatten().copied().collect()
+        self.histories.iter().flatten().copied().collect()
     }
 }
 
 impl Mistakes {
     pub fn fix(&self, bank: &BankId, mistake: &Mistake) -> ApiResult<Fix> {
-        let mut lines: Vec<BTreeSet<LessonId>> = Vec::new();
+        let mut histories: Vec<BTreeSet<LessonId>> = Vec::new();
         let lineage = self.approvals.leftovers().lineage.read_all(&self.library)?;
         for linked in mistake.total().fixes.into_iter().take(MAX_LINKED) {
-            let mut line = lineage.later(&linked, |_| Ok(false))?;
-            line.insert(linked);
+            let mut history = lineage.later(&linked, |_| Ok(false))?;
+            history.insert(linked);
             // Lessons that were merged are versions of one rule.
-            let (merged, apart): (Vec<_>, Vec<_>) = lines.into_iter().partition(|other| !other.is_disjoint(&line));
-            line.extend(merged.into_iter().flatten());
-            lines = apart;
-            lines.push(line);
+            let (merged, apart): (Vec<_>, Vec<_>) =
+                histories.into_iter().partition(|other| !other.is_disjoint(&history));
+            history.extend(merged.into_iter().flatten());
+            histories = apart;
+            histories.push(history);
         }
         drop(lineage);
-        let mut fix = Fix { current: Vec::new(), lines };
+        let mut fix = Fix { current: Vec::new(), histories };
         let environment = mistake.agent.environment();
         let current = fix.versions().into_iter().filter_map(|id| self.library.current(bank, &id));
         let lessons = current.map(|candidate| candidate.lesson);
         fix.current = lessons.filter(|it| Environment::of(&it.tags).reaches(environment)).collect();
         Ok(fix)
+    }
+
+    /// The lines that were written for a mistake, in the words that they had then. An erased lesson has none.
+    pub fn written_lines(&self, mistake: &Mistake) -> ApiResult<Vec<String>> {
+        let total = mistake.total();
+        let mut written = Vec::new();
+        for id in total.fixes.iter().take(MAX_LINKED) {
+            let Some(lesson) = self.library.stored_lesson(id)? else { continue };
+            let own = lesson.content.lines().filter(|line| total.lines.contains(&LineDigest::of(line)));
+            written.extend(own.map(String::from));
+        }
+        Ok(written)
     }
 
     /// Whether agents get a version of a fix here, without a person's approval.
@@ -61,10 +79,10 @@ impl Mistakes {
             None => return None,
         };
         let shards = Shards::of(&self.store, bank);
-        for line in &fix.lines {
+        for history in &fix.histories {
             let mut runs = 0;
             let mut reviewed = 0;
-            for id in line {
+            for id in history {
                 for totals in shards.ids().iter().filter_map(|shard| self.library.ledger.totals(&(*shard, *id))) {
                     runs += totals.uses();
                     reviewed += totals.all.total().runs;

@@ -12,7 +12,7 @@ use super::{Effect, MistakeAgent, MistakeId, MistakenRun};
 use crate::{
     config::private_files::{FileError, HOOKS_DIR},
     precedents::CaseId,
-    recall::mistake_records::{Entry, Naming},
+    recall::mistake_records::{Entry, LineDigest, Naming},
     stats::line_log::LineLog,
 };
 
@@ -27,6 +27,7 @@ pub(super) struct StoredOccurrence {
     pub naming: Option<Naming>,
     pub had_fix: bool,
     pub effect: Effect,
+    pub line: Option<LineDigest>,
     pub decided_ms: u64,
 }
 

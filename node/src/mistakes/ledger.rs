@@ -67,9 +67,14 @@ pub(super) fn add(total: &mut Sightings, more: &Sightings) {
     total.with_fix = total.with_fix.saturating_add(more.with_fix);
     total.without_fix = total.without_fix.saturating_add(more.without_fix);
     total.fixed_ms = total.fixed_ms.into_iter().chain(more.fixed_ms).min();
-    for fix in &more.fixes {
-        if !total.fixes.contains(fix) {
-            total.fixes.push(*fix);
+    add_new(&mut total.fixes, &more.fixes);
+    add_new(&mut total.lines, &more.lines);
+}
+
+fn add_new<T: Copy + PartialEq>(known: &mut Vec<T>, more: &[T]) {
+    for item in more {
+        if !known.contains(item) {
+            known.push(*item);
         }
     }
 }

@@ -12,6 +12,7 @@
 //! 2. After the heal, a model sees both names and [joins](Mistakes::join) them.
 //! 3. Both sites now list one mistake that was seen twice. Its fix is the line into which the two were merged.
 
+mod comparison;
 mod fixes;
 mod journal;
 mod ledger;
@@ -29,7 +30,10 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use self::journal::{Journal, Row, StoredOccurrence};
-pub(crate) use self::ledger::{Ledger, Mistake};
+pub(crate) use self::{
+    comparison::OpenComparison,
+    ledger::{Ledger, Mistake},
+};
 pub(crate) use crate::recall::mistake_records::MistakeId;
 use crate::{
     activity,
@@ -41,7 +45,7 @@ use crate::{
     recall::{
         Approvals, Library,
         kind_of_work::main_tags,
-        mistake_records::{Entry, MAX_NAME_BYTES, Naming},
+        mistake_records::{Entry, LineDigest, MAX_NAME_BYTES, Naming},
     },
 };
 
@@ -108,6 +112,8 @@ pub(crate) struct Occurrence {
     /// Whether the run had been given one of the mistake's [`KnownMistake::fix_versions`].
     pub had_fix: bool,
     pub effect: Effect,
+    /// The line that was written for it, as its lesson has it. `None` if the fix is a whole lesson.
+    pub line: Option<String>,
 }
 
 /// What the writer has done about an occurrence.
@@ -211,9 +217,10 @@ impl Mistakes {
         let ledger = self.ledger(bank)?;
         let now_ms = self.now_ms();
         let mut stored = Vec::new();
-        for Occurrence { mistake, had_fix, effect } in occurrences {
+        for Occurrence { mistake, had_fix, effect, line } in occurrences {
             let naming = mistake.and_then(|it| naming_of(&ledger, &run.agent, it));
-            stored.push(StoredOccurrence { naming, had_fix, effect: bounded(effect), decided_ms: now_ms });
+            let line = line.as_deref().map(LineDigest::of);
+            stored.push(StoredOccurrence { naming, had_fix, effect: bounded(effect), line, decided_ms: now_ms });
         }
         let ids = stored.iter().map(|it| it.naming.as_ref().map(Naming::id)).collect();
         stored.truncate(MAX_OCCURRENCES_PER_RUN);
@@ -226,14 +233,22 @@ impl Mistakes {
     pub fn resolve(&self, run: CaseId, mistake: Option<MistakeId>, effect: Effect) -> ApiResult<()> {
         let mut journal = self.journal.lock();
         let Some(mut row) = journal.row(run).cloned() else { return Ok(()) };
-        let is_asked =
-            |it: &StoredOccurrence| it.effect == Effect::Question && it.naming.as_ref().map(Naming::id) == mistake;
-        if let Some(occurrence) = row.occurrences.iter_mut().find(|it| is_asked(it)) {
-            occurrence.effect = bounded(effect);
-            occurrence.decided_ms = self.now_ms();
-            journal.put(row)?;
-            activity::note();
+        let is_of_it = |it: &&mut StoredOccurrence| it.naming.as_ref().map(Naming::id) == mistake;
+        let Some(occurrence) =
+            row.occurrences.iter_mut().filter(is_of_it).max_by_key(|it| it.effect == Effect::Question)
+        else {
+            return Ok(());
+        };
+        match (&mut occurrence.effect, bounded(effect)) {
+            (Effect::Fixed(fixes), Effect::Fixed(more)) => fixes.extend(more),
+            (asked @ Effect::Question, answered) => {
+                *asked = answered;
+                occurrence.decided_ms = self.now_ms();
+            }
+            _ => return Ok(()),
         }
+        journal.put(row)?;
+        activity::note();
         Ok(())
     }
 

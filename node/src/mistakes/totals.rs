@@ -37,11 +37,8 @@ impl Mistakes {
             }
         }
         for (id, mut total) in totals {
-            // The first fixes are the ancestors of most versions, and the last ones are in force.
-            let excess = total.fixes.len().saturating_sub(MAX_FIXES);
-            if excess > 0 {
-                total.fixes.drain(MAX_FIXES / 2..MAX_FIXES / 2 + excess);
-            }
+            keep_first_and_last(&mut total.fixes);
+            keep_first_and_last(&mut total.lines);
             entries.push(Entry::Seen(id, total));
         }
         entries
@@ -68,6 +65,7 @@ impl Mistakes {
             if !fixes.is_empty() {
                 sighting.fixed_ms = Some(occurrence.decided_ms);
                 sighting.fixes.extend(fixes);
+                sighting.lines.extend(occurrence.line);
             }
         }
         by_mistake.into_values().collect()
@@ -77,6 +75,13 @@ impl Mistakes {
     fn stored_fixes(&self, bank: &BankId, occurrence: &StoredOccurrence) -> Vec<LessonId> {
         let Effect::Fixed(lessons) = &occurrence.effect else { return Vec::new() };
         lessons.iter().copied().filter(|id| self.library.is_stored_in(bank, id)).collect()
+    }
+}
+
+/// The first fixes are the ancestors of most versions, and the last ones are in force.
+fn keep_first_and_last<T>(items: &mut Vec<T>) {
+    if items.len() > MAX_FIXES {
+        items.drain(MAX_FIXES / 2..items.len() - MAX_FIXES / 2);
     }
 }
 

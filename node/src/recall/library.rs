@@ -138,6 +138,11 @@ impl Library {
         self.me
     }
 
+    /// Any lesson whose text is stored, also one that is replaced or withdrawn.
+    pub fn stored_lesson(&self, id: &LessonId) -> ApiResult<Option<Lesson>> {
+        Ok(self.catalogue.lesson(id)?)
+    }
+
     /// Whether a bank or one of its shards has claims about a lesson, in force or not.
     pub fn is_stored_in(&self, bank: &BankId, id: &LessonId) -> bool {
         let shard = Shards::of(&self.store, bank).holding(&self.catalogue, id);

@@ -17,6 +17,8 @@ use folklore_protocol::{
 };
 use serde::{Deserialize, Serialize};
 
+use super::rules::line_body;
+
 /// Assigned in `protocol/WIRE-FORMAT.md`.
 const EXTENSION_KIND: u32 = 11;
 const MAX_PAYLOAD_BYTES: usize = 512;
@@ -100,6 +102,18 @@ pub(crate) struct Sightings {
     /// When this site first linked a fix to it.
     pub fixed_ms: Option<u64>,
     pub fixes: Vec<LessonId>,
+    /// The lines of those lessons that were written for it.
+    pub lines: Vec<LineDigest>,
+}
+
+/// Points to one line of a lesson that the bank has.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct LineDigest([u8; 8]);
+
+impl LineDigest {
+    pub fn of(line: &str) -> Self {
+        Self(derive("folklore mistake line v1", &line_body(line)))
+    }
 }
 
 /// The runs of one site that were given a mistake's fix. The order of fields is part of the format.
@@ -171,7 +185,10 @@ impl Entry {
     pub fn is_valid(&self) -> bool {
         match self {
             Self::Named(naming) => naming.is_valid(),
-            Self::Seen(_, it) => it.fixes.len() <= MAX_FIXES && it.with_fix.saturating_add(it.without_fix) <= it.times,
+            Self::Seen(_, it) => {
+                it.fixes.len().max(it.lines.len()) <= MAX_FIXES
+                    && it.with_fix.saturating_add(it.without_fix) <= it.times
+            }
             Self::Exposed(_, it) => it.reviewed <= it.runs,
             Self::Joined(one, other) => one < other,
             Self::Unresolved(environment, _) => is_line(environment, MAX_TAG_BYTES),

@@ -141,6 +141,13 @@ const EXAMPLES: &[(&str, &str)] = &[
         make 2>&1 | folklore recall -"#,
     ),
     ("review", "folklore review --bank fleet"),
+    (
+        "mistakes",
+        "folklore mistakes
+        # Each site's part in the second mistake of that list
+        folklore mistakes 2
+        folklore mistakes --agent billing --environment staging",
+    ),
     ("stats", "folklore stats --bank fleet --days 7"),
     (
         "bank",

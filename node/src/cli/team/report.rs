@@ -1,10 +1,10 @@
 //! The text of `team status` and `team sync`.
 
 use crate::{
-    api::{ErrorCode, MailboxList, MailboxStatus, TeamMember, TimeMs},
+    api::{ErrorCode, MailboxList, MailboxStatus, TeamMember},
     cli::{
         Context,
-        words::{count, fields, indent, len, table},
+        words::{ago, count, fields, indent, len, table},
     },
 };
 
@@ -93,14 +93,4 @@ fn member(member: &TeamMember) -> Vec<String> {
     let machines = (member.nodes.len() > 1).then(|| count(len(&member.nodes), "machine"));
     let status = if is_owner_elsewhere(member) { "owner on another machine" } else { &member.status };
     vec![member.name.clone(), status.to_owned(), heard, machines.unwrap_or_default()]
-}
-
-fn ago(time: Option<TimeMs>) -> String {
-    match time.map(|time| TimeMs::now().0.saturating_sub(time.0) / 60_000) {
-        None => "never".into(),
-        Some(0) => "just now".into(),
-        Some(minutes @ ..120) => format!("{} ago", count(minutes, "minute")),
-        Some(minutes @ ..2_880) => format!("{} hours ago", minutes / 60),
-        Some(minutes) => format!("{} days ago", minutes / 1_440),
-    }
 }

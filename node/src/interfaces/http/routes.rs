@@ -766,7 +766,7 @@ fn count_scanned(s: &Authorized, request: api::ScannedErrors) -> ApiResult<Empty
 
 /// Responds with the metrics, in the format that the client accepts.
 async fn metrics(s: Authorized, call: Call) -> Reply {
-    let encode = async move { s.call(false, s.blocking(|s| s.admin.metrics())).await };
+    let encode = async move { s.call(false, s.blocking(|s| s.metrics())).await };
     let text = call.calls.run(encode.boxed()).await?;
     let mut accepted = call.headers.get_all(header::ACCEPT).iter().filter_map(|value| value.to_str().ok());
     Ok(if accepted.any(|types| types.contains("application/openmetrics-text")) {

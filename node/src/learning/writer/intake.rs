@@ -40,11 +40,13 @@ use crate::{
         run_log::source::Source,
         worker::Plan,
     },
+    mistakes::Mistakes,
     recall::results::TrialRun,
 };
 
 pub(crate) struct Intake {
     pub(super) ingest: Ingest,
+    pub(super) mistakes: Mistakes,
     pub(super) queue: Arc<Queue>,
     /// Taken before [`Queue::updating`].
     pub(super) evidence: Mutex<Evidence>,

@@ -133,6 +133,7 @@ impl LessonWriter {
         let mistakes = Mistakes::open(home, ingest.store(), ingest.library(), teacher.approvals(), ingest.engine());
         let intake = Arc::new(Intake {
             ingest: ingest.clone(),
+            mistakes: mistakes.clone(),
             queue: queue.clone(),
             evidence: Mutex::new(evidence),
             sample: Sample::open(home),

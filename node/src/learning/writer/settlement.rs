@@ -68,6 +68,8 @@ impl LessonWriter {
         for run in &runs {
             self.record_points(shown, run, &mut points)?;
         }
+        let seen = known.iter().map(|it| it.id).chain(points.iter().filter_map(|point| point.mistake));
+        self.mistakes.note_compared(&shown.input.source.bank, &shown.input.source.mistakes_agent(), &seen.collect())?;
         let mut questions = self.questions_about_failed_fixes(shown, &points)?;
         for point in &points {
             if let Some(Reply::Question { topic, text, held }) = &point.outcome.reply {
@@ -95,7 +97,7 @@ impl LessonWriter {
         }
         for run in shown.runs_with_feedback().iter().filter(|run| run.needs_reply()) {
             let effect = Effect::Nothing(reason.to_owned());
-            let occurrence = Occurrence { mistake: None, had_fix: false, effect };
+            let occurrence = Occurrence { mistake: None, had_fix: false, effect, line: None };
             self.mistakes.record(&shown.input.source.bank, &mistaken_run(shown, run), vec![occurrence])?;
         }
         Ok(())
@@ -107,7 +109,9 @@ impl LessonWriter {
         for point in points.iter_mut().filter(|point| point.finding.runs.contains(&run.id)) {
             if point.name.is_some() || run.needs_reply() {
                 let had_fix = had_fix(shown, run, point.finding);
-                occurrences.push(Occurrence { mistake: point.name.clone(), had_fix, effect: point.outcome.effect() });
+                let effect = point.outcome.effect();
+                let line = point.outcome.line.clone();
+                occurrences.push(Occurrence { mistake: point.name.clone(), had_fix, effect, line });
                 recorded.push(point);
             }
         }

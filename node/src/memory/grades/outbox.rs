@@ -11,7 +11,10 @@ use std::{
 use folklore_formats::outcomes::MAX_CORRECTION_BYTES;
 use folklore_os::file;
 use folklore_protocol::BankId;
-use folklore_store::run::{clean, elide};
+use folklore_store::{
+    run::{clean, elide},
+    storage::bank::Store,
+};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::{sync::Notify, time::Instant};
@@ -191,6 +194,20 @@ impl Outbox {
             }
         }
         counts
+    }
+
+    /// The counts of the grades whose run may be in `bank`, by their environment.
+    pub fn counts_in(&self, store: &Store, bank: &BankId) -> BTreeMap<Option<String>, UndeliveredCounts> {
+        let mut by_environment: BTreeMap<Option<String>, UndeliveredCounts> = BTreeMap::new();
+        for entry in self.entries.lock().values().filter(|entry| entry.address.view().shows(store, bank)) {
+            let counts = by_environment.entry(entry.address.environment.clone()).or_default();
+            if entry.is_waiting {
+                counts.waiting += 1;
+            } else {
+                counts.notices += 1;
+            }
+        }
+        by_environment
     }
 
     /// The row of `doctor`. It only warns, because the check of dropped events fails for a grade that is given up.

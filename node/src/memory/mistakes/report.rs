@@ -3,20 +3,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_fixes::tags::PROJECT_PREFIX;
-use folklore_protocol::AuthorId;
-use folklore_store::storage::bank::BankInfo;
+use folklore_protocol::{AuthorId, BankId};
+use folklore_store::{example::agent::are_same_name, storage::bank::BankInfo};
 
 use super::unresolved;
 use crate::{
     api::{self, ApiResult, MemberState, MistakeCounts, MistakeState, TimeMs},
     banks::names::SiteNames,
-    environment,
-    memory::Services,
+    environment::{self, Environment},
+    learning::lines,
+    memory::{Services, questions},
     mistakes::{Ledger, Mistake, MistakeAgent, MistakeId, Mistakes},
     privacy::sanitize::redacted,
     recall::{
         self,
         mistake_records::{Exposure, Sightings},
+        rules::line_body,
     },
 };
 
@@ -38,23 +40,55 @@ struct Reporter<'a> {
 impl Services {
     pub(crate) fn mistakes(&self, request: &api::MistakesRequest, shows_runs: bool) -> ApiResult<api::MistakesReport> {
         let bank = self.banks.resolve(request.bank.as_deref())?;
-        let mistakes = &self.lesson_writer.mistakes;
-        let names = SiteNames::new(&self.banks, &bank);
-        let reporter = Reporter { services: self, mistakes, bank: &bank, names, request, shows_runs };
-        let ledger = mistakes.ledger(&bank.id)?;
-        let selected = ledger.mistakes.iter().filter(|it| reporter.selects(it));
+        let reporter = Reporter::new(self, &bank, request, shows_runs);
+        let ledger = reporter.mistakes.ledger(&bank.id)?;
         Ok(api::MistakesReport {
             bank: self.banks.label(&bank),
             environment: self.banks.view.environment.name().map(String::from),
-            mistakes: selected.map(|it| reporter.describe(it)).collect::<ApiResult<_>>()?,
+            mistakes: reporter.list(&ledger)?,
+            questions: reporter.questions()?,
             unused_feedback: reporter.unused_feedback(),
+            undelivered: reporter.undelivered()?,
             sites: reporter.sites(&ledger)?,
             warnings: reporter.warnings(),
         })
     }
 }
 
-impl Reporter<'_> {
+/// A bank's mistakes in the caller's environment, without any run.
+pub(super) fn all_mistakes(services: &Services, bank: &BankInfo) -> ApiResult<Vec<api::MistakeInfo>> {
+    let request = api::MistakesRequest::default();
+    let reporter = Reporter::new(services, bank, &request, false);
+    reporter.list(&reporter.mistakes.ledger(&bank.id)?)
+}
+
+impl<'a> Reporter<'a> {
+    fn new(services: &'a Services, bank: &'a BankInfo, request: &'a api::MistakesRequest, shows_runs: bool) -> Self {
+        let names = SiteNames::new(&services.banks, bank);
+        Self { services, mistakes: &services.lesson_writer.mistakes, bank, names, request, shows_runs }
+    }
+
+    fn list(&self, ledger: &Ledger) -> ApiResult<Vec<api::MistakeInfo>> {
+        let selected = ledger.mistakes.iter().filter(|it| self.selects(it));
+        let mut listed = selected.map(|it| self.describe(it)).collect::<ApiResult<Vec<_>>>()?;
+        listed.sort_by_key(|it| it.state);
+        Ok(listed)
+    }
+
+    fn questions(&self) -> ApiResult<Vec<api::Question>> {
+        if !self.shows_runs {
+            return Ok(Vec::new());
+        }
+        let mut listed = questions::list(self.services)?;
+        listed.retain(|it| {
+            let is_of_agent = |wanted: &String| it.agent.as_ref().is_some_and(|name| are_same_name(name, wanted));
+            it.bank.parse::<BankId>().is_ok_and(|bank| self.services.ingest.is_same_bank(&self.bank.id, &bank))
+                && Environment::of_project(&it.project) == self.services.banks.view.environment
+                && self.request.agent.as_ref().is_none_or(is_of_agent)
+        });
+        Ok(listed)
+    }
+
     fn selects_agent(&self, agent: &MistakeAgent) -> bool {
         let agents = &self.services.ingest.library().agents;
         agent.environment() == self.services.banks.view.environment
@@ -85,6 +119,8 @@ impl Reporter<'_> {
             exposures.insert(self.services.banks.me, Exposure { got_ms: total.fixed_ms.unwrap_or(own.got_ms), ..own });
         }
         let sites = self.sites_of(mistake, &exposures);
+        let written = self.mistakes.written_lines(mistake)?;
+        let is_written = |line: &&str| written.iter().any(|old| lines::are_wordings(old, line));
         let mut fixes = Vec::new();
         for lesson in &fix.current {
             let shown = recall::redacted(lesson);
@@ -92,6 +128,7 @@ impl Reporter<'_> {
             fixes.push(api::MistakeFix {
                 id: lesson.id().to_string(),
                 title: shown.title,
+                lines: shown.content.lines().filter(is_written).map(|line| line_body(line).to_owned()).collect(),
                 content: shown.content,
                 held,
             });
@@ -164,10 +201,20 @@ impl Reporter<'_> {
             .collect()
     }
 
+    fn undelivered(&self) -> ApiResult<Vec<api::UndeliveredGrade>> {
+        if !self.shows_runs {
+            return Ok(Vec::new());
+        }
+        let Services { banks, grade_outbox, .. } = self.services;
+        let mut grades = grade_outbox.list(banks)?;
+        grades.retain(|it| it.environment.as_deref() == banks.view.environment.name());
+        Ok(grades.into_iter().rev().take(MAX_LISTED_FEEDBACK).collect())
+    }
+
     fn sites(&self, ledger: &Ledger) -> ApiResult<Vec<api::ReportingSite>> {
         let Services { banks, admin, .. } = self.services;
         let environment = unresolved::key(banks.view.environment);
-        let own = unresolved::count(self.services, &self.bank.id)?.remove(&environment).unwrap_or_default();
+        let own = unresolved::in_callers_environment(self.services, &self.bank.id)?;
         let site = |key: AuthorId, stale: bool, last_contact: Option<TimeMs>| {
             let published = ledger.unresolved.get(&(key, environment.clone())).copied().unwrap_or_default();
             let counts = if key == banks.me { own } else { published };
@@ -231,7 +278,7 @@ fn state(total: &Sightings, fixes: &[api::MistakeFix]) -> MistakeState {
     }
 }
 
-fn sum(one: MistakeCounts, other: MistakeCounts) -> MistakeCounts {
+pub(super) fn sum(one: MistakeCounts, other: MistakeCounts) -> MistakeCounts {
     MistakeCounts {
         times: one.times.saturating_add(other.times),
         came_back_with_fix: one.came_back_with_fix.saturating_add(other.came_back_with_fix),

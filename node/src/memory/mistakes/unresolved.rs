@@ -17,5 +17,19 @@ pub(super) fn count(services: &Services, bank: &BankId) -> ApiResult<BTreeMap<St
     for unused in services.lesson_writer.mistakes.unused_feedback(bank) {
         counts.entry(key(unused.agent.environment())).or_default().unused_feedback += 1;
     }
+    for question in services.lesson_writer.questions.all()? {
+        if question.is_open() && services.ingest.is_same_bank(bank, &question.bank) {
+            counts.entry(key(Environment::of(&question.tags))).or_default().questions += 1;
+        }
+    }
+    for (environment, grades) in services.grade_outbox.counts_in(&services.banks.store, bank) {
+        let counts = counts.entry(environment.unwrap_or_default()).or_default();
+        counts.waiting_corrections = grades.waiting as u32;
+        counts.expired_corrections = grades.notices as u32;
+    }
     Ok(counts)
+}
+
+pub(super) fn in_callers_environment(services: &Services, bank: &BankId) -> ApiResult<Unresolved> {
+    Ok(count(services, bank)?.remove(&key(services.banks.view.environment)).unwrap_or_default())
 }

@@ -7,6 +7,7 @@
 mod agents;
 mod health;
 pub(crate) mod induction;
+mod mistakes;
 mod overview;
 mod spending;
 mod text_format;
@@ -33,9 +34,10 @@ use prometheus_client::{
     registry::Registry,
 };
 
-use self::{health::HealthGauges, induction::Meter, overview::Overview};
+use self::{health::HealthGauges, induction::Meter, mistakes::MistakeGauges, overview::Overview};
 pub(crate) use self::{
     health::{BankSample, HealthSample, QueueSample, ReviewSample},
+    mistakes::MistakesSample,
     text_format::to_prometheus_text,
 };
 
@@ -88,6 +90,7 @@ pub struct Metrics {
     libp2p: Arc<libp2p::metrics::Metrics>,
     state: Arc<Mutex<State>>,
     pub(crate) health: Arc<HealthGauges>,
+    pub(crate) mistakes: Arc<MistakeGauges>,
     pub(crate) started: Instant,
     messages: Family<MessageLabels, Counter>,
     message_bytes: Family<MessageLabels, Counter>,
@@ -143,6 +146,8 @@ impl Metrics {
         registry.register_collector(Box::new(Collected(state.clone())));
         let health = Arc::<HealthGauges>::default();
         registry.register_collector(Box::new(health.clone()));
+        let mistakes = Arc::<MistakeGauges>::default();
+        registry.register_collector(Box::new(mistakes.clone()));
         let usage = Arc::<super::usage::Usage>::default();
         registry.register_collector(Box::new(Overview(usage.clone())));
         let ours = registry.sub_registry_with_prefix("folklore");
@@ -152,6 +157,7 @@ impl Metrics {
             libp2p,
             state,
             health,
+            mistakes,
             started: Instant::now(),
             messages: Family::default(),
             message_bytes: Family::default(),

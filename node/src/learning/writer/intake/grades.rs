@@ -176,6 +176,9 @@ impl Intake {
         if !overturns && (!is_news || ledger.get(&corrected) != 0) {
             return Ok(());
         }
+        if overturns || earlier_grade == FAILED {
+            self.mistakes.take_back(&[source.id().into()])?;
+        }
         // What a member of the team has said holds whatever the grade is.
         if source.is_unattended {
             let waiting = self.queue.waiting_inputs(input);

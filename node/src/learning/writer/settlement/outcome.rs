@@ -23,6 +23,8 @@ use crate::{
 pub(super) struct Outcome {
     /// The lessons that fix it. Empty for a fix that only retires a lesson, and `None` if nothing has changed.
     pub fixes: Option<Vec<LessonId>>,
+    /// The line of its fix, as it is stored or waits.
+    pub line: Option<String>,
     pub reply: Option<Reply>,
 }
 
@@ -56,6 +58,7 @@ struct Changes<'a> {
     held: Vec<&'a WaitingLesson>,
     /// They wait in `review` for another reason.
     doubted: Vec<&'a WaitingLesson>,
+    line: Option<String>,
     is_written: bool,
     /// One of them waits for an earlier question.
     is_asked: bool,
@@ -82,12 +85,12 @@ pub(super) fn of(
     let fixes =
         if !is_doubtful && (has_retired || !changes.stored.is_empty()) { Some(changes.stored.clone()) } else { None };
     if fixes.is_some() && finding.question.is_empty() {
-        return Ok(Outcome { fixes, reply: None });
+        return Ok(Outcome { fixes, line: changes.line, reply: None });
     }
     if changes.held.is_empty() && fixes.is_none() {
         changes.held = std::mem::take(&mut changes.doubted);
     }
-    Ok(Outcome { fixes, reply: Some(reply(answer, finding, runs, &changes)) })
+    Ok(Outcome { fixes, line: changes.line.clone(), reply: Some(reply(answer, finding, runs, &changes)) })
 }
 
 fn changes_for<'a>(
@@ -107,13 +110,20 @@ fn changes_for<'a>(
         changes.is_written = true;
         changes.is_asked |= note.holds.iter().any(|hold| hold.reason == HoldReason::AlreadyAsked);
         let line = line_of_fix(note, finding);
-        let has_fix = |text: &str| line.is_none_or(|line| text.lines().any(|other| lines::are_wordings(line, other)));
+        let wording_in = |text: &str| {
+            let line = line?;
+            text.lines().find(|other| lines::are_wordings(line, other)).map(String::from)
+        };
+        let has_fix = |text: &str| line.is_none() || wording_in(text).is_some();
         changes.doubted.extend(effect.waiting.iter().filter(|it| !is_held(it) && has_fix(&it.fields.content)));
+        let mut wording = effect.waiting.iter().find_map(|it| wording_in(&it.fields.content));
         for id in &effect.stored {
-            if ingest.catalogue().lesson(id)?.is_some_and(|lesson| has_fix(&lesson.content)) {
+            if let Some(lesson) = ingest.catalogue().lesson(id)?.filter(|lesson| has_fix(&lesson.content)) {
                 changes.stored.push(*id);
+                wording = wording_in(&lesson.content);
             }
         }
+        changes.line = changes.line.or(wording);
     }
     Ok(changes)
 }
