@@ -96,6 +96,9 @@ pub(crate) struct Source {
     /// Whether a script has ended without returning. It too is known only while the run is taken in.
     #[serde(skip)]
     pub has_stopped_script: bool,
+    /// Whether it has feedback although it was given the fix of a known mistake. Known as briefly.
+    #[serde(skip)]
+    pub may_have_failed_fix: bool,
 }
 
 impl Source {
@@ -133,6 +136,7 @@ impl Source {
             signals: Vec::new(),
             failed_routines: Vec::new(),
             has_stopped_script: false,
+            may_have_failed_fix: false,
         }
     }
 

@@ -6,6 +6,7 @@ mod grades;
 mod imported_case;
 mod imports;
 mod inquiries;
+mod mistakes;
 mod precedents;
 mod tracks;
 
@@ -74,8 +75,13 @@ impl Intake {
             case.input.source.has_stopped_script = self.ingest.library().ledger.has_stopped_script(&run.key);
         }
         let is_on_track = self.assign_live_track(&mut case)?;
-        if is_on_track && let Some(run) = trial.filter(|run| !run.given.is_empty()) {
-            case.input.source.given = run.given.to_vec();
+        if is_on_track {
+            if let Some(run) = trial.filter(|run| !run.given.is_empty()) {
+                case.input.source.given = run.given.to_vec();
+            }
+            case.input.source.may_have_failed_fix = self.may_have_failed_fix(&case.input)?;
+        } else {
+            self.leave_complaints_to_person(&mut case)?;
         }
         let jobs = match kind {
             ReflectionKind::Correction => return self.queue_corrected(model, case),
@@ -138,7 +144,8 @@ impl Intake {
     ) -> ApiResult<State> {
         let source = &mut run.input.source;
         source.model = self.other_model(plan);
-        if urgency == Urgency::Paced && (source.model.is_some() || source.import_stamp_ms.is_some()) {
+        let cannot_wait = source.model.is_some() || source.import_stamp_ms.is_some() || source.may_have_failed_fix;
+        if urgency == Urgency::Paced && cannot_wait {
             urgency = Urgency::Now;
         }
         let strictness = self.ingest.library().strictness(&source.bank);
