@@ -229,7 +229,7 @@ pub(crate) const FILES: &[HomeFile] = &[
         Journal,
         ErasedBy(Eraser::Conversations),
         "the run log: conversations; an open recorded run's costs, lessons and scripts' calls; and for any run its \
-         corrections, its tools' definitions and the fixed text of its system prompt",
+         feedback, its tools' definitions and the fixed text of its system prompt",
     )
     .erased_by("`runs drop`, `import --undo`")
     .expires("conversations by the `hooks` settings; the rest with its run, when full, or after 30 days"),
