@@ -70,3 +70,26 @@ fn has_grown(before: &Exposure, now: &Exposure) -> bool {
     let is_enough = |before: u32, now: u32| now.saturating_sub(before) >= (before / GROWTH_DIVISOR).max(1);
     is_enough(before.runs, now.runs) || is_enough(before.reviewed, now.reviewed)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_million_runs_in_a_year_cost_few_records_and_the_last_is_counted() {
+        let id = "0123456789abcdef".parse().unwrap();
+        let entry = |runs: u32| Entry::Exposed(id, Exposure { got_ms: 0, runs, reviewed: runs / 10 });
+        let mut published = DatedEntry { entry: entry(0), at_ms: 0 };
+        let mut records = 0;
+        for runs in 1..=1_000_000 {
+            let now_ms = u64::from(runs) * 30_000;
+            if is_due(&entry(runs), Some(&published), now_ms) {
+                published = DatedEntry { entry: entry(runs), at_ms: now_ms };
+                records += 1;
+            }
+            assert!(runs > 16 || published.entry == entry(runs));
+        }
+        assert!(records < 200, "{records}");
+        assert!(is_due(&entry(1_000_001), Some(&published), 2 * published.at_ms));
+    }
+}

@@ -286,3 +286,80 @@ impl MistakeRecords {
         sites
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use folklore_protocol::{BankId, Keypair};
+
+    use super::*;
+
+    fn key(member: u8) -> Keypair {
+        Keypair::from_seed(&[member; 32])
+    }
+
+    fn sign(member: u8, seq: u64, claim: Claim) -> Record {
+        Record::sign(&key(member), BankId([1; 32]), seq, 0, claim).unwrap()
+    }
+
+    fn named(name: &str) -> Entry {
+        Entry::Named(Naming { project: None, work: Vec::new(), name: name.into() })
+    }
+
+    fn read<'a>(records: impl IntoIterator<Item = &'a Record>, roster: &Roster) -> BTreeMap<AuthorId, SiteEntries> {
+        let mut index = MistakeRecords::default();
+        for record in records {
+            index.add(record);
+        }
+        index.by_site(roster)
+    }
+
+    #[test]
+    fn a_flood_keeps_its_latest_entries_in_any_order_until_its_author_is_removed() {
+        let entries = Vec::from_iter((0..MAX_ENTRIES_PER_AUTHOR + 50).map(|number| named(&number.to_string())));
+        let records = Vec::from_iter((1..).zip(to_claims(&entries)).map(|(seq, claim)| sign(2, seq, claim)));
+        let roster = Roster::new(key(1).author());
+        let sites = read(&records, &roster);
+        assert_eq!(sites, read(records.iter().rev().chain(&records), &roster));
+        assert_eq!(sites[&key(2).author()].len(), MAX_ENTRIES_PER_AUTHOR);
+        assert!(!sites[&key(2).author()].contains_key(&entries[0].subject()));
+
+        let removal = Claim::Revoked { author: key(2).author(), keep_through_seq: 0, reason: String::new() };
+        assert!(read(&records, &roster.with([&sign(1, 1, removal)])).is_empty());
+    }
+
+    #[test]
+    fn the_largest_entries_fit_their_records_and_invalid_ones_are_ignored() {
+        let tag = "t".repeat(MAX_TAG_BYTES);
+        let naming = Naming { project: Some(tag.clone()), work: vec![tag; 2], name: "n".repeat(MAX_NAME_BYTES) };
+        let sightings = Sightings {
+            times: u32::MAX,
+            with_fix: u32::MAX / 2,
+            without_fix: u32::MAX / 2,
+            first_ms: u64::MAX,
+            last_ms: u64::MAX,
+            fixed_ms: Some(u64::MAX),
+            fixes: vec![LessonId([7; 32]); MAX_FIXES],
+            lines: vec![LineDigest::of("a line"); MAX_FIXES],
+        };
+        let id = naming.id();
+        let largest = [Entry::Seen(id, sightings), Entry::Named(naming)];
+        let invalid = [
+            named(""),
+            named("two\nlines"),
+            named("\u{1b}[2J"),
+            named(&"n".repeat(MAX_NAME_BYTES + 1)),
+            Entry::Seen(id, Sightings { with_fix: 1, ..Sightings::default() }),
+            Entry::Joined(id, id),
+        ];
+        let records = to_claims(&[&largest[..], &invalid[..]].concat()).into_iter().map(|claim| sign(1, 1, claim));
+        assert_eq!(Vec::from_iter(records.flat_map(|record| entries_in(record.claim()))), largest);
+    }
+
+    #[test]
+    fn the_encoding_is_fixed() {
+        let exposure = Exposure { got_ms: 5, runs: 3, reviewed: 2 };
+        let claims = to_claims(&[named("a"), Entry::Exposed(MistakeId([7; 8]), exposure)]);
+        let payload = [&[1, 2, 0, 0, 0, 1, b'a', 2][..], &[7; 8], &[5, 3, 2]].concat();
+        assert_eq!(Extension::of(&claims[0]), Some(Extension::new(11, false, payload)));
+    }
+}

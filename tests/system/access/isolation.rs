@@ -103,6 +103,7 @@ fn a_read_token_writes_nothing_and_learns_no_full_bank_id() {
         "lessons/export",
         "list",
         "list/recent",
+        "mistakes",
         "recall",
         "review",
         "runs",

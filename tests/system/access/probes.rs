@@ -144,7 +144,7 @@ impl Fixture {
             "rate" => in_bank(&ids.map(|id| json!({"id": id, "verdict": "hurt"}))),
             "dispute" | "endorse" => in_bank(&ids.map(|id| json!({"id": id}))),
             "show" => in_bank(&ids.map(|id| json!({"id": id, "why": id.len() == 20}))),
-            "bank/members" | "bank/policy" | "review" => in_bank(&[json!({})]),
+            "bank/members" | "bank/policy" | "mistakes" | "review" => in_bank(&[json!({})]),
             "cure" => in_bank(&[json!({}), json!({"error": "No module named"}), json!({"lesson": taught})]),
             "bank/policy/set" => in_bank(&[json!({"author_quota": 500})]),
             "bank/admit" | "bank/member" | "bank/owner" | "bank/remove" => in_bank(&[json!({"node": OTHER_NODE})]),

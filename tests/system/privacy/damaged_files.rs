@@ -30,6 +30,7 @@ const EXEMPT: &[(&str, &str)] = &[
     ("hooks/standby", "only a gateway writes it, and a damaged file is deleted when it is read"),
     ("scripts", "a file lasts until its step arrives, and its cipher detects damage"),
     ("hooks/grades", "only a site that is cut off has one, and `test_waiting_grades.py` damages it"),
+    ("hooks/mistakes.jsonl", "only a writer with findings has one, and `test_mistakes.py` damages it"),
     ("daemon.json", "each start rewrites it"),
     ("*.tmp", "it exists only during a write"),
     ("replaced-*", "the node never reads it"),
