@@ -168,7 +168,7 @@ class Memory:
     ) -> RunResult:
         """Grade a run of this environment at any site, or change its grade. With `pass_mark`, the outcome is a score.
 
-        `run` is its name, its listed id or its trace id. `UnavailableError` means that its node may be out of reach.
+        `run` is its name, its listed id or its trace id. If its site is out of reach, the result is `waiting`.
         `expected` is the right answer, which becomes an example if the bank has those on.
         """
         request = {"run": str(run), "outcome": outcome_name(outcome, pass_mark), **score_field(outcome, pass_mark)}

@@ -192,3 +192,5 @@ class RunResult:
     steps: int
     lessons: list[str]
     """Ids of the new lessons. May be incomplete if the request had to be retried."""
+    waiting: bool = False
+    """The run's site is out of reach, so this site keeps the grade and delivers it later. The digest is then empty."""

@@ -12,6 +12,7 @@ use super::{
 };
 use crate::{
     api::{ApiResult, ListedRun, ListedRuns, RunsRequest, Successor},
+    conversations::unnamed_run_id,
     environment,
 };
 
@@ -81,9 +82,12 @@ fn row(ListedRun { run, replaced_by, .. }: &ListedRun, has_agent_column: bool) -
     }
     let uncertain = if run.uncertain > 0 { format!("{} uncertain", run.uncertain) } else { String::new() };
     let steps = format!("{} steps", run.steps);
-    // Copies and hook runs have no lease.
-    let name =
-        if run.copy_of.is_some() || run.lease == 0 { run.name.clone() } else { format!("{}@{}", run.name, run.lease) };
+    let name = match unnamed_run_id(run) {
+        Some(id) => id.to_owned(),
+        // Copies and hook runs have no lease.
+        None if run.copy_of.is_some() || run.lease == 0 => run.name.clone(),
+        None => format!("{}@{}", run.name, run.lease),
+    };
     let mut cells = vec![name, state, steps, uncertain, run.touched.to_string()];
     if has_agent_column {
         cells.push(environment::join(run.agent_name.as_deref().unwrap_or("-"), run.environment.as_deref()));

@@ -28,7 +28,7 @@ pub(crate) use service::{
     Conversations, LearningServices, RECEIPTS_DIR, TRACES_DIR,
     finish::Handover,
     grading::{NamedConversation, RunPart},
-    listing::{ShownConversation, gateway_run_name},
+    listing::{ShownConversation, gateway_run_name, unnamed_run_id},
     preview::NextConversation,
     receipts::redacted_action,
 };
@@ -36,7 +36,7 @@ pub(crate) use spool::{Spool, Spooled};
 
 use crate::config::private_files as files;
 pub(crate) use crate::learning::run_log::{
-    names::run_name,
+    names::{run_name, shown_id},
     origin::{Origin, Visit, digest},
     verdicts::{Verdict, Verdicts},
 };

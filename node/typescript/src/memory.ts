@@ -89,7 +89,10 @@ export class Memory {
     return selectLessons(this.#transport, { ...this.#scope, query: clip(query), error });
   }
 
-  /** Grades a run of this environment at any site, or changes its grade. `run` is its name, listed id or trace id. */
+  /**
+   * Grades a run of this environment at any site, or changes its grade. `run` is its name, listed id or trace id.
+   * If its site is out of reach, the result is `waiting`: this site keeps the grade, and delivers it later.
+   */
   async grade(
     run: string,
     outcome: Outcome | boolean | number | null,

@@ -96,7 +96,7 @@ fn a_run_is_graded_by_name_after_the_store_has_forgotten_that() {
 }
 
 #[test]
-fn the_longest_correction_crosses_a_relay_and_its_sender_is_told_of_a_node_that_is_away() {
+fn the_longest_correction_crosses_a_relay_and_a_grade_waits_for_a_node_that_is_away() {
     let [agents, author] = [agent_model(), author_model()];
     let mut holder = site("holder", Some(&author));
     let [hub, sender] = ["hub", "sender"].map(|name| site(name, None));
@@ -118,11 +118,10 @@ fn the_longest_correction_crosses_a_relay_and_its_sender_is_told_of_a_node_that_
 
     drop(at_holder);
     holder.stop();
-    let is_told = || end("quote-1", json!({"outcome": true})).contains("the grade was not stored").then_some(());
-    until("the holder to be missed", PATIENCE, is_told);
-    sender.run(["end", "quote-1", "--outcome", "success"]).code(3);
+    assert_has(&end("quote-1", json!({"outcome": true})), &["HTTP/1.1 200", r#""waiting":true"#]);
     holder.up();
-    until("the grade to arrive", PATIENCE, || (grade(sender.http(), "quote-1", true).0 == 200).then_some(()));
+    let has_arrived = || (sender.json(["status"])["undelivered_grades"]["waiting"] == 0).then_some(());
+    until("the grade to arrive", PATIENCE, has_arrived);
     assert_eq!(listed(&holder, "quote-1")["outcome"], "success");
 }
 

@@ -9,7 +9,7 @@ use crate::{
     conversations::{gateways::RunTag, traces::WaitingTrace},
     environment::Environment,
     learning::run_log::{
-        names::{given_name, is_clients_name, listed_name},
+        names::{given_name, is_clients_name, listed_name, shown_id},
         origin::Origin,
         session::LogEntry,
         verdicts::Verdicts,
@@ -164,7 +164,11 @@ impl Conversations {
                 file.append(vec![LogEntry::Evaluated { verdicts }])?;
             }
             let session = file.session();
-            let name = given_name(&origin).map_or_else(|| listed_name(&origin), String::from);
+            let name = match given_name(&origin) {
+                Some(name) => name.to_owned(),
+                None if origin.kind() == RunKind::Gateway => shown_id(&origin.run_id()).to_owned(),
+                None => listed_name(&origin),
+            };
             let outcome = session.outcome.unwrap_or(Outcome::Unknown);
             Ok(Gradable { origin, name, steps: session.steps, outcome, has_ended, verdicts: session.verdicts.clone() })
         })

@@ -17,7 +17,7 @@ use crate::{
         ingest::Ingest,
         run_log::{
             RunFile, RunLog, is_conversation,
-            names::{listed_name, run_name},
+            names::{listed_name, run_name, shown_id},
             origin::Origin,
             session::Session,
         },
@@ -247,6 +247,14 @@ fn shown(session: &Session, withheld: Vec<LessonId>) -> ShownConversation {
 /// The name in a conversation's `Folklore-Run` header.
 pub(crate) fn gateway_run_name(conversation: &RunSummary) -> Option<&str> {
     run_name(&conversation.task_key).filter(|_| RunKind::of_agent(&conversation.agent) == RunKind::Gateway)
+}
+
+/// What `why`, `runs` and `end` call a gateway's conversation that has no `Folklore-Run` header.
+pub(crate) fn unnamed_run_id(conversation: &RunSummary) -> Option<&str> {
+    // A recorded run has a lease, and a copy of one its node.
+    let is_conversation = conversation.lease == 0 && conversation.copy_of.is_none();
+    let is_gateways = is_conversation && RunKind::of_agent(&conversation.agent) == RunKind::Gateway;
+    (is_gateways && run_name(&conversation.task_key).is_none()).then(|| shown_id(&conversation.id))
 }
 
 /// The summary that is cached. It lacks the bank and whether the run has ended, which can change while the file

@@ -38,8 +38,12 @@ pub(crate) fn is_clients_name(origin: &Origin, name: &NameHash) -> bool {
     }
 }
 
-/// `why` shows this much of the id of a conversation that has no name.
 const SHOWN_ID_CHARS: usize = 12;
+
+/// The start of a conversation's id, by which commands show and find one that has no name.
+pub(crate) fn shown_id(id: &str) -> &str {
+    id.get(..SHOWN_ID_CHARS).unwrap_or(id)
+}
 
 /// Every name by which a conversation is found.
 pub(crate) fn names_of(origin: &Origin) -> Vec<NameHash> {
@@ -47,7 +51,7 @@ pub(crate) fn names_of(origin: &Origin) -> Vec<NameHash> {
     let mut names = vec![NameHash::of(&id), NameHash::of(&listed_name(origin))];
     // A visit to another project shares its session with the conversation that the other names stand for.
     if origin.visit.is_none() {
-        names.extend([&id[..SHOWN_ID_CHARS], &origin.session].map(NameHash::of));
+        names.extend([shown_id(&id), &origin.session].map(NameHash::of));
     }
     names.extend(given_name(origin).map(NameHash::of));
     names

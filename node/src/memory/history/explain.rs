@@ -13,7 +13,7 @@ use super::History;
 use crate::{
     api::{self, ApiError, ApiResult, Check, JobState, LessonInBank, RunReport, RunSummary, short_id},
     banks::{archive, engine::local_bank},
-    conversations::{Conversations, Origin, gateway_run_name},
+    conversations::{Conversations, Origin, gateway_run_name, shown_id},
     learning::{
         ingest::SourceId,
         live_run::open_file_of,
@@ -148,7 +148,7 @@ impl History {
         let stored = conversations.stored_runs(&bank_id, run);
         let mut lessons = self.lessons_of(&summary, None)?.taught;
         lessons.extend(self.fixes_seen_in(&origin));
-        let name = gateway_run_name(&summary).map_or_else(|| id.chars().take(ID_PREFIX_CHARS).collect(), String::from);
+        let name = gateway_run_name(&summary).unwrap_or(shown_id(id)).to_owned();
         let teach = origin.unattended.then(|| self.teach_command(bank.as_ref(), &origin.project));
         let report = self.report(conversations, summary, &[id.to_owned(), origin.session.clone()], &stored, lessons)?;
         let given_examples = shown.given_examples.iter().map(|id| conversations.explainer.lesson_name(id)).collect();
