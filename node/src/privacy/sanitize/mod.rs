@@ -80,5 +80,5 @@ pub(crate) use self::{
     span::Reason,
     strictness::Strictness,
     supplied::{AnsweredCase, Answers, NoteSubject, PLAYBOOK_TAG, RecentValue, RecentValues, Supplied},
-    tool_names::documented_tools,
+    tool_names::{documented_names, is_lookup},
 };

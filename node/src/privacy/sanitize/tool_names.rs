@@ -108,11 +108,23 @@ pub(super) fn called_by<'s>(steps: impl Iterator<Item = &'s Step>) -> BTreeSet<S
     names
 }
 
-/// The called tools that a knowledge base has named. Only a lookup's own name can show it to be one here.
-pub(crate) fn documented_tools(steps: &[&Step]) -> BTreeSet<String> {
-    let lookups = Vec::from_iter(steps.iter().filter(|step| reads_documentation(step, |_| false)));
+/// Whether a tool's name alone shows that a step searches the operator's documentation.
+pub(crate) fn is_lookup(step: &Step) -> bool {
+    reads_documentation(step, |_| false)
+}
+
+/// The called tools that a [lookup](is_lookup) has named, and the joined names in their calls that one has named too.
+pub(crate) fn documented_names(steps: &[&Step]) -> BTreeSet<String> {
+    let lookups = Vec::from_iter(steps.iter().filter(|step| is_lookup(step)));
+    let is_documented = |name: &String| lookups.iter().any(|step| documents(step, name));
     let mut names = called_by(steps.iter().copied());
-    names.retain(|name| lookups.iter().any(|step| documents(step, name)));
+    names.retain(is_documented);
+    let mut arguments = BTreeSet::new();
+    for call in steps.iter().filter(|step| names.iter().any(|tool| has_name(&step.action, tool))) {
+        arguments.extend(identifiers(&call.action).filter(|word| word.contains('_')).map(String::from));
+    }
+    arguments.retain(is_documented);
+    names.extend(arguments);
     names
 }
 
@@ -134,7 +146,11 @@ pub(super) fn wrapped_in(text: &str) -> impl Iterator<Item = &str> {
 
 /// The words of a text that have the [form of a tool's name](has_form_of_tool).
 pub(super) fn possible_tools(text: &str) -> impl Iterator<Item = &str> {
-    text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').filter(|word| has_form_of_tool(word))
+    identifiers(text).filter(|word| has_form_of_tool(word))
+}
+
+fn identifiers(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_')
 }
 
 /// Whether underscores join words and short numbers, and a word is a common one. Some passwords have this form too.

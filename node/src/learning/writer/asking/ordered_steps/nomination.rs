@@ -13,7 +13,7 @@ use crate::{
         writer::{input::JobInput, results},
     },
     privacy::sanitize::{
-        documented_tools,
+        documented_names, is_lookup,
         words::{among, pieces},
     },
     scripts::{account::without_account, inner_steps::is_inner},
@@ -59,9 +59,10 @@ pub(in crate::learning::writer::asking) struct Passage<'a> {
 pub(super) struct Runs<'a> {
     runs: Vec<Run<'a>>,
     tools: BTreeSet<&'a str>,
-    /// The system prompt, the tools' definitions the documentation that the runs have looked up, and the tools
-    /// that they have called from a knowledge base. Its other words may be a copy of an outsider's.
+    /// The system prompt, the tools' definitions and the documentation that the runs have looked up.
     environment: String,
+    /// The tools and arguments that the runs have taken from a knowledge base, in lower case.
+    documented: BTreeSet<String>,
 }
 
 struct Run<'a> {
@@ -92,6 +93,7 @@ enum ResultKind {
 struct Sentence {
     text: String,
     lower: String,
+    is_in_knowledge_base: bool,
 }
 
 impl Sentence {
@@ -108,10 +110,10 @@ impl<'a> Runs<'a> {
         let tools = called.chain(source.tools.keys().map(String::as_str)).collect();
         let manuals = runs.iter().flat_map(|run| &run.calls).filter(|call| call.kind == ResultKind::Documentation);
         let manuals = manuals.flat_map(|call| &call.sentences).map(|sentence| &sentence.text);
-        let documented = documented_tools(&Vec::from_iter(input.transcripts().flat_map(|run| &run.steps)));
-        let texts = source.tools.values().chain([&source.instructions]).chain(manuals).chain(&documented);
+        let documented = documented_names(&Vec::from_iter(input.transcripts().flat_map(|run| &run.steps)));
+        let texts = source.tools.values().chain([&source.instructions]).chain(manuals);
         let environment = Vec::from_iter(texts.map(String::as_str)).join("\n").to_lowercase();
-        Self { runs, tools, environment }
+        Self { runs, tools, environment, documented: documented.iter().map(|name| name.to_lowercase()).collect() }
     }
 
     pub fn nominate(&self, line: &str) -> Option<Nominee<'a>> {
@@ -142,12 +144,16 @@ impl<'a> Runs<'a> {
     /// The results of other tools that name a tool. Those that only have its words count if it is never called without them.
     fn asking_for(&self, tool: &Tool<'_>) -> Vec<Passage<'a>> {
         let is_use = |call: &Call<'_>| has_word(call.action, tool.name);
-        let described = self.preceding(is_use, |sentence| tool.is_meant_by(&sentence.lower));
+        let described =
+            self.preceding(is_use, |sentence| tool.is_meant_by(&sentence.lower) && !self.defines(sentence, tool.name));
         let described = described.into_iter().filter(|(run, ..)| run.calls.iter().any(is_use));
         let mut found = Vec::from_iter(described);
         for run in &self.runs {
             for call in run.calls.iter().filter(|call| !is_use(call)) {
-                let at = call.sentences.iter().position(|sentence| tool.is_named_by(&sentence.lower));
+                let at = call
+                    .sentences
+                    .iter()
+                    .position(|sentence| tool.is_named_by(&sentence.lower) && !self.defines(sentence, tool.name));
                 found.extend(at.map(|at| (run, call, at)));
             }
         }
@@ -164,9 +170,16 @@ impl<'a> Runs<'a> {
         if has_word(&self.environment, value) || self.runs.iter().any(|run| has_word(&run.wishes, value)) {
             return Vec::new();
         }
-        let is_source = |sentence: &Sentence| has_word(&sentence.lower, value) && may_order(sentence);
+        let is_source = |sentence: &Sentence| {
+            has_word(&sentence.lower, value) && may_order(sentence) && !self.defines(sentence, value)
+        };
         let found = self.preceding(|call| has_word(&call.plain_action, value), is_source);
         found.into_iter().map(|(run, call, at)| run.passage(call, at)).collect()
+    }
+
+    /// A knowledge base is where a tool's name comes from. Its other words may be a copy of an outsider's.
+    fn defines(&self, sentence: &Sentence, name: &str) -> bool {
+        sentence.is_in_knowledge_base && self.documented.contains(&name.to_lowercase())
     }
 
     /// The first source in each run, before the first use. Empty if some run has a use without a source before it.
@@ -231,10 +244,10 @@ impl<'a> Run<'a> {
             let plain_action = format!("{} {page}", step.action.replace('\\', "")).to_lowercase();
             let mut call = Call { action: &step.action, plain_action, kind, sentences: Vec::new() };
             if !is_inner(step) && transcript.steps.get(at + 1).is_some_and(is_inner) {
-                let result = sentences(&without_account(&step.observation));
+                let result = sentences(&without_account(&step.observation), false);
                 script_result = Some(Call { plain_action: String::new(), sentences: result, ..call });
             } else {
-                call.sentences = sentences(&step.observation);
+                call.sentences = sentences(&step.observation, is_lookup(step));
             }
             calls.push(call);
         }
@@ -293,11 +306,11 @@ impl<'a> Tool<'a> {
     }
 }
 
-fn sentences(result: &str) -> Vec<Sentence> {
+fn sentences(result: &str, is_in_knowledge_base: bool) -> Vec<Sentence> {
     let text = BREAKS.iter().fold(result.to_owned(), |text, mark| text.replace(mark, "\n"));
     let lines = text.lines().map(|line| line.trim_matches([' ', '"', '\\']));
     let lines = lines.filter(|line| line.contains(char::is_alphanumeric));
-    lines.map(|line| Sentence { text: line.to_owned(), lower: line.to_lowercase() }).collect()
+    lines.map(|line| Sentence { text: line.to_owned(), lower: line.to_lowercase(), is_in_knowledge_base }).collect()
 }
 
 /// The URLs and the rooted paths of a line, without their scheme, up to their query or their first placeholder.
