@@ -14,19 +14,27 @@ fn the_demo_tells_its_story_with_numbers() {
     for word in ["lessons", "bytes", "Permission denied", "chmod +x", "episode=", "folklore | Before publishing"] {
         assert!(story.contains(word), "the story does not tell of {word}");
     }
-    let (routines, rest) = story.split_once("2. Precedents").expect("the scene of the precedents");
+    let (mistakes, rest) = story.split_once("2. Routines").expect("the scene of the routines");
+    let (cut_off, healed) = mistakes.split_once("The links heal").expect("the heal");
+    for words in ["model is scripted", "refund(65) (wrong)", "reviewer: A damaged", "refund(55) (wrong)"] {
+        assert!(cut_off.contains(words), "the mistake's scene does not tell of {words}");
+    }
+    for words in ["refund(45) (right)", "Charges the restocking fee", "Runs with the fix: 1, of which 1 reviewed"] {
+        assert!(healed.contains(words), "the mistake's scene does not tell of {words}");
+    }
+    let (routines, rest) = rest.split_once("3. Precedents").expect("the scene of the precedents");
     let (cut_off, healed) = routines.split_once("The links heal").expect("the heal");
-    for words in ["model is scripted", "turn 6: answers", "lines of its own", "no grades", "north: refund_amount"] {
+    for words in ["turn 6: answers", "lines of its own", "no grades", "north: refund_amount"] {
         assert!(cut_off.contains(words), "the cut does not tell of {words}");
     }
     for words in ["turn 1: script(return yield* refund_amount_", "turn 2: answers", "Tool calls rise"] {
         assert!(healed.contains(words), "the heal does not tell of {words}");
     }
-    let (precedents, rest) = rest.split_once("3. Rules").expect("the scene of the rule");
+    let (precedents, rest) = rest.split_once("4. Rules").expect("the scene of the rule");
     for words in ["with grades", "`expected`", "(wrong, expected ", "folklore | ", "(right)", "after the heal"] {
         assert!(precedents.contains(words), "the scene of the precedents does not tell of {words}");
     }
-    let (rule, _) = rest.split_once("4. Coding agents").expect("the scene of the coding agents");
+    let (rule, _) = rest.split_once("5. Coding agents").expect("the scene of the coding agents");
     for words in ["scripted", "(wrong, expected Capital)", "folklore | Book an amount", "agent: Capital (right)"] {
         assert!(rule.contains(words), "the scene of the rule does not tell of {words}");
     }
@@ -50,6 +58,8 @@ fn the_demo_as_json_holds_the_numbers_and_they_fit_together() {
     assert!(trial("with", "runs") >= 4 && trial("with", "passed") == 0, "{told}");
     assert!(trial("without", "runs") >= 4 && trial("without", "passed") == trial("without", "runs"), "{told}");
     assert_eq!(told["trial"]["sites"], 2, "west did no graded run: {told}");
+
+    assert_eq!(told["mistakes"], serde_json::json!({"times_seen": 1, "runs_with_fix": 1, "came_back": 0}));
 
     let tasks = told["routines"]["tasks"].as_array().unwrap();
     assert_eq!(tasks.len(), 2, "{told}");

@@ -18,7 +18,7 @@ pub(super) async fn share_fixes(team: &Sites, say: &mut dyn FnMut(&str)) -> Step
     let errors = TASKS.len() as u64 + 1;
 
     team.set_links_cut(west, true).await?;
-    say("\n4. Coding agents: lessons from their own errors");
+    say("\n5. Coding agents: lessons from their own errors");
     say("\nThree other nodes serve coding agents through real hook calls, and the link to west is cut. An agent at \
          north gets past an error, and is asked why:");
     teach_at_north(team, say).await?;

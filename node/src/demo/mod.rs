@@ -2,6 +2,7 @@
 //!
 //! | scene | what it shows |
 //! | --- | --- |
+//! | `mistakes` | a mistake is corrected at one site, and another no longer makes it after the heal |
 //! | `routines` | an agent's turns without anything, with the script tool alone, and with other sites' routines |
 //! | `precedents` | the gain of precedents on synthetic invoices: without memory, cut off, and pooled |
 //! | `rule` | a rule from a scripted writer reaches another site of that fleet |
@@ -12,13 +13,17 @@
 //! demo waits for observed conditions, and fails if a step does not hold.
 
 mod agent;
+mod chat;
 mod clerk;
 mod coding;
 mod invoices;
+mod mistakes;
 mod model_server;
 mod orders_agent;
 mod orders_model;
 mod precedents;
+mod returns_agent;
+mod returns_model;
 mod routines;
 mod rule;
 mod shop;
@@ -36,6 +41,7 @@ use std::{
 use serde::Serialize;
 use tokio::time::timeout;
 
+use mistakes::Spared;
 use model_server::ModelServer;
 use precedents::Gain;
 use routines::Saving;
@@ -48,7 +54,7 @@ use crate::timing;
 pub const LIMIT: Duration = Duration::from_secs(120);
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
 const STOP_WAIT: Duration = Duration::from_secs(15);
-const UNGRADED_DIR: &str = "ungraded";
+const SHOP_DIR: &str = "shop";
 const GRADED_DIR: &str = "graded";
 const TEAM_DIR: &str = "team";
 const NEXT_STEPS: &str = "
@@ -104,6 +110,7 @@ pub(crate) struct Report {
     trial: Trial,
     precedents: Gain,
     routines: Saving,
+    mistakes: Spared,
 }
 
 /// Runs the demo, passing each line of narration to `say`.
@@ -116,7 +123,7 @@ pub(crate) async fn play(say: &mut dyn FnMut(&str)) -> Step<Report> {
     let report = timeout(timing::limit(LIMIT), Box::pin(story(dir.path(), &mut say_wrapped))).await;
     // After a failure the daemons are still stopping, and would write into the directory while it is removed.
     let has_daemon = |name: &&str| sites::has_daemon(&dir.path().join(name));
-    let has_stopped = || ready(Ok(![UNGRADED_DIR, GRADED_DIR, TEAM_DIR].iter().any(has_daemon)));
+    let has_stopped = || ready(Ok(![SHOP_DIR, GRADED_DIR, TEAM_DIR].iter().any(has_daemon)));
     timeout(STOP_WAIT, until("the daemons have stopped", has_stopped)).await.ok();
     report.map_err(|_| DemoError::new(format!("it took longer than {} s", LIMIT.as_secs())))?
 }
@@ -130,7 +137,8 @@ async fn story(dir: &Path, say: &mut dyn FnMut(&str)) -> Step<Report> {
     );
 
     let model = ModelServer::start(orders_model::respond).await?;
-    let fleet = Sites::start_fleet(&dir.join(UNGRADED_DIR), &["--upstream", &model.url, "--model=scripted"]).await?;
+    let fleet = Sites::start_fleet(&dir.join(SHOP_DIR), &["--upstream", &model.url, "--model=scripted"]).await?;
+    let mistakes = mistakes::correct_once(&fleet, say).await?;
     let routines = routines::learn_apart_and_share(&fleet, &model, say).await?;
     fleet.stop().await?;
 
@@ -149,7 +157,8 @@ async fn story(dir: &Path, say: &mut dyn FnMut(&str)) -> Step<Report> {
     outcome.seconds = began.elapsed().as_secs_f64();
 
     say(&format!(
-        "\nDone in {:.0} s. {}\n\n{} A rule and {} of {} fixes reached west, and the wrong lesson was stopped.",
+        "\nDone in {:.0} s. A mistake that was corrected once at north was not made again at west. {}\n\n{} A rule and \
+         {} of {} fixes reached west, and the wrong lesson was stopped.",
         outcome.seconds,
         routines.summary(),
         precedents.summary(),
@@ -157,7 +166,7 @@ async fn story(dir: &Path, say: &mut dyn FnMut(&str)) -> Step<Report> {
         outcome.questions,
     ));
     say(NEXT_STEPS);
-    Ok(Report { outcome, trial, precedents, routines })
+    Ok(Report { outcome, trial, precedents, routines, mistakes })
 }
 
 /// Waits until a condition is seen. The whole story has a limit, so this needs none.

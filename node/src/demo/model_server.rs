@@ -46,3 +46,16 @@ pub(super) fn prompt_of(request: &Value) -> String {
     let messages = request["messages"].as_array().into_iter().flatten();
     Vec::from_iter(messages.filter_map(|message| message["content"].as_str())).join("\n")
 }
+
+pub(super) fn tool_results(request: &Value) -> Vec<&str> {
+    let messages = request["messages"].as_array().into_iter().flatten();
+    messages.filter(|message| message["role"] == "tool").filter_map(|it| it["content"].as_str()).collect()
+}
+
+/// An assistant's message with one tool call.
+pub(super) fn call(tool: &str, arguments: &Value) -> Value {
+    let arguments = arguments.to_string();
+    let id = format!("call_{}", &blake3::hash(arguments.as_bytes()).to_hex()[..16]);
+    let call = json!({"id": id, "type": "function", "function": {"name": tool, "arguments": arguments}});
+    json!({"role": "assistant", "content": null, "tool_calls": [call]})
+}

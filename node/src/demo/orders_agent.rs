@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 
 use super::{
     DemoError, Step,
+    chat::{ChatClient, only_argument, parsed_call, tool},
     shop::{self, FETCH, SEARCH_DOCS, Topic},
 };
 use crate::{api::ScriptResponse, scripts::SCRIPT_TOOL};
@@ -46,16 +47,14 @@ impl Run {
 }
 
 pub(super) struct OrdersAgent {
-    http: reqwest::Client,
-    base_url: String,
+    client: ChatClient,
     has_script_tool: bool,
 }
 
 impl OrdersAgent {
     /// `base_url` is that of a model server, without `/v1`.
     pub(super) fn plain(base_url: &str) -> Step<Self> {
-        let http = reqwest::Client::builder().no_proxy().tls_certs_only([]).build().map_err(failure)?;
-        Ok(Self { http, base_url: base_url.to_owned(), has_script_tool: false })
+        Ok(Self { client: ChatClient::new(base_url)?, has_script_tool: false })
     }
 
     /// The gateway also runs the agent's scripts.
@@ -70,7 +69,7 @@ impl OrdersAgent {
             vec![json!({"role": "system", "content": SYSTEM_PROMPT}), json!({"role": "user", "content": task})];
         let mut run = Run { task, turns: Vec::new(), tool_calls: 0 };
         while run.turns.len() < MAX_TURNS {
-            let reply = self.ask_model(&messages).await.map_err(failure)?;
+            let reply = self.client.ask(&messages, &self.tools(), None).await?;
             let Some(call) = reply["tool_calls"].get(0) else {
                 if reply["content"] != topic.answer {
                     return Err(DemoError::new(format!("the agent answered {}", reply["content"])));
@@ -78,24 +77,16 @@ impl OrdersAgent {
                 run.turns.push(format!("answers {}", topic.answer));
                 return Ok(run);
             };
-            let result = self.make_call(call, &mut run).await.map_err(failure)?;
+            let result = self.make_call(call, &mut run).await?;
             let result = json!({"role": "tool", "tool_call_id": call["id"], "content": result});
             messages.extend([reply, result]);
         }
         Err(DemoError::new(format!("the agent had no answer after {MAX_TURNS} turns")))
     }
 
-    async fn ask_model(&self, messages: &[Value]) -> reqwest::Result<Value> {
-        let request = json!({"model": "scripted", "messages": messages, "tools": self.tools()});
-        let response = self.post("v1/chat/completions", &request).await?;
-        Ok(response.json::<Value>().await?["choices"][0]["message"].take())
-    }
-
     /// Returns the call's result, and adds its turn to `run`.
-    async fn make_call(&self, call: &Value, run: &mut Run) -> reqwest::Result<String> {
-        let name = call["function"]["name"].as_str().unwrap_or_default();
-        let arguments = call["function"]["arguments"].as_str().unwrap_or_default();
-        let arguments: Value = serde_json::from_str(arguments).unwrap_or_default();
+    async fn make_call(&self, call: &Value, run: &mut Run) -> Step<String> {
+        let (name, arguments) = parsed_call(call);
         let argument = only_argument(&arguments);
         if name != SCRIPT_TOOL {
             run.tool_calls += 1;
@@ -113,11 +104,13 @@ impl OrdersAgent {
     }
 
     /// The loop of every client: Folklore runs the code, and the agent makes its calls. Returns the text and their count.
-    async fn run_script(&self, code: &str) -> reqwest::Result<(String, usize)> {
+    async fn run_script(&self, code: &str) -> Step<(String, usize)> {
         let mut request = json!({"code": code, "tools": [SEARCH_DOCS, FETCH]});
         let mut made = 0;
         loop {
-            let response: ScriptResponse = self.post("folklore/script", &request).await?.json().await?;
+            let response = self.client.post("folklore/script", &request, None).await?;
+            let response: ScriptResponse =
+                serde_json::from_str(&response.to_string()).map_err(|error| DemoError::new(error.to_string()))?;
             if let Some(text) = response.text {
                 return Ok((text, made));
             }
@@ -131,10 +124,6 @@ impl OrdersAgent {
         }
     }
 
-    async fn post(&self, path: &str, body: &Value) -> reqwest::Result<reqwest::Response> {
-        self.http.post(format!("{}/{path}", self.base_url)).json(body).send().await?.error_for_status()
-    }
-
     fn tools(&self) -> Vec<Value> {
         let mut tools = vec![
             tool(SEARCH_DOCS, "Finds the API's paths and their fields.", "query"),
@@ -145,19 +134,4 @@ impl OrdersAgent {
         }
         tools
     }
-}
-
-fn tool(name: &str, description: &str, parameter: &str) -> Value {
-    let parameters = json!({"type": "object", "properties": {parameter: {"type": "string"}}});
-    json!({"type": "function", "function": {"name": name, "description": description, "parameters": parameters}})
-}
-
-/// Every tool has one argument.
-fn only_argument(arguments: &Value) -> &str {
-    let first = arguments.as_object().and_then(|fields| fields.values().next());
-    first.and_then(Value::as_str).unwrap_or_default()
-}
-
-fn failure(error: reqwest::Error) -> DemoError {
-    DemoError::new(format!("the agent's request has failed: {}", error.without_url()))
 }

@@ -3,14 +3,17 @@
 use serde_json::{Value, json};
 
 use super::{
-    model_server::{prompt_of, reply},
+    model_server::{call, prompt_of, reply, tool_results},
+    returns_model,
     shop::{FETCH, SEARCH_DOCS, TOPICS, Topic},
 };
 use crate::scripts::SCRIPT_TOOL;
 
 pub(super) fn respond(request: &Value) -> Value {
     let prompt = prompt_of(request);
-    if request.get("tools").is_some() {
+    if let Some(message) = returns_model::respond(request, &prompt) {
+        message
+    } else if request.get("tools").is_some() {
         next_turn(request, &prompt).unwrap_or_else(|| reply("I cannot answer that."))
     } else if let Some((_, notes)) = prompt.split_once("\nNOTES\n") {
         pass_screening(notes)
@@ -61,18 +64,6 @@ fn code(Topic { link, field, .. }: &Topic) -> String {
         &format!("return JSON.parse((yield [get(`{link}s/${{order.{link}}}`)])[0]).{field};"),
     ];
     lines.join("\n")
-}
-
-fn tool_results(request: &Value) -> Vec<&str> {
-    let messages = request["messages"].as_array().into_iter().flatten();
-    messages.filter(|message| message["role"] == "tool").filter_map(|it| it["content"].as_str()).collect()
-}
-
-fn call(tool: &str, arguments: &Value) -> Value {
-    let arguments = arguments.to_string();
-    let id = format!("call_{}", &blake3::hash(arguments.as_bytes()).to_hex()[..16]);
-    let call = json!({"id": id, "type": "function", "function": {"name": tool, "arguments": arguments}});
-    json!({"role": "assistant", "content": null, "tool_calls": [call]})
 }
 
 /// The ticket of the prompt's first question about this topic.

@@ -81,7 +81,7 @@ fn graded_invoices() -> Vec<Invoice> {
 pub(super) async fn learn_apart_and_pool(fleet: &Sites, clerk: &Clerk, say: &mut dyn FnMut(&str)) -> Step<Gain> {
     let graded = graded_invoices();
     let tests = Vec::from_iter((GRADED_CASES..GRADED_CASES + TEST_CASES).map(Invoice::generate));
-    say("\n2. Precedents: with grades, how often each answer was right in similar cases");
+    say("\n3. Precedents: with grades, how often each answer was right in similar cases");
     say(&format!(
         "\nThree other sites have agreed to pool their cases, but their links are cut. Each books {GRADED_PER_SITE} \
          invoices, and a grader sends the right account as `expected`. The agent follows its first precedent, or else \

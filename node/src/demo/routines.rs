@@ -103,7 +103,7 @@ pub(super) async fn learn_apart_and_share(
     model: &ModelServer,
     say: &mut dyn FnMut(&str),
 ) -> Step<Saving> {
-    say("\n1. Routines: fewer turns, without a grader");
+    say("\n2. Routines: fewer turns, without a grader");
     let without_anything = test(&OrdersAgent::plain(&model.url)?, TICKET_WHILE_CUT).await?;
     say("\nAn agent answers questions from a shop's API. A turn is one call of its model. Without anything, most \
          turns only carry an id into the next call:");
@@ -112,9 +112,10 @@ pub(super) async fn learn_apart_and_share(
     let (north, south, west) =
         tokio::try_join!(Workplace::open(&fleet.north), Workplace::open(&fleet.south), Workplace::open(&fleet.west))?;
     fleet.set_all_links_cut(true).await?;
+    let lessons_at_cut = fleet.west.lessons(&fleet.bank).await?;
     tokio::try_join!(north.learn(&REFUNDS), south.learn(&DELIVERIES))?;
     let script_alone = test(&west.agent, TICKET_WHILE_CUT).await?;
-    if fleet.west.lessons(&fleet.bank).await? > 0 {
+    if fleet.west.lessons(&fleet.bank).await? > lessons_at_cut {
         return Err(DemoError::new("west received a lesson while its links were cut"));
     }
     say("\nAt three sites, the agent gets its site's gateway as its base URL, and the script tool. Folklore runs the \
@@ -122,7 +123,7 @@ pub(super) async fn learn_apart_and_share(
     say(&format!("\n{}", script_alone[0].transcript()));
     say(&format!(
         "\nMeanwhile north has done {RUNS_PER_SITE} tasks about refunds, and south {RUNS_PER_SITE} about deliveries. \
-         The runs have no grades. At each site, a model called the writer reads the runs, and keeps their code as a \
+         The runs have no grades. At each site, the writer reads the runs, and keeps their code as a \
          routine. Agents read only its description:"
     ));
     say("");

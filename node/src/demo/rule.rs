@@ -20,7 +20,7 @@ const GRADED: [Invoice; 3] = [
 const TEST: Invoice = Invoice { supplier: "Birch", amount: 910, expected: CAPITAL };
 
 pub(super) async fn write_and_share(fleet: &mut Sites, clerk: &Clerk, say: &mut dyn FnMut(&str)) -> Step<()> {
-    say("\n3. Rules: what counts cannot show, such as a limit");
+    say("\n4. Rules: what counts cannot show, such as a limit");
     let before = clerk.test(&fleet.west, &TEST).await?;
     if before.is_right() || before.advice.is_none() {
         return Err(DemoError::new("no precedent misled west about the large invoice"));

@@ -20,7 +20,7 @@ use super::{DemoError, Step};
 use crate::{
     api::{
         ApiResult, BankInviteResponse, BeginResponse, BlockRequest, ContextResponse, DoctorResponse, LessonPage,
-        LessonTrail, ShowResponse, Status, TeachResponse,
+        LessonTrail, MistakeInfo, MistakesReport, ShowResponse, Status, TeachResponse,
     },
     config::home::{DEFAULT_BANK, Home},
     interfaces::client::{Client, detach, lifeline::Lifeline, typed},
@@ -68,7 +68,7 @@ impl Site {
     /// Has the model at `url` write this site's rules, which restarts the daemon.
     pub(super) async fn set_writer(&mut self, url: &str) -> Step<()> {
         let subcommand = ["fleet", "set", "--model", "scripted", "--model-url", url];
-        run(&self.dir, &self.lifeline, &subcommand).await.map_err(|error| failure(self.name, &*error))?;
+        self.output_of(&subcommand).await?;
         self.client = Client::find(&self.dir).map_err(|error| failure(self.name, &error))?;
         Ok(())
     }
@@ -92,7 +92,7 @@ impl Site {
 
     /// Returns once the daemon has closed its home.
     pub(super) async fn stop(self) -> Step<()> {
-        run(&self.dir, &self.lifeline, &["down"]).await.map_err(|error| failure(self.name, &*error))
+        self.output_of(&["down"]).await.map(drop)
     }
 
     fn parse<T: DeserializeOwned>(&self, answer: ApiResult<Box<RawValue>>) -> Step<T> {
@@ -202,6 +202,15 @@ impl Site {
         Ok(routines)
     }
 
+    pub(super) async fn mistakes(&self) -> Step<Vec<MistakeInfo>> {
+        Ok(self.parse::<MistakesReport>(self.client.post("mistakes", &json!({})).await)?.mistakes)
+    }
+
+    /// What a subcommand prints.
+    pub(super) async fn output_of(&self, subcommand: &[&str]) -> Step<String> {
+        run(&self.dir, &self.lifeline, subcommand).await.map_err(|error| failure(self.name, &*error))
+    }
+
     pub(super) async fn bytes_in(&self) -> Step<u64> {
         Ok(self.status().await?.traffic.bytes_in)
     }
@@ -231,13 +240,13 @@ fn command(home: &Path, lifeline: &Lifeline, subcommand: &[&str]) -> Fallible<Co
     Ok(command)
 }
 
-/// Runs a [`command`] to its end.
-async fn run(home: &Path, lifeline: &Lifeline, subcommand: &[&str]) -> Fallible<()> {
+/// Runs a [`command`] to its end, and returns what it has printed.
+async fn run(home: &Path, lifeline: &Lifeline, subcommand: &[&str]) -> Fallible<String> {
     let output = command(home, lifeline, subcommand)?.output().await?;
     if !output.status.success() {
         return Err(describe_exit(&output));
     }
-    Ok(())
+    Ok(String::from_utf8(output.stdout)?)
 }
 
 fn describe_exit(output: &Output) -> Box<dyn Error> {

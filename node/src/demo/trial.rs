@@ -34,7 +34,7 @@ pub(super) async fn stop_wrong_lesson(team: &Sites, say: &mut dyn FnMut(&str)) -
     if !west.offers(bank, TASK, None, &id).await? {
         return Err(DemoError::new("west did not offer the wrong lesson before its trial"));
     }
-    say("\n5. Trials: grades stop a wrong lesson");
+    say("\n6. Trials: grades stop a wrong lesson");
     say(&format!(
         "\nAn agent at north teaches a wrong lesson, and all three sites offer it: \"{WRONG_LESSON}\" With trials on, \
          some graded runs go without it, at random:"
