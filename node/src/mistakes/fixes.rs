@@ -7,7 +7,6 @@ use folklore_protocol::{BankId, Lesson, LessonId};
 use super::{Mistake, Mistakes};
 use crate::{
     api::ApiResult,
-    banks::shards::Shards,
     environment::Environment,
     recall::mistake_records::{Exposure, LineDigest},
 };
@@ -70,7 +69,7 @@ impl Mistakes {
     }
 
     /// This site's runs with a mistake's fix so far. `None` until its agents can get one.
-    pub fn exposure(&self, bank: &BankId, mistake: &Mistake, fix: &Fix) -> Option<Exposure> {
+    pub fn exposure(&self, mistake: &Mistake, fix: &Fix) -> Option<Exposure> {
         let mut exposure = match mistake.exposures.get(&self.me) {
             Some(published) => *published,
             None if fix.current.iter().any(|lesson| self.is_given(lesson)) => {
@@ -78,18 +77,15 @@ impl Mistakes {
             }
             None => return None,
         };
-        let shards = Shards::of(&self.store, bank);
         for history in &fix.histories {
-            let mut runs = 0;
-            let mut reviewed = 0;
-            for id in history {
-                for totals in shards.ids().iter().filter_map(|shard| self.library.ledger.totals(&(*shard, *id))) {
-                    runs += totals.uses();
-                    reviewed += totals.all.total().runs;
-                }
+            let mut runs = 0_u32;
+            let mut reviewed = 0_u32;
+            for given in history.iter().map(|id| self.library.ledger.given_runs(id)) {
+                runs = runs.saturating_add(given.runs);
+                reviewed = reviewed.saturating_add(given.graded);
             }
-            exposure.runs = exposure.runs.max(u32::try_from(runs).unwrap_or(u32::MAX));
-            exposure.reviewed = exposure.reviewed.max(u32::try_from(reviewed).unwrap_or(u32::MAX));
+            exposure.runs = exposure.runs.max(runs);
+            exposure.reviewed = exposure.reviewed.max(reviewed);
         }
         Some(exposure)
     }

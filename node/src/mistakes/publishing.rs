@@ -38,7 +38,7 @@ impl Mistakes {
         let ledger = self.ledger(bank)?;
         let mut entries = self.own_entries(bank, &ledger);
         for mistake in &ledger.mistakes {
-            let exposure = self.exposure(bank, mistake, &self.fix(bank, mistake)?);
+            let exposure = self.exposure(mistake, &self.fix(bank, mistake)?);
             entries.extend(exposure.map(|exposure| Entry::Exposed(mistake.id, exposure)));
         }
         for (_, environment) in ledger.unresolved.into_keys().filter(|(site, _)| *site == self.me) {

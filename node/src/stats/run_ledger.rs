@@ -5,6 +5,7 @@
 //! has called has a further row, whose outcome is that of the last call, unless a call has warned.
 
 pub(super) mod encoding;
+mod given;
 mod recovery;
 mod reporters;
 mod table;
@@ -21,7 +22,10 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::table::RunCounts;
-use self::table::{Line, Table};
+use self::{
+    given::GivenRuns,
+    table::{Line, Table},
+};
 use super::line_log::LineLog;
 use crate::{
     config::private_files::{self as files, FileError, HOOKS_DIR},
@@ -383,6 +387,11 @@ impl RunLedger {
     /// This node's totals for a lesson, published or not.
     pub fn totals(&self, lesson: &BankLesson) -> Option<LessonResults> {
         self.0.lock().table.totals(lesson).cloned()
+    }
+
+    /// This node's ended runs that had a lesson, also those that do not count for its results.
+    pub fn given_runs(&self, lesson: &LessonId) -> GivenRuns {
+        self.0.lock().table.given.get(lesson)
     }
 
     /// This node's totals for all lessons of a bank.

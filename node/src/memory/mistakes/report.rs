@@ -114,7 +114,7 @@ impl<'a> Reporter<'a> {
         let fix = self.mistakes.fix(&self.bank.id, mistake)?;
         let mut exposures = mistake.exposures.clone();
         if !self.mistakes.publishes_to(&self.bank.id)
-            && let Some(own) = self.mistakes.exposure(&self.bank.id, mistake, &fix)
+            && let Some(own) = self.mistakes.exposure(mistake, &fix)
         {
             exposures.insert(self.services.banks.me, Exposure { got_ms: total.fixed_ms.unwrap_or(own.got_ms), ..own });
         }

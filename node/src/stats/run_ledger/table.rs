@@ -11,7 +11,11 @@ use folklore_protocol::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::{BankLesson, Counted, Grade, Row, reporters::Reporter};
+use super::{
+    BankLesson, Counted, Grade, Row,
+    given::{GivenCounts, GivenRuns},
+    reporters::Reporter,
+};
 
 /// The lessons that keep their totals without a row. Any other gets them back from this node's published results.
 const MAX_BASE_LESSONS: usize = 20_000;
@@ -47,6 +51,8 @@ pub(super) enum Line {
     Restored(BankId, Restore),
     /// Like `Base`, but the totals include the rows up to this serial number.
     Recovered(BankId, LessonId, LessonResults, u64),
+    /// The runs before the first row that had a lesson, whatever their subject.
+    Given(LessonId, GivenRuns),
 }
 
 #[derive(Default)]
@@ -59,6 +65,9 @@ pub(super) struct Table {
     by_session: BTreeMap<String, u64>,
     base: BTreeMap<BankLesson, LessonResults>,
     totals: BTreeMap<BankLesson, LessonResults>,
+    given_base: GivenCounts,
+    /// The base and all rows.
+    pub given: GivenCounts,
     counts: BTreeMap<BankId, RunCounts>,
     /// By the hash of the agent.
     reporters: BTreeMap<String, Reporter>,
@@ -135,6 +144,11 @@ impl Table {
                 self.base.insert((bank, lesson), results);
                 Vec::new()
             }
+            Line::Given(lesson, runs) => {
+                self.given_base.add(lesson, runs);
+                self.given.add(lesson, runs);
+                Vec::new()
+            }
             Line::Counts(bank, counts) => {
                 self.counts.insert(bank, counts);
                 Vec::new()
@@ -173,6 +187,7 @@ impl Table {
             && let Some((_, row)) = self.rows.pop_first()
         {
             count(&mut self.base, &row, &self.recovered, |_| true);
+            self.given_base.add_row(&row);
         }
         let in_rows: BTreeSet<BankLesson> = self.rows.values().flat_map(|row| row.arms.keys().copied()).collect();
         let mut base = Vec::from_iter(&self.base);
@@ -188,6 +203,8 @@ impl Table {
                     None => Line::Base(key.0, key.1, results.clone()),
                 });
             }
+            let given = self.given_base.highest(MAX_BASE_LESSONS);
+            lines.extend(given.into_iter().map(|(lesson, runs)| Line::Given(lesson, runs)));
             lines.extend(self.rows.values().cloned().map(Line::Run));
             lines.extend(self.counts.iter().map(|(bank, counts)| Line::Counts(*bank, *counts)));
             lines.extend(self.restores.iter().map(|(bank, restore)| Line::Restored(*bank, restore.clone())));
@@ -214,6 +231,10 @@ impl Table {
             }
         };
         let earlier = known.map(|(_, earlier)| earlier);
+        if let Some(earlier) = &earlier {
+            self.given.remove_row(earlier);
+        }
+        self.given.add_row(&row);
         self.last_serial = self.last_serial.max(row.serial);
         self.reporters.entry(row.run.agent.clone()).or_default().note(earlier.as_ref(), &row);
         let is_news = earlier.as_ref().is_none_or(|earlier| earlier.grade != row.grade);
