@@ -1,8 +1,9 @@
 //! `folklore mistakes`: what the fleet's agents got wrong, and whether that has stopped.
 
+mod answer;
 mod text;
 
-use clap::Args;
+use clap::{Args, Subcommand};
 
 use super::Context;
 use crate::{
@@ -14,6 +15,7 @@ use crate::{
 const MAX_NUMBER_DIGITS: usize = 4;
 
 #[derive(Debug, Args)]
+#[command(args_conflicts_with_subcommands = true)]
 pub(super) struct MistakesArgs {
     /// Show one mistake in detail: its number in the list, or words from its name
     mistake: Option<String>,
@@ -23,10 +25,21 @@ pub(super) struct MistakesArgs {
     /// Name or id of a bank [default: the default bank]
     #[arg(long)]
     bank: Option<String>,
+    #[command(subcommand)]
+    command: Option<MistakesCommand>,
+}
+
+#[derive(Debug, Subcommand)]
+enum MistakesCommand {
+    /// Answer a question that feedback has left
+    Answer(answer::AnswerArgs),
 }
 
 pub(super) async fn run(args: MistakesArgs, context: &mut Context) -> ApiResult<u8> {
-    let MistakesArgs { mistake, agent, bank } = args;
+    let MistakesArgs { mistake, agent, bank, command } = args;
+    if let Some(MistakesCommand::Answer(args)) = command {
+        return answer::run(args, context).await;
+    }
     let Some(wanted) = mistake else {
         let answer = context.client()?.post("mistakes", &MistakesRequest { bank, agent, mistake: None }).await?;
         return context.show_with_warnings(&answer, text::list);

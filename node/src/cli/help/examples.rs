@@ -146,6 +146,7 @@ const EXAMPLES: &[(&str, &str)] = &[
         "folklore mistakes
         # Each site's part in the second mistake of that list
         folklore mistakes 2
+        folklore mistakes answer 3f9c1a7be204 yes
         folklore mistakes --agent billing --environment staging",
     ),
     ("stats", "folklore stats --bank fleet --days 7"),

@@ -169,6 +169,7 @@ fn question(question: &Question) -> String {
     let mut lines = vec![format!("{} ({agent}{})", quoted(&question.text), ago(Some(question.asked_ms)))];
     for held in &question.held {
         lines.push(format!("  Waits for a yes:\n{}", indent(&held.text, "  > ")));
+        lines.push(format!("  It waits because {}.", one_line(&held.reason)));
     }
     let answers = if question.needs_words { "no|WORDS" } else { "yes|no|WORDS" };
     lines.push(format!("  To answer: folklore mistakes answer {} {answers}", question.id));
