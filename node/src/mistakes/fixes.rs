@@ -77,10 +77,11 @@ impl Mistakes {
             }
             None => return None,
         };
+        let environment = mistake.agent.environment();
         for history in &fix.histories {
             let mut runs = 0_u32;
             let mut reviewed = 0_u32;
-            for given in history.iter().map(|id| self.library.ledger.given_runs(id)) {
+            for given in history.iter().map(|id| self.library.ledger.given_runs(id, environment.name())) {
                 runs = runs.saturating_add(given.runs);
                 reviewed = reviewed.saturating_add(given.graded);
             }

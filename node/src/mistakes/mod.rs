@@ -276,6 +276,9 @@ impl Mistakes {
         // Whether a run came after the first fix depends on the other sites' fixes, and on joins.
         for _ in 0..2 {
             let entries = self.own_entries(&bank, &Ledger::new(&sites));
+            if entries.is_empty() {
+                break;
+            }
             publishing::overlay(sites.entry(self.me).or_default(), entries, self.now_ms());
         }
         Ok(Ledger::new(&sites))

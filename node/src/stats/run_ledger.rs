@@ -390,8 +390,8 @@ impl RunLedger {
     }
 
     /// This node's ended runs that had a lesson, also those that do not count for its results.
-    pub fn given_runs(&self, lesson: &LessonId) -> GivenRuns {
-        self.0.lock().table.given.get(lesson)
+    pub fn given_runs(&self, lesson: &LessonId, environment: Option<&str>) -> GivenRuns {
+        self.0.lock().table.given.get(&(environment.map(String::from), *lesson))
     }
 
     /// This node's totals for all lessons of a bank.

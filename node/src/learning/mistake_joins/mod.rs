@@ -27,7 +27,8 @@ use crate::{
     timing,
 };
 
-const ROUND_INTERVAL: Duration = Duration::from_secs(2);
+/// A round reads the whole journal, and nothing waits for a join.
+const ROUND_INTERVAL: Duration = Duration::from_secs(10);
 const IDLE_INTERVAL: Duration = Duration::from_secs(600);
 /// Lets the rest of a heal's records arrive, so that one call has all names.
 const SETTLING: Duration = Duration::from_secs(20);

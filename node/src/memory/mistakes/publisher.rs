@@ -1,6 +1,10 @@
 //! The background task that signs this site's entries about mistakes.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use folklore_protocol::BankId;
 use parking_lot::Mutex;
@@ -18,6 +22,9 @@ use crate::{
 /// Every record is replicated forever, so the changes of one interval share one.
 const ROUND_INTERVAL: Duration = Duration::from_secs(2);
 const IDLE_INTERVAL: Duration = Duration::from_secs(600);
+/// A round reads the whole journal. It then rests this many times as long, so that a long one costs little of a core.
+const REST_FACTOR: u32 = 20;
+const MAX_REST: Duration = Duration::from_secs(30);
 
 #[derive(Default)]
 struct Publisher {
@@ -32,12 +39,15 @@ impl Memory {
         let mut pacer = Pacer::new(timing::interval(ROUND_INTERVAL));
         let mut was_failing = false;
         while stop.run_until_cancelled(pacer.next_round(IDLE_INTERVAL)).await.is_some() {
+            let started = Instant::now();
             let shared = publisher.clone();
             let result = self.0.pool.run(&self.0, move |services| shared.lock().round(services)).await;
             if !was_failing && let Err(error) = &result {
                 tracing::warn!(%error, "cannot tell other sites yet about this site's mistakes");
             }
             was_failing = result.is_err();
+            let rest = timing::interval((started.elapsed() * REST_FACTOR).min(MAX_REST));
+            stop.run_until_cancelled(tokio::time::sleep(rest)).await;
         }
     }
 }

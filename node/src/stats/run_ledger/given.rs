@@ -14,15 +14,18 @@ pub(crate) struct GivenRuns {
     pub graded: u32,
 }
 
+/// A lesson, after the environment of the runs that had it. That is `None` for production.
+pub(super) type GivenLesson = (Option<String>, LessonId);
+
 #[derive(Default)]
-pub(super) struct GivenCounts(BTreeMap<LessonId, GivenRuns>);
+pub(super) struct GivenCounts(BTreeMap<GivenLesson, GivenRuns>);
 
 impl GivenCounts {
-    pub fn get(&self, lesson: &LessonId) -> GivenRuns {
+    pub fn get(&self, lesson: &GivenLesson) -> GivenRuns {
         self.0.get(lesson).copied().unwrap_or_default()
     }
 
-    pub fn add(&mut self, lesson: LessonId, more: GivenRuns) {
+    pub fn add(&mut self, lesson: GivenLesson, more: GivenRuns) {
         let counts = self.0.entry(lesson).or_default();
         counts.runs = counts.runs.saturating_add(more.runs);
         counts.graded = counts.graded.saturating_add(more.graded);
@@ -43,8 +46,8 @@ impl GivenCounts {
     }
 
     /// The lessons with the most runs.
-    pub fn highest(&self, limit: usize) -> Vec<(LessonId, GivenRuns)> {
-        let mut all = Vec::from_iter(self.0.iter().map(|(lesson, counts)| (*lesson, *counts)));
+    pub fn highest(&self, limit: usize) -> Vec<(GivenLesson, GivenRuns)> {
+        let mut all = Vec::from_iter(self.0.iter().map(|(lesson, counts)| (lesson.clone(), *counts)));
         all.sort_by_key(|(_, counts)| std::cmp::Reverse(counts.runs));
         all.truncate(limit);
         all
@@ -52,10 +55,10 @@ impl GivenCounts {
 }
 
 /// Empty while the run is open.
-fn lessons_of(row: &Row) -> BTreeSet<LessonId> {
+fn lessons_of(row: &Row) -> BTreeSet<GivenLesson> {
     if row.grade.is_none() {
         return BTreeSet::new();
     }
     let counted = row.arms.iter().filter(|(_, arm)| **arm != Arm::Withheld).map(|((_, lesson), _)| *lesson);
-    counted.chain(row.unrelated.iter().copied()).collect()
+    counted.chain(row.unrelated.iter().copied()).map(|lesson| (row.run.environment.clone(), lesson)).collect()
 }

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     BankLesson, Counted, Grade, Row,
-    given::{GivenCounts, GivenRuns},
+    given::{GivenCounts, GivenLesson, GivenRuns},
     reporters::Reporter,
 };
 
@@ -52,7 +52,7 @@ pub(super) enum Line {
     /// Like `Base`, but the totals include the rows up to this serial number.
     Recovered(BankId, LessonId, LessonResults, u64),
     /// The runs before the first row that had a lesson, whatever their subject.
-    Given(LessonId, GivenRuns),
+    Given(GivenLesson, GivenRuns),
 }
 
 #[derive(Default)]
@@ -145,7 +145,7 @@ impl Table {
                 Vec::new()
             }
             Line::Given(lesson, runs) => {
-                self.given_base.add(lesson, runs);
+                self.given_base.add(lesson.clone(), runs);
                 self.given.add(lesson, runs);
                 Vec::new()
             }
