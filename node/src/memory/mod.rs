@@ -108,11 +108,6 @@ impl Memory {
         tracing::warn!("requests are still running at shutdown");
     }
 
-    /// Adds a bank durably and opens it. Returns false if it already exists. Blocks.
-    pub fn open_bank(&self, info: &BankInfo) -> ApiResult<bool> {
-        self.0.banks.open_bank(info)
-    }
-
     /// Joins the bank of a ticket and keeps dialling its addresses. Blocks.
     pub fn join_ticket(&self, ticket: &Ticket) -> ApiResult<api::BankJoinResponse> {
         self.0.joining.join_ticket(ticket)

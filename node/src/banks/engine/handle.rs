@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 
 use super::{
-    Adviser, Answers, BankPeers, BankPresence, Clock, CopyEvidence, CopyStatus, Observations, OtherShards, Snapshot,
+    Adviser, BankPeers, BankPresence, Clock, CopyEvidence, CopyStatus, Observations, OtherShards, Snapshot,
     TaskAnswers, TaskNames, ThreadHolders,
 };
 use crate::{
@@ -37,13 +37,6 @@ pub(super) type IncompleteCopies = Arc<Mutex<BTreeSet<BankId>>>;
 
 pub(super) enum Command {
     Event(Box<Event>),
-    Ask {
-        bank: BankId,
-        query: String,
-        hits: u32,
-        within_ms: u64,
-        reply: oneshot::Sender<Answers>,
-    },
     Search {
         bank: BankId,
         search: Box<Search>,

@@ -71,7 +71,7 @@ use neighbours::Neighbours;
 pub(crate) use presence::Identity;
 use presence::MembersFiles;
 use replies::ThreadHolders;
-pub use replies::{Answers, BankPeers, TaskAnswers};
+pub use replies::{BankPeers, TaskAnswers};
 pub(crate) use replies::{BankPresence, CopyEvidence, CopyStatus, OtherShards};
 use requests::Waiter;
 use shard_copies::ShardCopies;
@@ -324,10 +324,6 @@ impl Engine {
                 activity::note_lesson_change();
                 self.handle_local(*event);
             }
-            Command::Ask { bank, query, hits, within_ms, reply } => {
-                let (ask, deadline) = self.register(Waiter::Lessons(reply), within_ms);
-                self.handle(Event::Ask { ask, bank, query, hits, deadline });
-            }
             Command::Search { bank, search, within_ms, reply } => {
                 let (ask, deadline) = self.register(Waiter::Search(reply), within_ms);
                 self.handle_query(QueryEvent::Search { ask, bank, search, deadline });
@@ -462,7 +458,8 @@ impl Engine {
             Effect::LoadAttempt { effect_id, peer, bank, run, offset, budget_bytes } => {
                 self.serve_run(effect_id, peer, (bank, run), offset, budget_bytes);
             }
-            Effect::Answered { ask, answers, silent } => self.answered(ask, answers, silent),
+            // Only the simulator sends `Event::Ask`. The daemon searches instead.
+            Effect::Answered { .. } => {}
             Effect::AttemptsAnswered { ask, answers, silent } => self.attempts_answered(ask, answers, silent),
             Effect::AttemptFetched { ask, run } => self.attempt_fetched(ask, run),
         }

@@ -2,20 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use folklore_protocol::{
-    AuthorId, BankId, Contact, MemberPresence, PeerAnswer, Profile, TaskAnswer, thread::ThreadStatus,
-};
+use folklore_protocol::{AuthorId, BankId, Contact, MemberPresence, Profile, TaskAnswer, thread::ThreadStatus};
 
 use crate::banks::shard_copy::{Gap, Replies};
-
-/// The result of a recall query to peers.
-#[derive(Debug, Clone, Default)]
-pub struct Answers {
-    /// The answers, with unverified records.
-    pub answers: Vec<PeerAnswer>,
-    /// Peers that did not answer in time.
-    pub silent: Vec<AuthorId>,
-}
 
 /// The result of asking peers to list runs.
 #[derive(Debug, Clone, Default)]

@@ -1,15 +1,14 @@
 //! Outgoing requests to peers, and the callers that await them.
 
 use folklore_protocol::{
-    AuthorId, BankId, PeerAnswer, RunDigest, SearchOutcome, SurveyOutcome, TaskAnswer, Time, attempts::TaskName,
+    AuthorId, BankId, RunDigest, SearchOutcome, SurveyOutcome, TaskAnswer, Time, attempts::TaskName,
 };
 use tokio::sync::oneshot;
 
-use super::{Answers, Command, Engine, EngineHandle, Stopped, TaskAnswers};
+use super::{Command, Engine, EngineHandle, Stopped, TaskAnswers};
 
 /// The reply channel of a pending request.
 pub(super) enum Waiter {
-    Lessons(oneshot::Sender<Answers>),
     Search(oneshot::Sender<SearchOutcome>),
     Survey(oneshot::Sender<SurveyOutcome>),
     Tasks(oneshot::Sender<TaskAnswers>),
@@ -21,11 +20,6 @@ impl EngineHandle {
         let (reply, answer) = oneshot::channel();
         self.commands.send(command(reply)).await.map_err(|_| Stopped)?;
         answer.await.map_err(|_| Stopped)
-    }
-
-    /// Sends a recall query to connected peers and collects answers until the deadline.
-    pub async fn ask(&self, bank: BankId, query: String, hits: u32, within_ms: u64) -> Result<Answers, Stopped> {
-        self.request(|reply| Command::Ask { bank, query, hits, within_ms, reply }).await
     }
 
     /// Asks connected peers to list their runs of some tasks, and collects answers until the deadline.
@@ -59,12 +53,6 @@ impl Engine {
     }
 
     // Send errors below are ignored: the caller may have been cancelled.
-
-    pub(super) fn answered(&mut self, ask: u64, answers: Vec<PeerAnswer>, silent: Vec<AuthorId>) {
-        if let Some(Waiter::Lessons(reply)) = self.waiters.remove(&ask) {
-            let _ = reply.send(Answers { answers, silent });
-        }
-    }
 
     pub(super) fn attempts_answered(&mut self, ask: u64, answers: Vec<TaskAnswer>, silent: Vec<AuthorId>) {
         if let Some(Waiter::Tasks(reply)) = self.waiters.remove(&ask) {
