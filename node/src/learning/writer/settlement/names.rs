@@ -8,7 +8,7 @@ use crate::{
             commit::Committer,
             reflection::{
                 Answered, MASK, Note, Operation,
-                findings::{Backing, Finding, MistakeName},
+                findings::{Backing, Finding, HoldReason, MistakeName},
             },
         },
     },
@@ -29,8 +29,12 @@ pub(super) fn publishable(committer: &Committer, answer: &Answered, position: us
         Some(MistakeName::New(name)) => name,
     };
     let notes = Vec::from_iter(answer.notes().filter(|note| note.findings.contains(&position)));
-    // A result may have dictated the fix, and with it the name.
-    if notes.iter().any(|note| note.personal || !note.ordered_lines.is_empty()) {
+    // A result or a user may have dictated the fix, and with it the name.
+    let is_dictated = |note: &Note| {
+        let mut holds = note.holds.iter().filter(|hold| hold.finding == Some(position));
+        !note.ordered_lines.is_empty() || holds.any(|hold| hold.reason == HoldReason::Complaint)
+    };
+    if notes.iter().any(|note| note.personal || is_dictated(note)) {
         return Ok(None);
     }
     for candidate in [name].into_iter().chain(notes.iter().map(|note| &note.title)) {

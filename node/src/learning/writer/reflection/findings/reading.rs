@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::{
-    Backing, Finding, Findings, MistakeName,
+    Backing, Finding, Findings, Hold, HoldReason, MistakeName,
     complaints::{ComplaintPhrases, is_borne_out},
     holds,
     runs::{RunRef, runs_of},
@@ -35,7 +35,7 @@ pub(crate) struct Accepted<'a> {
 pub(crate) struct StatedFindings<'a> {
     shown: &'a Reflection,
     findings: Findings,
-    /// For each finding, the numbers of the operations that fix it.
+    /// For each of the writer's own findings, which come first, the numbers of the operations that fix it.
     operations: Vec<Vec<usize>>,
 }
 
@@ -121,26 +121,30 @@ impl<'a> StatedFindings<'a> {
 
     /// Notes in each of the `operations` which findings it fixes, and what of it must wait.
     pub fn link(mut self, accepted: &[Accepted<'_>], operations: &mut [Operation]) -> Findings {
-        let stated = self.findings.points.len();
         self.add_left_out_runs();
         let phrases = ComplaintPhrases::of(self.shown);
         for (accepted, operation) in accepted.iter().zip(operations) {
-            let fixed = self.fixed_by(accepted, operation, stated);
+            let ground = Ground::of(self.shown, accepted.value, operation);
+            let mut fixed = self.naming(accepted, operation);
+            if fixed.is_empty() {
+                fixed = self.implied_by(&ground);
+            }
+            // Evidence for one change bears out no other.
+            let is_unfounded = fixed.is_empty() && ground.has_only_complaints;
             let points = &mut self.findings.points;
+            let is_doubtful = |at: &usize| points[*at].is_conflict || points[*at].backing == Backing::ComplaintOnly;
+            let must_wait = is_unfounded || fixed.iter().any(is_doubtful);
             match operation {
                 Operation::Write(note) => {
                     note.findings = fixed;
                     note.holds = holds::of_note(self.shown, note, points, &phrases);
+                    if is_unfounded {
+                        note.holds.push(Hold { reason: HoldReason::Complaint, line: None, finding: None });
+                    }
                 }
                 Operation::Confirm(id) => fixed.iter().for_each(|at| points[*at].lessons.push(*id)),
                 // A retirement cannot wait, so the operator gets only the question.
-                Operation::Retire(_)
-                    if fixed
-                        .iter()
-                        .any(|at| points[*at].is_conflict || points[*at].backing == Backing::ComplaintOnly) =>
-                {
-                    *operation = Operation::Invalid(accepted.value.to_string());
-                }
+                Operation::Retire(_) if must_wait => *operation = Operation::Invalid(accepted.value.to_string()),
                 Operation::Retire(id) => fixed.iter().for_each(|at| points[*at].retired.push(*id)),
                 Operation::Report(_) | Operation::Invalid(_) => {}
             }
@@ -160,44 +164,64 @@ impl<'a> StatedFindings<'a> {
         }
     }
 
-    /// The findings that name an operation, and those about the runs that it rests on. The first `stated` are the writer's.
-    fn fixed_by(&self, accepted: &Accepted<'_>, operation: &Operation, stated: usize) -> Vec<usize> {
-        let points = &self.findings.points;
-        let changes = |finding: &Finding| operation.subjects().iter().any(|id| finding.lessons.contains(id));
+    /// The writer's findings that name an operation. One that has no number may name its lesson or its line.
+    fn naming(&self, accepted: &Accepted<'_>, operation: &Operation) -> Vec<usize> {
         let written = accepted.value["text"].as_str().unwrap_or_default();
-        let is_named = |at: &usize| match &self.operations[*at][..] {
-            [] => changes(&points[*at]) || lines::has_phrase(written, &points[*at].line),
-            named => named.contains(&accepted.number),
-        };
-        let mut fixed = Vec::from_iter((0..stated).filter(is_named));
-        let has_finding = !fixed.is_empty();
-
-        let listed = numbers(&accepted.value["runs"]);
-        let all = runs_of(&self.shown.input);
-        let mut runs = Vec::from_iter(all.iter().filter(|run| listed.contains(&run.number)));
-        if runs.is_empty() {
-            runs.extend(all.iter().filter(|run| !run.is_earlier));
-        }
-        let has_only_complaints = runs.iter().all(|run| run.has_only_complaints());
-        let quote = text(&accepted.value["quote"], usize::MAX);
-        let mut corrections = runs.iter().flat_map(|run| &run.grade.correction).flat_map(|it| it.texts());
-        let quotes_team = corrections.any(|correction| lines::has_phrase(correction, &quote));
-        for (at, finding) in points.iter().enumerate() {
-            let Some(run) = runs.iter().find(|run| finding.runs.contains(&run.id)) else { continue };
-            let is_left_out = at >= stated;
-            let applies = match finding.backing {
-                _ if has_finding => false,
-                Backing::Team if is_left_out => true,
-                Backing::Team | Backing::Evidence(_) => {
-                    finding.is_conflict && self.operations[at].is_empty() && finding.lessons.is_empty()
-                }
-                Backing::ComplaintOnly => has_only_complaints || (is_left_out && !run.is_earlier && !quotes_team),
-            };
-            if applies {
-                fixed.push(at);
+        let mut naming = Vec::new();
+        for (at, (finding, numbers)) in self.findings.points.iter().zip(&self.operations).enumerate() {
+            let has_lesson = operation.subjects().iter().any(|id| finding.lessons.contains(id));
+            let has_line = lines::has_phrase(written, &finding.line);
+            if numbers.contains(&accepted.number) || (numbers.is_empty() && (has_lesson || has_line)) {
+                naming.push(at);
             }
         }
-        fixed
+        naming
+    }
+
+    /// The findings that an operation may be meant for, although none names it.
+    fn implied_by(&self, ground: &Ground<'_>) -> Vec<usize> {
+        let mut implied = Vec::new();
+        for (at, finding) in self.findings.points.iter().enumerate() {
+            let Some(run) = ground.runs.iter().find(|run| finding.runs.contains(&run.id)) else { continue };
+            let is_left_out = at >= self.operations.len();
+            let names_no_fix = finding.lessons.is_empty() && self.operations.get(at).is_none_or(Vec::is_empty);
+            let is_implied = match finding.backing {
+                Backing::Team => is_left_out || (finding.is_conflict && names_no_fix),
+                Backing::Evidence(_) => names_no_fix && (finding.is_conflict || ground.has_only_complaints),
+                Backing::ComplaintOnly => {
+                    ground.has_only_complaints || (is_left_out && !run.is_earlier && !ground.quotes_correction)
+                }
+            };
+            if is_implied {
+                implied.push(at);
+            }
+        }
+        implied
+    }
+}
+
+/// What an operation rests on, by its own account.
+struct Ground<'a> {
+    /// The runs that it lists, or else all new ones.
+    runs: Vec<RunRef<'a>>,
+    has_only_complaints: bool,
+    quotes_correction: bool,
+}
+
+impl<'a> Ground<'a> {
+    fn of(shown: &'a Reflection, value: &Value, operation: &Operation) -> Self {
+        let listed = numbers(&value["runs"]);
+        let mut runs = runs_of(&shown.input);
+        let lists_any = runs.iter().any(|run| listed.contains(&run.number));
+        runs.retain(|run| if lists_any { listed.contains(&run.number) } else { !run.is_earlier });
+        // A check comes from feedback, whichever other runs it lists.
+        let is_check = matches!(operation, Operation::Write(note) if note.is_check);
+        let is_support = |run: &RunRef<'_>| !run.has_only_complaints() && (!is_check || run.grade.has_feedback());
+        let has_only_complaints = runs.iter().any(RunRef::has_only_complaints) && !runs.iter().any(is_support);
+        let quote = text(&value["quote"], usize::MAX);
+        let corrections = Vec::from_iter(runs.iter().flat_map(|run| &run.grade.correction).flat_map(|it| it.texts()));
+        let quotes_correction = corrections.iter().any(|correction| lines::has_phrase(correction, &quote));
+        Self { runs, has_only_complaints, quotes_correction }
     }
 }
 
