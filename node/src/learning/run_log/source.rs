@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     environment::{self, environment_of, names_project},
     learning::source_id::SourceId,
-    mistakes::MistakeAgent,
+    mistakes::{MistakeAgent, MistakenRun},
     precedents::Agent,
     privacy::run_policy::RunPolicy,
     recall::{kind_of_work::precedents_tag, routine_record::FailedRoutine},
@@ -147,6 +147,16 @@ impl Source {
     /// The agent whose mistakes this run's are.
     pub fn mistakes_agent(&self) -> MistakeAgent {
         MistakeAgent::new(&self.projects, &self.work)
+    }
+
+    /// The run as the ledger of mistakes knows it.
+    pub fn mistaken_run(&self) -> MistakenRun {
+        MistakenRun {
+            id: self.id().into(),
+            label: self.run.map_or_else(|| self.conversation.clone(), |_| self.id().to_string()),
+            agent: self.mistakes_agent(),
+            at_ms: self.dated_ms.unwrap_or(self.ended_ms),
+        }
     }
 
     pub fn precedents_agent(&self) -> Agent {
