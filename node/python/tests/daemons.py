@@ -38,6 +38,8 @@ class Daemon:
 
     # Divides a debug build's pauses between background tasks.
     speedup = 1
+    # Divides its size limits.
+    size_divisor = 1
     program = PROGRAM
 
     def __init__(self, home: Path) -> None:
@@ -110,6 +112,7 @@ class Daemon:
         # However busy the machine is, a debug build then replies to a step only after the step's commits.
         env["FOLKLORE_TEST_WAIT_FACTOR"] = "25"
         env["FOLKLORE_TEST_SPEEDUP"] = str(self.speedup)
+        env["FOLKLORE_TEST_SIZE_DIVISOR"] = str(self.size_divisor)
         # The daemon then ignores SIGXFSZ as Python does, so that a limit on file sizes makes its writes fail.
         return subprocess.run(
             command,
