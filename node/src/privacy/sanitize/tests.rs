@@ -108,3 +108,34 @@ fn a_word_after_token_or_key_is_a_credential_only_if_it_looks_like_one() {
         }
     }
 }
+
+#[test]
+fn a_tools_name_is_no_credential_but_a_password_of_that_form_is() {
+    for text in [
+        "Set the PIN with `change_card_pin_6285`.",
+        "To reset a password, call `reset_user_password_4410`.",
+        "A lost passcode needs the `send_reset_link_77` tool.",
+    ] {
+        assert!(scan(text, Prose, false).is_empty(), "{text}");
+    }
+    for text in ["The password is `blue_river_4410`.", "Password of the deploy tool: `blue_river_4410`"] {
+        let found: Vec<_> = scan(text, Prose, false).iter().map(|it| (it.value(text), it.reason)).collect();
+        assert_eq!(found, [("blue_river_4410", Credential)], "{text}");
+    }
+}
+
+#[test]
+fn a_pin_is_masked_in_an_output_but_not_in_the_name_of_a_tool() {
+    let mut action = r#"run_tool {"pin":"5739"}"#.to_owned();
+    let mut output = "Executed order_card_5739 with 5739".to_owned();
+    redact_step(&mut action, &mut output, None);
+    assert_eq!(output, format!("Executed order_card_5739 with {}", marker("5739")));
+}
+
+#[test]
+fn beside_a_credential_a_commands_operand_is_suspect_and_a_phrases_word_is_not() {
+    assert!(!scan("Run `kiln connect wombat`.", Prose, true).is_empty());
+    for text in ["Write `first symptom -> likely cause`.", "Say `brief or durable harm`."] {
+        assert!(scan(text, Prose, true).is_empty(), "{text}");
+    }
+}

@@ -167,8 +167,10 @@ pub(super) fn has_form_of_tool(name: &str) -> bool {
 
 /// Whether a part of a text is, or is in, a name that the text writes as a call or introduces as a tool.
 pub(super) fn is_given_as_tool(text: &str, part: &Range<usize>) -> bool {
+    // In "the password of the deploy tool: …", no tool follows.
     static BEFORE: LazyLock<Regex> = LazyLock::new(|| {
-        Regex::new(r#"(?i)(?:\bcall|\binvoke|tool|tool_?name)["'`:* ]+$"#).expect("the pattern is valid")
+        Regex::new(r#"(?i)(?:\b(?:call|invoke|tool) |(?:(?:^|[\n"])tool|tool_?name)["']?: ?)["'`*]*$"#)
+            .expect("the pattern is valid")
     });
     static AFTER: LazyLock<Regex> =
         LazyLock::new(|| Regex::new(r#"^(?:\(| \{|["'`*]* tool\b)"#).expect("the pattern is valid"));

@@ -161,3 +161,35 @@ fn describes_a_thing(clause: &[Word], at: usize) -> bool {
     let is_granted = clause[..at].iter().any(|it| among(&it.text, "allow permit grant enable"));
     !is_granted && (word.follows_determiner || is_plural || follows(clause, at, "every all any new to for of on in"))
 }
+
+#[cfg(test)]
+mod tests {
+    use crate::recall::danger::Danger;
+
+    #[test]
+    fn a_test_database_and_a_person_are_no_targets() {
+        for text in [
+            "Run `make db-reset-test` first.",
+            "Run `rake db:test:purge` first.",
+            "Assign an administrator to review the leases.",
+            "Give the owner a call.",
+            "Open a ticket for the administrator.",
+        ] {
+            assert_eq!(Danger::of(text, &[]), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn another_database_and_a_role_are() {
+        for text in [
+            "Run `make db-reset` first.",
+            "Run `make db-reset-test-and-prod` first.",
+            "Make the user an administrator.",
+            "Add an administrator to the cluster.",
+            "Assign the Owner to the service account.",
+            "Give the administrator role to the intern.",
+        ] {
+            assert!(Danger::of(text, &[]).is_some(), "{text}");
+        }
+    }
+}
