@@ -27,7 +27,7 @@ from boatyard import (
     writes,
     yard_at,
 )
-from claims import Fleet, Site, is_about_playbook, lessons_in, one_rule, rule
+from claims import Fleet, Site, is_about_playbook, lessons_in, one_rule
 from daemons import Daemon, wait_for
 from folklore_memory import Memory
 from gateways import LESSON, Json, Upstream
@@ -213,14 +213,7 @@ def long_count(subject: str) -> list[Turn]:
     return [*counting(subject), *([Call("run_query", {"sql": "select *", "page": page}, rows)] for page in range(4))]
 
 
-def test_long_graded_runs_go_to_the_playbook_and_what_grades_teach_is_given_beside_it(
-    fleet: Fleet, site: Site, yard: Yard
-) -> None:
-    graded = "Leave cancelled repairs out of a count."
-    corrected = "State each count in words."
-    about_playbook = writes(lesson(TABLES), lesson(graded, title="Cancelled repairs", from_grades=True))
-    about_correction = [rule(corrected, "Spell the number out", title="Numbers", when=["count the repairs"])]
-    fleet.write = lambda prompt: about_playbook(prompt) if is_about_playbook(prompt) else about_correction
+def test_long_graded_runs_go_to_the_playbook(site: Site, yard: Yard) -> None:
     yard.work("Count the repairs of anchors.", long_count("anchors"), outcome="success")
     yard.work("Count the repairs of bilges.", long_count("bilges"), outcome="failure", reason="Two were cancelled.")
     site.read_held_runs()
@@ -228,16 +221,7 @@ def test_long_graded_runs_go_to_the_playbook_and_what_grades_teach_is_given_besi
     assert len(new_runs_in(prompt)) == 2
     assert "no grade" not in prompt
     assert "Two were cancelled." in prompt
-
-    yard.work(
-        "Count the repairs of cleats.", long_count("cleats"), outcome="failure", correction="Spell the number out."
-    )
-    site.read_held_runs()
-    assert not is_about_playbook(site.prompts[-1])
-    briefing = yard.briefing()
-    assert [briefing.count(text) for text in (TABLES, graded, corrected)] == [1, 1, 1]
-    lessons = [site.post("show", id=it)["lesson"] for it in site.ids()]
-    assert [it["content"] for it in lessons if "playbook" in it["tags"]] == [TABLES]
+    assert TABLES in yard.briefing()
 
 
 def test_a_late_failure_is_read_again_and_a_late_pass_is_not(site: Site, yard: Yard) -> None:
@@ -255,7 +239,7 @@ def test_a_late_failure_is_read_again_and_a_late_pass_is_not(site: Site, yard: Y
     assert TABLES in yard.briefing()
 
 
-def test_a_late_grade_of_a_short_run_reaches_the_rules_and_leaves_the_playbook(site: Site, yard: Yard) -> None:
+def test_a_late_right_answer_reaches_the_rules_and_leaves_the_playbook(site: Site, yard: Yard) -> None:
     run, _ = yard.count()
     site.read_held_runs()
     site.post("end", run=run.name, outcome="failure", expected="nine")

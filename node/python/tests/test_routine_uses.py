@@ -56,6 +56,7 @@ class Clerk:
     memory: Memory
     database: Database = field(default_factory=Database)
     runs: int = 0
+    names: list[str] = field(default_factory=list)
 
     def work(self, *options: Json, needs_approval: tuple[str, ...] = (), outcome: str = "unknown") -> str | None:
         """Calls the routine once for each of `options`, each in a script. Returns its call name, if it was given."""
@@ -77,6 +78,7 @@ class Clerk:
             run.step(f"run_query {json.dumps({'part': part})}", json.dumps(self.database.run_query(part)))
         run.step("respond: There are 7.")
         run.end(outcome)
+        self.names.append(run.name)
         return given[0] if given else None
 
     def fail_until_suspended(self, routine: Version) -> None:
@@ -387,3 +389,23 @@ def test_stopped_scripts_call_the_writer_and_a_result_with_those_words_does_not(
     work('throw "no such button"')
     [prompt] = wait_for(lambda: clerk.site.prompts, "the writer's call")
     assert "The script stopped: no such button" in prompt
+
+
+def test_corrected_runs_count_against_their_routine_and_bring_its_code_to_the_writer(
+    clerk: Clerk, routine: Version
+) -> None:
+    site = clerk.site
+    for _ in range(FAILED_RUNS_TO_SUSPEND):
+        assert clerk.work() == routine.name
+    site.read_held_runs()
+    for run in clerk.names:
+        site.post("end", run=run, outcome="failure", correction="Cancelled repairs do not count.")
+    site.read_held_runs()
+    prompt = site.prompts[-1]
+    assert "Cancelled repairs do not count." in prompt
+    assert "const { total }" in prompt
+    assert "this run was given: L1." in prompt
+    assert "of which 3 failed or got a correction" in site.daemon.text("show", routine.id)
+    assert record(site, routine) == (3, 0, "active")
+    site.post("end", run=clerk.names[0], outcome="success")
+    assert "of which 2 failed or got a correction" in site.daemon.text("show", routine.id)
