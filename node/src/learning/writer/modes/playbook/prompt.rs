@@ -72,7 +72,7 @@ impl Prompts for Playbook {
 struct RunRooms {
     with_feedback: usize,
     others: usize,
-    /// The share of one of the others.
+    /// The least that one of the others should get.
     of_other: usize,
 }
 
@@ -190,7 +190,7 @@ fn render_new(shown: &Reflection, runs: Vec<&ShownRun>, rooms: RunRooms) -> Stri
     let mut writer = TurnWriter::default();
     let room = rooms.with_feedback.min(with_feedback.len() * FEEDBACK_RUN_BYTES);
     let text = render_runs(shown, &with_feedback, room, &mut writer);
-    let room = rooms.others.min(MIN_ROOM.max(others.len() * rooms.of_other));
+    let room = rooms.others.min(MIN_ROOM.max(others.len() * RUN_BYTES));
     text + &render_runs(shown, &others, room, &mut writer)
 }
 
