@@ -61,8 +61,8 @@ pub(crate) struct RecentRunsRequest {
     pub outcome: Option<Outcome>,
     /// Only the runs of this project, as `projects` names it. Empty for the runs without one.
     pub project: Option<String>,
-    /// Only the runs that contain all these words, in any letter case. Names and listed tasks are searched, and the
-    /// feedback and the whole text of the finished runs that the caller may read.
+    /// Only the runs that contain all these words, in any letter case. Names, agents and listed tasks are searched,
+    /// and the feedback and the whole text of the finished runs that the caller may read.
     pub text: String,
     /// Only the runs that have failed, or have a correction, a rejected call or a complaint, with all these words in
     /// that feedback. Empty for any words. A run is found only by a caller who may read its steps.

@@ -238,7 +238,10 @@ impl History {
         let feedback_text = searched_text(&feedback);
         match sought {
             Sought::InFeedback(words) => Ok(!feedback.is_empty() && words.are_in(&[&feedback_text])),
-            Sought::Anywhere(words) => self.has_words(conversations, run, &words.missing_in(&feedback_text), readable),
+            Sought::Anywhere(words) => {
+                let agent = self.finder.ingest.library().agents.name_of(run.work().as_slice()).unwrap_or_default();
+                self.has_words(conversations, run, &words.missing_in(&feedback_text).missing_in(&agent), readable)
+            }
         }
     }
 

@@ -115,12 +115,17 @@ impl Listed {
         keys.contains(&LessonKey::of(lesson))
     }
 
-    /// `agent` is a name or a work tag.
-    pub fn is_of_agent(&self, agent: &String, agents: &Agents) -> bool {
-        let work = match self {
+    /// The tag of its agent's kind of work.
+    pub fn work(&self) -> &Option<String> {
+        match self {
             Self::Open { figures, .. } => &figures.work,
             Self::Conversation(row) | Self::Stored(row, ..) => &row.work,
-        };
+        }
+    }
+
+    /// `agent` is a name or a work tag.
+    pub fn is_of_agent(&self, agent: &String, agents: &Agents) -> bool {
+        let work = self.work();
         if is_work_tag(agent) {
             work.is_some() && may_be_same(work.as_slice(), std::slice::from_ref(agent))
         } else {
